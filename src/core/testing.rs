@@ -4,7 +4,9 @@ use jiff::{SignedDuration, Timestamp};
 use proptest::test_runner::{Config, RngSeed};
 use serde_json::{Value, json};
 
-use crate::facts::{Item, Listed, Observation, Source};
+use crate::api::{Evidence, Finding, GateId, Reason, Status};
+use crate::config::Settings;
+use crate::facts::{FailureKind, Item, Listed, Observation, Source};
 
 /// Whether the tests run at full size, which they do when compiled with `MAINT_TEST_FULL=1`.
 pub(crate) const IS_FULL: bool = option_env!("MAINT_TEST_FULL").is_some();
@@ -44,6 +46,37 @@ pub(crate) fn good<S: Source>(documents: &[Value]) -> Listed<S> {
     listed
 }
 
+/// A source that could not be read.
+pub(crate) fn failed<T>(kind: FailureKind) -> Observation<T> {
+    Observation::Failed { kind, detail: "no".to_owned(), at: now() }
+}
+
+/// A kind that is not installed.
+pub(crate) fn absent<T>() -> Observation<T> {
+    Observation::Absent { at: now() }
+}
+
+/// The settings of a valid configuration file.
+pub(crate) fn settings(text: &str) -> Settings {
+    Settings::parse(text, "test").unwrap_or_else(|errors| panic!("{text}: {errors:?}"))
+}
+
+/// A finding without a message or times.
+pub(crate) fn finding(gate: GateId, status: Status, reason: Reason, evidence: Vec<Evidence>) -> Finding {
+    Finding {
+        gate,
+        status,
+        reason,
+        message: String::new(),
+        evidence,
+        evidence_left_out: 0,
+        parts: Vec::new(),
+        outlook: None,
+        observed_at: None,
+        since: None,
+    }
+}
+
 /// A Ready control-plane and etcd node.
 pub(crate) fn node(name: &str) -> Value {
     json!({
@@ -75,6 +108,13 @@ pub(crate) fn node(name: &str) -> Value {
 pub(crate) fn make_worker(node: &mut Value) {
     node["metadata"]["labels"] = json!({"kubernetes.io/hostname": node["metadata"]["name"]});
     node["status"]["conditions"].as_array_mut().expect("a list").retain(|condition| condition["type"] != "EtcdIsVoter");
+}
+
+/// A Ready node without a role.
+pub(crate) fn worker(name: &str) -> Value {
+    let mut worker = node(name);
+    make_worker(&mut worker);
+    worker
 }
 
 /// A kubelet's Lease, renewed this many seconds ago.

@@ -6,7 +6,7 @@ mod fuzz;
 mod init;
 mod mutations;
 mod observe;
-#[path = "../../src/core/gates/testing/mutation/paths.rs"]
+#[path = "../../src/core/gates/testing/paths.rs"]
 mod paths;
 mod snapshot;
 

@@ -4,24 +4,23 @@ use serde_json::{Value, json};
 
 use crate::api::SourceId;
 use crate::config::Settings;
-use crate::gates::testing::{World, ago, node, node_lease, unattended};
+use crate::gates::testing::{World, ago, node_lease, unattended};
 
 /// The window occurrence that is open in the tests.
 pub(crate) const OCCURRENCE: &str = "always-2026-11-30";
 
 /// Mode auto with a window that is always open, and these other settings.
 pub(crate) fn settings(text: &str) -> Settings {
-    unattended(Settings::parse(text, "test").unwrap_or_else(|errors| panic!("{text}: {errors:?}")))
+    unattended(crate::testing::settings(text))
 }
 
 /// A worker whose zone is the first letter of its name. One whose name starts with `g` has the label `gpu`.
 pub(crate) fn worker(name: &str) -> Value {
-    let mut worker = node(name);
+    let mut worker = crate::testing::worker(name);
     worker["metadata"]["labels"] = json!({"role": "worker", "topology.kubernetes.io/zone": &name[..1]});
     if name.starts_with('g') {
         worker["metadata"]["labels"] = json!({"gpu": "true", "topology.kubernetes.io/zone": "a"});
     }
-    worker["status"]["conditions"].as_array_mut().expect("conditions").pop();
     worker["status"]["addresses"] = json!([]);
     worker
 }

@@ -1,22 +1,20 @@
 //! Fixtures for the gate tests: a healthy three-node cluster that each test case changes in one place.
 
 mod corrupt;
+mod exceptions;
 pub(crate) mod longhorn;
-pub(crate) mod mutation;
+mod paths;
+pub(crate) mod prelude;
 mod properties;
-mod storage;
-pub(crate) mod table;
+mod table;
 
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-pub(crate) use self::corrupt::{mutations, survivors};
-pub(crate) use self::storage::{
-    LonghornDocuments, longhorn_engine, longhorn_healthy, longhorn_replica, longhorn_setting, longhorn_volume,
-    volume_attachment,
-};
+pub(crate) use self::corrupt::mutations;
+pub(crate) use self::longhorn::{longhorn_engine, longhorn_replica, longhorn_volume};
 pub(crate) use super::support::draft::main_message;
 use super::{GateInput, GateSpec, RunContext};
 use crate::api::{Finding, Moment, SourceId, Status, Strategy, Trigger};
@@ -168,6 +166,11 @@ impl World {
     /// Mutable access to the documents of a source.
     pub(crate) fn of(&mut self, source: SourceId) -> &mut Vec<Value> {
         self.0.entry(source).or_default()
+    }
+
+    /// Replaces the documents of a source.
+    pub(crate) fn set(&mut self, source: SourceId, documents: &[Value]) {
+        self.0.insert(source, documents.to_vec());
     }
 
     /// Mutable access to the document with this name.

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::facts::Source as _;
 use crate::gates::testing::{ago, known, kured_daemon_set, node, now};
+use crate::testing::failed;
 
 struct Cluster {
     nodes: Vec<Value>,
@@ -21,10 +22,6 @@ struct Cluster {
 
 fn lease(holder: &str, age: i64) -> Value {
     json!({"metadata": {"name": "maint"}, "spec": {"holderIdentity": holder, "renewTime": ago(age)}})
-}
-
-fn failed<T>(kind: FailureKind) -> Observation<T> {
-    Observation::Failed { kind, detail: "no".to_owned(), at: now() }
 }
 
 impl Cluster {

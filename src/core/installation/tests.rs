@@ -6,10 +6,7 @@ use super::*;
 use crate::config::Mode;
 use crate::facts::{FailureKind, Item, Source};
 use crate::state::{self, Decision, ObservedState};
-
-fn now() -> Timestamp {
-    "2026-11-30T01:00:00Z".parse().expect("a time")
-}
+use crate::testing::now;
 
 fn add<S: Source>(listed: &mut Listed<S>, object: &serde_json::Value) {
     let mut value: Vec<Item<S>> = listed.known().cloned().unwrap_or_default();

@@ -160,13 +160,10 @@ fn entry(node: &str, maintenance: &str, now: Timestamp, slot: Option<usize>) -> 
 mod tests {
     use super::*;
     use crate::kured::location::testing::lock_location;
+    use crate::testing::now;
 
     const NODE: &str =
         r#"{"nodeID":"worker1","metadata":{"unschedulable":false},"created":"2026-11-30T00:00:00Z","TTL":0}"#;
-
-    fn now() -> Timestamp {
-        "2026-11-30T01:00:00Z".parse().expect("a time")
-    }
 
     #[test]
     fn acquires_and_releases_a_free_lock() {

@@ -8,14 +8,11 @@ use crate::config::Settings;
 use crate::drain::BudgetVerdict as OfBudget;
 use crate::facts::FailureKind;
 use crate::gates::testing::{Case, World, now};
+use crate::testing::settings;
 
 /// Open on Mondays from 00:30 to 02:30 UTC; `now` is a Monday, 01:00.
 const NIGHT: &str = "mode = \"auto\"\nwindows = [{ name = \"night\", days = [\"mon\"], start = \"00:30\", \
                      duration = \"2h\", zone = \"UTC\" }]\n";
-
-fn settings(text: &str) -> Settings {
-    Settings::parse(text, "f").unwrap_or_else(|errors| panic!("{errors}"))
-}
 
 fn pod(name: &str, owner: Value) -> Value {
     json!({

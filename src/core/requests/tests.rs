@@ -6,14 +6,11 @@ use super::*;
 use crate::api::names::{ANNOTATION_PROVEN, ANNOTATION_REBOOT_REQUESTED, ANNOTATION_TRIGGERS};
 use crate::facts::{FailureKind, Observation};
 use crate::gates::testing::{ago, good, known, node, now};
+use crate::testing::settings;
 
 const DAY: i64 = 86_400;
 const BOOT: &str = "boot-worker2";
 const TRIGGERS: &str = "[requests]\nmax_uptime = '30d'\nconditions = ['KernelDeadlock']\nlabels = ['reboot', 'a/b=c']";
-
-fn settings(text: &str) -> Settings {
-    Settings::parse(text, "f").expect("settings")
-}
 
 fn facts(node: &Value, runs: &[Value]) -> Facts {
     Facts { nodes: good(std::slice::from_ref(node)), maintenances: known(runs), ..Facts::default() }

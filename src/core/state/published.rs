@@ -155,14 +155,11 @@ mod tests {
 
     use super::*;
     use crate::config::ReceiverSettings;
+    use crate::testing::settings;
 
     fn data(stored: &Stored, term: i64) -> BTreeMap<String, String> {
         [(names::STATE_SETTINGS_KEY.to_owned(), stored.to_json()), (names::STATE_TERM_KEY.to_owned(), term.to_string())]
             .into()
-    }
-
-    fn settings(text: &str) -> Settings {
-        Settings::parse(text, "f").expect("settings")
     }
 
     #[test]

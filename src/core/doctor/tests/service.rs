@@ -9,6 +9,7 @@ use crate::facts::FailureKind;
 use crate::gates::testing::{World, known, now};
 use crate::health::{Level, Problem, ProblemKind};
 use crate::state::VERSION;
+use crate::testing::failed;
 
 struct Setup {
     facts: Facts,
@@ -18,10 +19,6 @@ struct Setup {
 
 fn read<T>(value: T) -> Observation<T> {
     Observation::Known { value, at: now() }
-}
-
-fn failed<T>(kind: FailureKind) -> Observation<T> {
-    Observation::Failed { kind, detail: "no".to_owned(), at: now() }
 }
 
 fn replica(ready: &str) -> Value {

@@ -5,8 +5,8 @@ use crate::api::SourceId::{
     DaemonSets, LonghornReplicas, Maintenances, Nodes, PodDisruptionBudgets, ReplicaSets, StatefulSets, TargetPods,
 };
 use crate::facts::FailureKind;
-use crate::gates::testing::table::failed;
 use crate::gates::testing::{kured_daemon_set, longhorn_replica};
+use crate::testing::failed;
 use crate::testing::{budget, pod};
 
 /// A name, the settings, a change, and the expected reason and part of the message.

@@ -1,13 +1,8 @@
 //! Tests for gate `alerts`.
 
-use serde_json::{Value, json};
-
-use super::super::RunContext;
-use super::super::testing::table::{Row, Table, assert_exactly_allowed};
-use super::super::testing::{Case, World, ago, now};
 use super::GATE;
-use crate::api::{Moment, Policy, Reason, SourceId, Status};
-use crate::facts::{FailureKind, Observation};
+use crate::api::Policy;
+use crate::gates::testing::prelude::*;
 
 fn alert(name: &str, severity: &str, more: Value) -> Value {
     let mut labels = json!({"alertname": name, "severity": severity});
@@ -20,66 +15,57 @@ fn alert(name: &str, severity: &str, more: Value) -> Value {
 /// An Alertmanager with the two alerts that always fire.
 fn quiet() -> World {
     let mut world = World::healthy();
-    *world.of(SourceId::Alerts) =
+    *world.of(Alerts) =
         vec![alert("Watchdog", "none", json!({})), alert("InfoInhibitor", "none", json!({"namespace": "db"}))];
     world
 }
 
 fn fires(world: &mut World, name: &str, severity: &str, more: Value) {
-    world.of(SourceId::Alerts).push(alert(name, severity, more));
+    world.of(Alerts).push(alert(name, severity, more));
 }
 
-fn start(case: &mut Case) {
+fn configured(case: &mut Case) {
     case.settings.alerts.alertmanager = "http://alertmanager:9093".to_owned();
 }
-fn handover(case: &mut Case) {
-    start(case);
-    case.moment = Moment::Handover;
-    case.run = Some(RunContext::default());
+
+fn firing() -> Case {
+    let mut case = case_of(quiet, UNHEALTHY[0]);
+    configured(&mut case);
+    case
 }
+
 fn critical_only(case: &mut Case) {
-    start(case);
     case.settings.alerts.severities = vec!["critical".to_owned()];
 }
 fn ignored(case: &mut Case) {
-    start(case);
     case.settings.alerts.ignore = vec!["CPUThrottlingHigh".to_owned()];
 }
 
-const TABLE: Table = Table(&GATE, quiet);
-
 const HEALTHY: &[Row] = &[
+    ("only Watchdog and InfoInhibitor", same, start, Pass, Passed, "no blocking alerts in Alertmanager (2 firing)"),
+    ("none at all", |w| w.of(Alerts).clear(), handover, Pass, Passed, "no blocking alerts in Alertmanager (0 firing)"),
     (
-        "only Watchdog and InfoInhibitor",
-        |_| {},
-        start,
-        Status::Pass,
-        Reason::Passed,
-        "no blocking alerts in Alertmanager (2 firing)",
+        "nothing is configured",
+        same,
+        |c| c.settings.alerts.alertmanager.clear(),
+        NotApplicable,
+        NotInstalled,
+        "neither Alertmanager",
     ),
-    (
-        "none at all",
-        |w| w.of(SourceId::Alerts).clear(),
-        handover,
-        Status::Pass,
-        Reason::Passed,
-        "no blocking alerts in Alertmanager (0 firing)",
-    ),
-    ("nothing is configured", |_| {}, |_| {}, Status::NotApplicable, Reason::NotInstalled, "neither Alertmanager"),
     (
         "kured requests a reboot",
         |w| fires(w, "RebootRequired", "warning", json!({"node": "worker2"})),
         start,
-        Status::Pass,
-        Reason::Passed,
+        Pass,
+        Passed,
         "no blocking alerts in Alertmanager (3 firing)",
     ),
     (
         "the target is cordoned",
         |w| fires(w, "KubeNodeUnschedulable", "warning", json!({"node": "worker2"})),
         handover,
-        Status::Pass,
-        Reason::Passed,
+        Pass,
+        Passed,
         "no blocking alerts in Alertmanager (3 firing)",
     ),
     (
@@ -89,24 +75,24 @@ const HEALTHY: &[Row] = &[
             fires(w, "TargetDown", "critical", json!({"app": "maint"}));
         },
         start,
-        Status::Pass,
-        Reason::Passed,
+        Pass,
+        Passed,
         "no blocking alerts in Alertmanager (4 firing)",
     ),
     (
         "ignored in the settings",
         |w| fires(w, "CPUThrottlingHigh", "info", json!({})),
         ignored,
-        Status::Pass,
-        Reason::Passed,
+        Pass,
+        Passed,
         "no blocking alerts in Alertmanager (3 firing)",
     ),
     (
         "a severity that is not selected",
         |w| fires(w, "CPUThrottlingHigh", "info", json!({})),
         critical_only,
-        Status::Pass,
-        Reason::Passed,
+        Pass,
+        Passed,
         "no blocking alerts in Alertmanager (3 firing)",
     ),
 ];
@@ -116,52 +102,43 @@ const UNHEALTHY: &[Row] = &[
         "an alert fires",
         |w| fires(w, "KubePodCrashLooping", "warning", json!({"namespace": "db", "pod": "web-1"})),
         start,
-        Status::Block,
-        Reason::AlertFiring,
+        Block,
+        AlertFiring,
         "alert KubePodCrashLooping [warning] is firing (namespace db, pod web-1)",
     ),
     (
         "another node is cordoned",
         |w| fires(w, "KubeNodeUnschedulable", "warning", json!({"node": "worker3"})),
         handover,
-        Status::Block,
-        Reason::AlertFiring,
+        Block,
+        AlertFiring,
         "alert KubeNodeUnschedulable [warning] is firing (node worker3)",
     ),
     (
         "a selected severity",
         |w| fires(w, "EtcdNoLeader", "critical", json!({})),
         critical_only,
-        Status::Block,
-        Reason::AlertFiring,
+        Block,
+        AlertFiring,
         "alert EtcdNoLeader [critical] is firing",
     ),
 ];
 
 #[test]
-fn firing_alerts_block_unless_ignored() {
-    TABLE.check(HEALTHY.iter().chain(UNHEALTHY));
-    assert_eq!(
-        TABLE.case(&UNHEALTHY[0]).evaluate(&GATE).since.map(|since| now().duration_since(since).as_secs()),
-        Some(600)
-    );
-}
-
-#[test]
-fn mutations_do_not_turn_a_block_into_a_pass() {
-    assert_exactly_allowed(&TABLE.survivors(UNHEALTHY), &[]);
+fn since_is_when_the_alert_started() {
+    assert_eq!(firing().evaluate(&GATE).since.map(|since| now().duration_since(since).as_secs()), Some(600));
 }
 
 #[test]
 fn preexisting_alert_only_warns_after_the_reboot() {
-    for moment in [Moment::Verify, Moment::Settle] {
-        let then = TABLE.case(&UNHEALTHY[0]).evaluate(&GATE);
-        let mut case = TABLE.case(&UNHEALTHY[0]);
+    for moment in [Verify, Settle] {
+        let then = firing().evaluate(&GATE);
+        let mut case = firing();
         case.moment = moment;
         case.run = Some(RunContext { baseline: vec![then], ..RunContext::default() });
-        assert_eq!(case.evaluate(&GATE).status, Status::Warn, "{moment}");
+        assert_eq!(case.evaluate(&GATE).status, Warn, "{moment}");
         case.run = Some(RunContext::default());
-        assert_eq!(case.evaluate(&GATE).status, Status::Block, "{moment}");
+        assert_eq!(case.evaluate(&GATE).status, Block, "{moment}");
     }
 }
 
@@ -169,19 +146,23 @@ fn preexisting_alert_only_warns_after_the_reboot() {
 fn failed_query_is_unknown_and_follows_the_policy() {
     for kind in FailureKind::ALL {
         let mut case = quiet().case();
-        start(&mut case);
+        configured(&mut case);
         case.facts.alerts = Observation::Failed { kind: *kind, detail: "no answer".to_owned(), at: now() };
-        assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "{kind}");
+        assert_eq!(case.evaluate(&GATE).status, Unknown, "{kind}");
         assert!(GATE.evaluate(&case.input()).is_none(), "off by default");
-        for (policy, status) in [(Policy::Require, Status::Unknown), (Policy::Warn, Status::Warn)] {
+        for (policy, status) in [(Policy::Require, Unknown), (Policy::Warn, Warn)] {
             case.settings.gates.insert(GATE.id, policy);
             assert_eq!(GATE.evaluate(&case.input()).map(|finding| finding.status), Some(status), "{policy}");
         }
     }
     let mut case = quiet().case();
-    start(&mut case);
+    configured(&mut case);
     case.facts.alerts = Observation::NotAsked;
-    assert_eq!(case.evaluate(&GATE).status, Status::NotApplicable, "a dump");
+    assert_eq!(case.evaluate(&GATE).status, NotApplicable, "a dump");
     handover(&mut case);
-    assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "a run requires data");
+    assert_eq!(case.evaluate(&GATE).status, Unknown, "a run requires data");
+}
+
+pub(in crate::gates) fn tables() -> Vec<Table> {
+    vec![Table::new(quiet, &[HEALTHY, UNHEALTHY].concat()).with(configured)]
 }

@@ -1,14 +1,8 @@
 //! Tests for gate `backups`.
 
-use serde_json::{Value, json};
-
-use super::super::RunContext;
-use super::super::testing::longhorn::longhorn_attachment;
-use super::super::testing::table::{Row, Table, assert_exactly_allowed, failed};
-use super::super::testing::{Case, World, ago};
 use super::GATE;
-use crate::api::{Moment, Reason, SelfResolving, SourceId, Status, Strategy};
-use crate::facts::FailureKind;
+use crate::api::SelfResolving;
+use crate::gates::testing::prelude::*;
 
 fn object(api: &str, kind: &str, namespace: &str, name: &str, spec: &Value, status: &Value) -> Value {
     json!({
@@ -35,13 +29,13 @@ fn cnpg(phase: &str) -> Value {
 /// A cluster of PostgreSQL with an instance on each of these nodes.
 fn postgres(world: &mut World, nodes: &[&str]) {
     let (spec, status) = (json!({"instances": nodes.len()}), json!({"readyInstances": nodes.len()}));
-    *world.of(SourceId::CnpgClusters) = vec![object("postgresql.cnpg.io/v1", "Cluster", "db", "pg", &spec, &status)];
+    *world.of(CnpgClusters) = vec![object("postgresql.cnpg.io/v1", "Cluster", "db", "pg", &spec, &status)];
     let instance = |(node, number): (&&str, usize)| {
         let mut pod = pod("db", &format!("pg-{number}"), node);
         pod["metadata"]["labels"] = json!({"cnpg.io/cluster": "pg"});
         pod
     };
-    *world.of(SourceId::CnpgPods) = nodes.iter().zip(1..).map(instance).collect();
+    *world.of(CnpgPods) = nodes.iter().zip(1..).map(instance).collect();
 }
 
 fn pod(namespace: &str, name: &str, node: &str) -> Value {
@@ -55,125 +49,112 @@ fn pod(namespace: &str, name: &str, node: &str) -> Value {
 fn mover(world: &mut World, label: &str, value: &str, node: &str) {
     let mut pod = pod("home", "mover", node);
     pod["metadata"]["labels"][label] = json!(value);
-    world.of(SourceId::TargetPods).push(pod);
+    world.of(TargetPods).push(pod);
 }
 
 fn engine<'w>(world: &'w mut World, volume: &str) -> &'w mut Value {
-    &mut world.named(SourceId::LonghornEngines, &format!("{volume}-e-0"))["status"]
+    &mut world.named(LonghornEngines, &format!("{volume}-e-0"))["status"]
 }
 
 fn only_on(world: &mut World, volume: &str, node: &str) {
-    world
-        .of(SourceId::LonghornReplicas)
-        .retain(|one| one["spec"]["volumeName"] != volume || one["spec"]["nodeID"] == node);
+    world.of(LonghornReplicas).retain(|one| one["spec"]["volumeName"] != volume || one["spec"]["nodeID"] == node);
 }
 
-fn at(case: &mut Case, moment: Moment) {
-    case.moment = moment;
-    case.run = Some(RunContext::default());
-}
-fn start(_: &mut Case) {}
-fn handover(case: &mut Case) {
-    at(case, Moment::Handover);
-}
 fn cordoned_only(case: &mut Case) {
-    at(case, Moment::Handover);
+    at(case, Handover);
     case.strategy = Strategy::CordonOnly;
 }
 
-const TABLE: Table = Table(&GATE, || World::healthy().with_longhorn());
-const PASS: Status = Status::Pass;
-const BLOCK: Status = Status::Block;
 const PASS_MESSAGE: &str = "no running backup or restore involves worker2";
 
 const HEALTHY: &[Row] = &[
-    ("Longhorn without a backup", |_| {}, start, PASS, Reason::Passed, PASS_MESSAGE),
+    ("Longhorn without a backup", same, start, Pass, Passed, PASS_MESSAGE),
     (
         "finished backups and restores",
         |w| {
             for phase in ["Completed", "PartiallyFailed", "Failed", "FailedValidation", "Deleting"] {
-                w.of(SourceId::VeleroBackups).push(velero("Backup", phase));
-                w.of(SourceId::VeleroRestores).push(velero("Restore", phase));
+                w.of(VeleroBackups).push(velero("Backup", phase));
+                w.of(VeleroRestores).push(velero("Restore", phase));
             }
             for state in ["Completed", "Error", "Deleting"] {
-                w.of(SourceId::LonghornBackups).push(longhorn("Backup", state, "pvc-b"));
-                w.of(SourceId::LonghornSystemRestores).push(longhorn("SystemRestore", state, ""));
+                w.of(LonghornBackups).push(longhorn("Backup", state, "pvc-b"));
+                w.of(LonghornSystemRestores).push(longhorn("SystemRestore", state, ""));
             }
             for state in ["Ready", "Error"] {
-                w.of(SourceId::LonghornSystemBackups).push(longhorn("SystemBackup", state, ""));
+                w.of(LonghornSystemBackups).push(longhorn("SystemBackup", state, ""));
             }
             postgres(w, &["worker2"]);
             for (phase, name) in [("completed", "one"), ("failed", "two"), ("walArchivingFailing", "three")] {
                 let mut backup = cnpg(phase);
                 backup["metadata"]["name"] = json!(name);
-                w.of(SourceId::CnpgBackups).push(backup);
+                w.of(CnpgBackups).push(backup);
             }
         },
         start,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         PASS_MESSAGE,
     ),
     (
         "a backup of a volume that is not here",
         |w| {
             only_on(w, "pvc-a", "worker3");
-            w.of(SourceId::LonghornBackups).push(longhorn("Backup", "InProgress", "pvc-a"));
+            w.of(LonghornBackups).push(longhorn("Backup", "InProgress", "pvc-a"));
         },
         start,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         PASS_MESSAGE,
     ),
     (
         "a backup of a volume that is gone",
-        |w| w.of(SourceId::LonghornBackups).push(longhorn("Backup", "", "pvc-gone")),
+        |w| w.of(LonghornBackups).push(longhorn("Backup", "", "pvc-gone")),
         start,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         PASS_MESSAGE,
     ),
     (
         "a backup of a cluster that is elsewhere",
         |w| {
             postgres(w, &["worker1", "worker3"]);
-            w.of(SourceId::CnpgBackups).push(cnpg("running"));
+            w.of(CnpgBackups).push(cnpg("running"));
         },
         start,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         PASS_MESSAGE,
     ),
     (
         "a backup of a cluster that is gone",
         |w| {
             postgres(w, &[]);
-            w.of(SourceId::CnpgClusters).clear();
-            w.of(SourceId::CnpgBackups).push(cnpg("pending"));
+            w.of(CnpgClusters).clear();
+            w.of(CnpgBackups).push(cnpg("pending"));
         },
         start,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         PASS_MESSAGE,
     ),
-    ("a mover on another node", |w| mover(w, "k8upjob", "true", "worker1"), start, PASS, Reason::Passed, PASS_MESSAGE),
+    ("a mover on another node", |w| mover(w, "k8upjob", "true", "worker1"), start, Pass, Passed, PASS_MESSAGE),
     (
         "a mover that is done",
         |w| {
             mover(w, "velero.io/data-upload", "x", "worker2");
-            w.named(SourceId::TargetPods, "mover")["status"]["phase"] = json!("Succeeded");
+            w.named(TargetPods, "mover")["status"]["phase"] = json!("Succeeded");
         },
         start,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         PASS_MESSAGE,
     ),
     (
         "created by another tool",
         |w| mover(w, "app.kubernetes.io/created-by", "a-person", "worker2"),
         start,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         PASS_MESSAGE,
     ),
     (
@@ -183,29 +164,29 @@ const HEALTHY: &[Row] = &[
             engine(w, "pvc-b")["purgeStatus"] = json!({"tcp://worker2:10000": {"isPurging": false}});
         },
         start,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         PASS_MESSAGE,
     ),
     (
         "work on another node",
-        |w| w.of(SourceId::LonghornAttachments).push(longhorn_attachment("pvc-c", "snapshot-controller", "worker3")),
+        |w| w.of(LonghornAttachments).push(longhorn_attachment("pvc-c", "snapshot-controller", "worker3")),
         start,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         PASS_MESSAGE,
     ),
     (
         "handover: Velero is active on other nodes",
         |w| {
-            w.of(SourceId::VeleroBackups).push(velero("Backup", "InProgress"));
-            w.of(SourceId::LonghornSystemBackups).push(longhorn("SystemBackup", "Uploading", ""));
+            w.of(VeleroBackups).push(velero("Backup", "InProgress"));
+            w.of(LonghornSystemBackups).push(longhorn("SystemBackup", "Uploading", ""));
             // A drain leaves a stopped replica on the target.
-            w.of(SourceId::LonghornBackups).push(longhorn("Backup", "InProgress", "pvc-a"));
+            w.of(LonghornBackups).push(longhorn("Backup", "InProgress", "pvc-a"));
         },
         handover,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         PASS_MESSAGE,
     ),
 ];
@@ -213,10 +194,10 @@ const HEALTHY: &[Row] = &[
 const UNHEALTHY: &[Row] = &[
     (
         "Velero backs up",
-        |w| w.of(SourceId::VeleroBackups).push(velero("Backup", "InProgress")),
+        |w| w.of(VeleroBackups).push(velero("Backup", "InProgress")),
         start,
-        BLOCK,
-        Reason::BackupRunning,
+        Block,
+        BackupRunning,
         "Velero backup velero/nightly-inprogress is in progress (InProgress, since 2026-11-30T00:55:00Z)",
     ),
     (
@@ -224,60 +205,60 @@ const UNHEALTHY: &[Row] = &[
         |w| {
             let mut backup = velero("Backup", "New");
             backup.as_object_mut().expect("an object").remove("status");
-            w.of(SourceId::VeleroBackups).push(backup);
+            w.of(VeleroBackups).push(backup);
         },
         start,
-        BLOCK,
-        Reason::BackupRunning,
+        Block,
+        BackupRunning,
         "Velero backup velero/nightly-new is in progress (new, since 2026-11-30T00:50:00Z)",
     ),
     (
         "a phase from a newer Velero",
-        |w| w.of(SourceId::VeleroBackups).push(velero("Backup", "ReadyToStart")),
+        |w| w.of(VeleroBackups).push(velero("Backup", "ReadyToStart")),
         start,
-        BLOCK,
-        Reason::BackupRunning,
+        Block,
+        BackupRunning,
         "is in progress (ReadyToStart",
     ),
     (
         "Velero waits for its plugins",
-        |w| w.of(SourceId::VeleroBackups).push(velero("Backup", "WaitingForPluginOperations")),
+        |w| w.of(VeleroBackups).push(velero("Backup", "WaitingForPluginOperations")),
         start,
-        BLOCK,
-        Reason::BackupRunning,
+        Block,
+        BackupRunning,
         "is in progress (WaitingForPluginOperations",
     ),
     (
         "Velero restores",
-        |w| w.of(SourceId::VeleroRestores).push(velero("Restore", "Finalizing")),
+        |w| w.of(VeleroRestores).push(velero("Restore", "Finalizing")),
         start,
-        BLOCK,
-        Reason::RestoreRunning,
+        Block,
+        RestoreRunning,
         "Velero restore velero/nightly-finalizing is in progress (Finalizing",
     ),
     (
         "a backup of a volume that is attached here",
-        |w| w.of(SourceId::LonghornBackups).push(longhorn("Backup", "InProgress", "pvc-b")),
+        |w| w.of(LonghornBackups).push(longhorn("Backup", "InProgress", "pvc-b")),
         start,
-        BLOCK,
-        Reason::BackupRunning,
+        Block,
+        BackupRunning,
         "Longhorn backup longhorn-system/b-inprogress of volume pvc-b is in progress (InProgress, since \
          2026-11-30T00:50:00Z)",
     ),
     (
         "a backup of a volume with a replica here",
-        |w| w.of(SourceId::LonghornBackups).push(longhorn("Backup", "Pending", "pvc-a")),
+        |w| w.of(LonghornBackups).push(longhorn("Backup", "Pending", "pvc-a")),
         start,
-        BLOCK,
-        Reason::BackupRunning,
+        Block,
+        BackupRunning,
         "of volume pvc-a is in progress (Pending",
     ),
     (
         "a backup without a volume name",
-        |w| w.of(SourceId::LonghornBackups).push(longhorn("Backup", "", "")),
+        |w| w.of(LonghornBackups).push(longhorn("Backup", "", "")),
         start,
-        BLOCK,
-        Reason::BackupRunning,
+        Block,
+        BackupRunning,
         "Longhorn backup longhorn-system/b- is in progress (new",
     ),
     (
@@ -285,70 +266,70 @@ const UNHEALTHY: &[Row] = &[
         |w| {
             let mut backup = longhorn("Backup", "", "");
             backup["metadata"]["labels"] = json!({"backup-volume": "pvc-b"});
-            w.of(SourceId::LonghornBackups).push(backup);
+            w.of(LonghornBackups).push(backup);
         },
         start,
-        BLOCK,
-        Reason::BackupRunning,
+        Block,
+        BackupRunning,
         "of volume pvc-b is in progress (new",
     ),
     (
         "a backup in the engine status",
         |w| engine(w, "pvc-b")["backupStatus"] = json!({"b-1": {"state": "in_progress", "progress": 17}}),
         start,
-        BLOCK,
-        Reason::BackupRunning,
+        Block,
+        BackupRunning,
         "the Longhorn engine of volume pvc-b is creating backup b-1",
     ),
     (
         "a recurring job on the target",
         |w| mover(w, "recurring-job.longhorn.io", "nightly", "worker2"),
         start,
-        BLOCK,
-        Reason::BackupPodOnTarget,
+        Block,
+        BackupPodOnTarget,
         "pod home/mover on worker2 is moving data for a Longhorn recurring job",
     ),
     (
         "snapshots are merged",
         |w| engine(w, "pvc-b")["purgeStatus"] = json!({"tcp://worker2:10000": {"isPurging": true, "progress": 4}}),
         start,
-        BLOCK,
-        Reason::LonghornWorkOnTarget,
+        Block,
+        LonghornWorkOnTarget,
         "Longhorn is purging snapshots of volume pvc-b at tcp://worker2:10000",
     ),
     (
         "a detached volume is backed up from here",
-        |w| w.of(SourceId::LonghornAttachments).push(longhorn_attachment("pvc-c", "backup-controller", "worker2")),
+        |w| w.of(LonghornAttachments).push(longhorn_attachment("pvc-c", "backup-controller", "worker2")),
         start,
-        BLOCK,
-        Reason::LonghornWorkOnTarget,
+        Block,
+        LonghornWorkOnTarget,
         "Longhorn is backing up volume pvc-c on worker2",
     ),
     (
         "a system backup",
-        |w| w.of(SourceId::LonghornSystemBackups).push(longhorn("SystemBackup", "Generating", "")),
+        |w| w.of(LonghornSystemBackups).push(longhorn("SystemBackup", "Generating", "")),
         start,
-        BLOCK,
-        Reason::BackupRunning,
+        Block,
+        BackupRunning,
         "Longhorn systembackup longhorn-system/b-generating is in progress (Generating",
     ),
     (
         "a system restore",
-        |w| w.of(SourceId::LonghornSystemRestores).push(longhorn("SystemRestore", "Restoring", "")),
+        |w| w.of(LonghornSystemRestores).push(longhorn("SystemRestore", "Restoring", "")),
         start,
-        BLOCK,
-        Reason::RestoreRunning,
+        Block,
+        RestoreRunning,
         "Longhorn systemrestore longhorn-system/b-restoring is in progress (Restoring",
     ),
     (
         "a cluster with an instance here is backed up",
         |w| {
             postgres(w, &["worker1", "worker2"]);
-            w.of(SourceId::CnpgBackups).push(cnpg("running"));
+            w.of(CnpgBackups).push(cnpg("running"));
         },
         start,
-        BLOCK,
-        Reason::BackupRunning,
+        Block,
+        BackupRunning,
         "CloudNativePG backup db/pg-nightly of PostgreSQL cluster db/pg is in progress (running, since \
          2026-11-30T00:59:00Z)",
     ),
@@ -356,43 +337,43 @@ const UNHEALTHY: &[Row] = &[
         "VolSync",
         |w| mover(w, "app.kubernetes.io/created-by", "volsync", "worker2"),
         start,
-        BLOCK,
-        Reason::BackupPodOnTarget,
+        Block,
+        BackupPodOnTarget,
         "pod home/mover on worker2 is moving data for VolSync",
     ),
     (
         "k8up",
         |w| mover(w, "k8up.io/type", "backup", "worker2"),
         start,
-        BLOCK,
-        Reason::BackupPodOnTarget,
+        Block,
+        BackupPodOnTarget,
         "pod home/mover on worker2 is moving data for k8up",
     ),
     (
         "handover: the volume is still attached here",
-        |w| w.of(SourceId::LonghornBackups).push(longhorn("Backup", "InProgress", "pvc-b")),
+        |w| w.of(LonghornBackups).push(longhorn("Backup", "InProgress", "pvc-b")),
         handover,
-        BLOCK,
-        Reason::BackupRunning,
+        Block,
+        BackupRunning,
         "of volume pvc-b is in progress",
     ),
     (
         "handover, cordon-only: a mover",
         |w| mover(w, "velero.io/pod-volume-restore", "x", "worker2"),
         cordoned_only,
-        BLOCK,
-        Reason::BackupPodOnTarget,
+        Block,
+        BackupPodOnTarget,
         "pod home/mover on worker2 is moving data for Velero",
     ),
     (
         "handover, cordon-only: a database",
         |w| {
             postgres(w, &["worker2"]);
-            w.of(SourceId::CnpgBackups).push(cnpg("finalizing"));
+            w.of(CnpgBackups).push(cnpg("finalizing"));
         },
         cordoned_only,
-        BLOCK,
-        Reason::BackupRunning,
+        Block,
+        BackupRunning,
         "of PostgreSQL cluster db/pg is in progress (finalizing",
     ),
 ];
@@ -412,129 +393,57 @@ fn two_backups(world: &mut World, running: i64, completed: i64, other: &str) {
     postgres(world, &["worker2"]);
     let mut second = aged(cnpg("completed"), completed);
     second["spec"]["cluster"]["name"] = json!(other);
-    *world.of(SourceId::CnpgBackups) = vec![aged(cnpg("running"), running), second];
+    *world.of(CnpgBackups) = vec![aged(cnpg("running"), running), second];
 }
 
 fn old_mover(world: &mut World, phase: &str) {
     mover(world, "k8upjob", "true", "worker2");
-    let pod = world.named(SourceId::TargetPods, "mover");
+    let pod = world.named(TargetPods, "mover");
     *pod = aged(pod.take(), 73);
     pod["status"]["phase"] = json!(phase);
 }
 
-const WARN: Status = Status::Warn;
-const ABANDONED: Reason = Reason::BackupAbandoned;
+const ABANDONED: Reason = BackupAbandoned;
 
 #[rustfmt::skip]
 const OLD: &[Row] = &[
-    ("cloudnative-pg#7905: overtaken", |w| two_backups(w, 13, 1, "pg"), start, WARN, ABANDONED, "a later backup has completed"),
-    ("overtaken, but recent", |w| two_backups(w, 12, 1, "pg"), start, BLOCK, Reason::BackupRunning, "in progress"),
-    ("the success is earlier", |w| two_backups(w, 30, 31, "pg"), start, BLOCK, Reason::BackupRunning, "in progress"),
-    ("the success is another cluster's", |w| two_backups(w, 30, 1, "other"), start, BLOCK, Reason::BackupRunning, "in progress"),
-    ("Velero at the limit", |w| w.of(SourceId::VeleroBackups).push(aged(velero("Backup", "InProgress"), 72)), start, BLOCK, Reason::BackupRunning, "in progress"),
-    ("Velero backup", |w| w.of(SourceId::VeleroBackups).push(aged(velero("Backup", "InProgress"), 73)), start, WARN, ABANDONED, "within 3d"),
-    ("Velero restore", |w| w.of(SourceId::VeleroRestores).push(aged(velero("Restore", "New"), 73)), start, WARN, ABANDONED, "within 3d"),
-    ("system backup", |w| w.of(SourceId::LonghornSystemBackups).push(aged(longhorn("SystemBackup", "Generating", ""), 73)), start, WARN, ABANDONED, "within 3d"),
-    ("system restore", |w| w.of(SourceId::LonghornSystemRestores).push(aged(longhorn("SystemRestore", "Pending", ""), 73)), start, WARN, ABANDONED, "within 3d"),
-    ("Longhorn, overtaken", |w| w.of(SourceId::LonghornBackups).extend([aged(longhorn("Backup", "Pending", "pvc-b"), 13), longhorn("Backup", "Completed", "pvc-b")]), handover, WARN, ABANDONED, "a later backup"),
-    ("the engine still works on it", |w| { w.of(SourceId::LonghornBackups).push(aged(longhorn("Backup", "InProgress", "pvc-b"), 73)); engine(w, "pvc-b")["backupStatus"] = json!({"b-1": {"state": "in_progress"}}); }, start, BLOCK, Reason::BackupRunning, "is creating backup"),
-    ("a new backup of an old snapshot", |w| { let mut backup = longhorn("Backup", "InProgress", "pvc-b"); backup["status"]["snapshotCreatedAt"] = json!(ago(900_000)); w.of(SourceId::LonghornBackups).push(backup); }, start, BLOCK, Reason::BackupRunning, "in progress"),
-    ("a mover that never started", |w| old_mover(w, "Pending"), start, WARN, ABANDONED, "still Pending"),
-    ("a mover that still runs", |w| old_mover(w, "Running"), start, BLOCK, Reason::BackupPodOnTarget, "is moving data"),
+    ("cloudnative-pg#7905: overtaken", |w| two_backups(w, 13, 1, "pg"), start, Warn, ABANDONED, "a later backup has completed"),
+    ("overtaken, but recent", |w| two_backups(w, 12, 1, "pg"), start, Block, BackupRunning, "in progress"),
+    ("the success is earlier", |w| two_backups(w, 30, 31, "pg"), start, Block, BackupRunning, "in progress"),
+    ("the success is another cluster's", |w| two_backups(w, 30, 1, "other"), start, Block, BackupRunning, "in progress"),
+    ("Velero at the limit", |w| w.of(VeleroBackups).push(aged(velero("Backup", "InProgress"), 72)), start, Block, BackupRunning, "in progress"),
+    ("Velero backup", |w| w.of(VeleroBackups).push(aged(velero("Backup", "InProgress"), 73)), start, Warn, ABANDONED, "within 3d"),
+    ("Velero restore", |w| w.of(VeleroRestores).push(aged(velero("Restore", "New"), 73)), start, Warn, ABANDONED, "within 3d"),
+    ("system backup", |w| w.of(LonghornSystemBackups).push(aged(longhorn("SystemBackup", "Generating", ""), 73)), start, Warn, ABANDONED, "within 3d"),
+    ("system restore", |w| w.of(LonghornSystemRestores).push(aged(longhorn("SystemRestore", "Pending", ""), 73)), start, Warn, ABANDONED, "within 3d"),
+    ("Longhorn, overtaken", |w| w.of(LonghornBackups).extend([aged(longhorn("Backup", "Pending", "pvc-b"), 13), longhorn("Backup", "Completed", "pvc-b")]), handover, Warn, ABANDONED, "a later backup"),
+    ("the engine still works on it", |w| { w.of(LonghornBackups).push(aged(longhorn("Backup", "InProgress", "pvc-b"), 73)); engine(w, "pvc-b")["backupStatus"] = json!({"b-1": {"state": "in_progress"}}); }, start, Block, BackupRunning, "is creating backup"),
+    ("a new backup of an old snapshot", |w| { let mut backup = longhorn("Backup", "InProgress", "pvc-b"); backup["status"]["snapshotCreatedAt"] = json!(ago(900_000)); w.of(LonghornBackups).push(backup); }, start, Block, BackupRunning, "in progress"),
+    ("a mover that never started", |w| old_mover(w, "Pending"), start, Warn, ABANDONED, "still Pending"),
+    ("a mover that still runs", |w| old_mover(w, "Running"), start, Block, BackupPodOnTarget, "is moving data"),
 ];
 
 #[test]
 fn standby_volume_does_not_resolve_by_itself() {
     for (standby, expected) in [(true, SelfResolving::No), (false, SelfResolving::Yes)] {
-        let mut world = world(|w| {
-            w.of(SourceId::LonghornAttachments).push(longhorn_attachment(
-                "pvc-c",
-                "volume-restore-controller",
-                "worker2",
-            ));
-        });
-        let volume = world.named(SourceId::LonghornVolumes, "pvc-c");
+        let mut world = World::healthy().with_longhorn();
+        world.of(LonghornAttachments).push(longhorn_attachment("pvc-c", "volume-restore-controller", "worker2"));
+        let volume = world.named(LonghornVolumes, "pvc-c");
         volume["spec"]["Standby"] = json!(standby);
         volume["status"]["isStandby"] = json!(standby);
         assert_eq!(world.case().evaluate(&GATE).outlook.map(|remediation| remediation.heals), Some(expected));
     }
 }
 
-fn world(mutate: fn(&mut World)) -> World {
-    let mut world = World::healthy().with_longhorn();
-    mutate(&mut world);
-    world
-}
-
-#[test]
-fn blocks_on_operations_that_involve_the_target() {
-    TABLE.check(HEALTHY.iter().chain(UNHEALTHY).chain(OLD));
-    for reason in GATE.reasons {
-        assert!(UNHEALTHY.iter().chain(OLD).any(|row| row.4 == *reason), "{reason}");
-    }
-}
-
-#[test]
-fn not_applicable_without_a_backup_tool() {
-    let finding = World::healthy().case().evaluate(&GATE);
-    assert_eq!((finding.status, finding.reason), (Status::NotApplicable, Reason::NotInstalled), "{finding:?}");
-    let mut pods_only = World::healthy();
-    mover(&mut pods_only, "k8upjob", "true", "worker2");
-    assert_eq!(pods_only.case().evaluate(&GATE).status, Status::Block, "mover pods are detected without any CRD");
-}
-
-/// Mutations that legitimately make the gate pass: the suffix of the description, and the reason.
-const ALLOWED: &[(&str, &str)] = &[
-    ("status.backupStatus deleted", "the map is nullable, and no entry means no backup"),
-    ("status.backupStatus nulled", "the map is nullable, and no entry means no backup"),
-    ("status.backupStatus.b-1 deleted", "no entry means no backup"),
-    ("status.purgeStatus deleted", "the map is nullable, and no entry means no purge"),
-    ("status.purgeStatus nulled", "the map is nullable, and no entry means no purge"),
-    ("status.purgeStatus.tcp://worker2:10000 deleted", "no entry means no purge"),
-    ("spec.attachmentTickets deleted", "the map is nullable, and no ticket means no operation"),
-    ("spec.attachmentTickets nulled", "the map is nullable, and no ticket means no operation"),
-    ("spec.attachmentTickets.backup-controller-1 deleted", "no ticket means no operation"),
-    ("mover: metadata.labels deleted", "only the label identifies the pod"),
-    ("mover: metadata.labels nulled", "only the label identifies the pod"),
-    ("mover: metadata.labels.recurring-job.longhorn.io deleted", "only the label identifies the pod"),
-    ("mover: metadata.labels.app.kubernetes.io/created-by deleted", "only the label identifies the pod"),
-    ("mover: metadata.labels.k8up.io/type deleted", "only the label identifies the pod"),
-    ("mover: metadata.labels.velero.io/pod-volume-restore deleted", "only the label identifies the pod"),
+#[rustfmt::skip]
+const WITHOUT_TOOLS: &[Row] = &[
+    ("no backup tool", same, start, NotApplicable, NotInstalled, ""),
+    ("mover pods are detected without any CRD", |w| mover(w, "k8upjob", "true", "worker2"), start, Block, BackupPodOnTarget, ""),
 ];
 
-#[test]
-fn mutations_do_not_turn_a_block_into_a_pass() {
-    assert_exactly_allowed(&TABLE.survivors(UNHEALTHY), ALLOWED);
-}
-
-#[test]
-fn unreadable_installed_kind_is_unknown() {
-    type Mutation = fn(&mut Case, FailureKind);
-    const ROWS: &[(&str, Mutation)] = &[
-        ("velero backups", |c, kind| c.facts.velero_backups = failed(kind)),
-        ("velero restores", |c, kind| c.facts.velero_restores = failed(kind)),
-        ("longhorn backups", |c, kind| c.facts.longhorn_backups = failed(kind)),
-        ("system backups", |c, kind| c.facts.longhorn_system_backups = failed(kind)),
-        ("system restores", |c, kind| c.facts.longhorn_system_restores = failed(kind)),
-        ("volumes", |c, kind| c.facts.longhorn_volumes = failed(kind)),
-        ("replicas", |c, kind| c.facts.longhorn_replicas = failed(kind)),
-        ("engines", |c, kind| c.facts.longhorn_engines = failed(kind)),
-        ("attachments", |c, kind| c.facts.longhorn_attachments = failed(kind)),
-        ("cnpg backups", |c, kind| c.facts.cnpg_backups = failed(kind)),
-        ("cnpg clusters", |c, kind| c.facts.cnpg_clusters = failed(kind)),
-        ("cnpg pods", |c, kind| c.facts.cnpg_pods = failed(kind)),
-        ("pods", |c, kind| c.facts.target_pods = failed(kind)),
-    ];
-    for (name, mutate) in ROWS {
-        for kind in FailureKind::ALL {
-            let mut case = world(|w| {
-                postgres(w, &["worker1"]);
-                w.of(SourceId::CnpgBackups).push(cnpg("running"));
-            })
-            .case();
-            assert_eq!(case.evaluate(&GATE).status, Status::Pass, "{name}");
-            mutate(&mut case, *kind);
-            assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "{name} {kind}");
-        }
-    }
+pub(in crate::gates) fn tables() -> Vec<Table> {
+    vec![
+        Table::new(|| World::healthy().with_longhorn(), &[HEALTHY, UNHEALTHY, OLD].concat()),
+        Table::new(World::healthy, WITHOUT_TOOLS),
+    ]
 }

@@ -1,14 +1,8 @@
 //! Tests for gate `control`.
 
-use serde_json::{Value, json};
-
 use super::GATE;
-use crate::api::{Moment, Reason, Status, Trigger};
 use crate::config::Mode;
-use crate::facts::{FailureKind, Observation};
-use crate::gates::RunContext;
-use crate::gates::testing::mutation;
-use crate::gates::testing::{Case, ago, good, known, node, now};
+use crate::gates::testing::prelude::*;
 
 /// A node that was verified after its current boot.
 fn verified_node(name: &str) -> Value {
@@ -22,18 +16,19 @@ fn with(mut document: Value, annotation: &str, text: &str) -> Value {
     document
 }
 
+fn world() -> World {
+    let mut world = World::healthy();
+    world.set(Nodes, &NODES.map(verified_node));
+    world
+}
+
 fn case(moment: Moment) -> Case {
-    let mut case = Case { moment, ..Case::default() };
-    target(&mut case, verified_node("worker2"));
-    case.facts.config_maps = good(&[]);
-    case.facts.maintenances = good(&[]);
-    case.facts.maintenance_reports = good(&[]);
-    case
+    Case { moment, ..world().case() }
 }
 
 /// Replaces `worker2` with this document.
-fn target(case: &mut Case, document: Value) {
-    case.facts.nodes = known(&[verified_node("worker1"), document, verified_node("worker3")]);
+fn target(world: &mut World, document: Value) {
+    *world.named(Nodes, "worker2") = document;
 }
 
 fn config_map(namespace: &str, name: &str, data: &Value) -> Value {
@@ -48,8 +43,8 @@ fn halt_document() -> Value {
     json!({"by": "anna", "reason": "new switch", "since": ago(7_200), "until": null})
 }
 
-fn hold(case: &mut Case, text: &str) {
-    target(case, with(verified_node("worker2"), "maint.dev/hold", text));
+fn hold(world: &mut World, text: &str) {
+    target(world, with(verified_node("worker2"), "maint.dev/hold", text));
 }
 
 fn report(name: &str, kind: &str, seconds: i64, verdict: Option<&str>) -> Value {
@@ -57,137 +52,32 @@ fn report(name: &str, kind: &str, seconds: i64, verdict: Option<&str>) -> Value 
     json!({"metadata": {"name": name, "creationTimestamp": ago(seconds)}, "spec": {"kind": kind}, "status": status})
 }
 
-type Row = (&'static str, fn(&mut Case), Status, Reason, &'static str);
-
-fn check(moments: &[Moment], rows: &[Row]) {
-    for moment in moments {
-        for (row, mutate, status, reason, message) in rows {
-            let mut case = case(*moment);
-            mutate(&mut case);
-            let finding = case.evaluate(&GATE);
-            assert_eq!((finding.status, finding.reason), (*status, *reason), "{row} at {moment}: {finding:?}");
-            assert!(finding.message.contains(message), "{row} at {moment}: {}", finding.message);
-        }
-    }
+fn halts() -> Table {
+    #[rustfmt::skip]
+    let rows: &[Row] = &[
+        ("no ConfigMap", same, start, Pass, Passed, "not halted, and node worker2 is not on hold"),
+        ("a ConfigMap without the key", |w| w.set(ConfigMaps, &[config_map("maint", "maint-control", &json!({}))]), start, Pass, Passed, "not halted"),
+        ("halted", |w| w.set(ConfigMaps, &[halt(&halt_document().to_string())]), start, Block, Halted, "anna halted maint at 2026-11-29T23:00:00Z until `maint unhalt`: new switch; "),
+        ("halted until later", |w| { let text = json!({"by": "anna", "reason": "x", "since": ago(7_200), "until": ago(-1)}).to_string(); w.set(ConfigMaps, &[halt(&text)]); }, start, Block, Halted, "until 2026-11-30T01:00:01Z: x"),
+        ("expires this second", |w| { let text = json!({"by": "anna", "reason": "x", "since": ago(7_200), "until": ago(0)}).to_string(); w.set(ConfigMaps, &[halt(&text)]); }, start, Pass, Passed, "not halted"),
+        ("the ConfigMap of another namespace", |w| { let data = json!({"halt": halt_document().to_string()}); w.set(ConfigMaps, &[config_map("other", "maint-control", &data)]); }, start, Pass, Passed, "not halted"),
+        ("another maint ConfigMap", |w| { let data = json!({"halt": halt_document().to_string()}); w.set(ConfigMaps, &[config_map("maint", "maint-state", &data)]); }, start, Pass, Passed, "not halted"),
+        ("the configured namespace", |w| { let data = json!({"halt": halt_document().to_string()}); w.set(ConfigMaps, &[config_map("night", "maint-control", &data)]); }, |c| c.settings.namespace = "night".into(), Block, Halted, "anna halted maint"),
+        ("typed by hand", |w| w.set(ConfigMaps, &[halt("true")]), start, Unknown, ObservationMalformed, "ConfigMap maint/maint-control: data.halt is not a valid halt document: expected a JSON object"),
+        ("failed", same, |c| c.facts.config_maps = Observation::Failed { kind: FailureKind::Forbidden, detail: "403".into(), at: now() }, Unknown, ObservationFailed, "cannot read config-maps (forbidden): 403"),
+        ("not queried", same, |c| c.facts.config_maps = Observation::NotAsked, Unknown, NotAsked, "no data for config-maps: not queried"),
+        ("absent: built in", same, |c| c.facts.config_maps = Observation::Absent { at: now() }, Unknown, ObservationFailed, "built in"),
+        ("stale", same, |c| c.now = now() + jiff::SignedDuration::from_secs(31), Unknown, ObservationStale, "data for config-maps is stale: 31s old"),
+    ];
+    Table::new(world, rows).at(GATE.moments)
 }
 
 #[test]
-fn halt_blocks_at_every_moment() {
-    use {
-        Reason::Halted, Reason::ObservationFailed, Reason::ObservationMalformed, Status::Block, Status::Pass,
-        Status::Unknown,
-    };
-    let rows: [Row; 13] = [
-        ("no ConfigMap", |_| {}, Pass, Reason::Passed, "not halted, and node worker2 is not on hold"),
-        (
-            "a ConfigMap without the key",
-            |c| c.facts.config_maps = good(&[config_map("maint", "maint-control", &json!({}))]),
-            Pass,
-            Reason::Passed,
-            "not halted",
-        ),
-        (
-            "halted",
-            |c| c.facts.config_maps = good(&[halt(&halt_document().to_string())]),
-            Block,
-            Halted,
-            "anna halted maint at 2026-11-29T23:00:00Z until `maint unhalt`: new switch; ",
-        ),
-        (
-            "halted until later",
-            |c| {
-                let text = json!({"by": "anna", "reason": "x", "since": ago(7_200), "until": ago(-1)}).to_string();
-                c.facts.config_maps = good(&[halt(&text)]);
-            },
-            Block,
-            Halted,
-            "until 2026-11-30T01:00:01Z: x",
-        ),
-        (
-            "expires this second",
-            |c| {
-                let text = json!({"by": "anna", "reason": "x", "since": ago(7_200), "until": ago(0)}).to_string();
-                c.facts.config_maps = good(&[halt(&text)]);
-            },
-            Pass,
-            Reason::Passed,
-            "not halted",
-        ),
-        (
-            "the ConfigMap of another namespace",
-            |c| {
-                let data = json!({"halt": halt_document().to_string()});
-                c.facts.config_maps = good(&[config_map("other", "maint-control", &data)]);
-            },
-            Pass,
-            Reason::Passed,
-            "not halted",
-        ),
-        (
-            "another maint ConfigMap",
-            |c| {
-                let data = json!({"halt": halt_document().to_string()});
-                c.facts.config_maps = good(&[config_map("maint", "maint-state", &data)]);
-            },
-            Pass,
-            Reason::Passed,
-            "not halted",
-        ),
-        (
-            "the configured namespace",
-            |c| {
-                c.settings.namespace = "night".into();
-                let data = json!({"halt": halt_document().to_string()});
-                c.facts.config_maps = good(&[config_map("night", "maint-control", &data)]);
-            },
-            Block,
-            Halted,
-            "anna halted maint",
-        ),
-        (
-            "typed by hand",
-            |c| c.facts.config_maps = good(&[halt("true")]),
-            Unknown,
-            ObservationMalformed,
-            "ConfigMap maint/maint-control: data.halt is not a valid halt document: expected a JSON object",
-        ),
-        (
-            "failed",
-            |c| {
-                c.facts.config_maps =
-                    Observation::Failed { kind: FailureKind::Forbidden, detail: "403".into(), at: now() }
-            },
-            Unknown,
-            ObservationFailed,
-            "cannot read config-maps (forbidden): 403",
-        ),
-        (
-            "not queried",
-            |c| c.facts.config_maps = Observation::NotAsked,
-            Unknown,
-            Reason::NotAsked,
-            "no data for config-maps: not queried",
-        ),
-        (
-            "absent: built in",
-            |c| c.facts.config_maps = Observation::Absent { at: now() },
-            Unknown,
-            ObservationFailed,
-            "built in",
-        ),
-        (
-            "stale",
-            |c| c.now = now() + jiff::SignedDuration::from_secs(31),
-            Unknown,
-            Reason::ObservationStale,
-            "data for config-maps is stale: 31s old",
-        ),
-    ];
-    check(GATE.moments, &rows);
+fn halt_says_what_it_stops() {
     for (moment, end) in [
-        (Moment::Start, "; no run starts"),
-        (Moment::Handover, "; evictions and the reboot are paused"),
-        (Moment::Verify, "; the run keeps observing but makes no changes"),
+        (Start, "; no run starts"),
+        (Handover, "; evictions and the reboot are paused"),
+        (Verify, "; the run keeps observing but makes no changes"),
     ] {
         let mut case = case(moment);
         case.facts.config_maps = good(&[halt(&halt_document().to_string())]);
@@ -197,328 +87,95 @@ fn halt_blocks_at_every_moment() {
     }
 }
 
-#[test]
-fn hold_blocks_its_node_at_every_moment() {
-    use {Reason::NodeOnHold, Status::Block};
-    let rows: [Row; 6] = [
-        (
-            "held",
-            |c| hold(c, r#"{"by":"anna","reason":"disk swap"}"#),
-            Block,
-            NodeOnHold,
-            "anna put node worker2 on hold until `maint release worker2`: disk swap",
-        ),
-        (
-            "held until later",
-            |c| hold(c, &json!({"by": "anna", "reason": "x", "until": ago(-60)}).to_string()),
-            Block,
-            NodeOnHold,
-            "anna put node worker2 on hold until 2026-11-30T01:01:00Z: x",
-        ),
-        (
-            "expired",
-            |c| hold(c, &json!({"by": "anna", "reason": "x", "until": ago(1)}).to_string()),
-            Status::Pass,
-            Reason::Passed,
-            "not on hold",
-        ),
-        (
-            "another node's hold",
-            |c| {
-                let other = with(verified_node("worker1"), "maint.dev/hold", r#"{"by":"anna","reason":"x"}"#);
-                c.facts.nodes = good(&[other, verified_node("worker2"), verified_node("worker3")]);
-            },
-            Status::Pass,
-            Reason::Passed,
-            "not on hold",
-        ),
-        (
-            "typed by hand",
-            |c| hold(c, "yes"),
-            Status::Unknown,
-            Reason::ObservationMalformed,
-            "Node worker2: metadata.annotations[maint.dev/hold] is not a valid hold document",
-        ),
-        (
-            "nodes failed",
-            |c| c.facts.nodes = Observation::Failed { kind: FailureKind::Timeout, detail: "5 s".into(), at: now() },
-            Status::Unknown,
-            Reason::ObservationFailed,
-            "cannot read nodes (timeout)",
-        ),
+fn holds() -> Table {
+    #[rustfmt::skip]
+    let rows: &[Row] = &[
+        ("held", |w| hold(w, r#"{"by":"anna","reason":"disk swap"}"#), start, Block, NodeOnHold, "anna put node worker2 on hold until `maint release worker2`: disk swap"),
+        ("held until later", |w| hold(w, &json!({"by": "anna", "reason": "x", "until": ago(-60)}).to_string()), start, Block, NodeOnHold, "anna put node worker2 on hold until 2026-11-30T01:01:00Z: x"),
+        ("expired", |w| hold(w, &json!({"by": "anna", "reason": "x", "until": ago(1)}).to_string()), start, Pass, Passed, "not on hold"),
+        ("another node's hold", |w| { let other = with(verified_node("worker1"), "maint.dev/hold", r#"{"by":"anna","reason":"x"}"#); w.set(Nodes, &[other, verified_node("worker2"), verified_node("worker3")]); }, start, Pass, Passed, "not on hold"),
+        ("typed by hand", |w| hold(w, "yes"), start, Unknown, ObservationMalformed, "Node worker2: metadata.annotations[maint.dev/hold] is not a valid hold document"),
+        ("nodes failed", same, |c| c.facts.nodes = Observation::Failed { kind: FailureKind::Timeout, detail: "5 s".into(), at: now() }, Unknown, ObservationFailed, "cannot read nodes (timeout)"),
     ];
-    check(GATE.moments, &rows);
+    Table::new(world, rows).at(GATE.moments)
+}
+
+fn post_checks() -> Table {
+    #[rustfmt::skip]
+    let rows: &[Row] = &[
+        ("none yet", same, start, Pass, Passed, "no post-check is failing or running"),
+        ("no CRD", same, |c| c.facts.maintenance_reports = Observation::Absent { at: now() }, Pass, Passed, "no post-check"),
+        ("clear", |w| w.set(MaintenanceReports, &[report("p", "post-check", 60, Some("clear"))]), start, Pass, Passed, "no post-check"),
+        ("blocked", |w| w.set(MaintenanceReports, &[report("p", "post-check", 60, Some("blocked"))]), start, Block, PostCheckRed, "a post-check is blocked; run `maint report p` for details"),
+        ("an unknown verdict fails", |w| w.set(MaintenanceReports, &[report("p", "post-check", 60, Some("unknown"))]), start, Block, PostCheckRed, "is unknown"),
+        ("an unrecognized verdict fails", |w| w.set(MaintenanceReports, &[report("p", "post-check", 60, Some("Clear"))]), start, Block, PostCheckRed, "is Clear"),
+        ("running", |w| w.set(MaintenanceReports, &[report("p", "post-check", 60, None)]), start, Block, PostCheckRunning, "a post-check is running; run `maint report p` for details"),
+        ("a later clear post-check does not supersede others", |w| w.set(MaintenanceReports, &[report("new", "post-check", 60, Some("clear")), report("old", "post-check", 600, Some("blocked")), report("older", "post-check", 6_000, None)]), start, Block, PostCheckRed, "is blocked"),
+        ("the worse of two from the same second", |w| w.set(MaintenanceReports, &[report("a", "post-check", 60, Some("clear")), report("b", "post-check", 60, Some("blocked"))]), start, Block, PostCheckRed, "maint report b"),
+        ("window reports are ignored", |w| w.set(MaintenanceReports, &[report("w", "window", 60, Some("blocked"))]), start, Pass, Passed, "no post-check"),
+        ("failed", same, |c| c.facts.maintenance_reports = Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() }, Unknown, ObservationFailed, "cannot read maintenance-reports (server): 500"),
+        ("malformed", |w| w.set(MaintenanceReports, &[json!({"metadata": {"name": "p"}, "spec": {"kind": "post-check"}})]), start, Unknown, ObservationMalformed, "MaintenanceReport p: metadata.creationTimestamp is missing"),
+    ];
+    Table::new(world, rows)
 }
 
 #[test]
-fn post_checks() {
-    use Reason::{PostCheckRed, PostCheckRunning};
-    use Status::{Block, Pass, Unknown};
-    let rows: [Row; 12] = [
-        ("none yet", |_| {}, Pass, Reason::Passed, "no post-check is failing or running"),
-        (
-            "no CRD",
-            |c| c.facts.maintenance_reports = Observation::Absent { at: now() },
-            Pass,
-            Reason::Passed,
-            "no post-check",
-        ),
-        (
-            "clear",
-            |c| c.facts.maintenance_reports = good(&[report("p", "post-check", 60, Some("clear"))]),
-            Pass,
-            Reason::Passed,
-            "no post-check",
-        ),
-        (
-            "blocked",
-            |c| c.facts.maintenance_reports = good(&[report("p", "post-check", 60, Some("blocked"))]),
-            Block,
-            PostCheckRed,
-            "a post-check is blocked; run `maint report p` for details",
-        ),
-        (
-            "an unknown verdict fails",
-            |c| c.facts.maintenance_reports = good(&[report("p", "post-check", 60, Some("unknown"))]),
-            Block,
-            PostCheckRed,
-            "is unknown",
-        ),
-        (
-            "an unrecognized verdict fails",
-            |c| c.facts.maintenance_reports = good(&[report("p", "post-check", 60, Some("Clear"))]),
-            Block,
-            PostCheckRed,
-            "is Clear",
-        ),
-        (
-            "running",
-            |c| c.facts.maintenance_reports = good(&[report("p", "post-check", 60, None)]),
-            Block,
-            PostCheckRunning,
-            "a post-check is running; run `maint report p` for details",
-        ),
-        (
-            "a later clear post-check does not supersede others",
-            |c| {
-                c.facts.maintenance_reports = good(&[
-                    report("new", "post-check", 60, Some("clear")),
-                    report("old", "post-check", 600, Some("blocked")),
-                    report("older", "post-check", 6_000, None),
-                ]);
-            },
-            Block,
-            PostCheckRed,
-            "is blocked",
-        ),
-        (
-            "the worse of two from the same second",
-            |c| {
-                c.facts.maintenance_reports = good(&[
-                    report("a", "post-check", 60, Some("clear")),
-                    report("b", "post-check", 60, Some("blocked")),
-                ]);
-            },
-            Block,
-            PostCheckRed,
-            "maint report b",
-        ),
-        (
-            "window reports are ignored",
-            |c| c.facts.maintenance_reports = good(&[report("w", "window", 60, Some("blocked"))]),
-            Pass,
-            Reason::Passed,
-            "no post-check",
-        ),
-        (
-            "failed",
-            |c| {
-                c.facts.maintenance_reports =
-                    Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() };
-            },
-            Unknown,
-            Reason::ObservationFailed,
-            "cannot read maintenance-reports (server): 500",
-        ),
-        (
-            "malformed",
-            |c| {
-                c.facts.maintenance_reports =
-                    known(&[json!({"metadata": {"name": "p"}, "spec": {"kind": "post-check"}})]);
-            },
-            Unknown,
-            Reason::ObservationMalformed,
-            "MaintenanceReport p: metadata.creationTimestamp is missing",
-        ),
-    ];
-    check(&[Moment::Start], &rows);
-
-    let mut later = case(Moment::Verify);
+fn post_checks_block_only_the_start() {
+    let mut later = case(Verify);
     later.facts.maintenance_reports = good(&[report("p", "post-check", 60, Some("blocked"))]);
-    assert_eq!(later.evaluate(&GATE).status, Status::Pass, "checked at start only");
+    assert_eq!(later.evaluate(&GATE).status, Pass, "checked at start only");
 }
 
-#[test]
-fn warns_about_unverified_nodes() {
-    use {Reason::PostCheckMissing, Status::Warn};
-    let rows: [Row; 7] = [
-        (
-            "another boot",
-            |c| {
-                target(
-                    c,
-                    with(node("worker2"), "maint.dev/proven", &json!({"bootID": "old", "at": ago(99)}).to_string()),
-                );
-            },
-            Warn,
-            PostCheckMissing,
-            "node worker2 has rebooted since it was last verified (2026-11-30T00:58:21Z)",
-        ),
-        (
-            "never verified",
-            |c| target(c, node("worker2")),
-            Warn,
-            PostCheckMissing,
-            "Node worker2 has never been verified by a run or a post-check",
-        ),
-        (
-            "no node was ever verified: one warning",
-            |c| c.facts.nodes = good(&["worker1", "worker2", "worker3"].map(node)),
-            Warn,
-            PostCheckMissing,
-            "3 nodes have never been verified by a run or a post-check",
-        ),
-        (
-            "in flight",
-            |c| {
-                target(c, node("worker2"));
-                c.facts.maintenances = good(&[json!({
-                    "metadata": {"name": "r"}, "spec": {"nodeName": "worker2"}, "status": {"phase": "Verifying"},
-                })]);
-            },
-            Status::Pass,
-            Reason::Passed,
-            "not halted",
-        ),
-        (
-            "pending is not in flight",
-            |c| {
-                target(c, node("worker2"));
-                c.facts.maintenances = good(&[json!({"metadata": {"name": "r"}, "spec": {"nodeName": "worker2"}})]);
-            },
-            Warn,
-            PostCheckMissing,
-            "never been verified",
-        ),
-        (
-            "typed by hand",
-            |c| target(c, with(node("worker2"), "maint.dev/proven", "boot-worker2")),
-            Status::Unknown,
-            Reason::ObservationMalformed,
-            "Node worker2: metadata.annotations[maint.dev/proven] is not a valid proven document",
-        ),
-        (
-            "reading Maintenances failed",
-            |c| {
-                c.facts.maintenances =
-                    Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() }
-            },
-            Status::Unknown,
-            Reason::ObservationFailed,
-            "cannot read maintenances (server): 500",
-        ),
+fn unverified_nodes() -> Table {
+    #[rustfmt::skip]
+    let rows: &[Row] = &[
+        ("another boot", |w| target(w, with(node("worker2"), "maint.dev/proven", &json!({"bootID": "old", "at": ago(99)}).to_string())), start, Warn, PostCheckMissing, "node worker2 has rebooted since it was last verified (2026-11-30T00:58:21Z)"),
+        ("never verified", |w| target(w, node("worker2")), start, Warn, PostCheckMissing, "Node worker2 has never been verified by a run or a post-check"),
+        ("no node was ever verified: one warning", |w| w.set(Nodes, &["worker1", "worker2", "worker3"].map(node)), start, Warn, PostCheckMissing, "3 nodes have never been verified by a run or a post-check"),
+        ("in flight", |w| { target(w, node("worker2")); w.set(Maintenances, &[json!({ "metadata": {"name": "r"}, "spec": {"nodeName": "worker2"}, "status": {"phase": "Verifying"} })]); }, start, Pass, Passed, "not halted"),
+        ("pending is not in flight", |w| { target(w, node("worker2")); w.set(Maintenances, &[json!({"metadata": {"name": "r"}, "spec": {"nodeName": "worker2"}})]); }, start, Warn, PostCheckMissing, "never been verified"),
+        ("typed by hand", |w| target(w, with(node("worker2"), "maint.dev/proven", "boot-worker2")), start, Unknown, ObservationMalformed, "Node worker2: metadata.annotations[maint.dev/proven] is not a valid proven document"),
+        ("reading Maintenances failed", same, |c| c.facts.maintenances = Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() }, Unknown, ObservationFailed, "cannot read maintenances (server): 500"),
     ];
-    check(&[Moment::Start], &rows);
+    Table::new(world, rows)
 }
 
-#[test]
-fn the_leader_on_the_target() {
-    let rows = [(None, Status::Pass), (Some(false), Status::Pass), (Some(true), Status::Block)];
-    for (leader_on_target, status) in rows {
-        let mut case = case(Moment::Start);
-        case.run = Some(RunContext { leader_on_target, ..RunContext::default() });
-        let finding = case.evaluate(&GATE);
-        assert_eq!(finding.status, status, "{leader_on_target:?}: {finding:?}");
-        if status == Status::Block {
-            assert_eq!(finding.reason, Reason::LeaderOnTarget);
-            assert_eq!(
-                finding.message,
-                "the maint leader runs on node worker2, and no replica on another node is Ready or took over \
-                 the released Lease"
-            );
-        }
-    }
+fn leader_on_target(case: &mut Case, leader_on_target: Option<bool>) {
+    case.run = Some(RunContext { leader_on_target, ..RunContext::default() });
 }
 
-#[test]
-fn mutations_do_not_turn_a_block_into_a_pass() {
-    let with_map = |document: &Value| {
-        let mut case = case(Moment::Start);
-        case.facts.config_maps = known(std::slice::from_ref(document));
-        case.evaluate(&GATE)
-    };
-    // A missing key means no halt, because `maint unhalt` deletes it.
-    mutation::check(
-        &halt(&halt_document().to_string()),
-        &["/data deleted", "/data nulled", "/data/halt deleted"],
-        with_map,
-    );
-    mutation::check(&halt_document(), &[], |document| with_map(&halt(&document.to_string())));
-
-    let with_hold = |document: &Value| {
-        let mut case = case(Moment::Start);
-        hold(&mut case, &document.to_string());
-        case.evaluate(&GATE)
-    };
-    mutation::check(&json!({"by": "anna", "reason": "x", "until": ago(-60)}), &[], with_hold);
-
-    let with_report = |document: &Value| {
-        let mut case = case(Moment::Start);
-        case.facts.maintenance_reports = known(std::slice::from_ref(document));
-        case.evaluate(&GATE)
-    };
-    mutation::check(&report("p", "post-check", 60, Some("blocked")), &[], with_report);
-    mutation::check(&report("p", "post-check", 60, None), &[], with_report);
+fn run_in(case: &mut Case, mode: Mode) {
+    (case.settings.mode, case.run) = (mode, Some(RunContext::default()));
 }
 
-#[test]
-fn observe_mode_blocks_unattended_starts() {
-    let rows = [
-        ("auto", Mode::Auto, Trigger::Unattended, true, Moment::Start, Status::Pass),
-        ("observe", Mode::Observe, Trigger::Unattended, true, Moment::Start, Status::Block),
-        ("observe, without a run", Mode::Observe, Trigger::Unattended, false, Moment::Start, Status::Warn),
-        ("observe, manual", Mode::Observe, Trigger::Manual, true, Moment::Start, Status::Pass),
-        ("observe, while it runs", Mode::Observe, Trigger::Unattended, true, Moment::Cordoned, Status::Pass),
-        ("observe, at hand-over", Mode::Observe, Trigger::Unattended, true, Moment::Handover, Status::Pass),
-    ];
-    for (row, mode, trigger, run, moment, status) in rows {
-        let mut case = Case { trigger, ..case(moment) };
-        case.settings.mode = mode;
-        case.run = run.then(RunContext::default);
-        let finding = case.evaluate(&GATE);
-        let reason = if status == Status::Pass { Reason::Passed } else { Reason::ObserveMode };
-        assert_eq!((finding.status, finding.reason), (status, reason), "{row}: {finding:?}");
-    }
+/// Mode approve, with a run that is approved or not.
+fn approve(case: &mut Case, run: Option<bool>) {
+    case.settings.mode = Mode::Approve;
+    case.run = run.map(|is_approved| RunContext { is_approved, ..RunContext::default() });
 }
 
-#[test]
-fn approve_mode_blocks_unattended_starts_without_an_approval() {
-    // Whether the run is approved, whether the stored request is, and the status.
-    let rows = [
-        (Some(false), true, Status::Block),
-        (Some(true), false, Status::Pass),
-        (None, false, Status::Warn),
-        (None, true, Status::Pass),
-    ];
-    for (run, stored, status) in rows {
-        let mut case = Case { trigger: Trigger::Unattended, ..case(Moment::Start) };
-        case.settings.mode = Mode::Approve;
-        case.run = run.map(|is_approved| RunContext { is_approved, ..RunContext::default() });
-        case.facts.maintenances = good(&[json!({
-            "metadata": {"name": "r"}, "spec": {"nodeName": "worker2"}, "status": {"approval": {"valid": stored}},
-        })]);
-        let finding = case.evaluate(&GATE);
-        let reason = if status == Status::Pass { Reason::Passed } else { Reason::ApprovalRequired };
-        assert_eq!((finding.status, finding.reason), (status, reason), "{run:?} {stored}: {finding:?}");
-    }
+fn request(world: &mut World, is_approved: bool) {
+    let status = json!({"approval": {"valid": is_approved}});
+    world.set(Maintenances, &[json!({"metadata": {"name": "r"}, "spec": {"nodeName": "worker2"}, "status": status})]);
+}
+
+#[rustfmt::skip]
+const SERVICE: &[Row] = &[
+    ("the leader was not checked", same, |c| leader_on_target(c, None), Pass, Passed, ""),
+    ("the leader is elsewhere", same, |c| leader_on_target(c, Some(false)), Pass, Passed, ""),
+    ("the leader is on the target", same, |c| leader_on_target(c, Some(true)), Block, LeaderOnTarget, "the maint leader runs on node worker2, and no replica on another node is Ready or took over the released Lease"),
+    ("auto", same, |c| run_in(c, Mode::Auto), Pass, Passed, ""),
+    ("observe", same, |c| run_in(c, Mode::Observe), Block, ObserveMode, ""),
+    ("observe, without a run", same, |c| c.settings.mode = Mode::Observe, Warn, ObserveMode, ""),
+    ("observe, manual", same, |c| { run_in(c, Mode::Observe); c.trigger = Trigger::Manual; }, Pass, Passed, ""),
+    ("observe, while it runs", same, |c| { run_in(c, Mode::Observe); c.moment = Cordoned; }, Pass, Passed, ""),
+    ("observe, at hand-over", same, |c| { run_in(c, Mode::Observe); c.moment = Handover; }, Pass, Passed, ""),
+    ("only the stored request is approved", |w| request(w, true), |c| approve(c, Some(false)), Block, ApprovalRequired, ""),
+    ("only the run is approved", |w| request(w, false), |c| approve(c, Some(true)), Pass, Passed, ""),
+    ("no run and no approval", |w| request(w, false), |c| approve(c, None), Warn, ApprovalRequired, ""),
+    ("no run and an approved request", |w| request(w, true), |c| approve(c, None), Pass, Passed, ""),
+];
+
+pub(in crate::gates) fn tables() -> Vec<Table> {
+    vec![halts(), holds(), post_checks(), unverified_nodes(), Table::new(world, SERVICE)]
 }

@@ -1,14 +1,6 @@
 //! Tests for gate `disruption-budgets`.
 
-use serde_json::{Value, json};
-
-use super::super::testing::table::{Row, Table, failed};
-use super::super::testing::{Case, World, ago, kured_daemon_set, survivors};
-use super::GATE;
-use crate::api::SourceId::{DaemonSets, Nodes, OtherPods, PersistentVolumes, PodDisruptionBudgets, TargetPods};
-use crate::api::{Reason, Status, Strategy};
-use crate::facts::{FailureKind, Observation};
-use crate::testing::{budget, daemon, daemon_set, pod};
+use crate::gates::testing::prelude::*;
 
 /// Two of three pods are on the node, and the budget allows one eviction at a time.
 fn world() -> World {
@@ -18,21 +10,15 @@ fn world() -> World {
     world
 }
 
-const TABLE: Table = Table(&GATE, world);
-
-fn same(_: &mut World) {}
-fn start(_: &mut Case) {}
-
-#[test]
-fn permanent_budgets_block_and_exhausted_budgets_warn() {
-    let rows: [Row; 13] = [
-        ("one at a time", same, start, Status::Pass, Reason::Passed, "worker2 has 2 pods to evict in 1 wave"),
+fn budgets() -> Table {
+    let rows: &[Row] = &[
+        ("one at a time", same, start, Pass, Passed, "worker2 has 2 pods to evict in 1 wave"),
         (
             "minAvailable equals the replica count",
             |w| w.of(PodDisruptionBudgets)[0] = budget("web", 3, 3, 3),
             start,
-            Status::Block,
-            Reason::DisruptionBudgetPermanent,
+            Block,
+            DisruptionBudgetPermanent,
             "budget shop/web: ",
         ),
         (
@@ -43,16 +29,16 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
                 w.of(PodDisruptionBudgets).push(second);
             },
             start,
-            Status::Block,
-            Reason::DisruptionBudgetsOverlap,
+            Block,
+            DisruptionBudgetsOverlap,
             "shop/web-a has more than one budget (shop/web, shop/all)",
         ),
         (
             "a pod elsewhere is not Ready: for now",
             |w| w.of(PodDisruptionBudgets)[0] = budget("web", 2, 2, 3),
             start,
-            Status::Warn,
-            Reason::DisruptionBudgetExhausted,
+            Warn,
+            DisruptionBudgetExhausted,
             "budget shop/web: ",
         ),
         (
@@ -63,8 +49,8 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
                 one["status"]["conditions"] = json!([{"type": "DisruptionAllowed", "status": "False", "reason": "SyncFailed", "message": "foos.example.com does not implement the scale subresource"}]);
             },
             start,
-            Status::Block,
-            Reason::DisruptionBudgetPermanent,
+            Block,
+            DisruptionBudgetPermanent,
             "scale subresource",
         ),
         (
@@ -75,8 +61,8 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
                 w.of(PodDisruptionBudgets)[0] = other;
             },
             start,
-            Status::Pass,
-            Reason::Passed,
+            Pass,
+            Passed,
             "worker2 has 2 pods to evict",
         ),
         (
@@ -87,8 +73,8 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
                 w.of(PodDisruptionBudgets)[0] = budget("web", 3, 3, 3);
             },
             start,
-            Status::Pass,
-            Reason::Passed,
+            Pass,
+            Passed,
             "worker2 has nothing to drain",
         ),
         (
@@ -100,82 +86,36 @@ fn permanent_budgets_block_and_exhausted_budgets_warn() {
                 w.of(PodDisruptionBudgets)[0] = budget("web", 3, 3, 3);
             },
             start,
-            Status::Pass,
-            Reason::Passed,
+            Pass,
+            Passed,
             "worker2 has nothing to drain",
         ),
         (
             "cordon-only",
             |w| w.of(PodDisruptionBudgets)[0] = budget("web", 3, 3, 3),
             |case| case.strategy = Strategy::CordonOnly,
-            Status::NotApplicable,
-            Reason::Passed,
+            NotApplicable,
+            Passed,
             "cordon-only evicts no pod",
-        ),
-        (
-            "budgets failed",
-            same,
-            |case| {
-                case.facts.pod_disruption_budgets =
-                    Observation::Failed { kind: FailureKind::Forbidden, detail: "no".to_owned(), at: case.now }
-            },
-            Status::Unknown,
-            Reason::ObservationFailed,
-            "cannot read pod-disruption-budgets",
-        ),
-        (
-            "pods failed",
-            same,
-            |case| {
-                case.facts.target_pods =
-                    Observation::Failed { kind: FailureKind::Timeout, detail: "no".to_owned(), at: case.now }
-            },
-            Status::Unknown,
-            Reason::ObservationFailed,
-            "cannot read target-pods",
         ),
         (
             "pods not queried",
             same,
             |case| case.facts.target_pods = Observation::NotAsked,
-            Status::Unknown,
-            Reason::NotAsked,
+            Unknown,
+            NotAsked,
             "no data for target-pods: not queried",
         ),
         (
             "a pod without its phase",
             |w| w.of(TargetPods)[0]["status"]["conditions"] = json!("odd"),
             start,
-            Status::Unknown,
-            Reason::ObservationMalformed,
+            Unknown,
+            ObservationMalformed,
             "Pod shop/web-a",
         ),
     ];
-    TABLE.check(&rows);
-}
-
-#[test]
-fn mutations_do_not_turn_a_block_into_a_pass() {
-    let mut world = world();
-    *world.of(TargetPods) = vec![pod("web-a")];
-    world.of(PodDisruptionBudgets)[0] = budget("web", 3, 3, 3);
-    let left = survivors(&GATE, &world, |_| {});
-    // Each of these mutations yields a different pod or budget, or a pod that Kubernetes allows to be evicted.
-    let allowed = [
-        "target-pods web-a: metadata.namespace",
-        "target-pods web-a: metadata.labels",
-        "target-pods web-a: metadata.ownerReferences",
-        "target-pods web-a: spec.nodeName",
-        "target-pods web-a: status.phase",
-        "target-pods web-a: status.conditions",
-        "pod-disruption-budgets web: metadata.namespace",
-        "pod-disruption-budgets web: spec.selector",
-        // Without these fields, the budget counts as not yet computed and is reported as exhausted.
-        "pod-disruption-budgets web: metadata.generation",
-        "pod-disruption-budgets web: status.observedGeneration",
-    ];
-    let bad: Vec<_> = left.iter().filter(|path| !allowed.iter().any(|start| path.starts_with(start))).collect();
-    assert!(bad.is_empty(), "{bad:#?}");
+    Table::new(world, rows)
 }
 
 fn edit_pods(world: &mut World, pointer: &str, value: &Value) {
@@ -257,13 +197,8 @@ fn strimzi(world: &mut World) {
     other(world, "operator", "strimzi-cluster-operator", "Running");
 }
 
-#[test]
-fn drains_that_cannot_finish_block() {
-    use Reason::{
-        DisruptionBudgetExhausted as Exhausted, DisruptionBudgetPermanent as Permanent, ObservationFailed,
-        OperatorCannotMovePod, Passed, PodStuckTerminating, RookBlocksDrain, StatefulSetPinned,
-    };
-    use Status::{Block, Pass, Unknown, Warn};
+fn drains_that_cannot_finish() -> Table {
+    use Reason::{DisruptionBudgetExhausted as Exhausted, DisruptionBudgetPermanent as Permanent};
     #[rustfmt::skip]
     let rows: &[Row] = &[
         ("two local volumes", pin, start, Block, Permanent, "allows 1 disruption, but 2 of its pods can run only on this node"),
@@ -303,7 +238,7 @@ fn drains_that_cannot_finish_block() {
         ("Strimzi", |w| { strimzi(w); other(w, "cleaner", "strimzi-drain-cleaner", "Running"); }, start, Warn, Exhausted, ""),
         ("without Drain Cleaner", strimzi, start, Block, OperatorCannotMovePod, "strimzi-drain-cleaner has no pod"),
     ];
-    TABLE.check(rows);
+    Table::new(world, rows)
 }
 
 #[test]
@@ -317,20 +252,19 @@ fn lists_other_pods_only_where_they_matter() {
     }
 }
 
-#[test]
-fn last_ready_replica_blocks_while_the_others_are_failing() {
+fn last_ready_replica() -> Table {
     fn with(world: &mut World, phase: &str, age: i64) {
         world.of(PodDisruptionBudgets).clear();
         world.of(TargetPods).truncate(1);
         other(world, "web-c", "web", phase);
         world.named(OtherPods, "web-c")["metadata"]["creationTimestamp"] = json!(ago(age));
     }
-    let rows: [Row; 3] = [
-        ("failing", |w| with(w, "Pending", 600), start, Status::Block, Reason::LastReadyReplicaOnTarget, "web-c"),
-        ("starting", |w| with(w, "Pending", 599), start, Status::Pass, Reason::Passed, ""),
-        ("Ready", |w| with(w, "Running", 600), start, Status::Pass, Reason::Passed, ""),
+    let rows: &[Row] = &[
+        ("failing", |w| with(w, "Pending", 600), start, Block, LastReadyReplicaOnTarget, "web-c"),
+        ("starting", |w| with(w, "Pending", 599), start, Pass, Passed, ""),
+        ("Ready", |w| with(w, "Running", 600), start, Pass, Passed, ""),
     ];
-    TABLE.check(&rows);
+    Table::new(world, rows)
 }
 
 #[test]
@@ -350,12 +284,15 @@ fn a_large_cluster_lists_other_replicas_only_if_one_is_not_ready() {
         world.of(PodDisruptionBudgets).clear();
         // The pods of several nodes, as in a check without a target.
         world.of(TargetPods)[0]["spec"]["nodeName"] = json!("worker3");
-        *world.of(crate::api::SourceId::ReplicaSets) =
-            vec![json!({"metadata": {"name": "web-1", "namespace": "shop", "uid": "uid-web-1"},
+        *world.of(ReplicaSets) = vec![json!({"metadata": {"name": "web-1", "namespace": "shop", "uid": "uid-web-1"},
             "spec": {"replicas": 2}, "status": {"readyReplicas": ready}})];
         let mut case = world.case();
         case.settings.workloads.capacity_max_nodes = max_nodes;
         let found = crate::gates::follow_up::selections(OtherPods, &case.facts, &case.settings);
         assert_eq!(!found.is_empty(), is_listed, "{max_nodes} nodes, {ready} Ready");
     }
+}
+
+pub(in crate::gates) fn tables() -> Vec<Table> {
+    vec![budgets(), drains_that_cannot_finish(), last_ready_replica()]
 }

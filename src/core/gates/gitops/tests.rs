@@ -1,13 +1,8 @@
 //! Tests for gate `gitops`.
 
-use serde_json::{Value, json};
-
-use super::super::RunContext;
-use super::super::testing::table::{Row, Table, assert_exactly_allowed, failed};
-use super::super::testing::{Case, World, ago, kured_daemon_set};
 use super::GATE;
-use crate::api::{Moment, Policy, Reason, SourceId, Status};
-use crate::facts::{FailureKind, Observation};
+use crate::api::Policy;
+use crate::gates::testing::prelude::*;
 
 /// A reconciled object.
 fn applied(kind: &str, name: &str) -> Value {
@@ -28,18 +23,17 @@ fn applied(kind: &str, name: &str) -> Value {
 /// Flux with two Kustomizations and a HelmRelease, all applied.
 fn flux() -> World {
     let mut world = World::healthy();
-    *world.of(SourceId::FluxKustomizations) =
-        vec![applied("Kustomization", "flux-system"), applied("Kustomization", "apps")];
-    *world.of(SourceId::FluxHelmReleases) = vec![applied("HelmRelease", "longhorn")];
+    *world.of(FluxKustomizations) = vec![applied("Kustomization", "flux-system"), applied("Kustomization", "apps")];
+    *world.of(FluxHelmReleases) = vec![applied("HelmRelease", "longhorn")];
     world
 }
 
 fn apps(world: &mut World) -> &mut Value {
-    world.named(SourceId::FluxKustomizations, "apps")
+    world.named(FluxKustomizations, "apps")
 }
 
 fn longhorn(world: &mut World) -> &mut Value {
-    world.named(SourceId::FluxHelmReleases, "longhorn")
+    world.named(FluxHelmReleases, "longhorn")
 }
 
 fn ready(object: &mut Value, status: &str, reason: &str, message: &str) {
@@ -55,45 +49,37 @@ fn failed_at_generation(object: &mut Value, generation: i64) {
     object["status"]["conditions"][0]["observedGeneration"] = json!(generation);
 }
 
-fn start(_: &mut Case) {}
-fn handover(case: &mut Case) {
-    case.moment = Moment::Handover;
-    case.run = Some(RunContext::default());
-}
-
-const TABLE: Table = Table(&GATE, flux);
-
 const HEALTHY: &[Row] = &[
-    ("all applied", |_| {}, start, Status::Pass, Reason::Passed, "3 Flux objects reconciled"),
-    ("at handover, if configured", |_| {}, handover, Status::Pass, Reason::Passed, "3 Flux objects"),
+    ("all applied", same, start, Pass, Passed, "3 Flux objects reconciled"),
+    ("at handover, if configured", same, handover, Pass, Passed, "3 Flux objects"),
     (
         "not installed",
         |w| {
-            w.0.remove(&SourceId::FluxKustomizations);
-            w.0.remove(&SourceId::FluxHelmReleases);
+            w.0.remove(&FluxKustomizations);
+            w.0.remove(&FluxHelmReleases);
         },
         start,
-        Status::NotApplicable,
-        Reason::NotInstalled,
+        NotApplicable,
+        NotInstalled,
         "Flux is not installed",
     ),
     (
         "without helm-controller",
-        |w| drop(w.0.remove(&SourceId::FluxHelmReleases)),
+        |w| drop(w.0.remove(&FluxHelmReleases)),
         start,
-        Status::Pass,
-        Reason::Passed,
+        Pass,
+        Passed,
         "2 Flux objects reconciled",
     ),
     (
         "nothing to apply",
         |w| {
-            w.of(SourceId::FluxKustomizations).clear();
-            w.of(SourceId::FluxHelmReleases).clear();
+            w.of(FluxKustomizations).clear();
+            w.of(FluxHelmReleases).clear();
         },
         start,
-        Status::Pass,
-        Reason::Passed,
+        Pass,
+        Passed,
         "0 Flux objects reconciled",
     ),
     (
@@ -103,8 +89,8 @@ const HEALTHY: &[Row] = &[
             conditions.push(json!({"type": "Reconciling", "status": "True", "reason": "Progressing"}));
         },
         start,
-        Status::Pass,
-        Reason::Passed,
+        Pass,
+        Passed,
         "3 Flux objects",
     ),
     (
@@ -114,26 +100,25 @@ const HEALTHY: &[Row] = &[
             ready(apps(w), "False", "PruneFailed", "");
         },
         start,
-        Status::Pass,
-        Reason::Passed,
+        Pass,
+        Passed,
         "3 Flux objects",
     ),
     (
         "owners of the node and kured",
         |w| {
-            w.named(SourceId::Nodes, "worker2")["metadata"]["labels"]["kustomize.toolkit.fluxcd.io/name"] =
-                json!("nodes");
-            w.named(SourceId::Nodes, "worker2")["metadata"]["labels"]["kustomize.toolkit.fluxcd.io/namespace"] =
+            w.named(Nodes, "worker2")["metadata"]["labels"]["kustomize.toolkit.fluxcd.io/name"] = json!("nodes");
+            w.named(Nodes, "worker2")["metadata"]["labels"]["kustomize.toolkit.fluxcd.io/namespace"] =
                 json!("flux-system");
             let mut kured = kured_daemon_set();
             kured["metadata"]["labels"] = json!({
                 "helm.toolkit.fluxcd.io/name": "kured", "helm.toolkit.fluxcd.io/namespace": "kube-system",
             });
-            *w.of(SourceId::DaemonSets) = vec![kured];
+            *w.of(DaemonSets) = vec![kured];
         },
         start,
-        Status::Pass,
-        Reason::Passed,
+        Pass,
+        Passed,
         "; Kustomization flux-system/nodes manages Node worker2; HelmRelease kube-system/kured manages \
          DaemonSet kube-system/kured",
     ),
@@ -144,8 +129,8 @@ const HEALTHY: &[Row] = &[
             ready(apps(w), "False", "BuildFailed", "of before");
         },
         start,
-        Status::Warn,
-        Reason::GitOpsSuspended,
+        Warn,
+        GitOpsSuspended,
         "Kustomization flux-system/apps is suspended: Flux applies no changes until it is resumed",
     ),
 ];
@@ -155,8 +140,8 @@ const UNHEALTHY: &[Row] = &[
         "a Kustomization fails",
         |w| ready(apps(w), "False", "HealthCheckFailed", "timeout waiting for: [Deployment/web status: 'InProgress']."),
         start,
-        Status::Block,
-        Reason::GitOpsFailing,
+        Block,
+        GitOpsFailing,
         "Kustomization flux-system/apps is failing (HealthCheckFailed: timeout waiting for: [Deployment/web",
     ),
     (
@@ -167,8 +152,8 @@ const UNHEALTHY: &[Row] = &[
             conditions.push(json!({"type": "Stalled", "status": "True", "reason": "RetriesExceeded"}));
         },
         handover,
-        Status::Block,
-        Reason::GitOpsFailing,
+        Block,
+        GitOpsFailing,
         "HelmRelease flux-system/longhorn is failing (UpgradeFailed: Helm upgrade failed with a page of text)",
     ),
     (
@@ -178,81 +163,72 @@ const UNHEALTHY: &[Row] = &[
             conditions.push(json!({"type": "Stalled", "status": "True", "reason": "InvalidPath"}));
         },
         start,
-        Status::Block,
-        Reason::GitOpsFailing,
+        Block,
+        GitOpsFailing,
         "is failing (InvalidPath)",
     ),
     (
         "a chart is being upgraded",
         |w| ready(longhorn(w), "Unknown", "Progressing", "Running 'upgrade' action with timeout of 5m0s"),
         start,
-        Status::Block,
-        Reason::GitOpsReconciling,
+        Block,
+        GitOpsReconciling,
         "HelmRelease flux-system/longhorn is reconciling (Progressing: Running 'upgrade' action",
     ),
     (
         "a generation that was not observed yet",
         |w| apps(w)["metadata"]["generation"] = json!(6),
         start,
-        Status::Block,
-        Reason::GitOpsReconciling,
+        Block,
+        GitOpsReconciling,
         "Kustomization flux-system/apps is reconciling (ReconciliationSucceeded: Applied revision",
     ),
     (
         "failing since the spec changed",
         |w| failed_at_generation(apps(w), 6),
         start,
-        Status::Block,
-        Reason::GitOpsFailing,
+        Block,
+        GitOpsFailing,
         "is failing (ArtifactFailed",
     ),
     (
         "the failure belongs to the previous spec",
         |w| failed_at_generation(apps(w), 5),
         start,
-        Status::Block,
-        Reason::GitOpsReconciling,
+        Block,
+        GitOpsReconciling,
         "is reconciling",
     ),
     (
         "just created",
         |w| apps(w)["status"] = json!({"observedGeneration": -1}),
         start,
-        Status::Block,
-        Reason::GitOpsReconciling,
+        Block,
+        GitOpsReconciling,
         "Kustomization flux-system/apps is reconciling",
     ),
 ];
 
 #[test]
-fn findings_follow_the_object_status() {
-    TABLE.check(HEALTHY.iter().chain(UNHEALTHY));
+fn nothing_blocks_by_default() {
     for row in HEALTHY.iter().chain(UNHEALTHY) {
         let name = row.0;
-        let by_default = GATE.evaluate(&TABLE.case(row).input()).expect("a finding");
+        let by_default = GATE.evaluate(&case_of(flux, *row).input()).expect("a finding");
         assert!(!by_default.blocks(), "{name}: does not block by default");
     }
 }
 
-/// Mutations that legitimately make the gate pass: the suffix of the description, and the reason.
-const ALLOWED: &[(&str, &str)] = &[("status.conditions.1 deleted", "it is not stalled any more")];
-
-#[test]
-fn mutations_do_not_turn_a_block_into_a_pass() {
-    assert_exactly_allowed(&TABLE.survivors(UNHEALTHY), ALLOWED);
-}
-
 #[test]
 fn preexisting_failure_only_warns_after_the_reboot() {
-    for moment in [Moment::Verify, Moment::Settle] {
+    for moment in [Verify, Settle] {
         let row = &UNHEALTHY[0];
-        let then = TABLE.case(row).evaluate(&GATE);
-        let mut case = TABLE.case(row);
+        let then = case_of(flux, *row).evaluate(&GATE);
+        let mut case = case_of(flux, *row);
         case.moment = moment;
         case.run = Some(RunContext { baseline: vec![then], ..RunContext::default() });
-        assert_eq!(case.evaluate(&GATE).status, Status::Warn, "{moment}");
+        assert_eq!(case.evaluate(&GATE).status, Warn, "{moment}");
         case.run = Some(RunContext::default());
-        assert_eq!(case.evaluate(&GATE).status, Status::Block, "{moment}");
+        assert_eq!(case.evaluate(&GATE).status, Block, "{moment}");
     }
 }
 
@@ -263,29 +239,20 @@ fn runs_at_the_configured_moments() {
     assert!(evaluated(&case), "at the start by default");
     handover(&mut case);
     assert!(!evaluated(&case), "and not later");
-    case.settings.gitops.moments = vec![Moment::Handover];
+    case.settings.gitops.moments = vec![Handover];
     assert!(evaluated(&case));
-    assert!(super::super::sources_of(Moment::Handover, &case.settings).contains(&SourceId::FluxKustomizations));
-    assert!(!super::super::sources_of(Moment::Settle, &case.settings).contains(&SourceId::FluxKustomizations));
+    assert!(super::super::sources_of(Handover, &case.settings).contains(&FluxKustomizations));
+    assert!(!super::super::sources_of(Settle, &case.settings).contains(&FluxKustomizations));
     case.settings.gates.insert(GATE.id, Policy::Off);
     assert!(!evaluated(&case));
 }
 
-#[test]
-fn unreadable_source_is_unknown() {
-    for kind in FailureKind::ALL {
-        let mut case = flux().case();
-        case.facts.flux_kustomizations = failed(*kind);
-        assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "Kustomizations {kind}");
-        let mut case = flux().case();
-        case.facts.flux_helm_releases = failed(*kind);
-        assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "HelmReleases {kind}");
-        let mut case = World::healthy().case();
-        case.facts.flux_helm_releases = failed(*kind);
-        assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "HelmReleases alone {kind}");
-    }
-    let mut case = flux().case();
-    handover(&mut case);
-    case.facts.flux_kustomizations = Observation::NotAsked;
-    assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "a run requires data");
+#[rustfmt::skip]
+const SOURCES: &[Row] = &[
+    ("only HelmReleases, unreadable", |w| *w = World::healthy(), |c| c.facts.flux_helm_releases = failed(FailureKind::Timeout), Unknown, ObservationFailed, ""),
+    ("a run requires data", same, |c| { handover(c); c.facts.flux_kustomizations = Observation::NotAsked; }, Unknown, NotAsked, ""),
+];
+
+pub(in crate::gates) fn tables() -> Vec<Table> {
+    vec![Table::new(flux, &[HEALTHY, UNHEALTHY, SOURCES].concat())]
 }

@@ -3,13 +3,9 @@
 mod caveats;
 mod workers;
 
-use serde_json::{Value, json};
-
 use super::GATE;
-use crate::api::{Evidence, Finding, GateId, Moment, Reason, Status};
-use crate::facts::{FailureKind, Observation};
-use crate::gates::RunContext;
-use crate::gates::testing::{Case, NODES, good, node, now};
+use crate::api::{Evidence, GateId};
+use crate::gates::testing::prelude::*;
 use crate::matrix::{ApiServer, Cell, CellVerdict, Matrix, Probe, Readiness};
 
 const SERVERS: [&str; 3] = NODES;
@@ -58,44 +54,34 @@ fn matrix(case: &mut Case, nodes: &[&str], rows: &[&str]) {
     };
 }
 
-fn case(moment: Moment, rows: &[&str]) -> Case {
-    let run = (moment != Moment::Start).then(RunContext::default);
-    let mut case = Case { moment, run, ..Case::default() };
+fn sweep(case: &mut Case, rows: &[&str]) {
+    matrix(case, &NODES, rows);
+}
+
+fn all_reachable(case: &mut Case) {
+    case.run = (case.moment != Start).then(RunContext::default);
     case.facts.api_servers = Observation::Known { value: SERVERS.map(api_server).to_vec(), at: now() };
-    matrix(&mut case, &NODES, rows);
+    sweep(case, ALL_REACHABLE);
+}
+
+fn case(moment: Moment, rows: &[&str]) -> Case {
+    let mut case = Case { moment, ..Case::default() };
+    all_reachable(&mut case);
+    sweep(&mut case, rows);
     case
 }
 
-fn not_ready(case: &mut Case, name: &str) {
-    let documents = NODES.map(|each| {
-        let mut document = node(each);
-        if each == name {
-            document["status"]["conditions"][0]["status"] = json!("Unknown");
-        }
-        document
-    });
-    case.facts.nodes = good(&documents);
+fn not_ready(world: &mut World, name: &str) {
+    world.named(Nodes, name)["status"]["conditions"][0]["status"] = json!("Unknown");
 }
 
-type Row = (&'static str, &'static [&'static str], fn(&mut Case), Status, Reason, &'static str);
-
-fn check(moment: Moment, rows: &[Row]) {
-    assert!(GATE.moments.contains(&moment));
-    for (row, signs, mutate, status, reason, message) in rows {
-        let mut case = case(moment, signs);
-        mutate(&mut case);
-        let finding = case.evaluate(&GATE);
-        assert_eq!((finding.status, finding.reason), (*status, *reason), "{row} at {moment}: {finding:?}");
-        assert!(finding.message.contains(message), "{row} at {moment}: {}", finding.message);
-        assert!(finding.message.len() < 1_000, "{row}: too long for an Event");
-    }
+/// Each message must also fit in an Event.
+fn table(moments: &'static [Moment], rows: &[Row]) -> Table {
+    let table = Table::new(World::healthy, rows).at(moments).with(all_reachable);
+    table.matching(|finding, message| finding.message.contains(message) && finding.message.len() < 1_000)
 }
 
 const ALL_REACHABLE: &[&str] = &["...", "...", "..."];
-const UNCHANGED: fn(&mut Case) = |_| {};
-
-use Reason::{APIServerUnreachable, KubeletPathUnknown, KubeletUnhealthy, KubeletUnreachable};
-use Status::{Block, NotApplicable, Pass, Unknown, Warn};
 
 fn detail(case: &mut Case, server: &str, node: &str, text: &str) {
     let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("a matrix") };
@@ -103,237 +89,55 @@ fn detail(case: &mut Case, server: &str, node: &str, text: &str) {
     text.clone_into(&mut cell.detail);
 }
 
-#[test]
-fn start() {
-    let rows: [Row; 16] = [
-        (
-            "all reachable",
-            ALL_REACHABLE,
-            UNCHANGED,
-            Pass,
-            Reason::Passed,
-            "9 paths from 3 API servers to the kubelets reachable",
-        ),
-        (
-            "one path, before the run starts",
-            &["..x", "...", "..."],
-            UNCHANGED,
-            Block,
-            KubeletUnreachable,
-            "API server worker1 has no session to worker3's agent; all other paths work; try",
-        ),
-        (
-            "names the likely cause",
-            &["..x", "...", "..."],
-            UNCHANGED,
-            Block,
-            KubeletUnreachable,
-            "; all other paths work; try reconnecting worker3's agent (on k3s, restart k3s-agent, or k3s on a server); maint does not fix this automatically",
-        ),
-        (
-            "long details are truncated for display only",
-            &["..x", "...", "..."],
-            |c| {
-                detail(
-                    c,
-                    "worker1",
-                    "worker3",
-                    &format!("no tunnel (HTTP 500: {} code 502: 502 Bad Gateway)", "x".repeat(200)),
-                );
-            },
-            Block,
-            KubeletUnreachable,
-            "xxx code 502: 502 Bad Gateway))",
-        ),
-        (
-            "a server that started late",
-            &[".xx", "...", "..."],
-            UNCHANGED,
-            Block,
-            KubeletUnreachable,
-            "API server worker1 cannot open a connection to any other node's kubelet",
-        ),
-        (
-            "flapping paths that fail in this sweep",
-            &[".x.", "..x", "..."],
-            UNCHANGED,
-            Block,
-            KubeletUnreachable,
-            "API server worker1 has no session to worker2's agent",
-        ),
-        (
-            "a partly broken column, on the supervisor port",
-            &["..x", "..x", "..."],
-            |c| {
-                detail(
-                    c,
-                    "worker1",
-                    "worker3",
-                    "proxy error from 127.0.0.1:9345 while dialing 10.0.0.3:10250, code 502: 502 Bad Gateway",
-                );
-            },
-            Block,
-            KubeletUnreachable,
-            "only the API server on worker3 can open a connection to its kubelet; all other paths work",
-        ),
-        (
-            "the older error for a missing session",
-            &["..x", "...", "..."],
-            |c| detail(c, "worker1", "worker3", "failed to find Session for client worker3"),
-            Block,
-            KubeletUnreachable,
-            "(broken: failed to find Session for client worker3)",
-        ),
-        (
-            "another node's certificate is not reported as expired",
-            &["..x", "...", "..."],
-            |c| detail(c, "worker1", "worker3", "x509: certificate is valid for 127.0.0.1, 10.0.0.1, not 10.0.0.3"),
-            Block,
-            KubeletUnreachable,
-            "a different kubelet responded (stale tunnel or changed address, not an expired certificate)",
-        ),
-        (
-            "a dead kubelet",
-            &["..x", "..x", "..x"],
-            UNCHANGED,
-            Block,
-            KubeletUnreachable,
-            "no API server can open a connection to the kubelet on worker3",
-        ),
-        (
-            "everything",
-            &[".xx", "x.x", "xx."],
-            UNCHANGED,
-            Block,
-            KubeletUnreachable,
-            "no single node is at fault, so check the network, TLS and permissions between the API servers and the kubelets",
-        ),
-        (
-            "an API server that does not respond: one problem, not three",
-            &["ddd", "...", "..."],
-            UNCHANGED,
-            Block,
-            APIServerUnreachable,
-            "API server worker1 does not respond, so no kubelet is reachable through it; restore the API server; maint does not fix this automatically (worker1:6443, server-down: connection refused)",
-        ),
-        (
-            "an unhealthy kubelet",
-            &["..u", "..u", "..u"],
-            UNCHANGED,
-            Block,
-            KubeletUnhealthy,
-            "the kubelet on worker3 is reachable through API server worker1, worker2, worker3 but does not report healthy; check the kubelet on worker3; maint does not fix this automatically (unhealthy: 500 [-]syncloop failed)",
-        ),
-        (
-            "an inconclusive response",
-            &["...", ".?.", "..."],
-            UNCHANGED,
-            Unknown,
-            KubeletPathUnknown,
-            "1 of 9 paths could not be checked: API server worker2 to node worker2 (unknown: 403)",
-        ),
-        (
-            "the target's own cells count",
-            &[".x.", ".x.", ".x."],
-            UNCHANGED,
-            Block,
-            KubeletUnreachable,
-            "no API server can open a connection to the kubelet on worker2",
-        ),
-        (
-            "a block wins over an unknown, and both are counted",
-            &["..x", ".?.", "..."],
-            UNCHANGED,
-            Block,
-            KubeletUnreachable,
-            "); and 1 more",
-        ),
+fn at_start() -> Table {
+    #[rustfmt::skip]
+    let rows: &[Row] = &[
+        ("all reachable", same, start, Pass, Passed, "9 paths from 3 API servers to the kubelets reachable"),
+        ("one path, before the run starts", same, |c| sweep(c, &["..x", "...", "..."]), Block, KubeletUnreachable, "API server worker1 has no session to worker3's agent; all other paths work; try"),
+        ("names the likely cause", same, |c| sweep(c, &["..x", "...", "..."]), Block, KubeletUnreachable, "; all other paths work; try reconnecting worker3's agent (on k3s, restart k3s-agent, or k3s on a server); maint does not fix this automatically"),
+        ("long details are truncated for display only", same, |c| { sweep(c, &["..x", "...", "..."]); detail(c, "worker1", "worker3", &format!("no tunnel (HTTP 500: {} code 502: 502 Bad Gateway)", "x".repeat(200))); }, Block, KubeletUnreachable, "xxx code 502: 502 Bad Gateway))"),
+        ("a server that started late", same, |c| sweep(c, &[".xx", "...", "..."]), Block, KubeletUnreachable, "API server worker1 cannot open a connection to any other node's kubelet"),
+        ("flapping paths that fail in this sweep", same, |c| sweep(c, &[".x.", "..x", "..."]), Block, KubeletUnreachable, "API server worker1 has no session to worker2's agent"),
+        ("a partly broken column, on the supervisor port", same, |c| { sweep(c, &["..x", "..x", "..."]); detail(c, "worker1", "worker3", "proxy error from 127.0.0.1:9345 while dialing 10.0.0.3:10250, code 502: 502 Bad Gateway"); }, Block, KubeletUnreachable, "only the API server on worker3 can open a connection to its kubelet; all other paths work"),
+        ("the older error for a missing session", same, |c| { sweep(c, &["..x", "...", "..."]); detail(c, "worker1", "worker3", "failed to find Session for client worker3"); }, Block, KubeletUnreachable, "(broken: failed to find Session for client worker3)"),
+        ("another node's certificate is not reported as expired", same, |c| { sweep(c, &["..x", "...", "..."]); detail(c, "worker1", "worker3", "x509: certificate is valid for 127.0.0.1, 10.0.0.1, not 10.0.0.3"); }, Block, KubeletUnreachable, "a different kubelet responded (stale tunnel or changed address, not an expired certificate)"),
+        ("a dead kubelet", same, |c| sweep(c, &["..x", "..x", "..x"]), Block, KubeletUnreachable, "no API server can open a connection to the kubelet on worker3"),
+        ("everything", same, |c| sweep(c, &[".xx", "x.x", "xx."]), Block, KubeletUnreachable, "no single node is at fault, so check the network, TLS and permissions between the API servers and the kubelets"),
+        ("an API server that does not respond: one problem, not three", same, |c| sweep(c, &["ddd", "...", "..."]), Block, APIServerUnreachable, "API server worker1 does not respond, so no kubelet is reachable through it; restore the API server; maint does not fix this automatically (worker1:6443, server-down: connection refused)"),
+        ("an unhealthy kubelet", same, |c| sweep(c, &["..u", "..u", "..u"]), Block, KubeletUnhealthy, "the kubelet on worker3 is reachable through API server worker1, worker2, worker3 but does not report healthy; check the kubelet on worker3; maint does not fix this automatically (unhealthy: 500 [-]syncloop failed)"),
+        ("an inconclusive response", same, |c| sweep(c, &["...", ".?.", "..."]), Unknown, KubeletPathUnknown, "1 of 9 paths could not be checked: API server worker2 to node worker2 (unknown: 403)"),
+        ("the target's own cells count", same, |c| sweep(c, &[".x.", ".x.", ".x."]), Block, KubeletUnreachable, "no API server can open a connection to the kubelet on worker2"),
+        ("a block wins over an unknown, and both are counted", same, |c| sweep(c, &["..x", ".?.", "..."]), Block, KubeletUnreachable, "); and 1 more"),
     ];
-    check(Moment::Start, &rows);
+    table(&[Start], rows)
 }
 
-#[test]
-fn paths_missing_from_the_sweep() {
-    let rows: [Row; 8] = [
-        (
-            "a cell",
-            &["...", ".. ", "..."],
-            UNCHANGED,
-            Unknown,
-            KubeletPathUnknown,
-            "API server worker2 to node worker3 (not in the sweep)",
-        ),
-        (
-            "a column",
-            &[".. ", ".. ", ".. "],
-            UNCHANGED,
-            Unknown,
-            KubeletPathUnknown,
-            "3 of 9 paths could not be checked",
-        ),
-        ("a row", &["...", "...", "   "], UNCHANGED, Unknown, KubeletPathUnknown, "3 of 9 paths could not be checked"),
-        ("all of it", &["", "", ""], UNCHANGED, Unknown, KubeletPathUnknown, "9 of 9 paths could not be checked"),
-        (
-            "a server that stopped is still expected, whatever the sweep has",
-            &["...", "...", "   "],
-            |c| {
-                let Observation::Known { value, .. } = &mut c.facts.matrix else { panic!("a matrix") };
-                value.servers.truncate(2);
-            },
-            Unknown,
-            KubeletPathUnknown,
-            "API server worker3 to node worker1 (not in the sweep)",
-        ),
-        (
-            "no API server is known",
-            ALL_REACHABLE,
-            |c| c.facts.api_servers = Observation::Known { value: vec![], at: now() },
-            Unknown,
-            KubeletPathUnknown,
-            "no API server is known, so no path can be checked",
-        ),
-        (
-            "the API servers were not queried",
-            ALL_REACHABLE,
-            |c| c.facts.api_servers = Observation::NotAsked,
-            Unknown,
-            Reason::NotAsked,
-            "no data for api-servers: not queried",
-        ),
-        (
-            "the sweep failed",
-            ALL_REACHABLE,
-            |c| {
-                c.facts.matrix =
-                    Observation::Failed { kind: FailureKind::Forbidden, detail: "nodes/proxy".into(), at: now() }
-            },
-            Unknown,
-            Reason::ObservationFailed,
-            "cannot read matrix (forbidden): nodes/proxy",
-        ),
+fn paths_missing_from_the_sweep() -> Table {
+    #[rustfmt::skip]
+    let rows: &[Row] = &[
+        ("a cell", same, |c| sweep(c, &["...", ".. ", "..."]), Unknown, KubeletPathUnknown, "API server worker2 to node worker3 (not in the sweep)"),
+        ("a column", same, |c| sweep(c, &[".. ", ".. ", ".. "]), Unknown, KubeletPathUnknown, "3 of 9 paths could not be checked"),
+        ("a row", same, |c| sweep(c, &["...", "...", "   "]), Unknown, KubeletPathUnknown, "3 of 9 paths could not be checked"),
+        ("all of it", same, |c| sweep(c, &["", "", ""]), Unknown, KubeletPathUnknown, "9 of 9 paths could not be checked"),
+        ("a server that stopped is still expected, whatever the sweep has", same, |c| { sweep(c, &["...", "...", "   "]); let Observation::Known { value, .. } = &mut c.facts.matrix else { panic!("a matrix") }; value.servers.truncate(2); }, Unknown, KubeletPathUnknown, "API server worker3 to node worker1 (not in the sweep)"),
+        ("no API server is known", same, |c| c.facts.api_servers = Observation::Known { value: vec![], at: now() }, Unknown, KubeletPathUnknown, "no API server is known, so no path can be checked"),
+        ("the API servers were not queried", same, |c| c.facts.api_servers = Observation::NotAsked, Unknown, NotAsked, "no data for api-servers: not queried"),
+        ("the sweep failed", same, |c| c.facts.matrix = Observation::Failed { kind: FailureKind::Forbidden, detail: "nodes/proxy".into(), at: now() }, Unknown, ObservationFailed, "cannot read matrix (forbidden): nodes/proxy"),
     ];
-    check(Moment::Start, &rows);
-    check(Moment::Settle, &rows);
-    let not_asked = |c: &mut Case| c.facts.matrix = Observation::NotAsked;
-    check(
-        Moment::Start,
-        &[("a dump", ALL_REACHABLE, not_asked, NotApplicable, Reason::NotAsked, "requires a live cluster")],
-    );
-    let message = "no data for matrix: not queried";
-    check(Moment::Verify, &[("a run requires data", ALL_REACHABLE, not_asked, Unknown, Reason::NotAsked, message)]);
-
-    let mut old = case(Moment::Start, ALL_REACHABLE);
-    let Observation::Known { at, .. } = &mut old.facts.matrix else { panic!("a matrix") };
-    *at = now() - jiff::SignedDuration::from_secs(61);
-    let finding = old.evaluate(&GATE);
-    assert_eq!((finding.status, finding.reason), (Unknown, Reason::ObservationStale));
-    assert_eq!(finding.message, "data for matrix is stale: 1m1s old (limit 1m)");
+    table(&[Start, Settle], rows)
 }
+
+#[rustfmt::skip]
+const NOT_QUERIED: &[Row] = &[
+    ("a dump", same, |c| c.facts.matrix = Observation::NotAsked, NotApplicable, NotAsked, "requires a live cluster"),
+    ("a run requires data", same, |c| { verify(c); c.facts.matrix = Observation::NotAsked; }, Unknown, NotAsked, "no data for matrix: not queried"),
+    ("stale", same, |c| if let Observation::Known { at, .. } = &mut c.facts.matrix { *at -= jiff::SignedDuration::from_secs(61) }, Unknown, ObservationStale, "data for matrix is stale: 1m1s old (limit 1m)"),
+];
 
 #[test]
 fn worse_of_two_results_for_a_path_counts() {
     for order in [[0, 1], [1, 0]] {
-        let mut case = case(Moment::Start, ALL_REACHABLE);
+        let mut case = case(Start, ALL_REACHABLE);
         let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("a matrix") };
         let mut twice = [value.cells[1].clone(), value.cells[1].clone()];
         twice[1].verdict = CellVerdict::Broken;
@@ -343,207 +147,57 @@ fn worse_of_two_results_for_a_path_counts() {
     }
 }
 
-#[test]
-fn handover_leaves_the_target_out() {
-    let rows: [Row; 4] = [
-        (
-            "all reachable",
-            ALL_REACHABLE,
-            UNCHANGED,
-            Pass,
-            Reason::Passed,
-            "4 paths from 3 API servers to the kubelets reachable (without worker2)",
-        ),
-        (
-            "only the target's paths are broken",
-            &[".x.", "xxx", ".x."],
-            UNCHANGED,
-            Pass,
-            Reason::Passed,
-            "4 paths from 3 API servers to the kubelets reachable",
-        ),
-        (
-            "another path",
-            &["..x", "...", "..."],
-            UNCHANGED,
-            Block,
-            KubeletUnreachable,
-            "API server worker1 has no session to worker3's agent",
-        ),
-        ("another path is unknown", &["..?", "...", "..."], UNCHANGED, Unknown, KubeletPathUnknown, "1 of 4 paths"),
+fn at_handover() -> Table {
+    #[rustfmt::skip]
+    let rows: &[Row] = &[
+        ("all reachable", same, start, Pass, Passed, "4 paths from 3 API servers to the kubelets reachable (without worker2)"),
+        ("only the target's paths are broken", same, |c| sweep(c, &[".x.", "xxx", ".x."]), Pass, Passed, "4 paths from 3 API servers to the kubelets reachable"),
+        ("another path", same, |c| sweep(c, &["..x", "...", "..."]), Block, KubeletUnreachable, "API server worker1 has no session to worker3's agent"),
+        ("another path is unknown", same, |c| sweep(c, &["..?", "...", "..."]), Unknown, KubeletPathUnknown, "1 of 4 paths"),
     ];
-    check(Moment::Handover, &rows);
+    table(&[Handover], rows)
 }
 
-#[test]
-fn verify() {
-    let rows: [Row; 13] = [
-        (
-            "all reachable",
-            ALL_REACHABLE,
-            UNCHANGED,
-            Pass,
-            Reason::Passed,
-            "9 paths from 3 API servers to the kubelets reachable",
-        ),
-        (
-            "a path that was unknown before the run blocks when broken",
-            &["..x", "...", "..."],
-            |c| {
-                let mut old = overridden("worker1", "worker3");
-                old.evidence[0].value = "unknown: 403".into();
-                c.run = Some(RunContext { baseline: vec![old], ..RunContext::default() });
-            },
-            Block,
-            KubeletUnreachable,
-            "maint does not fix this automatically",
-        ),
-        (
-            "the target started late",
-            &["...", "x.x", "..."],
-            UNCHANGED,
-            Block,
-            KubeletUnreachable,
-            "all other paths work; worker2 probably started late and its peers never connected to it; try restarting k3s on worker2, then k3s or k3s-agent on its peers, one at a time",
-        ),
-        (
-            "the target's tunnels",
-            &[".x.", "...", "..."],
-            UNCHANGED,
-            Block,
-            KubeletUnreachable,
-            "API server worker1 has no session to worker2's agent",
-        ),
-        (
-            "any other path while both its ends are Ready",
-            &["..x", "...", "..."],
-            UNCHANGED,
-            Block,
-            KubeletUnreachable,
-            "API server worker1 has no session to worker3's agent",
-        ),
-        (
-            "another node is not Ready: its column and its row are left out",
-            &["..x", "..x", "dd."],
-            |c| not_ready(c, "worker3"),
-            Warn,
-            APIServerUnreachable,
-            "node worker3 is not Ready, which blocks other runs but does not keep worker2 cordoned",
-        ),
-        (
-            "that exempts no other path",
-            &["..x", "x.x", "dd."],
-            |c| not_ready(c, "worker3"),
-            Block,
-            KubeletUnreachable,
-            "API server worker2 cannot open a connection to any other node's kubelet",
-        ),
-        (
-            "unprobed paths of a node that is not Ready",
-            &[".. ", ".. ", "   "],
-            |c| not_ready(c, "worker3"),
-            Warn,
-            KubeletPathUnknown,
-            "5 of 9 paths could not be checked",
-        ),
-        (
-            "the target's own paths are never exempt",
-            &[".x.", ".x.", ".x."],
-            |c| not_ready(c, "worker2"),
-            Block,
-            KubeletUnreachable,
-            "no API server can open a connection to the kubelet on worker2",
-        ),
-        (
-            "a path of the target is unknown",
-            &[".?.", "...", "..."],
-            UNCHANGED,
-            Unknown,
-            KubeletPathUnknown,
-            "1 of 9 paths",
-        ),
-        (
-            "the target's API server does not respond",
-            &["...", "ddd", "..."],
-            UNCHANGED,
-            Block,
-            APIServerUnreachable,
-            "API server worker2 does not respond, so no kubelet is reachable through it; restore the API server",
-        ),
-        (
-            "broken before the run and overridden",
-            &["..x", "...", "..."],
-            |c| c.run = Some(RunContext { baseline: vec![overridden("worker1", "worker3")], ..RunContext::default() }),
-            Warn,
-            KubeletUnreachable,
-            "already failing before the run",
-        ),
-        (
-            "another path was broken before the run",
-            &["..x", "...", "..."],
-            |c| c.run = Some(RunContext { baseline: vec![overridden("worker2", "worker3")], ..RunContext::default() }),
-            Block,
-            KubeletUnreachable,
-            "maint does not fix this automatically",
-        ),
+fn at_verify() -> Table {
+    #[rustfmt::skip]
+    let rows: &[Row] = &[
+        ("all reachable", same, start, Pass, Passed, "9 paths from 3 API servers to the kubelets reachable"),
+        ("a path that was unknown before the run blocks when broken", same, |c| { sweep(c, &["..x", "...", "..."]); let mut old = overridden("worker1", "worker3"); old.evidence[0].value = "unknown: 403".into(); c.run = Some(RunContext { baseline: vec![old], ..RunContext::default() }); }, Block, KubeletUnreachable, "maint does not fix this automatically"),
+        ("the target started late", same, |c| sweep(c, &["...", "x.x", "..."]), Block, KubeletUnreachable, "all other paths work; worker2 probably started late and its peers never connected to it; try restarting k3s on worker2, then k3s or k3s-agent on its peers, one at a time"),
+        ("the target's tunnels", same, |c| sweep(c, &[".x.", "...", "..."]), Block, KubeletUnreachable, "API server worker1 has no session to worker2's agent"),
+        ("any other path while both its ends are Ready", same, |c| sweep(c, &["..x", "...", "..."]), Block, KubeletUnreachable, "API server worker1 has no session to worker3's agent"),
+        ("another node is not Ready: its column and its row are left out", |w| not_ready(w, "worker3"), |c| sweep(c, &["..x", "..x", "dd."]), Warn, APIServerUnreachable, "node worker3 is not Ready, which blocks other runs but does not keep worker2 cordoned"),
+        ("that exempts no other path", |w| not_ready(w, "worker3"), |c| sweep(c, &["..x", "x.x", "dd."]), Block, KubeletUnreachable, "API server worker2 cannot open a connection to any other node's kubelet"),
+        ("unprobed paths of a node that is not Ready", |w| not_ready(w, "worker3"), |c| sweep(c, &[".. ", ".. ", "   "]), Warn, KubeletPathUnknown, "5 of 9 paths could not be checked"),
+        ("the target's own paths are never exempt", |w| not_ready(w, "worker2"), |c| sweep(c, &[".x.", ".x.", ".x."]), Block, KubeletUnreachable, "no API server can open a connection to the kubelet on worker2"),
+        ("a path of the target is unknown", same, |c| sweep(c, &[".?.", "...", "..."]), Unknown, KubeletPathUnknown, "1 of 9 paths"),
+        ("the target's API server does not respond", same, |c| sweep(c, &["...", "ddd", "..."]), Block, APIServerUnreachable, "API server worker2 does not respond, so no kubelet is reachable through it; restore the API server"),
+        ("broken before the run and overridden", same, |c| { sweep(c, &["..x", "...", "..."]); c.run = Some(RunContext { baseline: vec![overridden("worker1", "worker3")], ..RunContext::default() }); }, Warn, KubeletUnreachable, "already failing before the run"),
+        ("another path was broken before the run", same, |c| { sweep(c, &["..x", "...", "..."]); c.run = Some(RunContext { baseline: vec![overridden("worker2", "worker3")], ..RunContext::default() }); }, Block, KubeletUnreachable, "maint does not fix this automatically"),
     ];
-    check(Moment::Verify, &rows);
+    table(&[Verify], rows)
 }
 
 fn overridden(server: &str, node: &str) -> Finding {
-    Finding {
-        gate: GateId::KubeletReachability,
-        status: Warn,
-        reason: KubeletUnreachable,
-        message: "overridden".into(),
-        evidence: vec![Evidence::new(
-            format!("Node {node}"),
-            format!("kubelet through API server {server}"),
-            "broken",
-            "green",
-        )],
-        evidence_left_out: 0,
-        parts: Vec::new(),
-        outlook: None,
-        observed_at: None,
-        since: None,
-    }
+    let evidence =
+        Evidence::new(format!("Node {node}"), format!("kubelet through API server {server}"), "broken", "green");
+    finding(GateId::KubeletReachability, Warn, KubeletUnreachable, vec![evidence])
 }
 
-#[test]
-fn settle_checks_all_paths() {
-    let rows: [Row; 3] = [
-        (
-            "all reachable",
-            ALL_REACHABLE,
-            UNCHANGED,
-            Pass,
-            Reason::Passed,
-            "9 paths from 3 API servers to the kubelets reachable",
-        ),
-        (
-            "a node that is not Ready is no longer exempt",
-            &["..x", "..x", "..x"],
-            |c| not_ready(c, "worker3"),
-            Block,
-            KubeletUnreachable,
-            "no API server can open a connection to the kubelet on worker3",
-        ),
-        (
-            "broken before the run",
-            &["..x", "...", "..."],
-            |c| c.run = Some(RunContext { baseline: vec![overridden("worker1", "worker3")], ..RunContext::default() }),
-            Warn,
-            KubeletUnreachable,
-            "already failing before the run",
-        ),
+fn at_settle() -> Table {
+    #[rustfmt::skip]
+    let rows: &[Row] = &[
+        ("all reachable", same, start, Pass, Passed, "9 paths from 3 API servers to the kubelets reachable"),
+        ("a node that is not Ready is no longer exempt", |w| not_ready(w, "worker3"), |c| sweep(c, &["..x", "..x", "..x"]), Block, KubeletUnreachable, "no API server can open a connection to the kubelet on worker3"),
+        ("broken before the run", same, |c| { sweep(c, &["..x", "...", "..."]); c.run = Some(RunContext { baseline: vec![overridden("worker1", "worker3")], ..RunContext::default() }); }, Warn, KubeletUnreachable, "already failing before the run"),
+        ("the run does not end", same, |c| sweep(c, &["ddd", "...", "..."]), Block, APIServerUnreachable, ""),
     ];
-    check(Moment::Settle, &rows);
+    table(&[Settle], rows)
 }
 
 #[test]
 fn a_server_outside_the_cluster_has_no_diagonal() {
-    let mut case = case(Moment::Start, &["xxx", "...", "..."]);
+    let mut case = case(Start, &["xxx", "...", "..."]);
     let Observation::Known { value, .. } = &mut case.facts.api_servers else { panic!("servers") };
     value[0].node = None;
     let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("a matrix") };
@@ -561,7 +215,7 @@ fn a_server_outside_the_cluster_has_no_diagonal() {
 fn only_a_reachable_path_passes() {
     // Give each cell every verdict in turn, or remove it. Only a reachable path may pass, or at `verify` one whose
     // other end has failed.
-    for moment in [Moment::Start, Moment::Verify, Moment::Settle] {
+    for moment in [Start, Verify, Settle] {
         for index in 0..9 {
             for verdict in CellVerdict::ALL.iter().copied().map(Some).chain([None]) {
                 let mut case = case(moment, ALL_REACHABLE);
@@ -569,8 +223,8 @@ fn only_a_reachable_path_passes() {
                 let cell = &value.cells[index];
                 let passes = match verdict {
                     Some(CellVerdict::Green) => true,
-                    Some(CellVerdict::Unhealthy) => moment == Moment::Verify && cell.node != "worker2",
-                    Some(CellVerdict::ServerDown) => moment == Moment::Verify && cell.server != "worker2",
+                    Some(CellVerdict::Unhealthy) => moment == Verify && cell.node != "worker2",
+                    Some(CellVerdict::ServerDown) => moment == Verify && cell.server != "worker2",
                     _ => false,
                 };
                 match verdict {
@@ -584,21 +238,31 @@ fn only_a_reachable_path_passes() {
     }
 }
 
-#[test]
 #[rustfmt::skip]
-fn a_failure_elsewhere_does_not_keep_the_target_cordoned() {
-    use Status::{Block, Warn};
+fn failures_elsewhere() -> Table {
     fn starting(case: &mut Case) {
         if let Observation::Known { value, .. } = &mut case.facts.api_servers {
             value[0].readiness = Readiness::NotReady { failing: vec![] };
         }
     }
-    check(Moment::Verify, &[
-        ("another API server is down", &["ddd", "...", "..."], UNCHANGED, Warn, APIServerUnreachable, "API server worker1 has failed, which blocks other runs"),
-        ("another API server is not ready", &["???", "...", "..."], starting, Warn, KubeletPathUnknown, "API server worker1 has failed"),
-        ("another kubelet is unhealthy", &["..u", "..u", "..u"], UNCHANGED, Warn, KubeletUnhealthy, "the kubelet of worker3 is unhealthy"),
-        ("the target's kubelet is unhealthy", &[".u.", ".u.", ".u."], UNCHANGED, Block, KubeletUnhealthy, ""),
-        ("no server has reached the target", &["ddd", ".?.", "ddd"], UNCHANGED, Block, APIServerUnreachable, ""),
-    ]);
-    check(Moment::Settle, &[("the run does not end", &["ddd", "...", "..."], UNCHANGED, Block, APIServerUnreachable, "")]);
+    table(&[Verify], &[
+        ("another API server is down", same, |c| sweep(c, &["ddd", "...", "..."]), Warn, APIServerUnreachable, "API server worker1 has failed, which blocks other runs"),
+        ("another API server is not ready", same, |c| { sweep(c, &["???", "...", "..."]); starting(c); }, Warn, KubeletPathUnknown, "API server worker1 has failed"),
+        ("another kubelet is unhealthy", same, |c| sweep(c, &["..u", "..u", "..u"]), Warn, KubeletUnhealthy, "the kubelet of worker3 is unhealthy"),
+        ("the target's kubelet is unhealthy", same, |c| sweep(c, &[".u.", ".u.", ".u."]), Block, KubeletUnhealthy, ""),
+        ("no server has reached the target", same, |c| sweep(c, &["ddd", ".?.", "ddd"]), Block, APIServerUnreachable, ""),
+    ])
+}
+
+pub(in crate::gates) fn tables() -> Vec<Table> {
+    vec![
+        at_start(),
+        paths_missing_from_the_sweep(),
+        table(&[Start], NOT_QUERIED),
+        at_handover(),
+        at_verify(),
+        failures_elsewhere(),
+        at_settle(),
+        workers::failed_workers(),
+    ]
 }

@@ -1,18 +1,16 @@
 //! Tests for gate `kured`.
 
-use serde_json::{Value, json};
+mod own_drain;
 
 use super::GATE;
-use crate::api::{Action, Evidence, Finding, GateId, Moment, Reason, SourceId, Status, Trigger};
+use crate::api::{Action, Evidence, GateId};
 use crate::config::Scope;
-use crate::facts::{FailureKind, Observation};
-use crate::gates::RunContext;
-use crate::gates::testing::{Case, World, ago, kured_pod, mutations, now, survivors};
+use crate::gates::testing::prelude::*;
 
 const LOCK: &str = "weave.works/kured-node-lock";
 
 fn pod(world: &mut World) -> &mut Value {
-    world.named(SourceId::KuredPods, "kured-worker2")
+    world.named(KuredPods, "kured-worker2")
 }
 
 fn args(world: &mut World, arguments: &[&str]) {
@@ -21,7 +19,7 @@ fn args(world: &mut World, arguments: &[&str]) {
 }
 
 fn lock(world: &mut World, text: &str) {
-    world.named(SourceId::DaemonSets, "kured")["metadata"]["annotations"][LOCK] = json!(text);
+    world.named(DaemonSets, "kured")["metadata"]["annotations"][LOCK] = json!(text);
 }
 
 fn maint_entry(uid: &str) -> String {
@@ -43,216 +41,94 @@ fn query_annotation(source: &str) -> Value {
 }
 
 type Mutation = fn(&mut World);
-type Row = (&'static str, Mutation, Status, Reason, &'static str);
 
 fn evaluate(mutate: Mutation, configure: impl FnOnce(&mut Case)) -> Finding {
-    let mut world = World::healthy().with_kured();
+    let mut world = world();
     mutate(&mut world);
     let mut case = world.case();
     configure(&mut case);
     case.evaluate(&GATE)
 }
 
-fn check(rows: &[Row], configure: impl Fn(&mut Case)) {
-    for (row, mutate, status, reason, message) in rows {
-        let finding = evaluate(*mutate, &configure);
-        assert_eq!((finding.status, finding.reason), (*status, *reason), "{row}: {finding:?}");
-        assert!(finding.message.contains(message), "{row}: {}", finding.message);
-    }
+fn world() -> World {
+    World::healthy().with_kured()
 }
 
-#[test]
-fn checks_the_kured_pod_on_the_target() {
-    use {Reason::*, Status::*};
-    let rows: [Row; 22] = [
-        ("healthy", |_| {}, Pass, Passed, "kured 1.23.0 on worker2 queries maint every 1m"),
-        (
-            "not installed",
-            |w| w.of(SourceId::DaemonSets).clear(),
-            NotApplicable,
-            NotInstalled,
-            "no DaemonSet runs kured",
-        ),
-        (
-            "no pod on the target",
-            |w| w.of(SourceId::KuredPods).retain(|pod| pod["spec"]["nodeName"] != "worker2"),
-            Block,
-            KuredPodNotReady,
-            "no kured pod is running on worker2, so kured cannot reboot it",
-        ),
-        (
-            "its pod is not Ready",
-            |w| pod(w)["status"]["conditions"][0]["status"] = json!("False"),
-            Block,
-            KuredPodNotReady,
-            "Pod kube-system/kured-worker2 (kured on worker2) is not Ready",
-        ),
-        (
-            "its pod is terminating",
-            |w| pod(w)["metadata"]["deletionTimestamp"] = json!(ago(5)),
-            Block,
-            KuredPodNotReady,
-            "is being deleted",
-        ),
-        (
-            "a second kured on the node",
-            |w| {
-                let mut second = kured_pod("worker2");
-                second["metadata"]["name"] = json!("left-over");
-                second["metadata"]["ownerReferences"] = json!([]);
-                w.of(SourceId::KuredPods).push(second);
-            },
-            Block,
-            KuredTwiceOnNode,
-            "2 kured pods are running on worker2: kube-system/kured-worker2, kube-system/left-over",
-        ),
-        (
-            "a rollout: not every pod is new",
-            |w| w.named(SourceId::DaemonSets, "kured")["status"]["updatedNumberScheduled"] = json!(2),
-            Block,
-            KuredRollingOut,
-            "DaemonSet kube-system/kured is being rolled out (2 of 3 pods updated, generation 2 of 2)",
-        ),
-        (
-            "a rollout that has not begun",
-            |w| w.named(SourceId::DaemonSets, "kured")["metadata"]["generation"] = json!(3),
-            Block,
-            KuredRollingOut,
-            "generation 2 of 3",
-        ),
-        (
-            "pods of two templates",
-            |w| pod(w)["metadata"]["labels"]["controller-revision-hash"] = json!("7a7a"),
-            Block,
-            KuredRollingOut,
-            "2 different templates (revisions 6f5d, 7a7a)",
-        ),
-        (
-            "not gated",
-            |w| args(w, &["--prometheus-url="]),
-            Block,
-            KuredNotGated,
-            "kured on worker2 reboots without querying maint",
-        ),
-        (
-            "the template is right and the process is older",
-            |w| pod(w)["spec"]["containers"][0]["args"] = json!(["--period=1m"]),
-            Block,
-            KuredNotGated,
-            "reboots without querying maint",
-        ),
-        (
-            "the process is right, whatever the template says",
-            |w| w.named(SourceId::DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0]["args"] = json!([]),
-            Pass,
-            Passed,
-            "",
-        ),
-        (
-            "kured on another node is ignored",
-            |w| w.named(SourceId::KuredPods, "kured-worker1")["spec"]["containers"][0]["args"] = json!([]),
-            Pass,
-            Passed,
-            "",
-        ),
-        (
-            "a filter",
-            |w| args(w, &["--alert-filter-regexp=maint"]),
-            Block,
-            KuredFilterHidesAnswer,
-            "can ignore maint's denials",
-        ),
-        (
-            "a version that locks before it queries",
-            |w| pod(w)["spec"]["containers"][0]["image"] = json!("ghcr.io/kubereboot/kured:1.13.1"),
-            Block,
-            KuredVersionUnsupported,
-            "kured on worker2 is version 1.13.1",
-        ),
-        ("too slow", |w| args(w, &["--period=1h"]), Block, KuredPeriodTooLong, "queries only every 1h"),
-        (
-            "outside its own window",
-            |w| args(w, &["--start-time=02:00"]),
-            Block,
-            KuredWindowTooNarrow,
-            "which opens at 2026-11-30T02:00:00Z",
-        ),
-        ("a TTL", |w| args(w, &["--lock-ttl=30m"]), Warn, KuredSettingRisky, "lets its lock expire after 30m"),
-        (
-            "a block and two warnings",
-            |w| args(w, &["--lock-ttl=30m", "--force-reboot", "--prometheus-url="]),
-            Block,
-            KuredNotGated,
-            "; and 2 more",
-        ),
-        (
-            "a flag from elsewhere",
-            |w| pod(w)["spec"]["containers"][0]["envFrom"] = json!([{"secretRef": {"name": "s"}}]),
-            Unknown,
-            KuredSettingUnreadable,
-            "Secret s (envFrom)",
-        ),
-        (
-            "another program in its pods",
-            |w| pod(w)["spec"]["containers"][0]["command"] = json!(["/bin/sh", "-c", "kured"]),
-            Unknown,
-            KuredSettingUnreadable,
-            "the container runs another program",
-        ),
-        (
-            "a finished pod is ignored",
-            |w| pod(w)["status"]["phase"] = json!("Failed"),
-            Block,
-            KuredPodNotReady,
-            "no kured pod is running on worker2",
-        ),
+fn run(case: &mut Case, uid: &str, action: Action) {
+    case.run = Some(RunContext { maintenance_uid: uid.into(), action: Some(action), ..RunContext::default() });
+}
+
+fn pod_on_the_target() -> Table {
+    #[rustfmt::skip]
+    let rows: &[Row] = &[
+        ("healthy", same, start, Pass, Passed, "kured 1.23.0 on worker2 queries maint every 1m"),
+        ("not installed", |w| w.of(DaemonSets).clear(), start, NotApplicable, NotInstalled, "no DaemonSet runs kured"),
+        ("no pod on the target", |w| w.of(KuredPods).retain(|pod| pod["spec"]["nodeName"] != "worker2"), start, Block, KuredPodNotReady, "no kured pod is running on worker2, so kured cannot reboot it"),
+        ("its pod is not Ready", |w| pod(w)["status"]["conditions"][0]["status"] = json!("False"), start, Block, KuredPodNotReady, "Pod kube-system/kured-worker2 (kured on worker2) is not Ready"),
+        ("its pod is terminating", |w| pod(w)["metadata"]["deletionTimestamp"] = json!(ago(5)), start, Block, KuredPodNotReady, "is being deleted"),
+        ("a second kured on the node", |w| { let mut second = kured_pod("worker2"); second["metadata"]["name"] = json!("left-over"); second["metadata"]["ownerReferences"] = json!([]); w.of(KuredPods).push(second); }, start, Block, KuredTwiceOnNode, "2 kured pods are running on worker2: kube-system/kured-worker2, kube-system/left-over"),
+        ("a rollout: not every pod is new", |w| w.named(DaemonSets, "kured")["status"]["updatedNumberScheduled"] = json!(2), start, Block, KuredRollingOut, "DaemonSet kube-system/kured is being rolled out (2 of 3 pods updated, generation 2 of 2)"),
+        ("a rollout that has not begun", |w| w.named(DaemonSets, "kured")["metadata"]["generation"] = json!(3), start, Block, KuredRollingOut, "generation 2 of 3"),
+        ("pods of two templates", |w| pod(w)["metadata"]["labels"]["controller-revision-hash"] = json!("7a7a"), start, Block, KuredRollingOut, "2 different templates (revisions 6f5d, 7a7a)"),
+        ("not gated", |w| args(w, &["--prometheus-url="]), start, Block, KuredNotGated, "kured on worker2 reboots without querying maint"),
+        ("another node's URL", |w| pod(w)["spec"]["containers"][0]["args"][3] = json!("--prometheus-url=http://maint.maint/kured/worker1"), start, Block, KuredNotGated, ""),
+        ("pods not queried", same, |c| c.facts.kured_pods = Observation::NotAsked, Unknown, NotAsked, "no data for kured-pods: not queried"),
+        ("pods absent", same, |c| c.facts.kured_pods = absent(), Unknown, ObservationFailed, "the API server reports that kured-pods do not exist"),
+        ("DaemonSets not queried", same, |c| c.facts.daemon_sets = Observation::NotAsked, Unknown, NotAsked, "no data for daemon-sets: not queried"),
+        ("the template is right and the process is older", |w| pod(w)["spec"]["containers"][0]["args"] = json!(["--period=1m"]), start, Block, KuredNotGated, "reboots without querying maint"),
+        ("the process is right, whatever the template says", |w| w.named(DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0]["args"] = json!([]), start, Pass, Passed, ""),
+        ("kured on another node is ignored", |w| w.named(KuredPods, "kured-worker1")["spec"]["containers"][0]["args"] = json!([]), start, Pass, Passed, ""),
+        ("a filter", |w| args(w, &["--alert-filter-regexp=maint"]), start, Block, KuredFilterHidesAnswer, "can ignore maint's denials"),
+        ("a version that locks before it queries", |w| pod(w)["spec"]["containers"][0]["image"] = json!("ghcr.io/kubereboot/kured:1.13.1"), start, Block, KuredVersionUnsupported, "kured on worker2 is version 1.13.1"),
+        ("too slow", |w| args(w, &["--period=1h"]), start, Block, KuredPeriodTooLong, "queries only every 1h"),
+        ("outside its own window", |w| args(w, &["--start-time=02:00"]), start, Block, KuredWindowTooNarrow, "which opens at 2026-11-30T02:00:00Z"),
+        ("a TTL", |w| args(w, &["--lock-ttl=30m"]), start, Warn, KuredSettingRisky, "lets its lock expire after 30m"),
+        ("a block and two warnings", |w| args(w, &["--lock-ttl=30m", "--force-reboot", "--prometheus-url="]), start, Block, KuredNotGated, "; and 2 more"),
+        ("a flag from elsewhere", |w| pod(w)["spec"]["containers"][0]["envFrom"] = json!([{"secretRef": {"name": "s"}}]), start, Unknown, KuredSettingUnreadable, "Secret s (envFrom)"),
+        ("another program in its pods", |w| pod(w)["spec"]["containers"][0]["command"] = json!(["/bin/sh", "-c", "kured"]), start, Unknown, KuredSettingUnreadable, "the container runs another program"),
+        ("a finished pod is ignored", |w| pod(w)["status"]["phase"] = json!("Failed"), start, Block, KuredPodNotReady, "no kured pod is running on worker2"),
     ];
-    check(&rows, |_| {});
+    Table::new(world, rows)
 }
 
-#[test]
 #[rustfmt::skip]
-fn kured_must_resolve_the_service() {
-    use {Reason::*, Status::*};
+fn name_resolution() -> Table {
     fn spec(world: &mut World, fields: Value) {
         pod(world)["spec"].as_object_mut().expect("a spec").extend(fields.as_object().expect("fields").clone());
     }
     fn short(world: &mut World) {
         args(world, &["--prometheus-url=http://maint/kured/$(KURED_NODE_ID)"]);
     }
-    let rows: [Row; 7] = [
-        ("host network", |w| spec(w, json!({"hostNetwork": true})), Block, KuredNotGated, "cannot resolve maint.maint: with hostNetwork and dnsPolicy ClusterFirst"),
-        ("the node's DNS", |w| spec(w, json!({"dnsPolicy": "Default"})), Block, KuredNotGated, "with dnsPolicy Default"),
-        ("host network, cluster DNS", |w| spec(w, json!({"hostNetwork": true, "dnsPolicy": "ClusterFirstWithHostNet"})), Pass, Passed, ""),
-        ("host network, an alias", |w| spec(w, json!({"hostNetwork": true, "hostAliases": [{"hostnames": ["maint.maint"]}]})), Pass, Passed, ""),
-        ("short name", short, Block, KuredNotGated, "its pod is in namespace kube-system"),
-        ("short name, same namespace", |w| { short(w); pod(w)["metadata"]["namespace"] = json!("maint"); }, Pass, Passed, ""),
-        ("short name, searched", |w| { short(w); spec(w, json!({"dnsConfig": {"searches": ["maint.svc.cluster.local"]}})); }, Pass, Passed, ""),
+    let rows: &[Row] = &[
+        ("host network", |w| spec(w, json!({"hostNetwork": true})), start, Block, KuredNotGated, "cannot resolve maint.maint: with hostNetwork and dnsPolicy ClusterFirst"),
+        ("the node's DNS", |w| spec(w, json!({"dnsPolicy": "Default"})), start, Block, KuredNotGated, "with dnsPolicy Default"),
+        ("host network, cluster DNS", |w| spec(w, json!({"hostNetwork": true, "dnsPolicy": "ClusterFirstWithHostNet"})), start, Pass, Passed, ""),
+        ("host network, an alias", |w| spec(w, json!({"hostNetwork": true, "hostAliases": [{"hostnames": ["maint.maint"]}]})), start, Pass, Passed, ""),
+        ("short name", short, start, Block, KuredNotGated, "its pod is in namespace kube-system"),
+        ("short name, same namespace", |w| { short(w); pod(w)["metadata"]["namespace"] = json!("maint"); }, start, Pass, Passed, ""),
+        ("short name, searched", |w| { short(w); spec(w, json!({"dnsConfig": {"searches": ["maint.svc.cluster.local"]}})); }, start, Pass, Passed, ""),
+        ("listed host", |w| spec(w, json!({"hostNetwork": true})), |c| c.settings.kured.hosts = vec!["maint.maint".into()], Pass, Passed, ""),
     ];
-    check(&rows, |_| {});
-    check(&[("listed host", rows[0].1, Pass, Passed, "")], |case| case.settings.kured.hosts = vec!["maint.maint".into()]);
+    Table::new(world, rows)
 }
 
-#[test]
 #[rustfmt::skip]
-fn reports_what_kured_does_after_its_lock() {
-    use {Reason::*, Status::*};
+fn steps_after_the_lock() -> Table {
     let rows: &[Row] = &[
-        ("reboot delay", |w| args(w, &["--reboot-delay=30m"]), Warn, KuredSettingRisky, "waits 30m between its lock and the reboot (--reboot-delay)"),
-        ("drain delay", |w| args(w, &["--drain-delay=1m"]), Warn, KuredSettingRisky, "(--drain-delay)"),
-        ("labels", |w| args(w, &["--post-reboot-node-labels=a.io/lb=on,b="]), Pass, Passed, "; maint sets a.io/lb=on,b= when it uncordons the node (--post-reboot-node-labels)"),
-        ("labels and a warning", |w| args(w, &["--post-reboot-node-labels=lb=on", "--force-reboot"]), Warn, KuredSettingRisky, "; maint sets lb=on"),
-        ("a label without a value", |w| args(w, &["--pre-reboot-node-labels=lb"]), Unknown, KuredSettingUnreadable, "expected a label as key=value"),
-        ("an invalid label", |w| args(w, &["--post-reboot-node-labels=lb=on air"]), Unknown, KuredSettingUnreadable, "invalid value `lb=on air`"),
-        ("no delay", |w| args(w, &["--reboot-delay=0s"]), Pass, Passed, ""),
+        ("reboot delay", |w| args(w, &["--reboot-delay=30m"]), start, Warn, KuredSettingRisky, "waits 30m between its lock and the reboot (--reboot-delay)"),
+        ("drain delay", |w| args(w, &["--drain-delay=1m"]), start, Warn, KuredSettingRisky, "(--drain-delay)"),
+        ("labels", |w| args(w, &["--post-reboot-node-labels=a.io/lb=on,b="]), start, Pass, Passed, "; maint sets a.io/lb=on,b= when it uncordons the node (--post-reboot-node-labels)"),
+        ("labels and a warning", |w| args(w, &["--post-reboot-node-labels=lb=on", "--force-reboot"]), start, Warn, KuredSettingRisky, "; maint sets lb=on"),
+        ("a label without a value", |w| args(w, &["--pre-reboot-node-labels=lb"]), start, Unknown, KuredSettingUnreadable, "expected a label as key=value"),
+        ("an invalid label", |w| args(w, &["--post-reboot-node-labels=lb=on air"]), start, Unknown, KuredSettingUnreadable, "invalid value `lb=on air`"),
+        ("no delay", |w| args(w, &["--reboot-delay=0s"]), start, Pass, Passed, ""),
     ];
-    check(rows, |_| {});
+    Table::new(world, rows)
 }
 
 #[test]
 #[rustfmt::skip]
 fn checks_the_alerts_of_the_upstream_prometheus() {
-    use {Moment::*, Status::*};
     let evaluate = |moment: Moment, mutate: Mutation, alerts| evaluate(mutate, |case| {
         case.settings.kured.prometheus = "http://prometheus.shop:9090".into();
         case.settings.kured.ignore_alerts = vec!["Known".into()];
@@ -285,131 +161,30 @@ fn checks_the_alerts_of_the_upstream_prometheus() {
     }
 }
 
-#[test]
-fn checks_the_lock() {
-    use {Reason::*, Status::*};
-    let rows: [Row; 14] = [
-        (
-            "free, multi",
-            |w| {
-                concurrency(w, 2);
-                lock(w, r#"{"maxOwners":2,"locks":[]}"#);
-            },
-            Pass,
-            Passed,
-            "",
-        ),
-        (
-            "multi under concurrency 1",
-            |w| lock(w, r#"{"maxOwners":2,"locks":[]}"#),
-            Block,
-            KuredLockFormat,
-            "has the wrong format for --concurrency 1: kured can never acquire it",
-        ),
-        (
-            "single under concurrency 2",
-            |w| {
-                concurrency(w, 2);
-                lock(w, r#"{"nodeID":"manual"}"#);
-            },
-            Block,
-            KuredLockFormat,
-            "has the wrong format for --concurrency 2: kured will overwrite it",
-        ),
-        (
-            "two pools block each other",
-            |w| {
-                let mut second = w.named(SourceId::DaemonSets, "kured").clone();
-                second["metadata"]["name"] = json!("kured-gpu");
-                second["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["--concurrency=2"]);
-                w.of(SourceId::DaemonSets).push(second);
-            },
-            Unknown,
-            KuredSettingUnreadable,
-            "use different --concurrency values: 1 and 2",
-        ),
-        (
-            "the entry of another Maintenance",
-            |w| {
-                lock(w, &maint_entry("u-3"));
-                *w.of(SourceId::Maintenances) = vec![maintenance("u-3", "worker3", json!({}))];
-            },
-            Block,
-            KuredLockHeldByMaint,
-            "Maintenance worker3-1 (node worker3, BackingOut) holds kured's lock on DaemonSet kube-system/kured \
-             until it finishes and kured on worker3 has queried maint again",
-        ),
-        (
-            "the entry of a deleted Maintenance",
-            |w| lock(w, &maint_entry("u-9")),
-            Block,
-            KuredLockHeldByMaint,
-            "release it with `maint lock release --holder maint:worker3`",
-        ),
-        ("this run's entry", |w| lock(w, &maint_entry("uid-run")), Pass, Passed, ""),
-        ("a foreign holder is reported by gate exclusive", |w| lock(w, r#"{"nodeID":"worker1"}"#), Pass, Passed, ""),
-        (
-            "a deleted node in the only slot",
-            |w| lock(w, r#"{"nodeID":"gone","TTL":0}"#),
-            Block,
-            KuredLockHeld,
-            "kured on worker2 cannot acquire its lock on DaemonSet kube-system/kured: there is no free slot, \
-             and holder gone is not a node; release it with `maint lock release --holder gone`",
-        ),
-        (
-            "a deleted node whose entry has expired",
-            |w| lock(w, r#"{"nodeID":"gone","created":"2020-01-01T00:00:00Z","TTL":1000}"#),
-            Pass,
-            Passed,
-            "",
-        ),
-        (
-            "a deleted node beside a free slot",
-            |w| {
-                concurrency(w, 2);
-                lock(w, r#"{"maxOwners":2,"locks":[{"nodeID":"gone","TTL":0}]}"#);
-            },
-            Pass,
-            Passed,
-            "",
-        ),
-        (
-            "a deleted node and a node in both slots",
-            |w| {
-                concurrency(w, 2);
-                lock(w, r#"{"maxOwners":2,"locks":[{"nodeID":"worker1","TTL":0},{"nodeID":"gone","TTL":0}]}"#);
-            },
-            Block,
-            KuredLockHeld,
-            "holder gone is not a node",
-        ),
-        ("garbage is reported by gate exclusive", |w| lock(w, "held by anna"), Pass, Passed, ""),
-        (
-            "Flux strips what kubectl set",
-            |w| {
-                let kured = w.named(SourceId::DaemonSets, "kured");
-                kured["metadata"]["labels"] = json!({"kustomize.toolkit.fluxcd.io/name": "apps"});
-                kured["metadata"]["managedFields"] = json!([{"manager": "kubectl-annotate", "fieldsV1": {"f:metadata": {"f:annotations": {format!("f:{LOCK}"): {}}}}}]);
-            },
-            Warn,
-            KuredLockStripped,
-            "Flux will remove kured's lock from DaemonSet kube-system/kured at its next reconciliation: \
-             `kubectl-annotate` set it",
-        ),
+fn lock_at_handover() -> Table {
+    #[rustfmt::skip]
+    let rows: &[Row] = &[
+        ("free, multi", |w| { concurrency(w, 2); lock(w, r#"{"maxOwners":2,"locks":[]}"#); }, start, Pass, Passed, ""),
+        ("multi under concurrency 1", |w| lock(w, r#"{"maxOwners":2,"locks":[]}"#), start, Block, KuredLockFormat, "has the wrong format for --concurrency 1: kured can never acquire it"),
+        ("single under concurrency 2", |w| { concurrency(w, 2); lock(w, r#"{"nodeID":"manual"}"#); }, start, Block, KuredLockFormat, "has the wrong format for --concurrency 2: kured will overwrite it"),
+        ("two pools block each other", |w| { let mut second = w.named(DaemonSets, "kured").clone(); second["metadata"]["name"] = json!("kured-gpu"); second["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["--concurrency=2"]); w.of(DaemonSets).push(second); }, start, Unknown, KuredSettingUnreadable, "use different --concurrency values: 1 and 2"),
+        ("the entry of another Maintenance", |w| { lock(w, &maint_entry("u-3")); *w.of(Maintenances) = vec![maintenance("u-3", "worker3", json!({}))]; }, start, Block, KuredLockHeldByMaint, "Maintenance worker3-1 (node worker3, BackingOut) holds kured's lock on DaemonSet kube-system/kured until it finishes and kured on worker3 has queried maint again"),
+        ("the entry of a deleted Maintenance", |w| lock(w, &maint_entry("u-9")), start, Block, KuredLockHeldByMaint, "release it with `maint lock release --holder maint:worker3`"),
+        ("this run's entry", |w| lock(w, &maint_entry("uid-run")), start, Pass, Passed, ""),
+        ("a foreign holder is reported by gate exclusive", |w| lock(w, r#"{"nodeID":"worker1"}"#), start, Pass, Passed, ""),
+        ("a deleted node in the only slot", |w| lock(w, r#"{"nodeID":"gone","TTL":0}"#), start, Block, KuredLockHeld, "kured on worker2 cannot acquire its lock on DaemonSet kube-system/kured: there is no free slot, and holder gone is not a node; release it with `maint lock release --holder gone`"),
+        ("a deleted node whose entry has expired", |w| lock(w, r#"{"nodeID":"gone","created":"2020-01-01T00:00:00Z","TTL":1000}"#), start, Pass, Passed, ""),
+        ("a deleted node beside a free slot", |w| { concurrency(w, 2); lock(w, r#"{"maxOwners":2,"locks":[{"nodeID":"gone","TTL":0}]}"#); }, start, Pass, Passed, ""),
+        ("a deleted node and a node in both slots", |w| { concurrency(w, 2); lock(w, r#"{"maxOwners":2,"locks":[{"nodeID":"worker1","TTL":0},{"nodeID":"gone","TTL":0}]}"#); }, start, Block, KuredLockHeld, "holder gone is not a node"),
+        ("garbage is reported by gate exclusive", |w| lock(w, "held by anna"), start, Pass, Passed, ""),
+        ("Flux strips what kubectl set", |w| { let kured = w.named(DaemonSets, "kured"); kured["metadata"]["labels"] = json!({"kustomize.toolkit.fluxcd.io/name": "apps"}); kured["metadata"]["managedFields"] = json!([{"manager": "kubectl-annotate", "fieldsV1": {"f:metadata": {"f:annotations": {format!("f:{LOCK}"): {}}}}}]); }, start, Warn, KuredLockStripped, "Flux will remove kured's lock from DaemonSet kube-system/kured at its next reconciliation: `kubectl-annotate` set it"),
     ];
-    check(&rows, |case| {
-        case.moment = Moment::Handover;
-        case.run = Some(RunContext {
-            maintenance_uid: "uid-run".into(),
-            action: Some(Action::Kured),
-            ..RunContext::default()
-        });
-    });
+    Table::new(world, rows).at(&[Handover]).with(|case| run(case, "uid-run", Action::Kured))
 }
 
 fn concurrency(world: &mut World, count: usize) {
     let argument = json!(format!("--concurrency={count}"));
-    let template = &mut world.named(SourceId::DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0]["args"];
+    let template = &mut world.named(DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0]["args"];
     template.as_array_mut().expect("arguments").push(argument);
     args(world, &[&format!("--concurrency={count}")]);
 }
@@ -419,17 +194,17 @@ fn applies_only_when_kured_reboots_the_node() {
     type Configure = fn(&mut Case);
     let run = |action| Some(RunContext { maintenance_uid: "uid-run".into(), action, ..RunContext::default() });
     let rows: [(&str, Option<RunContext>, Configure, Status); 6] = [
-        ("a check outside a run", None, |_| {}, Status::Block),
+        ("a check outside a run", None, |_| {}, Block),
         (
             "a scope that reboots nothing",
             None,
             |case| case.scope = Scope::find(&case.settings, "service-restart").expect("built in"),
-            Status::NotApplicable,
+            NotApplicable,
         ),
-        ("kured acts", run(Some(Action::Kured)), |case| case.trigger = Trigger::Manual, Status::Block),
-        ("a pod acts", run(Some(Action::Pod)), |_| {}, Status::NotApplicable),
-        ("an external action", run(Some(Action::External)), |_| {}, Status::NotApplicable),
-        ("an unreadable action", run(None), |_| {}, Status::Block),
+        ("kured acts", run(Some(Action::Kured)), |case| case.trigger = Trigger::Manual, Block),
+        ("a pod acts", run(Some(Action::Pod)), |_| {}, NotApplicable),
+        ("an external action", run(Some(Action::External)), |_| {}, NotApplicable),
+        ("an unreadable action", run(None), |_| {}, Block),
     ];
     for (row, context, configure, status) in rows {
         let finding = evaluate(
@@ -443,212 +218,44 @@ fn applies_only_when_kured_reboots_the_node() {
     }
 }
 
-#[test]
-fn unattended_run_needs_a_request_from_kured() {
-    use {Reason::*, Status::*};
-    let start = |case: &mut Case| {
-        case.run =
-            Some(RunContext { maintenance_uid: "u-2".into(), action: Some(Action::Kured), ..RunContext::default() });
-    };
-    let rows: [Row; 7] = [
-        (
-            "no request",
-            |w| *w.of(SourceId::Maintenances) = vec![maintenance("u-2", "worker2", json!({}))],
-            Block,
-            KuredWishUnconfirmed,
-            "cannot confirm that kured requested a reboot of worker2: no query from kured",
-        ),
-        ("no Maintenance", |_| {}, Block, KuredWishUnconfirmed, "no query from kured"),
-        (
-            "its query",
-            |w| *w.of(SourceId::Maintenances) = vec![maintenance("u-2", "worker2", query_annotation("kured"))],
-            Pass,
-            Passed,
-            "",
-        ),
-        (
-            "a query from another source",
-            |w| *w.of(SourceId::Maintenances) = vec![maintenance("u-2", "worker2", query_annotation("elsewhere"))],
-            Block,
-            KuredWishUnconfirmed,
-            "did not come from kured's pod or node",
-        ),
-        (
-            "a stale annotation",
-            |w| {
-                w.named(SourceId::Nodes, "worker2")["metadata"]["annotations"] =
-                    json!({"weave.works/kured-reboot-in-progress": ago(60)});
-                *w.of(SourceId::Maintenances) = vec![maintenance("u-2", "worker2", query_annotation("elsewhere"))];
-            },
-            Block,
-            KuredWishUnconfirmed,
-            "kured's metric did not confirm it",
-        ),
-        (
-            "its metric",
-            |w| {
-                let query = json!({"at": ago(60), "answer": "no", "source": "elsewhere", "rebootRequired": true});
-                *w.of(SourceId::Maintenances) =
-                    vec![maintenance("u-2", "worker2", json!({"maint.dev/asked": query.to_string()}))];
-            },
-            Pass,
-            Passed,
-            "",
-        ),
-        (
-            "an unreadable query",
-            |w| *w.of(SourceId::Maintenances) = vec![maintenance("u-2", "worker2", json!({"maint.dev/asked": "{}"}))],
-            Block,
-            KuredWishUnconfirmed,
-            "; and 1 more",
-        ),
+fn requests() -> Table {
+    #[rustfmt::skip]
+    let rows: &[Row] = &[
+        ("no request", |w| *w.of(Maintenances) = vec![maintenance("u-2", "worker2", json!({}))], start, Block, KuredWishUnconfirmed, "cannot confirm that kured requested a reboot of worker2: no query from kured"),
+        ("no Maintenance", same, start, Block, KuredWishUnconfirmed, "no query from kured"),
+        ("its query", |w| *w.of(Maintenances) = vec![maintenance("u-2", "worker2", query_annotation("kured"))], start, Pass, Passed, ""),
+        ("a query from another source", |w| *w.of(Maintenances) = vec![maintenance("u-2", "worker2", query_annotation("elsewhere"))], start, Block, KuredWishUnconfirmed, "did not come from kured's pod or node"),
+        ("a stale annotation", |w| { w.named(Nodes, "worker2")["metadata"]["annotations"] = json!({"weave.works/kured-reboot-in-progress": ago(60)}); *w.of(Maintenances) = vec![maintenance("u-2", "worker2", query_annotation("elsewhere"))]; }, start, Block, KuredWishUnconfirmed, "kured's metric did not confirm it"),
+        ("its metric", |w| { let query = json!({"at": ago(60), "answer": "no", "source": "elsewhere", "rebootRequired": true}); *w.of(Maintenances) = vec![maintenance("u-2", "worker2", json!({"maint.dev/asked": query.to_string()}))]; }, start, Pass, Passed, ""),
+        ("an unreadable query", |w| *w.of(Maintenances) = vec![maintenance("u-2", "worker2", json!({"maint.dev/asked": "{}"}))], start, Block, KuredWishUnconfirmed, "; and 1 more"),
+        ("a manual run needs none", same, |c| c.trigger = Trigger::Manual, Pass, Passed, ""),
+        ("at hand-over the plan waits for a query", same, |c| c.moment = Handover, Pass, Passed, ""),
     ];
-    check(&rows, start);
-    // A manual run needs no request from kured. Neither does the hand-over, where the plan waits for a query.
-    for configure in
-        [(|case: &mut Case| case.trigger = Trigger::Manual) as fn(&mut Case), |case| case.moment = Moment::Handover]
-    {
-        let finding = evaluate(
-            |_| {},
-            |case| {
-                start(case);
-                configure(case);
-            },
-        );
-        assert_eq!(finding.status, Pass, "{finding:?}");
+    Table::new(world, rows).with(|case| run(case, "u-2", Action::Kured))
+}
+
+fn lock_at_settle() -> Table {
+    fn held_before(case: &mut Case) {
+        let evidence =
+            Evidence::new("DaemonSet kube-system/kured", format!("metadata.annotations[{LOCK}]"), "maint:worker3", "");
+        case.run.as_mut().expect("a run").baseline =
+            vec![finding(GateId::Kured, Block, KuredLockHeldByMaint, vec![evidence])];
     }
-}
-
-#[test]
-fn settle_requires_the_lock_to_be_released() {
-    use {Reason::*, Status::*};
-    let rows: [Row; 10] = [
-        (
-            "the entry of an existing Maintenance",
-            |w| {
-                lock(w, &maint_entry("u-3"));
-                *w.of(SourceId::Maintenances) = vec![maintenance("u-3", "worker3", json!({}))];
-            },
-            Block,
-            KuredLockHeldByMaint,
-            "Maintenance worker3-1 (node worker3, BackingOut) holds",
-        ),
-        ("no lock at all", |_| {}, NotApplicable, NotInstalled, "no kured lock exists"),
-        ("released, multi", |w| lock(w, r#"{"maxOwners":2,"locks":[]}"#), Pass, Passed, "is not held by worker2"),
-        ("this run's entry", |w| lock(w, &maint_entry("uid-run")), Pass, Passed, ""),
-        ("another node's", |w| lock(w, r#"{"nodeID":"worker1"}"#), Pass, Passed, ""),
-        (
-            "kured has not released it",
-            |w| lock(w, &format!(r#"{{"nodeID":"worker2","created":"{}","TTL":0}}"#, ago(600))),
-            Block,
-            KuredLockNotReleased,
-            "kured on worker2 has not released its lock on DaemonSet kube-system/kured",
-        ),
-        (
-            "expired while the node was down",
-            |w| lock(w, &format!(r#"{{"nodeID":"worker2","created":"{}","TTL":1000000000}}"#, ago(600))),
-            Block,
-            KuredLockNotReleased,
-            "it has expired, so kured will not release it",
-        ),
-        (
-            "another Maintenance's entry",
-            |w| lock(w, &maint_entry("u-9")),
-            Block,
-            KuredLockHeldByMaint,
-            "a deleted Maintenance",
-        ),
-        ("garbage", |w| lock(w, "held by anna"), Unknown, KuredLockUnreadable, "is not valid JSON"),
-        (
-            "under another key",
-            |w| {
-                concurrency(w, 1);
-                let kured = w.named(SourceId::DaemonSets, "kured");
-                kured["spec"]["template"]["spec"]["containers"][0]["args"] =
-                    json!(["--lock-annotation=example.com/lock"]);
-                kured["metadata"]["annotations"] = json!({"example.com/lock": r#"{"nodeID":"worker2"}"#});
-            },
-            Block,
-            KuredLockNotReleased,
-            "has not released its lock",
-        ),
+    #[rustfmt::skip]
+    let rows: &[Row] = &[
+        ("the entry of an existing Maintenance", |w| { lock(w, &maint_entry("u-3")); *w.of(Maintenances) = vec![maintenance("u-3", "worker3", json!({}))]; }, start, Block, KuredLockHeldByMaint, "Maintenance worker3-1 (node worker3, BackingOut) holds"),
+        ("no lock at all", same, start, NotApplicable, NotInstalled, "no kured lock exists"),
+        ("released, multi", |w| lock(w, r#"{"maxOwners":2,"locks":[]}"#), start, Pass, Passed, "is not held by worker2"),
+        ("this run's entry", |w| lock(w, &maint_entry("uid-run")), start, Pass, Passed, ""),
+        ("another node's", |w| lock(w, r#"{"nodeID":"worker1"}"#), start, Pass, Passed, ""),
+        ("kured has not released it", |w| lock(w, &format!(r#"{{"nodeID":"worker2","created":"{}","TTL":0}}"#, ago(600))), start, Block, KuredLockNotReleased, "kured on worker2 has not released its lock on DaemonSet kube-system/kured"),
+        ("expired while the node was down", |w| lock(w, &format!(r#"{{"nodeID":"worker2","created":"{}","TTL":1000000000}}"#, ago(600))), start, Block, KuredLockNotReleased, "it has expired, so kured will not release it"),
+        ("another Maintenance's entry", |w| lock(w, &maint_entry("u-9")), start, Block, KuredLockHeldByMaint, "a deleted Maintenance"),
+        ("garbage", |w| lock(w, "held by anna"), start, Unknown, KuredLockUnreadable, "is not valid JSON"),
+        ("under another key", |w| { concurrency(w, 1); let kured = w.named(DaemonSets, "kured"); kured["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["--lock-annotation=example.com/lock"]); kured["metadata"]["annotations"] = json!({"example.com/lock": r#"{"nodeID":"worker2"}"#}); }, start, Block, KuredLockNotReleased, "has not released its lock"),
+        ("already held at the start", |w| lock(w, &maint_entry("u-9")), held_before, Warn, KuredLockHeldByMaint, ""),
     ];
-    check(&rows, |case| {
-        case.moment = Moment::Settle;
-        case.run =
-            Some(RunContext { maintenance_uid: "uid-run".into(), action: Some(Action::Pod), ..RunContext::default() });
-    });
-    // A problem that existed at the start only warns.
-    let evidence =
-        Evidence::new("DaemonSet kube-system/kured", format!("metadata.annotations[{LOCK}]"), "maint:worker3", "");
-    let old = Finding {
-        gate: GateId::Kured,
-        status: Block,
-        reason: KuredLockHeldByMaint,
-        message: String::new(),
-        evidence: vec![evidence],
-        evidence_left_out: 0,
-        parts: Vec::new(),
-        outlook: None,
-        observed_at: None,
-        since: None,
-    };
-    let finding = evaluate(
-        |w| lock(w, &maint_entry("u-9")),
-        |case| {
-            case.moment = Moment::Settle;
-            case.run =
-                Some(RunContext { maintenance_uid: "uid-run".into(), baseline: vec![old], ..RunContext::default() });
-        },
-    );
-    assert_eq!(finding.status, Warn, "{finding:?}");
-}
-
-#[test]
-fn unreadable_source_is_unknown() {
-    type Configure = fn(&mut Case);
-    let failed = |case: &mut Case| {
-        case.facts.kured_pods = Observation::Failed { kind: FailureKind::Forbidden, detail: "403".into(), at: now() }
-    };
-    let rows: [(&str, Configure, &str); 4] = [
-        ("pods failed", failed, "cannot read kured-pods (forbidden): 403"),
-        (
-            "pods not queried",
-            |case| case.facts.kured_pods = Observation::NotAsked,
-            "no data for kured-pods: not queried",
-        ),
-        (
-            "pods absent",
-            |case| case.facts.kured_pods = Observation::Absent { at: now() },
-            "the API server reports that kured-pods do not exist",
-        ),
-        (
-            "DaemonSets not queried",
-            |case| case.facts.daemon_sets = Observation::NotAsked,
-            "no data for daemon-sets: not queried",
-        ),
-    ];
-    for (row, configure, message) in rows {
-        let finding = evaluate(|_| {}, configure);
-        assert_eq!(finding.status, Status::Unknown, "{row}: {finding:?}");
-        assert!(finding.message.contains(message), "{row}: {}", finding.message);
-    }
-}
-
-#[test]
-fn mutations_do_not_turn_a_block_into_a_pass() {
-    let mut world = World::healthy().with_kured();
-    // Use another node's URL, then mutate each field of the pod and the DaemonSet in turn.
-    pod(&mut world)["spec"]["containers"][0]["args"][3] = json!("--prometheus-url=http://maint.maint/kured/worker1");
-    let left = survivors(&GATE, &world, |_| {});
-    // Without the DaemonSet's containers, kured counts as not installed.
-    let allowed = [
-        "daemon-sets kured: spec.template.spec.containers",
-        "daemon-sets kured: spec.template.spec",
-        "daemon-sets kured: spec.template",
-    ];
-    let bad: Vec<_> = left.iter().filter(|path| !allowed.iter().any(|start| path.starts_with(start))).collect();
-    assert!(bad.is_empty(), "{bad:#?}");
+    Table::new(world, rows).at(&[Settle]).with(|case| run(case, "uid-run", Action::Pod))
 }
 
 #[test]
@@ -688,4 +295,16 @@ fn only_harmless_pod_mutations_pass() {
     let bad: Vec<_> =
         passing.iter().filter(|description| !harmless.iter().any(|start| description.starts_with(start))).collect();
     assert!(bad.is_empty(), "{bad:#?}");
+}
+
+pub(in crate::gates) fn tables() -> Vec<Table> {
+    vec![
+        pod_on_the_target(),
+        name_resolution(),
+        steps_after_the_lock(),
+        lock_at_handover(),
+        requests(),
+        lock_at_settle(),
+        own_drain::table(),
+    ]
 }

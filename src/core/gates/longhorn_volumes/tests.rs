@@ -1,78 +1,54 @@
 //! Tests for gate `longhorn-volumes`. Each row makes one change to a healthy cluster with three nodes and three
 //! volumes.
 
-mod corruption;
 mod local;
 mod rows;
-mod sources;
 
-use serde_json::{Value, json};
-
-use super::super::testing::longhorn::longhorn_attachment;
-use super::super::testing::{
-    Case, LonghornDocuments, NODES, ago, good, known, longhorn_engine, longhorn_replica, main_message, node,
-    volume_attachment,
-};
 use super::GATE;
-use crate::api::{Moment, Reason, Status};
 use crate::config::Scope;
+use crate::gates::testing::prelude::*;
 
-/// A cluster as JSON documents, so that a row can mutate any field.
-pub(super) struct World {
-    case: Case,
-    docs: LonghornDocuments,
-    nodes: Vec<Value>,
-    attachments: Vec<Value>,
-    tickets: Vec<Value>,
+fn world() -> World {
+    let mut world = World::healthy().with_longhorn();
+    world.set(VolumeAttachments, &[volume_attachment("pvc-a", "worker1")]);
+    world.of(LonghornAttachments).clear();
+    world
+}
+
+fn evaluate(mutate: fn(&mut World)) -> Finding {
+    let mut world = world();
+    mutate(&mut world);
+    world.case().evaluate(&GATE)
+}
+
+fn scope(case: &mut Case, name: &str) {
+    case.scope = Scope::find(&case.settings, name).expect(name);
+    case.strategy = case.scope.strategy;
 }
 
 impl World {
-    fn new() -> Self {
-        Self {
-            case: Case::default(),
-            docs: LonghornDocuments::healthy(),
-            nodes: NODES.map(node).to_vec(),
-            attachments: vec![volume_attachment("pvc-a", "worker1")],
-            tickets: Vec::new(),
-        }
-    }
-
-    fn mutated(mutate: fn(&mut Self)) -> Self {
-        let mut world = Self::new();
-        mutate(&mut world);
-        world
-    }
-
-    fn case(mut self) -> Case {
-        self.docs.fill(&mut self.case);
-        self.case.facts.nodes = known(&self.nodes);
-        self.case.facts.volume_attachments = good(&self.attachments);
-        self.case.facts.longhorn_attachments = known(&self.tickets);
-        self.case
-    }
-
-    fn find<'d>(documents: &'d mut [Value], name: &str) -> &'d mut Value {
-        documents.iter_mut().find(|one| one["metadata"]["name"] == name).expect(name)
+    fn remove_volumes(&mut self) {
+        self.0.extend([LonghornVolumes, LonghornReplicas, LonghornEngines].map(|source| (source, Vec::new())));
     }
 
     /// A volume's status.
     fn status(&mut self, volume: &str) -> &mut Value {
-        &mut Self::find(&mut self.docs.volumes, volume)["status"]
+        &mut self.named(LonghornVolumes, volume)["status"]
     }
 
     /// A volume's spec.
     fn spec(&mut self, volume: &str) -> &mut Value {
-        &mut Self::find(&mut self.docs.volumes, volume)["spec"]
+        &mut self.named(LonghornVolumes, volume)["spec"]
     }
 
     /// The spec of a volume's replica on a node.
     fn replica(&mut self, volume: &str, node: &str) -> &mut Value {
-        &mut Self::find(&mut self.docs.replicas, &format!("{volume}-r-{node}"))["spec"]
+        &mut self.named(LonghornReplicas, &format!("{volume}-r-{node}"))["spec"]
     }
 
     /// The status of a volume's engine.
     fn engine(&mut self, volume: &str) -> &mut Value {
-        &mut Self::find(&mut self.docs.engines, &format!("{volume}-e-0"))["status"]
+        &mut self.named(LonghornEngines, &format!("{volume}-e-0"))["status"]
     }
 
     /// Fails the volume's replica on a node this many seconds ago. An attached volume becomes degraded at that time.
@@ -104,34 +80,22 @@ impl World {
         let mut pending = volume_attachment(volume, "worker3");
         pending["metadata"]["creationTimestamp"] = json!(ago(seconds));
         pending["status"]["attached"] = json!(false);
-        self.attachments.push(pending);
-        self.tickets.push(longhorn_attachment(volume, "csi-attacher", "worker3"));
+        self.of(VolumeAttachments).push(pending);
+        self.of(LonghornAttachments).push(longhorn_attachment(volume, "csi-attacher", "worker3"));
     }
 
-    fn set(&mut self, setting: &str, value: &str) {
-        Self::find(&mut self.docs.settings, setting)["value"] = json!(value);
+    fn setting(&mut self, setting: &str, value: &str) {
+        self.named(LonghornSettings, setting)["value"] = json!(value);
     }
 
     fn node_not_ready(&mut self, name: &str) {
-        Self::find(&mut self.nodes, name)["status"]["conditions"][0]["status"] = json!("False");
+        self.named(Nodes, name)["status"]["conditions"][0]["status"] = json!("False");
     }
 
     fn cordon(&mut self, name: &str) {
-        Self::find(&mut self.nodes, name)["spec"]["unschedulable"] = json!(true);
-    }
-
-    fn at(&mut self, moment: Moment) {
-        self.case.moment = moment;
-    }
-
-    fn scope(&mut self, name: &str) {
-        self.case.scope = Scope::find(&self.case.settings, name).expect(name);
-        self.case.strategy = self.case.scope.strategy;
+        self.named(Nodes, name)["spec"]["unschedulable"] = json!(true);
     }
 }
-
-/// The name, the mutation and the expected finding.
-pub(super) type Row = (&'static str, fn(&mut World), Status, Reason, &'static str);
 
 /// The message for a healthy cluster.
 pub(super) const PASS_MESSAGE: &str = "3 Longhorn volumes healthy (2 attached)";
@@ -145,13 +109,13 @@ fn remediation_says_whether_and_when_a_volume_recovers() {
         (
             |world| {
                 world.fail("pvc-a", "worker3", 60);
-                world.set("concurrent-replica-rebuild-per-node-limit", "0");
+                world.setting("concurrent-replica-rebuild-per-node-limit", "0");
             },
             "limit above 0; does not resolve by itself",
         ),
     ];
     for (mutate, wanted) in rows {
-        let text = World::mutated(mutate).case().evaluate(&GATE).outlook.expect("a remediation").to_string();
+        let text = evaluate(mutate).outlook.expect("a remediation").to_string();
         assert!(text.ends_with(wanted), "{text}");
     }
 }
@@ -169,7 +133,7 @@ fn only_a_problem_that_can_end_without_a_person_may_resolve_by_itself() {
         world.spec("pvc-c")["offlineRebuilding"] = json!("enabled");
     }
     fn only_detached(world: &mut World) {
-        world.docs.volumes.retain(|volume| volume["status"]["state"] == "detached");
+        world.of(LonghornVolumes).retain(|volume| volume["status"]["state"] == "detached");
     }
     #[rustfmt::skip]
     let rows: [(&str, fn(&mut World), SelfResolving); 12] = [
@@ -178,7 +142,7 @@ fn only_a_problem_that_can_end_without_a_person_may_resolve_by_itself() {
         ("only its node is down", |w| { only_detached(w); w.node_not_ready("worker3"); }, Perhaps),
         ("the block ends when a node returns", |w| { only_detached(w); w.fail("pvc-c", "worker1", 60); w.node_not_ready("worker3"); }, Perhaps),
         ("offline rebuilding", offline, Perhaps),
-        ("offline rebuilding without rebuilds", |w| { offline(w); w.set("concurrent-replica-rebuild-per-node-limit", "0"); }, No),
+        ("offline rebuilding without rebuilds", |w| { offline(w); w.setting("concurrent-replica-rebuild-per-node-limit", "0"); }, No),
         ("all replicas on the target", |w| for node in NODES { w.replica("pvc-c", node)["nodeID"] = json!("worker2"); }, No),
         ("no room for a replica", without_room, No),
         ("no room while a node is cordoned", |w| { without_room(w); w.cordon("worker3"); }, Perhaps),
@@ -187,30 +151,14 @@ fn only_a_problem_that_can_end_without_a_person_may_resolve_by_itself() {
         ("stuck while a node is cordoned", |w| { w.request("pvc-c", 301); w.cordon("worker3"); }, Perhaps),
     ];
     for (row, mutate, expected) in rows {
-        let finding = World::mutated(mutate).case().evaluate(&GATE);
+        let finding = evaluate(mutate);
         assert_eq!(finding.outlook.map(|outlook| outlook.heals), Some(expected), "{row}: {}", finding.message);
     }
 }
 
 #[test]
-fn findings_match_the_table() {
-    for (name, mutate, status, reason, message) in rows::all() {
-        let finding = World::mutated(mutate).case().evaluate(&GATE);
-        assert_eq!((finding.status, finding.reason), (status, reason), "{name}: {}", finding.message);
-        assert_eq!(main_message(&finding), message, "{name}");
-    }
-}
-
-#[test]
-fn every_reason_of_the_gate_has_a_row() {
-    for reason in GATE.reasons {
-        assert!(rows::all().iter().any(|row| row.3 == *reason), "{reason}");
-    }
-}
-
-#[test]
 fn since_is_the_degradation_time_and_evidence_has_the_full_name() {
-    let finding = World::mutated(|w| w.fail("pvc-a", "worker3", 180)).case().evaluate(&GATE);
+    let finding = evaluate(|w| w.fail("pvc-a", "worker3", 180));
     assert_eq!(finding.since.map(|since| since.to_string()), Some(ago(180)));
     let first = &finding.evidence[0];
     assert_eq!(first.object, "Volume longhorn-system/pvc-a");
@@ -220,8 +168,8 @@ fn since_is_the_degradation_time_and_evidence_has_the_full_name() {
 #[test]
 fn shortens_generated_names_when_the_claim_is_known() {
     let name = "pvc-4f1c2b6e-8f6d-4f63-9d3e-0a1b2c3d4e5f";
-    let mut world = World::new();
-    world.docs.attach(name, "worker1", &["worker2"]);
+    let mut world = world();
+    world.attach(name, "worker1", &["worker2"]);
     world.status(name)["kubernetesStatus"]["pvcName"] = json!("jellyfin");
     let finding = world.case().evaluate(&GATE);
     let wanted = "volume pvc-4f1c.. (media/jellyfin) is attached to worker1, and its only healthy replica is r-worker2";
@@ -231,25 +179,27 @@ fn shortens_generated_names_when_the_claim_is_known() {
 
 #[test]
 fn preexisting_problem_warns_at_settle_unless_worse() {
-    let start = World::mutated(|w| w.fail("pvc-a", "worker3", 900)).case().evaluate(&GATE);
+    let start = evaluate(|w| w.fail("pvc-a", "worker3", 900));
     let settle = |mutate: fn(&mut World)| {
-        let mut case = World::mutated(mutate).case();
-        case.moment = Moment::Settle;
-        case.run = Some(super::super::RunContext {
+        let mut world = world();
+        mutate(&mut world);
+        let mut case = world.case();
+        case.moment = Settle;
+        case.run = Some(RunContext {
             maintenance_uid: "u".into(),
             term: 1,
             baseline: vec![start.clone()],
-            ..super::super::RunContext::default()
+            ..RunContext::default()
         });
         case.evaluate(&GATE)
     };
     let same = settle(|w| w.fail("pvc-a", "worker3", 900));
-    assert_eq!((same.status, same.reason), (Status::Warn, Reason::LonghornVolumeDegraded), "{}", same.message);
+    assert_eq!((same.status, same.reason), (Warn, LonghornVolumeDegraded), "{}", same.message);
     assert!(same.message.ends_with("(already failing before the run)"), "{}", same.message);
     let faulted = settle(|w| w.status("pvc-a")["robustness"] = json!("faulted"));
-    assert_eq!((faulted.status, faulted.reason), (Status::Block, Reason::LonghornVolumeFaulted));
+    assert_eq!((faulted.status, faulted.reason), (Block, LonghornVolumeFaulted));
     let another = settle(|w| w.fail("pvc-b", "worker3", 900));
-    assert_eq!((another.status, another.reason), (Status::Block, Reason::LonghornVolumeDegraded));
+    assert_eq!((another.status, another.reason), (Block, LonghornVolumeDegraded));
 }
 
 #[test]
@@ -265,8 +215,8 @@ fn parses_per_engine_settings_and_rejects_invalid_ones() {
         ("", Err(())),
     ];
     for (value, wanted) in rows {
-        let mut world = World::new();
-        world.set("replica-replenishment-wait-interval", value);
+        let mut world = world();
+        world.setting("replica-replenishment-wait-interval", value);
         let case = world.case();
         let input = case.input();
         let mut draft = super::super::Draft::new(GATE.id, &input);
@@ -281,13 +231,33 @@ fn parses_per_engine_settings_and_rejects_invalid_ones() {
 /// Quadratic lookups would make this take minutes.
 #[test]
 fn scales_to_five_thousand_volumes() {
-    let mut world = World::new();
-    world.docs.volumes.clear();
-    world.docs.replicas.clear();
-    world.docs.engines.clear();
+    let mut world = world();
+    world.remove_volumes();
     for number in 0..5_000 {
-        world.docs.attach(&format!("pvc-{number}"), "worker1", &NODES);
+        world.attach(&format!("pvc-{number}"), "worker1", &NODES);
     }
     let finding = world.case().evaluate(&GATE);
     assert_eq!(finding.message, "5000 Longhorn volumes healthy (5000 attached)");
+}
+
+#[rustfmt::skip]
+const SOURCES: &[Row] = &[
+    ("not installed", |w| *w = World::healthy(), start, NotApplicable, NotInstalled, ""),
+    ("not requested", same, |c| c.facts.longhorn_volumes = Observation::NotAsked, NotApplicable, NotAsked, ""),
+    ("replicas without volumes", same, |c| c.facts.longhorn_volumes = absent(), Unknown, ObservationFailed, ""),
+    ("replicas absent", same, |c| c.facts.longhorn_replicas = absent(), Unknown, ObservationFailed, ""),
+    ("engines absent", same, |c| c.facts.longhorn_engines = absent(), Unknown, ObservationFailed, ""),
+    ("settings absent", same, |c| c.facts.longhorn_settings = absent(), Unknown, ObservationFailed, ""),
+    ("replicas not requested", same, |c| c.facts.longhorn_replicas = Observation::NotAsked, Unknown, ObservationFailed, ""),
+    ("no tickets before Longhorn 1.5", same, |c| c.facts.longhorn_attachments = absent(), Pass, Passed, ""),
+    ("attachments only supply a timestamp", same, |c| c.facts.volume_attachments = failed(FailureKind::Forbidden), Pass, Passed, ""),
+    ("too old", same, |c| c.now += jiff::SignedDuration::from_secs(31), Unknown, ObservationStale, ""),
+    ("degraded, without replicas", |w| w.fail("pvc-a", "worker3", 9), |c| c.facts.longhorn_replicas = failed(FailureKind::Forbidden), Block, LonghornVolumeDegraded, ""),
+    ("degraded, without nodes", |w| w.fail("pvc-a", "worker3", 9), |c| c.facts.nodes = failed(FailureKind::Forbidden), Block, LonghornVolumeDegraded, ""),
+    ("degraded, without settings", |w| w.fail("pvc-a", "worker3", 9), |c| c.facts.longhorn_settings = failed(FailureKind::Forbidden), Block, LonghornVolumeDegraded, ""),
+    ("the last replica, without engines", |w| w.attach("pvc-d", "worker1", &["worker2"]), |c| c.facts.longhorn_engines = failed(FailureKind::Forbidden), Block, LonghornLastReplicaOnTarget, ""),
+];
+
+pub(in crate::gates) fn tables() -> Vec<Table> {
+    vec![Table::new(world, &rows::all()).exact(), Table::new(world, SOURCES), local::table()]
 }

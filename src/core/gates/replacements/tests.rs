@@ -1,24 +1,8 @@
 //! Tests for gate `replacements`.
 
-use serde_json::{Value, json};
-
 use super::GATE;
-use crate::api::Reason::{
-    ControlLoopDown, NodeServiceNotReady, NotAsked, ObservationFailed, Passed, PodCreationRejected,
-    WebhookOnlyOnTarget, WebhookUnavailable,
-};
-use crate::api::SourceId::{
-    DaemonPods, DaemonSets, Leases, LonghornVolumes, MutatingWebhooks, Namespaces, Nodes, OtherPods, PersistentVolumes,
-    PodDisruptionBudgets, ReplicaSets, TargetPods, ValidatingWebhooks, WebhookEndpoints, WebhookServices,
-};
-use crate::api::Status::{Block, NotApplicable, Pass, Unknown, Warn};
-use crate::api::{Moment, Strategy};
-use crate::facts::{FailureKind, Observation};
-use crate::gates::RunContext;
 use crate::gates::follow_up::selections;
-use crate::gates::testing::table::{Row, Table, failed};
-use crate::gates::testing::{Case, NODES, World, controller_manager_lease, dns_endpoint, longhorn_volume};
-use crate::testing::{budget, daemon, daemon_set, make_worker, pod};
+use crate::gates::testing::prelude::*;
 
 /// Pod `shop/web-a` on the target, with a Longhorn volume.
 fn world() -> World {
@@ -31,15 +15,13 @@ fn world() -> World {
     world
 }
 
-fn unchanged(_: &mut World) {}
-fn start(_: &mut Case) {}
 fn post_check(case: &mut Case) {
-    case.moment = Moment::Settle;
+    case.moment = Settle;
 }
 /// A run that started in the same state.
 fn settle(case: &mut Case) {
     case.run = Some(RunContext { baseline: vec![case.evaluate(&GATE)], ..RunContext::default() });
-    case.moment = Moment::Settle;
+    case.moment = Settle;
 }
 
 fn scheduler(world: &mut World, age: i64) -> &mut Value {
@@ -57,8 +39,7 @@ fn lone_k3s_server(world: &mut World) {
     world.of(Nodes)[0]["metadata"]["labels"] = json!({"node-role.kubernetes.io/control-plane": "true"});
 }
 
-#[test]
-fn control_loops() {
+fn control_loops() -> Table {
     #[rustfmt::skip]
     let rows: &[Row] = &[
         ("both run", |w| _ = scheduler(w, 2), start, Pass, Passed, ""),
@@ -69,12 +50,12 @@ fn control_loops() {
         ("no scheduler", |w| _ = scheduler(w, 46), start, Block, ControlLoopDown, "no kube-scheduler is running"),
         ("released", |w| scheduler(w, 2)["spec"]["holderIdentity"] = json!(""), start, Block, ControlLoopDown, "released"),
         ("no controller manager", |w| w.of(Leases)[3] = controller_manager_lease(99), start, Block, ControlLoopDown, "not recreated"),
-        ("during the drain", |w| _ = scheduler(w, 99), |c| c.moment = Moment::Cordoned, Block, ControlLoopDown, ""),
+        ("during the drain", |w| _ = scheduler(w, 99), |c| c.moment = Cordoned, Block, ControlLoopDown, ""),
         ("post-check", |w| _ = scheduler(w, 99), post_check, Block, ControlLoopDown, ""),
         ("overridden at the start", |w| _ = scheduler(w, 99), settle, Warn, ControlLoopDown, "before the run"),
         ("cordon-only", |w| _ = scheduler(w, 99), |c| c.strategy = Strategy::CordonOnly, NotApplicable, Passed, ""),
     ];
-    Table(&GATE, world).check(rows);
+    Table::new(world, rows)
 }
 
 /// Adds a webhook for all pods, served by one pod in its own namespace.
@@ -122,11 +103,10 @@ fn with_dead_webhook() -> World {
     world
 }
 
-#[test]
-fn webhooks_without_a_backend() {
+fn webhooks_without_a_backend() -> Table {
     #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("validating", unchanged, start, Block, WebhookUnavailable, "pod shop/web-a could not be replaced"),
+        ("validating", same, start, Block, WebhookUnavailable, "pod shop/web-a could not be replaced"),
         ("mutating", |w| *w.of(MutatingWebhooks) = w.of(ValidatingWebhooks).split_off(0), start, Block, WebhookUnavailable, ""),
         ("its Service was deleted", |w| w.of(WebhookEndpoints).clear(), start, Block, WebhookUnavailable, ""),
         ("wildcards", |w| hook(w)["rules"] = json!([{"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["*"], "resources": ["*/*"]}]), start, Block, WebhookUnavailable, ""),
@@ -149,18 +129,21 @@ fn webhooks_without_a_backend() {
         ("an unlabeled namespace", |w| by_label(w, json!({})), start, Warn, WebhookUnavailable, ""),
         ("unreadable Namespaces", |w| by_label(w, json!({})), |c| c.facts.namespaces = failed(FailureKind::Forbidden), Unknown, ObservationFailed, ""),
         ("a dump without Namespaces", |w| by_label(w, json!({})), |c| c.facts.namespaces = Observation::NotAsked, Warn, WebhookUnavailable, NotAsked.as_str()),
-        ("post-check", unchanged, post_check, Block, WebhookUnavailable, "rejects new pods"),
+        ("post-check", same, post_check, Block, WebhookUnavailable, "rejects new pods"),
         ("post-check, no namespace opted in", |w| by_label(w, json!({})), post_check, Warn, WebhookUnavailable, ""),
         ("already at the start", |w| hook(w)["namespaceSelector"] = except("shop"), settle, Warn, WebhookUnavailable, "before the run"),
     ];
-    Table(&GATE, with_dead_webhook).check(rows);
+    Table::new(with_dead_webhook, rows)
+}
+
+#[test]
+fn lists_the_endpoints_of_a_webhook() {
     let case = with_dead_webhook().case();
     let expected = [("guard".to_owned(), "kubernetes.io/service-name=guard".to_owned())];
     assert_eq!(selections(WebhookEndpoints, &case.facts, &case.settings), expected);
 }
 
-#[test]
-fn webhooks_that_run_only_on_the_target() {
+fn webhooks_that_run_only_on_the_target() -> Table {
     fn on_target() -> World {
         let mut world = world();
         add_webhook(&mut world, "guard", "worker2");
@@ -195,7 +178,7 @@ fn webhooks_that_run_only_on_the_target() {
     }
     #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("it intercepts its own pod", unchanged, start, Block, WebhookOnlyOnTarget, "pod guard/guard could not be replaced"),
+        ("it intercepts its own pod", same, start, Block, WebhookOnlyOnTarget, "pod guard/guard could not be replaced"),
         ("Services only", |w| hook(w)["rules"][0]["resources"] = json!(["services"]), start, Pass, Passed, ""),
         ("it excludes its namespace", excludes_itself, start, Pass, Passed, ""),
         ("the same by a condition", |w| hook(w)["matchConditions"] = json!([{"expression": "request.namespace != 'guard'"}]), start, Pass, Passed, ""),
@@ -211,7 +194,7 @@ fn webhooks_that_run_only_on_the_target() {
         ("two intercept each other", two_webhooks, start, Block, WebhookOnlyOnTarget, ""),
         ("one waits for the other", |w| { two_webhooks(w); hook(w)["objectSelector"] = json!({"matchLabels": {"a": "b"}}); }, start, Pass, Passed, ""),
     ];
-    Table(&GATE, on_target).check(rows);
+    Table::new(on_target, rows)
 }
 
 /// Adds a DaemonSet whose pod is not Ready on one node.
@@ -231,8 +214,7 @@ fn broken_plugin(world: &mut World) {
     broken(world, "longhorn-csi-plugin", "worker3");
 }
 
-#[test]
-fn node_services() {
+fn node_services() -> Table {
     fn by_socket(world: &mut World) {
         broken(world, "agent", "worker3");
         world.of(DaemonSets)[0]["spec"]["template"]["spec"]["containers"][0]["args"] =
@@ -270,16 +252,18 @@ fn node_services() {
         ("post-check", broken_plugin, post_check, Block, NodeServiceNotReady, ""),
         ("already at the start", broken_plugin, settle, Warn, NodeServiceNotReady, "before the run"),
     ];
-    Table(&GATE, world).check(rows);
+    Table::new(world, rows)
 }
 
-#[test]
-fn controllers_of_single_pods() {
+fn controllers_of_single_pods() -> Table {
     fn rejected(world: &mut World, ready: i64, message: &str) {
         world.of(ReplicaSets).push(json!({"metadata": {"name": "web-1", "namespace": "shop"}, "spec": {"replicas": 3},
             "status": {"readyReplicas": ready, "conditions": [{"type": "ReplicaFailure", "status": "True", "message": message}]}}));
     }
     fn attacher(world: &mut World, ready: &str) {
+        let mut manager = daemon_set("longhorn-manager");
+        manager["metadata"]["namespace"] = json!("longhorn-system");
+        world.set(DaemonSets, &[manager]);
         let mut pod = pod(&format!("attacher-{ready}"));
         pod["metadata"]["namespace"] = json!("longhorn-system");
         pod["metadata"]["labels"] = json!({"app": "csi-attacher"});
@@ -292,10 +276,20 @@ fn controllers_of_single_pods() {
         ("another ReplicaSet", |w| { rejected(w, 2, "forbidden"); w.of(ReplicaSets)[0]["metadata"]["name"] = json!("web-2"); }, start, Pass, Passed, ""),
         ("a quota that the eviction frees", |w| rejected(w, 2, "exceeded quota: pods"), start, Pass, Passed, ""),
         ("a quota and the last replica", |w| rejected(w, 1, "exceeded quota: pods"), start, Block, PodCreationRejected, ""),
-        ("unreadable ReplicaSets", unchanged, |c| c.facts.replica_sets = failed(FailureKind::Timeout), Unknown, ObservationFailed, ""),
+        ("unreadable ReplicaSets", same, |c| c.facts.replica_sets = failed(FailureKind::Timeout), Unknown, ObservationFailed, ""),
         ("no attacher", |w| attacher(w, "False"), start, Block, ControlLoopDown, "the volume of pod shop/web-a could not move"),
         ("one of two attachers", |w| { attacher(w, "False"); attacher(w, "True"); }, start, Pass, Passed, ""),
         ("another driver", |w| { attacher(w, "False"); w.of(PersistentVolumes)[0]["spec"]["csi"]["driver"] = json!("nfs"); }, start, Pass, Passed, ""),
     ];
-    Table(&GATE, world).check(rows);
+    Table::new(world, rows)
+}
+
+pub(in crate::gates) fn tables() -> Vec<Table> {
+    vec![
+        control_loops(),
+        webhooks_without_a_backend(),
+        webhooks_that_run_only_on_the_target(),
+        node_services(),
+        controllers_of_single_pods(),
+    ]
 }

@@ -1,11 +1,8 @@
 //! Crashing and missing static pods at each moment.
 
-use serde_json::{Value, json};
-
-use super::*;
-use crate::api::Moment::{Handover, Settle, Start, Verify};
-use crate::api::Status::{self, Block, Pass, Warn};
-use crate::gates::testing::{Case, NODES, World};
+use super::GATE;
+use crate::facts::Pod;
+use crate::gates::testing::prelude::*;
 
 pub(in crate::gates) fn mirror_pod(component: &str, node: &str) -> Value {
     json!({
@@ -22,37 +19,63 @@ pub(in crate::gates) fn crash(pod: &mut Value) {
     }]});
 }
 
-fn case(moment: Moment, change: fn(&mut Vec<Value>)) -> Case {
-    let mut pods = NODES.map(|node| mirror_pod("kube-scheduler", node)).to_vec();
-    change(&mut pods);
+fn world() -> World {
     let mut world = World::healthy();
-    world.0.extend([(SourceId::StaticPods, pods.clone()), (SourceId::TargetPods, pods)]);
-    let mut case = Case { moment, ..world.case().with_run() };
-    case.run.as_mut().unwrap().static_pods = vec!["kube-system/kube-scheduler-worker2".to_owned()];
+    world.0.extend(
+        [StaticPods, TargetPods].map(|source| (source, NODES.map(|node| mirror_pod("kube-scheduler", node)).to_vec())),
+    );
+    world
+}
+
+/// Changes the pods in both sources that list them.
+fn pods(world: &mut World, change: fn(&mut Vec<Value>)) {
+    change(world.of(StaticPods));
+    change(world.of(TargetPods));
+}
+
+fn run(case: &mut Case) {
+    case.run = Some(RunContext {
+        static_pods: vec!["kube-system/kube-scheduler-worker2".to_owned()],
+        ..RunContext::default()
+    });
+}
+
+fn case(moment: Moment, change: fn(&mut Vec<Value>)) -> Case {
+    let mut world = world();
+    pods(&mut world, change);
+    let mut case = Case { moment, ..world.case() };
+    run(&mut case);
     case
 }
 
-#[test]
-fn other_nodes_block_the_start_and_the_target_blocks_its_verification() {
-    let rows: [(&str, fn(&mut Vec<Value>), [Status; 4]); 6] = [
-        ("healthy", |_| {}, [Pass; 4]),
-        ("another node's crashes", |pods| crash(&mut pods[0]), [Block, Block, Pass, Block]),
-        ("another node's is missing", |pods| drop(pods.remove(0)), [Block, Block, Pass, Block]),
-        ("the target's crashes", |pods| crash(&mut pods[1]), [Warn, Warn, Block, Block]),
-        ("the target's is missing", |pods| drop(pods.remove(1)), [Warn, Warn, Block, Block]),
-        (
-            "an ordinary pod fails",
-            |pods| pods.push(json!({"metadata": {"name": "a"}, "spec": {}, "status": {}})),
-            [Pass; 4],
-        ),
+/// Other nodes block the start, and the target blocks its verification.
+pub(in crate::gates) fn tables() -> Vec<Table> {
+    type Change = (&'static str, fn(&mut World));
+    let harmless: [Change; 2] = [
+        ("healthy", same),
+        ("an ordinary pod fails", |w| {
+            pods(w, |pods| pods.push(json!({"metadata": {"name": "a"}, "spec": {}, "status": {}})))
+        }),
     ];
-    for (row, change, expected) in rows {
-        assert_eq!(
-            [Start, Handover, Verify, Settle].map(|moment| case(moment, change).evaluate(&GATE).status),
-            expected,
-            "{row}"
-        );
-    }
+    let elsewhere: [Change; 2] = [
+        ("another node's crashes", |w| pods(w, |pods| crash(&mut pods[0]))),
+        ("another node's is missing", |w| pods(w, |pods| drop(pods.remove(0)))),
+    ];
+    let on_target: [Change; 2] = [
+        ("the target's crashes", |w| pods(w, |pods| crash(&mut pods[1]))),
+        ("the target's is missing", |w| pods(w, |pods| drop(pods.remove(1)))),
+    ];
+    let table = |changes: [Change; 2], moments, status, reason| {
+        let rows = changes.map(|(name, change)| -> Row { (name, change, run, status, reason, "") });
+        Table::new(world, &rows).at(moments)
+    };
+    vec![
+        table(harmless, GATE.moments, Pass, Passed),
+        table(elsewhere, &[Start, Handover, Settle], Block, StaticPodNotReady),
+        table(elsewhere, &[Verify], Pass, Passed),
+        table(on_target, &[Start, Handover], Warn, StaticPodNotReady),
+        table(on_target, &[Verify, Settle], Block, StaticPodNotReady),
+    ]
 }
 
 #[test]

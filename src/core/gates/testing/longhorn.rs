@@ -1,8 +1,8 @@
-//! Storage, backup and virtual machine fixtures for the gate tests.
+//! Fixtures for a Longhorn installation and for VolumeAttachments.
 
 use serde_json::{Value, json};
 
-use super::{LonghornDocuments, NODES, World, ago};
+use super::{NODES, World, ago};
 use crate::api::SourceId;
 
 fn longhorn(kind: &str, name: &str, spec: &Value, status: &Value) -> Value {
@@ -77,8 +77,82 @@ pub(crate) fn longhorn_attachment(volume: &str, kind: &str, node: &str) -> Value
     )
 }
 
+/// An attached, healthy volume of 2 GiB with its claim `media/<name>`.
+pub(crate) fn longhorn_volume(name: &str, replicas: usize, attached_to: &str) -> Value {
+    json!({
+        "apiVersion": "longhorn.io/v1beta2", "kind": "Volume",
+        "metadata": {"name": name, "namespace": "longhorn-system", "creationTimestamp": ago(864_000)},
+        "spec": {
+            "numberOfReplicas": replicas, "size": "2147483648", "dataEngine": "v1", "accessMode": "rwo",
+            "Standby": false, "nodeID": attached_to, "migrationNodeID": "",
+        },
+        "status": {
+            "state": "attached", "robustness": "healthy", "currentNodeID": attached_to, "lastDegradedAt": "",
+            "restoreRequired": false, "expansionRequired": false,
+            "kubernetesStatus": {"namespace": "media", "pvcName": name, "pvName": name},
+            "conditions": [
+                {"type": "Scheduled", "status": "True", "reason": "", "message": ""},
+                {"type": "Restore", "status": "False", "reason": "", "message": ""},
+            ],
+        },
+    })
+}
+
+/// A healthy replica; its name is `<volume>-r-<node>`.
+pub(crate) fn longhorn_replica(volume: &str, node: &str) -> Value {
+    json!({
+        "apiVersion": "longhorn.io/v1beta2", "kind": "Replica",
+        "metadata": {"name": format!("{volume}-r-{node}"), "namespace": "longhorn-system"},
+        "spec": {
+            "volumeName": volume, "nodeID": node, "diskID": format!("disk-{node}"), "healthyAt": ago(800_000),
+            "failedAt": "", "evictionRequested": false,
+        },
+        "status": {"currentState": "running"},
+    })
+}
+
+/// A running engine that reads and writes a replica on each of these nodes.
+pub(crate) fn longhorn_engine(volume: &str, nodes: &[&str]) -> Value {
+    let name = |node: &&str| format!("{volume}-r-{node}");
+    let modes: serde_json::Map<_, _> = nodes.iter().map(|node| (name(node), json!("RW"))).collect();
+    let addresses: serde_json::Map<_, _> =
+        nodes.iter().map(|node| (name(node), json!(format!("{node}:10000")))).collect();
+    json!({
+        "apiVersion": "longhorn.io/v1beta2", "kind": "Engine",
+        "metadata": {"name": format!("{volume}-e-0"), "namespace": "longhorn-system"},
+        "spec": {"volumeName": volume},
+        "status": {
+            "currentState": "running", "currentSize": "2147483648", "isExpanding": false,
+            "replicaModeMap": modes, "currentReplicaAddressMap": addresses,
+            "rebuildStatus": {}, "restoreStatus": {},
+        },
+    })
+}
+
+/// A setting.
+pub(crate) fn longhorn_setting(name: &str, value: &str) -> Value {
+    json!({
+        "apiVersion": "longhorn.io/v1beta2", "kind": "Setting",
+        "metadata": {"name": name, "namespace": "longhorn-system"}, "value": value,
+    })
+}
+
+/// An attachment of a volume to a node, by Longhorn's driver.
+pub(crate) fn volume_attachment(persistent_volume: &str, node: &str) -> Value {
+    json!({
+        "apiVersion": "storage.k8s.io/v1", "kind": "VolumeAttachment",
+        "metadata": {"name": format!("csi-{persistent_volume}-{node}"), "creationTimestamp": ago(86_400)},
+        "spec": {
+            "attacher": "driver.longhorn.io", "nodeName": node,
+            "source": {"persistentVolumeName": persistent_volume},
+        },
+        "status": {"attached": true},
+    })
+}
+
 impl World {
-    /// Adds a healthy Longhorn installation on every node. See [`LonghornDocuments::healthy`].
+    /// Adds a healthy Longhorn installation on every node, with default settings. Volume `pvc-a` is attached to
+    /// worker1, `pvc-b` to worker2, and `pvc-c` is detached. Each has a replica on every node.
     pub(crate) fn with_longhorn(mut self) -> Self {
         self.install_longhorn();
         self
@@ -86,11 +160,17 @@ impl World {
 
     /// Like [`Self::with_longhorn`], but in place. Replaces any existing Longhorn objects.
     pub(crate) fn install_longhorn(&mut self) {
-        let LonghornDocuments { volumes, replicas, engines, settings } = LonghornDocuments::healthy();
-        *self.of(SourceId::LonghornVolumes) = volumes;
-        *self.of(SourceId::LonghornReplicas) = replicas;
-        *self.of(SourceId::LonghornEngines) = engines;
-        *self.of(SourceId::LonghornSettings) = settings;
+        for source in [SourceId::LonghornVolumes, SourceId::LonghornReplicas, SourceId::LonghornEngines] {
+            self.of(source).clear();
+        }
+        self.attach("pvc-a", "worker1", &NODES);
+        self.attach("pvc-b", "worker2", &NODES);
+        self.detach("pvc-c", &NODES);
+        *self.of(SourceId::LonghornSettings) = vec![
+            longhorn_setting("node-drain-policy", "block-if-contains-last-replica"),
+            longhorn_setting("replica-replenishment-wait-interval", "600"),
+            longhorn_setting("concurrent-replica-rebuild-per-node-limit", "5"),
+        ];
         *self.of(SourceId::LonghornNodes) = NODES.map(longhorn_node).to_vec();
         *self.of(SourceId::LonghornInstanceManagers) = vec![
             instance_manager("worker1", &["pvc-a-e-0"]),
@@ -104,5 +184,31 @@ impl World {
         let budgets = self.of(SourceId::PodDisruptionBudgets);
         budgets.retain(|budget| budget["metadata"]["namespace"] != "longhorn-system");
         budgets.extend(NODES.map(instance_manager_budget));
+    }
+
+    /// Adds an attached healthy volume.
+    pub(crate) fn attach(&mut self, name: &str, attached_to: &str, nodes: &[&str]) {
+        self.of(SourceId::LonghornVolumes).push(longhorn_volume(name, nodes.len(), attached_to));
+        self.of(SourceId::LonghornReplicas).extend(nodes.iter().map(|node| longhorn_replica(name, node)));
+        self.of(SourceId::LonghornEngines).push(longhorn_engine(name, nodes));
+    }
+
+    /// Adds a detached volume whose replicas are all healthy.
+    pub(crate) fn detach(&mut self, name: &str, nodes: &[&str]) {
+        let mut volume = longhorn_volume(name, nodes.len(), "");
+        volume["status"]["state"] = json!("detached");
+        volume["status"]["robustness"] = json!("unknown");
+        self.of(SourceId::LonghornVolumes).push(volume);
+        let mut engine = longhorn_engine(name, &[]);
+        engine["status"]["currentState"] = json!("stopped");
+        engine["status"]["currentSize"] = json!("0");
+        engine["status"]["replicaModeMap"] = Value::Null;
+        engine["status"]["currentReplicaAddressMap"] = Value::Null;
+        self.of(SourceId::LonghornEngines).push(engine);
+        self.of(SourceId::LonghornReplicas).extend(nodes.iter().map(|node| {
+            let mut replica = longhorn_replica(name, node);
+            replica["status"]["currentState"] = json!("stopped");
+            replica
+        }));
     }
 }

@@ -1,216 +1,176 @@
-//! Properties that every registered gate must satisfy.
-//!
-//! The tests detect which sources a gate reads by making one observation slightly older than the others. If the finding
-//! carries that timestamp, the gate has read the source.
+//! Properties that every gate must satisfy, on a healthy cluster and in each row of its tables.
 
 mod handover;
 
+use std::collections::BTreeSet;
+
 use jiff::SignedDuration;
 use proptest::prelude::*;
+use serde_json::{Value, json};
 
-use crate::api::{GateId, Moment, Policy, SourceId, Strategy, Trigger};
+use super::exceptions::{NOT_REQUIRED, is_reported_elsewhere};
+use super::table::{Table, of_all_gates};
+use super::{Case, World};
+use crate::api::{GateId, Moment, Policy, Reason, SourceId, Status, Strategy, Trigger, source_table};
 use crate::config::Settings;
-use crate::facts::{
-    self, Facts, FailureKind, Item, ListVisitor, Listed, LiveRead, Malformed, Observation, Source, SourceSpec,
-};
-use crate::gates::testing::{Case, World, now};
+use crate::facts::{Alert, Facts, FailureKind, Item, Listed, Observation, Source};
 use crate::gates::{GATES, GateSpec, sources_of};
+use crate::testing::{IS_FULL, failed, now};
 
-/// A change to a source, with one method for listed sources and one for probed sources.
-trait Change {
-    fn list<T>(&self, listed: &mut Listed<T>);
-    fn probe<T>(&self, observation: &mut Observation<T>);
+/// A change to a source.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Change {
+    Fail(FailureKind),
+    Age(SignedDuration),
+    AddMalformed,
 }
 
-fn change(facts: &mut Facts, source: SourceId, by: &impl Change) {
-    struct OneList<'c, C>(SourceId, &'c C);
-    impl<'a, C: Change> ListVisitor<'a> for OneList<'_, C> {
-        fn visit<S: Source>(&mut self, spec: &SourceSpec, _: LiveRead, listed: &'a mut Listed<S>) {
-            if spec.id == self.0 {
-                self.1.list(listed);
+impl Change {
+    /// Returns whether the observation has changed.
+    fn observation<T>(self, observation: &mut Observation<T>) -> bool {
+        match (self, observation) {
+            (Self::Fail(kind), observation) => *observation = failed(kind),
+            (Self::Age(age), Observation::Known { at, .. } | Observation::Absent { at }) => *at = now() - age,
+            _ => return false,
+        }
+        true
+    }
+
+    fn list<T>(self, listed: &mut Listed<T>, decode: fn(&Value) -> Item<T>) -> bool {
+        let (Self::AddMalformed, Observation::Known { value, .. }) = (self, &mut *listed) else {
+            return self.observation(listed);
+        };
+        value.push(decode(&json!(7)));
+        true
+    }
+}
+
+macro_rules! declare_apply {
+    ($($(#[$doc:meta])* $id:ident = $name:literal, $field:ident: $type:ty, $($column:ident),*;)*) => {
+        /// Returns whether the source has changed.
+        fn apply(change: Change, source: SourceId, facts: &mut Facts) -> bool {
+            match source {
+                $(SourceId::$id => change.list(&mut facts.$field, Source::item),)*
+                SourceId::Alerts => change.list(&mut facts.alerts, Alert::item),
+                SourceId::KuredAlerts => change.list(&mut facts.kured_alerts, Alert::item),
+                SourceId::ApiServers => change.observation(&mut facts.api_servers),
+                SourceId::Matrix => change.observation(&mut facts.matrix),
+                // No built-in gate reads these.
+                SourceId::CustomAtStart | SourceId::CustomAtHandover | SourceId::CustomAtVerify | SourceId::CustomAtSettle => false,
             }
         }
-    }
-    match source {
-        SourceId::Alerts => by.list(&mut facts.alerts),
-        SourceId::KuredAlerts => by.list(&mut facts.kured_alerts),
-        SourceId::ApiServers => by.probe(&mut facts.api_servers),
-        SourceId::Matrix => by.probe(&mut facts.matrix),
-        SourceId::CustomAtStart | SourceId::CustomAtHandover | SourceId::CustomAtVerify | SourceId::CustomAtSettle => {
-            facts.custom.values_mut().for_each(|result| by.probe(result));
-        }
-        _ if facts::spec_of(source).is_some() => facts.visit_lists(&mut OneList(source, by)),
-        _ => unreachable!("{source} is not a list and needs its own arm"),
-    }
+    };
+}
+source_table!(declare_apply);
+
+fn case(mut world: World, moment: Moment, strategy: Strategy) -> Case {
+    let case = Case { strategy, moment, ..world.case() };
+    if moment == Moment::Start { case } else { case.with_run() }
 }
 
-/// Marks the source as unreadable.
-struct Fail(FailureKind);
-
-impl Change for Fail {
-    fn list<T>(&self, listed: &mut Listed<T>) {
-        self.probe(listed);
-    }
-    fn probe<T>(&self, observation: &mut Observation<T>) {
-        *observation = Observation::Failed { kind: self.0, detail: "no response".to_owned(), at: now() };
-    }
-}
-
-/// Sets the age of the observation in seconds.
-struct Age(i64);
-
-impl Change for Age {
-    fn list<T>(&self, listed: &mut Listed<T>) {
-        self.probe(listed);
-    }
-    fn probe<T>(&self, observation: &mut Observation<T>) {
-        if let Observation::Known { at, .. } | Observation::Absent { at } = observation {
-            *at = now() - SignedDuration::from_secs(self.0);
-        }
-    }
-}
-
-/// Appends a malformed object to a known list.
-struct AddMalformed;
-
-impl Change for AddMalformed {
-    fn list<T>(&self, listed: &mut Listed<T>) {
-        if let Observation::Known { value, .. } = listed {
-            let object = crate::facts::ObjectName::new("Object", None, None).into();
-            value.push(Item::Malformed(Malformed {
-                object,
-                path: "metadata".to_owned(),
-                problem: "is missing".to_owned(),
-            }));
-        }
-    }
-    fn probe<T>(&self, _: &mut Observation<T>) {}
-}
-
-/// Every gate at each of its moments, on a healthy cluster.
-fn cases() -> Vec<(String, &'static GateSpec, Case)> {
+/// A healthy cluster at each of the gate's moments.
+fn healthy_cases(gate: &GateSpec) -> Vec<(String, Case)> {
     let mut all = Vec::new();
-    for gate in GATES {
-        for moment in gate.moments {
-            for strategy in [Strategy::Drain, Strategy::CordonOnly] {
-                all.push((format!("{} at {moment}, {strategy}", gate.id), gate, case(*moment, strategy)));
-                let row = format!("{} at {moment}, {strategy}, with kured", gate.id);
-                all.push((row, gate, with_kured(*moment, strategy)));
-            }
+    for moment in gate.moments {
+        for strategy in [Strategy::Drain, Strategy::CordonOnly] {
+            all.push((format!("healthy, {strategy}"), case(World::healthy(), *moment, strategy)));
+            all.push((format!("with kured, {strategy}"), case(World::healthy().with_kured(), *moment, strategy)));
         }
     }
     all
 }
 
-fn case(moment: Moment, strategy: Strategy) -> Case {
-    let case = Case { strategy, moment, ..Case::healthy() };
-    if moment == Moment::Start { case } else { case.with_run() }
-}
-
-fn with_kured(moment: Moment, strategy: Strategy) -> Case {
-    let case = Case { strategy, moment, ..World::healthy().with_kured().case() };
-    if moment == Moment::Start { case } else { case.with_run() }
-}
-
-/// The sources that the gate reads to produce its finding.
+/// The sources that the gate reads to produce its finding. A finding has the time of the oldest observation that it
+/// used, so each source gets its own age, and the one that the finding names is renewed until none is left.
 fn read_by(gate: &GateSpec, case: &mut Case) -> Vec<SourceId> {
-    let mut found = Vec::new();
-    for source in SourceId::ALL {
-        let before = case.facts.clone();
-        change(&mut case.facts, *source, &Age(1));
-        if case.evaluate(gate).observed_at == Some(now() - SignedDuration::from_secs(1)) {
-            found.push(*source);
-        }
-        case.facts = before;
+    let (before, mut found) = (case.facts.clone(), Vec::new());
+    let ages = || SourceId::ALL.iter().copied().zip((1..).map(SignedDuration::from_nanos));
+    for (source, age) in ages() {
+        apply(Change::Age(age), source, &mut case.facts);
     }
+    for _ in SourceId::ALL {
+        let oldest = case.evaluate(gate).observed_at;
+        let Some((source, _)) = ages().find(|(_, age)| oldest == Some(now() - *age)) else { break };
+        apply(Change::Age(SignedDuration::ZERO), source, &mut case.facts);
+        found.push(source);
+    }
+    case.facts = before;
     found
 }
 
 #[test]
 fn healthy_cluster_passes_at_the_start() {
-    for (row, gate, case) in cases() {
-        if case.moment == Moment::Start {
+    for gate in GATES {
+        for (name, case) in healthy_cases(gate).into_iter().filter(|(_, case)| case.moment == Moment::Start) {
             let finding = case.evaluate(gate);
-            assert!(!finding.blocks(), "{row}: {} {}: {}", finding.status, finding.reason, finding.message);
+            assert!(!finding.blocks(), "{name}: {finding:?}");
         }
     }
 }
 
-#[test]
-fn only_declared_sources_are_read() {
-    for (row, gate, mut case) in cases() {
-        for source in read_by(gate, &mut case) {
-            assert!(
-                gate.reads_at(case.moment).any(|one| one == source),
-                "{row}: reads {source} and does not declare it"
-            );
-        }
-    }
+/// Whether a gate may ignore a change to a source that it reads.
+fn is_tolerated(gate: GateId, source: SourceId, change: Change) -> bool {
+    // Only the Longhorn settings that a gate uses must be valid, and a dump may have only some of the ReplicaSets.
+    (source, change) == (SourceId::LonghornSettings, Change::AddMalformed)
+        || (gate, source, change) == (GateId::Workloads, SourceId::ReplicaSets, Change::Fail(FailureKind::Partial))
 }
 
+/// A source that the gate reads is declared, and prevents a pass if it has failed, is stale or has a malformed object.
+/// No source lifts a block in that way.
 #[test]
 fn unreadable_source_never_passes() {
-    for (row, gate, mut case) in cases() {
-        for source in read_by(gate, &mut case) {
-            let before = case.facts.clone();
-            for kind in FailureKind::ALL {
-                change(&mut case.facts, source, &Fail(*kind));
-                let finding = case.evaluate(gate);
-                assert!(finding.blocks(), "{row}: {source} {kind}: {} {}", finding.status, finding.message);
+    let mut failures = Vec::new();
+    for (gate, tables) in of_all_gates() {
+        let rows = tables.iter().flat_map(Table::examples).map(|example| (example.row.0.to_owned(), example.case));
+        let (mut unused, mut seen) = (gate.reads.to_vec(), BTreeSet::new());
+        for (name, mut case) in healthy_cases(gate).into_iter().chain(rows) {
+            let (before, read, facts) = (case.evaluate(gate), read_by(gate, &mut case), case.facts.clone());
+            let name = format!("{}: {name} at {}", gate.id, case.moment);
+            // The plan reads these for runs in parallel.
+            let parallel = crate::fleet::READS.into_iter().filter(|_| gate.id == GateId::Exclusive);
+            let declared: Vec<SourceId> = gate.reads_at(case.moment).chain(parallel).collect();
+            let undeclared = read.iter().filter(|source| !declared.contains(source));
+            failures.extend(undeclared.map(|source| format!("{name}: reads {source} and does not declare it")));
+            for source in declared.into_iter().filter(|source| before.status == Status::Block || read.contains(source))
+            {
+                let is_first = seen.insert((source, case.moment, before.blocks(), read.contains(&source)));
+                let is_complete = read.contains(&source) && (is_first || IS_FULL);
+                let kinds = if is_complete { FailureKind::ALL } else { &[FailureKind::Forbidden] };
+                let others = [Change::Age(SignedDuration::from_hours(1)), Change::AddMalformed];
+                for change in kinds.iter().copied().map(Change::Fail).chain(others) {
+                    if is_tolerated(gate.id, source, change) || !apply(change, source, &mut case.facts) {
+                        continue;
+                    }
+                    let finding = case.evaluate(gate);
+                    if !finding.blocks() && (read.contains(&source) || !is_reported_elsewhere(gate.id, source, &case)) {
+                        failures.push(format!("{name}: {source} {change:?}: {} {}", finding.status, finding.message));
+                    }
+                    if !before.blocks()
+                        && (finding.status, finding.reason) == (Status::Unknown, Reason::ObservationFailed)
+                    {
+                        unused.retain(|other| *other != source);
+                    }
+                    case.facts = facts.clone();
+                }
             }
-            case.facts = before;
+        }
+        let expected = NOT_REQUIRED.iter().filter(|(id, _)| *id == gate.id).flat_map(|(_, sources)| *sources);
+        if !unused.iter().eq(expected) {
+            failures.push(format!("{}: the sources that no passing row requires are {unused:?}", gate.id));
         }
     }
-}
-
-#[test]
-fn stale_or_malformed_source_never_passes() {
-    for (row, gate, mut case) in cases() {
-        for source in read_by(gate, &mut case) {
-            let before = case.facts.clone();
-            change(&mut case.facts, source, &Age(3_600));
-            let finding = case.evaluate(gate);
-            assert!(finding.blocks(), "{row}: {source} one hour old: {} {}", finding.status, finding.message);
-            case.facts = before.clone();
-            change(&mut case.facts, source, &AddMalformed);
-            if case.facts.has_more_items(source, &before) {
-                let finding = case.evaluate(gate);
-                assert!(finding.blocks(), "{row}: {source} malformed: {} {}", finding.status, finding.message);
-            }
-            case.facts = before;
-        }
-    }
-}
-
-impl Facts {
-    /// Whether the source has more items than in `before`. An absent list cannot gain a malformed item.
-    fn has_more_items(&self, source: SourceId, before: &Self) -> bool {
-        struct Count(std::cell::Cell<usize>);
-        impl Change for Count {
-            fn list<T>(&self, listed: &mut Listed<T>) {
-                self.0.set(listed.known().map_or(0, Vec::len));
-            }
-            fn probe<T>(&self, _: &mut Observation<T>) {}
-        }
-        let count = |facts: &Self| {
-            let count = Count(std::cell::Cell::new(0));
-            change(&mut facts.clone(), source, &count);
-            count.0.get()
-        };
-        count(self) > count(before)
-    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 #[test]
 fn moment_sources_include_declared_sources() {
     let settings = Settings::default();
-    for (row, gate, case) in cases() {
-        if !gate.applies_at(case.moment, &settings) || gate.policy(&settings) == Policy::Off {
-            // The configuration decides when this gate runs. Its own tests cover what it reads.
-            continue;
+    // The configuration decides when the other gates run. Their own tests cover what they read.
+    for gate in GATES.iter().filter(|gate| gate.policy(&settings) != Policy::Off) {
+        for moment in gate.moments.iter().copied().filter(|moment| gate.applies_at(*moment, &settings)) {
+            let needed = sources_of(moment, &settings);
+            assert!(gate.reads_at(moment).all(|source| needed.contains(&source)), "{} at {moment}", gate.id);
         }
-        let needed = sources_of(case.moment, &settings);
-        assert!(gate.reads_at(case.moment).all(|source| needed.contains(&source)), "{row}");
     }
 }
 
@@ -231,10 +191,10 @@ proptest! {
     ) {
         let gate = crate::gates::spec_of(gate).expect("a registered gate");
         prop_assume!(gate.moments.contains(&moment));
-        let mut case = Case { trigger, target: target.to_owned(), ..case(moment, strategy) };
+        let mut case = Case { trigger, target: target.to_owned(), ..case(World::healthy(), moment, strategy) };
         let read = read_by(gate, &mut case);
         for source in &failing {
-            change(&mut case.facts, *source, &Fail(kind));
+            apply(Change::Fail(kind), *source, &mut case.facts);
         }
         let finding = case.evaluate(gate);
         prop_assert_eq!(&finding, &case.evaluate(gate));

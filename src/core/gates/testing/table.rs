@@ -1,107 +1,148 @@
-//! Runs the test tables of gates.
+//! The test tables of gates. Each gate's `tests::tables` returns them, and the tests of all gates run their rows.
 
-use std::collections::BTreeSet;
-
-use super::{Case, World, main_message, now, survivors};
-use crate::api::{Finding, Reason, Status};
-use crate::facts::{FailureKind, Observation};
+use super::{Case, World, main_message};
+use crate::api::{Finding, Moment, Reason, Status, Strategy, gate_table};
 use crate::gates::GateSpec;
 
 /// A name, a change to the cluster, a change to the gate's input, and the expected status, reason and message.
 pub(crate) type Row = (&'static str, fn(&mut World), fn(&mut Case), Status, Reason, &'static str);
 
-/// A [`Row`] that starts from its own cluster.
-pub(crate) type RowWithWorld =
-    (&'static str, fn() -> World, fn(&mut World), fn(&mut Case), Status, Reason, &'static str);
-
-/// Either kind of row.
-pub(crate) trait AnyRow: Copy + 'static {
-    /// The cluster that the row starts from, and its other columns.
-    fn split(self, default: fn() -> World) -> (World, Row);
+/// Rows, and the cluster that they start from.
+pub(crate) struct Table {
+    world: fn() -> World,
+    rows: Vec<Row>,
+    moments: &'static [Moment],
+    configure: fn(&mut Case),
+    matches: fn(&Finding, &str) -> bool,
 }
 
-impl AnyRow for Row {
-    fn split(self, default: fn() -> World) -> (World, Row) {
-        (default(), self)
-    }
+/// A row at one moment.
+pub(super) struct Example {
+    pub row: Row,
+    /// The cluster before the row's change.
+    pub original: World,
+    /// The cluster after it.
+    pub world: World,
+    pub case: Case,
 }
-
-impl AnyRow for RowWithWorld {
-    fn split(self, _: fn() -> World) -> (World, Row) {
-        (self.1(), (self.0, self.2, self.3, self.4, self.5, self.6))
-    }
-}
-
-/// A gate, and the cluster that its rows start from.
-pub(crate) struct Table(pub &'static GateSpec, pub fn() -> World);
 
 impl Table {
-    fn prepare(&self, row: &impl AnyRow) -> (World, Row) {
-        let (mut world, row) = row.split(self.1);
-        (row.1)(&mut world);
-        (world, row)
+    /// Rows whose message must be a part of the finding's.
+    pub(crate) fn new(world: fn() -> World, rows: &[Row]) -> Self {
+        let matches = |finding: &Finding, message: &str| finding.message.contains(message);
+        Self { world, rows: rows.to_vec(), moments: &[Moment::Start], configure: start, matches }
     }
 
-    /// The gate's input for a row.
-    pub(crate) fn case(&self, row: &impl AnyRow) -> Case {
-        let (mut world, row) = self.prepare(row);
-        let mut case = world.case();
-        (row.2)(&mut case);
-        case
+    /// Runs each row at each of these moments.
+    pub(crate) fn at(self, moments: &'static [Moment]) -> Self {
+        Self { moments, ..self }
     }
 
-    /// Checks the status and reason of each row, and that the finding's message contains the row's.
-    pub(crate) fn check<'r, R: AnyRow>(&self, rows: impl IntoIterator<Item = &'r R>) {
-        self.check_with(rows, |finding, message| finding.message.contains(message));
+    /// Changes the gate's input before each row does.
+    pub(crate) fn with(self, configure: fn(&mut Case)) -> Self {
+        Self { configure, ..self }
     }
 
-    /// Like [`Self::check`], but the finding's [`main_message`] must equal the row's message.
-    pub(crate) fn check_exact<'r, R: AnyRow>(&self, rows: impl IntoIterator<Item = &'r R>) {
-        self.check_with(rows, |finding, message| main_message(finding) == message);
+    /// Replaces the comparison of a finding with a row's message.
+    pub(crate) fn matching(self, matches: fn(&Finding, &str) -> bool) -> Self {
+        Self { matches, ..self }
     }
 
-    fn check_with<'r, R: AnyRow>(&self, rows: impl IntoIterator<Item = &'r R>, matches: fn(&Finding, &str) -> bool) {
-        for row in rows {
-            let (_, (name, _, _, status, reason, message)) = row.split(self.1);
-            let finding = self.case(row).evaluate(self.0);
-            assert_eq!((finding.status, finding.reason), (status, reason), "{name}: {finding:?}");
-            assert!(matches(&finding, message), "{name}: expected `{message}`, found `{}`", finding.message);
+    /// Requires the finding's [`main_message`] to equal the row's.
+    pub(crate) fn exact(self) -> Self {
+        self.matching(|finding, message| main_message(finding) == message)
+    }
+
+    pub(super) fn examples(&self) -> impl Iterator<Item = Example> {
+        let rows = self.rows.iter().flat_map(|row| self.moments.iter().map(move |moment| (*row, *moment)));
+        let original = (self.world)();
+        rows.map(move |(row, moment)| {
+            let mut world = original.clone();
+            (row.1)(&mut world);
+            let mut case = Case { moment, ..world.case() };
+            (self.configure)(&mut case);
+            (row.2)(&mut case);
+            Example { row, original: original.clone(), world, case }
+        })
+    }
+}
+
+/// The gate's input for a row.
+pub(crate) fn case_of(world: fn() -> World, row: Row) -> Case {
+    Table::new(world, &[row]).examples().next().expect("a row").case
+}
+
+/// Leaves the cluster as it is.
+pub(crate) fn same(_: &mut World) {}
+
+/// Leaves the gate's input as it is: at moment `start` without a run, unless the table changes that.
+pub(crate) fn start(_: &mut Case) {}
+
+/// Moves to a moment of [a run](Case::with_run).
+pub(crate) fn at(case: &mut Case, moment: Moment) {
+    *case = Case { moment, ..std::mem::take(case).with_run() };
+}
+
+pub(crate) fn handover(case: &mut Case) {
+    at(case, Moment::Handover);
+}
+
+pub(crate) fn verify(case: &mut Case) {
+    at(case, Moment::Verify);
+}
+
+pub(crate) fn settle(case: &mut Case) {
+    at(case, Moment::Settle);
+}
+
+pub(crate) fn cordon_only(case: &mut Case) {
+    case.strategy = Strategy::CordonOnly;
+}
+
+/// The reasons that separate tests cover.
+#[rustfmt::skip]
+const WITHOUT_ROW: &[Reason] = {
+    use Reason::*;
+    &[
+        BreakerOpen, EtcdMembersUnknown, IdentityProviderOnlyOnTarget, JobRunningOnTarget, KuredAlertActive,
+        KuredVersionUnknown, NoRoomElsewhere, NodeAddressChanged, OwnPodCannotRestart, ParallelRunConflict,
+        PoolCanaryPending, PoolSoaking, WebhookOnlyOnTarget, WorkloadNotRecovered,
+    ]
+};
+
+/// Checks the finding of each row, and that the rows cover the gate.
+fn check(gate: &GateSpec, tables: &[Table]) {
+    let mut failures = Vec::new();
+    for table in tables {
+        for Example { row: (name, _, _, status, reason, message), case, .. } in table.examples() {
+            let finding = case.evaluate(gate);
+            if (finding.status, finding.reason) != (status, reason) || !(table.matches)(&finding, message) {
+                let found = format!("{} {} `{}`", finding.status, finding.reason, finding.message);
+                failures
+                    .push(format!("{name} at {}: expected {status} {reason} `{message}`, found {found}", case.moment));
+            }
         }
     }
+    let rows = || tables.iter().flat_map(|table| &table.rows);
+    let statuses = [Status::Pass, Status::Block].into_iter().filter(|status| rows().all(|row| row.3 != *status));
+    failures.extend(statuses.map(|status| format!("no row has status {status}")));
+    let reasons =
+        gate.reasons.iter().filter(|reason| !WITHOUT_ROW.contains(reason) && rows().all(|row| row.4 != **reason));
+    failures.extend(reasons.map(|reason| format!("no row has reason {reason}")));
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
 
-    /// The [`survivors`] of blocking rows, each with the name of its row.
-    pub(crate) fn survivors<'r, R: AnyRow>(
-        &self,
-        rows: impl IntoIterator<Item = &'r R>,
-    ) -> Vec<(&'static str, String)> {
-        let mut all = Vec::new();
-        for (world, row) in rows.into_iter().map(|row| self.prepare(row)) {
-            all.extend(survivors(self.0, &world, row.2).into_iter().map(|mutation| (row.0, mutation)));
+macro_rules! declare_tables {
+    ($($(#[$doc:meta])* $variant:ident = $name:literal, $module:ident;)*) => {
+        /// Each gate with its tables.
+        pub(super) fn of_all_gates() -> Vec<(&'static GateSpec, Vec<Table>)> {
+            vec![$((&crate::gates::$module::GATE, crate::gates::$module::tests::tables()),)*]
         }
-        all
-    }
-}
 
-/// Asserts that each survivor ends with an allowed suffix, and returns the suffixes that none of them needed.
-/// An entry of `allowed` is a suffix and its justification.
-pub(crate) fn assert_allowed<'a>(survivors: &[(&str, String)], allowed: &[(&'a str, &str)]) -> Vec<&'a str> {
-    let (mut unexpected, mut used) = (Vec::new(), BTreeSet::new());
-    for (row, mutation) in survivors {
-        match allowed.iter().find(|(suffix, _)| mutation.ends_with(suffix)) {
-            Some((suffix, _)) => drop(used.insert(suffix)),
-            None => unexpected.push(format!("{row}: {mutation}")),
-        }
-    }
-    assert!(unexpected.is_empty(), "{}", unexpected.join("\n"));
-    allowed.iter().map(|(suffix, _)| *suffix).filter(|suffix| !used.contains(suffix)).collect()
+        $(#[test]
+        fn $module() {
+            check(&crate::gates::$module::GATE, &crate::gates::$module::tests::tables());
+        })*
+    };
 }
-
-/// Like [`assert_allowed`], and each suffix must be needed.
-pub(crate) fn assert_exactly_allowed(survivors: &[(&str, String)], allowed: &[(&str, &str)]) {
-    assert_eq!(assert_allowed(survivors, allowed), Vec::<&str>::new(), "allowed, but no such mutation passes");
-}
-
-/// A source that could not be read.
-pub(crate) fn failed<T>(kind: FailureKind) -> Observation<T> {
-    Observation::Failed { kind, detail: "storage is (re)initializing".to_owned(), at: now() }
-}
+gate_table!(declare_tables);

@@ -1,13 +1,7 @@
 //! Tests for gate `upgrades`.
 
-use serde_json::{Value, json};
-
-use super::super::RunContext;
-use super::super::testing::table::{Row, Table, assert_exactly_allowed, failed};
-use super::super::testing::{Case, World, ago, now};
 use super::GATE;
-use crate::api::{Moment, Reason, SourceId, Status};
-use crate::facts::{FailureKind, Observation};
+use crate::gates::testing::prelude::*;
 
 /// A Plan that has upgraded every node.
 fn plan(name: &str) -> Value {
@@ -55,13 +49,13 @@ fn upgrade_job() -> Value {
 /// Both controllers installed and idle.
 fn idle() -> World {
     let mut world = World::healthy();
-    *world.of(SourceId::UpgradePlans) = vec![plan("server"), plan("agent")];
-    *world.of(SourceId::Jobs) = vec![helm_job(), upgrade_job()];
+    *world.of(UpgradePlans) = vec![plan("server"), plan("agent")];
+    *world.of(Jobs) = vec![helm_job(), upgrade_job()];
     world
 }
 
 fn server(world: &mut World) -> &mut Value {
-    world.named(SourceId::UpgradePlans, "server")
+    world.named(UpgradePlans, "server")
 }
 
 fn complete(world: &mut World, status: &str, reason: &str, message: &str) {
@@ -76,90 +70,75 @@ fn applying(world: &mut World, nodes: &[&str]) {
 }
 
 fn run(world: &mut World, job: &str) {
-    world.named(SourceId::Jobs, job)["status"] = json!({"startTime": ago(600), "active": 1, "ready": 1});
+    world.named(Jobs, job)["status"] = json!({"startTime": ago(600), "active": 1, "ready": 1});
 }
-
-fn start(_: &mut Case) {}
-fn handover(case: &mut Case) {
-    case.moment = Moment::Handover;
-    case.run = Some(RunContext::default());
-}
-
-const TABLE: Table = Table(&GATE, idle);
 
 const HEALTHY: &[Row] = &[
     (
         "all complete, Jobs ended",
-        |_| {},
+        same,
         start,
-        Status::Pass,
-        Reason::Passed,
+        Pass,
+        Passed,
         "no upgrade or chart installation is in progress (2 plans checked)",
     ),
-    ("the same at handover", |_| {}, handover, Status::Pass, Reason::Passed, "2 plans checked"),
+    ("the same at handover", same, handover, Pass, Passed, "2 plans checked"),
     (
         "k3s without the upgrade controller",
         |w| {
-            w.0.remove(&SourceId::UpgradePlans);
-            *w.of(SourceId::Jobs) = vec![helm_job()];
+            w.0.remove(&UpgradePlans);
+            *w.of(Jobs) = vec![helm_job()];
         },
         start,
-        Status::Pass,
-        Reason::Passed,
+        Pass,
+        Passed,
         "no upgrade or chart installation is in progress",
     ),
     (
         "neither",
         |w| {
-            w.0.remove(&SourceId::UpgradePlans);
-            w.of(SourceId::Jobs).clear();
+            w.0.remove(&UpgradePlans);
+            w.of(Jobs).clear();
         },
         start,
-        Status::NotApplicable,
-        Reason::NotInstalled,
+        NotApplicable,
+        NotInstalled,
         "neither system-upgrade-controller nor helm-controller",
     ),
-    (
-        "no plan at all",
-        |w| w.of(SourceId::UpgradePlans).clear(),
-        start,
-        Status::Pass,
-        Reason::Passed,
-        "no upgrade or chart installation",
-    ),
+    ("no plan at all", |w| w.of(UpgradePlans).clear(), start, Pass, Passed, "no upgrade or chart installation"),
     (
         "an unrelated Job is running",
         |w| {
             let mut other = job("ci", "nightly-28401", json!({"app": "nightly"}));
             other["status"] = json!({"active": 3});
-            w.of(SourceId::Jobs).push(other);
+            w.of(Jobs).push(other);
         },
         start,
-        Status::Pass,
-        Reason::Passed,
+        Pass,
+        Passed,
         "2 plans checked",
     ),
     (
         "a chart Job that failed permanently",
         |w| {
-            w.named(SourceId::Jobs, "helm-install-traefik")["status"] =
+            w.named(Jobs, "helm-install-traefik")["status"] =
                 json!({"failed": 1, "conditions": [{"type": "Failed", "status": "True"}]});
         },
         start,
-        Status::Pass,
-        Reason::Passed,
+        Pass,
+        Passed,
         "2 plans checked",
     ),
     (
         "a suspended Job of a chart",
         |w| {
-            let job = w.named(SourceId::Jobs, "helm-install-traefik");
+            let job = w.named(Jobs, "helm-install-traefik");
             job["spec"]["suspend"] = json!(true);
             job["status"] = json!({"conditions": [{"type": "Suspended", "status": "True"}]});
         },
         start,
-        Status::Pass,
-        Reason::Passed,
+        Pass,
+        Passed,
         "2 plans checked",
     ),
     (
@@ -169,32 +148,32 @@ const HEALTHY: &[Row] = &[
             drop(server(w)["spec"].as_object_mut().expect("an object").remove("concurrency"));
         },
         start,
-        Status::Pass,
-        Reason::Passed,
+        Pass,
+        Passed,
         "2 plans checked",
     ),
     (
         "an older release without the Complete condition",
         |w| drop(server(w)["status"]["conditions"].as_array_mut().expect("a list").pop()),
         start,
-        Status::Pass,
-        Reason::Passed,
+        Pass,
+        Passed,
         "2 plans checked",
     ),
     (
         "a plan whose list of nodes is written as null",
         |w| server(w)["status"]["applying"] = Value::Null,
         start,
-        Status::Pass,
-        Reason::Passed,
+        Pass,
+        Passed,
         "2 plans checked",
     ),
     (
         "a plan that waits for its own window",
         |w| complete(w, "False", "Waiting", "spec.window is outside of current time"),
         start,
-        Status::Warn,
-        Reason::UpgradePending,
+        Warn,
+        UpgradePending,
         "upgrade plan system-upgrade/server is not complete and may cordon nodes at any time (spec.window is outside",
     ),
 ];
@@ -204,16 +183,16 @@ const UNHEALTHY: &[Row] = &[
         "a plan is upgrading another node",
         |w| applying(w, &["worker3"]),
         start,
-        Status::Block,
-        Reason::UpgradeApplying,
+        Block,
+        UpgradeApplying,
         "upgrade plan system-upgrade/server is upgrading worker3 (SyncJob)",
     ),
     (
         "a plan is upgrading the target",
         |w| applying(w, &["worker2"]),
         handover,
-        Status::Block,
-        Reason::UpgradeApplying,
+        Block,
+        UpgradeApplying,
         "is upgrading worker2",
     ),
     (
@@ -223,8 +202,8 @@ const UNHEALTHY: &[Row] = &[
             run(w, "apply-server-on-worker3-with-5f0c");
         },
         start,
-        Status::Block,
-        Reason::UpgradeApplying,
+        Block,
+        UpgradeApplying,
         "is upgrading worker1, worker3 (SyncJob)",
     ),
     (
@@ -239,27 +218,27 @@ const UNHEALTHY: &[Row] = &[
             );
         },
         start,
-        Status::Block,
-        Reason::UpgradeApplying,
+        Block,
+        UpgradeApplying,
         "is upgrading worker3 (Job system-upgrade/apply-server failed on Node worker3: DeadlineExceeded)",
     ),
     (
         "a Job that its plan does not list",
         |w| run(w, "apply-server-on-worker3-with-5f0c"),
         start,
-        Status::Block,
-        Reason::UpgradeApplying,
+        Block,
+        UpgradeApplying,
         "Job system-upgrade/apply-server-on-worker3-with-5f0c of upgrade plan server is upgrading worker3",
     ),
     (
         "the Job of a plan that is gone",
         |w| {
-            w.of(SourceId::UpgradePlans).remove(0);
+            w.of(UpgradePlans).remove(0);
             run(w, "apply-server-on-worker3-with-5f0c");
         },
         start,
-        Status::Block,
-        Reason::UpgradeApplying,
+        Block,
+        UpgradeApplying,
         "of upgrade plan server is upgrading worker3",
     ),
     (
@@ -271,16 +250,16 @@ const UNHEALTHY: &[Row] = &[
             run(w, "apply-server-on-worker3-with-5f0c");
         },
         start,
-        Status::Block,
-        Reason::UpgradeApplying,
+        Block,
+        UpgradeApplying,
         "Job system-upgrade/apply-server-on-worker3-with-5f0c",
     ),
     (
         "a chart is being installed",
         |w| run(w, "helm-install-traefik"),
         start,
-        Status::Block,
-        Reason::HelmJobRunning,
+        Block,
+        HelmJobRunning,
         "Job kube-system/helm-install-traefik is running for chart traefik",
     ),
     (
@@ -288,19 +267,19 @@ const UNHEALTHY: &[Row] = &[
         |w| {
             let mut helm = job("kube-system", "helm-delete-old", json!({}));
             helm["status"] = json!({"active": 1});
-            w.of(SourceId::Jobs).push(helm);
+            w.of(Jobs).push(helm);
         },
         handover,
-        Status::Block,
-        Reason::HelmJobRunning,
+        Block,
+        HelmJobRunning,
         "Job kube-system/helm-delete-old is running for chart old",
     ),
     (
         "a chart Job between retries",
-        |w| w.named(SourceId::Jobs, "helm-install-traefik")["status"] = json!({"failed": 12}),
+        |w| w.named(Jobs, "helm-install-traefik")["status"] = json!({"failed": 12}),
         start,
-        Status::Block,
-        Reason::HelmJobRunning,
+        Block,
+        HelmJobRunning,
         "is running for chart traefik",
     ),
 ];
@@ -310,75 +289,38 @@ const UNKNOWN: &[Row] = &[
         "a plan without a status",
         |w| drop(server(w).as_object_mut().expect("an object").remove("status")),
         start,
-        Status::Unknown,
-        Reason::ObservationMalformed,
+        Unknown,
+        ObservationMalformed,
         "Plan system-upgrade/server: status is missing",
     ),
     (
         "a malformed Job",
-        |w| w.named(SourceId::Jobs, "helm-install-traefik")["spec"]["suspend"] = json!("no"),
+        |w| w.named(Jobs, "helm-install-traefik")["spec"]["suspend"] = json!("no"),
         handover,
-        Status::Unknown,
-        Reason::ObservationMalformed,
+        Unknown,
+        ObservationMalformed,
         "spec.suspend is a string",
     ),
 ];
 
 #[test]
-fn blocks_on_active_plans_and_jobs() {
-    TABLE.check(HEALTHY.iter().chain(UNHEALTHY).chain(UNKNOWN));
-}
-
-#[test]
 fn reports_the_start_time() {
     let since = |row: &str| {
         let row = UNHEALTHY.iter().find(|one| one.0 == row).expect("a row");
-        TABLE.case(row).evaluate(&GATE).since.map(|since| now().duration_since(since).as_secs())
+        case_of(idle, *row).evaluate(&GATE).since.map(|since| now().duration_since(since).as_secs())
     };
     assert_eq!(since("a plan is upgrading another node"), Some(300), "from the Complete condition");
     assert_eq!(since("a chart is being installed"), Some(600), "from the Job's start time");
 }
 
-/// Mutations that may unblock the gate: the suffix of the description, and the justification.
-const ALLOWED: &[(&str, &str)] = &[
-    ("server: status.applying deleted", "the API omits an empty list; the Jobs are checked too"),
-    ("server: status.applying nulled", "the same"),
-    ("server: status.applying.0 deleted", "the plan is not upgrading any node"),
-    ("worker3-with-5f0c: metadata.labels deleted", "a Job without the labels is not the controller's"),
-    ("worker3-with-5f0c: metadata.labels nulled", "the same"),
+#[rustfmt::skip]
+const SOURCES: &[Row] = &[
+    ("a chart Job and unreadable Plans", |w| run(w, "helm-install-traefik"), |c| c.facts.upgrade_plans = failed(FailureKind::Forbidden), Block, HelmJobRunning, ""),
+    ("a dump without Plans", same, |c| c.facts.upgrade_plans = Observation::NotAsked, NotApplicable, NotAsked, ""),
+    ("a run requires Plans", same, |c| { handover(c); c.facts.upgrade_plans = Observation::NotAsked; }, Unknown, NotAsked, ""),
+    ("Jobs are built in", same, |c| c.facts.jobs = absent(), Unknown, ObservationFailed, ""),
 ];
 
-#[test]
-fn corrupt_fields_never_unblock() {
-    assert_exactly_allowed(&TABLE.survivors(UNHEALTHY), ALLOWED);
-}
-
-#[test]
-fn unreadable_source_is_unknown() {
-    for kind in FailureKind::ALL {
-        let mut case = idle().case();
-        case.facts.upgrade_plans = failed(*kind);
-        assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "plans {kind}");
-        let mut case = idle().case();
-        case.facts.jobs = failed(*kind);
-        assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "jobs {kind}");
-    }
-    // A running chart Job blocks even if Plans are unreadable.
-    let mut world = idle();
-    run(&mut world, "helm-install-traefik");
-    let mut case = world.case();
-    case.facts.upgrade_plans = failed(FailureKind::Forbidden);
-    assert_eq!(case.evaluate(&GATE).reason, Reason::HelmJobRunning);
-}
-
-#[test]
-fn plans_are_optional_only_outside_a_run() {
-    let mut case = idle().case();
-    case.facts.upgrade_plans = Observation::NotAsked;
-    assert_eq!(case.evaluate(&GATE).status, Status::NotApplicable);
-    handover(&mut case);
-    assert_eq!((case.evaluate(&GATE).status, case.evaluate(&GATE).reason), (Status::Unknown, Reason::NotAsked));
-    let mut case = idle().case();
-    case.facts.jobs = Observation::Absent { at: now() };
-    assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "Jobs are built in");
+pub(in crate::gates) fn tables() -> Vec<Table> {
+    vec![Table::new(idle, &[HEALTHY, UNHEALTHY, UNKNOWN, SOURCES].concat())]
 }

@@ -1,13 +1,6 @@
 //! Tests for gate `virtual-machines`.
 
-use serde_json::{Value, json};
-
-use super::super::RunContext;
-use super::super::testing::table::{Row, Table, assert_exactly_allowed, failed};
-use super::super::testing::{Case, NODES, World, ago, now};
-use super::GATE;
-use crate::api::{Moment, Reason, SourceId, Status, Strategy};
-use crate::facts::{FailureKind, Observation};
+use crate::gates::testing::prelude::*;
 
 fn object(kind: &str, name: &str, spec: &Value, status: &Value) -> Value {
     json!({
@@ -36,11 +29,11 @@ fn machine(name: &str, node: &str) -> Value {
 fn kubevirt() -> World {
     let mut world = World::healthy();
     for node in NODES {
-        world.named(SourceId::Nodes, node)["metadata"]["labels"]["kubevirt.io/schedulable"] = json!("true");
+        world.named(Nodes, node)["metadata"]["labels"]["kubevirt.io/schedulable"] = json!("true");
     }
-    *world.of(SourceId::VirtualMachineInstances) = vec![machine("web", "worker2"), machine("db", "worker1")];
-    *world.of(SourceId::VirtualMachineMigrations) = vec![migration("old", "web", "Succeeded")];
-    *world.of(SourceId::KubeVirts) = vec![object("KubeVirt", "kubevirt", &json!({"configuration": {}}), &json!({}))];
+    *world.of(VirtualMachineInstances) = vec![machine("web", "worker2"), machine("db", "worker1")];
+    *world.of(VirtualMachineMigrations) = vec![migration("old", "web", "Succeeded")];
+    *world.of(KubeVirts) = vec![object("KubeVirt", "kubevirt", &json!({"configuration": {}}), &json!({}))];
     world
 }
 
@@ -49,7 +42,7 @@ fn migration(name: &str, of: &str, phase: &str) -> Value {
 }
 
 fn web(world: &mut World) -> &mut Value {
-    world.named(SourceId::VirtualMachineInstances, "web")
+    world.named(VirtualMachineInstances, "web")
 }
 fn strategy(world: &mut World, strategy: &str) {
     web(world)["spec"]["evictionStrategy"] = json!(strategy);
@@ -60,30 +53,20 @@ fn cannot_migrate(world: &mut World) {
 }
 fn default_strategy(world: &mut World, strategy: &str) {
     web(world)["spec"] = json!({});
-    world.named(SourceId::KubeVirts, "kubevirt")["spec"]["configuration"]["evictionStrategy"] = json!(strategy);
+    world.named(KubeVirts, "kubevirt")["spec"]["configuration"]["evictionStrategy"] = json!(strategy);
 }
 fn moving(world: &mut World, to: &str) {
     web(world)["status"]["migrationState"] =
         json!({"startTimestamp": ago(30), "sourceNode": "worker2", "targetNode": to});
 }
 fn label(world: &mut World, node: &str, value: &str) {
-    world.named(SourceId::Nodes, node)["metadata"]["labels"]["kubevirt.io/schedulable"] = json!(value);
+    world.named(Nodes, node)["metadata"]["labels"]["kubevirt.io/schedulable"] = json!(value);
 }
 
-fn start(_: &mut Case) {}
-fn handover(case: &mut Case) {
-    case.moment = Moment::Handover;
-    case.run = Some(RunContext::default());
-}
-
-const TABLE: Table = Table(&GATE, kubevirt);
-const PASS: Status = Status::Pass;
-const WARN: Status = Status::Warn;
-const BLOCK: Status = Status::Block;
 const CAN_MIGRATE: &str = "1 virtual machine on worker2 can migrate";
 
 const HEALTHY: &[Row] = &[
-    ("it can move", |_| {}, start, PASS, Reason::Passed, CAN_MIGRATE),
+    ("it can move", same, start, Pass, Passed, CAN_MIGRATE),
     (
         "it was moved before",
         |w| {
@@ -92,8 +75,8 @@ const HEALTHY: &[Row] = &[
             web(w)["status"]["migrationState"]["completed"] = json!(true);
         },
         start,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         CAN_MIGRATE,
     ),
     (
@@ -101,46 +84,39 @@ const HEALTHY: &[Row] = &[
         |w| {
             moving(w, "worker3");
             web(w)["status"]["migrationState"]["failed"] = json!(true);
-            w.of(SourceId::VirtualMachineMigrations).push(migration("tried", "web", "Failed"));
+            w.of(VirtualMachineMigrations).push(migration("tried", "web", "Failed"));
         },
         start,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         CAN_MIGRATE,
     ),
     (
         "another machine is being moved elsewhere",
         |w| {
-            w.of(SourceId::VirtualMachineMigrations).push(migration("other", "db", "Running"));
+            w.of(VirtualMachineMigrations).push(migration("other", "db", "Running"));
         },
         start,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         CAN_MIGRATE,
     ),
     (
         "LiveMigrateIfPossible and migratable",
         |w| strategy(w, "LiveMigrateIfPossible"),
         start,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         CAN_MIGRATE,
     ),
-    (
-        "the cluster default is LiveMigrate",
-        |w| default_strategy(w, "LiveMigrate"),
-        start,
-        PASS,
-        Reason::Passed,
-        CAN_MIGRATE,
-    ),
-    ("one node is enough to take it", |w| label(w, "worker1", "false"), start, PASS, Reason::Passed, CAN_MIGRATE),
+    ("the cluster default is LiveMigrate", |w| default_strategy(w, "LiveMigrate"), start, Pass, Passed, CAN_MIGRATE),
+    ("one node is enough to take it", |w| label(w, "worker1", "false"), start, Pass, Passed, CAN_MIGRATE),
     (
         "none on the target",
         |w| web(w)["status"]["nodeName"] = json!("worker3"),
         start,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         "no virtual machine is on worker2",
     ),
     (
@@ -149,40 +125,40 @@ const HEALTHY: &[Row] = &[
             web(w)["status"] = json!({"phase": "Scheduling"});
         },
         start,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         "no virtual machine is on worker2",
     ),
     (
         "it has ended",
         |w| web(w)["status"]["phase"] = json!("Succeeded"),
         start,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         "no virtual machine is on worker2",
     ),
     (
         "no machine at all",
-        |w| w.of(SourceId::VirtualMachineInstances).clear(),
+        |w| w.of(VirtualMachineInstances).clear(),
         start,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         "no virtual machine is on worker2",
     ),
     (
         "handover: drained",
         |w| web(w)["status"]["nodeName"] = json!("worker3"),
         handover,
-        PASS,
-        Reason::Passed,
+        Pass,
+        Passed,
         "no virtual machine is on worker2",
     ),
     (
         "cordon-only",
         cannot_migrate,
         |c| c.strategy = Strategy::CordonOnly,
-        Status::NotApplicable,
-        Reason::Passed,
+        NotApplicable,
+        Passed,
         "cordon-only evicts no pods, so virtual machines are not moved",
     ),
 ];
@@ -192,8 +168,8 @@ const UNHEALTHY: &[Row] = &[
         "it must migrate but cannot",
         cannot_migrate,
         start,
-        BLOCK,
-        Reason::VirtualMachineCannotMove,
+        Block,
+        VirtualMachineCannotMove,
         "virtual machine vms/web cannot leave worker2: evictionStrategy is LiveMigrate, but LiveMigratable is \
          False (DisksNotLiveMigratable)",
     ),
@@ -201,8 +177,8 @@ const UNHEALTHY: &[Row] = &[
         "no LiveMigratable condition",
         |w| web(w)["status"]["conditions"] = json!([]),
         start,
-        BLOCK,
-        Reason::VirtualMachineCannotMove,
+        Block,
+        VirtualMachineCannotMove,
         "LiveMigratable is missing",
     ),
     (
@@ -212,35 +188,35 @@ const UNHEALTHY: &[Row] = &[
             cannot_migrate(w);
         },
         start,
-        BLOCK,
-        Reason::VirtualMachineCannotMove,
+        Block,
+        VirtualMachineCannotMove,
         "LiveMigratable is False",
     ),
     (
         "no other node takes machines",
         |w| {
             label(w, "worker1", "false");
-            w.named(SourceId::Nodes, "worker3")["spec"]["unschedulable"] = json!(true);
+            w.named(Nodes, "worker3")["spec"]["unschedulable"] = json!(true);
         },
         start,
-        BLOCK,
-        Reason::VirtualMachineCannotMove,
+        Block,
+        VirtualMachineCannotMove,
         "virtual machine vms/web cannot leave worker2: no other Ready, schedulable node accepts virtual machines",
     ),
     (
         "a migration is pending",
-        |w| w.of(SourceId::VirtualMachineMigrations).push(migration("go", "web", "")),
+        |w| w.of(VirtualMachineMigrations).push(migration("go", "web", "")),
         start,
-        BLOCK,
-        Reason::VirtualMachineMigrating,
+        Block,
+        VirtualMachineMigrating,
         "virtual machine vms/web is migrating (new); KubeVirt rejects its eviction until the migration ends",
     ),
     (
         "it is being moved",
         |w| moving(w, "worker3"),
         start,
-        BLOCK,
-        Reason::VirtualMachineMigrating,
+        Block,
+        VirtualMachineMigrating,
         "virtual machine vms/web is migrating (worker3)",
     ),
     (
@@ -250,40 +226,40 @@ const UNHEALTHY: &[Row] = &[
             moving(w, "worker2");
         },
         start,
-        BLOCK,
-        Reason::VirtualMachineMigrating,
+        Block,
+        VirtualMachineMigrating,
         "virtual machine vms/web is migrating (worker2)",
     ),
     (
         "it starts",
         |w| web(w)["status"]["phase"] = json!("Scheduled"),
         start,
-        BLOCK,
-        Reason::VirtualMachineInTransition,
+        Block,
+        VirtualMachineInTransition,
         "virtual machine vms/web is starting on worker2",
     ),
     (
         "it is terminating",
         |w| web(w)["metadata"]["deletionTimestamp"] = json!(ago(5)),
         start,
-        BLOCK,
-        Reason::VirtualMachineInTransition,
+        Block,
+        VirtualMachineInTransition,
         "virtual machine vms/web is terminating on worker2",
     ),
     (
         "the drain stops it",
         |w| strategy(w, "None"),
         start,
-        WARN,
-        Reason::VirtualMachineStops,
+        Warn,
+        VirtualMachineStops,
         "virtual machine vms/web will be stopped when worker2 is drained (evictionStrategy is None)",
     ),
     (
         "the drain stops it, by the cluster's default",
         |w| web(w)["spec"] = json!({}),
         start,
-        WARN,
-        Reason::VirtualMachineStops,
+        Warn,
+        VirtualMachineStops,
         "virtual machine vms/web will be stopped when worker2 is drained (evictionStrategy is None)",
     ),
     (
@@ -293,43 +269,43 @@ const UNHEALTHY: &[Row] = &[
             cannot_migrate(w);
         },
         start,
-        WARN,
-        Reason::VirtualMachineStops,
+        Warn,
+        VirtualMachineStops,
         "will be stopped when worker2 is drained (evictionStrategy is LiveMigrateIfPossible)",
     ),
     (
         "an external controller moves it",
         |w| strategy(w, "External"),
         start,
-        WARN,
-        Reason::VirtualMachineMovedByOthers,
+        Warn,
+        VirtualMachineMovedByOthers,
         "virtual machine vms/web must be moved off worker2 by an external controller (evictionStrategy is External)",
     ),
     (
         "a strategy from a newer release",
         |w| strategy(w, "Teleport"),
         start,
-        Status::Unknown,
-        Reason::ObservationMalformed,
+        Unknown,
+        ObservationMalformed,
         "virtual machine vms/web has unrecognized evictionStrategy `Teleport`",
     ),
     (
         "no KubeVirt object",
         |w| {
             default_strategy(w, "LiveMigrate");
-            w.of(SourceId::KubeVirts).clear();
+            w.of(KubeVirts).clear();
         },
         start,
-        Status::Unknown,
-        Reason::ObservationMalformed,
+        Unknown,
+        ObservationMalformed,
         "cannot determine the default eviction strategy: expected 1 KubeVirt object, found 0",
     ),
     (
         "handover: it is still here",
-        |_| {},
+        same,
         handover,
-        BLOCK,
-        Reason::VirtualMachineOnTarget,
+        Block,
+        VirtualMachineOnTarget,
         "virtual machine vms/web is still on worker2",
     ),
     (
@@ -339,68 +315,19 @@ const UNHEALTHY: &[Row] = &[
             moving(w, "worker2");
         },
         handover,
-        BLOCK,
-        Reason::VirtualMachineMigrating,
+        Block,
+        VirtualMachineMigrating,
         "virtual machine vms/web is migrating to worker2",
     ),
 ];
 
-fn world(mutate: fn(&mut World)) -> World {
-    let mut world = kubevirt();
-    mutate(&mut world);
-    world
-}
-
-#[test]
-fn evaluates_virtual_machines() {
-    TABLE.check(HEALTHY.iter().chain(UNHEALTHY));
-    for reason in GATE.reasons {
-        assert!(UNHEALTHY.iter().any(|row| row.4 == *reason), "{reason}");
-    }
-    let absent = World::healthy().case().evaluate(&GATE);
-    assert_eq!((absent.status, absent.reason), (Status::NotApplicable, Reason::NotInstalled));
-}
-
-/// Mutations that may unblock the gate: the suffix of the description, and the justification.
-const ALLOWED: &[(&str, &str)] = &[
-    ("spec.evictionStrategy deleted", "unset means the cluster's strategy, and that is None here"),
-    ("spec.evictionStrategy nulled", "unset means the cluster's strategy, and that is None here"),
-    ("spec.configuration deleted", "unset means None"),
-    ("spec.configuration nulled", "unset means None"),
-    ("spec.configuration.evictionStrategy deleted", "unset means None"),
-    ("spec.configuration.evictionStrategy nulled", "unset means None"),
-    ("spec.unschedulable deleted", "the API omits false"),
-    ("spec.unschedulable nulled", "the API omits false"),
-    ("web: metadata.deletionTimestamp deleted", "it is not being deleted"),
-    ("web: metadata.deletionTimestamp nulled", "it is not being deleted"),
-    ("status.migrationState deleted", "it was never moved"),
-    ("status.migrationState nulled", "it was never moved"),
-    ("status.migrationState.targetNode deleted", "the migration has no target node yet"),
-    ("status.migrationState.targetNode nulled", "the migration has no target node yet"),
+#[rustfmt::skip]
+const SOURCES: &[Row] = &[
+    ("not installed", |w| *w = World::healthy(), start, NotApplicable, NotInstalled, ""),
+    ("no migrations", same, |c| c.facts.virtual_machine_migrations = absent(), Unknown, ObservationFailed, ""),
+    ("no KubeVirts", |w| default_strategy(w, "LiveMigrate"), |c| c.facts.kubevirts = absent(), Unknown, ObservationFailed, ""),
 ];
 
-#[test]
-fn corrupt_fields_never_unblock() {
-    assert_exactly_allowed(&TABLE.survivors(UNHEALTHY.iter().filter(|row| row.3 == BLOCK)), ALLOWED);
-}
-
-#[test]
-fn unreadable_source_is_unknown() {
-    type Mutation = fn(&mut Case, FailureKind);
-    const ROWS: &[(&str, Mutation)] = &[
-        ("machines", |c, kind| c.facts.virtual_machine_instances = failed(kind)),
-        ("migrations", |c, kind| c.facts.virtual_machine_migrations = failed(kind)),
-        ("kubevirts", |c, kind| c.facts.kubevirts = failed(kind)),
-        ("nodes", |c, kind| c.facts.nodes = failed(kind)),
-        ("no migrations", |c, _| c.facts.virtual_machine_migrations = Observation::Absent { at: now() }),
-        ("no kubevirts", |c, _| c.facts.kubevirts = Observation::Absent { at: now() }),
-    ];
-    for (name, mutate) in ROWS {
-        for kind in FailureKind::ALL {
-            let mut case = world(|w| default_strategy(w, "LiveMigrate")).case();
-            assert_eq!(case.evaluate(&GATE).status, Status::Pass, "{name}");
-            mutate(&mut case, *kind);
-            assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "{name} {kind}");
-        }
-    }
+pub(in crate::gates) fn tables() -> Vec<Table> {
+    vec![Table::new(kubevirt, &[HEALTHY, UNHEALTHY, SOURCES].concat())]
 }

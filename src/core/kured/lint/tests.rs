@@ -4,14 +4,11 @@ use serde_json::json;
 
 use super::*;
 use crate::gates::testing::good;
+use crate::testing::now;
 
 /// A correct kured configuration.
 const GOOD: &[&str] =
     &["--prometheus-url=http://maint.maint/kured/$(KURED_NODE_ID)", "--period=1m", "--drain-timeout=15m"];
-
-fn now() -> Timestamp {
-    "2026-11-30T01:00:00Z".parse().expect("a time")
-}
 
 fn lint(tag: &str, args: &[&str]) -> Vec<ConfigIssue> {
     let container = Container {

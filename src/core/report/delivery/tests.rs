@@ -2,13 +2,10 @@
 
 use super::*;
 use crate::api::record::Content;
+use crate::testing::now;
 
 const ALL: Subscription = Subscription::Messages(Severity::Info);
 const DELIVERED: Attempt = Attempt::Delivered(None);
-
-fn now() -> Timestamp {
-    Timestamp::from_second(1_796_000_400).expect("a time")
-}
 
 fn later(seconds: i64) -> Timestamp {
     now() + SignedDuration::from_secs(seconds)

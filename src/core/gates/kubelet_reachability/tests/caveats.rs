@@ -9,9 +9,7 @@ const ONE_BROKEN_PATH: &[&str] = &["..x", "...", "..."];
 #[test]
 fn reports_a_path_that_broke_during_the_run_as_new() {
     let old = vec![overridden("worker1", "worker3")];
-    for (moment, baseline, new) in
-        [(Moment::Verify, vec![], true), (Moment::Verify, old, false), (Moment::Start, vec![], false)]
-    {
+    for (moment, baseline, new) in [(Verify, vec![], true), (Verify, old, false), (Start, vec![], false)] {
         let mut case = case(moment, ONE_BROKEN_PATH);
         case.run = Some(RunContext { baseline, ..RunContext::default() });
         let message = case.evaluate(&GATE).message;
@@ -22,7 +20,7 @@ fn reports_a_path_that_broke_during_the_run_as_new() {
 #[test]
 fn weak_probe_is_reported_with_every_result() {
     for (signs, status) in [(ALL_REACHABLE, Pass), (ONE_BROKEN_PATH, Block), (&["..?", "...", "..."], Unknown)] {
-        let mut case = case(Moment::Start, signs);
+        let mut case = case(Start, signs);
         assert!(!case.evaluate(&GATE).message.contains("weak"));
         let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("a matrix") };
         value.probe = Probe::PodLog;
@@ -36,7 +34,7 @@ fn age_limit_grows_with_the_row_length() {
     let more: Vec<String> = (3..5_000).map(|index| format!("n{index}")).collect();
     let nodes: Vec<&str> = NODES.into_iter().chain(more.iter().map(String::as_str)).collect();
     for (probed, age, status) in [(5_000, 560, Pass), (5_000, 561, Unknown), (3, 60, Pass), (3, 61, Unknown)] {
-        let mut case = case(Moment::Start, ALL_REACHABLE);
+        let mut case = case(Start, ALL_REACHABLE);
         matrix(&mut case, &nodes, &[".".repeat(probed).as_str(); 3]);
         let Observation::Known { at, .. } = &mut case.facts.matrix else { panic!("a matrix") };
         *at = now() - SignedDuration::from_secs(age);

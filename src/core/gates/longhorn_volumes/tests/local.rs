@@ -1,14 +1,13 @@
 //! Tests for volumes that may go offline with the target, and for the agreement of start and handover.
 
 use super::*;
-use crate::config::{Settings, SingleReplica};
-use crate::testing::pod;
+use crate::config::SingleReplica;
 
 /// Pod `media/db-1` on the target uses the strict-local volume `db`. Its owner has this many members and Ready members.
 fn member_of(kind: &str, members: i64, ready: i64) -> World {
-    let mut world = World::new();
-    world.set("node-drain-policy", "allow-if-replica-is-stopped");
-    world.docs.attach("db", "worker2", &["worker2"]);
+    let mut world = world();
+    world.setting("node-drain-policy", "allow-if-replica-is-stopped");
+    world.attach("db", "worker2", &["worker2"]);
     world.spec("db")["dataLocality"] = json!("strict-local");
     let mut member = pod("db-1");
     member["metadata"]["namespace"] = json!("media");
@@ -19,75 +18,52 @@ fn member_of(kind: &str, members: i64, ready: i64) -> World {
         "spec": {"instances": members, "replicas": members},
         "status": {"readyInstances": ready, "readyReplicas": ready, "replicas": members},
     })];
-    let facts = &mut world.case.facts;
-    (facts.target_pods, facts.cnpg_clusters, facts.stateful_sets) = (good(&[member]), good(&owner), good(&owner));
+    world.0.extend([(TargetPods, vec![member]), (CnpgClusters, owner.to_vec()), (StatefulSets, owner.to_vec())]);
     world
 }
 
-#[test]
-fn strict_local_volume_of_a_replicated_database_only_warns() {
-    let configured = |w: &mut World| {
-        let text = "databases = [{ namespace = 'media', pods = 'app=web', instances = 3 }]";
-        w.case.settings = Settings::parse(text, "f").expect("settings");
-    };
-    let single_node = |w: &mut World| {
-        w.nodes = vec![node("worker2")];
-        w.docs.volumes.retain(|one| one["metadata"]["name"] == "db");
-    };
-    let restart_at_handover = |w: &mut World| {
-        w.scope("service-restart");
-        w.at(Moment::Handover);
-    };
-    let rows: [(&str, &str, i64, i64, fn(&mut World), Status); 14] = [
-        ("CloudNativePG", "Cluster", 3, 3, |_| {}, Status::Warn),
-        ("a StatefulSet", "StatefulSet", 3, 3, |_| {}, Status::Warn),
-        ("a configured database", "StrimziPodSet", 3, 3, configured, Status::Warn),
-        ("a single node", "ReplicaSet", 1, 1, single_node, Status::Warn),
-        ("a restart keeps it attached", "Cluster", 3, 3, restart_at_handover, Status::Warn),
-        ("a Deployment", "ReplicaSet", 3, 3, |_| {}, Status::Block),
-        ("one instance", "Cluster", 1, 1, |_| {}, Status::Block),
-        ("a member is missing", "StatefulSet", 3, 2, |_| {}, Status::Block),
-        ("it could follow its pod", "Cluster", 3, 3, |w| w.spec("db")["dataLocality"] = json!(""), Status::Block),
-        ("the default policy", "Cluster", 3, 3, |w| drop(w.docs.settings.remove(0)), Status::Block),
-        ("a power-off", "Cluster", 3, 3, |w| w.scope("power-off"), Status::Block),
-        (
-            "by config",
-            "Cluster",
-            3,
-            3,
-            |w| w.case.settings.longhorn.single_replica = SingleReplica::Block,
-            Status::Block,
-        ),
-        ("still attached after the drain", "Cluster", 3, 3, |w| w.at(Moment::Handover), Status::Block),
-        (
-            "unread pods",
-            "Cluster",
-            3,
-            3,
-            |w| w.case.facts.target_pods = crate::facts::Observation::NotAsked,
-            Status::Block,
-        ),
-    ];
-    for (row, kind, members, ready, mutate, status) in rows {
-        let mut world = member_of(kind, members, ready);
-        mutate(&mut world);
-        let finding = world.case().evaluate(&GATE);
-        let expected = (status, Reason::LonghornLastReplicaOnTarget);
-        assert_eq!((finding.status, finding.reason), expected, "{row}: {}", finding.message);
+/// The strict-local volume of a replicated database only warns.
+pub(super) fn table() -> Table {
+    const LAST: Reason = LonghornLastReplicaOnTarget;
+    fn configured(case: &mut Case) {
+        case.settings = settings("databases = [{ namespace = 'media', pods = 'app=web', instances = 3 }]");
     }
+    fn single_node(world: &mut World) {
+        *world = member_of("ReplicaSet", 1, 1);
+        world.set(Nodes, &[node("worker2")]);
+        world.of(LonghornVolumes).retain(|volume| volume["metadata"]["name"] == "db");
+    }
+    #[rustfmt::skip]
+    let rows: &[Row] = &[
+        ("CloudNativePG", same, start, Warn, LAST, ""),
+        ("a StatefulSet", |w| *w = member_of("StatefulSet", 3, 3), start, Warn, LAST, ""),
+        ("a configured database", |w| *w = member_of("StrimziPodSet", 3, 3), configured, Warn, LAST, ""),
+        ("a single node", single_node, start, Warn, LAST, ""),
+        ("a restart keeps it attached", same, |c| { scope(c, "service-restart"); c.moment = Handover; }, Warn, LAST, ""),
+        ("a Deployment", |w| *w = member_of("ReplicaSet", 3, 3), start, Block, LAST, ""),
+        ("one instance", |w| *w = member_of("Cluster", 1, 1), start, Block, LAST, ""),
+        ("a member is missing", |w| *w = member_of("StatefulSet", 3, 2), start, Block, LAST, ""),
+        ("it could follow its pod", |w| w.spec("db")["dataLocality"] = json!(""), start, Block, LAST, ""),
+        ("the default policy", |w| drop(w.of(LonghornSettings).remove(0)), start, Block, LAST, ""),
+        ("a power-off", same, |c| scope(c, "power-off"), Block, LAST, ""),
+        ("by config", same, |c| c.settings.longhorn.single_replica = SingleReplica::Block, Block, LAST, ""),
+        ("still attached after the drain", same, |c| c.moment = Handover, Block, LAST, ""),
+        ("unread pods", same, |c| c.facts.target_pods = Observation::NotAsked, Block, LAST, ""),
+    ];
+    Table::new(|| member_of("Cluster", 3, 3), rows)
 }
 
 /// Each node has no replica (0), a healthy one (1) or one that failed long ago (2).
 fn shape(states: [usize; 3], desired: usize, attached: bool) -> World {
-    let mut world = World::new();
+    let mut world = world();
     let with = |wanted: fn(usize) -> bool| -> Vec<&str> {
         NODES.into_iter().zip(states).filter(|(_, state)| wanted(*state)).map(|(node, _)| node).collect()
     };
-    world.set("node-drain-policy", "allow-if-replica-is-stopped");
+    world.setting("node-drain-policy", "allow-if-replica-is-stopped");
     if attached {
-        world.docs.attach("v", "worker1", &with(|state| state > 0));
+        world.attach("v", "worker1", &with(|state| state > 0));
     } else {
-        world.docs.detach("v", &with(|state| state > 0));
+        world.detach("v", &with(|state| state > 0));
     }
     world.spec("v")["numberOfReplicas"] = json!(desired);
     for node in with(|state| state == 2) {
@@ -111,12 +87,11 @@ fn what_passes_at_the_start_passes_during_and_after_the_drain() {
         started += 1;
         for evicted in [false, true] {
             let mut world = shape(states, desired, attached);
-            world.at(Moment::Handover);
             world.cordon("worker2");
             if evicted && attached && states[1] == 1 {
                 world.fail("v", "worker2", 30);
             }
-            let finding = world.case().evaluate(&GATE);
+            let finding = Case { moment: Handover, ..world.case() }.evaluate(&GATE);
             assert!(!finding.blocks(), "{states:?} of {desired}, evicted {evicted}: {}", finding.message);
         }
     }

@@ -22,12 +22,6 @@ pub(in super::super) fn all() -> Vec<Row> {
     .concat()
 }
 
-const PASS: Status = Status::Pass;
-const WARN: Status = Status::Warn;
-const UNKNOWN: Status = Status::Unknown;
-const BLOCK: Status = Status::Block;
-const PASSED: Reason = Reason::Passed;
-
 fn remove(map: &mut Value, key: &str) {
     map.as_object_mut().expect("an object").remove(key);
 }

@@ -8,7 +8,7 @@ use crate::facts::Observation;
 use crate::gates::testing::longhorn::{instance_manager, instance_manager_budget, longhorn_attachment, longhorn_node};
 use crate::gates::testing::*;
 use crate::matrix::{Cell, CellVerdict};
-use crate::testing::{budget, daemon, daemon_set, pod};
+use crate::testing::{budget, daemon, daemon_set, pod, worker};
 
 /// Each row mutates `w1`. The last two workers are the samples.
 const WORKERS: [&str; 6] = ["w1", "w10", "w2", "w3", "w4", "w5"];
@@ -27,9 +27,7 @@ fn volume(world: &mut World, name: &str, attached_to: &str, replica_nodes: &[&st
 fn world() -> World {
     let mut world = World::healthy().with_kured().with_longhorn();
     for (name, number) in WORKERS.into_iter().zip(1..) {
-        let mut worker = node(name);
-        worker["metadata"]["labels"] = json!({});
-        worker["status"]["conditions"].as_array_mut().expect("a list").pop();
+        let mut worker = worker(name);
         worker["status"]["addresses"][0]["address"] = json!(format!("10.0.1.{number}"));
         world.of(Nodes).push(worker);
         world.of(Leases).push(node_lease(name, 5));

@@ -8,8 +8,10 @@ use serde_json::{Value, json};
 
 use crate::api::{Finding, Moment, SourceId, Status, Strategy, Trigger};
 use crate::facts::Observation;
-use crate::gates::testing::longhorn::{instance_manager, instance_manager_budget, longhorn_attachment, longhorn_node};
-use crate::gates::testing::{self, Case, LonghornDocuments, World};
+use crate::gates::testing::longhorn::{
+    instance_manager, instance_manager_budget, longhorn_attachment, longhorn_node, longhorn_setting,
+};
+use crate::gates::testing::{self, Case, World};
 use crate::gates::{RunContext, evaluate};
 use crate::matrix::{Cell, Matrix, Readiness};
 use crate::testing::budget;
@@ -247,23 +249,18 @@ impl Shape {
         let running: Vec<&str> = replicas.iter().copied().filter(|node| !drained || *node != target).collect();
         let engine = Some(name(longhorn.engine % count)).filter(|node| !drained || *node != target);
         let engine = running.first().map(|first| engine.unwrap_or_else(|| (*first).to_owned()));
-        let mut documents = LonghornDocuments::default();
         match &engine {
-            Some(engine) => documents.attach("pvc", engine, &replicas),
-            None => documents.detach("pvc", &replicas),
+            Some(engine) => world.attach("pvc", engine, &replicas),
+            None => world.detach("pvc", &replicas),
         }
         if let Some(failed) = replicas.iter().position(|node| engine.is_some() && !running.contains(node)) {
-            documents.replicas[failed]["spec"]["failedAt"] = json!(testing::ago(5));
-            documents.replicas[failed]["status"]["currentState"] = json!("stopped");
-            documents.volumes[0]["status"]["robustness"] = json!("degraded");
-            documents.volumes[0]["status"]["lastDegradedAt"] = json!(testing::ago(5));
-            documents.engines = vec![testing::longhorn_engine("pvc", &running)];
+            world.of(SourceId::LonghornReplicas)[failed]["spec"]["failedAt"] = json!(testing::ago(5));
+            world.of(SourceId::LonghornReplicas)[failed]["status"]["currentState"] = json!("stopped");
+            world.of(SourceId::LonghornVolumes)[0]["status"]["robustness"] = json!("degraded");
+            world.of(SourceId::LonghornVolumes)[0]["status"]["lastDegradedAt"] = json!(testing::ago(5));
+            *world.of(SourceId::LonghornEngines) = vec![testing::longhorn_engine("pvc", &running)];
         }
-        *world.of(SourceId::LonghornVolumes) = documents.volumes;
-        *world.of(SourceId::LonghornReplicas) = documents.replicas;
-        *world.of(SourceId::LonghornEngines) = documents.engines;
-        *world.of(SourceId::LonghornSettings) =
-            vec![testing::longhorn_setting("node-drain-policy", longhorn.drain_policy)];
+        *world.of(SourceId::LonghornSettings) = vec![longhorn_setting("node-drain-policy", longhorn.drain_policy)];
         *world.of(SourceId::LonghornAttachments) =
             engine.iter().map(|node| longhorn_attachment("pvc", "csi-attacher", node)).collect();
         for node in (0..count).map(name) {

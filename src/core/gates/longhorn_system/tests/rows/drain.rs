@@ -7,8 +7,8 @@ pub(super) const SHARES: &[Row] = &[
         "a share manager on the target",
         |w| share(w, "running"),
         start,
-        WARN,
-        Reason::LonghornShareOnTarget,
+        Warn,
+        LonghornShareOnTarget,
         "shared volume pvc-b (media/pvc-b) is served from worker2; its clients on other nodes will stall while \
          it moves",
     ),
@@ -16,24 +16,24 @@ pub(super) const SHARES: &[Row] = &[
         "it did not come back",
         |w| share(w, "error"),
         settle,
-        BLOCK,
-        Reason::LonghornShareNotRunning,
+        Block,
+        LonghornShareNotRunning,
         "shared volume pvc-b (media/pvc-b) is attached, but its share manager state is error",
     ),
     (
         "it waits after the drain",
         |w| share(w, "starting"),
         handover,
-        BLOCK,
-        Reason::LonghornShareNotRunning,
+        Block,
+        LonghornShareNotRunning,
         "shared volume pvc-b (media/pvc-b) is attached, but its share manager state is starting",
     ),
     (
         "it is stopped although pods need it",
         |w| share(w, "stopped"),
         settle,
-        BLOCK,
-        Reason::LonghornShareNotRunning,
+        Block,
+        LonghornShareNotRunning,
         "shared volume pvc-b (media/pvc-b) is attached, but its share manager state is stopped",
     ),
 ];
@@ -41,10 +41,10 @@ pub(super) const SHARES: &[Row] = &[
 pub(super) const DRAIN: &[Row] = &[
     (
         "attached by hand",
-        |w| w.of(SourceId::LonghornAttachments).push(longhorn_attachment("pvc-c", "longhorn-api", "worker2")),
+        |w| w.of(LonghornAttachments).push(longhorn_attachment("pvc-c", "longhorn-api", "worker2")),
         start,
-        BLOCK,
-        Reason::LonghornManuallyAttached,
+        Block,
+        LonghornManuallyAttached,
         "volume pvc-c (media/pvc-c) is manually attached to worker2, and a drain does not detach it; detach it \
          or enable detach-manually-attached-volumes-when-cordoned",
     ),
@@ -55,8 +55,8 @@ pub(super) const DRAIN: &[Row] = &[
             without_budget(w, "worker3");
         },
         start,
-        BLOCK,
-        Reason::LonghornDrainRefused,
+        Block,
+        LonghornDrainRefused,
         "Longhorn would block the drain of worker2: replica pvc-a-r-worker2 has no protected peer (no running \
          instance manager with a PodDisruptionBudget on worker1, worker3), and node-drain-policy is \
          block-if-contains-last-replica; and 2 more",
@@ -64,12 +64,12 @@ pub(super) const DRAIN: &[Row] = &[
     (
         "the one other replica is not protected",
         |w| {
-            w.of(SourceId::LonghornReplicas).retain(|one| one["metadata"]["name"] != "pvc-a-r-worker1");
+            w.of(LonghornReplicas).retain(|one| one["metadata"]["name"] != "pvc-a-r-worker1");
             without_budget(w, "worker3");
         },
         start,
-        BLOCK,
-        Reason::LonghornDrainRefused,
+        Block,
+        LonghornDrainRefused,
         "Longhorn would block the drain of worker2: replica pvc-a-r-worker2 has no protected peer (no running \
          instance manager with a PodDisruptionBudget on worker3), and node-drain-policy is \
          block-if-contains-last-replica",
@@ -77,20 +77,20 @@ pub(super) const DRAIN: &[Row] = &[
     (
         "the other replicas are on cordoned nodes, which gate longhorn-volumes reports",
         |w| {
-            w.named(SourceId::Nodes, "worker1")["spec"]["unschedulable"] = json!(true);
-            w.named(SourceId::Nodes, "worker3")["spec"]["unschedulable"] = json!(true);
+            w.named(Nodes, "worker1")["spec"]["unschedulable"] = json!(true);
+            w.named(Nodes, "worker3")["spec"]["unschedulable"] = json!(true);
         },
         start,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         ALL_READY,
     ),
     (
         "a policy of a newer release",
         |w| setting(w, "node-drain-policy", "ask-a-friend"),
         start,
-        UNKNOWN,
-        Reason::LonghornDrainRefused,
+        Unknown,
+        LonghornDrainRefused,
         "cannot determine whether Longhorn will allow the drain of worker2: setting node-drain-policy has the \
          unknown value `ask-a-friend`",
     ),
@@ -98,8 +98,8 @@ pub(super) const DRAIN: &[Row] = &[
         "block-for-eviction with as many replicas as nodes",
         |w| setting(w, "node-drain-policy", "block-for-eviction"),
         start,
-        BLOCK,
-        Reason::LonghornDrainRefused,
+        Block,
+        LonghornDrainRefused,
         "Longhorn would block the drain of worker2: replica pvc-a-r-worker2 has no other node to move to, and \
          node-drain-policy is block-for-eviction; and 1 more",
     ),
@@ -107,34 +107,34 @@ pub(super) const DRAIN: &[Row] = &[
         "block-for-eviction with room elsewhere",
         |w| {
             setting(w, "node-drain-policy", "block-for-eviction");
-            w.of(SourceId::LonghornReplicas).retain(|one| one["spec"]["nodeID"] != "worker3");
+            w.of(LonghornReplicas).retain(|one| one["spec"]["nodeID"] != "worker3");
         },
         start,
-        WARN,
-        Reason::LonghornCordonMovesReplicas,
+        Warn,
+        LonghornCordonMovesReplicas,
         "cordoning worker2 makes Longhorn evict 3 replicas (node-drain-policy is block-for-eviction)",
     ),
     (
         "block-for-eviction where the replica is one too many",
         |w| {
             setting(w, "node-drain-policy", "block-for-eviction");
-            w.of(SourceId::LonghornVolumes).iter_mut().for_each(|one| one["spec"]["numberOfReplicas"] = json!(2));
+            w.of(LonghornVolumes).iter_mut().for_each(|one| one["spec"]["numberOfReplicas"] = json!(2));
         },
         start,
-        WARN,
-        Reason::LonghornCordonMovesReplicas,
+        Warn,
+        LonghornCordonMovesReplicas,
         "cordoning worker2 makes Longhorn evict 3 replicas (node-drain-policy is block-for-eviction)",
     ),
     (
         "block-for-eviction where the replica that is one too many has failed",
         |w| {
             setting(w, "node-drain-policy", "block-for-eviction");
-            w.of(SourceId::LonghornVolumes).iter_mut().for_each(|one| one["spec"]["numberOfReplicas"] = json!(2));
-            w.named(SourceId::LonghornReplicas, "pvc-a-r-worker2")["spec"]["failedAt"] = json!("2026-11-30T00:50:00Z");
+            w.of(LonghornVolumes).iter_mut().for_each(|one| one["spec"]["numberOfReplicas"] = json!(2));
+            w.named(LonghornReplicas, "pvc-a-r-worker2")["spec"]["failedAt"] = json!("2026-11-30T00:50:00Z");
         },
         start,
-        BLOCK,
-        Reason::LonghornDrainRefused,
+        Block,
+        LonghornDrainRefused,
         "Longhorn would block the drain of worker2 until the failed replica pvc-a-r-worker2 is deleted, because \
          node-drain-policy is block-for-eviction; and 1 more",
     ),
@@ -145,30 +145,30 @@ pub(super) const DRAIN: &[Row] = &[
             setting(w, "replica-soft-anti-affinity", "true");
         },
         start,
-        WARN,
-        Reason::LonghornCordonMovesReplicas,
+        Warn,
+        LonghornCordonMovesReplicas,
         "cordoning worker2 makes Longhorn evict 3 replicas (node-drain-policy is block-for-eviction)",
     ),
     (
         "even a cordon moves replicas",
         |w| setting(w, "node-drain-policy", "block-for-eviction"),
         cordon_only,
-        WARN,
-        Reason::LonghornCordonMovesReplicas,
+        Warn,
+        LonghornCordonMovesReplicas,
         "cordoning worker2 makes Longhorn evict 3 replicas (node-drain-policy is block-for-eviction)",
     ),
     (
         "the last replica moves, and has no node to move to",
         |w| {
             setting(w, "node-drain-policy", "block-for-eviction-if-contains-last-replica");
-            w.of(SourceId::LonghornReplicas)
+            w.of(LonghornReplicas)
                 .retain(|one| one["spec"]["volumeName"] != "pvc-a" || one["spec"]["nodeID"] == "worker2");
             set_disk_condition(w, "worker1", "Schedulable", "False", "DiskPressure");
             disk(w, "worker3")["allowScheduling"] = json!(false);
         },
         start,
-        BLOCK,
-        Reason::LonghornDrainRefused,
+        Block,
+        LonghornDrainRefused,
         "Longhorn would block the drain of worker2: replica pvc-a-r-worker2 has no other node to move to \
          (status.diskStatus[default].conditions[Schedulable] of Node longhorn-system/worker1 is False (DiskPressure), \
          expected True), and node-drain-policy is block-for-eviction-if-contains-last-replica; and 2 more",

@@ -1,25 +1,24 @@
 //! Rows for unusual but valid states.
 
 use super::*;
-use crate::testing::make_worker;
 
 pub(super) const HEALTHY: &[Row] = &[
-    ("all healthy", same, start, PASS, PASSED, ALL_READY),
-    ("replicas = nodes = 3, all clean", same, start, PASS, PASSED, ALL_READY),
-    ("cordon-only", same, cordon_only, PASS, PASSED, ALL_READY),
+    ("all healthy", same, start, Pass, Passed, ALL_READY),
+    ("replicas = nodes = 3, all clean", same, start, Pass, Passed, ALL_READY),
+    ("cordon-only", same, cordon_only, Pass, Passed, ALL_READY),
     (
         "Longhorn does not run on the target",
         |w| {
-            w.of(SourceId::LonghornNodes).retain(|one| one["metadata"]["name"] != "worker2");
+            w.of(LonghornNodes).retain(|one| one["metadata"]["name"] != "worker2");
             without_manager(w, "worker2");
             without_replicas(w, "worker2");
         },
         start,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         "2 Longhorn nodes Ready; instance managers and disks are healthy",
     ),
-    ("a new node without disks", |w| member(w, "worker3")["spec"]["disks"] = json!({}), start, PASS, PASSED, ALL_READY),
+    ("a new node without disks", |w| member(w, "worker3")["spec"]["disks"] = json!({}), start, Pass, Passed, ALL_READY),
     (
         "an emptied node: eviction requested and complete",
         |w| {
@@ -28,8 +27,8 @@ pub(super) const HEALTHY: &[Row] = &[
             without_replicas(w, "worker3");
         },
         start,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         ALL_READY,
     ),
     (
@@ -42,8 +41,8 @@ pub(super) const HEALTHY: &[Row] = &[
             member(w, "worker3")["status"]["diskStatus"]["old"] = report;
         },
         start,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         ALL_READY,
     ),
     (
@@ -53,8 +52,8 @@ pub(super) const HEALTHY: &[Row] = &[
             set_disk_condition(w, "worker3", "Schedulable", "False", "DiskPressure");
         },
         start,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         ALL_READY,
     ),
     (
@@ -63,11 +62,11 @@ pub(super) const HEALTHY: &[Row] = &[
             let mut old = instance_manager("worker3", &[]);
             old["metadata"]["name"] = json!("instance-manager-old");
             old["status"] = json!({"currentState": "stopped", "instanceEngines": null, "instanceReplicas": null});
-            w.of(SourceId::LonghornInstanceManagers).push(old);
+            w.of(LonghornInstanceManagers).push(old);
         },
         start,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         ALL_READY,
     ),
     (
@@ -75,19 +74,19 @@ pub(super) const HEALTHY: &[Row] = &[
         |w| {
             let mut old = instance_manager("worker2", &["pvc-b-e-0"]);
             old["metadata"]["name"] = json!("instance-manager-old");
-            w.of(SourceId::LonghornInstanceManagers).push(old);
+            w.of(LonghornInstanceManagers).push(old);
             *manager(w, "worker2") = instance_manager("worker2", &[]);
         },
         start,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         ALL_READY,
     ),
     (
         "Longhorn 1.4: an engine and a replica manager on each node",
         |w| {
             let mut engines = Vec::new();
-            for one in w.of(SourceId::LonghornInstanceManagers) {
+            for one in w.of(LonghornInstanceManagers) {
                 let mut other = one.clone();
                 one["spec"]["type"] = json!("replica");
                 one["spec"].as_object_mut().expect("an object").remove("dataEngine");
@@ -99,11 +98,11 @@ pub(super) const HEALTHY: &[Row] = &[
                 other["status"] = json!({"currentState": "running", "instances": {}});
                 engines.push(other);
             }
-            w.of(SourceId::LonghornInstanceManagers).extend(engines);
+            w.of(LonghornInstanceManagers).extend(engines);
         },
         start,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         ALL_READY,
     ),
     (
@@ -114,54 +113,54 @@ pub(super) const HEALTHY: &[Row] = &[
             without_replicas(w, "worker3");
         },
         start,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         ALL_READY,
     ),
     (
         "the target's instance manager is about to start",
         |w| manager(w, "worker2")["status"]["currentState"] = json!("starting"),
         start,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         ALL_READY,
     ),
     (
         "a node that the settings ignore",
         |w| {
             set_node_condition(w, "worker3", "Ready", "False", "ManagerPodMissing");
-            make_worker(w.named(SourceId::Nodes, "worker3"));
+            make_worker(w.named(Nodes, "worker3"));
         },
         |c| c.settings.limits.ignore_nodes = vec!["worker3".to_owned()],
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         ALL_READY,
     ),
     (
         "Longhorn detaches manually attached volumes",
         |w| {
             setting(w, "detach-manually-attached-volumes-when-cordoned", "true");
-            w.of(SourceId::LonghornAttachments).push(longhorn_attachment("pvc-c", "longhorn-api", "worker2"));
+            w.of(LonghornAttachments).push(longhorn_attachment("pvc-c", "longhorn-api", "worker2"));
         },
         start,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         ALL_READY,
     ),
     (
         "by hand, on another node",
-        |w| w.of(SourceId::LonghornAttachments).push(longhorn_attachment("pvc-c", "longhorn-api", "worker1")),
+        |w| w.of(LonghornAttachments).push(longhorn_attachment("pvc-c", "longhorn-api", "worker1")),
         start,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         ALL_READY,
     ),
     (
         "by hand, and nothing is drained",
-        |w| w.of(SourceId::LonghornAttachments).push(longhorn_attachment("pvc-c", "longhorn-api", "worker2")),
+        |w| w.of(LonghornAttachments).push(longhorn_attachment("pvc-c", "longhorn-api", "worker2")),
         cordon_only,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         ALL_READY,
     ),
     (
@@ -173,41 +172,41 @@ pub(super) const HEALTHY: &[Row] = &[
             without_budget(w, "worker2");
         },
         start,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         ALL_READY,
     ),
     (
         "a stopped replica, and the policy allows it",
         |w| {
             setting(w, "node-drain-policy", "allow-if-replica-is-stopped");
-            w.of(SourceId::LonghornReplicas).retain(|one| one["spec"]["volumeName"] == "pvc-c");
+            w.of(LonghornReplicas).retain(|one| one["spec"]["volumeName"] == "pvc-c");
             without_budget(w, "worker1");
             without_budget(w, "worker3");
         },
         start,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         ALL_READY,
     ),
     (
         "no budget anywhere, and a policy that requires none",
         |w| {
             setting(w, "node-drain-policy", "always-allow");
-            w.of(SourceId::PodDisruptionBudgets).clear();
+            w.of(PodDisruptionBudgets).clear();
         },
         start,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         ALL_READY,
     ),
-    ("one of the other two replicas is enough", |w| without_budget(w, "worker3"), start, PASS, PASSED, ALL_READY),
+    ("one of the other two replicas is enough", |w| without_budget(w, "worker3"), start, Pass, Passed, ALL_READY),
     (
         "block-for-eviction-if-contains-last-replica, and none is the last",
         |w| setting(w, "node-drain-policy", "block-for-eviction-if-contains-last-replica"),
         start,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         ALL_READY,
     ),
     (
@@ -218,8 +217,8 @@ pub(super) const HEALTHY: &[Row] = &[
             manager(w, "worker2")["status"]["instanceEngines"] = Value::Null;
         },
         start,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         ALL_READY,
     ),
     (
@@ -227,11 +226,11 @@ pub(super) const HEALTHY: &[Row] = &[
         |w| {
             share(w, "stopped");
             volume(w, "pvc-b")["status"]["currentNodeID"] = json!("worker2");
-            w.named(SourceId::LonghornAttachments, "pvc-b")["spec"]["attachmentTickets"] = json!({});
+            w.named(LonghornAttachments, "pvc-b")["spec"]["attachmentTickets"] = json!({});
         },
         handover,
-        PASS,
-        PASSED,
+        Pass,
+        Passed,
         "Longhorn's nodes and instance managers are healthy without worker2",
     ),
 ];
