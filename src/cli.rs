@@ -33,8 +33,7 @@ use std::path::PathBuf;
 
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 use maint_core::config::Settings;
-use maint_engine::client::AccessOptions;
-use maint_engine::probe::ProbeIdentity;
+use maint_engine::client::{AccessOptions, ProbeIdentity};
 
 use commands::{
     canary, check, config, crds, demo, doctor, halt, history, hold, lock, matrix, operator, plan, post_check, reboot,

@@ -10,11 +10,11 @@ use maint_core::config::Settings;
 use maint_core::installation::{Choice, Installation};
 use maint_core::state::parse_api_servers;
 use maint_core::text::sanitize;
-use maint_engine::client::{Access, ClientError, connect_any, install_crypto_provider};
+use maint_engine::client::{Access, ClientError, ProbeIdentity, connect_any, install_crypto_provider};
 use maint_engine::execute::KubeCalls;
 use maint_engine::observe::installation::{api_server_ips, traces};
 use maint_engine::observe::{KubeReader, LiveObserver};
-use maint_engine::probe::{ProbeIdentity, ProbeServers};
+use maint_engine::probe::ProbeServers;
 use maint_engine::runtime::Clock;
 
 use super::live::ConnectError;

@@ -14,14 +14,14 @@
 
 mod coverage;
 mod documents;
+mod error;
 mod files;
 mod load;
 mod objects;
 mod reader;
 mod yaml;
 
-use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use maint_core::config::Settings;
 use maint_core::config::custom::{CustomCheck, CustomGate};
@@ -34,38 +34,8 @@ use maint_core::snapshot::Snapshot;
 use objects::Objects;
 use reader::{Reader, item, renew_time};
 
+pub use error::DumpError;
 pub use files::Limits;
-
-/// An error in a dump, with its location and a remedy.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub struct DumpError {
-    /// The file or directory.
-    pub path: PathBuf,
-    /// The 1-based line number, if known.
-    pub line: Option<usize>,
-    /// What is wrong.
-    pub problem: String,
-    /// How to fix it.
-    pub help: String,
-}
-
-impl DumpError {
-    fn new(path: &Path, line: Option<usize>, problem: impl Into<String>, help: impl Into<String>) -> Self {
-        Self { path: path.to_owned(), line, problem: problem.into(), help: help.into() }
-    }
-
-    /// `file:line: problem`
-    fn summary(&self) -> String {
-        let line = self.line.map(|line| format!(":{line}")).unwrap_or_default();
-        format!("{}{line}: {}", self.path.display(), self.problem)
-    }
-}
-
-impl fmt::Display for DumpError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}\n  help: {}", self.summary(), self.help)
-    }
-}
 
 /// A dump that was read completely.
 #[derive(Debug)]

@@ -145,9 +145,3 @@ impl Input {
         Ok(Gathered { facts, now, origin })
     }
 }
-
-/// The current time, for the timestamp of a report. No decision depends on it.
-#[expect(clippy::disallowed_methods, reason = "only the timestamp of a report; no decision depends on it")]
-pub fn machine_clock() -> Timestamp {
-    Timestamp::now()
-}

@@ -15,7 +15,6 @@ mod plan;
 mod post_check;
 mod reboot;
 mod status;
-mod style;
 mod table;
 #[cfg(test)]
 #[path = "../core/report/testing.rs"]
@@ -35,7 +34,6 @@ pub use plan::{PlanHeader, PlanOrderEntry, PlanOrderReport, PlanReport, order, p
 pub use post_check::{PostCheckReport, WaitSummary, post_check, post_check_markdown};
 pub use reboot::{RebootReport, RebootResult, RebootRow, reboot};
 pub use status::{RunRow, StatusInput, StatusReport, status};
-pub use style::{Glyphs, Style};
 pub use text::{check, format_age};
 pub use window::{ReportDocument, report_text, severity_of as window_status};
 pub use windows::{WindowsReport, windows};

@@ -4,6 +4,8 @@
 //! cluster only while a client waits for the result.
 
 mod cache;
+mod listing;
+mod reader;
 mod render;
 mod routes;
 mod snapshot;
@@ -22,7 +24,7 @@ use maint_engine::serve::{accept_at_most, bind};
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
-pub use snapshot::Source;
+pub use reader::Source;
 
 /// Loopback, so that only `kubectl port-forward` reaches the page.
 pub const DEFAULT_ADDRESS: SocketAddr = SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 8081));
@@ -110,7 +112,7 @@ async fn serve(
 ) -> io::Result<()> {
     let listener = TcpListener::from_std(listener)?;
     let (env, _owner) = Env::production();
-    let mut reader = snapshot::Reader::new(source);
+    let mut reader = reader::Reader::new(source);
     let (cache, refresh) = cache::new(env.clock.clone(), async move || Box::pin(reader.read()).await);
     tokio::select! {
         biased;

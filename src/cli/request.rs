@@ -18,7 +18,8 @@ use super::cluster::{Permission, Requester, Session, conflict, explain, name_and
 use super::commands::check::unread_sources;
 use super::input::quoted;
 use super::live::ConnectError;
-use super::output::{self, Clock, Origin, PlanHeader, PlanReport, Style};
+use super::output::{self, Clock, Origin, PlanHeader, PlanReport};
+use super::terminal::Style;
 use super::{Common, Exit, Failure, Output, terminal, time};
 
 /// The number of random characters at the end of a Maintenance name.

@@ -8,7 +8,6 @@ mod workers;
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use maint_engine::client::install_crypto_provider;
-use maint_sim::batch::{self, SimulationCase};
 use maint_sim::faults::Family;
 use maint_sim::scenarios::Transport;
 
@@ -77,11 +76,4 @@ fn exit(results: &BatchResults) -> Exit {
     } else {
         Exit::Success
     }
-}
-
-/// Runs one simulation and measures its CPU time.
-fn simulate(batch: &Batch, seed: u64) -> std::io::Result<(batch::Outcome, std::time::Duration)> {
-    let watch = workers::Stopwatch::start();
-    let outcome = batch::simulate(batch.transport, &SimulationCase::within(batch.family, seed), batch.with_timeline)?;
-    Ok((outcome, watch.read()))
 }

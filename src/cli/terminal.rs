@@ -5,6 +5,7 @@
 mod escape;
 mod live;
 mod settings_source;
+mod style;
 pub mod wrap;
 
 use std::cell::RefCell;
@@ -12,11 +13,11 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::sync::{PoisonError, RwLock};
 
 use super::{Color, Common};
-use crate::cli::output::{Glyphs, Style};
 use escape::Colors;
 pub use escape::one_line;
 pub use live::{Screen, redraw, with_progress};
 pub use settings_source::SETTINGS_SOURCE;
+pub use style::{Glyphs, Style};
 
 /// The size assumed for a terminal that does not report one, as rows and columns.
 const DEFAULT_SIZE: (u16, u16) = (24, 80);

@@ -55,6 +55,12 @@ impl Until {
     }
 }
 
+/// The current time, for the timestamp of a report. No decision depends on it.
+#[expect(clippy::disallowed_methods, reason = "only the timestamp of a report; no decision depends on it")]
+pub fn machine_clock() -> Timestamp {
+    Timestamp::now()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

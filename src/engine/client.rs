@@ -17,14 +17,14 @@ pub(crate) mod secret;
 mod stack;
 mod transport;
 
-pub use access::{Access, AccessOptions, FALLBACK_SERVER_NAME};
+pub use access::{Access, AccessOptions, FALLBACK_SERVER_NAME, ProbeIdentity};
 pub use connect::{connect, connect_any};
 pub use error::ClientError;
+pub(crate) use exchange::retry_after;
 pub use exchange::{Exchange, send, send_with_retries};
 pub use failover::{EndpointAttempt, Failover, Rotation};
 pub use fetch::{Fetch, HttpFetch};
 pub(crate) use outside::{HttpClient, causes, read_body};
-pub(crate) use retry::retry_after;
 pub use retry::retry_throttled;
 pub use transport::{Failure, FailureClass, NoToken, classify};
 

@@ -9,15 +9,17 @@ mod outboxes;
 mod providers;
 mod queues;
 mod receiver;
+mod shared;
 mod silences;
 #[cfg(test)]
 mod tests;
 
 pub use events::{EventCounts, EventPoster, EventSink, Events};
-pub use outboxes::{Delivery, OutboxOwner};
+pub use outboxes::Delivery;
 pub use providers::check_templates;
 pub(crate) use providers::webhook_headers;
 pub use queues::{Notification, NotificationSender};
 pub use receiver::{Receiver, receivers, redacted};
+pub use shared::OutboxOwner;
 pub use silences::Silences;
 pub(crate) use silences::list as list_silences;

@@ -10,6 +10,6 @@ mod dial;
 mod outcome;
 mod sweep;
 
-pub use account::{ProbeIdentity, ProbeServers};
+pub use account::ProbeServers;
 pub use cells::select_cells;
 pub use sweep::Prober;

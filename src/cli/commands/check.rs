@@ -9,8 +9,9 @@ use maint_core::facts::{Facts, Observation};
 use maint_core::gates::{BatchEvaluation, sources_of};
 use maint_core::state::{FindingTimes, fill_since_from_request};
 
-use crate::cli::input::{Gathered, Input, machine_clock};
+use crate::cli::input::{Gathered, Input};
 use crate::cli::output::{self, CheckParameters, CheckReport};
+use crate::cli::time::machine_clock;
 use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 /// Arguments of `check`.

@@ -8,7 +8,7 @@ use maint_core::api::names;
 use maint_core::config::{ConfigError, ConfigErrors, Settings};
 use serde_json::{Value, json};
 
-use crate::cli::input::machine_clock;
+use crate::cli::time::machine_clock;
 use crate::cli::{Common, Exit, Failure, Output, terminal, text_file};
 
 /// Subcommands of `config`.

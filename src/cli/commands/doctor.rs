@@ -7,8 +7,9 @@ use maint_core::health;
 
 use crate::cli::cluster::Session;
 use crate::cli::health::Observed;
-use crate::cli::input::{Input, machine_clock};
+use crate::cli::input::Input;
 use crate::cli::output::{self, DoctorReport};
+use crate::cli::time::machine_clock;
 use crate::cli::{Common, Exit, Output, terminal};
 
 /// Shown below `maint doctor --help`.

@@ -12,8 +12,9 @@ use maint_engine::request::ReleasedLock;
 use serde_json::json;
 
 use crate::cli::cluster::{Permission, Session, conflict, explain};
-use crate::cli::input::{Gathered, Input, machine_clock};
+use crate::cli::input::{Gathered, Input};
 use crate::cli::output::{self, LockReport};
+use crate::cli::time::machine_clock;
 use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 const SOURCES: [SourceId; 3] = [SourceId::Nodes, SourceId::DaemonSets, SourceId::Maintenances];

@@ -14,8 +14,8 @@ use maint_engine::ports::Wanted;
 use super::check::targets;
 use crate::cli::interrupt::Interrupts;
 use crate::cli::live::Live;
-use crate::cli::output::Glyphs;
 use crate::cli::output::matrix::{EarlierSweep, MatrixReport, MatrixStyle, MatrixVerdict, Sweeps, changes, text};
+use crate::cli::terminal::Glyphs;
 use crate::cli::{Common, Exit, Output, terminal, time};
 
 /// Shown below `maint matrix --help`.

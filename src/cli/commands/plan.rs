@@ -11,8 +11,9 @@ use maint_core::preview::{self, Options};
 
 use super::check::{targets, unread_sources};
 use crate::cli::cluster::Session;
-use crate::cli::input::{Gathered, Input, machine_clock, quoted};
+use crate::cli::input::{Gathered, Input, quoted};
 use crate::cli::output::{self, PlanHeader, PlanOrderEntry, PlanOrderReport, PlanReport};
+use crate::cli::time::machine_clock;
 use crate::cli::{Common, Exit, Failure, Output, terminal, time};
 
 /// Shown below `maint plan --help`.

@@ -14,10 +14,11 @@ use maint_engine::ports::Wanted;
 use maint_engine::runtime::{Clock, Instant};
 
 use crate::cli::connection::Connection;
-use crate::cli::input::{Input, machine_clock};
+use crate::cli::input::Input;
 use crate::cli::interrupt::Interrupts;
 use crate::cli::live::{ConnectError, observe_when_ready};
 use crate::cli::output::{self, Clock as ClockOrigin, Origin, PostCheckReport, WaitSummary};
+use crate::cli::time::machine_clock;
 use crate::cli::{Common, Exit, Failure, Format, terminal, time};
 
 /// Shown below `maint post-check --help`.

@@ -2,6 +2,7 @@
 
 mod batch;
 mod roll;
+mod target;
 mod tonight;
 
 use clap::{ArgGroup, Args};

@@ -6,8 +6,7 @@ use std::sync::Arc;
 use maint_core::facts::{FailureKind, SOURCES, SourceSpec};
 use serde_json::Value;
 
-use super::DumpError;
-use super::objects::Location;
+use super::error::{DumpError, Location};
 
 /// kubectl's short names for the kinds that maint reads.
 const SHORT_NAMES: [(&str, &str); 15] = [

@@ -14,7 +14,8 @@ use maint_core::facts::FailureKind;
 
 use super::coverage::{Coverage, Subject};
 use super::documents::{self, ADD_OUTPUT, Part, SAVE_AGAIN};
-use super::objects::{Location, Objects};
+use super::error::Location;
+use super::objects::Objects;
 use super::{DumpError, Limits, files};
 use crate::cli::text_file::{self, TextError};
 

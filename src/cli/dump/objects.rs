@@ -1,7 +1,6 @@
 //! Indexes a dump's documents by kind, and unpacks lists.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::path::Path;
 use std::sync::Arc;
 
 use maint_core::api::names;
@@ -12,27 +11,12 @@ use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::DumpError;
 use super::coverage::{Coverage, Subject};
 use super::documents::{Json, SAVE_AGAIN};
+use super::error::{DumpError, Location};
 
 /// The maximum depth of lists in lists.
 const MAX_DEPTH: usize = 4;
-
-/// The file and line of a document.
-#[derive(Debug, Clone)]
-pub struct Location {
-    /// The file.
-    pub file: Arc<Path>,
-    /// The 1-based line.
-    pub line: usize,
-}
-
-impl Location {
-    fn error(&self, problem: impl Into<String>, help: impl Into<String>) -> DumpError {
-        DumpError::new(&self.file, Some(self.line), problem, help)
-    }
-}
 
 /// One object.
 #[derive(Debug)]

@@ -12,9 +12,9 @@ use serde::Serialize;
 
 use super::health::push_step;
 use super::kured;
-use super::style::Style;
 use super::table::table;
 use super::text::format_age;
+use crate::cli::terminal::Style;
 
 /// A complete Maintenance as a machine-readable document of `kind: MaintenanceResult`.
 #[derive(Debug, Clone, PartialEq, Serialize)]

@@ -7,8 +7,8 @@ use maint_core::text::sanitize;
 use serde::Serialize;
 
 use super::check::Origin;
-use super::style::Style;
 use super::text::{push, push_folded};
+use crate::cli::terminal::Style;
 
 /// Maximum evidence lines per finding in text output. The JSON contains all of them.
 const EVIDENCE_LINES: usize = 5;

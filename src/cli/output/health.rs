@@ -5,8 +5,8 @@ use maint_core::api::NextStep;
 use maint_core::health::Health;
 use maint_core::text::sanitize;
 
-use super::style::Style;
 use super::text::{format_age, push};
+use crate::cli::terminal::Style;
 
 /// The most problems and the most details of one problem in text output. The JSON has all of them.
 const MAX_SHOWN: usize = 10;

@@ -8,8 +8,8 @@ use maint_core::text::sanitize;
 use serde::Serialize;
 
 use super::check::Origin;
-use super::style::Style;
 use super::text::{format_age, push};
+use crate::cli::terminal::Style;
 
 /// All locks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

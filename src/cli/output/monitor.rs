@@ -9,8 +9,8 @@ use maint_core::text::sanitize;
 
 use super::details;
 use super::post_check::push_lines;
-use super::style::Style;
 use super::text::{format_ago, push};
+use crate::cli::terminal::Style;
 
 pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> String {
     let name = report.metadata.name.as_deref().unwrap_or_default();

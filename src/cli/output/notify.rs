@@ -3,8 +3,8 @@
 use maint_core::api::Status;
 use maint_core::state::receivers::{ReceiverState, TestResult};
 
-use super::Style;
 use super::table::table;
+use crate::cli::terminal::Style;
 
 /// One row for each receiver.
 pub fn notify_test(result: &TestResult, style: Style) -> String {

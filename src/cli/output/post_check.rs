@@ -12,8 +12,8 @@ use maint_core::text::{duration, sanitize};
 use serde::Serialize;
 
 use super::check::{Origin, SkippedSource};
-use super::style::Style;
 use super::text::{format_age, push, push_folded, push_not_checked};
+use crate::cli::terminal::Style;
 
 /// Maximum evidence lines per check in the text output. The JSON has all of them.
 const EVIDENCE_LINES: usize = 5;

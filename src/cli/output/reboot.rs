@@ -6,8 +6,8 @@ use maint_core::preview::StartTime;
 use maint_core::text::{count, sanitize};
 use serde::Serialize;
 
-use super::style::Style;
 use super::table::table;
+use crate::cli::terminal::Style;
 
 maint_core::api::names! {
     /// What became of one node.

@@ -10,8 +10,8 @@ use maint_core::report::findings::{self, NodeFindings};
 use maint_core::text::{count, duration, list, sanitize};
 
 use super::check::{CheckReport, NodeReport, SkippedSource};
-use super::style::Style;
 use crate::cli::terminal;
+use crate::cli::terminal::Style;
 
 /// Maximum number of names in a summary line. The rest are counted.
 const MAX_NAMES_PER_LINE: usize = 5;
@@ -303,9 +303,9 @@ pub(super) fn push_requests<'a>(text: &mut String, requests: impl Iterator<Item 
 mod tests {
     use maint_core::api::{Evidence, Finding, Moment, Reason, Strategy, Trigger};
 
-    use super::super::{CheckParameters, Clock, Origin, Style};
+    use super::super::{CheckParameters, Clock, Origin};
     use super::*;
-    use crate::cli::output::Glyphs;
+    use crate::cli::terminal::Glyphs;
 
     fn now() -> Timestamp {
         "2026-11-30T01:30:57Z".parse().expect("a time")

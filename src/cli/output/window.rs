@@ -11,10 +11,10 @@ use maint_core::report::WindowVerdict;
 use maint_core::text::{duration, sanitize};
 use serde::Serialize;
 
-use super::style::Style;
 use super::table::table;
 use super::text::{format_age, format_ago};
 use super::{details, dns};
+use crate::cli::terminal::Style;
 
 /// A report as a machine-readable document of `kind: MaintenanceReport`.
 #[derive(Debug, Clone, PartialEq, Serialize)]

@@ -12,8 +12,9 @@ use maint_core::windows::{
 };
 use serde::Serialize;
 
+use super::Clock;
 use super::table::table;
-use super::{Clock, Style};
+use crate::cli::terminal::Style;
 
 /// Number of upcoming occurrences to list.
 const UPCOMING_COUNT: u8 = 5;
@@ -138,7 +139,7 @@ impl WindowsReport {
         Self {
             api_version: names::OUTPUT_API_VERSION,
             kind: "WindowsReport",
-            generated_at: if clock == Clock::Given { crate::cli::input::machine_clock() } else { now },
+            generated_at: if clock == Clock::Given { crate::cli::time::machine_clock() } else { now },
             now,
             clock,
             mode: settings.mode,

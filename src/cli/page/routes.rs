@@ -15,8 +15,9 @@ use maint_engine::serve::Peer;
 use serde_json::json;
 
 use super::cache::Cache;
+use super::reader::Loaded;
 use super::render;
-use super::snapshot::{Loaded, Snapshot};
+use super::snapshot::Snapshot;
 use crate::cli::output::{History, ReportDocument, RunDocument};
 
 /// The number of runs in `/api/v1/history`.

@@ -8,7 +8,10 @@ use maint_core::text::duration;
 use maint_core::windows::local;
 use serde::Serialize;
 
-use super::view::{BUSY, Listing};
+use super::listing::Listing;
+
+/// The tone of something that is in progress. The other tones are the names of [`Status`].
+pub const BUSY: &str = "busy";
 
 /// Runs that started this long before the latest one belong to the same night.
 const NIGHT: SignedDuration = SignedDuration::from_hours(12);

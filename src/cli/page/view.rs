@@ -14,8 +14,9 @@ use maint_core::text::{count, duration, list, quoted};
 use maint_core::windows::{local, local_time};
 use serde::Serialize;
 
+use super::listing::Listing;
 use super::snapshot::Snapshot;
-use super::timeline::Timeline;
+use super::timeline::{BUSY, Timeline};
 use crate::cli::output::{CheckReport, RunRow, StatusReport, WindowsReport, window_status};
 
 const MAX_ITEMS: usize = 10;
@@ -23,8 +24,6 @@ const MAX_NIGHTS: usize = 7;
 const MAX_LINES: usize = 4;
 const MAX_NAMES: usize = 3;
 const MAX_GATES: usize = 60;
-/// The tone of something that is in progress. The other tones are the names of [`Status`].
-pub const BUSY: &str = "busy";
 /// The phases of a run that succeeds.
 const STEPS: [Phase; 7] = [
     Phase::Cordoning,
@@ -35,20 +34,6 @@ const STEPS: [Phase; 7] = [
     Phase::Uncordoning,
     Phase::Settling,
 ];
-
-/// The first items of a list, and the number of the others.
-#[derive(Debug, Serialize)]
-pub struct Listing<T> {
-    pub items: Vec<T>,
-    pub more: usize,
-}
-
-impl<T> Listing<T> {
-    pub fn new(all: impl IntoIterator<Item = T>, limit: usize) -> Self {
-        let mut all = all.into_iter();
-        Self { items: all.by_ref().take(limit).collect(), more: all.count() }
-    }
-}
 
 /// A headline with a mark, its details, and the command that helps.
 #[derive(Debug, Serialize)]

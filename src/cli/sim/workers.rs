@@ -6,14 +6,13 @@ use std::time::Duration;
 
 use maint_core::jiff::Timestamp;
 use maint_engine::runtime::Clock;
-use maint_sim::batch::{self, Outcome, Shrunk, Tally};
+use maint_sim::batch::{self, Outcome, Shrunk, SimulationCase, Tally};
 use maint_sim::faults::Family;
 use maint_sim::scenarios::Transport;
 use tokio::sync::mpsc;
 
 use super::super::interrupt::Interrupts;
 use super::super::terminal::Screen;
-use super::simulate;
 
 /// The capacity of the channel for outcomes.
 const CHANNEL_CAPACITY: usize = 64;
@@ -151,19 +150,19 @@ impl BatchResults {
 
 /// Measures a thread's CPU time, so that other load does not make a simulation appear slow. Uses the first field of
 /// Linux's schedstat (nanoseconds), and falls back to wall time.
-pub struct Stopwatch {
+struct Stopwatch {
     cpu_time: Option<Duration>,
     started: Timestamp,
 }
 
 impl Stopwatch {
     /// Starts measuring the current thread.
-    pub fn start() -> Self {
+    fn start() -> Self {
         Self { cpu_time: thread_cpu_time(), started: Clock::real().now() }
     }
 
     /// The time since the start. Must be called on the same thread.
-    pub fn read(&self) -> Duration {
+    fn read(&self) -> Duration {
         match (self.cpu_time, thread_cpu_time()) {
             (Some(before), Some(after)) => after.saturating_sub(before),
             _ => Duration::try_from(Clock::real().now().duration_since(self.started)).unwrap_or_default(),
@@ -175,4 +174,11 @@ fn thread_cpu_time() -> Option<Duration> {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").ok()?;
     let nanoseconds = text.split_whitespace().next()?.parse().ok()?;
     Some(Duration::from_nanos(nanoseconds))
+}
+
+/// Runs one simulation and measures its CPU time.
+fn simulate(batch: &Batch, seed: u64) -> std::io::Result<(Outcome, Duration)> {
+    let watch = Stopwatch::start();
+    let outcome = batch::simulate(batch.transport, &SimulationCase::within(batch.family, seed), batch.with_timeline)?;
+    Ok((outcome, watch.read()))
 }

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use maint_core::text::{is_unsafe, sanitize};
 
-use crate::cli::output::Style;
+use super::style::Style;
 
 /// Which color sequences stay as they are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -12,7 +12,6 @@ use super::proxy::Proxy;
 use super::stack::{self, Connections, PluginToken};
 use super::{ClientError, Failover};
 use crate::ports::Servers;
-use crate::probe::ProbeIdentity;
 
 /// Timeout for the TCP and TLS handshakes, in seconds.
 const CONNECT_SECONDS: u64 = 5;
@@ -24,6 +23,18 @@ const WRITE_SECONDS: u64 = 15;
 /// A name in every API server's certificate (kubeadm, k3s, RKE2). It is used if the certificate lacks the server's
 /// address.
 pub const FALLBACK_SERVER_NAME: &str = "kubernetes.default.svc";
+
+/// The credentials that probes use.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub enum ProbeIdentity {
+    /// The same credentials as all other requests.
+    #[default]
+    Own,
+    /// The token in this file, which is reloaded at least once a minute.
+    TokenFile(PathBuf),
+    /// Tokens requested for this service account in maint's namespace.
+    Account(String),
+}
 
 /// The user's options for connecting to a cluster.
 #[derive(Debug, Clone, Default)]

@@ -9,7 +9,7 @@ use kube::client::Body;
 use maint_core::matrix::classify::{ProbeResult, Response, one_line};
 
 use super::api::{ApiRequest, RequestError};
-use super::{Failure, FailureClass, classify, retry_after, retry_throttled};
+use super::{Failure, FailureClass, classify, retry_throttled};
 use crate::runtime::Clock;
 
 /// The result of a request.
@@ -131,4 +131,9 @@ async fn exchange(client: &kube::Client, request: http::Request<Body>, body_limi
         }
     }
     Exchange::Complete { head, body, truncated: false }
+}
+
+/// Returns `Retry-After`, or zero if it is missing or a date.
+pub(crate) fn retry_after(head: &http::response::Parts) -> Duration {
+    Duration::from_secs(header(head, &http::header::RETRY_AFTER).parse().unwrap_or_default())
 }

@@ -34,8 +34,3 @@ pub async fn retry_throttled<T, F: Future<Output = T>>(
     }
     read().await
 }
-
-/// Returns `Retry-After`, or zero if it is missing or a date.
-pub(crate) fn retry_after(head: &http::response::Parts) -> Duration {
-    Duration::from_secs(super::exchange::header(head, &http::header::RETRY_AFTER).parse().unwrap_or_default())
-}

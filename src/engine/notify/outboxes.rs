@@ -1,7 +1,6 @@
 //! The outboxes that the leader is delivering, with the results that are not stored in the cluster yet.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use maint_core::api::record::OutboxEntry;
 use maint_core::config::Severity;
@@ -11,56 +10,11 @@ use maint_core::report::delivery::{self, Next};
 use tokio::sync::{Notify, watch};
 
 use super::queues::{NotificationSender, ReceiverQueue};
+use super::shared::{OutboxOwner, Shared, State, Submitted};
 use crate::runtime::{Clock, Env};
 
 /// Maximum number of outboxes without a writer. The others wait in the cluster, so a dead receiver costs bounded memory.
 pub(super) const MAX_DETACHED: usize = 200;
-
-/// The object that contains an outbox.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct OutboxOwner {
-    /// The node of a Maintenance; `None` for a report.
-    pub node: Option<String>,
-    /// Whether the run or check is still going on.
-    pub open: bool,
-}
-
-#[derive(Debug, Default)]
-pub(super) struct Submitted {
-    pub(super) owner: OutboxOwner,
-    pub(super) entries: Vec<OutboxEntry>,
-    /// Whether the stored object must be read, and updated with the results in `entries`.
-    pub(super) unwritten: bool,
-    /// Wakes the task that writes the object. Without one, the outbox is detached.
-    pub(super) writer: Option<Arc<Notify>>,
-}
-
-#[derive(Debug, Default)]
-pub(super) struct State {
-    pub(super) outboxes: BTreeMap<String, Submitted>,
-    /// No attempt may start.
-    pub(super) paused: bool,
-    /// The number of attempts in progress.
-    pub(super) in_flight: usize,
-    /// The receivers whose last attempt failed.
-    pub(super) failing: BTreeSet<String>,
-    /// Whether an unsettled outbox was dropped from memory.
-    overflowed: bool,
-}
-
-/// What [`Delivery`] shares with its queues.
-#[derive(Debug, Default)]
-pub(super) struct Shared {
-    state: Mutex<State>,
-    pub(super) attempt_ended: Notify,
-    pub(super) detached_result: Notify,
-}
-
-impl Shared {
-    pub(super) fn with<T>(&self, apply: impl FnOnce(&mut State) -> T) -> T {
-        apply(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
-    }
-}
 
 /// A handle for submitting outboxes. The queues stop when all handles are dropped.
 #[derive(Clone)]

@@ -10,7 +10,7 @@ use maint_core::config::{ReceiverKind, Severity};
 use maint_core::report::delivery::{self, Attempt, Next, Subscription};
 use tokio::sync::watch;
 
-use super::outboxes::{OutboxOwner, Shared, State, Submitted};
+use super::shared::{OutboxOwner, Shared, State, Submitted};
 use crate::runtime::Env;
 
 /// Minimum interval between notifications to one receiver. Slack accepts about one per second.

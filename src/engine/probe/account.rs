@@ -3,7 +3,6 @@
 //!
 //! `get nodes/proxy` allows running commands in every pod, so the service's own account does not have that permission.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +16,7 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tower::BoxError;
 
-use crate::client::{Access, ClientError, NoToken, api};
+use crate::client::{Access, ClientError, NoToken, ProbeIdentity, api};
 use crate::execute::{Calls as _, KubeCalls, WriteError};
 use crate::ports::Servers;
 use crate::runtime::{Instant, TimedOut};
@@ -31,18 +30,6 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// A token is not used this close to its expiry, because a probe can take several seconds.
 const EXPIRY_MARGIN: Duration = Duration::from_secs(30);
-
-/// The credentials that probes use.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub enum ProbeIdentity {
-    /// The same credentials as all other requests.
-    #[default]
-    Own,
-    /// The token in this file, which is reloaded at least once a minute.
-    TokenFile(PathBuf),
-    /// Tokens requested for this service account in maint's namespace.
-    Account(String),
-}
 
 /// Builds clients for individual API servers with the probe credentials.
 #[derive(Debug, Clone)]

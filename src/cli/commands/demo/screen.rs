@@ -13,7 +13,7 @@ use tokio::sync::watch;
 
 use super::files::Files;
 use crate::cli::interrupt::Interrupts;
-use crate::cli::output::Style;
+use crate::cli::terminal::Style;
 use crate::cli::{Common, Output, terminal};
 
 /// The width of the time and source columns.

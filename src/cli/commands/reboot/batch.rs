@@ -4,17 +4,18 @@ use maint_core::api::record::{Maintenance, MaintenanceSpec};
 use maint_core::api::{Phase, SourceId, UnknownName};
 use maint_core::config::{Scope, Settings};
 use maint_core::facts::{Facts, Item, Node};
-use maint_core::preview::{self, ActionChoice, StartTime};
+use maint_core::preview::{self};
 use maint_core::requests::sort_for_roll;
 use maint_core::text::{count, sanitize};
 
+use super::target::{Target, print};
 use super::{Reboot, roll, tonight};
 use crate::cli::action::choose_action;
 use crate::cli::cluster::{Session, name_and_phase, node_items};
 use crate::cli::interrupt::Interrupts;
-use crate::cli::output::{self, Clock, Origin, PlanHeader, PlanReport, RebootReport, RebootResult, RebootRow};
+use crate::cli::output::{Clock, Origin, PlanHeader, PlanReport, RebootReport, RebootResult, RebootRow};
 use crate::cli::request::{confirm, in_progress};
-use crate::cli::{Common, Exit, Failure, Output, terminal};
+use crate::cli::{Common, Exit, Failure};
 
 /// What the order, the actions and the start times depend on.
 const SOURCES: &[SourceId] = &[
@@ -25,31 +26,6 @@ const SOURCES: &[SourceId] = &[
     SourceId::Leases,
     SourceId::ConfigMaps,
 ];
-
-/// A node to reboot.
-pub(super) struct Target {
-    pub(super) node: Node,
-    /// Its pending Maintenances.
-    pub(super) pending: Vec<Maintenance>,
-    pub(super) spec: MaintenanceSpec,
-    pub(super) action: ActionChoice,
-    /// With `--tonight`: when it can start.
-    pub(super) begins: Option<StartTime>,
-}
-
-impl Target {
-    pub(super) fn row(&self, result: RebootResult, run: Option<&str>, message: impl Into<String>) -> RebootRow {
-        RebootRow {
-            node: self.spec.node_name.clone(),
-            action: self.action.action,
-            result,
-            run: run.map(str::to_owned),
-            verdict: None,
-            begins: self.begins.clone(),
-            message: message.into(),
-        }
-    }
-}
 
 /// Runs the subcommand. Nothing is requested unless every node has an action and no run in progress.
 pub(super) async fn run(
@@ -166,11 +142,4 @@ fn prompt(cluster: &str, spec: &MaintenanceSpec, targets: &[Target], what: &str)
     }
     let list = lines.iter().map(|line| sanitize(line)).collect::<Vec<_>>().join("\n  ");
     format!("Reboot of {}:\n  {list}\n\nType {what} to confirm: ", count(targets.len(), "node"))
-}
-
-pub(super) fn print(common: &Common, report: &RebootReport) -> anyhow::Result<()> {
-    match common.output {
-        Output::Text => Ok(terminal::stdout(&output::reboot(report, common.style()))?),
-        Output::Json => terminal::json(report),
-    }
 }

@@ -6,7 +6,7 @@
 use maint_core::api::Phase;
 use maint_core::text::{quoted, sanitize};
 
-use super::batch::{Target, print};
+use super::target::{Target, print};
 use crate::cli::cluster::Session;
 use crate::cli::follow::{WatchEnd, Watcher, conclude};
 use crate::cli::interrupt::Interrupts;

@@ -7,7 +7,7 @@ use maint_core::facts::Facts;
 use maint_core::preview::{self, NewRequest};
 use maint_core::text::sanitize;
 
-use super::batch::{Target, print};
+use super::target::{Target, print};
 use crate::cli::cluster::Session;
 use crate::cli::output::{RebootReport, RebootResult};
 use crate::cli::request::create;

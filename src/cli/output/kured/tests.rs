@@ -5,8 +5,9 @@ use maint_core::api::record::{FindingRecord, Intent, Sentinel, WithdrawnGrant};
 use maint_core::report::Follow;
 
 use super::*;
+use crate::cli::output::details;
 use crate::cli::output::testing::{at, record};
-use crate::cli::output::{Style, details};
+use crate::cli::terminal::Style;
 
 fn text(time: &str) -> Time {
     format!("2026-11-30T{time}Z").as_str().into()

@@ -9,7 +9,7 @@ use maint_core::text::sanitize;
 use unicode_width::UnicodeWidthStr as _;
 
 use super::{CellCounts, MAX_PATH_LINES, MatrixReport, MatrixVerdict};
-use crate::cli::output;
+use crate::cli::terminal::Style;
 
 /// Output options for the matrix text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -48,7 +48,7 @@ impl MatrixRenderer<'_> {
             Some(CellVerdict::Unknown) => Status::Unknown,
             None => Status::NotApplicable,
         };
-        output::Style { color: self.style.color, ..output::Style::PLAIN }.status(status, text)
+        Style { color: self.style.color, ..Style::PLAIN }.status(status, text)
     }
 
     /// Returns the mark of a cell. The diagonal is in parentheses because k3s reaches its own kubelet without a tunnel.

@@ -8,9 +8,9 @@ use maint_core::text::{duration, sanitize};
 
 use super::night::push_night;
 use super::{PlanHeader, PlanOrderReport, PlanReport};
-use crate::cli::output::style::Style;
 use crate::cli::output::table::table;
 use crate::cli::output::text::{format_age, push, push_finding, push_not_checked};
+use crate::cli::terminal::Style;
 
 /// The last line of both reports.
 const NOTHING_CHANGED: &str = "Nothing was changed.";

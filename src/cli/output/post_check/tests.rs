@@ -2,8 +2,9 @@
 
 use maint_core::api::Reason;
 
-use super::super::{Clock, Glyphs};
+use super::super::Clock;
 use super::*;
+use crate::cli::terminal::Glyphs;
 
 fn now() -> Timestamp {
     "2026-11-30T01:00:00Z".parse().expect("a time")

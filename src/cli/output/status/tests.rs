@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::cli::output::testing::{at, record};
-use crate::cli::output::{CheckParameters, CheckReport, Clock, Origin, Style, check};
+use crate::cli::output::{CheckParameters, CheckReport, Clock, Origin, check};
+use crate::cli::terminal::Style;
 
 /// Builds a node with this spec and these annotations. The `cordoned_by` manager owns `spec.unschedulable`.
 #[allow(clippy::needless_pass_by_value, reason = "test tables are easier to read without references")]

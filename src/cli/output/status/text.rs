@@ -8,9 +8,9 @@ use maint_core::text::{duration, list, sanitize};
 
 use super::{Leader, NodeRow, RunRow, StatusReport, context};
 use crate::cli::output::health::problems;
-use crate::cli::output::style::Style;
 use crate::cli::output::table::table;
 use crate::cli::output::text::{format_ago, push, push_finding, push_requests};
+use crate::cli::terminal::Style;
 
 /// The most node names in one line.
 const MAX_NAMES: usize = 5;

@@ -1,0 +1,40 @@
+//! A node of a reboot request, and its row in the report.
+
+use maint_core::api::record::{Maintenance, MaintenanceSpec};
+use maint_core::facts::Node;
+use maint_core::preview::{ActionChoice, StartTime};
+
+use crate::cli::output::{self, RebootReport, RebootResult, RebootRow};
+use crate::cli::{Common, Output, terminal};
+
+/// A node to reboot.
+pub(super) struct Target {
+    pub(super) node: Node,
+    /// Its pending Maintenances.
+    pub(super) pending: Vec<Maintenance>,
+    pub(super) spec: MaintenanceSpec,
+    pub(super) action: ActionChoice,
+    /// With `--tonight`: when it can start.
+    pub(super) begins: Option<StartTime>,
+}
+
+impl Target {
+    pub(super) fn row(&self, result: RebootResult, run: Option<&str>, message: impl Into<String>) -> RebootRow {
+        RebootRow {
+            node: self.spec.node_name.clone(),
+            action: self.action.action,
+            result,
+            run: run.map(str::to_owned),
+            verdict: None,
+            begins: self.begins.clone(),
+            message: message.into(),
+        }
+    }
+}
+
+pub(super) fn print(common: &Common, report: &RebootReport) -> anyhow::Result<()> {
+    match common.output {
+        Output::Text => Ok(terminal::stdout(&output::reboot(report, common.style()))?),
+        Output::Json => terminal::json(report),
+    }
+}
