@@ -240,6 +240,7 @@ fn message_of(status: Status) -> Option<String> {
 mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
+    use serde::Deserialize as _;
     use serde_json::json;
 
     use super::*;
