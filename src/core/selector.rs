@@ -70,10 +70,13 @@ impl LabelSelector {
         self.match_labels.entries().all(|(key, value)| labels.get(key) == Some(value))
             && self.expressions.iter().all(|(key, operator, values)| {
                 let value = labels.get(key);
+                let numbers = || value?.parse::<i64>().ok().zip(values.first()?.parse::<i64>().ok());
                 match operator.as_str() {
                     "In" => value.is_some_and(|value| values.contains(value)),
                     "NotIn" => value.is_none_or(|value| !values.contains(value)),
                     "Exists" => value.is_some(),
+                    "Gt" => numbers().is_some_and(|(found, limit)| found > limit),
+                    "Lt" => numbers().is_some_and(|(found, limit)| found < limit),
                     _ => value.is_none(),
                 }
             })

@@ -228,10 +228,19 @@ impl LabelSelector {
     /// Reads a selector object.
     /// Fails if a field has the wrong type or an operator is none of In, NotIn, Exists, DoesNotExist.
     pub fn of(selector: &Fields<'_>) -> Result<Self, Malformed> {
+        Self::read(selector, &[])
+    }
+
+    /// Reads the label expressions of a node selector term, which can also compare numbers.
+    pub(super) fn of_node_term(term: &Fields<'_>) -> Result<Self, Malformed> {
+        Self::read(term, &["Gt", "Lt"])
+    }
+
+    fn read(selector: &Fields<'_>, more_operators: &[&str]) -> Result<Self, Malformed> {
         let mut expressions = Vec::new();
         for expression in selector.objects("matchExpressions")? {
             let operator = expression.str("operator")?;
-            if !["In", "NotIn", "Exists", "DoesNotExist"].contains(&operator) {
+            if !["In", "NotIn", "Exists", "DoesNotExist"].contains(&operator) && !more_operators.contains(&operator) {
                 return Err(expression
                     .malformed("operator", format!("is `{operator}`, expected In, NotIn, Exists or DoesNotExist")));
             }

@@ -59,7 +59,7 @@ impl Source for PersistentVolume {
             Some(affinity) => affinity.object("required")?.objects("nodeSelectorTerms")?,
             None => Vec::new(),
         };
-        let nodes = terms.iter().map(LabelSelector::of).collect::<Result<_, _>>()?;
+        let nodes = terms.iter().map(LabelSelector::of_node_term).collect::<Result<_, _>>()?;
         let csi_driver =
             spec.optional_object("csi")?.map_or(Ok(None), |csi| csi.optional_str("driver"))?.map(str::to_owned);
         let modes = spec.strings("accessModes")?;

@@ -16,8 +16,7 @@ pub struct Placement {
     /// The only nodes that the pod can run on, according to `nodeSelector` or required node affinity on the host name
     /// or node name. Empty if it is not pinned.
     pub pinned_to: Vec<String>,
-    /// The label expressions of the required node affinity. A node must match one term. Empty means any node, or an
-    /// operator that maint does not evaluate (`Gt`, `Lt`).
+    /// The label expressions of the required node affinity. A node must match one term. Empty means any node.
     pub node_terms: Vec<LabelSelector>,
     /// `spec.nodeSelector`
     pub node_selector: Labels,
@@ -83,7 +82,7 @@ impl Placement {
             }
         }
         let terms = required_terms(spec)?;
-        let node_terms = terms.iter().map(LabelSelector::of).collect::<Result<_, _>>().unwrap_or_default();
+        let node_terms = terms.iter().map(LabelSelector::of_node_term).collect::<Result<_, _>>()?;
         let node_selector = Labels::from(spec.string_map("nodeSelector")?);
         let pinned_to = pins(&node_selector, &terms)?;
         Ok(Self { empty_dirs, claims, pinned_to, node_terms, node_selector, tolerations: tolerations(spec)?.into() })
@@ -194,6 +193,22 @@ mod tests {
         ];
         for (row, spec, expected) in rows {
             assert_eq!(placement(spec).pinned_to, expected, "{row}");
+        }
+    }
+
+    #[test]
+    fn compares_numbers_in_node_affinity() {
+        let labels = Labels::from(std::collections::BTreeMap::from([("cores".to_owned(), "8".to_owned())]));
+        for (key, operator, limit, expected) in [
+            ("cores", "Gt", "7", true),
+            ("cores", "Gt", "8", false),
+            ("cores", "Lt", "10", true),
+            ("gpus", "Lt", "1", false),
+        ] {
+            let terms = json!([{"matchExpressions": [{"key": key, "operator": operator, "values": [limit]}]}]);
+            let required = json!({"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}});
+            let found = placement(json!({"affinity": {"nodeAffinity": required}}));
+            assert_eq!(found.node_terms[0].matches(&labels), expected, "{key} {operator} {limit}");
         }
     }
 
