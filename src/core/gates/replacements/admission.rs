@@ -118,9 +118,10 @@ fn report_unavailable<'a>(matcher: &mut Matcher<'_, 'a>, backend: &Backend<'a>, 
 fn report_lost_in_drain<'a>(matcher: &mut Matcher<'_, 'a>, backends: &[Backend<'a>], evicted: &[&PodEntry<'a>]) {
     let input = matcher.input;
     let target = input.target;
-    // With one node, every pod waits for the uncordon.
-    let is_alone = is_only_node(input.facts);
-    let can_move = |pod: &Pod| is_alone || !is_pinned(pod, target, input.facts);
+    let stays = |pod: &Pod| pod.placement.names_only(target) || is_pinned(pod, target, input.facts);
+    // If no other node admits any of the pods, they all wait for the uncordon.
+    let is_alone = is_only_node(input.facts) || evicted.iter().all(|entry| stays(entry.pod));
+    let can_move = |pod: &Pod| is_alone || !stays(pod);
     let mut lost: Vec<(&Backend<'a>, Vec<&Pod>)> =
         backends.iter().filter_map(|backend| Some((backend, evicted_together(backend, target, evicted)?))).collect();
     if is_alone {
@@ -155,7 +156,7 @@ fn report_lost_in_drain<'a>(matcher: &mut Matcher<'_, 'a>, backends: &[Backend<'
     }
 }
 
-/// On the only node, blocks for an evicted backend that the run itself needs before the uncordon.
+/// If no pod can move, blocks for an evicted backend that the run itself needs before the uncordon.
 fn report_needed_while_cordoned<'a>(matcher: &mut Matcher<'_, 'a>, backend: &Backend<'a>) {
     let input = matcher.input;
     let own = input.facts.target_pods.good().find(|pod| pod.is_own(&input.settings.namespace));

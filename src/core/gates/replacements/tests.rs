@@ -187,6 +187,7 @@ fn webhooks_that_run_only_on_the_target() -> Table {
         ("the backend stays", |w| w.named(TargetPods, "guard")["metadata"]["labels"]["cluster.x-k8s.io/drain"] = json!("skip"), start, Pass, Passed, ""),
         ("the backend is pinned", |w| { excludes_itself(w); w.named(TargetPods, "guard")["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": "worker2"}); }, start, Block, WebhookOnlyOnTarget, "shop/web-a"),
         ("no other node admits the backend", |w| { excludes_itself(w); w.named(TargetPods, "guard")["spec"]["nodeSelector"] = json!({"gpu": "yes"}); }, start, Block, WebhookOnlyOnTarget, ""),
+        ("the only node without a taint", |w| { excludes_itself(w); for name in ["worker1", "worker3"] { w.named(Nodes, name)["spec"]["taints"] = json!([{"key": "dedicated", "effect": "NoSchedule"}]); } }, start, Pass, Passed, ""),
         ("the only node", alone, start, Pass, Passed, ""),
         ("the only node, with maint on it", with_maint, start, Block, WebhookOnlyOnTarget, "maint's pod could not be replaced"),
         ("the only node, with an action pod", alone, by_pod, Block, WebhookOnlyOnTarget, "the action pod could not be created"),
