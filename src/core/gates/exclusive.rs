@@ -141,7 +141,7 @@ fn unavailable_count(count: usize) -> String {
 
 /// Why one node is unavailable.
 struct Unavailable {
-    control_plane: bool,
+    is_server: bool,
     why: Vec<String>,
     since: Option<Timestamp>,
     evidence: Evidence,
@@ -155,9 +155,9 @@ fn unavailable<'a>(
 ) -> BTreeMap<&'a str, Unavailable> {
     let mut found = BTreeMap::new();
     for node in nodes::others(input, all) {
-        let name = node.metadata.name.as_str();
+        let (name, is_server) = (node.metadata.name.as_str(), node.is_server(input.settings));
         if let Some((_, since, evidence)) = nodes::not_ready(node) {
-            mark_unavailable(&mut found, name, node.is_control_plane(), "NotReady".to_owned(), since, evidence);
+            mark_unavailable(&mut found, name, is_server, "NotReady".to_owned(), since, evidence);
         }
         let object = format!("Node {name}");
         let cordoned = node.is_cordoned();
@@ -167,23 +167,23 @@ fn unavailable<'a>(
             let field = if node.unschedulable { "spec.unschedulable" } else { "spec.taints" };
             let seen = if node.unschedulable { format!("true{by}") } else { Node::UNSCHEDULABLE_TAINT.to_owned() };
             let evidence = Evidence::new(&object, field, seen, "not cordoned");
-            mark_unavailable(&mut found, name, node.is_control_plane(), format!("cordoned{by}"), None, evidence);
+            mark_unavailable(&mut found, name, is_server, format!("cordoned{by}"), None, evidence);
         }
         if let Some((why, field, value)) = departure(node) {
             let evidence = Evidence::new(&object, field, value, format!("not {why}"));
-            mark_unavailable(&mut found, name, node.is_control_plane(), why.to_owned(), None, evidence);
+            mark_unavailable(&mut found, name, is_server, why.to_owned(), None, evidence);
         }
     }
     for (&name, run) in runs {
         let node = all.iter().find(|node| node.metadata.name == name);
-        let control_plane = node.is_some_and(|node| node.is_control_plane());
+        let is_server = node.is_some_and(|node| node.is_server(input.settings));
         if name == input.target || node.is_some_and(|node| node.is_ignored(input.settings)) {
             continue;
         }
         let record = format!("Maintenance {}", run.metadata.name);
         let evidence = Evidence::new(&record, "status.phase", run.phase.as_str(), "finished");
         let why = format!("under maintenance ({record}, {})", run.phase);
-        mark_unavailable(&mut found, name, control_plane, why, None, evidence);
+        mark_unavailable(&mut found, name, is_server, why, None, evidence);
     }
     found
 }
@@ -191,12 +191,12 @@ fn unavailable<'a>(
 fn mark_unavailable<'a>(
     found: &mut BTreeMap<&'a str, Unavailable>,
     name: &'a str,
-    control_plane: bool,
+    is_server: bool,
     why: String,
     since: Option<Timestamp>,
     evidence: Evidence,
 ) {
-    let entry = found.entry(name).or_insert_with(|| Unavailable { control_plane, why: Vec::new(), since, evidence });
+    let entry = found.entry(name).or_insert_with(|| Unavailable { is_server, why: Vec::new(), since, evidence });
     entry.why.push(why);
     entry.evidence.value = entry.why.join(", ");
 }
@@ -213,9 +213,9 @@ fn check_count(
     mutant!(StartsTwo => let limit = u32::MAX);
     // A target that is not in the list is treated as a control-plane node.
     let target = all.iter().find(|node| node.metadata.name == input.target);
-    let strict = target.is_none_or(|node| node.is_control_plane());
+    let strict = target.is_none_or(|node| node.is_server(input.settings));
     mutant!(StartsTwo => let strict = false);
-    let servers: Vec<&&str> = unavailable.iter().filter(|(_, one)| one.control_plane).map(|(name, _)| name).collect();
+    let servers: Vec<&&str> = unavailable.iter().filter(|(_, one)| one.is_server).map(|(name, _)| name).collect();
     let named = |names: &mut dyn Iterator<Item = String>| {
         let shown = (&mut *names).take(5).collect::<Vec<_>>().join("; ");
         match names.count() {

@@ -150,7 +150,8 @@ fn outliers<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
     let limit = if input.settings.pools.is_empty() { input.settings.limits.max_unavailable } else { u32::MAX };
     let may_fail = usize::try_from(limit).unwrap_or(usize::MAX);
     let mut failed: BTreeMap<(&str, CellVerdict), Vec<&str>> = BTreeMap::new();
-    for path in paths.iter().filter(|path| path.verdict() != CellVerdict::Green && !path.node.is_control_plane()) {
+    for path in paths.iter().filter(|path| path.verdict() != CellVerdict::Green && !path.node.is_server(input.settings))
+    {
         failed.entry((&path.server.name, path.verdict())).or_default().push(&path.node.metadata.name);
     }
     let first =
@@ -234,7 +235,7 @@ fn mark_exemptions(input: &GateInput<'_>, paths: &mut [ExpectedPath<'_>]) {
         .collect();
     let worker = |path: &ExpectedPath<'_>| {
         let failed = !matches!(path.verdict(), CellVerdict::Green | CellVerdict::ServerDown);
-        failed && !path.node.is_control_plane() && path.node.metadata.name != input.target
+        failed && !path.node.is_server(input.settings) && path.node.metadata.name != input.target
     };
     let workers: BTreeSet<&str> =
         paths.iter().filter(|path| worker(path)).map(|path| path.node.metadata.name.as_str()).collect();

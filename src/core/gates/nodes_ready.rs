@@ -63,7 +63,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         .map(|node| (node, problems(input, node, leases.as_ref())))
         .filter(|(_, problems)| !problems.is_empty())
         .collect();
-    let strict = |node: &Node| node.is_control_plane() || node.metadata.name == input.target;
+    let strict = |node: &Node| node.is_server(input.settings) || node.metadata.name == input.target;
     let workers = failing.iter().filter(|(node, _)| !strict(node)).count();
     let limit = tolerated_failures(input);
     let tolerated = u32::try_from(workers).unwrap_or(u32::MAX) < limit;

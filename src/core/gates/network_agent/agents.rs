@@ -213,8 +213,9 @@ impl<'a> AgentChecker<'a> {
 
     /// Adds the per-node problems to the draft. Their severity depends on how many workers fail, for any reason.
     pub(super) fn report(&self, draft: &mut Draft<'_>, problems: Vec<Problem<'_>>) {
-        let strict =
-            |name: &str| name == self.input.target || self.checked.get(name).is_none_or(|node| node.is_control_plane());
+        let strict = |name: &str| {
+            name == self.input.target || self.checked.get(name).is_none_or(|node| node.is_server(self.input.settings))
+        };
         let workers: BTreeSet<&str> = problems.iter().map(|one| one.node).filter(|name| !strict(name)).collect();
         let limit = tolerated_failures(self.input);
         let tolerated = u32::try_from(workers.len()).unwrap_or(u32::MAX) < limit;

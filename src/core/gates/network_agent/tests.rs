@@ -67,8 +67,7 @@ fn cilium() -> World {
 fn with_workers() -> World {
     let mut world = cilium();
     for node in ["worker2", "worker3"] {
-        let labels = &mut world.named(Nodes, node)["metadata"]["labels"];
-        *labels = json!({"kubernetes.io/hostname": node});
+        crate::testing::make_worker(world.named(Nodes, node));
     }
     world
 }

@@ -71,6 +71,7 @@ fn failing_workers() -> Table {
         ("the limit does not apply to a control-plane node", |w| mutate_node(w, "worker3", &["worker1"], set("Ready", "False")), |c| c.settings.limits.max_unavailable = 5, Block, NodeNotReady, "node worker3 is not Ready"),
         ("a worker and a limit of 1", |w| mutate_node(w, "worker3", &WORKERS, set("Ready", "False")), start, Block, NodeNotReady, "node worker3 is not Ready"),
         ("an ignored worker", |w| mutate_node(w, "worker3", &WORKERS, set("Ready", "False")), |c| c.settings.limits.ignore_nodes = vec!["worker3".into()], Pass, Passed, "1 other node is Ready"),
+        ("nor to another etcd member", |w| mutate_node(w, "worker3", &["worker1", "worker3"], set("Ready", "False")), |c| { c.settings.limits.max_unavailable = 5; c.settings.control_plane.etcd_members = vec!["worker3".into()]; }, Block, NodeNotReady, "node worker3 is not Ready"),
         ("an ignored control-plane node", |w| mutate_node(w, "worker3", &[], set("Ready", "False")), |c| c.settings.limits.ignore_nodes = vec!["worker3".into()], Block, NodeNotReady, "node worker3 is not Ready"),
     ];
     table(&BEFORE, rows)

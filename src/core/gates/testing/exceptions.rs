@@ -80,15 +80,7 @@ pub(super) const OPTIONAL: &[Optional] = &[
     (GateId::Window, Maintenances, &["one failed", "one was Held and resumed by itself", "this node three times", "this node's run was cancelled"],
         &["status.phase", "status.heldAt"]),
     // A node without the role label does not run the control plane.
-    (GateId::Exclusive, Nodes, &["a second server, whatever the limit"],
-        &["metadata.labels", "metadata.labels.node-role.kubernetes.io/control-plane"]),
-    (GateId::NodesReady, Nodes, &["the limit does not apply to a control-plane node"],
-        &["metadata.labels", "metadata.labels.node-role.kubernetes.io/control-plane"]),
-    (GateId::NetworkAgent, Nodes, &["the run does not settle"],
-        &["metadata.labels", "metadata.labels.node-role.kubernetes.io/control-plane"]),
     (GateId::StaticPods, Nodes, &[], &["metadata.labels", "metadata.labels.node-role.kubernetes.io/control-plane"]),
-    (GateId::KubeletReachability, Nodes, &[],
-        &["metadata.labels", "metadata.labels.node-role.kubernetes.io/control-plane"]),
     // Only a label, a selector or a container identifies the component.
     (GateId::Kured, DaemonSets, &[], &["spec.template.spec.containers", "spec.template.spec.containers.0"]),
     (GateId::Kured, KuredPods, &["a block and two warnings", "a second kured on the node", "pods of two templates"],

@@ -122,9 +122,7 @@ fn cordoned_node_tolerates_only_unschedulable_pods() {
 
 fn with_unsettled_run() -> Case {
     let mut world = World::healthy();
-    for node in world.of(SourceId::Nodes) {
-        node["metadata"]["labels"].take();
-    }
+    world.of(SourceId::Nodes).iter_mut().for_each(crate::testing::make_worker);
     world.of(TargetPods).push(pod("a"));
     world.of(SourceId::Maintenances).push(json!({
         "metadata": {"name": "a"}, "spec": {"nodeName": "worker1"},
