@@ -32,7 +32,7 @@ enum Subject {
 impl Explain {
     /// Runs the subcommand.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let (text, document) = match &self.name {
+        let (text, mut document) = match &self.name {
             None => {
                 let settings = common.installation_if_reachable().await?.settings;
                 let own = settings.custom.iter().map(|gate| custom::describe(gate, &settings));
@@ -56,14 +56,8 @@ impl Explain {
                 }
             },
         };
-        match common.output {
-            Output::Text => terminal::stdout(&text)?,
-            Output::Json => {
-                let mut document = document;
-                document["apiVersion"] = json!(names::OUTPUT_API_VERSION);
-                terminal::json(&document)?;
-            }
-        }
+        document["apiVersion"] = json!(names::OUTPUT_API_VERSION);
+        common.print(&document, |_, _| text)?;
         Ok(Exit::Success)
     }
 }

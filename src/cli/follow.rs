@@ -264,10 +264,7 @@ pub async fn conclude(
 /// Prints the result of a finished or Held run.
 fn print_result(session: &Session, common: &Common, record: &Maintenance) -> anyhow::Result<Exit> {
     let now: Timestamp = session.now();
-    match common.output {
-        Output::Text => terminal::stdout(&format!("{}\n", verdict(record, common.style(), now)))?,
-        Output::Json => terminal::json(&RunDocument::new(record, now))?,
-    }
+    common.print(&RunDocument::new(record, now), |_, style| format!("{}\n", verdict(record, style, now)))?;
     let name = record.name().to_owned();
     match record.phase() {
         Phase::Succeeded => {

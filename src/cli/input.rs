@@ -15,7 +15,7 @@ use maint_engine::observe::custom::queries;
 use maint_engine::ports::Wanted;
 
 use super::dump::{Dump, Limits};
-use super::live::{Live, context_of};
+use super::live::{context_of, observe_when_ready};
 use super::{Common, Failure, terminal, time};
 use crate::cli::output::{Clock, Origin};
 
@@ -121,11 +121,12 @@ impl Input {
         node: Option<&str>,
     ) -> anyhow::Result<Gathered> {
         let Some(path) = &self.from else {
-            let live = Live::connect(common, settings).await?;
-            let facts =
-                live.facts(&Wanted { sources, target: node.map(str::to_owned), all_paths: node.is_none() }).await;
-            let origin = Origin { kind: "live", name: live.source(), clock: Clock::Machine };
-            return Ok(Gathered { facts, now: live.now(), origin });
+            let connection = common.connection().await?;
+            let observer = connection.observer(settings);
+            let wanted = Wanted { sources, target: node.map(str::to_owned), all_paths: node.is_none() };
+            let facts = observe_when_ready(&observer, &connection.clock, &wanted).await;
+            let origin = Origin { kind: "live", name: observer.source(), clock: Clock::Machine };
+            return Ok(Gathered { facts, now: connection.clock.now(), origin });
         };
         let custom = maint_core::facts::custom::gates_for(settings, &sources);
         let (dump, installation) = self.load(path, common)?;

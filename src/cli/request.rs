@@ -128,10 +128,7 @@ impl RequestArgs {
         let preview = preview::request(&input, spec, scope, action);
         let report = PlanReport::new(head, preview, command, settings.expected_duration_seconds);
         if self.dry_run {
-            match common.output {
-                Output::Text => terminal::stdout(&output::plan(&report, common.style()))?,
-                Output::Json => terminal::json(&report)?,
-            }
+            common.print(&report, output::plan)?;
             for record in pending {
                 terminal::stderr(&format!("the request would replace {}\n", sanitize(&name_and_phase(record))))?;
             }

@@ -60,10 +60,7 @@ impl Sim {
         if !results.interrupted {
             results.shrink(transport).await?;
         }
-        match common.output {
-            Output::Json => terminal::json(&output::document(&batch, &results))?,
-            Output::Text => terminal::stdout(&output::text(&batch, &results))?,
-        }
+        common.print(&output::document(&batch, &results), |_, _| output::text(&batch, &results))?;
         Ok(exit(&results))
     }
 }

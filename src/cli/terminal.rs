@@ -12,7 +12,11 @@ use std::cell::RefCell;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::sync::{PoisonError, RwLock};
 
-use super::{Color, Common};
+use maint_core::api::names::OUTPUT_API_VERSION;
+use serde::Serialize;
+use serde_json::Value;
+
+use super::{Color, Common, Output};
 use escape::Colors;
 pub use escape::one_line;
 pub use live::{Screen, redraw, with_progress};
@@ -156,8 +160,15 @@ pub fn document(text: &str) -> io::Result<()> {
     Stream::Stdout.write(&escape::document(text))
 }
 
+/// Adds `apiVersion` and `kind` to the fields of a JSON object.
+pub fn of_kind(kind: &str, mut fields: Value) -> Value {
+    fields["apiVersion"] = OUTPUT_API_VERSION.into();
+    fields["kind"] = kind.into();
+    fields
+}
+
 /// Writes a JSON document to stdout. During [`capture`] it takes one line, so that documents can be streamed.
-pub fn json(value: &impl serde::Serialize) -> anyhow::Result<()> {
+pub fn json(value: &impl Serialize) -> anyhow::Result<()> {
     let value = &settings_source::with_settings_source(value);
     let streamed = CAPTURED.try_with(|_| ()).is_ok();
     let text = if streamed { serde_json::to_string(value)? } else { serde_json::to_string_pretty(value)? };
@@ -192,6 +203,19 @@ impl io::Write for Log {
 }
 
 impl Common {
+    /// Prints a report in the selected format.
+    pub fn print<T: Serialize>(&self, report: &T, text: impl FnOnce(&T, Style) -> String) -> anyhow::Result<()> {
+        match self.output {
+            Output::Text => Ok(stdout(&text(report, self.style()))?),
+            Output::Json => json(report),
+        }
+    }
+
+    /// Prints the text, or with `-o json` a document of this kind with the fields.
+    pub fn print_result(&self, text: &str, kind: &str, fields: Value) -> anyhow::Result<()> {
+        self.print(&of_kind(kind, fields), |_, _| text.to_owned())
+    }
+
     /// The style for text on stdout.
     pub fn style(&self) -> Style {
         let glyphs = if self.ascii || !is_utf8() { Glyphs::Ascii } else { Glyphs::Unicode };

@@ -63,16 +63,10 @@ impl Approve {
             .iter()
             .map(|record| result(record, unconfirmed.as_deref().filter(|_| !is_handled(record))))
             .collect();
-        match common.output {
-            Output::Text if results.is_empty() => terminal::stdout("no request waits for an approval\n")?,
-            Output::Text => {
-                let line = |one: &Approved| terminal::line(&format!("{} ({}): {}", one.node, one.name, one.message));
-                terminal::stdout(&results.iter().map(line).collect::<String>())?;
-            }
-            Output::Json => terminal::json(&json!({
-                "apiVersion": names::OUTPUT_API_VERSION, "kind": "Approvals", "by": by, "items": results,
-            }))?,
-        }
+        let line = |one: &Approved| terminal::line(&format!("{} ({}): {}", one.node, one.name, one.message));
+        let lines: String = results.iter().map(line).collect();
+        let text = if results.is_empty() { "no request waits for an approval\n" } else { &lines };
+        common.print_result(text, "Approvals", json!({"by": by, "items": results}))?;
         Ok(if results.iter().any(|one| one.valid == Some(false)) { Exit::Conflict } else { Exit::Success })
     }
 

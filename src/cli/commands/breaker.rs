@@ -48,20 +48,15 @@ async fn status(common: &Common) -> anyhow::Result<Exit> {
         Ok(_) if limit == 0 => "`[breaker] max_failed_runs` is 0".to_owned(),
         Ok(_) => format!("{} in a row (limit {limit})", count(runs.len(), "failed run")),
     };
-    match common.output {
-        Output::Text => {
-            let style = common.style();
-            let mut lines = vec![format!("{}: {message}", word.to_uppercase())];
-            lines.extend(runs.iter().map(|run| format!("  {} {run}: maint show {}", run.at, run.record)));
-            lines.extend((exit != Exit::Success).then(|| format!("  {}", breaker::next_step())));
-            let text: String = lines.iter().map(|line| terminal::line(line)).collect();
-            terminal::stdout(&format!("{} {text}", style.mark(status)))?;
-        }
-        Output::Json => terminal::json(&json!({
-            "apiVersion": names::OUTPUT_API_VERSION, "kind": "Breaker", "state": word, "message": message,
-            "maxFailedRuns": limit, "failedRuns": runs, "openedAt": state.as_ref().ok().and_then(|state| state.opened_at),
-        }))?,
-    }
+
+    let mut lines = vec![format!("{}: {message}", word.to_uppercase())];
+    lines.extend(runs.iter().map(|run| format!("  {} {run}: maint show {}", run.at, run.record)));
+    lines.extend((exit != Exit::Success).then(|| format!("  {}", breaker::next_step())));
+    let text: String = lines.iter().map(|line| terminal::line(line)).collect();
+    let opened_at = state.as_ref().ok().and_then(|state| state.opened_at);
+    let fields =
+        json!({"state": word, "message": message, "maxFailedRuns": limit, "failedRuns": runs, "openedAt": opened_at});
+    common.print_result(&format!("{} {text}", common.style().mark(status)), "Breaker", fields)?;
     Ok(exit)
 }
 

@@ -42,10 +42,7 @@ impl Check {
         let trigger = if self.manual { Trigger::Manual } else { Trigger::Unattended };
         let nodes = targets(&gathered.facts, self.node.as_deref())?;
         let report = evaluate(&mut gathered, nodes, &settings, &scope, self.moment, trigger);
-        match common.output {
-            Output::Text => terminal::stdout(&output::check(&report, common.style()))?,
-            Output::Json => terminal::json(&report)?,
-        }
+        common.print(&report, output::check)?;
         let mut findings = report.nodes.iter().flat_map(|node| &node.findings);
         if !self.manual
             && common.output == Output::Text

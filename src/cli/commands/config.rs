@@ -37,10 +37,7 @@ impl Config {
                 let settings = common.installation_if_reachable().await?.settings;
                 match common.output {
                     Output::Text => terminal::document(&settings.to_toml()?)?,
-                    Output::Json => {
-                        let api_version = names::OUTPUT_API_VERSION;
-                        terminal::json(&json!({"apiVersion": api_version, "kind": "Settings", "settings": settings}))?;
-                    }
+                    Output::Json => terminal::json(&terminal::of_kind("Settings", json!({"settings": settings})))?,
                 }
             }
         }

@@ -61,10 +61,7 @@ impl Doctor {
             now: gathered.now,
         });
         let report = DoctorReport::new(machine_clock(), gathered.now, gathered.origin, results);
-        match common.output {
-            Output::Text => terminal::stdout(&output::doctor(&report, common.style()))?,
-            Output::Json => terminal::json(&report)?,
-        }
+        common.print(&report, output::doctor)?;
         Ok(report.verdict.into())
     }
 }

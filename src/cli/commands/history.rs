@@ -27,10 +27,7 @@ impl History {
         let (records, malformed) = session.all().await?;
         let history =
             output::History::new(&records, self.node.as_deref().or(self.name.as_deref()), self.limit, session.now());
-        match common.output {
-            Output::Text => terminal::stdout(&output::history(&history))?,
-            Output::Json => terminal::json(&history)?,
-        }
+        common.print(&history, |history, _| output::history(history))?;
         warn_skipped(&malformed)?;
         Ok(if malformed.is_empty() { Exit::Success } else { Exit::Unknown })
     }

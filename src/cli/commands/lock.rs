@@ -92,10 +92,7 @@ impl Show {
             (location, observed)
         });
         let report = LockReport::new(machine_clock(), now, origin, locks.collect());
-        match common.output {
-            Output::Text => terminal::stdout(&output::lock(&report, common.style()))?,
-            Output::Json => terminal::json(&report)?,
-        }
+        common.print(&report, output::lock)?;
         let stuck = report.locks.iter().any(|lock| lock.unreadable.is_some() || !lock.format_fits);
         Ok(if stuck { Exit::Blocked } else { Exit::Success })
     }

@@ -9,12 +9,14 @@ use maint_core::facts::Facts;
 use maint_core::jiff::SignedDuration;
 use maint_core::matrix::Matrix as Sweep;
 use maint_core::state::{self, HealthyMatrix};
+use maint_engine::observe::LiveObserver;
 use maint_engine::ports::Wanted;
+use maint_engine::runtime::Clock;
 
 use super::check::targets;
 use crate::cli::interrupt::Interrupts;
-use crate::cli::live::Live;
-use crate::cli::output::matrix::{EarlierSweep, MatrixReport, MatrixStyle, MatrixVerdict, Sweeps, changes, text};
+use crate::cli::live::observe_when_ready;
+use crate::cli::output::matrix::{EarlierSweep, MatrixReport, MatrixVerdict, Sweeps, changes, text};
 use crate::cli::terminal::Glyphs;
 use crate::cli::{Common, Exit, Output, terminal, time};
 
@@ -67,15 +69,15 @@ impl Matrix {
     /// Runs the subcommand.
     /// Fails if the cluster is unreachable or the node does not exist.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let settings = common.connection().await?.installation.settings.clone();
-        let live = Live::connect(common, &settings).await?;
+        let connection = common.connection().await?;
+        let (settings, clock) = (&connection.installation.settings, &connection.clock);
         let every = match self.every {
             Some(every) => every.unsigned_abs(),
             None => Duration::from_secs(settings.run.sweep_interval_seconds.max(1).unsigned_abs()),
         };
         // Sweeping faster than the probe period would only repeat cached results.
         let every = every.max(settings.matrix.period());
-        let sweeper = Sweeper { args: self, live: &live, settings: &settings, common, every };
+        let sweeper = Sweeper { args: self, observer: connection.observer(settings), clock, settings, common, every };
         if self.watch {
             sweeper.watch(Interrupts::listen()?).await
         } else {
@@ -86,7 +88,8 @@ impl Matrix {
 
 struct Sweeper<'a> {
     args: &'a Matrix,
-    live: &'a Live,
+    observer: LiveObserver,
+    clock: &'a Clock,
     settings: &'a Settings,
     common: &'a Common,
     every: Duration,
@@ -96,7 +99,7 @@ impl Sweeper<'_> {
     async fn sweep(&self) -> anyhow::Result<Facts> {
         let sources = [SourceId::ApiServers, SourceId::Matrix].into_iter().collect();
         let target = self.args.node().map(str::to_owned);
-        let facts = self.live.facts(&Wanted { sources, target, all_paths: false }).await;
+        let facts = observe_when_ready(&self.observer, self.clock, &Wanted { sources, target, all_paths: false }).await;
         // Reject an unknown node name instead of reporting a matrix without broken paths.
         targets(&facts, self.args.node())?;
         Ok(facts)
@@ -113,7 +116,7 @@ impl Sweeper<'_> {
             last_green: last_green.as_ref(),
             only: self.args.node(),
         };
-        MatrixReport::new(&sweeps, self.live.source(), self.live.now())
+        MatrixReport::new(&sweeps, self.observer.source(), self.clock.now())
     }
 
     /// Runs one sweep. Returns `None` if interrupted.
@@ -144,8 +147,8 @@ impl Sweeper<'_> {
             facts = next;
         }
         let report = self.report(&facts, &earlier).with_earlier_sweeps(&past);
-        self.print(&report)?;
-        let exit = exit_of(&report);
+        self.common.print(&report, text)?;
+        let exit = report.verdict.exit();
         // An incomplete series cannot pass, but a broken path still counts.
         Ok(if interrupted && exit != Exit::Blocked { Exit::Interrupted } else { exit })
     }
@@ -167,7 +170,7 @@ impl Sweeper<'_> {
                 break;
             }
         }
-        Ok(before.as_ref().map_or(Exit::Interrupted, exit_of))
+        Ok(before.as_ref().map_or(Exit::Interrupted, |report| report.verdict.exit()))
     }
 
     /// Waits until the next sweep is due. Returns true if interrupted.
@@ -175,7 +178,7 @@ impl Sweeper<'_> {
         tokio::select! {
             biased;
             () = interrupts.next() => true,
-            () = self.live.clock().sleep(self.every) => false,
+            () = self.clock.sleep(self.every) => false,
         }
     }
 
@@ -189,26 +192,7 @@ impl Sweeper<'_> {
             let lines: Vec<String> = changed.into_iter().map(|line| format!("{at} {line}")).collect();
             terminal::stdout(&format!("\n{}\n", lines.join("\n")))?;
         }
-        self.print(report)
-    }
-
-    fn print(&self, report: &MatrixReport) -> anyhow::Result<()> {
-        let paint = self.common.style();
-        match self.common.output {
-            Output::Text => {
-                let style = MatrixStyle { ascii: paint.glyphs == Glyphs::Ascii, color: paint.color };
-                Ok(terminal::stdout(&text(report, style))?)
-            }
-            Output::Json => terminal::json(report),
-        }
-    }
-}
-
-fn exit_of(report: &MatrixReport) -> Exit {
-    match report.verdict {
-        MatrixVerdict::Healthy => Exit::Success,
-        MatrixVerdict::Broken => Exit::Blocked,
-        MatrixVerdict::Unknown => Exit::Unknown,
+        self.common.print(report, text)
     }
 }
 

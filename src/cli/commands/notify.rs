@@ -61,13 +61,8 @@ impl Notify {
             return Err(Failure { exit: Exit::TimedOut, text }.into());
         };
         let delivered = !result.receivers.is_empty() && result.receivers.iter().all(|one| one.error.is_none());
-        match common.output {
-            Output::Text => terminal::stdout(&output::notify_test(&result, common.style()))?,
-            Output::Json => terminal::json(&json!({
-                "apiVersion": names::OUTPUT_API_VERSION, "kind": "NotifyTest",
-                "delivered": delivered, "receivers": result.receivers,
-            }))?,
-        }
+        let fields = json!({"delivered": delivered, "receivers": result.receivers});
+        common.print_result(&output::notify_test(&result, common.style()), "NotifyTest", fields)?;
         if result.receivers.is_empty() {
             anyhow::bail!("the leader has no receiver\n  hint: add one; see runbooks/guide/notifications.md");
         }

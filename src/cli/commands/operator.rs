@@ -179,13 +179,8 @@ fn print_result(
     effect: &str,
     confirmed: Option<bool>,
 ) -> anyhow::Result<()> {
-    match common.output {
-        Output::Text => Ok(terminal::stdout(&format!("{name}: {effect}\n  see: maint show {name}\n"))?),
-        Output::Json => terminal::json(&json!({
-            "apiVersion": names::OUTPUT_API_VERSION, "kind": "Said", "name": name, "field": field.as_str(), "word": command,
-            "message": effect, "confirmed": confirmed,
-        })),
-    }
+    let fields = json!({"name": name, "field": field, "word": command, "message": effect, "confirmed": confirmed});
+    common.print_result(&format!("{name}: {effect}\n  see: maint show {name}\n"), "Said", fields)
 }
 
 /// Describes the effect of `done`, or why it is rejected.

@@ -90,10 +90,7 @@ impl Plan {
         command.push_str(&self.input.arguments());
         command.push_str(&common.arguments());
         let report = PlanReport::new(self.head(gathered), preview, command, input.settings.expected_duration_seconds);
-        match common.output {
-            Output::Text => terminal::stdout(&output::plan(&report, common.style()))?,
-            Output::Json => terminal::json(&report)?,
-        }
+        common.print(&report, output::plan)?;
         Ok(report.verdict.into())
     }
 
@@ -120,10 +117,7 @@ impl Plan {
         arguments.push_str(&self.input.arguments());
         arguments.push_str(&common.arguments());
         let report = PlanOrderReport::new(self.head(&gathered), candidates, entries, night, leader, limit, arguments);
-        match common.output {
-            Output::Text => terminal::stdout(&output::order(&report, common.style()))?,
-            Output::Json => terminal::json(&report)?,
-        }
+        common.print(&report, output::order)?;
         Ok(report.verdict.into())
     }
 

@@ -111,10 +111,7 @@ impl Reboot {
         let record = create(session, &spec, &node, &pending).await?;
         let name = record.name().to_owned();
         if self.detach {
-            match common.output {
-                Output::Text => terminal::stdout(&format!("{name}\n"))?,
-                Output::Json => terminal::json(&RunDocument::new(&record, session.now()))?,
-            }
+            common.print(&RunDocument::new(&record, session.now()), |_, _| format!("{name}\n"))?;
             terminal::stderr(&format!(
                 "requested; it starts once its gates pass\n  see: maint show {name}\n  cancel: maint cancel {name}\n"
             ))?;

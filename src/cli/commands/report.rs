@@ -50,17 +50,13 @@ impl Report {
             None => Some(health::assess(&Box::pin(Observed::read(&session)).await.input(&session.settings))),
             Some(_) => None,
         };
-        let (style, now) = (common.style(), session.now());
-        match common.output {
-            Output::Text => {
-                let current = health.as_ref().map(|health| problems(health, style, now)).unwrap_or_default();
-                let title = if current.is_empty() { "" } else { "the last window\n" };
-                terminal::stdout(&format!("{current}{title}{}", report_text(&report, style, now)))?;
-            }
-            Output::Json => {
-                terminal::json(&ReportDocument { health: health.clone(), ..ReportDocument::new(&report, now) })?;
-            }
-        }
+        let now = session.now();
+        let document = ReportDocument { health: health.clone(), ..ReportDocument::new(&report, now) };
+        common.print(&document, |_, style| {
+            let current = health.as_ref().map(|health| problems(health, style, now)).unwrap_or_default();
+            let title = if current.is_empty() { "" } else { "the last window\n" };
+            format!("{current}{title}{}", report_text(&report, style, now))
+        })?;
         if self.accept.is_some() {
             return Ok(Exit::Success);
         }
@@ -98,10 +94,7 @@ impl Report {
         }
         let mut empty = MaintenanceReport::default();
         kind.as_str().clone_into(&mut empty.spec.kind);
-        let printed = match common.output {
-            Output::Text => terminal::stdout(&format!("{what}\n")).map_err(Into::into),
-            Output::Json => terminal::json(&ReportDocument::new(&empty, session.now())),
-        };
+        let printed = common.print(&ReportDocument::new(&empty, session.now()), |_, _| format!("{what}\n"));
         Some(printed.map(|()| Exit::Success))
     }
 

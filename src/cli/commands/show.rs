@@ -20,10 +20,8 @@ impl Show {
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
         let record = session.record(&self.name).await?;
-        match common.output {
-            Output::Text => terminal::stdout(&details(&record, common.style(), session.now()))?,
-            Output::Json => terminal::json(&RunDocument::new(&record, session.now()))?,
-        }
+        let now = session.now();
+        common.print(&RunDocument::new(&record, now), |_, style| details(&record, style, now))?;
         Ok(Exit::Success)
     }
 }

@@ -5,7 +5,7 @@ use maint_core::snapshot::{self, Snapshot};
 use maint_core::text::{count, sanitize};
 use maint_engine::ports::Wanted;
 
-use crate::cli::live::{Live, context_of};
+use crate::cli::live::{context_of, observe_when_ready};
 use crate::cli::{Common, Exit, terminal};
 
 /// Shown below `maint snapshot --help`.
@@ -21,14 +21,16 @@ unknown.";
 /// Runs the subcommand.
 /// Fails if the cluster is unreachable.
 pub async fn run(common: &Common) -> anyhow::Result<Exit> {
-    let settings = &common.connection().await?.installation.settings;
-    let live = Live::connect(common, settings).await?;
-    let facts = live.facts(&Wanted { sources: snapshot::live_sources(), target: None, all_paths: true }).await;
+    let connection = common.connection().await?;
+    let (settings, clock) = (&connection.installation.settings, &connection.clock);
+    let observer = connection.observer(settings);
+    let wanted = Wanted { sources: snapshot::live_sources(), target: None, all_paths: true };
+    let facts = observe_when_ready(&observer, clock, &wanted).await;
     let mut lists = Vec::new();
     for plan in snapshot::plan(&facts, settings) {
-        lists.push(live.save(plan).await);
+        lists.push(Box::pin(observer.save(plan)).await);
     }
-    let snapshot = Snapshot::new(facts, &lists, settings, context_of(&live.source()), live.now());
+    let snapshot = Snapshot::new(facts, &lists, settings, context_of(&observer.source()), clock.now());
     let items = snapshot.items(lists)?;
 
     terminal::document("{\"apiVersion\":\"v1\",\"kind\":\"List\",\"items\":[")?;
@@ -45,7 +47,7 @@ pub async fn run(common: &Common) -> anyhow::Result<Exit> {
         }
     }
     let objects = count(items.len().saturating_sub(1), "object");
-    terminal::stderr(&format!("saved {objects} of {}\n", sanitize(&live.source())))?;
+    terminal::stderr(&format!("saved {objects} of {}\n", sanitize(&observer.source())))?;
     if common.config.is_some() {
         terminal::stderr("note: the snapshot does not contain the file of --config; pass it with --from too\n")?;
     }

@@ -20,9 +20,6 @@ pub async fn run(common: &Common) -> anyhow::Result<Exit> {
         configured: session.installation.is_configured(),
         cluster: observed.input(&session.settings),
     });
-    match common.output {
-        Output::Text => terminal::stdout(&status(&report, common.style()))?,
-        Output::Json => terminal::json(&report)?,
-    }
+    common.print(&report, status)?;
     Ok(report.health.level.into())
 }

@@ -8,11 +8,6 @@ use crate::cli::{Common, Exit, Output, terminal};
 /// Runs the subcommand.
 pub fn run(common: &Common) -> anyhow::Result<Exit> {
     let version = env!("CARGO_PKG_VERSION");
-    match common.output {
-        Output::Text => terminal::stdout(&format!("maint {version}\n"))?,
-        Output::Json => {
-            terminal::json(&json!({"apiVersion": names::OUTPUT_API_VERSION, "kind": "Version", "version": version}))?;
-        }
-    }
+    common.print_result(&format!("maint {version}\n"), "Version", json!({"version": version}))?;
     Ok(Exit::Success)
 }

@@ -21,10 +21,7 @@ impl Windows {
         let settings = common.installation_if_reachable().await?.settings;
         let (now, clock) = self.at.map_or_else(|| (machine_clock(), Clock::Machine), |at| (at, Clock::Given));
         let report = WindowsReport::new(&settings, now, clock);
-        match common.output {
-            Output::Text => terminal::stdout(&output::windows(&report, common.style()))?,
-            Output::Json => terminal::json(&report)?,
-        }
+        common.print(&report, output::windows)?;
         Ok(Exit::Success)
     }
 }

@@ -17,7 +17,8 @@ use maint_core::state::HealthyMatrix;
 use maint_core::text::sanitize;
 use serde::Serialize;
 
-pub use text::{MatrixStyle, text};
+use crate::cli::Exit;
+pub use text::text;
 
 maint_core::api::names! {
     /// The overall verdict of the matrix.
@@ -33,11 +34,11 @@ maint_core::api::names! {
 
 impl MatrixVerdict {
     /// The CLI exit code: 0 healthy, 3 broken, 4 unknown.
-    pub const fn exit_code(self) -> u8 {
+    pub const fn exit(self) -> Exit {
         match self {
-            Self::Healthy => 0,
-            Self::Broken => 3,
-            Self::Unknown => 4,
+            Self::Healthy => Exit::Success,
+            Self::Broken => Exit::Blocked,
+            Self::Unknown => Exit::Unknown,
         }
     }
 }

@@ -8,12 +8,12 @@ use maint_core::preview::{self};
 use maint_core::requests::sort_for_roll;
 use maint_core::text::{count, sanitize};
 
-use super::target::{Target, print};
+use super::target::Target;
 use super::{Reboot, roll, tonight};
 use crate::cli::action::choose_action;
 use crate::cli::cluster::{Session, name_and_phase, node_items};
 use crate::cli::interrupt::Interrupts;
-use crate::cli::output::{Clock, Origin, PlanHeader, PlanReport, RebootReport, RebootResult, RebootRow};
+use crate::cli::output::{self, Clock, Origin, PlanHeader, PlanReport, RebootReport, RebootResult, RebootRow};
 use crate::cli::request::{confirm, in_progress};
 use crate::cli::{Common, Exit, Failure};
 
@@ -65,7 +65,7 @@ pub(super) async fn run(
     drop(facts);
     if args.ask.dry_run {
         let report = Box::pin(dry_run(session, scope, &targets)).await;
-        print(common, &report)?;
+        common.print(&report, output::reboot)?;
         return Ok(report.verdict().map_or(Exit::Success, Exit::from));
     }
     if !args.ask.yes {

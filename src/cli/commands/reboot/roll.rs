@@ -6,11 +6,11 @@
 use maint_core::api::Phase;
 use maint_core::text::{quoted, sanitize};
 
-use super::target::{Target, print};
+use super::target::Target;
 use crate::cli::cluster::Session;
 use crate::cli::follow::{WatchEnd, Watcher, conclude};
 use crate::cli::interrupt::Interrupts;
-use crate::cli::output::{RebootReport, RebootResult, RebootRow};
+use crate::cli::output::{self, RebootReport, RebootResult, RebootRow};
 use crate::cli::request::{create, load_target};
 use crate::cli::{Common, Exit, Output, terminal};
 
@@ -39,7 +39,7 @@ pub(super) async fn run(
     }
     let left: Vec<String> =
         rows.iter().filter(|row| row.result == RebootResult::NotRequested).map(|row| quoted(&row.node)).collect();
-    let printed = print(common, &RebootReport::new(rows, session.now()));
+    let printed = common.print(&RebootReport::new(rows, session.now()), output::reboot);
     if !left.is_empty() {
         let hint = format!("to continue later, with the same options: maint reboot {}", left.join(" "));
         // The result matters more than a failure to print it.

@@ -31,10 +31,3 @@ impl Target {
         }
     }
 }
-
-pub(super) fn print(common: &Common, report: &RebootReport) -> anyhow::Result<()> {
-    match common.output {
-        Output::Text => Ok(terminal::stdout(&output::reboot(report, common.style()))?),
-        Output::Json => terminal::json(report),
-    }
-}

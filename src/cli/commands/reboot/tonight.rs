@@ -7,9 +7,9 @@ use maint_core::facts::Facts;
 use maint_core::preview::{self, NewRequest};
 use maint_core::text::sanitize;
 
-use super::target::{Target, print};
+use super::target::Target;
 use crate::cli::cluster::Session;
-use crate::cli::output::{RebootReport, RebootResult};
+use crate::cli::output::{self, RebootReport, RebootResult};
 use crate::cli::request::create;
 use crate::cli::{Common, Exit, Failure, terminal};
 
@@ -101,7 +101,7 @@ pub(super) async fn queue(session: &Session, common: &Common, targets: &[Target]
         let starts = target.begins.as_ref().map(|begins| format!("starts {}", begins.message)).unwrap_or_default();
         *row = target.row(RebootResult::Queued, Some(record.name()), starts);
     }
-    print(common, &RebootReport::new(rows, session.now()))?;
+    common.print(&RebootReport::new(rows, session.now()), output::reboot)?;
     terminal::stderr("see: maint plan; cancel: maint cancel NODE\n")?;
     result
 }

@@ -4,6 +4,7 @@ use maint_core::api::Reason;
 use maint_core::facts::FailureKind;
 
 use super::*;
+use crate::cli::terminal::{Glyphs, Style};
 
 fn at() -> Timestamp {
     "2026-03-01T02:00:00Z".parse().expect("a time")
@@ -66,7 +67,7 @@ fn ready() -> Vec<ApiServer> {
 
 #[test]
 fn healthy_matrix_starts_with_the_verdict() {
-    let text = text(&report(ready(), matrix(&THREE, &THREE, &[])), MatrixStyle::default());
+    let text = text(&report(ready(), matrix(&THREE, &THREE, &[])), Style::PLAIN);
     let expected = "\
 HEALTHY 9 of 9 paths reachable
 3 API servers x 3 nodes, swept 2026-03-01T02:00:00Z, new connections, context k3s (https://10.0.0.1:6443/)
@@ -87,7 +88,7 @@ fn broken_path_is_listed_with_its_response() {
         ("n1", "n3", CellVerdict::Broken, "no tunnel\u{1b}[2J from this API server"),
     ];
     let report = report(ready(), matrix(&THREE, &THREE, &faults));
-    assert_eq!((report.verdict, report.verdict.exit_code()), (MatrixVerdict::Broken, 3));
+    assert_eq!((report.verdict, report.verdict.exit() as u8), (MatrixVerdict::Broken, 3));
     let expected = "\
 BROKEN 1 of 9 paths broken, 1 unknown
 3 API servers x 3 nodes, swept 2026-03-01T02:00:00Z, new connections, context k3s (https://10.0.0.1:6443/)
@@ -106,7 +107,7 @@ API server n1 cannot open a connection to the kubelet on n3
 maint only reports problems; nothing was restarted
 next: maint explain KubeletUnreachable
 ";
-    assert_eq!(text(&report, MatrixStyle { ascii: true, color: false }), expected);
+    assert_eq!(text(&report, Style { glyphs: Glyphs::Ascii, color: false }), expected);
 }
 
 #[test]
@@ -149,7 +150,7 @@ fn verdict_is_the_worst_result() {
     for (row, servers, matrix, verdict, part) in rows {
         let report = report(servers, matrix);
         assert_eq!(report.verdict, verdict, "{row}");
-        let text = text(&report, MatrixStyle::default());
+        let text = text(&report, Style::PLAIN);
         assert!(text.contains(part), "{row}: {text}");
         if let Some((_, reason)) = text.split_once("maint explain ") {
             assert!(reason.trim().parse::<Reason>().is_ok(), "{row}: no such reason: {reason}");
@@ -162,9 +163,9 @@ fn unreadable_input_is_unknown() {
     let failed = Observation::Failed { kind: FailureKind::Forbidden, detail: "cannot read nodes".to_owned(), at: at() };
     let matrix = Observation::Failed { kind: FailureKind::Forbidden, detail: "cannot read nodes".to_owned(), at: at() };
     let report = MatrixReport::new(&sweeps(&failed, &matrix), source(), at());
-    assert_eq!((report.verdict, report.verdict.exit_code()), (MatrixVerdict::Unknown, 4));
+    assert_eq!((report.verdict, report.verdict.exit() as u8), (MatrixVerdict::Unknown, 4));
     assert_eq!(report.problems, ["forbidden: cannot read nodes"], "reported once");
-    let text = text(&report, MatrixStyle::default());
+    let text = text(&report, Style::PLAIN);
     assert!(text.starts_with("UNKNOWN 0 of 0 paths reachable\n"), "{text}");
     let report = MatrixReport::new(&sweeps(&Observation::NotAsked, &Observation::NotAsked), source(), at());
     assert_eq!(report.verdict, MatrixVerdict::Unknown);
@@ -175,7 +176,7 @@ fn wide_matrix_lists_only_failed_nodes() {
     let names: Vec<String> = (0..1_000).map(|index| format!("node-{index:04}")).collect();
     let nodes: Vec<&str> = names.iter().map(String::as_str).collect();
     let faults = [("n1", "node-0007", CellVerdict::Broken, "no tunnel")];
-    let text = text(&report(ready(), matrix(&THREE, &nodes, &faults)), MatrixStyle::default());
+    let text = text(&report(ready(), matrix(&THREE, &nodes, &faults)), Style::PLAIN);
     let part = "\
 node          n1        n2        n3
 node-0007     ×         √         √
@@ -212,7 +213,7 @@ fn every_sweep_counts() {
         let report = MatrixReport::new(&Sweeps { earlier: &earlier, ..sweeps(&servers, &last) }, source(), at());
         assert_eq!((report.verdict, report.shape, report.sweeps), (verdict, shape, 3), "{row}: {report:?}");
         assert_eq!(report.suspects.iter().any(|suspect| suspect.flapping), flapping, "{row}");
-        let text = text(&report, MatrixStyle::default());
+        let text = text(&report, Style::PLAIN);
         assert!(text.contains(", 3 sweeps, new connections, "), "{row}: {text}");
         assert_eq!(
             text.contains("maint explain KubeletUnreachable"),
@@ -251,7 +252,7 @@ fn inconclusive_earlier_sweep_counts() {
     for (row, past, verdict, part) in rows {
         let report = healthy().with_earlier_sweeps(&past);
         assert_eq!(report.verdict, verdict, "{row}");
-        let text = text(&report, MatrixStyle::default());
+        let text = text(&report, Style::PLAIN);
         assert_eq!(text.contains("? an earlier sweep was "), verdict != MatrixVerdict::Healthy, "{row}: {text}");
         assert!(text.contains(part), "{row}: {text}");
     }
@@ -270,7 +271,7 @@ fn node_filter_selects_its_row_and_column() {
         let input = Sweeps { only: Some(node), ..sweeps(&servers, &matrix) };
         let report = MatrixReport::new(&input, source(), at());
         assert_eq!((report.verdict, report.cells.len(), report.counts.not_asked), (verdict, 5, 0), "{row}: {report:?}");
-        assert!(text(&report, MatrixStyle::default()).contains(&format!("only paths of {node}, ")), "{row}");
+        assert!(text(&report, Style::PLAIN).contains(&format!("only paths of {node}, ")), "{row}");
     }
 }
 
@@ -286,7 +287,7 @@ fn last_passed_sweep_and_shape_are_reported() {
     };
     let input = Sweeps { last_green: Some(&green), ..sweeps(&servers, &matrix) };
     let report = MatrixReport::new(&input, source(), at());
-    let text = text(&report, MatrixStyle::default());
+    let text = text(&report, Style::PLAIN);
     assert!(text.contains("\nthe service last recorded all paths reachable at 2026-02-28T23:00:00Z (9/9); it does so every 10m at most\n"), "{text}");
     let json = serde_json::to_value(&report).expect("JSON");
     assert_eq!((json["shape"].as_str(), json["suspects"][0]["shape"].as_str()), (Some("column"), Some("column")));
@@ -321,7 +322,7 @@ fn caveats_are_printed() {
         (vec![outside("n1"), outside("n2")], Probe::NodeProxy, Some("no control plane address belongs to a node")),
     ];
     for (servers, probe, printed) in rows {
-        let text = text(&report(servers, Matrix { probe, ..matrix(&["n1"], &["w1"], &[]) }), MatrixStyle::default());
+        let text = text(&report(servers, Matrix { probe, ..matrix(&["n1"], &["w1"], &[]) }), Style::PLAIN);
         assert_eq!(
             text.lines().find_map(|line| line.strip_prefix("note: ")?.split([':', ';']).next()),
             printed,
@@ -338,7 +339,7 @@ fn watch_reports_flapping_with_the_last_verdict() {
     let after = |earlier: &[Matrix]| MatrixReport::new(&Sweeps { earlier, ..sweeps(&servers, &last) }, source(), at());
     for (earlier, flaps) in [(vec![cut.clone()], false), (vec![healthy, cut], true)] {
         let report = after(&[]).with_flapping_of(after(&earlier));
-        let printed = text(&report, MatrixStyle::default())
+        let printed = text(&report, Style::PLAIN)
             .contains("flapping paths (API server to node), reachable in the last sweep: n1 to n2");
         assert_eq!((report.verdict, printed), (MatrixVerdict::Healthy, flaps));
     }

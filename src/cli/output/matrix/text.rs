@@ -9,21 +9,12 @@ use maint_core::text::sanitize;
 use unicode_width::UnicodeWidthStr as _;
 
 use super::{CellCounts, MAX_PATH_LINES, MatrixReport, MatrixVerdict};
-use crate::cli::terminal::Style;
-
-/// Output options for the matrix text.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct MatrixStyle {
-    /// Use only ASCII marks.
-    pub ascii: bool,
-    /// Use colors.
-    pub color: bool,
-}
+use crate::cli::terminal::{Glyphs, Style};
 
 /// Maximum width in characters of a table with nodes as columns. A wider matrix lists only the nodes with failed paths.
 const TABLE_WIDTH: usize = 100;
 /// Renders the report as text.
-pub fn text(report: &MatrixReport, style: MatrixStyle) -> String {
+pub fn text(report: &MatrixReport, style: Style) -> String {
     let view = MatrixRenderer { report, style };
     let mut text = String::new();
     view.headline(&mut text);
@@ -36,7 +27,7 @@ pub fn text(report: &MatrixReport, style: MatrixStyle) -> String {
 
 struct MatrixRenderer<'a> {
     report: &'a MatrixReport,
-    style: MatrixStyle,
+    style: Style,
 }
 
 impl MatrixRenderer<'_> {
@@ -48,7 +39,7 @@ impl MatrixRenderer<'_> {
             Some(CellVerdict::Unknown) => Status::Unknown,
             None => Status::NotApplicable,
         };
-        Style { color: self.style.color, ..Style::PLAIN }.status(status, text)
+        self.style.status(status, text)
     }
 
     /// Returns the mark of a cell. The diagonal is in parentheses because k3s reaches its own kubelet without a tunnel.
@@ -62,7 +53,7 @@ impl MatrixRenderer<'_> {
             Some(CellVerdict::Unknown) => ("?", "?"),
             None => ("·", "-"),
         };
-        let mark = if self.style.ascii { ascii } else { unicode };
+        let mark = if self.style.glyphs == Glyphs::Ascii { ascii } else { unicode };
         if cell.is_some_and(|cell| cell.diagonal) { format!("({mark})") } else { mark.to_owned() }
     }
 
@@ -144,7 +135,7 @@ impl MatrixRenderer<'_> {
                 if more > 0 { format!(", {more} of them with failed paths (see -o json)") } else { String::new() };
             line(text, &format!("{} not shown{more}", maint_core::text::count(rest, "other node")));
         }
-        let marks = if self.style.ascii {
+        let marks = if self.style.glyphs == Glyphs::Ascii {
             "ok reachable, BROKEN, ERROR kubelet unhealthy, DOWN API server down, ? unknown, - not checked, () \
              same node"
         } else {
@@ -200,7 +191,8 @@ impl MatrixRenderer<'_> {
             }
             let at = if server.address.is_empty() { String::new() } else { format!(" ({})", server.address) };
             let mark = if verdict == CellVerdict::Unknown { "?" } else { "×" };
-            let mark = if self.style.ascii && verdict != CellVerdict::Unknown { "DOWN" } else { mark };
+            let mark =
+                if self.style.glyphs == Glyphs::Ascii && verdict != CellVerdict::Unknown { "DOWN" } else { mark };
             let message = sanitize(&format!("API server {}{at} {detail}", server.name));
             line(text, &format!("{} {message}", self.colorize(Some(verdict), mark)));
         }
