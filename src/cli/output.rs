@@ -4,6 +4,7 @@ mod check;
 mod details;
 mod dns;
 mod doctor;
+mod header;
 mod health;
 mod history;
 mod kured;
@@ -16,6 +17,7 @@ mod post_check;
 mod reboot;
 mod status;
 mod table;
+mod tally;
 #[cfg(test)]
 #[path = "../core/report/testing.rs"]
 mod testing;

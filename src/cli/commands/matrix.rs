@@ -188,7 +188,7 @@ impl Sweeper<'_> {
             return Ok(terminal::document(&format!("{}\n", serde_json::to_string(report)?))?);
         }
         if !changed.is_empty() {
-            let at = report.generated_at.strftime("%Y-%m-%dT%H:%M:%SZ");
+            let at = report.header.generated_at.strftime("%Y-%m-%dT%H:%M:%SZ");
             let lines: Vec<String> = changed.into_iter().map(|line| format!("{at} {line}")).collect();
             terminal::stdout(&format!("\n{}\n", lines.join("\n")))?;
         }

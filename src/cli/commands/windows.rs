@@ -19,16 +19,10 @@ impl Windows {
     /// Fails if the configuration cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let settings = common.installation_if_reachable().await?.settings;
-        let (now, clock) = self.at.map_or_else(|| (machine_clock(), Clock::Machine), |at| (at, Clock::Given));
+        let local = Timestamp::from_second(time::machine_clock().as_second())?;
+        let (now, clock) = self.at.map_or((local, Clock::Machine), |at| (at, Clock::Given));
         let report = WindowsReport::new(&settings, now, clock);
         common.print(&report, output::windows)?;
         Ok(Exit::Success)
     }
-}
-
-/// The current time, truncated to seconds like all times that maint prints.
-#[expect(clippy::disallowed_methods, reason = "only shows the windows at the local time; no action depends on it")]
-fn machine_clock() -> Timestamp {
-    let now = Timestamp::now();
-    Timestamp::from_second(now.as_second()).unwrap_or(now)
 }

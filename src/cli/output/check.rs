@@ -6,6 +6,8 @@ use maint_core::gates::GATES;
 use maint_core::report::FindingReport;
 use serde::Serialize;
 
+use super::header::Header;
+
 /// The parameters of a check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -32,6 +34,14 @@ pub struct Origin {
     pub name: String,
     /// The source of the time from which ages are measured.
     pub clock: Clock,
+}
+
+impl Origin {
+    /// Names the source and the time at which it was evaluated.
+    pub(super) fn describe(&self, now: Timestamp) -> String {
+        let now = now.strftime("%Y-%m-%dT%H:%M:%SZ");
+        format!("{} {}, evaluated at {now} ({})", self.kind, self.name, self.clock.describe())
+    }
 }
 
 maint_core::api::names! {
@@ -64,12 +74,8 @@ impl Clock {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CheckReport {
-    /// [`names::OUTPUT_API_VERSION`]
-    pub api_version: &'static str,
-    /// `CheckReport`
-    pub kind: &'static str,
-    /// When this document was generated.
-    pub generated_at: Timestamp,
+    #[serde(flatten)]
+    pub header: Header,
     /// The evaluation time, from which ages are measured.
     pub now: Timestamp,
     /// Where the facts came from.
@@ -131,9 +137,7 @@ impl CheckReport {
         let verdict = nodes.iter().map(|node| node.verdict).max().unwrap_or(Verdict::Unknown);
         let moment = question.moment;
         Self {
-            api_version: names::OUTPUT_API_VERSION,
-            kind: "CheckReport",
-            generated_at,
+            header: Header::new("CheckReport", generated_at),
             now,
             source,
             question,

@@ -10,6 +10,7 @@ use maint_core::report::findings;
 use maint_core::text::{duration, sanitize};
 use serde::Serialize;
 
+use super::header::Header;
 use super::health::push_step;
 use super::kured;
 use super::table::table;
@@ -20,12 +21,8 @@ use crate::cli::terminal::Style;
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RunDocument {
-    /// [`names::OUTPUT_API_VERSION`]
-    pub api_version: &'static str,
-    /// `MaintenanceResult`
-    pub kind: &'static str,
-    /// When this document was generated.
-    pub generated_at: Timestamp,
+    #[serde(flatten)]
+    pub header: Header,
     /// The verdict line of the text output.
     pub verdict: String,
     /// The phase, as one word.
@@ -46,9 +43,7 @@ impl RunDocument {
         let mut metadata = record.metadata.clone();
         metadata.managed_fields = None;
         Self {
-            api_version: names::OUTPUT_API_VERSION,
-            kind: "MaintenanceResult",
-            generated_at: now,
+            header: Header::new("MaintenanceResult", now),
             verdict: line(record, now),
             phase: record.phase().into(),
             next_steps: next_steps(record),

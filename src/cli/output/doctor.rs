@@ -3,26 +3,20 @@
 use jiff::Timestamp;
 use maint_core::api::{Evidence, Reason, Status, Verdict, names};
 use maint_core::doctor::{CheckResult, Family, FamilyId};
-use maint_core::text::sanitize;
+use maint_core::text::{count, sanitize};
 use serde::Serialize;
 
 use super::check::Origin;
-use super::text::{push, push_folded};
+use super::header::Header;
+use super::text::{push, push_evidence, push_folded};
 use crate::cli::terminal::Style;
-
-/// Maximum evidence lines per finding in text output. The JSON contains all of them.
-const EVIDENCE_LINES: usize = 5;
 
 /// The output of `maint doctor`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct DoctorReport {
-    /// `maint.dev/v1`
-    pub api_version: &'static str,
-    /// `DoctorReport`
-    pub kind: &'static str,
-    /// When this document was generated.
-    pub generated_at: Timestamp,
+    #[serde(flatten)]
+    pub header: Header,
     /// The evaluation time.
     pub now: Timestamp,
     /// Where the facts came from.
@@ -93,15 +87,7 @@ impl DoctorReport {
             Some(Status::Unknown) | None => Verdict::Unknown,
             Some(_) => Verdict::Clear,
         };
-        Self {
-            api_version: names::OUTPUT_API_VERSION,
-            kind: "DoctorReport",
-            generated_at,
-            now,
-            source,
-            verdict,
-            checks,
-        }
+        Self { header: Header::new("DoctorReport", generated_at), now, source, verdict, checks }
     }
 
     fn count(&self, status: Status) -> usize {
@@ -112,10 +98,7 @@ impl DoctorReport {
 /// Renders the report as text.
 pub fn doctor(report: &DoctorReport, style: Style) -> String {
     let mut text = format!("{}\n", headline(report, style));
-    let now = report.now.strftime("%Y-%m-%dT%H:%M:%SZ");
-    let source = &report.source;
-    let context = format!("{} {}, evaluated at {now} ({})", source.kind, source.name, source.clock.describe());
-    push(&mut text, &format!("  {}", style.dim(&sanitize(&context))));
+    push(&mut text, &format!("  {}", style.dim(&sanitize(&report.source.describe(report.now)))));
     let fold = crate::cli::terminal::folds();
     let mut folded = Vec::new();
     for check in &report.checks {
@@ -140,20 +123,16 @@ pub fn doctor(report: &DoctorReport, style: Style) -> String {
 fn headline(report: &DoctorReport, style: Style) -> String {
     let (blocks, unknowns, warnings) =
         (report.count(Status::Block), report.count(Status::Unknown), report.count(Status::Warn));
-    let some = |count: usize, one: &str, many: &str| match count {
-        0 => None,
-        1 => Some(format!("1 {one}")),
-        count => Some(format!("{count} {many}")),
-    };
+
     let (status, label) = match report.verdict {
         Verdict::Blocked => (Status::Block, "NOT READY"),
         Verdict::Unknown => (Status::Unknown, "UNKNOWN"),
         Verdict::Clear => (Status::Pass, "READY"),
     };
     let parts: Vec<String> = [
-        some(blocks, "problem", "problems"),
-        some(unknowns, "unknown", "unknown"),
-        some(warnings, "warning", "warnings"),
+        (blocks > 0).then(|| count(blocks, "problem")),
+        (unknowns > 0).then(|| format!("{unknowns} unknown")),
+        (warnings > 0).then(|| count(warnings, "warning")),
     ]
     .into_iter()
     .flatten()
@@ -173,14 +152,7 @@ fn push_finding(text: &mut String, finding: &FindingReport, style: Style) {
     if matches!(finding.status, Status::Pass | Status::NotApplicable) {
         return;
     }
-    for evidence in finding.evidence.iter().take(EVIDENCE_LINES) {
-        let Evidence { object, field, value, wanted } = evidence;
-        let line = sanitize(&format!("{object}: {field} is {value}, expected {wanted}"));
-        push(text, &format!("{indent}{}", style.dim(&line)));
-    }
-    if let Some(more @ 1..) = finding.evidence.len().checked_sub(EVIDENCE_LINES) {
-        push(text, &format!("{indent}{}", style.dim(&format!("and {more} more, see -o json"))));
-    }
+    push_evidence(text, &indent, &finding.evidence, 0, style);
     for remedy in &finding.remedy {
         push(text, &format!("{indent}{}", sanitize(remedy)));
     }

@@ -8,18 +8,15 @@ use maint_core::api::{Lenient, Phase, Time, names};
 use maint_core::text::{duration, sanitize};
 use serde::Serialize;
 
+use super::header::Header;
 use super::table::table;
 
 /// The output of `maint history`. Changes within `maint.dev/v1` are additive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct History {
-    /// [`names::OUTPUT_API_VERSION`]
-    pub api_version: &'static str,
-    /// `History`
-    pub kind: &'static str,
-    /// When this document was generated.
-    pub generated_at: Timestamp,
+    #[serde(flatten)]
+    pub header: Header,
     /// The Maintenances, newest first.
     pub items: Vec<HistoryEntry>,
     /// The number of older Maintenances that were omitted.
@@ -58,9 +55,7 @@ impl History {
         expected.sort_by_key(|record| (std::cmp::Reverse(record.created()), record.metadata.name.clone()));
         let left_out = expected.len().saturating_sub(limit);
         Self {
-            api_version: names::OUTPUT_API_VERSION,
-            kind: "History",
-            generated_at: now,
+            header: Header::new("History", now),
             items: expected.into_iter().take(limit).map(HistoryEntry::of).collect(),
             left_out,
         }

@@ -8,6 +8,7 @@ use maint_core::text::sanitize;
 use serde::Serialize;
 
 use super::check::Origin;
+use super::header::Header;
 use super::text::{format_age, push};
 use crate::cli::terminal::Style;
 
@@ -15,12 +16,8 @@ use crate::cli::terminal::Style;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LockReport {
-    /// `maint.dev/v1`
-    pub api_version: &'static str,
-    /// `LockReport`
-    pub kind: &'static str,
-    /// When this document was generated.
-    pub generated_at: Timestamp,
+    #[serde(flatten)]
+    pub header: Header,
     /// The time from which ages are measured.
     pub now: Timestamp,
     /// Where the facts came from.
@@ -89,7 +86,7 @@ impl LockReport {
         locks: Vec<(LockLocation, ObservedLock)>,
     ) -> Self {
         let locks = locks.into_iter().map(|(place, observed)| LockEntryReport::new(place, observed)).collect();
-        Self { api_version: names::OUTPUT_API_VERSION, kind: "LockReport", generated_at, now, source, locks }
+        Self { header: Header::new("LockReport", generated_at), now, source, locks }
     }
 }
 

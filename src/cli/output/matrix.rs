@@ -17,6 +17,7 @@ use maint_core::state::HealthyMatrix;
 use maint_core::text::sanitize;
 use serde::Serialize;
 
+use super::header::Header;
 use crate::cli::Exit;
 pub use text::text;
 
@@ -102,12 +103,8 @@ pub struct CellCounts {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct MatrixReport {
-    /// [`names::OUTPUT_API_VERSION`]
-    pub api_version: &'static str,
-    /// `MatrixReport`
-    pub kind: &'static str,
-    /// When this document was generated.
-    pub generated_at: Timestamp,
+    #[serde(flatten)]
+    pub header: Header,
     /// The cluster: kubeconfig context and server.
     pub source: String,
     /// The worst result.
@@ -174,9 +171,7 @@ impl MatrixReport {
         let verdict = verdict(&counts, &api_servers, &problems, was_broken);
         problems.dedup();
         Self {
-            api_version: names::OUTPUT_API_VERSION,
-            kind: "MatrixReport",
-            generated_at,
+            header: Header::new("MatrixReport", generated_at),
             source,
             verdict,
             counts,

@@ -13,6 +13,7 @@ use maint_core::text::count;
 use serde::Serialize;
 
 use super::check::{Origin, SkippedSource};
+use super::tally::Tally;
 
 pub use text::{order, plan, summary};
 
@@ -311,7 +312,6 @@ impl PlanOrderEntry {
 
 /// Returns the status and the verdict line, without the node name.
 fn headline(preview: &Preview) -> (Status, String) {
-    let of = |status: Status| preview.findings.iter().filter(move |finding| finding.status == status);
     // Skip the gates whose findings the drain plan already reports.
     let covered_by_drain = |gate: GateId| matches!(gate, GateId::DisruptionBudgets | GateId::Workloads);
     let planned = match &preview.drain {
@@ -319,24 +319,22 @@ fn headline(preview: &Preview) -> (Status, String) {
         _ => None,
     };
     let never = planned.map_or(0, |plan| plan.never.len());
-    let (status, mut line) = if let Some(run) = &preview.in_flight {
+    let tally = Tally(preview.findings.iter().map(|finding| (finding.status, finding.gate, finding.reason)).collect());
+    let (status, line) = if let Some(run) = &preview.in_flight {
         (Status::Block, format!("IN PROGRESS: {} is {}", run.record, run.phase))
     } else if never > 0 {
-        let others: Vec<String> = of(Status::Block)
-            .filter(|finding| !covered_by_drain(finding.gate))
+        let others: Vec<String> = preview
+            .findings
+            .iter()
+            .filter(|finding| finding.status == Status::Block && !covered_by_drain(finding.gate))
             .map(|finding| format!("{} ({})", finding.gate, finding.reason))
             .collect();
         let also = if others.is_empty() { String::new() } else { format!("; also blocked by {}", others.join(", ")) };
         (Status::Block, format!("BLOCKED: cannot drain, {} can never be evicted{also}", count(never, "pod")))
-    } else if let Some(first) = of(Status::Block).next() {
-        let (others, unknown) = (of(Status::Block).count() - 1, of(Status::Unknown).count());
-        let more = if others > 0 { format!(", {others} more") } else { String::new() };
-        let unknown = if unknown > 0 { format!(", {unknown} unknown") } else { String::new() };
-        (Status::Block, format!("BLOCKED by {} ({}){more}{unknown}", first.gate, first.reason))
-    } else if let Some(first) = of(Status::Unknown).next() {
-        let others = of(Status::Unknown).count() - 1;
-        let more = if others > 0 { format!(", {others} more") } else { String::new() };
-        (Status::Unknown, format!("UNKNOWN because of {} ({}){more}", first.gate, first.reason))
+    } else if let Some(first) = tally.first(Status::Block) {
+        (Status::Block, format!("BLOCKED by {first}"))
+    } else if let Some(first) = tally.first(Status::Unknown) {
+        (Status::Unknown, format!("UNKNOWN because of {first}"))
     } else if preview.verdict == Verdict::Unknown {
         (Status::Unknown, format!("UNKNOWN because its pods could not be read ({})", Reason::ObservationFailed))
     } else {
@@ -348,9 +346,5 @@ fn headline(preview: &Preview) -> (Status, String) {
         };
         (if held > 0 { Status::Warn } else { Status::Pass }, format!("CLEAR for {}{waits}", preview.scope.name))
     };
-    match of(Status::Warn).count() {
-        0 => {}
-        warnings => line = format!("{line}, {}", count(warnings, "warning")),
-    }
-    (status, line)
+    (status, line + &tally.warnings())
 }

@@ -12,11 +12,10 @@ use maint_core::text::{duration, sanitize};
 use serde::Serialize;
 
 use super::check::{Origin, SkippedSource};
-use super::text::{format_age, push, push_folded, push_not_checked};
+use super::header::Header;
+use super::tally::Tally;
+use super::text::{format_age, push, push_evidence, push_folded, push_not_checked};
 use crate::cli::terminal::Style;
-
-/// Maximum evidence lines per check in the text output. The JSON has all of them.
-const EVIDENCE_LINES: usize = 5;
 
 /// How long the post-check waited for the cluster to settle.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
@@ -36,12 +35,8 @@ pub struct WaitSummary {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PostCheckReport {
-    /// [`names::OUTPUT_API_VERSION`]
-    pub api_version: &'static str,
-    /// `PostCheckReport`
-    pub kind: &'static str,
-    /// When this document was generated.
-    pub generated_at: Timestamp,
+    #[serde(flatten)]
+    pub header: Header,
     /// The time of the last poll.
     pub now: Timestamp,
     /// Where the facts came from.
@@ -74,9 +69,7 @@ impl PostCheckReport {
     ) -> Self {
         let PostCheck { verdict, lines, skipped: not_asked } = check;
         Self {
-            api_version: names::OUTPUT_API_VERSION,
-            kind: "PostCheckReport",
-            generated_at,
+            header: Header::new("PostCheckReport", generated_at),
             now,
             source,
             verdict,
@@ -87,34 +80,13 @@ impl PostCheckReport {
         }
     }
 
-    fn count(&self, status: Status) -> usize {
-        self.lines.iter().filter(|line| line.status == status).count()
-    }
-
     /// Returns the status, the verdict label (such as `BLOCKED`) and the rest of the first line.
     fn headline(&self) -> (Status, &'static str, String) {
-        let first = |status: Status| {
-            let line = self.lines.iter().find(|line| line.status == status);
-            line.map_or_else(String::new, |line| format!("{} ({})", line.id, line.reason))
-        };
-        let (blocks, unknowns) = (self.count(Status::Block), self.count(Status::Unknown));
-        let mut more = Vec::new();
+        let tally = Tally(self.lines.iter().map(|line| (line.status, &line.id, line.reason)).collect());
+        let first = |status| tally.first(status).unwrap_or_default();
         let (status, label, summary) = match self.verdict {
-            Verdict::Blocked => {
-                if blocks > 1 {
-                    more.push(format!("{} more", blocks - 1));
-                }
-                if unknowns > 0 {
-                    more.push(format!("{unknowns} unknown"));
-                }
-                (Status::Block, "BLOCKED", format!("by {}", first(Status::Block)))
-            }
-            Verdict::Unknown => {
-                if unknowns > 1 {
-                    more.push(format!("{} more", unknowns - 1));
-                }
-                (Status::Unknown, "UNKNOWN", format!("because of {}", first(Status::Unknown)))
-            }
+            Verdict::Blocked => (Status::Block, "BLOCKED", format!("by {}", first(Status::Block))),
+            Verdict::Unknown => (Status::Unknown, "UNKNOWN", format!("because of {}", first(Status::Unknown))),
             Verdict::Clear if !self.waited.settled => {
                 let so_far = maint_core::text::duration(self.waited.clear_seconds.unwrap_or_default());
                 let required = maint_core::text::duration(self.waited.settle_seconds);
@@ -122,7 +94,7 @@ impl PostCheckReport {
                 (Status::Warn, "CLEAR", summary)
             }
             Verdict::Clear => {
-                let passed = maint_core::text::count(self.count(Status::Pass) + self.count(Status::Warn), "check");
+                let passed = maint_core::text::count(tally.count(Status::Pass) + tally.count(Status::Warn), "check");
                 let stable = match self.waited.clear_seconds {
                     Some(seconds) if seconds > 0 => format!(", stable for {}", maint_core::text::duration(seconds)),
                     _ => String::new(),
@@ -130,24 +102,16 @@ impl PostCheckReport {
                 (Status::Pass, "CLEAR", format!("{passed} passed{stable}"))
             }
         };
-        match self.count(Status::Warn) {
-            0 => {}
-            1 => more.push("1 warning".to_owned()),
-            warnings => more.push(format!("{warnings} warnings")),
-        }
-        let more = if more.is_empty() { String::new() } else { format!(", {}", more.join(", ")) };
-        (status, label, format!("{summary}{more}"))
+        (status, label, summary + &tally.warnings())
     }
 
     fn context(&self) -> String {
-        let source = &self.source;
-        let now = self.now.strftime("%Y-%m-%dT%H:%M:%SZ");
         let waited = match self.waited.seconds {
             0 => String::new(),
             seconds => format!(", polled for {}", maint_core::text::duration(seconds)),
         };
         let nodes = if self.nodes.is_empty() { String::new() } else { format!(", nodes {}", self.nodes.join(", ")) };
-        format!("{} {}, evaluated at {now} ({}){waited}{nodes}", source.kind, source.name, source.clock.describe())
+        format!("{}{waited}{nodes}", self.source.describe(self.now))
     }
 }
 
@@ -183,14 +147,7 @@ pub(super) fn push_lines(text: &mut String, lines: &[CheckEntry], style: Style, 
         if is_passing(line.status) {
             continue;
         }
-        for Evidence { object, field, value, wanted } in line.evidence.iter().take(EVIDENCE_LINES) {
-            let seen = sanitize(&format!("{object}: {field} is {value}, expected {wanted}"));
-            push(text, &format!("{indent}{}", style.dim(&seen)));
-        }
-        let left_out = line.evidence.len().saturating_sub(EVIDENCE_LINES) + line.evidence_left_out;
-        if left_out > 0 {
-            push(text, &format!("{indent}{}", style.dim(&format!("and {left_out} more, see -o json"))));
-        }
+        push_evidence(text, &indent, &line.evidence, line.evidence_left_out, style);
         if let Some(hint) = &line.hint {
             push(text, &format!("{indent}{hint}"));
         }

@@ -6,6 +6,7 @@ use maint_core::preview::StartTime;
 use maint_core::text::{count, sanitize};
 use serde::Serialize;
 
+use super::header::Header;
 use super::table::table;
 use crate::cli::terminal::Style;
 
@@ -33,12 +34,8 @@ maint_core::api::names! {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RebootReport {
-    /// [`names::OUTPUT_API_VERSION`]
-    pub api_version: &'static str,
-    /// `RebootReport`
-    pub kind: &'static str,
-    /// When this document was generated.
-    pub generated_at: Timestamp,
+    #[serde(flatten)]
+    pub header: Header,
     /// The nodes, in order.
     pub nodes: Vec<RebootRow>,
 }
@@ -66,7 +63,7 @@ pub struct RebootRow {
 impl RebootReport {
     /// Builds the report.
     pub const fn new(nodes: Vec<RebootRow>, generated_at: Timestamp) -> Self {
-        Self { api_version: names::OUTPUT_API_VERSION, kind: "RebootReport", generated_at, nodes }
+        Self { header: Header::new("RebootReport", generated_at), nodes }
     }
 
     /// The worst verdict of a dry run.

@@ -14,6 +14,7 @@ use maint_core::report::{FindingReport, findings};
 use serde::Serialize;
 
 use super::WindowsReport;
+use super::header::Header;
 use super::lock::LockEntryReport;
 pub use text::status;
 
@@ -48,12 +49,8 @@ maint_core::api::names! {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct StatusReport {
-    /// [`names::OUTPUT_API_VERSION`]
-    pub api_version: &'static str,
-    /// `StatusReport`
-    pub kind: &'static str,
-    /// When this document was generated. Ages are relative to this time.
-    pub generated_at: Timestamp,
+    #[serde(flatten)]
+    pub header: Header,
     /// The data source.
     pub source: String,
     /// maint's own namespace.
@@ -153,9 +150,7 @@ impl StatusReport {
         let rank = |run: &RunRow| (run.passed_over, run.place);
         runs.sort_by(|a, b| (a.0, rank(&a.1), &a.1.name).cmp(&(b.0, rank(&b.1), &b.1.name)));
         Self {
-            api_version: names::OUTPUT_API_VERSION,
-            kind: "StatusReport",
-            generated_at: now,
+            header: Header::new("StatusReport", now),
             source: input.source.to_owned(),
             namespace: settings.namespace.clone(),
             verdict: match health.level {

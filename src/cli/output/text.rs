@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
-use maint_core::api::{GateId, Status, Verdict};
+use maint_core::api::{Evidence, GateId, Status, Verdict};
 use maint_core::report::FindingReport;
 use maint_core::report::findings::{self, NodeFindings};
 use maint_core::text::{count, duration, list, sanitize};
 
 use super::check::{CheckReport, NodeReport, SkippedSource};
+use super::tally::Tally;
 use crate::cli::terminal;
 use crate::cli::terminal::Style;
 
@@ -107,37 +108,13 @@ impl CheckRenderer<'_> {
 
     /// `worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)`
     fn headline(&self, node: &NodeReport) -> String {
-        let of = |status: Status| node.findings.iter().filter(move |finding| finding.status == status);
-        let mut more: Vec<String> = Vec::new();
-        let (status, mut line) = match (node.verdict, of(Status::Block).next(), of(Status::Unknown).next()) {
-            (Verdict::Blocked, Some(first), _) => {
-                let others = of(Status::Block).count() - 1;
-                if others > 0 {
-                    more.push(format!("{others} more"));
-                }
-                if of(Status::Unknown).count() > 0 {
-                    more.push(format!("{} unknown", of(Status::Unknown).count()));
-                }
-                (Status::Block, format!("BLOCKED by {} ({})", first.id, first.reason))
-            }
-            (Verdict::Unknown, _, Some(first)) => {
-                let others = of(Status::Unknown).count() - 1;
-                if others > 0 {
-                    more.push(format!("{others} more"));
-                }
-                (Status::Unknown, format!("UNKNOWN because of {} ({})", first.id, first.reason))
-            }
+        let tally = Tally(node.findings.iter().map(|finding| (finding.status, finding.id, finding.reason)).collect());
+        let (status, line) = match (node.verdict, tally.first(Status::Block), tally.first(Status::Unknown)) {
+            (Verdict::Blocked, Some(first), _) => (Status::Block, format!("BLOCKED by {first}")),
+            (Verdict::Unknown, _, Some(first)) => (Status::Unknown, format!("UNKNOWN because of {first}")),
             _ => (Status::Pass, format!("CLEAR for {}", self.report.question.scope)),
         };
-        match of(Status::Warn).count() {
-            0 => {}
-            1 => more.push("1 warning".to_owned()),
-            warnings => more.push(format!("{warnings} warnings")),
-        }
-        if !more.is_empty() {
-            let _ = write!(line, ", {}", more.join(", "));
-        }
-        format!("{} {}", sanitize(&node.name), self.style.status(status, &line))
+        format!("{} {}", sanitize(&node.name), self.style.status(status, &(line + &tally.warnings())))
     }
 
     /// `BLOCKED worker1; clear worker2, worker3`
@@ -164,18 +141,13 @@ impl CheckRenderer<'_> {
     fn context(&self, text: &mut String) {
         let report = self.report;
         let question = &report.question;
-        let now = report.now.strftime("%Y-%m-%dT%H:%M:%SZ");
+
         for line in [
             format!(
                 "scope {}, strategy {} ({}), moment {}, {}",
                 question.scope, question.strategy, question.strategy_reason, question.moment, question.trigger
             ),
-            format!(
-                "{} {}, evaluated at {now} ({})",
-                report.source.kind,
-                report.source.name,
-                report.source.clock.describe()
-            ),
+            report.source.describe(report.now),
         ] {
             push(text, &format!("  {}", self.style.dim(&sanitize(&line))));
         }
@@ -296,6 +268,17 @@ pub(super) fn push_requests<'a>(text: &mut String, requests: impl Iterator<Item 
     }
     for (request, nodes) in nodes {
         push(text, &sanitize(&format!("  {} requested by {request}", list(nodes, 5))));
+    }
+}
+
+/// Appends the first entries of the evidence, one per line, and counts the rest.
+pub(super) fn push_evidence(text: &mut String, indent: &str, evidence: &[Evidence], left_out: usize, style: Style) {
+    for Evidence { object, field, value, wanted } in evidence.iter().take(EVIDENCE_LINES) {
+        let line = sanitize(&format!("{object}: {field} is {value}, expected {wanted}"));
+        push(text, &format!("{indent}{}", style.dim(&line)));
+    }
+    if let more @ 1.. = evidence.len().saturating_sub(EVIDENCE_LINES) + left_out {
+        push(text, &format!("{indent}{}", style.dim(&format!("and {more} more, see -o json"))));
     }
 }
 

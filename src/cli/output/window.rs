@@ -11,6 +11,7 @@ use maint_core::report::WindowVerdict;
 use maint_core::text::{duration, sanitize};
 use serde::Serialize;
 
+use super::header::Header;
 use super::table::table;
 use super::text::{format_age, format_ago};
 use super::{details, dns};
@@ -20,12 +21,8 @@ use crate::cli::terminal::Style;
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ReportDocument {
-    /// [`names::OUTPUT_API_VERSION`]
-    pub api_version: &'static str,
-    /// `MaintenanceReport`
-    pub kind: &'static str,
-    /// When this document was generated.
-    pub generated_at: Timestamp,
+    #[serde(flatten)]
+    pub header: Header,
     /// The report's metadata, without `managedFields`.
     pub metadata: ObjectMeta,
     /// The subject of the report.
@@ -43,9 +40,7 @@ impl ReportDocument {
         let mut metadata = report.metadata.clone();
         metadata.managed_fields = None;
         Self {
-            api_version: names::OUTPUT_API_VERSION,
-            kind: "MaintenanceReport",
-            generated_at: now,
+            header: Header::new("MaintenanceReport", now),
             metadata,
             spec: report.spec.clone(),
             status: report.status.clone(),

@@ -13,6 +13,7 @@ use maint_core::windows::{
 use serde::Serialize;
 
 use super::Clock;
+use super::header::Header;
 use super::table::table;
 use crate::cli::terminal::Style;
 
@@ -23,12 +24,8 @@ const UPCOMING_COUNT: u8 = 5;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct WindowsReport {
-    /// [`names::OUTPUT_API_VERSION`]
-    pub api_version: &'static str,
-    /// `WindowsReport`
-    pub kind: &'static str,
-    /// When the report was created.
-    pub generated_at: Timestamp,
+    #[serde(flatten)]
+    pub header: Header,
     /// The evaluation time.
     pub now: Timestamp,
     /// The source of the evaluation time.
@@ -49,35 +46,9 @@ pub struct WindowsReport {
     pub next: Vec<OccurrenceReport>,
     /// The current or next period of each blackout, earliest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub blackouts: Vec<BlackoutReport>,
+    pub blackouts: Vec<BlackoutPeriod>,
     #[serde(skip)]
     has_windows: bool,
-}
-
-/// One period of a blackout.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct BlackoutReport {
-    /// Name of the blackout.
-    pub name: String,
-    /// Its time zone.
-    pub zone: Zone,
-    /// When it starts.
-    pub starts_at: Timestamp,
-    /// When it ends.
-    pub ends_at: Timestamp,
-}
-
-impl BlackoutReport {
-    fn new(period: BlackoutPeriod) -> Self {
-        let BlackoutPeriod { name, starts_at, ends_at, zone } = period;
-        Self { name, zone, starts_at, ends_at }
-    }
-
-    fn row(&self) -> Vec<String> {
-        let both = format!("{} to {}", utc_time(self.starts_at), utc_time(self.ends_at));
-        vec![self.name.clone(), local(self.starts_at, &self.zone), local(self.ends_at, &self.zone), both]
-    }
 }
 
 /// A period in which at least one window is open.
@@ -137,9 +108,10 @@ impl WindowsReport {
         };
         let in_time = open.as_ref().is_some_and(|open| now <= open.latest_start);
         Self {
-            api_version: names::OUTPUT_API_VERSION,
-            kind: "WindowsReport",
-            generated_at: if clock == Clock::Given { crate::cli::time::machine_clock() } else { now },
+            header: Header::new(
+                "WindowsReport",
+                if clock == Clock::Given { crate::cli::time::machine_clock() } else { now },
+            ),
             now,
             clock,
             mode: settings.mode,
@@ -149,13 +121,13 @@ impl WindowsReport {
             open,
             last,
             next: schedule.next(now, UPCOMING_COUNT).into_iter().map(to_report).collect(),
-            blackouts: schedule.next_blackouts(now).into_iter().map(BlackoutReport::new).collect(),
+            blackouts: schedule.next_blackouts(now),
             has_windows: !schedule.is_empty(),
         }
     }
 
     /// The blackout in effect at an instant. Of several, the one that ends last.
-    pub fn blackout_at(&self, at: Timestamp) -> Option<&BlackoutReport> {
+    pub fn blackout_at(&self, at: Timestamp) -> Option<&BlackoutPeriod> {
         self.blackouts.iter().filter(|one| one.starts_at <= at && at < one.ends_at).max_by_key(|one| one.ends_at)
     }
 
@@ -254,7 +226,7 @@ pub fn windows(report: &WindowsReport, style: Style) -> String {
         &["NEXT", "OPENS", "LATEST START", "CLOSES", "UTC"],
         report.next.iter().map(OccurrenceReport::row),
     );
-    push_table(&mut text, &["BLACKOUT", "STARTS", "ENDS", "UTC"], report.blackouts.iter().map(BlackoutReport::row));
+    push_table(&mut text, &["BLACKOUT", "STARTS", "ENDS", "UTC"], report.blackouts.iter().map(blackout_row));
     text
 }
 
@@ -266,6 +238,11 @@ fn push_table(text: &mut String, head: &[&str], rows: impl Iterator<Item = Vec<S
         text.push('\n');
         text.push_str(&table(&rows));
     }
+}
+
+fn blackout_row(BlackoutPeriod { name, zone, starts_at, ends_at }: &BlackoutPeriod) -> Vec<String> {
+    let both = format!("{} to {}", utc_time(*starts_at), utc_time(*ends_at));
+    vec![name.clone(), local(*starts_at, zone), local(*ends_at, zone), both]
 }
 
 #[cfg(test)]

@@ -36,7 +36,7 @@ impl Snapshot {
     }
 
     pub const fn now(&self) -> Timestamp {
-        self.status.generated_at
+        self.status.header.generated_at
     }
 
     /// The reports of windows, newest first.

@@ -117,7 +117,7 @@ fn an_old_or_missing_sweep_is_not_green() {
     let is_green = |snapshot: &Snapshot| page(snapshot, &settings).contains("<td class=\"pass\"");
     snapshot.grid = grid(&["a", "b", "c"].map(str::to_owned), CellVerdict::Green, "");
     assert!(is_green(&snapshot));
-    snapshot.status.generated_at = at("09:00:00");
+    snapshot.status.header.generated_at = at("09:00:00");
     assert!(!is_green(&snapshot) && page(&snapshot, &settings).contains("The latest sweep is outdated"));
     snapshot.grid = None;
     assert!(page(&snapshot, &settings).contains("The leader has published no sweep"));

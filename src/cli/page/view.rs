@@ -160,7 +160,7 @@ impl View {
 fn verdict(status: &StatusReport) -> (Item, Listing<Item>) {
     let problem = |problem: &Problem| {
         Item::new(problem.level.status(), &problem.summary, problem.details.iter().cloned())
-            .aside(lasting(problem.since, status.generated_at))
+            .aside(lasting(problem.since, status.header.generated_at))
             .next(Some(problem.next.clone()))
     };
     let mut problems = status.health.problems.iter().map(problem);
@@ -185,7 +185,7 @@ fn verdict(status: &StatusReport) -> (Item, Listing<Item>) {
 }
 
 fn facts(status: &StatusReport, windows: &WindowsReport, zone: &Zone) -> [[String; 3]; 4] {
-    let now = status.generated_at;
+    let now = status.header.generated_at;
     let window = match (&windows.open, windows.next.first()) {
         (Some(open), _) => {
             ["Window".to_owned(), "Open".to_owned(), format!("until {}", local_time(open.ends_at, zone))]

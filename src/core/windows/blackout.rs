@@ -2,22 +2,24 @@
 
 use jiff::Timestamp;
 use jiff::civil::{Date, DateTime, Time};
+use serde::Serialize;
 
 use super::occurrence::{HORIZON_DAYS, days_after, instant};
 use super::{Occurrence, Schedule};
 use crate::config::{Blackout, BlackoutDate, Zone};
 
 /// A blackout, or one year's instance of a yearly blackout.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
 pub struct BlackoutPeriod {
     /// Name of the blackout.
     pub name: String,
+    /// The blackout's zone.
+    pub zone: Zone,
     /// When it starts.
     pub starts_at: Timestamp,
     /// When it ends (exclusive).
     pub ends_at: Timestamp,
-    /// The blackout's zone.
-    pub zone: Zone,
 }
 
 impl Schedule<'_> {

@@ -96,7 +96,7 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
         || "the node of maint's leader (unknown here) goes last".to_owned(),
         |node| format!("{node} runs maint's leader and goes last"),
     );
-    let per_window = node_limit(report.max_nodes_per_window);
+    let per_window = format!("at most {}", maint_core::text::count(report.max_nodes_per_window, "node"));
     let order = if report.night.has_pools {
         format!(
             "pools first, one zone at a time; servers last; then oldest request first; {leader}; blocked nodes are skipped"
@@ -144,19 +144,8 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
     text
 }
 
-fn node_limit(nodes: u32) -> String {
-    if nodes == 1 { "at most 1 node".to_owned() } else { format!("at most {nodes} nodes") }
-}
-
 fn context(text: &mut String, head: &PlanHeader, style: Style) {
-    let clock = head.source.clock.describe();
-    let line = format!(
-        "{} {}, evaluated at {} ({clock})",
-        head.source.kind,
-        head.source.name,
-        head.now.strftime("%Y-%m-%dT%H:%M:%SZ")
-    );
-    push(text, &format!("  {}", style.dim(&sanitize(&line))));
+    push(text, &format!("  {}", style.dim(&sanitize(&head.source.describe(head.now)))));
     if let Some(at) = head.at {
         let line = format!(
             "windows, halt and holds are evaluated for {} (--at); everything else reflects {now} and may change \

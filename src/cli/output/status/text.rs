@@ -17,7 +17,7 @@ const MAX_NAMES: usize = 5;
 
 /// Renders the report as text, starting with the verdict.
 pub fn status(report: &StatusReport, style: Style) -> String {
-    let now = report.generated_at;
+    let now = report.header.generated_at;
     let mut text = problems(&report.health, style, now);
     if text.is_empty() {
         let activity = style.status(Status::Pass, &sanitize(&activity(&report.runs)));
@@ -82,7 +82,7 @@ fn node_table(nodes: &[NodeRow]) -> String {
 }
 
 fn run_table(report: &StatusReport) -> String {
-    let now = report.generated_at;
+    let now = report.header.generated_at;
     let queued = report.runs.iter().filter(|run| run.place.is_some()).count();
     let mut rows = vec![["RUN", "NODE", "PHASE", "AGE", "MESSAGE"].map(str::to_owned).to_vec()];
     for run in &report.runs {
@@ -134,7 +134,7 @@ fn push_blockers(text: &mut String, report: &StatusReport, style: Style) {
         let verb = if nodes.len() == 1 { "is" } else { "are" };
         push(text, &format!("\n{} {verb} blocked by", sanitize(&list(nodes, MAX_NAMES))));
         for finding in findings {
-            push_finding(text, finding, style, report.generated_at);
+            push_finding(text, finding, style, report.header.generated_at);
         }
     }
 }
