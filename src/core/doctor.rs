@@ -248,13 +248,8 @@ fn maintenances<'a>(input: &Input<'a>, results: &mut Vec<CheckResult>) -> Vec<&'
     }
 }
 
-/// Lists the first five names and counts the rest, as in `a, b, c, d, e and 4 more`.
-fn list_names<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
-    const SHOWN: usize = 5;
-    let names: Vec<&str> = names.into_iter().collect();
-    let shown = names.iter().take(SHOWN).copied().collect::<Vec<_>>().join(", ");
-    if names.len() > SHOWN { format!("{shown} and {} more", names.len() - SHOWN) } else { shown }
-}
+/// How many nodes a message names.
+const MAX_NAMES: usize = 5;
 
 #[cfg(test)]
 mod tests;

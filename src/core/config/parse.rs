@@ -50,11 +50,6 @@ pub struct ConfigErrors {
 }
 
 impl ConfigErrors {
-    /// The label used in metrics and Events.
-    pub const fn category(&self) -> &'static str {
-        "config-invalid"
-    }
-
     /// The 1-based line and column of an error.
     pub fn position(&self, error: &ConfigError) -> (usize, usize) {
         position(&self.text, error.span.start)

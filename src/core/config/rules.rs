@@ -48,7 +48,10 @@ pub(super) const RULES: &[Rule] = &[
         help: "with 0, no run could start; use `maint halt` to stop all runs",
         check: |s| at_least(&["limits", "max_unavailable"], s.limits.max_unavailable.into(), 1),
     },
-    Rule { help: "each pool needs a unique kebab-case name", check: pools::names },
+    Rule {
+        help: "each pool needs a unique kebab-case name",
+        check: |s| unique_names(&["pools"], "pool", &s.pools, |pool| &pool.name),
+    },
     Rule {
         help: "a node belongs to the first pool that selects it; put the narrower pool first",
         check: pools::selectors,
@@ -93,12 +96,7 @@ pub(super) const RULES: &[Rule] = &[
                 ("reminder_seconds", s.monitor.reminder_seconds, 0),
                 ("dns_seconds", s.monitor.dns_seconds, 0),
             ];
-            let invalid = times.into_iter().filter(|(_, value, min)| !(*min..=MAX_TIMEOUT).contains(value));
-            invalid
-                .map(|(key, value, min)| {
-                    (path(&["monitor", key]), format!("is {value}, expected {min} to {MAX_TIMEOUT}"))
-                })
-                .collect()
+            times.into_iter().flat_map(|(key, value, min)| within(&["monitor", key], value, min, MAX_TIMEOUT)).collect()
         },
     },
     Rule {
@@ -235,8 +233,7 @@ pub(super) const RULES: &[Rule] = &[
                 ("settle_timeout_seconds", run.settle_timeout_seconds),
             ]
             .into_iter()
-            .filter(|(_, value)| !(1..=MAX_TIMEOUT).contains(value))
-            .map(|(key, value)| (path(&["run", key]), format!("is {value}, expected 1 to {MAX_TIMEOUT}")))
+            .flat_map(|(key, value)| within(&["run", key], value, 1, MAX_TIMEOUT))
             .collect()
         },
     },
@@ -253,10 +250,7 @@ pub(super) const RULES: &[Rule] = &[
         help: "with 0, no node could be drained; more than 32 use extra connections and are no faster",
         check: |s| {
             let parallel = i64::try_from(s.run.parallel_evictions).unwrap_or(i64::MAX);
-            let problem = || {
-                (path(&["run", "parallel_evictions"]), format!("is {parallel}, expected 1 to {MAX_PARALLEL_EVICTIONS}"))
-            };
-            if (1..=MAX_PARALLEL_EVICTIONS).contains(&parallel) { Vec::new() } else { vec![problem()] }
+            within(&["run", "parallel_evictions"], parallel, 1, MAX_PARALLEL_EVICTIONS)
         },
     },
     Rule {
@@ -268,7 +262,10 @@ pub(super) const RULES: &[Rule] = &[
         help: "each `pod-log` sweep waits for one period, and a new leader waits for one more",
         check: matrix::deadlines,
     },
-    Rule { help: "each rule needs a unique kebab-case name, which `maint plan` and reports show", check: drain::names },
+    Rule {
+        help: "each rule needs a unique kebab-case name, which `maint plan` and reports show",
+        check: |s| unique_names(&["drain", "rules"], "rule", &s.drain.rules, |rule| &rule.name),
+    },
     Rule {
         help: "select pods with `namespaces = [\"batch\"]`, `pods = \"app=web,tier!=db\"`, or both",
         check: drain::selections,
@@ -304,11 +301,7 @@ pub(super) const RULES: &[Rule] = &[
         help: "an unattended run starts only if its window has this much time left; use `maint halt` to stop all runs",
         check: |s| {
             let seconds = s.expected_duration_seconds;
-            if (MIN_EXPECTED_DURATION..=MAX_EXPECTED_DURATION).contains(&seconds) {
-                return Vec::new();
-            }
-            let problem = format!("is {seconds}, expected {MIN_EXPECTED_DURATION} to {MAX_EXPECTED_DURATION}");
-            vec![(path(&["expected_duration_seconds"]), problem)]
+            within(&["expected_duration_seconds"], seconds, MIN_EXPECTED_DURATION, MAX_EXPECTED_DURATION)
         },
     },
     Rule {
@@ -317,7 +310,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         help: "each window needs a unique kebab-case name, which identifies its occurrences and reports",
-        check: windows::names,
+        check: |s| unique_names(&["windows"], "window", &s.windows, |window| &window.name),
     },
     Rule {
         help: "a window opens on days at a time (`days = [\"fri\"]`, `start = \"22:00\"`) or by a cron expression \
@@ -334,7 +327,10 @@ pub(super) const RULES: &[Rule] = &[
         help: "no run could start in this window; extend it, or lower `expected_duration_seconds`",
         check: windows::total_duration,
     },
-    Rule { help: "each blackout needs a unique kebab-case name, such as `year-end`", check: blackouts::names },
+    Rule {
+        help: "each blackout needs a unique kebab-case name, such as `year-end`",
+        check: |s| unique_names(&["blackouts"], "blackout", &s.blackouts, |blackout| &blackout.name),
+    },
     Rule {
         help: "`from` is the first day and `to` the last; without years, a blackout repeats and may cross New Year",
         check: blackouts::ends,
@@ -388,6 +384,29 @@ fn moments(section: &str, moments: &[Moment]) -> Violations {
 
 fn at_least(parts: &[&str], value: i64, min: i64) -> Violations {
     if value < min { vec![(path(parts), format!("is {value}, expected at least {min}"))] } else { Vec::new() }
+}
+
+fn within(parts: &[&str], value: i64, min: i64, max: i64) -> Violations {
+    if (min..=max).contains(&value) {
+        Vec::new()
+    } else {
+        vec![(path(parts), format!("is {value}, expected {min} to {max}"))]
+    }
+}
+
+/// Checks that the entries of a list have kebab-case names, and that no two have the same.
+fn unique_names<T>(list: &[&str], noun: &str, entries: &[T], name_of: fn(&T) -> &str) -> Violations {
+    let found = entries.iter().map(name_of).enumerate().filter_map(|(index, name)| {
+        let problem = if !is_dns_label(name) {
+            "is not a kebab-case name of up to 63 characters".to_owned()
+        } else if entries.iter().take(index).any(|other| name_of(other) == name) {
+            format!("another {noun} already uses")
+        } else {
+            return None;
+        };
+        Some(([path(list), path(&[&index.to_string(), "name"])].concat(), format!("is `{name}`, which {problem}")))
+    });
+    found.collect()
 }
 
 fn is_dns_label(name: &str) -> bool {

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::{CheckResult, Family, FamilyId, Input, KuredObjects, list_names};
+use super::{CheckResult, Family, FamilyId, Input, KuredObjects, MAX_NAMES};
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::facts::{KuredPod, Node};
 use crate::kured::{Installation, container_of, installations, pods_of};
+use crate::text::list;
 
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Installation,
@@ -103,7 +104,7 @@ fn check_coverage(pods: &[&KuredPod], nodes: &[&Node], results: &mut Vec<CheckRe
     if !without.is_empty() {
         let message = format!(
             "kured does not run on {}: reboots there need action pod or a user",
-            list_names(without.iter().copied())
+            list(without.iter(), MAX_NAMES)
         );
         results.push(
             CheckResult::new(Status::Warn, Some(Reason::KuredPodNotReady), message)

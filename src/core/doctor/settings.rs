@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::{CheckResult, Family, FamilyId, Input, KuredObjects, Stage, list_names};
+use super::{CheckResult, Family, FamilyId, Input, KuredObjects, MAX_NAMES, Stage};
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::facts::KuredPod;
 use crate::kured::{
     ConfigIssue, Flag, Flags, LockLocations, find_locks_in, flux_strips_lock, installations, lint_flags, lint_resolver,
 };
+use crate::text::list;
 
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Settings,
@@ -90,7 +91,7 @@ fn check_pods(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResu
     }
     for (period, nodes) in &by_period {
         let message =
-            format!("kured on {} queries maint every {period} before it reboots", list_names(nodes.iter().copied()));
+            format!("kured on {} queries maint every {period} before it reboots", list(nodes.iter(), MAX_NAMES));
         results.push(CheckResult::pass(message));
     }
     let mut sorted: Vec<_> = by_advice.into_iter().collect();
@@ -99,7 +100,7 @@ fn check_pods(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResu
     for (command, nodes) in commands {
         let message = format!(
             "kured on {} uses a sentinel command instead of a file ({command}), so `maint reboot` cannot trigger it",
-            list_names(nodes.iter().copied())
+            list(nodes.iter(), MAX_NAMES)
         );
         results.push(
             CheckResult::new(Status::Warn, Some(Reason::KuredSettingRisky), message)
@@ -123,7 +124,7 @@ fn sentinel_command(flags: &Flags) -> Option<String> {
 fn advice_result(advice: ConfigIssue, nodes: &[&str]) -> CheckResult {
     let field = advice.field();
     let ConfigIssue { status, reason, description: does, flag, value, expected } = advice;
-    let object = format!("kured on {}", list_names(nodes.iter().copied()));
+    let object = format!("kured on {}", list(nodes.iter(), MAX_NAMES));
     let remedy = match flag {
         Some(_) if reason == Reason::KuredWindowTooNarrow => format!(
             "remove {}, {} and {}, or make kured's window wider than maint's",

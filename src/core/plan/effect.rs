@@ -244,24 +244,14 @@ pub struct SetLock {
     pub why: LockChange,
 }
 
-/// Why kured's lock is changed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LockChange {
-    /// Takes the lock, so that kured cannot.
-    Take,
-    /// Releases maint's entries.
-    Release,
-    /// Marks the node as previously cordoned in kured's entry, so that kured leaves the uncordon to maint.
-    KeepCordon,
-}
-
-impl LockChange {
-    /// A stable name for logs and metrics.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Take => "take-kured-lock",
-            Self::Release => "release-kured-lock",
-            Self::KeepCordon => "keep-cordon-in-kured-lock",
-        }
+crate::api::names! {
+    /// Why kured's lock is changed.
+    LockChange, "change of the lock", {
+        /// Takes the lock, so that kured cannot.
+        Take = "take-kured-lock",
+        /// Releases maint's entries.
+        Release = "release-kured-lock",
+        /// Marks the node as previously cordoned in kured's entry, so that kured leaves the uncordon to maint.
+        KeepCordon = "keep-cordon-in-kured-lock",
     }
 }

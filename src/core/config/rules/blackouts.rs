@@ -3,21 +3,6 @@
 use super::super::{Settings, TimeOfDay};
 use super::{Violations, is_dns_label, path};
 
-pub(super) fn names(s: &Settings) -> Violations {
-    let found = s.blackouts.iter().enumerate().filter_map(|(index, blackout)| {
-        let name = &blackout.name;
-        let problem = if !is_dns_label(name) {
-            "is not a kebab-case name of up to 63 characters"
-        } else if s.blackouts.iter().take(index).any(|other| other.name == *name) {
-            "another blackout already uses"
-        } else {
-            return None;
-        };
-        Some((path(&["blackouts", &index.to_string(), "name"]), format!("is `{name}`, which {problem}")))
-    });
-    found.collect()
-}
-
 /// A yearly blackout may end on an earlier day, which is then in the next year. An earlier time on the same day is
 /// more likely a mistake than a blackout of almost a year.
 pub(super) fn ends(s: &Settings) -> Violations {

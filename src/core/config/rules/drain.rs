@@ -14,18 +14,6 @@ fn check_rules<'s>(s: &'s Settings, key: &str, problem: impl Fn(usize, &'s Drain
         .collect()
 }
 
-pub(super) fn names(s: &Settings) -> Violations {
-    check_rules(s, "name", |index, rule| {
-        let name = &rule.name;
-        let taken = s.drain.rules.iter().take(index).any(|other| other.name == *name);
-        match (is_dns_label(name), taken) {
-            (false, _) => Some(format!("is `{name}`, which is not a kebab-case name of up to 63 characters")),
-            (true, true) => Some(format!("is `{name}`, which another rule already uses")),
-            (true, false) => None,
-        }
-    })
-}
-
 pub(super) fn selections(s: &Settings) -> Violations {
     let mut violations = check_rules(s, "namespaces", |_, rule| {
         let invalid = rule.namespaces.iter().find(|name| !is_dns_label(name))?;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::kured::url_problem;
 use super::notify::{TWO_CREDENTIALS, has_two_credentials};
-use super::{Violations, is_dns_label, path};
+use super::{Violations, is_dns_label, path, within};
 use crate::api::record::HookStage;
 use crate::config::{Hook, HookHttp, HookJob, Scope, Settings};
 
@@ -113,9 +113,7 @@ fn http_problems(http: &HookHttp) -> Problems {
 
 /// Checks the wait for load balancers.
 pub(super) fn load_balancers(settings: &Settings) -> Violations {
-    let seconds = settings.load_balancers.wait_seconds;
-    let problem = || (path(&["load_balancers", "wait_seconds"]), format!("is {seconds}, expected 0 to {MAX_SECONDS}"));
-    if (0..=MAX_SECONDS).contains(&seconds) { Vec::new() } else { vec![problem()] }
+    within(&["load_balancers", "wait_seconds"], settings.load_balancers.wait_seconds, 0, MAX_SECONDS)
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Validation rules for `[matrix]`.
 
 use super::super::Settings;
-use super::{Violations, path};
+use super::{Violations, path, within};
 use crate::matrix::Probe;
 use crate::matrix::rate_limit::MIN_PERIOD_SECONDS;
 
@@ -9,12 +9,12 @@ use crate::matrix::rate_limit::MIN_PERIOD_SECONDS;
 const MAX_PERIOD_SECONDS: i64 = 600;
 
 pub(super) fn period(s: &Settings) -> Violations {
-    let seconds = s.matrix.pod_log_period_seconds;
-    if (MIN_PERIOD_SECONDS..=MAX_PERIOD_SECONDS).contains(&seconds) {
-        return Violations::new();
-    }
-    let problem = format!("is {seconds}, expected {MIN_PERIOD_SECONDS} to {MAX_PERIOD_SECONDS}");
-    vec![(path(&["matrix", "pod_log_period_seconds"]), problem)]
+    within(
+        &["matrix", "pod_log_period_seconds"],
+        s.matrix.pod_log_period_seconds,
+        MIN_PERIOD_SECONDS,
+        MAX_PERIOD_SECONDS,
+    )
 }
 
 pub(super) fn deadlines(s: &Settings) -> Violations {

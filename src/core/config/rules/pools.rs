@@ -11,15 +11,6 @@ fn check_pools(s: &Settings, key: &str, problem: impl Fn(&[Pool], &Pool) -> Opti
     s.pools.iter().enumerate().filter_map(violation).collect()
 }
 
-pub(super) fn names(s: &Settings) -> Violations {
-    check_pools(s, "name", |earlier, Pool { name, .. }| {
-        if !is_dns_label(name) {
-            return Some(format!("is `{name}`, which is not a kebab-case name of up to 63 characters"));
-        }
-        earlier.iter().any(|other| other.name == *name).then(|| format!("is `{name}`, which another pool already uses"))
-    })
-}
-
 pub(super) fn selectors(s: &Settings) -> Violations {
     check_pools(s, "name", |earlier, pool| {
         let covers = |other: &&Pool| other.selector.is_empty() || other.selector.selector() == pool.selector.selector();

@@ -11,18 +11,6 @@ fn check_windows<'s>(s: &'s Settings, key: &str, problem: impl Fn(usize, &'s Win
         .collect()
 }
 
-pub(super) fn names(s: &Settings) -> Violations {
-    check_windows(s, "name", |index, window| {
-        let name = &window.name;
-        let taken = s.windows.iter().take(index).any(|other| other.name == *name);
-        match (is_dns_label(name), taken) {
-            (false, _) => Some(format!("is `{name}`, which is not a kebab-case name of up to 63 characters")),
-            (true, true) => Some(format!("is `{name}`, which another window already uses")),
-            (true, false) => None,
-        }
-    })
-}
-
 pub(super) fn starts(s: &Settings) -> Violations {
     let found = s.windows.iter().enumerate().filter_map(|(index, window)| {
         let (key, problem) = match (&window.cron, &window.days, &window.start) {
