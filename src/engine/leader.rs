@@ -12,7 +12,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 
-pub use elector::{Candidacy, ElectionError, ElectionStopped, Leadership, Release, start_election};
+pub use elector::{Candidacy, ElectionStopped, Leadership, Release, start_election};
 pub use guard::{LeaseGuard, NotLeading};
 pub use kubernetes::{ClientSource, KubernetesLease, lease_of, parse_lease};
 pub use store::LeaseStore;

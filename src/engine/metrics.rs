@@ -48,7 +48,7 @@ impl Default for Values {
         };
         Self {
             config_hash: None,
-            reconciles: zeros("result", &ReconcileResult::ALL.map(ReconcileResult::as_str)),
+            reconciles: zeros("result", &ReconcileResult::ALL.iter().map(|result| result.as_str()).collect::<Vec<_>>()),
             reconcile_seconds: Histogram::new(RECONCILE_BUCKETS),
             write_errors: zeros("category", &WriteError::CATEGORIES),
             term: None,
@@ -56,25 +56,14 @@ impl Default for Values {
     }
 }
 
-/// How a reconcile ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ReconcileResult {
-    Success,
-    /// It must be repeated, although no request failed.
-    Requeue,
-    /// The Maintenance could not be read, or a write failed.
-    Error,
-}
-
-impl ReconcileResult {
-    const ALL: [Self; 3] = [Self::Success, Self::Requeue, Self::Error];
-
-    const fn as_str(self) -> &'static str {
-        match self {
-            Self::Success => "success",
-            Self::Requeue => "requeue",
-            Self::Error => "error",
-        }
+maint_core::api::names! {
+    /// How a reconcile ended.
+    ReconcileResult, "reconcile result", {
+        Success = "success",
+        /// It must be repeated, although no request failed.
+        Requeue = "requeue",
+        /// The Maintenance could not be read, or a write failed.
+        Error = "error",
     }
 }
 

@@ -24,47 +24,20 @@ use crate::runtime::Clock;
 /// The field manager of a user's writes.
 const USER_MANAGER: &str = "maint-cli";
 
-/// The spec fields that may change after creation.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Field {
-    /// Approve an unattended request.
-    Approved,
-    /// Verify again, or continue as if verification had passed.
-    Resume,
-    /// Cancel the run.
-    Cancel,
-    /// Claim the external action.
-    Claimed,
-    /// Report that the external action has finished.
-    ActionDone,
-}
-
-impl Field {
-    /// The field's name in the spec.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Approved => "approved",
-            Self::Resume => "resume",
-            Self::Cancel => "cancel",
-            Self::Claimed => "claimed",
-            Self::ActionDone => "actionDone",
-        }
+maint_core::api::names! {
+    /// The spec fields that may change after creation.
+    Field, "field", {
+        /// Approve an unattended request.
+        Approved = "approved",
+        /// Verify again, or continue as if verification had passed.
+        Resume = "resume",
+        /// Cancel the run.
+        Cancel = "cancel",
+        /// Claim the external action.
+        Claimed = "claimed",
+        /// Report that the external action has finished.
+        ActionDone = "actionDone",
     }
-}
-
-/// The change to kured's lock when the user removes a holder.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReleasedLock {
-    /// Namespace of the DaemonSet.
-    pub namespace: String,
-    /// Name of the DaemonSet.
-    pub daemon_set: String,
-    /// The annotation key.
-    pub key: String,
-    /// The value that was read. Nothing is written if it has changed since.
-    pub before: String,
-    /// The remaining value. `None` removes the annotation.
-    pub after: Option<String>,
 }
 
 /// Sends operator writes through a kube client or another [`Calls`] implementation.
@@ -223,16 +196,8 @@ impl<C: Calls> Requests<C> {
     ///
     /// # Errors
     /// [`WriteError::Conflict`] if the lock changed since it was read.
-    pub async fn release_kured_lock(&self, lock: &ReleasedLock) -> Result<(), WriteError> {
-        let set = SetLock {
-            namespace: lock.namespace.clone(),
-            name: lock.daemon_set.clone(),
-            key: lock.key.clone(),
-            before: Some(lock.before.clone()),
-            after: lock.after.clone(),
-            why: LockChange::Release,
-        };
-        match self.calls.call(lock_request(&set, USER_MANAGER)?).await {
+    pub async fn release_kured_lock(&self, set: &SetLock) -> Result<(), WriteError> {
+        match self.calls.call(lock_request(set, USER_MANAGER)?).await {
             // A failed JSON Patch `test` returns 422 without details. The patch itself is valid, so the lock must have
             // changed.
             Err(WriteError::Invalid(_)) => {

@@ -4,18 +4,21 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Full, StreamBody};
 use hyper::body::{Bytes, Frame};
 use kube::client::Body;
+use maint_core::drain::{Eviction, EvictionQueue};
+use maint_core::report::events::{EventNote, Subject};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 
 use crate::client::ClientError;
 pub(crate) use crate::client::install_crypto_provider as install_crypto;
 use crate::ports::Servers;
-use crate::runtime::{Env, TaskOwner};
+use crate::runtime::{Clock, Env, TaskOwner};
 
 pub(crate) type Error = Box<dyn std::error::Error + Send + Sync>;
 pub(crate) type Response = http::Response<UnsyncBoxBody<Bytes, Error>>;
@@ -178,5 +181,45 @@ pub(crate) fn healthy(request: &Request) -> Reply {
         reply(200, &[("content-type", "text/plain"), ("audit-id", "a-1")], "ok")
     } else {
         no_such_path()
+    }
+}
+
+/// Returns a responder that is [`healthy`] after a delay.
+pub(crate) fn slow(clock: &Clock, milliseconds: u64) -> impl Fn(&Request) -> Reply + Send + Sync + use<> {
+    let clock = clock.clone();
+    move |request| {
+        let (clock, reply) = (clock.clone(), healthy(request));
+        Box::pin(async move {
+            clock.sleep(Duration::from_millis(milliseconds)).await;
+            reply.await
+        })
+    }
+}
+
+/// Returns the eviction of the pod `default/a`, whose UID is `u`.
+pub(crate) fn eviction() -> Eviction {
+    let (namespace, name, uid) = ("default".into(), "a".into(), "u".into());
+    Eviction { namespace, name, uid, grace_seconds: None, queue: EvictionQueue::Pod("u".into()), basis: String::new() }
+}
+
+/// Returns an Event about the node `worker2`.
+pub(crate) fn note(number: usize, count: i64) -> EventNote {
+    let regarding = Subject {
+        api_version: "v1",
+        kind: "Node",
+        name: "worker2".into(),
+        namespace: String::new(),
+        uid: "n-2".into(),
+    };
+    EventNote {
+        name: format!("worker2.{number}"),
+        regarding,
+        related: None,
+        reason: "NodeDraining".into(),
+        action: "Draining",
+        warning: false,
+        note: "worker2: cordoned".into(),
+        at: "2026-11-30T02:00:00Z".parse().expect("a time"),
+        count,
     }
 }

@@ -7,8 +7,9 @@ use maint_core::api::{SourceId, names};
 use maint_core::facts::{Facts, Item, Maintenance, Observation};
 use maint_core::kured::release::{Change, ReleaseError, ReleaseRequest, release};
 use maint_core::kured::{LockLocation, LockLocations, find_locks, inspect_lock};
+use maint_core::plan::{LockChange, SetLock};
 use maint_engine::execute::WriteError;
-use maint_engine::request::ReleasedLock;
+
 use serde_json::json;
 
 use crate::cli::cluster::{Permission, Session, conflict, explain};
@@ -125,24 +126,19 @@ impl Release {
             return Err(Failure::usage(text).into());
         }
         let Change { before, after, removed, .. } = change;
-        let lock = ReleasedLock {
-            namespace: location.namespace.clone(),
-            daemon_set: location.name.clone(),
-            key: location.key.clone(),
-            before,
-            after,
-        };
+        let (namespace, name, key) = (location.namespace.clone(), location.name.clone(), location.key.clone());
+        let lock = SetLock { namespace, name, key, before: Some(before.clone()), after, why: LockChange::Release };
         session.requests.release_kured_lock(&lock).await.map_err(|error| match error {
             WriteError::NotFound(_) => conflict(format!("{} no longer exists", location.object())),
             error => explain(error, Permission::LOCK),
         })?;
         let after = display_value(lock.after.as_deref());
-        let text = format!("{} of {}\n  before: {}\n  after:  {after}\n", lock.key, location.object(), lock.before);
+        let text = format!("{} of {}\n  before: {before}\n  after:  {after}\n", lock.key, location.object());
         match common.output {
             Output::Text => terminal::stdout(&text)?,
             Output::Json => terminal::json(&json!({
                 "apiVersion": names::OUTPUT_API_VERSION, "kind": "LockRelease", "namespace": lock.namespace,
-                "daemonSet": lock.daemon_set, "annotation": lock.key, "removed": removed,
+                "daemonSet": lock.name, "annotation": lock.key, "removed": removed,
                 "before": lock.before, "after": lock.after,
             }))?,
         }

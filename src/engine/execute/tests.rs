@@ -9,12 +9,7 @@ use maint_core::plan::{LockChange, SetLock};
 
 use super::*;
 use crate::metrics::Metrics;
-use crate::testing;
-
-fn eviction() -> Eviction {
-    let (namespace, name, uid) = ("shop".into(), "a".into(), "u".into());
-    Eviction { namespace, name, uid, grace_seconds: None, queue: EvictionQueue::Pod("u".into()), basis: String::new() }
-}
+use crate::testing::{self, eviction};
 
 #[tokio::test(start_paused = true)]
 async fn requests_carry_their_precondition_and_field_manager() {
@@ -62,8 +57,8 @@ async fn requests_carry_their_precondition_and_field_manager() {
             json!([{"op": "test", "path": "/metadata/annotations/k", "value": null}]),
         ),
         (
-            "POST /api/v1/namespaces/shop/pods/a/eviction?&fieldValidation=Strict application/json",
-            json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "a", "namespace": "shop"},
+            "POST /api/v1/namespaces/default/pods/a/eviction?&fieldValidation=Strict application/json",
+            json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "a", "namespace": "default"},
                 "deleteOptions": {"preconditions": {"uid": "u"}}}),
         ),
     ];

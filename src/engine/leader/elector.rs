@@ -42,23 +42,6 @@ pub enum Release {
     Unconfirmed,
 }
 
-/// The election cannot be started.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ElectionError {
-    /// The settings are invalid.
-    #[error(transparent)]
-    Settings(#[from] InvalidTiming),
-}
-
-impl ElectionError {
-    /// Returns the label used in metrics and Events.
-    pub const fn category(&self) -> &'static str {
-        match self {
-            Self::Settings(_) => "settings",
-        }
-    }
-}
-
 /// The candidate's task has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("leader election has stopped")]
@@ -131,7 +114,7 @@ pub fn start_election<S: LeaseStore>(
     settings: &Election,
     pod: &str,
     abstains: bool,
-) -> Result<Candidacy, ElectionError> {
+) -> Result<Candidacy, InvalidTiming> {
     let (candidacy, work) = candidate(env, store, settings, pod, abstains)?;
     env.tasks.spawn(work);
     Ok(candidacy)
@@ -144,7 +127,7 @@ pub(super) fn candidate<S: LeaseStore>(
     settings: &Election,
     pod: &str,
     abstains: bool,
-) -> Result<(Candidacy, impl Future<Output = ()> + Send + 'static), ElectionError> {
+) -> Result<(Candidacy, impl Future<Output = ()> + Send + 'static), InvalidTiming> {
     let limits = LeaseTiming::try_from(settings)?;
     // A restarted process gets a new identity, because requests from its predecessor may still arrive.
     let identity = format!("{pod}_{}", env.rng.suffix(10));

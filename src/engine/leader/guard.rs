@@ -53,16 +53,6 @@ pub enum NotLeading {
     },
 }
 
-impl NotLeading {
-    /// Returns the label used in metrics and Events.
-    pub const fn category(&self) -> &'static str {
-        match self {
-            Self::Expired { .. } => "not-leading",
-            Self::TooShort { .. } => "lease-too-short",
-        }
-    }
-}
-
 impl LeaseGuard {
     pub(super) fn new(
         term: Term,

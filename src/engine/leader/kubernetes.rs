@@ -49,16 +49,34 @@ impl KubernetesLease {
         Self { metrics, ..self }
     }
 
-    async fn counted(&self, write: impl Future<Output = kube::Result<Lease>>) -> kube::Result<Lease> {
+    /// Creates or replaces the Lease, and counts a failure.
+    async fn write(&self, lease: &Lease, replaces: bool) -> LeaseResponse {
+        let (api, parameters) = match self.api() {
+            Ok(api) => (api, post_as(names::FIELD_MANAGER)),
+            Err(why) => return failed(&why),
+        };
         self.lock().is_writing = true;
-        let result = write.await;
+        let result = if replaces {
+            Box::pin(api.replace(names::LEASE, &parameters, lease)).await
+        } else {
+            Box::pin(api.create(&parameters, lease)).await
+        };
         self.lock().is_writing = false;
-        result.inspect_err(|error| {
+        let counted = result.inspect_err(|error| {
             self.metrics.count_write_error(&match error {
                 kube::Error::Api(status) => WriteError::from_response(status.code, status.message.clone()),
                 other => WriteError::Transport(other.to_string()),
             });
-        })
+        });
+        match counted {
+            Ok(lease) => self.observe(lease),
+            Err(kube::Error::Api(status)) if status.code == 409 => LeaseResponse::Conflict,
+            Err(kube::Error::Api(status)) if replaces && status.code == 404 && status.reason == "NotFound" => {
+                LeaseResponse::NotFound
+            }
+            // This includes a 404 for a new Lease, which means that the namespace is missing.
+            Err(error) => failed(&error.to_string()),
+        }
     }
 
     fn api(&self) -> Result<Api<Lease>, String> {
@@ -106,40 +124,12 @@ impl LeaseStore for KubernetesLease {
     }
 
     async fn create(&self, record: LeaseRecord) -> LeaseResponse {
-        match self.api() {
-            Ok(api) => {
-                match self
-                    .counted(Box::pin(
-                        api.create(&post_as(names::FIELD_MANAGER), &lease_of(&self.namespace, &record, None)),
-                    ))
-                    .await
-                {
-                    Ok(lease) => self.observe(lease),
-                    Err(kube::Error::Api(status)) if status.code == 409 => LeaseResponse::Conflict,
-                    // This includes a 404, which means that the namespace is missing.
-                    Err(error) => failed(&error.to_string()),
-                }
-            }
-            Err(why) => failed(&why),
-        }
+        self.write(&lease_of(&self.namespace, &record, None), false).await
     }
 
     async fn update(&self, record: LeaseRecord, version: Version) -> LeaseResponse {
         let previous = self.lock().metadata.clone();
-        let lease = lease_of(&self.namespace, &record, Some((version, previous)));
-        match self.api() {
-            Ok(api) => {
-                match self.counted(Box::pin(api.replace(names::LEASE, &post_as(names::FIELD_MANAGER), &lease))).await {
-                    Ok(lease) => self.observe(lease),
-                    Err(kube::Error::Api(status)) if status.code == 409 => LeaseResponse::Conflict,
-                    Err(kube::Error::Api(status)) if status.code == 404 && status.reason == "NotFound" => {
-                        LeaseResponse::NotFound
-                    }
-                    Err(error) => failed(&error.to_string()),
-                }
-            }
-            Err(why) => failed(&why),
-        }
+        self.write(&lease_of(&self.namespace, &record, Some((version, previous))), true).await
     }
 
     fn fail_over(&self) {

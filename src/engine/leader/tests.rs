@@ -276,7 +276,6 @@ async fn partitioned_leader_stops_before_another_starts() {
     let needed = Duration::from_secs(10);
     let refused = guard.check(needed).expect_err("too late for long calls");
     assert!(matches!(refused, NotLeading::TooShort { needed: n, .. } if n == needed), "{refused}");
-    assert_eq!(refused.category(), "lease-too-short");
     assert!(!token.is_cancelled());
 
     let led = cluster.watch(60, &[&leader, &other]).await;

@@ -117,28 +117,7 @@ mod tests {
     use maint_core::report::events::Subject;
 
     use super::*;
-    use crate::testing::{client, env, json, status};
-
-    fn note(number: usize, count: i64) -> EventNote {
-        let regarding = Subject {
-            api_version: "v1",
-            kind: "Node",
-            name: "worker2".into(),
-            namespace: String::new(),
-            uid: "n-2".into(),
-        };
-        EventNote {
-            name: format!("worker2.{number}"),
-            regarding,
-            related: None,
-            reason: "NodeDraining".into(),
-            action: "Draining",
-            warning: false,
-            note: "a sentence".into(),
-            at: jiff::Timestamp::UNIX_EPOCH,
-            count,
-        }
-    }
+    use crate::testing::{client, env, json, note, status};
 
     /// A sink that waits for a permit before each post, so that the test controls the timing.
     struct Slow(Arc<tokio::sync::Semaphore>);

@@ -8,7 +8,7 @@ use maint_core::api::names;
 use maint_core::facts::{ConfigMap, EndpointSlice, FailureKind, Listed, Observation, Source};
 use maint_core::installation::Traces;
 
-use crate::client::retry_throttled;
+use super::list::read_page;
 use crate::ports::{PageRequest, ReadError, Reader};
 use crate::runtime::Clock;
 
@@ -62,15 +62,7 @@ async fn list<S: Source>(
     let (spec, at) = (S::SPEC, clock.now());
     let request =
         PageRequest { spec: &spec, namespace, label_selector, field_selector, continue_token: None, limit: MAX_ITEMS };
-    let read = retry_throttled(
-        clock,
-        LIMIT,
-        || reader.list_page::<S>(&request),
-        |page| match page {
-            Err(ReadError::Throttled { retry_after, .. }) => Some(*retry_after),
-            _ => None,
-        },
-    );
+    let read = read_page(reader, clock, LIMIT, &request);
     let (kind, why) = match clock.timeout(LIMIT, read).await {
         Ok(Ok(page)) => return Observation::Known { value: page.items, at },
         Ok(Err(error)) => (error.kind().unwrap_or(FailureKind::Server), error.to_string()),

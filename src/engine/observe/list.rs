@@ -8,7 +8,7 @@ use maint_core::config::Settings;
 use maint_core::facts::{FailureKind, Item, Listed, Namespaces, Observation, Source, SourceSpec};
 
 use crate::client::retry_throttled;
-use crate::ports::{PageRequest, ReadError, Reader};
+use crate::ports::{Page, PageRequest, ReadError, Reader};
 use crate::runtime::Clock;
 
 /// Number of objects per page.
@@ -45,16 +45,16 @@ pub(super) async fn read<S: Source>(
     settings: &Settings,
     listing: ListRequest<'_>,
 ) -> Listed<S> {
-    let at = clock.now();
-    let limit = Duration::from_secs(SOURCE_SECONDS);
-    match clock.timeout(limit, all_namespaces(reader, clock, settings, listing)).await {
-        Ok(Ok(value)) => Observation::Known { value, at },
-        Ok(Err(failure)) => failure.observation(at),
-        Err(elapsed) => {
-            let detail = format!("listing {}: {elapsed}", listing.spec.resource);
-            Observation::Failed { kind: FailureKind::Timeout, detail, at }
-        }
-    }
+    let ListRequest { spec, filter } = listing;
+    let fields = match filter.target {
+        Some(node) if spec.namespaces == Namespaces::OnTarget => Some(format!("spec.nodeName={node}")),
+        Some(node) if spec.id == SourceId::Nodes && filter.this_node_only => Some(format!("metadata.name={node}")),
+        _ if spec.namespaces == Namespaces::Unscheduled => Some("spec.nodeName=,status.phase=Pending".to_owned()),
+        _ => None,
+    };
+    let selectors = Selectors { labels: None, fields: fields.as_deref() };
+    let parts = namespaces(spec, settings).into_iter().map(|namespace| (namespace, selectors)).collect();
+    read_parts(reader, clock, spec, parts, None).await
 }
 
 /// A namespace and a label selector. An empty string matches everything.
@@ -67,20 +67,36 @@ pub(super) async fn read_selected<S: Source>(
     spec: &SourceSpec,
     selected: &[Selected],
 ) -> Listed<S> {
-    let at = clock.now();
     let name = spec.only_name().map(|[name]| format!("metadata.name={name}"));
+    let parts = selected.iter().map(|(namespace, labels)| {
+        let selectors = Selectors { labels: (!labels.is_empty()).then_some(labels), fields: name.as_deref() };
+        (Some(namespace.as_str()).filter(|name| !name.is_empty()), selectors)
+    });
+    let parts = parts.collect();
+    read_parts(reader, clock, spec, parts, Some("the cluster")).await
+}
+
+/// Joins the lists of several namespaces or selectors. In an error, `everywhere` stands for all namespaces.
+async fn read_parts<S: Source>(
+    reader: &impl Reader,
+    clock: &Clock,
+    spec: &SourceSpec,
+    parts: Vec<(Option<&str>, Selectors<'_>)>,
+    everywhere: Option<&str>,
+) -> Listed<S> {
+    let at = clock.now();
     let all = async {
         let mut items = Vec::new();
-        for (index, (namespace, labels)) in selected.iter().enumerate() {
-            let selectors = Selectors { labels: (!labels.is_empty()).then_some(labels), fields: name.as_deref() };
-            let namespace = Some(namespace.as_str()).filter(|name| !name.is_empty());
+        for (index, (namespace, selectors)) in parts.into_iter().enumerate() {
             let read = one_namespace(reader, clock, spec, namespace, selectors, &mut items).await;
-            read.map_err(|(error, pages)| Failure {
-                error,
-                place: format!("listing {} in {}", spec.resource, namespace.unwrap_or("the cluster")),
-                read_before: (pages > 0 || index > 0).then_some(items.len()),
+            read.map_err(|(error, pages)| {
+                let within = namespace.or(everywhere).map(|name| format!(" in {name}")).unwrap_or_default();
+                // A failure in a later namespace is partial even if the earlier ones were empty.
+                let read_before = (pages > 0 || index > 0).then_some(items.len());
+                Failure { error, place: format!("listing {}{within}", spec.resource), read_before }
             })?;
         }
+        items.shrink_to_fit();
         Ok::<Vec<Item<S>>, Failure>(items)
     };
     match clock.timeout(Duration::from_secs(SOURCE_SECONDS), all).await {
@@ -142,44 +158,6 @@ fn namespaces<'a>(spec: &SourceSpec, settings: &'a Settings) -> Vec<Option<&'a s
     names
 }
 
-async fn all_namespaces<S: Source>(
-    reader: &impl Reader,
-    clock: &Clock,
-    settings: &Settings,
-    listing: ListRequest<'_>,
-) -> Result<Vec<Item<S>>, Failure> {
-    let mut items = Vec::new();
-    let spec = listing.spec;
-    let on_target = matches!(spec.namespaces, Namespaces::OnTarget);
-    let is_node = spec.id == SourceId::Nodes && listing.filter.this_node_only;
-    let selector = match listing.filter.target {
-        Some(node) if on_target => Some(format!("spec.nodeName={node}")),
-        Some(node) if is_node => Some(format!("metadata.name={node}")),
-        _ if matches!(spec.namespaces, Namespaces::Unscheduled) => {
-            Some("spec.nodeName=,status.phase=Pending".to_owned())
-        }
-        _ => None,
-    };
-    for (index, namespace) in namespaces(spec, settings).into_iter().enumerate() {
-        let before = items.len();
-        let place = match namespace {
-            None => format!("listing {}", spec.resource),
-            Some(namespace) => format!("listing {} in {namespace}", spec.resource),
-        };
-        let selectors = Selectors { labels: None, fields: selector.as_deref() };
-        one_namespace(reader, clock, spec, namespace, selectors, &mut items).await.map_err(|(error, pages)| {
-            Failure {
-                error,
-                place,
-                // A failure in a later namespace is partial even if the earlier ones were empty.
-                read_before: (pages > 0 || index > 0).then_some(items.len().max(before)),
-            }
-        })?;
-    }
-    items.shrink_to_fit();
-    Ok(items)
-}
-
 /// Appends the objects of one namespace. An error includes the number of pages already read.
 async fn one_namespace<S: Source>(
     reader: &impl Reader,
@@ -198,16 +176,7 @@ async fn one_namespace<S: Source>(
         let Selectors { labels: label_selector, fields: field_selector } = selectors;
         let request =
             PageRequest { spec, namespace, label_selector, field_selector, continue_token, limit: PAGE_LIMIT };
-        let read = retry_throttled(
-            clock,
-            super::PAGE_LIMIT,
-            || reader.list_page::<S>(&request),
-            |page| match page {
-                Err(ReadError::Throttled { retry_after, .. }) => Some(*retry_after),
-                _ => None,
-            },
-        );
-        let page = match read.await {
+        let page = match read_page(reader, clock, super::PAGE_LIMIT, &request).await {
             Ok(page) => page,
             // The pages so far belong to an older state. Restart, a limited number of times.
             Err(ReadError::Expired(_)) if token.is_some() && restarts < MAX_RESTARTS => {
@@ -229,4 +198,18 @@ async fn one_namespace<S: Source>(
             Some(next) => token = Some(next),
         }
     }
+}
+
+/// Reads a page, and repeats the request within `limit` while the API server throttles it.
+pub(super) async fn read_page<S: Source>(
+    reader: &impl Reader,
+    clock: &Clock,
+    limit: Duration,
+    request: &PageRequest<'_>,
+) -> Result<Page<S>, ReadError> {
+    let delay = |page: &Result<Page<S>, ReadError>| match page {
+        Err(ReadError::Throttled { retry_after, .. }) => Some(*retry_after),
+        _ => None,
+    };
+    retry_throttled(clock, limit, || reader.list_page(request), delay).await
 }

@@ -79,27 +79,7 @@ fn body(note: &EventNote, instance: &str, now: jiff::Timestamp) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn note(count: i64) -> EventNote {
-        let regarding = Subject {
-            api_version: "v1",
-            kind: "Node",
-            name: "worker2".into(),
-            namespace: String::new(),
-            uid: "n-2".into(),
-        };
-        EventNote {
-            name: "worker2.0".into(),
-            regarding,
-            related: None,
-            reason: "NodeDraining".into(),
-            action: "Draining",
-            warning: false,
-            note: "worker2: cordoned".into(),
-            at: "2026-11-30T02:00:00Z".parse().expect("a time"),
-            count,
-        }
-    }
+    use crate::testing::note;
 
     #[test]
     fn an_event_has_all_required_fields() {
@@ -112,9 +92,9 @@ mod tests {
             "regarding": {"apiVersion": "v1", "kind": "Node", "name": "worker2", "uid": "n-2"},
             "reportingController": "maint.dev/maint", "reportingInstance": "maint-0",
         });
-        assert_eq!(body(&note(1), "maint-0", now), expected);
+        assert_eq!(body(&note(0, 1), "maint-0", now), expected);
         let series = json!({"count": 2, "lastObservedTime": "2026-11-30T02:10:00.500000Z"});
-        assert_eq!(body(&note(2), "maint-0", now)["series"], series);
-        assert_eq!(body(&note(1), &"x".repeat(300), now)["reportingInstance"].as_str().map(str::len), Some(128));
+        assert_eq!(body(&note(0, 2), "maint-0", now)["series"], series);
+        assert_eq!(body(&note(0, 1), &"x".repeat(300), now)["reportingInstance"].as_str().map(str::len), Some(128));
     }
 }

@@ -1,6 +1,6 @@
 //! The `/healthz`, `/readyz`, `/status` and `/metrics` endpoints, which every replica serves.
 
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use axum::extract::State;
 use axum::http::{StatusCode, header};
@@ -8,7 +8,6 @@ use axum::response::IntoResponse;
 use axum::routing::get;
 use axum::{Json, Router};
 use serde_json::{Value, json};
-use std::sync::Arc;
 
 use crate::leader::Leadership;
 use crate::metrics::Metrics;
@@ -16,19 +15,14 @@ use crate::metrics::Metrics;
 /// The state behind the health endpoints.
 #[derive(Default)]
 pub struct Health {
-    state: Mutex<HealthState>,
+    /// The replica's view of the election, once it has read the Lease.
+    leadership: Mutex<Option<String>>,
     kured_queries: OnceLock<StatusProvider>,
     metrics: Arc<Metrics>,
 }
 
 /// Returns the current value of a `/status` field.
 pub type StatusProvider = Box<dyn Fn() -> Value + Send + Sync>;
-
-#[derive(Debug, Default, Clone)]
-struct HealthState {
-    /// A description of the current leader, or `None` until the Lease has been read.
-    leadership: Option<String>,
-}
 
 impl Health {
     /// Records this replica's view of the leadership.
@@ -42,7 +36,7 @@ impl Health {
             Leadership::Lost(lost) => Some(format!("this replica lost leadership: {lost}")),
             Leadership::Resigned => Some("resigned".to_owned()),
         };
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).leadership = description;
+        *self.leadership.lock().unwrap_or_else(PoisonError::into_inner) = description;
     }
 
     /// Adds the responses to kured to `/status`. Only the first call has an effect.
@@ -55,8 +49,8 @@ impl Health {
         Arc::clone(&self.metrics)
     }
 
-    fn state(&self) -> HealthState {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    fn leadership(&self) -> Option<String> {
+        self.leadership.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
@@ -72,7 +66,7 @@ pub fn health_routes(health: Arc<Health>) -> Router {
 
 /// The replica is ready once it has read the Lease, which shows that it can reach the API and take over.
 async fn ready(State(health): State<Arc<Health>>) -> (StatusCode, &'static str) {
-    match health.state().leadership {
+    match health.leadership() {
         Some(_) => (StatusCode::OK, "ok\n"),
         None => (StatusCode::SERVICE_UNAVAILABLE, "the Lease has not been read yet\n"),
     }
@@ -87,7 +81,7 @@ async fn status(State(health): State<Arc<Health>>) -> Json<Value> {
     Json(json!({
         "apiVersion": maint_core::api::names::OUTPUT_API_VERSION,
         "kind": "ReplicaStatus",
-        "leadership": health.state().leadership,
+        "leadership": health.leadership(),
         "asked": health.kured_queries.get().map(|provider| provider()),
     }))
 }

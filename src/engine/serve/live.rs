@@ -7,13 +7,15 @@ use std::time::Duration;
 use maint_core::api::SourceId;
 use maint_core::api::record::Maintenance;
 use maint_core::config::Settings;
+use maint_core::election::InvalidTiming;
 
-use super::{ApiQueryPort, Health, HttpFetch, QueryHandler, Replica, ReplicaEnd, health_routes, listen, routes};
-use super::{own_image, ticks};
+use super::{
+    ApiQueryPort, Health, HttpFetch, QueryHandler, Replica, ReplicaEnd, health_routes, listen, own_image, routes, ticks,
+};
 use crate::client::{Access, AccessOptions, ClientError, Failover, api};
 use crate::controller::{KubeRecords, KubeWatches, Ports};
 use crate::execute::{KubeCalls, KubeFenced, KubeReports};
-use crate::leader::{ClientSource, ElectionError, KubernetesLease};
+use crate::leader::{ClientSource, KubernetesLease};
 use crate::notify::{EventPoster, receivers};
 use crate::observe::{KubeReader, Observer, expected};
 use crate::ports::{Observe as _, Wanted};
@@ -49,7 +51,7 @@ pub enum ServeError {
     },
     /// The leader election settings are invalid.
     #[error(transparent)]
-    Election(#[from] ElectionError),
+    Election(#[from] InvalidTiming),
     /// The listen address cannot be bound.
     #[error("cannot listen on {address}: {error}")]
     Listen {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
-use maint_core::election::{Lost, Term};
+use maint_core::election::{InvalidTiming, Lost, Term};
 use maint_core::plan::{self, LeaderPlacement};
 use maint_core::state;
 use maint_core::state::receivers::ReceiverKeys;
@@ -21,7 +21,7 @@ use crate::controller::{
     ReportContext, Reporter, Sinks, StateWriter, Watches,
 };
 use crate::execute::{Fenced, Reports};
-use crate::leader::{Candidacy, ElectionError, Leadership, LeaseGuard, LeaseStore, Release, start_election};
+use crate::leader::{Candidacy, Leadership, LeaseGuard, LeaseStore, Release, start_election};
 use crate::metrics::Metrics;
 use crate::notify::{Delivery, EventSink, Events, NotificationSender};
 use crate::ports::{Observe, Wanted};
@@ -91,7 +91,7 @@ where
 {
     /// Runs until the lease is lost or the replica is shut down.
     /// Fails if the leader election settings are invalid.
-    pub async fn run(self) -> Result<ReplicaEnd, ElectionError> {
+    pub async fn run(self) -> Result<ReplicaEnd, InvalidTiming> {
         let Self { env, settings, ports, lease, watches, reports, events, ticks, receivers, pod, node, health } = self;
         let (version, config_hash) = (env!("CARGO_PKG_VERSION"), settings.hash());
         tracing::info!(version, config_hash, mode = settings.mode.as_str(), pod, node, "starting");

@@ -8,11 +8,12 @@ use futures_util::future::BoxFuture;
 use jiff::Timestamp;
 use maint_core::api::record::OutboxEntry;
 use maint_core::config::ReceiverKind;
+use maint_core::election::InvalidTiming;
 use maint_core::report::delivery::{Attempt, message_to_edit};
 use maint_core::text::{FNV_OFFSET, fnv1a};
 use maint_engine::controller::{RebootRequests, Records};
 use maint_engine::execute::Fenced;
-use maint_engine::leader::{ElectionError, LeaseStore};
+use maint_engine::leader::LeaseStore;
 use maint_engine::notify::{Notification, NotificationSender, redacted};
 use maint_engine::ports::Observe;
 use maint_engine::runtime::{Env, TaskOwner};
@@ -157,7 +158,7 @@ fn run<O, F, R, L>(
     env: &Env,
     (name, node): (&'static str, Option<String>),
     connection: Connection<O, F, R, L>,
-) -> JoinHandle<Option<Result<ReplicaEnd, ElectionError>>>
+) -> JoinHandle<Option<Result<ReplicaEnd, InvalidTiming>>>
 where
     O: Observe + 'static,
     F: Fenced + 'static,

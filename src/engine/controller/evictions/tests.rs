@@ -19,11 +19,17 @@ struct Api {
     sent: Mutex<Vec<(String, u128, PodPresence)>>,
     started: Instant,
     now: Mutex<(usize, usize)>,
+    triggers: RequeueTriggers,
 }
 
 impl Api {
     fn new(clock: &Clock) -> Self {
-        Self { clock: clock.clone(), sent: Mutex::default(), started: clock.instant(), now: Mutex::default() }
+        let (started, triggers) = (clock.instant(), RequeueTriggers::default());
+        Self { clock: clock.clone(), sent: Mutex::default(), started, now: Mutex::default(), triggers }
+    }
+
+    fn context<'a>(&'a self, guard: &'a LeaseGuard, pods: &'a PodWatch) -> SendContext<'a, Self> {
+        SendContext { fenced: self, guard, clock: &self.clock, pods, max_parallel: IN_FLIGHT, triggers: &self.triggers }
     }
 
     fn millis(&self) -> u128 {
@@ -121,14 +127,7 @@ impl Watches for Script {
 fn eviction(name: &str, lane: &str) -> Eviction {
     let lane =
         if lane.is_empty() { EvictionQueue::Pod(name.to_owned()) } else { EvictionQueue::Budget(lane.to_owned()) };
-    Eviction {
-        namespace: "default".to_owned(),
-        name: name.to_owned(),
-        uid: name.to_owned(),
-        grace_seconds: None,
-        queue: lane,
-        basis: String::new(),
-    }
+    Eviction { name: name.to_owned(), uid: name.to_owned(), queue: lane, ..crate::testing::eviction() }
 }
 
 fn clock() -> Clock {
@@ -139,19 +138,12 @@ fn clock() -> Clock {
 async fn run_steps(steps: &[(u64, &[(&str, &str)])], watch: Option<Script>, seconds: u64) -> (Api, Evictions, u64) {
     let clock = clock();
     let api = Api::new(&clock);
-    let (evictions, triggers) = (Evictions::default(), RequeueTriggers::default());
+    let evictions = Evictions::default();
     let guard = LeaseGuard::for_test(&clock, Duration::from_secs(3600));
     let watch = watch.map(|script| Arc::new(script) as Arc<dyn Watches>);
     let pods = PodWatch::new(watch, "n1".to_owned());
     pods.set_enabled(true);
-    let context = SendContext {
-        fenced: &api,
-        guard: &guard,
-        clock: &clock,
-        pods: &pods,
-        max_parallel: IN_FLIGHT,
-        triggers: &triggers,
-    };
+    let context = api.context(&guard, &pods);
     let mut wakes = 0;
     let driver = async {
         for (millis, step) in steps {
@@ -163,7 +155,7 @@ async fn run_steps(steps: &[(u64, &[(&str, &str)])], watch: Option<Script>, seco
     };
     let counted = async {
         loop {
-            triggers.triggered().await;
+            api.triggers.triggered().await;
             wakes += 1;
         }
     };
@@ -272,17 +264,10 @@ async fn watch_is_checked_first_and_replaces_a_lost_response() {
 async fn waits_until_no_eviction_is_in_flight() {
     let clock = clock();
     let api = Api::new(&clock);
-    let (evictions, triggers) = (Evictions::default(), RequeueTriggers::default());
+    let evictions = Evictions::default();
     let guard = LeaseGuard::for_test(&clock, Duration::from_secs(3600));
     let pods = PodWatch::new(None, "n1".to_owned());
-    let context = SendContext {
-        fenced: &api,
-        guard: &guard,
-        clock: &clock,
-        pods: &pods,
-        max_parallel: IN_FLIGHT,
-        triggers: &triggers,
-    };
+    let context = api.context(&guard, &pods);
     evictions.submit(&[eviction("ok-3000", ""), eviction("full-1000", "")], clock.instant() + MAX_GATE_AGE, &clock);
     let waits = async {
         evictions.wait_until_idle().await;
@@ -303,17 +288,10 @@ async fn waits_until_no_eviction_is_in_flight() {
 async fn sends_and_records_nothing_without_the_lease() {
     let clock = clock();
     let api = Api::new(&clock);
-    let (evictions, triggers) = (Evictions::default(), RequeueTriggers::default());
+    let evictions = Evictions::default();
     let guard = LeaseGuard::for_test(&clock, Duration::from_secs(5));
     let pods = PodWatch::new(None, "n1".to_owned());
-    let context = SendContext {
-        fenced: &api,
-        guard: &guard,
-        clock: &clock,
-        pods: &pods,
-        max_parallel: IN_FLIGHT,
-        triggers: &triggers,
-    };
+    let context = api.context(&guard, &pods);
     clock.sleep(Duration::from_secs(6)).await;
     evictions.submit(&[eviction("ok-0", ""), eviction("ok-1", "")], clock.instant() + MAX_GATE_AGE, &clock);
     tokio::select! {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::*;
+use crate::testing::eviction;
 
 /// A Status as the API server writes it.
 fn status(code: u16, reason: &str, message: &str, details: Value) -> Reply {
@@ -130,14 +131,7 @@ fn classifies_other_responses_by_cause() {
 
 #[test]
 fn skips_a_pod_that_differs_from_the_plan() {
-    let eviction = Eviction {
-        namespace: "default".to_owned(),
-        name: "a".to_owned(),
-        uid: "u".to_owned(),
-        grace_seconds: None,
-        queue: maint_core::drain::EvictionQueue::Pod("u".to_owned()),
-        basis: String::new(),
-    };
+    let eviction = eviction();
     let pod = |uid: &str, node: &str| json!({"metadata": {"name": "a", "uid": uid}, "spec": {"nodeName": node}});
     let mut ending = pod("u", "n1");
     ending["metadata"]["deletionTimestamp"] = json!("2026-11-30T02:00:00Z");
@@ -165,14 +159,7 @@ fn skips_a_pod_that_differs_from_the_plan() {
 
 #[test]
 fn sends_the_configured_grace_period_with_the_uid() {
-    let eviction = |grace_seconds| Eviction {
-        namespace: "default".to_owned(),
-        name: "a".to_owned(),
-        uid: "u".to_owned(),
-        grace_seconds,
-        queue: maint_core::drain::EvictionQueue::Pod("u".to_owned()),
-        basis: String::new(),
-    };
+    let eviction = |grace_seconds| Eviction { grace_seconds, ..eviction() };
     assert_eq!(body(&eviction(None))["deleteOptions"], json!({"preconditions": {"uid": "u"}}));
     let expected = json!({"preconditions": {"uid": "u"}, "gracePeriodSeconds": 5});
     assert_eq!(body(&eviction(Some(5)))["deleteOptions"], expected);

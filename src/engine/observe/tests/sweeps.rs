@@ -7,14 +7,7 @@ async fn refreshes_facts_after_a_long_sweep() {
     let nodes: Vec<Value> =
         (0..1_200).map(|index| node(&format!("n{index}"), (index == 0).then_some("10.0.0.1"))).collect();
     let (env, _owner) = env();
-    let clock = env.clock.clone();
-    let fakes = FakeServers::default().with("10.0.0.1:6443", move |request| {
-        let (clock, reply) = (clock.clone(), healthy(request));
-        Box::pin(async move {
-            clock.sleep(Duration::from_millis(500)).await;
-            reply.await
-        })
-    });
+    let fakes = FakeServers::default().with("10.0.0.1:6443", crate::testing::slow(&env.clock, 500));
     let observer = observer(Script::default().with("nodes -", [page(&nodes, None)]), fakes, env.clock.clone());
     let facts = observer.observe(&wanted(&[SourceId::Matrix])).await;
     let read = [facts.matrix.at(), facts.api_servers.at(), facts.nodes.at()];

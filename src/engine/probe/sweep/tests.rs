@@ -1,14 +1,16 @@
 //! Tests sweeps against in-memory API servers and over a real socket.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use maint_core::matrix::ApiServer;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
 use crate::ports::Servers;
-use crate::testing::{FakeServers, Reply, Request, env, healthy, install_crypto, no_response, refused, reply, status};
+use crate::testing::{
+    FakeServers, Reply, Request, env, healthy, install_crypto, no_response, refused, reply, slow, status,
+};
 
 const CUT: &str =
     "error dialing backend: proxy error from 127.0.0.1:9999 while dialing 10.79.0.3:10250, code 502: 502 Bad Gateway";
@@ -32,6 +34,23 @@ async fn sweep(prober: &Prober, servers: &[ServerClient], nodes: &[&str]) -> Mat
         Observation::Known { value, .. } => value,
         other => panic!("{other:?}"),
     }
+}
+
+/// Returns a slow server `a`, and the most requests that it has had in flight.
+fn counting(clock: &Clock, milliseconds: u64) -> (FakeServers, Arc<AtomicUsize>) {
+    let (now, most, respond) =
+        (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)), slow(clock, milliseconds));
+    let seen = Arc::clone(&most);
+    let fakes = FakeServers::default().with("a", move |request: &Request| {
+        let (now, seen, reply) = (Arc::clone(&now), Arc::clone(&seen), respond(request));
+        Box::pin(async move {
+            seen.fetch_max(now.fetch_add(1, Ordering::Relaxed) + 1, Ordering::Relaxed);
+            let response = reply.await;
+            now.fetch_sub(1, Ordering::Relaxed);
+            response
+        })
+    });
+    (fakes, most)
 }
 
 fn verdicts(matrix: &Matrix) -> Vec<CellVerdict> {
@@ -185,19 +204,8 @@ async fn allows_one_probe_per_cell_and_releases_it_on_cancel() {
 
 #[tokio::test(start_paused = true)]
 async fn concurrent_sweeps_probe_a_cell_in_turn() {
-    use std::sync::atomic::AtomicUsize;
     let (env, _owner) = env();
-    let (now, most) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
-    let (counted, seen, clock) = (Arc::clone(&now), Arc::clone(&most), env.clock.clone());
-    let fakes = FakeServers::default().with("a", move |request: &Request| {
-        let (counted, seen, clock, reply) = (Arc::clone(&counted), Arc::clone(&seen), clock.clone(), healthy(request));
-        Box::pin(async move {
-            seen.fetch_max(counted.fetch_add(1, Ordering::Relaxed) + 1, Ordering::Relaxed);
-            clock.sleep(Duration::from_millis(700)).await;
-            counted.fetch_sub(1, Ordering::Relaxed);
-            reply.await
-        })
-    });
+    let (fakes, most) = counting(&env.clock, 700);
     let prober = Prober::new(env.clock.clone());
     let (servers, nodes) = ([server(&fakes, "a")], names(&["c"]));
     let one = || prober.sweep(&servers, &nodes, None, 0);
@@ -222,19 +230,8 @@ async fn a_server_lost_during_the_sweep_is_reported_as_down() {
 
 #[tokio::test(start_paused = true)]
 async fn limits_concurrent_probes_per_server() {
-    use std::sync::atomic::AtomicUsize;
     let (env, _owner) = env();
-    let (now, most) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
-    let (counted, seen, clock) = (Arc::clone(&now), Arc::clone(&most), env.clock.clone());
-    let fakes = FakeServers::default().with("a", move |request: &Request| {
-        let (counted, seen, clock, reply) = (Arc::clone(&counted), Arc::clone(&seen), clock.clone(), healthy(request));
-        Box::pin(async move {
-            seen.fetch_max(counted.fetch_add(1, Ordering::Relaxed) + 1, Ordering::Relaxed);
-            clock.sleep(Duration::from_millis(5)).await;
-            counted.fetch_sub(1, Ordering::Relaxed);
-            reply.await
-        })
-    });
+    let (fakes, most) = counting(&env.clock, 5);
     let nodes: Vec<String> = (0..1_000).map(|index| format!("node-{index:04}")).collect();
     let columns: Vec<&str> = nodes.iter().map(String::as_str).collect();
     let matrix = sweep(&Prober::new(env.clock.clone()), &[server(&fakes, "a")], &columns).await;
@@ -270,14 +267,7 @@ async fn a_long_row_continues_until_its_time_budget_ends() {
     // Nodes, milliseconds per request, reachable cells, total seconds.
     for (count, milliseconds, green, seconds) in [(5_000, 250, 5_000, 208), (1_000, 3_500, 216, 126)] {
         let (env, _owner) = env();
-        let clock = env.clock.clone();
-        let fakes = FakeServers::default().with("a", move |request: &Request| {
-            let (clock, reply) = (clock.clone(), healthy(request));
-            Box::pin(async move {
-                clock.sleep(Duration::from_millis(milliseconds)).await;
-                reply.await
-            })
-        });
+        let fakes = FakeServers::default().with("a", slow(&env.clock, milliseconds));
         let nodes: Vec<String> = (0..count).map(|index| format!("n{index}")).collect();
         let prober = Prober::new(env.clock.clone());
         let swept = prober.sweep(&[server(&fakes, "a")], &nodes, None, 0).await;
