@@ -77,11 +77,7 @@ async fn reset(by: String, common: &Common) -> anyhow::Result<Exit> {
     let reset = json!(Reset::new(&facts, settings, by, now));
     let written = session.requests.set_control(names::CONTROL_BREAKER_RESET_KEY, Some(&reset)).await;
     written.map_err(|error| explain(error, Permission::HALT))?;
-    match common.output {
-        Output::Text => terminal::stdout(&format!("the breaker was {was}; earlier runs no longer count\n"))?,
-        Output::Json => terminal::json(&json!({
-            "apiVersion": names::OUTPUT_API_VERSION, "kind": "BreakerReset", "was": was, "reset": reset,
-        }))?,
-    }
+    let fields = json!({"was": was, "reset": reset});
+    common.print_result(&format!("the breaker was {was}; earlier runs no longer count\n"), "BreakerReset", fields)?;
     Ok(Exit::Success)
 }

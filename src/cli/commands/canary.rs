@@ -52,12 +52,8 @@ impl Canary {
             fs::write(path, serde_json::to_vec(&result)?)
                 .with_context(|| format!("cannot write {}", path.display()))?;
         }
-        match common.output {
-            Output::Text => terminal::stdout(&format!("{}: {result}\n", if passed { "PASSED" } else { "FAILED" }))?,
-            Output::Json => terminal::json(&json!({
-                "apiVersion": names::OUTPUT_API_VERSION, "kind": "CanaryResult", "passed": passed, "result": result,
-            }))?,
-        }
+        let text = format!("{}: {result}\n", if passed { "PASSED" } else { "FAILED" });
+        common.print_result(&text, "CanaryResult", json!({"passed": passed, "result": result}))?;
         Ok(if passed { Exit::Success } else { Exit::Blocked })
     }
 }

@@ -56,14 +56,11 @@ impl Halt {
         };
         let runs = records.as_deref().unwrap_or_default();
         let effects = confirmation.as_ref().map(|result| describe_effects(runs, result, &session.settings.namespace));
-        match common.output {
-            Output::Text => terminal::stdout(&(describe_halt(&halt) + &effects.unwrap_or_default()))?,
-            Output::Json => terminal::json(&json!({
-                "apiVersion": names::OUTPUT_API_VERSION, "kind": "Halt", "halt": halt,
-                "waits": runs.iter().map(name_and_phase).collect::<Vec<_>>(),
-                "confirmed": confirmation == Some(Ok(())), "message": effects,
-            }))?,
-        }
+        let fields = json!({
+            "halt": halt, "waits": runs.iter().map(name_and_phase).collect::<Vec<_>>(),
+            "confirmed": confirmation == Some(Ok(())), "message": effects,
+        });
+        common.print_result(&(describe_halt(&halt) + &effects.unwrap_or_default()), "Halt", fields)?;
         if let Err(error) = records {
             terminal::stderr(&format!("not confirmed: cannot list the affected runs: {error}\n"))?;
         }
@@ -91,12 +88,7 @@ pub async fn unhalt(who: &Requester, common: &Common) -> anyhow::Result<Exit> {
         Some(Restriction::Unreadable { .. }) => (None, "resumed; removed an unreadable halt\n".to_owned()),
         None => (None, "resumed; the previous halt state could not be read\n".to_owned()),
     };
-    match common.output {
-        Output::Text => terminal::stdout(&text)?,
-        Output::Json => terminal::json(&json!({
-            "apiVersion": names::OUTPUT_API_VERSION, "kind": "Halt", "halt": null, "was": was,
-        }))?,
-    }
+    common.print_result(&text, "Halt", json!({"halt": null, "was": was}))?;
     Ok(Exit::Success)
 }
 

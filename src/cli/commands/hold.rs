@@ -53,13 +53,11 @@ impl Hold {
             terminal::stderr(&terminal::line(&format!("replaced the hold set by {}: {}", old.by, old.reason)))?;
         }
         let records = session.active_of(&self.node).await;
-        match common.output {
-            Output::Text => terminal::stdout(&describe_hold(&self.node, &hold, records.as_deref().ok()))?,
-            Output::Json => terminal::json(&json!({
-                "apiVersion": names::OUTPUT_API_VERSION, "kind": "Hold", "node": self.node, "hold": hold,
-                "waits": records.as_deref().unwrap_or_default().iter().map(name_and_phase).collect::<Vec<_>>(),
-            }))?,
-        }
+        let fields = json!({
+            "node": self.node, "hold": hold,
+            "waits": records.as_deref().unwrap_or_default().iter().map(name_and_phase).collect::<Vec<_>>(),
+        });
+        common.print_result(&describe_hold(&self.node, &hold, records.as_deref().ok()), "Hold", fields)?;
         if let Err(error) = records {
             terminal::stderr(&format!("on hold, but cannot list the affected runs: {error}\n"))?;
         }
@@ -84,12 +82,7 @@ impl Release {
             }
             Restriction::Unreadable { .. } => (None, format!("released {name}; removed an unreadable hold\n")),
         };
-        match common.output {
-            Output::Text => terminal::stdout(&text)?,
-            Output::Json => terminal::json(&json!({
-                "apiVersion": names::OUTPUT_API_VERSION, "kind": "Hold", "node": name, "hold": null, "was": was,
-            }))?,
-        }
+        common.print_result(&text, "Hold", json!({"node": name, "hold": null, "was": was}))?;
         if node.is_cordoned() {
             terminal::stderr(&format!("{name} is still cordoned; `maint status` shows who cordoned it\n"))?;
         }

@@ -134,14 +134,11 @@ impl Release {
         })?;
         let after = display_value(lock.after.as_deref());
         let text = format!("{} of {}\n  before: {before}\n  after:  {after}\n", lock.key, location.object());
-        match common.output {
-            Output::Text => terminal::stdout(&text)?,
-            Output::Json => terminal::json(&json!({
-                "apiVersion": names::OUTPUT_API_VERSION, "kind": "LockRelease", "namespace": lock.namespace,
-                "daemonSet": lock.name, "annotation": lock.key, "removed": removed,
-                "before": lock.before, "after": lock.after,
-            }))?,
-        }
+        let fields = json!({
+            "namespace": lock.namespace, "daemonSet": lock.name, "annotation": lock.key, "removed": removed,
+            "before": lock.before, "after": lock.after,
+        });
+        common.print_result(&text, "LockRelease", fields)?;
         Ok(Exit::Success)
     }
 
