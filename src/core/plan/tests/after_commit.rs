@@ -8,12 +8,7 @@ use super::world::Scene;
 use crate::api::Phase::{Held, Returning, Settling, Uncordoning, Verifying};
 use crate::api::SourceId;
 
-const POD: &str =
-    "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer";
-const UP_TO_ACTION: &str = "add-finalizer cordon evict create-action-pod";
 const UNCORDONED: &str = "add-finalizer cordon evict create-action-pod uncordon";
-const HELD: &str = "started:info held:critical";
-const WARNED: &str = "started:info finished:warning";
 
 /// Installs Longhorn. With `rebuilt`, `pvc-a` is degraded and its replica on the target is rebuilt to that percentage.
 fn longhorn(scene: &mut Scene, rebuilt: Option<i64>) {
@@ -41,10 +36,6 @@ pub(super) fn not_ready(sim: &mut Simulation) {
 
 fn ready(sim: &mut Simulation) {
     sim.scene.set_ready(super::world::TARGET, true);
-}
-
-fn flap(sim: &mut Simulation) {
-    no_dns(sim);
 }
 
 #[rustfmt::skip]
@@ -91,7 +82,7 @@ const SETTLE: &[Row] = &[
     Row { name: "settles while held: verified again, without a cordon warning", spec: reboot, setup: healthy, events: &[(Settling, 0, rebuilt::<10>), (Held, 3, storage_healthy)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: "started:info held:critical finished:info", text: " and verified" },
     Row { name: "progress moves the deadline", spec: reboot, setup: healthy, events: &[(Settling, 0, rebuilt::<10>), (Settling, 9, rebuilt::<40>), (Settling, 9, rebuilt::<70>), (Settling, 9, rebuilt::<90>), (Settling, 9, storage_healthy)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: "started:info finished:info", text: " and verified" },
     Row { name: "a restarted rebuild is not progress", spec: reboot, setup: healthy, events: &[(Settling, 0, rebuilt::<40>), (Settling, 5, rebuilt::<10>), (Settling, 4, rebuilt::<30>)], end: "Held NotSettled", effects: UNCORDONED, node: "schedulable", messages: HELD, text: "longhorn-volumes (LonghornVolumeRebuilding)" },
-    Row { name: "flapping is not progress", spec: reboot, setup: healthy, events: &[(Settling, 0, rebuilt::<10>), (Settling, 3, flap), (Settling, 3, reads_recover), (Settling, 3, flap), (Settling, 1, reads_recover)], end: "Held NotSettled", effects: UNCORDONED, node: "schedulable", messages: HELD, text: "longhorn-volumes (LonghornVolumeRebuilding)" },
+    Row { name: "flapping is not progress", spec: reboot, setup: healthy, events: &[(Settling, 0, rebuilt::<10>), (Settling, 3, no_dns), (Settling, 3, reads_recover), (Settling, 3, no_dns), (Settling, 1, reads_recover)], end: "Held NotSettled", effects: UNCORDONED, node: "schedulable", messages: HELD, text: "longhorn-volumes (LonghornVolumeRebuilding)" },
     Row { name: "accepted unsettled", spec: reboot, setup: healthy, events: &[(Settling, 0, rebuilt::<10>), (Held, 1, resume_accept)], end: "Succeeded AcceptedUnproven", effects: "add-finalizer cordon evict create-action-pod uncordon delete-action-pod remove-finalizer", node: "schedulable", messages: "started:info held:critical finished:warning", text: "anna accepted the run before the cluster settled" },
     Row { name: "resumed unsettled: held again", spec: reboot, setup: healthy, events: &[(Settling, 0, rebuilt::<10>), (Held, 1, resume)], end: "Held NotSettled", effects: UNCORDONED, node: "schedulable", messages: "started:info held:critical held:critical", text: "longhorn-volumes" },
     Row { name: "another node fails while settling", spec: reboot, setup: healthy, events: &[(Settling, 0, other_down)], end: "Held NotSettled", effects: UNCORDONED, node: "schedulable", messages: "started:info incident:critical held:critical", text: "nodes-ready (NodeNotReady)" },

@@ -9,17 +9,10 @@ use crate::api::Phase::{Acting, BackingOut, Cordoning, Draining, Pending, Return
 use crate::api::SourceId;
 use crate::api::record::{MaintenanceSpec, Override};
 
-const ROLLED_BACK: &str = "add-finalizer cordon evict uncordon remove-finalizer";
 const ROLLED_BACK_BEFORE_DRAIN: &str = "add-finalizer cordon uncordon remove-finalizer";
-const CORDON_KEPT: &str = "add-finalizer cordon evict drop-owner remove-finalizer";
-const BACKED_OUT: &str = "started:info backed-out:warning";
 
 fn quick_pods(sim: &mut Simulation) {
     sim.scene.cluster.pods = Pods::GoAtOnce;
-}
-
-fn dns_back(sim: &mut Simulation) {
-    reads_recover(sim);
 }
 
 fn no_writes(sim: &mut Simulation) {
@@ -73,7 +66,7 @@ fn pods_return(sim: &mut Simulation) {
 const GATES: &[Row] = &[
     Row { name: "a gate is unknown at hand-over: waits, then rolls back", spec: reboot, setup: healthy, events: &[(Draining, 0, no_dns)], end: "Failed HandoverTimeout", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "was not maintained (HandoverTimeout)\nAction needed\n- gates did not pass within 1m: coredns-replicas \
          (ObservationFailed): cannot read endpoint-slices (timeout): 5 s" },
-    Row { name: "a gate passes again in time", spec: reboot, setup: healthy, events: &[(Draining, 0, no_dns), (Acting, 3, dns_back)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: "started:info finished:info", text: " and verified" },
+    Row { name: "a gate passes again in time", spec: reboot, setup: healthy, events: &[(Draining, 0, no_dns), (Acting, 3, reads_recover)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: "started:info finished:info", text: " and verified" },
     Row { name: "a foreign lock is not a node failure: waits", spec: reboot, setup: pods_stay, events: &[(Draining, 1, foreign_lock)], end: "Failed HandoverTimeout", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "exclusive (KuredLockHeld): node worker3 holds kured's lock" },
     Row { name: "a foreign lock is released in time", spec: reboot, setup: healthy, events: &[(Cordoning, 2, foreign_lock), (Cordoning, 3, no_lock)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: "started:info finished:info", text: " and verified" },
     Row { name: "another node fails while draining", spec: reboot, setup: pods_stay, events: &[(Draining, 1, other_down)], end: "Failed OtherNodeUnavailable", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "worker3" },

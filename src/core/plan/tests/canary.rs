@@ -102,7 +102,6 @@ const ONCE: &str = then!(" create-canary delete-canary");
 const SECOND_PASSES: &str =
     then!(" create-canary delete-canary create-canary uncordon delete-canary mark-proven remove-finalizer");
 const OURS: &str = "cordoned by maint, owned";
-const HELD: &str = "started:info held:critical";
 const HEALED: &str = "started:info held:critical finished:info";
 
 /// Also run with a crash at every step.

@@ -4,14 +4,6 @@ use super::simulation::Simulation;
 use super::table::*;
 use crate::api::Phase::{Acting, BackingOut, Cordoning, Draining, Held, Pending, Returning, Settling, Verifying};
 
-const ROLLED_BACK: &str = "add-finalizer cordon evict uncordon remove-finalizer";
-const CORDON_KEPT: &str = "add-finalizer cordon evict drop-owner remove-finalizer";
-const POD: &str =
-    "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer";
-const UP_TO_ACTION: &str = "add-finalizer cordon evict create-action-pod";
-const BACKED_OUT: &str = "started:info backed-out:warning";
-const WARNED: &str = "started:info finished:warning";
-
 #[rustfmt::skip]
 const HALT: &[Row] = &[
     Row { name: "before it starts", spec: reboot, setup: healthy, events: &[(Pending, 0, halt)], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "control (Halted): anna halted maint" },

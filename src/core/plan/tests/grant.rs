@@ -13,13 +13,8 @@ use crate::api::SourceId;
 use crate::api::record::MaintenanceSpec;
 
 const SUCCEEDED: &str = "add-finalizer cordon evict uncordon mark-proven remove-finalizer";
-const ROLLED_BACK: &str = "add-finalizer cordon evict uncordon remove-finalizer";
 const CLOSED: &str = "add-finalizer cordon evict take-kured-lock uncordon release-kured-lock remove-finalizer";
 const WITH_LOCK: &str = "add-finalizer take-kured-lock cordon evict create-action-pod uncordon mark-proven delete-action-pod release-kured-lock remove-finalizer";
-const FINISHED: &str = "started:info finished:info";
-const WARNED: &str = "started:info finished:warning";
-const HELD: &str = "started:info held:critical";
-const BACKED_OUT: &str = "started:info backed-out:warning";
 
 // --- clusters ---
 

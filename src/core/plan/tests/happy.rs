@@ -7,11 +7,8 @@ use crate::api::Phase;
 use crate::facts::Observation;
 use crate::matrix::Probe;
 
-const POD: &str =
-    "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer";
 const EXTERNAL: &str = "add-finalizer cordon evict uncordon mark-proven remove-finalizer";
 const RESTART: &str = "add-finalizer cordon create-action-pod uncordon mark-proven delete-action-pod remove-finalizer";
-const FINISHED: &str = "started:info finished:info";
 
 #[rustfmt::skip]
 pub(super) const ROWS: &[Row] = &[

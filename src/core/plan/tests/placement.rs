@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::simulation::{Simulation, spec};
-use super::table::{Row, check, halt, healthy, new_leader, pods_stay, reboot};
+use super::table::{BACKED_OUT, FINISHED, POD, ROLLED_BACK, Row, check, halt, healthy, new_leader, pods_stay, reboot};
 use super::world::{Pods, Scene, TARGET, later};
 use crate::api::Phase::{Acting, Draining, Returning, Verifying};
 use crate::api::record::{Maintenance, MaintenanceStatus};
@@ -201,12 +201,6 @@ fn takes_over(sim: &mut Simulation) {
     new_leader(sim);
     on_the_target(&mut sim.scene);
 }
-
-const ROLLED_BACK: &str = "add-finalizer cordon evict uncordon remove-finalizer";
-const POD: &str =
-    "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer";
-const BACKED_OUT: &str = "started:info backed-out:warning";
-const FINISHED: &str = "started:info finished:info";
 
 #[rustfmt::skip]
 const ROWS: &[Row] = &[

@@ -51,7 +51,6 @@ fn queried_long_ago(scene: &mut Scene) {
 
 const WITH_SENTINEL: &str =
     "add-finalizer cordon evict create-sentinel uncordon mark-proven delete-sentinel-pod remove-finalizer";
-const FINISHED: &str = "started:info finished:info";
 const WITHDRAWN: &str = "Cancelled WishWithdrawn";
 
 #[rustfmt::skip]

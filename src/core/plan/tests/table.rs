@@ -7,6 +7,17 @@ use super::world::{Pods, Scene, TARGET, later};
 use crate::api::record::MaintenanceSpec;
 use crate::api::{Phase, SourceId, names};
 
+pub(super) const POD: &str =
+    "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer";
+pub(super) const UP_TO_ACTION: &str = "add-finalizer cordon evict create-action-pod";
+pub(super) const ROLLED_BACK: &str = "add-finalizer cordon evict uncordon remove-finalizer";
+pub(super) const CORDON_KEPT: &str = "add-finalizer cordon evict drop-owner remove-finalizer";
+
+pub(super) const FINISHED: &str = "started:info finished:info";
+pub(super) const WARNED: &str = "started:info finished:warning";
+pub(super) const HELD: &str = "started:info held:critical";
+pub(super) const BACKED_OUT: &str = "started:info backed-out:warning";
+
 /// An event that fires after this many steps in this phase.
 pub(super) type Event = (Phase, usize, fn(&mut Simulation));
 
