@@ -276,18 +276,7 @@ fn check_preconditions<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) ->
         run.back_out(Outcome::ActionNotStarted, Phase::Failed, why);
         return None;
     }
-    let node = match run.target() {
-        Target::Found(node) => node,
-        Target::Gone => {
-            run.back_out(Outcome::NodeReplaced, Phase::Failed, "the Node object was deleted or replaced");
-            return None;
-        }
-        Target::Unknown => {
-            // Write nothing while the node's state is unknown. Deadlines are not paused.
-            run.requeue_in(FAST_POLL_SECONDS);
-            return None;
-        }
-    };
+    let node = run.require_node()?;
     if kured_commit::commit_if_rebooted(run, node) {
         return None;
     }

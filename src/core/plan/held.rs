@@ -14,11 +14,7 @@ pub(super) fn step(run: &mut Run<'_>) {
     if let Some(from) = run.status.held_from.clone() {
         return hooks::step_while_held(run, from);
     }
-    let node = match run.target() {
-        Target::Found(node) => node,
-        Target::Gone => return back_out_for_missing_node(run),
-        Target::Unknown => return run.requeue_in(FAST_POLL_SECONDS),
-    };
+    let Some(node) = run.require_node() else { return };
     if verify::update_owner_term(run, node) {
         return;
     }
@@ -158,11 +154,6 @@ pub(super) fn release_node(run: &mut Run<'_>, node: &Node, keep_cordon: bool) ->
     });
     run.requeue_in(FAST_POLL_SECONDS);
     true
-}
-
-/// After commit, a deleted or replaced node leaves nothing to verify.
-pub(super) fn back_out_for_missing_node(run: &mut Run<'_>) {
-    run.back_out(Outcome::NodeReplaced, Phase::Failed, "the Node object was deleted or replaced");
 }
 
 /// Enters Held if the verified node is on hold, or may be. Returns whether it did.

@@ -9,11 +9,7 @@ use crate::facts::{Node, PodPhase};
 use crate::mutant;
 
 pub(super) fn step(run: &mut Run<'_>) {
-    let node = match run.target() {
-        Target::Found(node) => node,
-        Target::Gone => return held::back_out_for_missing_node(run),
-        Target::Unknown => return run.requeue_in(FAST_POLL_SECONDS),
-    };
+    let Some(node) = run.require_node() else { return };
     if super::verify::update_owner_term(run, node) {
         return;
     }

@@ -6,7 +6,7 @@ use super::persist::{finding_of, record_of};
 use super::placement::LeaderPosition;
 use super::{Effect, FINALIZER, Step, StepInput, conditions, ownership};
 use crate::api::record::{FindingRecord, MaintenanceStatus};
-use crate::api::{Action, Finding, GateId, Moment, Phase, Reason, Status, Strategy, Time, Trigger, after};
+use crate::api::{Action, Finding, GateId, Moment, Outcome, Phase, Reason, Status, Strategy, Time, Trigger, after};
 use crate::config::{RunSettings, Scope};
 use crate::drain::DrainTriggers;
 use crate::facts::{Item, Listed, Node, Observation, Pod, Source};
@@ -174,6 +174,19 @@ impl<'a> Run<'a> {
             }
         }
         Target::Gone
+    }
+
+    /// The run's node. Backs out if it was deleted or replaced, and requeues if its state is unknown.
+    pub(super) fn require_node(&mut self) -> Option<&'a Node> {
+        match self.target() {
+            Target::Found(node) => return Some(node),
+            Target::Gone => {
+                self.back_out(Outcome::NodeReplaced, Phase::Failed, "the Node object was deleted or replaced");
+            }
+            // Write nothing while the node's state is unknown. Deadlines are not paused.
+            Target::Unknown => self.requeue_in(FAST_POLL_SECONDS),
+        }
+        None
     }
 
     /// The action pod of this run.

@@ -10,11 +10,7 @@ use crate::config::Severity;
 use crate::facts::Node;
 
 pub(super) fn uncordoning(run: &mut Run<'_>) {
-    let node = match run.target() {
-        Target::Found(node) => node,
-        Target::Gone => return held::back_out_for_missing_node(run),
-        Target::Unknown => return run.requeue_in(FAST_POLL_SECONDS),
-    };
+    let Some(node) = run.require_node() else { return };
     if restart_if_rebooted(run, node) || update_owner_term(run, node) {
         return;
     }
@@ -60,11 +56,7 @@ pub(super) fn note_cordon(run: &mut Run<'_>, node: &Node) {
 }
 
 pub(super) fn settling(run: &mut Run<'_>) {
-    let node = match run.target() {
-        Target::Found(node) => node,
-        Target::Gone => return held::back_out_for_missing_node(run),
-        Target::Unknown => return run.requeue_in(FAST_POLL_SECONDS),
-    };
+    let Some(node) = run.require_node() else { return };
     // A canary result is valid for one boot, and only Verifying starts a canary.
     if run.status.canary.is_some() && restart_if_rebooted(run, node) {
         return;

@@ -1,9 +1,8 @@
 //! The Verifying phase: the checks that must pass before the node is uncordoned, unless it is the only one.
 
 use super::before_commit::record_return;
-use super::held;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
-use super::{Effect, canary, incidents, settle};
+use super::{Effect, canary, held, incidents, settle};
 use crate::api::record::MatrixRecord;
 use crate::api::{Finding, GateId, Moment, Outcome, Owner, Phase, Reason, Strategy, Time, after};
 use crate::config::Severity;
@@ -14,11 +13,7 @@ use crate::matrix::Probe;
 use crate::mutant;
 
 pub(super) fn step(run: &mut Run<'_>) {
-    let node = match run.target() {
-        Target::Found(node) => node,
-        Target::Gone => return held::back_out_for_missing_node(run),
-        Target::Unknown => return run.requeue_in(FAST_POLL_SECONDS),
-    };
+    let Some(node) = run.require_node() else { return };
     if restart_if_rebooted(run, node) || update_owner_term(run, node) || uncordon_only_node(run, node) {
         return;
     }

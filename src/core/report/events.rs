@@ -151,10 +151,7 @@ pub fn blocking(record: &Maintenance, status: &MaintenanceStatus, now: Timestamp
         return Vec::new();
     };
     let count = 1 + now.duration_since(since).as_secs().max(0) / REPEAT_SECONDS;
-    let blocks = |finding: &&FindingRecord| {
-        [Status::Block, Status::Unknown].iter().any(|status| finding.status == status.as_str())
-    };
-    let content = status.findings.iter().filter(blocks).map(|finding| EventContent {
+    let content = status.findings.iter().filter(|finding| finding.blocks()).map(|finding| EventContent {
         reason: finding.reason.clone(),
         action: if finding.status == Status::Block.as_str() { "GateBlocks" } else { "GateIsUnknown" },
         warning: true,

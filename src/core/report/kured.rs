@@ -2,7 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::api::record::{KuredRecord, Maintenance, MaintenanceStatus};
+use crate::api::record::{FindingRecord, KuredRecord, Maintenance, MaintenanceStatus};
 use crate::api::{Action, Phase, Status};
 use crate::text::{duration, sanitize};
 
@@ -50,10 +50,7 @@ pub fn waits_for(record: &Maintenance) -> Option<Wait> {
         from.filter(|_| kured.period_seconds > 0).and_then(|from| from.checked_add(period).ok())
     };
     let wait = |key, text: String, until| Some(Wait { key, text, until });
-    let blocked = status
-        .findings
-        .iter()
-        .any(|finding| finding.status == Status::Block.as_str() || finding.status == Status::Unknown.as_str());
+    let blocked = status.findings.iter().any(FindingRecord::blocks);
     match phase {
         Phase::Acting if uses_kured(record) => {
             if kured.closing.is_some() {
