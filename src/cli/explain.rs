@@ -13,7 +13,7 @@ use maint_core::gates::{COMMON_REASONS, GATES, GateSpec, spec_of};
 use maint_core::plan::CANARY_REASONS;
 use serde_json::{Value, json};
 
-use super::{Common, Exit, Failure, Output, terminal};
+use super::{Common, Exit, Failure, terminal};
 
 /// Arguments of `explain`.
 #[derive(Debug, Args)]

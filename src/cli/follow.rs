@@ -16,7 +16,7 @@ use maint_engine::runtime::Instant;
 use super::cluster::{Session, is_before_commit};
 use super::interrupt::Interrupts;
 use super::terminal::Screen;
-use super::{Common, Exit, Output, terminal};
+use super::{Common, Exit, terminal};
 use crate::cli::output::{RunDocument, verdict};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

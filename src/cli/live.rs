@@ -1,14 +1,12 @@
 //! Read access to a live cluster.
 
-use maint_core::config::Settings;
 use maint_core::facts::Facts;
-use maint_core::snapshot::{ListPlan, SavedList};
 use maint_engine::client::ClientError;
 use maint_engine::observe::LiveObserver;
 use maint_engine::ports::{Observe, Wanted};
 use maint_engine::runtime::Clock;
 
-use super::{Common, terminal};
+use super::terminal;
 
 /// The name of the context in the text of [`Live::source`], if it has one.
 pub fn context_of(source: &str) -> Option<String> {

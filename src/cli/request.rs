@@ -20,7 +20,7 @@ use super::input::quoted;
 use super::live::ConnectError;
 use super::output::{self, Clock, Origin, PlanHeader, PlanReport};
 use super::terminal::Style;
-use super::{Common, Exit, Failure, Output, terminal, time};
+use super::{Common, Exit, Failure, terminal, time};
 
 /// The number of random characters at the end of a Maintenance name.
 const SUFFIX_LENGTH: usize = 5;

@@ -11,7 +11,7 @@ use maint_engine::client::install_crypto_provider;
 use maint_sim::faults::Family;
 use maint_sim::scenarios::Transport;
 
-use super::{Common, Exit, Failure, Output, terminal};
+use super::{Common, Exit, Failure};
 use workers::{Batch, BatchResults};
 
 /// Shown below `maint sim --help`.

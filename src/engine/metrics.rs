@@ -59,6 +59,7 @@ impl Default for Values {
 maint_core::api::names! {
     /// How a reconcile ended.
     ReconcileResult, "reconcile result", {
+        /// It completed.
         Success = "success",
         /// It must be repeated, although no request failed.
         Requeue = "requeue",

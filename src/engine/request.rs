@@ -14,7 +14,7 @@ use kube::core::Request;
 use maint_core::api::names::FIELD_MANAGER;
 use maint_core::api::record::{Maintenance, MaintenanceReport, OperatorCommand};
 use maint_core::api::{Acceptance, LastQuery, Unhalt, names};
-use maint_core::plan::{LockChange, SetLock};
+use maint_core::plan::SetLock;
 use serde_json::{Value, json};
 
 use crate::client::api::{self, patch_as, post_as};

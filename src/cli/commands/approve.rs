@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use maint_core::api::record::{Maintenance, OperatorCommand, WindowSpan};
-use maint_core::api::{Phase, Trigger, names};
+use maint_core::api::{Phase, Trigger};
 use maint_core::config::Mode;
 use maint_engine::request::Field;
 use serde::Serialize;
@@ -13,7 +13,7 @@ use serde_json::json;
 use super::operator::send;
 use crate::cli::cluster::{Requester, Session, conflict};
 use crate::cli::confirmation::await_leader;
-use crate::cli::{Common, Exit, Output, terminal};
+use crate::cli::{Common, Exit, terminal};
 
 /// Arguments of `approve`.
 #[derive(Debug, Args)]

@@ -8,7 +8,7 @@ use maint_core::text::count;
 use serde_json::json;
 
 use crate::cli::cluster::{Permission, Requester, Session, explain};
-use crate::cli::{Common, Exit, Failure, Output, terminal};
+use crate::cli::{Common, Exit, Failure, terminal};
 
 /// The subcommands of `breaker`.
 #[derive(Debug, Subcommand)]

@@ -7,13 +7,12 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::{Args, value_parser};
-use maint_core::api::names;
 use maint_core::config;
 use maint_engine::canary;
 use maint_engine::runtime::Clock;
 use serde_json::json;
 
-use crate::cli::{Common, Exit, Failure, Output, terminal};
+use crate::cli::{Common, Exit, Failure};
 
 const RESOLV_CONF: &str = "/etc/resolv.conf";
 

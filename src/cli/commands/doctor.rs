@@ -10,7 +10,7 @@ use crate::cli::health::Observed;
 use crate::cli::input::Input;
 use crate::cli::output::{self, DoctorReport};
 use crate::cli::time::machine_clock;
-use crate::cli::{Common, Exit, Output, terminal};
+use crate::cli::{Common, Exit};
 
 /// Shown below `maint doctor --help`.
 pub const HELP: &str = "\

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use clap::Args;
 use maint_core::api::record::Maintenance;
-use maint_core::api::{Halt as HaltDocument, Phase, SourceId, Unhalt, names};
+use maint_core::api::{Halt as HaltDocument, Phase, SourceId, Unhalt};
 use maint_core::facts::Restriction;
 use maint_core::jiff::Timestamp;
 use serde_json::json;
@@ -12,7 +12,7 @@ use serde_json::json;
 use crate::cli::cluster::{Permission, Requester, Session, explain, is_before_commit, name_and_phase};
 use crate::cli::confirmation::{MAY_STILL_ACT, Unconfirmed, await_leader, may_still_act};
 use crate::cli::time::Until;
-use crate::cli::{Common, Exit, Failure, Output, terminal};
+use crate::cli::{Common, Exit, Failure, terminal};
 
 /// Arguments of `halt`.
 #[derive(Debug, Args)]

@@ -3,7 +3,7 @@
 use clap::Args;
 
 use crate::cli::cluster::{Session, warn_skipped};
-use crate::cli::{Common, Exit, Output, output, terminal};
+use crate::cli::{Common, Exit, output};
 
 /// Arguments of `history`.
 #[derive(Debug, Args)]

@@ -4,14 +4,14 @@ use std::fmt::Write as _;
 
 use clap::Args;
 use maint_core::api::record::Maintenance;
-use maint_core::api::{Hold as HoldDocument, Phase, names};
+use maint_core::api::{Hold as HoldDocument, Phase};
 use maint_core::facts::Restriction;
 use maint_engine::execute::WriteError;
 use serde_json::json;
 
 use crate::cli::cluster::{Permission, Requester, Session, conflict, explain, is_before_commit, name_and_phase};
 use crate::cli::time::Until;
-use crate::cli::{Common, Exit, Failure, Output, terminal};
+use crate::cli::{Common, Exit, Failure, terminal};
 
 /// Arguments of `hold`.
 #[derive(Debug, Args)]

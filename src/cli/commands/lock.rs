@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use clap::{Args, Subcommand};
-use maint_core::api::{SourceId, names};
+use maint_core::api::SourceId;
 use maint_core::facts::{Facts, Item, Maintenance, Observation};
 use maint_core::kured::release::{Change, ReleaseError, ReleaseRequest, release};
 use maint_core::kured::{LockLocation, LockLocations, find_locks, inspect_lock};
@@ -16,7 +16,7 @@ use crate::cli::cluster::{Permission, Session, conflict, explain};
 use crate::cli::input::{Gathered, Input};
 use crate::cli::output::{self, LockReport};
 use crate::cli::time::machine_clock;
-use crate::cli::{Common, Exit, Failure, Output, terminal};
+use crate::cli::{Common, Exit, Failure};
 
 const SOURCES: [SourceId; 3] = [SourceId::Nodes, SourceId::DaemonSets, SourceId::Maintenances];
 

@@ -16,8 +16,7 @@ use maint_engine::runtime::Clock;
 use super::check::targets;
 use crate::cli::interrupt::Interrupts;
 use crate::cli::live::observe_when_ready;
-use crate::cli::output::matrix::{EarlierSweep, MatrixReport, MatrixVerdict, Sweeps, changes, text};
-use crate::cli::terminal::Glyphs;
+use crate::cli::output::matrix::{EarlierSweep, MatrixReport, Sweeps, changes, text};
 use crate::cli::{Common, Exit, Output, terminal, time};
 
 /// Shown below `maint matrix --help`.

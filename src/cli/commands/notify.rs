@@ -10,7 +10,7 @@ use serde_json::json;
 
 use crate::cli::cluster::{Permission, Requester, Session, explain};
 use crate::cli::time::parse_duration;
-use crate::cli::{Common, Exit, Failure, Output, output, terminal};
+use crate::cli::{Common, Exit, Failure, output, terminal};
 
 /// Shown below `maint notify test --help`.
 const HELP: &str = "\

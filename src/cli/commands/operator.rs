@@ -2,7 +2,7 @@
 
 use clap::Args;
 use maint_core::api::record::{Maintenance, OperatorCommand};
-use maint_core::api::{Action, Outcome, Phase, RequestCause, names};
+use maint_core::api::{Action, Outcome, Phase, RequestCause};
 use maint_core::plan::{can_abort, can_retry};
 use maint_core::text::{quoted, sanitize};
 use maint_engine::execute::WriteError;
@@ -13,7 +13,7 @@ use crate::cli::cluster::{Permission, Requester, Session, conflict, explain, is_
 use crate::cli::confirmation::{MAY_STILL_ACT, await_leader, may_still_act};
 use crate::cli::follow::{Watcher, conclude};
 use crate::cli::interrupt::Interrupts;
-use crate::cli::{Common, Exit, Output, terminal};
+use crate::cli::{Common, Exit, terminal};
 
 /// What follows a cancel that came after the commit.
 const CONTINUES: &str = "the action can no longer be prevented, and maint will verify and uncordon the node";

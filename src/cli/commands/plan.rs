@@ -14,7 +14,7 @@ use crate::cli::cluster::Session;
 use crate::cli::input::{Gathered, Input, quoted};
 use crate::cli::output::{self, PlanHeader, PlanOrderEntry, PlanOrderReport, PlanReport};
 use crate::cli::time::machine_clock;
-use crate::cli::{Common, Exit, Failure, Output, terminal, time};
+use crate::cli::{Common, Exit, Failure, time};
 
 /// Shown below `maint plan --help`.
 const HELP: &str = "\

@@ -16,7 +16,7 @@ use crate::cli::follow::{Watcher, conclude};
 use crate::cli::interrupt::Interrupts;
 use crate::cli::output::RunDocument;
 use crate::cli::request::{RequestArgs, create, load_target, open_and_validate};
-use crate::cli::{Common, Exit, Failure, Output, terminal};
+use crate::cli::{Common, Exit, Failure, terminal};
 
 /// Shown below `maint reboot --help`.
 const HELP: &str = "\

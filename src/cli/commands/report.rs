@@ -10,7 +10,7 @@ use maint_core::report::WindowVerdict;
 use crate::cli::cluster::{Permission, Requester, Session, conflict, explain, warn_skipped};
 use crate::cli::health::Observed;
 use crate::cli::output::{ReportDocument, problems, report_text};
-use crate::cli::{Common, Exit, Failure, Output, terminal};
+use crate::cli::{Common, Exit, Failure};
 
 const MAX_NAMES_IN_ERROR: usize = 10;
 

@@ -4,7 +4,7 @@ use clap::Args;
 
 use crate::cli::cluster::Session;
 use crate::cli::output::{RunDocument, details};
-use crate::cli::{Common, Exit, Output, terminal};
+use crate::cli::{Common, Exit};
 
 /// Arguments of `show`.
 #[derive(Debug, Args)]

@@ -5,7 +5,7 @@ use maint_engine::execute::WriteError;
 use crate::cli::cluster::{Permission, Session, explain};
 use crate::cli::health::Observed;
 use crate::cli::output::{StatusInput, StatusReport, status};
-use crate::cli::{Common, Exit, Output, terminal};
+use crate::cli::{Common, Exit};
 
 /// Runs the subcommand. The level of the health verdict is the exit code.
 /// Fails if the cluster is unreachable or maint's CRDs are not installed.

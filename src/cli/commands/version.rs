@@ -1,9 +1,8 @@
 //! `maint version`: prints the version of this binary. Needs no cluster.
 
-use maint_core::api::names;
 use serde_json::json;
 
-use crate::cli::{Common, Exit, Output, terminal};
+use crate::cli::{Common, Exit};
 
 /// Runs the subcommand.
 pub fn run(common: &Common) -> anyhow::Result<Exit> {

@@ -4,7 +4,7 @@ use clap::Args;
 use maint_core::jiff::Timestamp;
 
 use crate::cli::output::{self, Clock, WindowsReport};
-use crate::cli::{Common, Exit, Output, terminal, time};
+use crate::cli::{Common, Exit, time};
 
 /// Arguments of `windows`.
 #[derive(Debug, Args)]

@@ -1,7 +1,7 @@
 //! The output of `maint check`.
 
 use jiff::Timestamp;
-use maint_core::api::{Finding, GateId, Moment, SourceId, Strategy, Trigger, Verdict, names};
+use maint_core::api::{Finding, GateId, Moment, SourceId, Strategy, Trigger, Verdict};
 use maint_core::gates::GATES;
 use maint_core::report::FindingReport;
 use serde::Serialize;

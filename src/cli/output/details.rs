@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 use kube::core::ObjectMeta;
 use maint_core::api::record::{FindingRecord, Maintenance, MaintenanceSpec, MaintenanceStatus, OutboxEntry};
-use maint_core::api::{Lenient, NextStep, Phase, Status, Time, names};
+use maint_core::api::{Lenient, NextStep, Phase, Status, Time};
 use maint_core::report::findings;
 use maint_core::text::{duration, sanitize};
 use serde::Serialize;

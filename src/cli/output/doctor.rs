@@ -1,7 +1,7 @@
 //! The output of `maint doctor`.
 
 use jiff::Timestamp;
-use maint_core::api::{Evidence, Reason, Status, Verdict, names};
+use maint_core::api::{Evidence, Reason, Status, Verdict};
 use maint_core::doctor::{CheckResult, Family, FamilyId};
 use maint_core::text::{count, sanitize};
 use serde::Serialize;

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use maint_core::api::record::Maintenance;
-use maint_core::api::{Lenient, Phase, Time, names};
+use maint_core::api::{Lenient, Phase, Time};
 use maint_core::text::{duration, sanitize};
 use serde::Serialize;
 

@@ -1,7 +1,7 @@
 //! The output of `maint lock show`.
 
 use jiff::Timestamp;
-use maint_core::api::{Status, names};
+use maint_core::api::Status;
 use maint_core::kured::lock::{Format, MANUAL};
 use maint_core::kured::{Holder, LockLocation, ObservedLock};
 use maint_core::text::sanitize;

@@ -8,7 +8,6 @@ mod text;
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use maint_core::api::names;
 use maint_core::facts::{Listed, Node, NodeReadiness, Observation};
 use maint_core::matrix::diagnosis::{Context, Diagnosis, Problem, Shape, diagnose};
 use maint_core::matrix::history::path_histories;

@@ -6,7 +6,7 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
-use maint_core::api::{Evidence, Moment, Status, Verdict, names};
+use maint_core::api::{Moment, Status, Verdict};
 use maint_core::post_check::{CheckEntry, PostCheck, ids};
 use maint_core::text::{duration, sanitize};
 use serde::Serialize;

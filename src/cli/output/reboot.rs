@@ -1,7 +1,7 @@
 //! The result of `maint reboot` for several nodes or with `--tonight`.
 
 use jiff::Timestamp;
-use maint_core::api::{Action, Status, Verdict, names};
+use maint_core::api::{Action, Status, Verdict};
 use maint_core::preview::StartTime;
 use maint_core::text::{count, sanitize};
 use serde::Serialize;

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use kube::core::ObjectMeta;
+use maint_core::api::Status;
 use maint_core::api::record::{MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus};
-use maint_core::api::{Status, names};
 use maint_core::health::Health;
 use maint_core::report::WindowVerdict;
 use maint_core::text::{duration, sanitize};

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use jiff::civil::Date;
-use maint_core::api::{Status, names};
+use maint_core::api::Status;
 use maint_core::config::{Mode, Settings, Zone};
 use maint_core::text::duration;
 use maint_core::windows::{

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use crate::api::record::{ConditionRecord, MaintenanceStatus};
-use crate::api::{GateId, Outcome, Phase, Status, Strategy, Time};
+use crate::api::{GateId, Outcome, Phase, Strategy, Time};
 
 /// Sets every condition that maint owns. A transition time changes only with the condition's status.
 pub(super) fn update(status: &mut MaintenanceStatus, now: Timestamp) {

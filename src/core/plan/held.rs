@@ -3,7 +3,7 @@
 //! A `NotSettled` run has no cordon and only keeps its place in the queue. Its messages state that.
 
 use super::before_commit::record_return;
-use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
+use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use super::{Effect, NodeCleanup, canary, failure, hooks, labels, returning, settle, verify};
 use crate::api::{Action, Moment, Outcome, Phase};
 use crate::config::{Severity, WhenHealed};

@@ -1,8 +1,8 @@
 //! The Returning phase: waits for the node to go down and come back. Only a new boot ID confirms a reboot.
 
 use super::before_commit::record_return;
-use super::run::{ActionPod, FAST_POLL_SECONDS, Run, Target};
-use super::{failure, held, kured_commit};
+use super::run::{ActionPod, FAST_POLL_SECONDS, Run};
+use super::{failure, kured_commit};
 use crate::api::{Action, Outcome, Phase};
 use crate::config::Severity;
 use crate::facts::{Node, PodPhase};

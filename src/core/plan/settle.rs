@@ -2,7 +2,7 @@
 
 use super::before_commit::record_return;
 use super::ownership::is_verified;
-use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
+use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use super::verify::{all_pass, restart_if_rebooted, update_owner_term};
 use super::{Effect, held, hooks};
 use crate::api::{Finding, GateId, Moment, Outcome, Phase, Time, after};

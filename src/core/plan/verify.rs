@@ -1,7 +1,7 @@
 //! The Verifying phase: the checks that must pass before the node is uncordoned, unless it is the only one.
 
 use super::before_commit::record_return;
-use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
+use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use super::{Effect, canary, held, incidents, settle};
 use crate::api::record::MatrixRecord;
 use crate::api::{Finding, GateId, Moment, Outcome, Owner, Phase, Reason, Strategy, Time, after};

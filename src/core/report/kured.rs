@@ -3,7 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 
 use crate::api::record::{FindingRecord, KuredRecord, Maintenance, MaintenanceStatus};
-use crate::api::{Action, Phase, Status};
+use crate::api::{Action, Phase};
 use crate::text::{duration, sanitize};
 
 /// What a run waits for from kured.

@@ -4,7 +4,6 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use maint_core::api::record::MaintenanceSpec;
-use maint_core::drain::EvictionQueue;
 use maint_core::plan::{LockChange, SetLock};
 
 use super::*;

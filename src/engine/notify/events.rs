@@ -114,7 +114,6 @@ mod tests {
     use std::sync::Mutex;
 
     use http::Method;
-    use maint_core::report::events::Subject;
 
     use super::*;
     use crate::testing::{client, env, json, note, status};

@@ -9,7 +9,7 @@ use maint_core::facts::{ConfigMap, EndpointSlice, FailureKind, Listed, Observati
 use maint_core::installation::Traces;
 
 use super::list::read_page;
-use crate::ports::{PageRequest, ReadError, Reader};
+use crate::ports::{PageRequest, Reader};
 use crate::runtime::Clock;
 
 /// The timeout of each list.

@@ -4,8 +4,7 @@ use maint_core::api::record::{Maintenance, MaintenanceSpec};
 use maint_core::facts::Node;
 use maint_core::preview::{ActionChoice, StartTime};
 
-use crate::cli::output::{self, RebootReport, RebootResult, RebootRow};
-use crate::cli::{Common, Output, terminal};
+use crate::cli::output::{RebootResult, RebootRow};
 
 /// A node to reboot.
 pub(super) struct Target {

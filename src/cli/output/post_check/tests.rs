@@ -1,6 +1,6 @@
 //! Tests for the text and Markdown output of a post-check.
 
-use maint_core::api::Reason;
+use maint_core::api::{Evidence, Reason};
 
 use super::super::Clock;
 use super::*;
