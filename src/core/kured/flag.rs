@@ -202,6 +202,11 @@ impl Flag {
         format!("KURED_{}", self.as_str().to_uppercase().replace('-', "_"))
     }
 
+    /// The flag that an environment variable is named after.
+    pub(super) fn of_variable(name: &str) -> Option<Self> {
+        name.strip_prefix("KURED_")?.to_lowercase().replace('_', "-").parse().ok()
+    }
+
     /// Describes where to set the flag, such as `--period (chart: configuration.period)`.
     pub fn describe(self) -> String {
         match self.spec().helm {

@@ -55,6 +55,7 @@ pub struct Flags {
     pub version: Result<Version, UnknownVersion>,
     /// Arguments that prevent kured from starting, and problems that make all flags unknown.
     pub general_problems: Vec<FlagProblem>,
+    /// The flags that are set.
     values: BTreeMap<Flag, (Result<Value, FlagProblem>, Origin)>,
 }
 
@@ -86,9 +87,10 @@ impl Flags {
             ));
         }
         let line = parse_command_line(&command, version.as_ref().ok(), &mut problems);
-        let values = Flag::ALL
-            .iter()
-            .map(|flag| (*flag, value_of(*flag, line.get(flag), &command, version.as_ref().ok().copied())))
+        let variables = command.variables.iter().filter_map(|(name, _)| Flag::of_variable(name));
+        let named = line.keys().copied().chain(variables);
+        let values = named
+            .filter_map(|flag| Some((flag, value_of(flag, line.get(&flag), &command, version.as_ref().ok().copied())?)))
             .collect();
         Self { version, general_problems: problems, values }
     }
@@ -154,16 +156,15 @@ impl Flags {
 
     /// Formats the flag's value in kured's syntax.
     pub fn format_value(&self, flag: Flag) -> String {
-        match self.values.get(&flag) {
-            Some((Ok(Value::Bool(on)), _)) => on.to_string(),
-            Some((Ok(Value::Int(number)), _)) => number.to_string(),
-            Some((Ok(Value::Duration(nanoseconds)), _)) => duration::format(*nanoseconds),
-            Some((Ok(Value::Text(text)), _)) if text.is_empty() => "empty".to_owned(),
-            Some((Ok(Value::Text(text)), _)) => text.clone(),
-            Some((Ok(Value::List(list)), _)) => list.join(","),
-            Some((Err(error), _)) if error.value.is_empty() => "unknown".to_owned(),
-            Some((Err(error), _)) => error.value.clone(),
-            None => "unknown".to_owned(),
+        match self.given_or_default(flag) {
+            Ok(Value::Bool(on)) => on.to_string(),
+            Ok(Value::Int(number)) => number.to_string(),
+            Ok(Value::Duration(nanoseconds)) => duration::format(nanoseconds),
+            Ok(Value::Text(text)) if text.is_empty() => "empty".to_owned(),
+            Ok(Value::Text(text)) => text,
+            Ok(Value::List(list)) => list.join(","),
+            Err(error) if error.value.is_empty() => "unknown".to_owned(),
+            Err(error) => error.value,
         }
     }
 
@@ -172,10 +173,12 @@ impl Flags {
         if let Some(hidden) = self.general_problems.iter().find(|problems| problems.flag == ALL_FLAGS) {
             return Err(FlagProblem { flag: flag.as_str().to_owned(), ..hidden.clone() });
         }
-        match self.values.get(&flag) {
-            Some((value, _)) => value.clone(),
-            None => Err(problem(flag.as_str(), "", "is unknown")),
-        }
+        self.given_or_default(flag)
+    }
+
+    fn given_or_default(&self, flag: Flag) -> Result<Value, FlagProblem> {
+        let default = || parse_value(flag, &[Some(flag.spec().default.to_owned())]);
+        self.values.get(&flag).map_or_else(default, |(value, _)| value.clone())
     }
 }
 
@@ -253,13 +256,13 @@ fn parse_command_line(
     given
 }
 
-/// The effective value of a flag and its origin.
+/// The effective value of a flag and its origin, or `None` if it has its default.
 fn value_of(
     flag: Flag,
     line: Option<&Given>,
     command: &CommandLine,
     version: Option<Version>,
-) -> (Result<Value, FlagProblem>, Origin) {
+) -> Option<(Result<Value, FlagProblem>, Origin)> {
     let spec = flag.spec();
     // An older version ignores the variable of a flag that it does not have.
     let known = version.is_none_or(|version| version >= spec.since);
@@ -272,8 +275,8 @@ fn value_of(
         (Some(Some(text)), Some(false), _) if text.is_empty() => None,
         (variable, _, _) => variable,
     };
-    match (line, variable) {
-        (None, None) => (parse_value(flag, &[Some(spec.default.to_owned())]), Origin::Default),
+    Some(match (line, variable) {
+        (None, None) => return None,
         (Some(line), None) => (parse_value(flag, line), Origin::CommandLine),
         (None, Some(variable)) => {
             let value = parse_value(flag, std::slice::from_ref(variable));
@@ -297,7 +300,7 @@ fn value_of(
                 (if same { by_line } else { Err(needs_version(flag, variable.as_deref())) }, Origin::Environment)
             }
         },
-    }
+    })
 }
 
 fn needs_version(flag: Flag, variable: Option<&str>) -> FlagProblem {
