@@ -93,7 +93,7 @@ macro_rules! declare_facts {
         pub const SOURCES: &[SourceSpec] = &[$(<$type>::$spec,)*];
 
         /// A snapshot of the cluster: the result and observation time of each source.
-        #[derive(Debug, Clone, Default)]
+        #[derive(Debug, Clone, Default, PartialEq)]
         pub struct Facts {
             $($(#[$doc])* pub $field: Listed<$type>,)*
             /// The expected API servers and their responses to `/readyz`.
