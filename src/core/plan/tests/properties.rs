@@ -170,8 +170,15 @@ fn corrupted_status_never_causes_an_irreversible_effect() {
                 continue;
             }
             let document = serde_json::to_value(status).expect("JSON");
+            let mut decided_for = [status.clone(), status.clone()];
             for (mutation, corrupted) in mutations(&document) {
                 let Ok(status) = serde_json::from_value(corrupted) else { continue };
+                tried += 1;
+                // Many mutations decode like the intact status or like the previous mutation.
+                if decided_for.contains(&status) {
+                    continue;
+                }
+                decided_for[1].clone_from(&status);
                 let corrupted = Maintenance { status: Some(status), ..record.clone() };
                 let decided = sim.decide_at(&corrupted, &facts, now);
                 let given = decided.status.intent.as_ref();
@@ -185,7 +192,6 @@ fn corrupted_status_never_causes_an_irreversible_effect() {
                         "{mutation}: {effect:?} was requested only with the corrupted status"
                     );
                 }
-                tried += 1;
             }
         }
     }
