@@ -102,10 +102,13 @@ impl KuredSimulation {
 
     /// All Maintenances, in order of creation.
     pub fn records(&self) -> Vec<Maintenance> {
+        self.records_where(|_| true)
+    }
+
+    fn records_where(&self, is_wanted: impl Fn(&Value) -> bool) -> Vec<Maintenance> {
         let inner = self.base.cluster.lock();
-        let all = inner.store.all("maint.dev", "maintenances");
-        let mut found: Vec<Maintenance> =
-            all.filter_map(|one| serde_json::from_value(Value::clone(one)).ok()).collect();
+        let wanted = inner.store.all("maint.dev", "maintenances").filter(|object| is_wanted(object));
+        let mut found: Vec<_> = wanted.filter_map(|object| self.base.decoded.record(object).ok()).collect();
         drop(inner);
         let place = |one: &Maintenance| (one.metadata.creation_timestamp.clone(), one.metadata.name.clone());
         found.sort_by_key(place);
@@ -114,7 +117,7 @@ impl KuredSimulation {
 
     /// The newest Maintenance of a node.
     pub fn record(&self, node: &str) -> Option<Maintenance> {
-        self.records().into_iter().rfind(|record| record.spec.node_name == node)
+        self.records_where(|object| object["spec"]["nodeName"] == node).pop()
     }
 
     /// kured's lock.

@@ -96,8 +96,7 @@ pub async fn simulate(transport: Transport, scenario: &Scenario, plan: &Plan) ->
 impl Simulation {
     /// The target's Maintenance, if it exists.
     pub fn record(&self) -> Option<Maintenance> {
-        let found = self.object(&record_key(RECORD))?;
-        serde_json::from_value(Value::clone(&found)).ok()
+        self.decoded.record(&self.object(&record_key(RECORD))?).ok()
     }
 
     /// The phase of the Maintenance: Pending if it has no status, and empty if it does not exist.

@@ -72,7 +72,7 @@ impl Decoded {
     }
 
     /// Decodes a Maintenance.
-    pub(super) fn record(&self, object: &Arc<Value>) -> Result<Maintenance, serde_json::Error> {
+    pub(crate) fn record(&self, object: &Arc<Value>) -> Result<Maintenance, serde_json::Error> {
         let name = crate::apiserver::object::name(object);
         self.with(|inner| {
             if let Some((old, record)) = inner.records.get(name)
