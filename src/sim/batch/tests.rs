@@ -9,15 +9,33 @@ use crate::sample;
 /// Every fault kind must occur within this many seeds.
 const SEEDS: u64 = 3_000;
 
-/// Runs only the cases that enable a fault kind not yet seen. `maint sim` runs them all.
+/// After the first seeds, only the cases that enable a fault kind not yet seen are run. `maint sim` runs them all.
 #[test]
-fn all_families_pass_and_cover_every_fault_kind() {
-    let mut tally = Tally::default();
+fn all_families_pass_with_both_transports_and_cover_every_fault_kind() {
+    let (repeated, compared) = sample::or_full((2, 3), (6, 100));
+    let (mut tally, mut alike) = (Tally::default(), 0);
     for case in (1..=sample::or_full(8, SEEDS)).map(SimulationCase::of) {
-        if tally.missed().iter().any(|kind| case.kinds.contains(kind)) {
-            tally.add(simulate(Transport::Typed, &case, false).expect("a runtime"));
+        if case.seed > compared && !tally.missed().iter().any(|kind| case.kinds.contains(kind)) {
+            continue;
         }
+        let simulate = |transport| simulate(transport, &case, case.seed <= repeated).expect("a runtime");
+        let typed = simulate(Transport::Typed);
+        if case.seed <= repeated {
+            assert_eq!(typed, simulate(Transport::Typed), "{case:?} is not deterministic");
+            assert!(case.kinds.iter().all(|kind| kind.families().contains(&case.family)), "{case:?}");
+        }
+        if case.seed <= compared {
+            // Runs may end differently, because a fault hits the n-th request and the real client orders simultaneous
+            // requests differently.
+            let api = simulate(Transport::Api);
+            assert_eq!(typed.failures, api.failures, "{case:?}\n{}\n{}", typed.details, api.details);
+            alike += u64::from(typed.ends == api.ends);
+        }
+        tally.add(typed);
     }
+    println!("figure sim.shells.same_findings {compared} seeds");
+    println!("figure sim.shells.same_ends {alike} seeds");
+    assert!(alike > compared / 2, "the transports diverge on too many seeds");
     assert!(tally.failed.is_empty(), "{:#?}", tally.failed);
     if sample::is_full() {
         assert_eq!(tally.missed(), Vec::new());
@@ -56,32 +74,6 @@ fn regression_seeds_pass() {
         assert_eq!(outcome.failures, Vec::new(), "{family:?} {seed}, regression: {bug}\n{}", outcome.details);
     }
     println!("figure sim.corpus {} nights", CORPUS.len());
-}
-
-/// Both transports must produce the same check results. Runs may end differently, because a fault hits the n-th request
-/// and the real client orders simultaneous requests differently.
-#[test]
-fn both_transports_report_the_same_failures() {
-    let (seeds, mut alike) = (sample::or_full(3, 100), 0);
-    for case in (1..=seeds).map(SimulationCase::of) {
-        let [typed, api] =
-            [Transport::Typed, Transport::Api].map(|transport| simulate(transport, &case, false).expect("a runtime"));
-        assert_eq!(typed.failures, api.failures, "{case:?}\n{}\n{}", typed.details, api.details);
-        alike += u64::from(typed.ends == api.ends);
-    }
-    println!("figure sim.shells.same_findings {seeds} seeds");
-    println!("figure sim.shells.same_ends {alike} seeds");
-    assert!(alike > seeds / 2, "the transports diverge on too many seeds");
-}
-
-#[test]
-fn seed_is_deterministic_and_uses_only_its_familys_faults() {
-    for seed in 1..=sample::or_full(2, 6) {
-        let case = SimulationCase::of(seed);
-        let simulate = || simulate(Transport::Typed, &case, true).expect("a runtime");
-        assert_eq!(simulate(), simulate(), "{seed}");
-        assert!(case.kinds.iter().all(|kind| kind.families().contains(&case.family)), "{case:?}");
-    }
 }
 
 /// An outcome that fails one rule as long as all `needed` fault kinds are enabled.

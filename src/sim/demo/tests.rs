@@ -42,29 +42,17 @@ fn text(lines: &[Line]) -> String {
 
 #[test]
 fn every_scenario_has_the_expected_result_and_output() {
-    let run_half = |half: usize| {
-        let mut bad = Vec::new();
-        for scenario in DEMO_SCENARIOS.iter().rev().skip(half).step_by(crate::sample::or_full(DEMO_SCENARIOS.len(), 2))
-        {
-            let (outcome, lines) = run_demo(scenario, start_time(), Pace::Unlimited);
-            let lasted = outcome.at.duration_since(start_time());
-            println!("{}: {} virtual seconds, {} lines", scenario.name, lasted.as_secs(), lines.len());
-            if !outcome.differences.is_empty() || lasted > scenario.max_duration() {
-                let (found, violations) = (&outcome.differences, &outcome.simulation.violations);
-                bad.push(format!(
-                    "{} {lasted:?}: {found:#?}\n{violations:#?}\n{}\n{}",
-                    scenario.name,
-                    text(&lines),
-                    outcome.simulation.details()
-                ));
-            }
-        }
-        bad
-    };
-    let bad: Vec<String> = std::thread::scope(|scope| {
-        let halves = [0, 1].map(|half| scope.spawn(move || run_half(half)));
-        halves.into_iter().flat_map(|half| half.join().expect("no panic")).collect()
+    let scenarios = DEMO_SCENARIOS.iter().rev().take(crate::sample::or_full(2, DEMO_SCENARIOS.len()));
+    let bad = crate::sample::map_in_parallel(scenarios, |scenario| {
+        let (outcome, lines) = run_demo(scenario, start_time(), Pace::Unlimited);
+        let (name, lasted) = (scenario.name, outcome.at.duration_since(start_time()));
+        println!("{name}: {} virtual seconds, {} lines", lasted.as_secs(), lines.len());
+        let (found, result) = (&outcome.differences, &outcome.simulation);
+        (!found.is_empty() || lasted > scenario.max_duration()).then(|| {
+            format!("{name} {lasted:?}: {found:#?}\n{:#?}\n{}\n{}", result.violations, text(&lines), result.details())
+        })
     });
+    let bad: Vec<String> = bad.into_iter().flatten().collect();
     assert!(bad.is_empty(), "{}", bad.join("\n\n"));
 }
 

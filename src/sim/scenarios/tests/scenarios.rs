@@ -1,4 +1,4 @@
-//! Every scenario ends as expected and violates no invariant.
+//! The checks of a scenario's result, and tests of single scenarios.
 
 use super::*;
 
@@ -33,21 +33,6 @@ pub(super) fn check(scenario: &Scenario) -> SimulationResult {
     assert!(end.others_untouched && end.action_pods == 0 && !end.finalizer, "{name}: {end:#?}");
     assert_eq!(result.violations, Vec::new(), "{name}");
     result
-}
-
-#[test]
-fn scenarios_end_as_expected() {
-    for scenario in SCENARIOS {
-        check(scenario);
-    }
-}
-
-/// The request comes before the first election, so the replica on the target already abstains when it takes the Lease.
-#[test]
-fn first_leader_on_the_target_hands_over_immediately() {
-    let scenario = Scenario::named("leader-on-target").expect("a scenario");
-    let result = run_scenario_with(Transport::Typed, scenario, &Plan { seed: 1, ..Plan::default() });
-    assert!(result.seconds < 600, "{} s\n{}", result.seconds, details(&result));
 }
 
 #[test]

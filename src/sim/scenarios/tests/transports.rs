@@ -1,5 +1,6 @@
-//! Both transports produce the same simulation.
+//! Every scenario ends as expected and violates no invariant, and both transports produce the same simulation.
 
+use super::scenarios::check;
 use super::*;
 use crate::trace::Step;
 
@@ -49,16 +50,16 @@ fn writes(result: &SimulationResult) -> BTreeMap<String, Vec<String>> {
 const ORDER_DEPENDENT: &[&str] = &["cancelled", "halted", "on-hold", "leader-on-target"];
 
 #[test]
-fn scenarios_are_identical_with_both_transports() {
-    let (mut compared, mut ends) = (0, 0);
+fn scenarios_end_as_expected_with_both_transports() {
+    let mut compared = 0;
     for scenario in SCENARIOS {
         let plan = Plan { seed: 1, ..Plan::default() };
-        let (api, typed) =
-            (run_scenario_with(Transport::Api, scenario, &plan), run_scenario_with(Transport::Typed, scenario, &plan));
+        let (api, typed) = (check(scenario), run_scenario_with(Transport::Typed, scenario, &plan));
         let name = scenario.name;
         assert_eq!(typed.end, api.end, "{name}");
         assert_eq!(typed.violations, Vec::new(), "{name}");
-        ends += 1;
+        // The request comes before the first election, so the replica on the target abstains when it takes the Lease.
+        assert!(name != "leader-on-target" || typed.seconds < 600, "{} s\n{}", typed.seconds, details(&typed));
         if ORDER_DEPENDENT.contains(&name) {
             continue;
         }
@@ -72,5 +73,5 @@ fn scenarios_are_identical_with_both_transports() {
         }
     }
     println!("{compared} writes compared");
-    assert!(ends == SCENARIOS.len() && compared > 500, "{ends} {compared}");
+    assert!(compared > 500, "{compared}");
 }
