@@ -87,3 +87,11 @@ async fn tonight_takes_over_kureds_request_once() {
     assert_eq!(json!(spec), json!(["unattended", "user", "kured", "b1", null]));
     assert_eq!(created["metadata"]["annotations"]["maint.dev/asked"], query);
 }
+
+#[tokio::test(start_paused = true)]
+async fn tonight_creates_the_requests_in_the_order_of_the_roll() {
+    let (cluster, started) = (Cluster::new(), tokio::time::Instant::now());
+    let settings = format!("{AUTO}{WINDOW}{POD}control_plane.etcd_members = ['worker1']\n");
+    let (exit, text) = reboot(&cluster, &["worker1", "worker2", "--tonight"], &settings, Interrupts::none()).await;
+    assert_eq!((exit, started.elapsed().as_secs()), (Exit::Success, 1), "{text}");
+}

@@ -1,5 +1,7 @@
 //! `maint reboot --tonight`: queues unattended requests, which the leader starts in a window.
 
+use std::time::Duration;
+
 use maint_core::api::record::{Maintenance, MaintenanceSpec};
 use maint_core::api::{GateId, RequestCause, Status, Trigger};
 use maint_core::config::{Mode, Scope};
@@ -78,7 +80,12 @@ fn same_request(target: &Target) -> Option<&Maintenance> {
 pub(super) async fn queue(session: &Session, common: &Common, targets: &[Target]) -> anyhow::Result<Exit> {
     let mut rows: Vec<_> = targets.iter().map(|target| target.row(RebootResult::NotRequested, None, "")).collect();
     let mut result = Ok(Exit::Success);
+    let mut previous = "";
     for (target, row) in targets.iter().zip(&mut rows) {
+        // The queue orders the requests of one second by name.
+        if std::mem::replace(&mut previous, &target.spec.node_name) > target.spec.node_name.as_str() {
+            session.clock.sleep(Duration::from_secs(1)).await;
+        }
         let created = match same_request(target) {
             Some(record) => Ok(record.clone()),
             None => create(session, &target.spec, &target.node, &target.pending).await,
