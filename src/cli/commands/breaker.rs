@@ -24,8 +24,8 @@ impl Breaker {
     /// Fails if the runs or the ConfigMaps cannot be read, or the API server rejects the write.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         match self {
-            Self::Status => status(common).await,
-            Self::Reset(who) => reset(who.name()?, common).await,
+            Self::Status => Box::pin(status(common)).await,
+            Self::Reset(who) => Box::pin(reset(who.name()?, common)).await,
         }
     }
 }

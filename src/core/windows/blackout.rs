@@ -71,7 +71,7 @@ fn starting_in(blackout: &Blackout, year: i16) -> Option<BlackoutPeriod> {
     let end = local(last, last_year, |day| if last.time.is_some() { Some(day) } else { day.tomorrow().ok() });
     let ends_at = end.and_then(resolve).unwrap_or(Timestamp::MAX);
     let (name, zone) = (blackout.name.clone(), blackout.zone.clone());
-    (ends_at > starts_at).then_some(BlackoutPeriod { name, starts_at, ends_at, zone })
+    (ends_at > starts_at).then_some(BlackoutPeriod { name, zone, starts_at, ends_at })
 }
 
 /// The time of `date`, or midnight, on the day that `shift` returns. A February 29 that the year lacks is the start of

@@ -85,7 +85,7 @@ fn check_engine(view: &VolumeState<'_, '_>, engine: &Engine) -> Vec<Problem> {
     match &engine.current_state {
         Lenient::Known(ProcessState::Running) => {}
         state if state.is_empty() => {
-            found.push(unknown("status.currentState", "has an engine that has not reported yet"))
+            found.push(unknown("status.currentState", "has an engine that has not reported yet"));
         }
         state => {
             let evidence = view.evidence("engine status.currentState", state.as_str(), "running");

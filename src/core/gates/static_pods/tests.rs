@@ -54,7 +54,7 @@ pub(in crate::gates) fn tables() -> Vec<Table> {
     let harmless: [Change; 2] = [
         ("healthy", same),
         ("an ordinary pod fails", |w| {
-            pods(w, |pods| pods.push(json!({"metadata": {"name": "a"}, "spec": {}, "status": {}})))
+            pods(w, |pods| pods.push(json!({"metadata": {"name": "a"}, "spec": {}, "status": {}})));
         }),
     ];
     let elsewhere: [Change; 2] = [

@@ -54,7 +54,7 @@ impl Condition<'_> {
         match self.kind {
             FaultKind::SchedulerDown => {
                 self.sim.with(|_, inner, now| {
-                    add_missing(inner, fixture::lease("kube-system", "kube-scheduler", Some("n2"), now), now)
+                    add_missing(inner, fixture::lease("kube-system", "kube-scheduler", Some("n2"), now), now);
                 });
                 self.outage(Outage::Scheduler).await;
             }
