@@ -30,6 +30,11 @@ fn second_terminates(world: &mut World) {
     slice(world)["endpoints"][1]["conditions"] = json!({"ready": false, "serving": true, "terminating": true});
 }
 
+fn second_unready(world: &mut World) {
+    slice(world)["endpoints"][1]["conditions"] = json!({"ready": false, "serving": false, "terminating": false});
+    world.named(DnsPods, "coredns-b")["status"]["conditions"][0]["status"] = json!("False");
+}
+
 fn tainted(world: &mut World, tolerations: &Value) {
     only_one(world);
     world.named(DnsPods, "coredns-a")["spec"]["tolerations"] = tolerations.clone();
@@ -59,7 +64,9 @@ const COUNTING: &[Row] = &[
     ("k3s#1606, accepted by min_replicas = 1", only_one, |case| case.settings.coredns.min_replicas = 1, Pass, Passed, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 1): coredns-a on worker1"),
     ("a terminating pod still serves but does not count", second_terminates, start, Block, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
          coredns-b not counted (terminating)"),
-    ("k3s#9274: stuck ContainerCreating after the restart", |world| { slice(world)["endpoints"][1]["conditions"] = json!({"ready": false, "serving": false, "terminating": false}); world.named(DnsPods, "coredns-b")["status"]["conditions"][0]["status"] = json!("False"); }, settle, Block, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
+    ("k3s#9274: stuck ContainerCreating after the restart", second_unready, settle, Block, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
+         coredns-b not counted (not ready)"),
+    ("an unready endpoint", second_unready, start, Block, FEW, "1 ready DNS endpoint behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
          coredns-b not counted (not ready)"),
     ("absent conditions mean ready", |world| slice(world)["endpoints"][1]["conditions"] = json!({}), start, Pass, Passed, "2 ready DNS endpoints behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1, \
          coredns-b on worker3"),
@@ -116,6 +123,7 @@ const ROLLOUTS: &[Row] = &[
 const HANDING_OVER: &[Row] = &[
     ("two others are schedulable, one endpoint is still on the target", on_target, handover, Block, FEW, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns (minimum 2): coredns-a \
          on worker1, coredns-b on worker2"),
+    ("one left at hand-over", only_one, handover, Block, FEW, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns (minimum 2): coredns-a on worker1"),
     ("k8s-snap#2811: one other is cordoned, so one endpoint will do", |world| { only_one(world); world.named(Nodes, "worker3")["spec"]["unschedulable"] = json!(true); }, handover, Pass, Passed, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns (minimum 1): coredns-a \
          on worker1"),
     ("the third node has a taint", |world| tainted(world, &json!([])), handover, Pass, Passed, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns (minimum 1): coredns-a on worker1"),

@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use serde_json::{Value, json};
 
-use super::exceptions::{OPTIONAL, is_reported_elsewhere};
+use super::exceptions::{OPTIONAL, reporter};
 use super::table::{Example, Table, of_all_gates};
 use super::{Case, paths};
 use crate::api::{GateId, SourceId, Status, source_table};
@@ -73,12 +73,12 @@ fn survivors_of<T: Clone + PartialEq + 'static>(
         let Observation::Known { value, .. } = list(&mut case.facts) else { unreachable!("the list is known") };
         value[index] = item.clone();
     };
-    let mut survivors = Vec::new();
+    let (mut survivors, reporter) = (Vec::new(), reporter(gate.id, source, case));
     for (index, document) in documents.iter().enumerate() {
         let cached = cache.entry((source, document.clone())).or_insert_with(|| Box::new(variants(document, decode)));
         for (item, descriptions) in cached.downcast_ref::<Variants<T>>().expect("one type for each source") {
             put(case, index, item);
-            if !case.evaluate(gate).blocks() && !is_reported_elsewhere(gate.id, source, case) {
+            if !case.evaluate(gate).blocks() && !reporter.is_some_and(|other| case.evaluate(other).blocks()) {
                 survivors.extend(descriptions.iter().map(|description| (index, description.clone())));
             }
         }
@@ -121,23 +121,27 @@ fn reversals(example: &Example, source: SourceId, document: &Value) -> Vec<Strin
     reversals
 }
 
-/// The position in [`OPTIONAL`] and the path that allow a mutation.
+/// The position in [`OPTIONAL`] and the pattern that allow a mutation.
 fn exception(gate: GateId, source: SourceId, row: &str, mutation: &str) -> Option<(usize, &'static str)> {
-    let path = mutation.strip_suffix(" deleted").or_else(|| mutation.strip_suffix(" nulled"))?;
-    optional_paths().find(|(index, pattern)| {
+    let (path, kind) = mutation.rsplit_once(' ')?;
+    patterns().find(|(index, pattern)| {
         let (of_gate, of_source, rows, _) = OPTIONAL[*index];
-        let is_match = pattern.strip_suffix('*').map_or(*pattern == path, |prefix| path.starts_with(prefix));
-        (of_gate, of_source) == (gate, source) && (rows.is_empty() || rows.contains(&row)) && is_match
+        let (pattern, is_allowed) =
+            pattern.split_once(' ').map_or((*pattern, kind != "retyped"), |(pattern, only)| (pattern, kind == only));
+        let is_match = pattern.strip_suffix('*').map_or(pattern == path, |prefix| path.starts_with(prefix));
+        (of_gate, of_source) == (gate, source) && (rows.is_empty() || rows.contains(&row)) && is_match && is_allowed
     })
 }
 
-fn optional_paths() -> impl Iterator<Item = (usize, &'static str)> {
-    OPTIONAL.iter().enumerate().flat_map(|(index, entry)| entry.3.iter().map(move |path| (index, *path)))
+fn patterns() -> impl Iterator<Item = (usize, &'static str)> {
+    OPTIONAL.iter().enumerate().flat_map(|(index, entry)| entry.3.iter().map(move |pattern| (index, *pattern)))
 }
 
 #[test]
 fn corrupt_fields_never_unblock() {
-    let (mut cache, mut failures, mut unused) = (Cache::new(), Vec::new(), optional_paths().collect::<BTreeSet<_>>());
+    let (mut cache, mut failures) = (Cache::new(), Vec::new());
+    let rows = OPTIONAL.iter().enumerate().flat_map(|(index, entry)| entry.2.iter().map(move |row| (index, *row)));
+    let mut unused: BTreeSet<_> = patterns().chain(rows).collect();
     for (gate, tables) in of_all_gates() {
         for mut example in tables.iter().flat_map(Table::examples).filter(|example| example.row.3 == Status::Block) {
             let (row, before) = (example.row.0, example.case.evaluate(gate));
@@ -147,11 +151,13 @@ fn corrupt_fields_never_unblock() {
                     let document = &example.world.0[&source][of_document[0].0];
                     let (name, reversals) = (&document["metadata"]["name"], reversals(&example, source, document));
                     for (_, mutation) in of_document.iter().filter(|(_, mutation)| !reversals.contains(mutation)) {
-                        match exception(gate.id, source, row, mutation) {
-                            Some(exception) => _ = unused.remove(&exception),
-                            None => {
-                                failures.push(format!("{}: {row}: passes with {source} {name}: {mutation}", gate.id))
-                            }
+                        let Some((index, pattern)) = exception(gate.id, source, row, mutation) else {
+                            failures.push(format!("{}: {row}: passes with {source} {name}: {mutation}", gate.id));
+                            continue;
+                        };
+                        unused.remove(&(index, row));
+                        if pattern.contains(' ') || mutation.ends_with(" nulled") {
+                            unused.remove(&(index, pattern));
                         }
                     }
                 }
@@ -161,7 +167,9 @@ fn corrupt_fields_never_unblock() {
         }
     }
     failures.extend(
-        unused.iter().map(|(index, path)| format!("{}: no row needs the exception {path}", OPTIONAL[*index].0)),
+        unused
+            .iter()
+            .map(|(index, part)| format!("{}: the exception `{part}` allows more than is needed", OPTIONAL[*index].0)),
     );
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }

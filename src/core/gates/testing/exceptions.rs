@@ -3,7 +3,7 @@
 use super::Case;
 use crate::api::GateId;
 use crate::api::SourceId::{self, *};
-use crate::gates::spec_of;
+use crate::gates::{GateSpec, spec_of};
 
 /// A gate, a source that it only consults, and the gate that reports a problem with that source.
 const REPORTED_ELSEWHERE: &[(GateId, SourceId, GateId)] = &[
@@ -16,10 +16,10 @@ const REPORTED_ELSEWHERE: &[(GateId, SourceId, GateId)] = &[
     (GateId::Replacements, Nodes, GateId::NodesReady),
 ];
 
-/// Whether the gate leaves the source to another gate, and that one blocks.
-pub(super) fn is_reported_elsewhere(gate: GateId, source: SourceId, case: &Case) -> bool {
-    let other = REPORTED_ELSEWHERE.iter().find(|row| (row.0, row.1) == (gate, source)).and_then(|row| spec_of(row.2));
-    other.is_some_and(|other| case.evaluate(other).blocks())
+/// The gate that must block if the source becomes unreadable: it runs at the case's moment, and does not block yet.
+pub(super) fn reporter(gate: GateId, source: SourceId, case: &Case) -> Option<&'static GateSpec> {
+    let other = spec_of(REPORTED_ELSEWHERE.iter().find(|row| (row.0, row.1) == (gate, source))?.2)?;
+    (other.applies_at(case.moment, &case.settings) && !case.evaluate(other).blocks()).then_some(other)
 }
 
 /// The declared sources that none of a gate's passing rows requires.
@@ -36,122 +36,176 @@ pub(super) const NOT_REQUIRED: &[(GateId, &[SourceId])] = &[
     (GateId::Gitops, &[Nodes, DaemonSets]),
 ];
 
-/// A gate, a source, the rows (all if empty), and the paths. A path that ends with `*` is a prefix.
+/// The rows that pass only because a source explains a problem. If that source fails, the gate reports the failure and
+/// the problem, so it blocks instead of being unknown.
+#[rustfmt::skip]
+pub(super) const EXPLAINED_BY: &[(GateId, SourceId, &[&str])] = &[
+    (GateId::Exclusive, Maintenances,
+        &["multi: the entry of a concurrent run", "multi: kured's slot for a concurrent run"]),
+    (GateId::Kured, Maintenances, &["its query", "its metric"]),
+    (GateId::CorednsSpread, Nodes, &["a single node, drained"]),
+    (GateId::LonghornVolumes, Nodes,
+        &["after a drain: the target's replicas have failed, the others are healthy", "with a replacement that has no place", "a rebuild on the target is given up anyway"]),
+    (GateId::LonghornVolumes, LonghornReplicas,
+        &["after a drain: the target's replicas have failed, the others are healthy", "with a replacement that has no place", "a rebuild on the target is given up anyway"]),
+    (GateId::LonghornSystem, LonghornSettings,
+        &["only data engine v2, and a node that is kept from it", "Longhorn detaches manually attached volumes"]),
+    (GateId::LonghornSystem, LonghornInstanceManagers,
+        &["block-for-eviction-if-contains-last-replica, and none is the last", "block-for-eviction with room elsewhere", "block-for-eviction where the replica is one too many", "block-for-eviction where replicas may share a node", "replicas may share a node", "a spare node", "it is in its own zone"]),
+    (GateId::Replacements, Nodes, &["a leftover on k3s with SQLite"]),
+    (GateId::Backups, LonghornVolumes,
+        &["a backup of a volume that is not here", "a backup of a volume that is gone", "handover: Velero is active on other nodes"]),
+];
+
+/// A gate, a source, the rows (all if empty), and the patterns. A pattern is a path, or a prefix that ends with `*`. It
+/// allows deletion and null, or only the mutation that follows it, as in `data.halt deleted`.
 type Optional = (GateId, SourceId, &'static [&'static str], &'static [&'static str]);
 
-/// The paths whose absence leaves a valid document with another meaning. They may be deleted or null, but never have
-/// another type. An unused path fails the test.
+/// The paths whose absence leaves a valid document with another meaning. An unused row or pattern fails the test, and so
+/// does a pattern that allows a null that no row needs.
 #[rustfmt::skip]
 pub(super) const OPTIONAL: &[Optional] = &[
     // The API omits false, empty lists and unset times.
-    (GateId::Exclusive, Nodes, &[], &["spec.unschedulable"]),
+    (GateId::Exclusive, Nodes, &["an ignored control-plane node counts", "names the manager that cordoned it", "two of two"],
+        &["spec.unschedulable"]),
     (GateId::Target, Nodes, &["another maint run", "cordoned by a user", "maint's annotation, another manager", "maint's manager, no annotation"],
         &["spec.unschedulable"]),
-    (GateId::Target, Nodes, &[], &["spec.taints", "spec.taints.0", "metadata.deletionTimestamp"]),
-    (GateId::LonghornSystem, Nodes, &[], &["spec.unschedulable"]),
-    (GateId::NetworkAgent, Nodes, &[], &["spec.taints", "spec.taints.0"]),
-    (GateId::DisruptionBudgets, TargetPods, &[], &["metadata.deletionTimestamp"]),
-    (GateId::Upgrades, UpgradePlans, &[], &["status.applying", "status.applying.0"]),
+    (GateId::Target, Nodes, &["about to be deleted", "being deleted", "cordoned by the taint only", "shutting down"],
+        &["spec.taints", "spec.taints.0 deleted", "metadata.deletionTimestamp"]),
+    (GateId::LonghornSystem, Nodes, &["it is cordoned"], &["spec.unschedulable"]),
+    (GateId::NetworkAgent, Nodes, &["two workers fail in different ways and one is tolerated"],
+        &["spec.taints", "spec.taints.0 deleted"]),
+    (GateId::DisruptionBudgets, TargetPods, &["stuck", "stuck and finished, with kured"],
+        &["metadata.deletionTimestamp"]),
+    (GateId::Upgrades, UpgradePlans, &["a Job failed and the plan is stuck", "a plan is upgrading another node", "a plan is upgrading the target"],
+        &["status.applying", "status.applying.0 deleted"]),
     // Kubernetes defines a default: one replica, a ready endpoint, a budget that covers nothing or is not computed yet.
-    (GateId::CorednsReplicas, Deployments, &[], &["spec.replicas"]),
-    (GateId::CorednsReplicas, EndpointSlices, &["a terminating pod still serves but does not count", "k3s#9274: stuck ContainerCreating after the restart"],
+    (GateId::CorednsReplicas, Deployments, &["k8s-snap#2646: pods of the old template are left"], &["spec.replicas"]),
+    (GateId::CorednsReplicas, EndpointSlices, &["a terminating pod still serves but does not count", "an unready endpoint", "k3s#9274: stuck ContainerCreating after the restart"],
         &["endpoints.1.conditions", "endpoints.1.conditions.ready"]),
-    (GateId::CorednsSpread, EndpointSlices, &[], &["endpoints.1.conditions", "endpoints.1.conditions.ready"]),
+    (GateId::CorednsSpread, EndpointSlices, &["k3s#9274: one node after the return"],
+        &["endpoints.1.conditions", "endpoints.1.conditions.ready"]),
     (GateId::Replacements, WebhookEndpoints, &[], &["endpoints.0.conditions*", "endpoints.0.targetRef*"]),
-    (GateId::Kured, PodDisruptionBudgets, &[], &["spec.selector", "metadata.namespace"]),
+    (GateId::Kured, PodDisruptionBudgets, &["DNS has a budget", "a second replica is Pending"],
+        &["spec.selector", "metadata.namespace"]),
     (GateId::DisruptionBudgets, PodDisruptionBudgets, &[],
         &["spec.selector", "metadata.generation", "status.observedGeneration"]),
     (GateId::DisruptionBudgets, PodDisruptionBudgets, &["a finished pod elsewhere", "a finished pod here", "without /scale"],
         &["spec.minAvailable", "status.conditions*"]),
-    (GateId::Workloads, PodDisruptionBudgets, &[],
+    (GateId::Workloads, PodDisruptionBudgets, &["its budget needs it", "two beyond it"],
         &["spec.selector", "metadata.generation", "status.observedGeneration"]),
-    (GateId::Workloads, StatefulSets, &[], &["spec.replicas", "metadata.namespace"]),
+    (GateId::Workloads, PodDisruptionBudgets, &["its budget needs it"], &["metadata.namespace"]),
+    (GateId::Workloads, StatefulSets, &["one of three is sealed"], &["spec.replicas", "metadata.namespace"]),
     // A halt and kured's lock end when their entry is removed.
-    (GateId::Control, ConfigMaps, &[], &["data", "data.halt"]),
-    (GateId::Exclusive, DaemonSets, &[],
-        &["metadata.annotations", "metadata.annotations.weave.works/kured-node-lock"]),
-    (GateId::Exclusive, DaemonSets, &[],
-        &["metadata.annotations.weave.works/kured-node-lock.locks.0", "metadata.annotations.weave.works/kured-node-lock.locks.1"]),
+    (GateId::Control, ConfigMaps, &["halted", "halted until later", "the configured namespace"],
+        &["data", "data.halt deleted"]),
+    (GateId::Exclusive, DaemonSets, &["kured dropped the entry's owner", "multi: another one", "multi: the target and another one", "the lock of a second kured"],
+        &["metadata.annotations", "metadata.annotations.weave.works/kured-node-lock deleted"]),
+    (GateId::Exclusive, DaemonSets, &["kured dropped the entry's owner", "multi: another one", "multi: the target and another one"],
+        &["metadata.annotations.weave.works/kured-node-lock.locks.0 deleted", "metadata.annotations.weave.works/kured-node-lock.locks.1 deleted"]),
     (GateId::Kured, DaemonSets, &["a deleted node and a node in both slots", "single under concurrency 2", "under another key"],
-        &["metadata.annotations*", "spec.template.spec.containers.0.args*"]),
+        &["metadata.annotations*", "spec.template.spec.containers.0.args", "spec.template.spec.containers.0.args* deleted"]),
+    // kured drops the owner of an entry when it rewrites the lock. Such an entry is left to `exclusive`, which does not
+    // run at settle but blocks the next start.
+    (GateId::Kured, DaemonSets, &["another Maintenance's entry", "the entry of an existing Maintenance", "the entry of a deleted Maintenance", "the entry of another Maintenance"],
+        &["metadata.annotations.weave.works/kured-node-lock.maint*", "metadata.annotations.weave.works/kured-node-lock.maint* retyped"]),
+    // Before settle, an unreadable lock is left to `exclusive`, which already blocks in these rows.
+    (GateId::Kured, DaemonSets, &["a deleted node and a node in both slots", "single under concurrency 2", "the entry of a deleted Maintenance", "the entry of another Maintenance"],
+        &["metadata.annotations.weave.works/kured-node-lock.nodeID", "metadata.annotations.weave.works/kured-node-lock.* retyped"]),
     // Without a phase a Maintenance is Pending, and without a window it is a manual run.
-    (GateId::Exclusive, Maintenances, &[], &["status", "status.phase"]),
+    (GateId::Exclusive, Maintenances, &["a phase of a later version is in flight", "held is in flight", "in flight", "in flight on a node that is gone, ignored or not"],
+        &["status", "status.phase"]),
     (GateId::Window, Maintenances, &[], &["status", "status.window", "status.window.opening"]),
     (GateId::Window, Maintenances, &["one failed", "one was Held and resumed by itself", "this node three times", "this node's run was cancelled"],
         &["status.phase", "status.heldAt"]),
     // A node without the role label does not run the control plane.
-    (GateId::StaticPods, Nodes, &[], &["metadata.labels", "metadata.labels.node-role.kubernetes.io/control-plane"]),
+    (GateId::StaticPods, Nodes, &["another node's is missing", "the target's is missing"],
+        &["metadata.labels", "metadata.labels.node-role.kubernetes.io/control-plane deleted"]),
+    (GateId::NetworkAgent, Nodes, &["the run does not settle"],
+        &["metadata.labels", "metadata.labels.node-role.kubernetes.io/control-plane deleted"]),
     // Only a label, a selector or a container identifies the component.
-    (GateId::Kured, DaemonSets, &[], &["spec.template.spec.containers", "spec.template.spec.containers.0"]),
+    (GateId::Kured, DaemonSets, &[], &["spec.template.spec.containers", "spec.template.spec.containers.0 deleted"]),
     (GateId::Kured, KuredPods, &["a block and two warnings", "a second kured on the node", "pods of two templates"],
-        &["spec.containers", "spec.containers.0", "spec.containers.0.args.6", "spec.nodeName", "metadata.namespace", "metadata.ownerReferences*"]),
-    (GateId::DisruptionBudgets, DaemonSets, &[], &["spec.template.spec.containers*"]),
-    (GateId::LonghornSystem, DaemonSets, &[], &["spec.template.spec.containers*"]),
-    (GateId::Replacements, DaemonSets, &[], &["spec.template.spec.containers*"]),
+        &["spec.containers", "spec.containers.0 deleted", "spec.containers.0.args.6 deleted", "spec.nodeName", "metadata.namespace", "metadata.ownerReferences*"]),
+    (GateId::DisruptionBudgets, DaemonSets, &["stuck and finished, with kured"],
+        &["spec.template.spec.containers", "spec.template.spec.containers* deleted"]),
+    (GateId::LonghornSystem, DaemonSets, &["the target lacks the engine image"],
+        &["spec.template.spec.containers", "spec.template.spec.containers* deleted"]),
+    (GateId::Replacements, DaemonSets, &["found by its socket", "the volume's engine image"],
+        &["spec.template.spec.containers*"]),
     (GateId::NetworkAgent, DaemonSets, &[], &["spec.selector*"]),
     (GateId::CorednsReplicas, Services, &["a Service without slices", "a terminating pod still serves but does not count", "cordon-only, all on the target", "nothing remains", "scaled to zero: endpoints null", "two others are schedulable, one endpoint is still on the target"],
-        &["metadata.labels*"]),
-    (GateId::CorednsSpread, Services, &["three nodes, drained"], &["metadata.labels*"]),
-    (GateId::Upgrades, Jobs, &[], &["metadata.labels"]),
-    (GateId::Backups, TargetPods, &[], &["metadata.labels*"]),
-    (GateId::Replacements, OtherPods, &[], &["metadata.labels*", "metadata.namespace"]),
+        &["metadata.labels", "metadata.labels* deleted"]),
+    (GateId::CorednsSpread, Services, &["three nodes, drained"], &["metadata.labels", "metadata.labels* deleted"]),
+    (GateId::Upgrades, Jobs, &["a Job that its plan does not list", "a plan of the same name in another namespace does not own the Job", "the Job of a plan that is gone"],
+        &["metadata.labels"]),
+    (GateId::Backups, TargetPods, &[], &["metadata.labels", "metadata.labels* deleted"]),
+    (GateId::Replacements, OtherPods, &["no attacher"],
+        &["metadata.labels", "metadata.labels* deleted", "metadata.namespace"]),
     (GateId::Replacements, Leases, &[], &["metadata.namespace"]),
     // It is another pod then: with other labels, owners, volumes or constraints, elsewhere, or not Ready.
-    (GateId::Kured, TargetPods, &[], &["metadata.labels*", "metadata.ownerReferences*", "status.conditions*"]),
-    (GateId::CorednsSpread, DnsPods, &["the pod cannot move"], &["metadata.labels*", "spec.nodeSelector*"]),
+    (GateId::Kured, TargetPods, &["DNS has a budget", "a second replica is Pending", "no toleration"],
+        &["metadata.labels", "metadata.labels* deleted", "metadata.ownerReferences*", "status.conditions", "status.conditions* deleted"]),
+    (GateId::CorednsSpread, DnsPods, &["the pod cannot move"],
+        &["metadata.labels", "metadata.labels* deleted", "spec.nodeSelector", "spec.nodeSelector* deleted"]),
     (GateId::LonghornSystem, TargetPods, &["a DaemonSet's volume", "a skipped pod's volume", "an ephemeral volume of a DaemonSet"],
-        &["metadata.labels*", "metadata.namespace", "metadata.ownerReferences*", "spec.nodeName", "spec.volumes*"]),
+        &["metadata.labels", "metadata.labels* deleted", "metadata.namespace", "metadata.ownerReferences*", "spec.nodeName", "spec.volumes*"]),
     (GateId::DisruptionBudgets, TargetPods, &[],
-        &["metadata.labels*", "metadata.ownerReferences*", "spec.affinity.*", "spec.volumes*", "status.conditions*"]),
+        &["metadata.labels", "metadata.labels* deleted", "metadata.ownerReferences*", "spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms.0.matchExpressions", "spec.affinity.* deleted", "spec.volumes*", "status.conditions", "status.conditions* deleted"]),
     (GateId::DisruptionBudgets, TargetPods, &["a finished pod here", "stuck and finished, with kured"],
         &["spec.nodeName", "status.phase"]),
-    (GateId::DisruptionBudgets, OtherPods, &[],
-        &["metadata.creationTimestamp", "metadata.labels*", "metadata.namespace", "metadata.ownerReferences*", "spec.nodeName", "status.phase"]),
+    (GateId::DisruptionBudgets, OtherPods, &["a failing pod elsewhere", "a finished pod elsewhere", "failing", "without a standby"],
+        &["metadata.creationTimestamp", "metadata.labels", "metadata.labels* deleted", "metadata.namespace", "metadata.ownerReferences*", "spec.nodeName", "status.phase"]),
     (GateId::Workloads, TargetPods, &["a Longhorn volume", "a pod of a deleted DaemonSet", "all replicas", "its budget needs it", "one of three is sealed", "two beyond it"],
-        &["metadata.labels*", "metadata.ownerReferences.0.*", "spec.tolerations*", "spec.volumes*", "status.conditions*"]),
+        &["metadata.labels", "metadata.labels* deleted", "metadata.ownerReferences.0.*", "spec.tolerations", "spec.tolerations* deleted", "spec.volumes*", "status.conditions", "status.conditions* deleted"]),
     (GateId::Replacements, TargetPods, &[],
-        &["metadata.labels*", "metadata.ownerReferences*", "spec.volumes*", "status.conditions*"]),
+        &["metadata.labels", "metadata.labels* deleted", "metadata.ownerReferences*", "spec.volumes*", "status.conditions", "status.conditions* deleted"]),
     (GateId::Databases, CnpgPods, &["two", "two strict-local"],
-        &["metadata.namespace", "spec.nodeName", "spec.nodeSelector*", "spec.volumes*"]),
+        &["metadata.namespace", "spec.nodeName", "spec.nodeSelector", "spec.nodeSelector* deleted", "spec.volumes*"]),
     // The volume is unbound, has no driver or can be mounted anywhere.
-    (GateId::DisruptionBudgets, PersistentVolumes, &[], &["spec.claimRef", "spec.nodeAffinity*"]),
-    (GateId::Workloads, PersistentVolumes, &[], &["spec.accessModes*", "spec.claimRef", "spec.csi*"]),
+    (GateId::DisruptionBudgets, PersistentVolumes, &["a pinned StatefulSet", "two local volumes"],
+        &["spec.claimRef", "spec.nodeAffinity*"]),
+    (GateId::Workloads, PersistentVolumes, &["a Longhorn volume"],
+        &["spec.accessModes", "spec.accessModes* deleted", "spec.claimRef", "spec.csi*"]),
     (GateId::Replacements, PersistentVolumes, &[], &["spec.claimRef", "spec.csi*"]),
     // The ReplicaSet is not the pod's, has one replica, names no node or reports no failure.
-    (GateId::Workloads, ReplicaSets, &[], &["metadata.uid", "spec.replicas", "spec.template*"]),
-    (GateId::Replacements, ReplicaSets, &[],
-        &["metadata.namespace", "spec.replicas", "status.readyReplicas", "status.conditions*"]),
+    (GateId::Workloads, ReplicaSets, &["a Longhorn volume", "all replicas"],
+        &["metadata.uid", "spec.replicas", "spec.template*"]),
+    (GateId::Replacements, ReplicaSets, &["Pod Security", "a quota and the last replica"],
+        &["metadata.namespace", "spec.replicas", "status.readyReplicas", "status.conditions", "status.conditions* deleted"]),
     // The webhook does not intercept the request, or is not behind a Service.
     (GateId::Replacements, ValidatingWebhooks, &[],
-        &["webhooks", "webhooks.0", "webhooks.0.clientConfig.service", "webhooks.0.rules*"]),
-    (GateId::Replacements, MutatingWebhooks, &[],
-        &["webhooks", "webhooks.0", "webhooks.0.clientConfig.service", "webhooks.0.rules*"]),
-    (GateId::Replacements, Namespaces, &[], &["metadata.labels*"]),
+        &["webhooks", "webhooks.0 deleted", "webhooks.0.clientConfig.service", "webhooks.0.rules*"]),
+    (GateId::Replacements, MutatingWebhooks, &["mutating"],
+        &["webhooks", "webhooks.0 deleted", "webhooks.0.clientConfig.service", "webhooks.0.rules*"]),
+    (GateId::Replacements, Namespaces, &["a labeled namespace"], &["metadata.labels", "metadata.labels* deleted"]),
     // The controller writes AbleToScale first in every sync, so it cannot be the only missing condition.
-    (GateId::CorednsHpa, HorizontalPodAutoscalers, &["it computes and cannot write"], &["status.conditions.0"]),
+    (GateId::CorednsHpa, HorizontalPodAutoscalers, &["it computes and cannot write"], &["status.conditions.0 deleted"]),
     // Longhorn's maps are nullable, and without an entry there is no disk, instance or ticket.
-    (GateId::LonghornSystem, LonghornNodes, &[], &["spec.disks", "spec.disks.default"]),
-    (GateId::LonghornSystem, LonghornInstanceManagers, &[],
-        &["status.instanceReplicas", "status.instanceReplicas.some-r-worker3"]),
-    (GateId::LonghornSystem, LonghornInstanceManagers, &[],
-        &["status.instanceEngines", "status.instanceEngines.pvc-a-e-0", "status.instanceEngines.pvc-z-e-0"]),
-    (GateId::LonghornSystem, LonghornAttachments, &[],
-        &["spec.attachmentTickets", "spec.attachmentTickets.csi-attacher-1", "spec.attachmentTickets.longhorn-api-1"]),
-    (GateId::Backups, LonghornAttachments, &[],
-        &["spec.attachmentTickets", "spec.attachmentTickets.backup-controller-1"]),
+    (GateId::LonghornSystem, LonghornNodes, &["a disk is being emptied", "another node's disk is not Ready", "settle: the target's disk did not come back", "settle: the target's disk takes no replica"],
+        &["spec.disks", "spec.disks.default deleted"]),
+    (GateId::LonghornSystem, LonghornInstanceManagers, &["a stopped one that holds instances, beside one that runs"],
+        &["status.instanceReplicas", "status.instanceReplicas.some-r-worker3 deleted"]),
+    (GateId::LonghornSystem, LonghornInstanceManagers, &["it lists an engine of a detached volume", "it lists an engine of a volume that is attached elsewhere", "it lists an engine that does not exist"],
+        &["status.instanceEngines", "status.instanceEngines.pvc-a-e-0 deleted", "status.instanceEngines.pvc-z-e-0 deleted"]),
+    (GateId::LonghornSystem, LonghornAttachments, &["attached by hand", "it is stopped although pods need it"],
+        &["spec.attachmentTickets", "spec.attachmentTickets.csi-attacher-1 deleted", "spec.attachmentTickets.longhorn-api-1 deleted"]),
+    (GateId::Backups, LonghornAttachments, &["a detached volume is backed up from here"],
+        &["spec.attachmentTickets", "spec.attachmentTickets.backup-controller-1 deleted"]),
     // Older releases of Longhorn lack these fields, or they are optional and a prediction needs them.
-    (GateId::LonghornSystem, LonghornNodes, &[],
+    (GateId::LonghornSystem, LonghornNodes, &["a higher minimum", "a policy empties a node by itself", "it has a block disk", "it has room for one of two volumes", "the data would fill it", "v2 without reuse or room"],
         &["status.autoEvicting", "spec.disks.default.diskType", "status.diskStatus.default.storage*"]),
     (GateId::LonghornSystem, LonghornNodes, &["but not a disk"], &["status.diskStatus.default.diskUUID"]),
     (GateId::LonghornSystem, LonghornVolumes, &["a DaemonSet's volume", "a skipped pod's volume", "an ephemeral volume of a DaemonSet", "v2 without reuse or room"],
         &["spec.dataEngine", "status.kubernetesStatus*"]),
-    (GateId::LonghornSystem, LonghornBackingImages, &[], &["spec.nodeSelector*", "spec.diskSelector*"]),
+    (GateId::LonghornSystem, LonghornBackingImages, &["a disk tag of the backing image", "a node tag of the backing image"],
+        &["spec.nodeSelector", "spec.nodeSelector* deleted", "spec.diskSelector", "spec.diskSelector* deleted"]),
     // The backup is then as old as its snapshot, and warns as abandoned.
     (GateId::Backups, LonghornBackups, &["a new backup of an old snapshot"], &["metadata.creationTimestamp"]),
     // Unless they must agree, pod CIDRs are compared only if both objects have some and the IPAM mode is `kubernetes`.
     (GateId::NetworkAgent, Nodes, &["a foreign CIDR"], &["spec.podCIDRs"]),
-    (GateId::NetworkAgent, CiliumNodes, &["a foreign CIDR"], &["spec.ipam.podCIDRs*"]),
-    (GateId::NetworkAgent, CiliumConfig, &[], &["data", "data.ipam", "metadata.namespace"]),
+    (GateId::NetworkAgent, CiliumNodes, &["a foreign CIDR"], &["spec.ipam.podCIDRs", "spec.ipam.podCIDRs* deleted"]),
+    (GateId::NetworkAgent, CiliumConfig, &["a foreign CIDR"], &["data", "data.ipam deleted", "metadata.namespace"]),
     // The cluster's eviction strategy applies, or the migration has no target yet.
     (GateId::VirtualMachines, VirtualMachineInstances, &[],
         &["spec.evictionStrategy", "status.migrationState", "status.migrationState.targetNode"]),

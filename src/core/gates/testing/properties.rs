@@ -8,7 +8,7 @@ use jiff::SignedDuration;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use super::exceptions::{NOT_REQUIRED, is_reported_elsewhere};
+use super::exceptions::{EXPLAINED_BY, NOT_REQUIRED, reporter};
 use super::table::{Table, of_all_gates};
 use super::{Case, World};
 use crate::api::{GateId, Moment, Policy, Reason, SourceId, Status, Strategy, Trigger, source_table};
@@ -116,16 +116,16 @@ fn is_tolerated(gate: GateId, source: SourceId, change: Change) -> bool {
 }
 
 /// A source that the gate reads is declared, and prevents a pass if it has failed, is stale or has a malformed object.
-/// No source lifts a block in that way.
+/// No source lifts a block in that way, and a failed one turns a pass into unknown, not into a block.
 #[test]
 fn unreadable_source_never_passes() {
     let mut failures = Vec::new();
     for (gate, tables) in of_all_gates() {
         let rows = tables.iter().flat_map(Table::examples).map(|example| (example.row.0.to_owned(), example.case));
         let (mut unused, mut seen) = (gate.reads.to_vec(), BTreeSet::new());
-        for (name, mut case) in healthy_cases(gate).into_iter().chain(rows) {
+        for (row, mut case) in healthy_cases(gate).into_iter().chain(rows) {
             let (before, read, facts) = (case.evaluate(gate), read_by(gate, &mut case), case.facts.clone());
-            let name = format!("{}: {name} at {}", gate.id, case.moment);
+            let name = format!("{}: {row} at {}", gate.id, case.moment);
             // The plan reads these for runs in parallel.
             let parallel = crate::fleet::READS.into_iter().filter(|_| gate.id == GateId::Exclusive);
             let declared: Vec<SourceId> = gate.reads_at(case.moment).chain(parallel).collect();
@@ -137,12 +137,21 @@ fn unreadable_source_never_passes() {
                 let is_complete = read.contains(&source) && (is_first || IS_FULL);
                 let kinds = if is_complete { FailureKind::ALL } else { &[FailureKind::Forbidden] };
                 let others = [Change::Age(SignedDuration::from_hours(1)), Change::AddMalformed];
+                let reporter = reporter(gate.id, source, &case).filter(|_| !read.contains(&source));
+                let is_explained = EXPLAINED_BY
+                    .iter()
+                    .any(|entry| (entry.0, entry.1) == (gate.id, source) && entry.2.contains(&row.as_str()));
                 for change in kinds.iter().copied().map(Change::Fail).chain(others) {
                     if is_tolerated(gate.id, source, change) || !apply(change, source, &mut case.facts) {
                         continue;
                     }
                     let finding = case.evaluate(gate);
-                    if !finding.blocks() && (read.contains(&source) || !is_reported_elsewhere(gate.id, source, &case)) {
+                    let is_closed = if matches!(change, Change::Fail(_)) && !before.blocks() {
+                        finding.status == if is_explained { Status::Block } else { Status::Unknown }
+                    } else {
+                        finding.blocks() || reporter.is_some_and(|other| case.evaluate(other).blocks())
+                    };
+                    if !is_closed {
                         failures.push(format!("{name}: {source} {change:?}: {} {}", finding.status, finding.message));
                     }
                     if !before.blocks()
