@@ -302,6 +302,23 @@ worker2 is on hold until `maint release worker2`: maint starts no runs on it and
 }
 
 #[test]
+fn a_malformed_control_config_map_may_hold_a_halt() {
+    let api = Api::new().with_objects([config_map("maint", "maint-control", json!({"halt": 7}))]);
+    let run = api.maint(&["pre-delete", "--timeout-seconds", "0"]);
+    assert_eq!(run.code, 7, "{run}");
+    assert!(run.stderr.contains("timed out: cannot determine whether maint is halted"), "{run}");
+    assert!(api.writes().is_empty(), "a user's halt is never replaced");
+
+    let run = api.maint(&["unhalt"]);
+    assert_eq!((run.code, run.stdout.as_str()), (0, "resumed; the previous halt state could not be read\n"), "{run}");
+    assert_eq!(api.writes()[0].1["data"].get("halt"), Some(&Value::Null));
+
+    let run = api.maint(&["halt", "--reason", "storm"]);
+    assert_eq!(run.code, 0, "{run}");
+    assert!(api.writes()[1].1["data"]["halt"].as_str().is_some_and(|halt| halt.contains("storm")), "{run}");
+}
+
+#[test]
 fn operator_commands_depend_on_the_phase() {
     let rows: &[(&str, &[&str], i32, &str)] = &[
         (
