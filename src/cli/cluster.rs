@@ -336,7 +336,8 @@ impl Session {
         if self.node(name).await.is_ok() {
             return Err(Failure::usage(format!("node {name} has no runs\n  hint: maint history")).into());
         }
-        let mut unknown = UnknownName::new("run", name, records.iter().map(|one| one.name().to_owned()).collect());
+        let mut unknown =
+            UnknownName::new("run", name, records.iter().map(|maintenance| maintenance.name().to_owned()).collect());
         unknown.known.truncate(MAX_NAMES_IN_ERROR);
         if unknown.known.is_empty() {
             return Err(Failure::usage(format!("unknown run `{name}`; there are no runs")).into());

@@ -93,16 +93,16 @@ fn heading(text: &str) -> String {
 }
 
 fn groups(command: &Command) -> String {
-    let names = || command.get_subcommands().filter(|one| !one.is_hide_set()).map(Command::get_name);
+    let names = || command.get_subcommands().filter(|command| !command.is_hide_set()).map(Command::get_name);
     let width = names().map(str::len).max().unwrap_or_default();
     let others: Vec<&str> = names().filter(|name| !is_subcommand(name)).collect();
     let mut text = String::new();
     for (title, names) in GROUPS.iter().copied().chain((!others.is_empty()).then_some(("Other", others.as_slice()))) {
         let _ = writeln!(text, "{}", heading(&format!("{title}:")));
-        for one in names.iter().filter_map(|name| command.find_subcommand(name)) {
-            let about = one.get_about().map(ToString::to_string).unwrap_or_default();
+        for subcommand in names.iter().filter_map(|name| command.find_subcommand(name)) {
+            let about = subcommand.get_about().map(ToString::to_string).unwrap_or_default();
             let about = about.trim_end_matches(" (read-only)").trim_end_matches(" (needs no cluster)");
-            let _ = writeln!(text, "  {:width$}  {about}", one.get_name());
+            let _ = writeln!(text, "  {:width$}  {about}", subcommand.get_name());
         }
         text.push('\n');
     }
@@ -175,9 +175,9 @@ mod tests {
 
     #[test]
     fn every_subcommand_is_in_one_group() {
-        for one in Cli::command().get_subcommands().filter(|one| !one.is_hide_set()) {
-            let groups = GROUPS.iter().filter(|(_, names)| names.contains(&one.get_name())).count();
-            assert_eq!(groups, 1, "add `{}` to GROUPS", one.get_name());
+        for command in Cli::command().get_subcommands().filter(|other| !other.is_hide_set()) {
+            let groups = GROUPS.iter().filter(|(_, names)| names.contains(&command.get_name())).count();
+            assert_eq!(groups, 1, "add `{}` to GROUPS", command.get_name());
         }
     }
 
@@ -185,15 +185,15 @@ mod tests {
     fn every_example_is_shown_and_parses() {
         let mut root = command();
         let mut helps = vec![root.render_long_help().to_string()];
-        for one in root.get_subcommands_mut() {
-            helps.push(one.render_long_help().to_string());
-            helps.extend(one.get_subcommands_mut().map(|nested| nested.render_long_help().to_string()));
+        for command in root.get_subcommands_mut() {
+            helps.push(command.render_long_help().to_string());
+            helps.extend(command.get_subcommands_mut().map(|nested| nested.render_long_help().to_string()));
         }
         let shown: Vec<&str> =
             helps.iter().flat_map(|help| help.lines()).filter(|l| l.starts_with("  maint ")).collect();
         for example in EXAMPLES {
             let (line, _) = example.split_once("  ").expect("a purpose");
-            assert!(shown.iter().any(|one| one.trim() == line), "not shown: {line}");
+            assert!(shown.iter().any(|example| example.trim() == line), "not shown: {line}");
         }
         for line in shown {
             let words = shlex::split(line).expect("shell words");

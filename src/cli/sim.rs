@@ -36,7 +36,7 @@ pub struct Sim {
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
     /// Simulate only this family [default: chosen by the seed]
-    #[arg(long, value_name = "NAME", value_parser = PossibleValuesParser::new(Family::ALL.iter().map(|one| one.name())))]
+    #[arg(long, value_name = "NAME", value_parser = PossibleValuesParser::new(Family::ALL.iter().map(|family| family.name())))]
     family: Option<String>,
     /// Use the real client, HTTP and JSON to reach the simulated cluster (slower, but covers more code)
     #[arg(long)]

@@ -198,7 +198,7 @@ fn read<'a, T>(source: SourceId, listed: &'a Listed<T>, results: &mut Vec<CheckR
             let mut good = Vec::with_capacity(value.len());
             for item in value {
                 match item {
-                    Item::Good(one) => good.push(one),
+                    Item::Good(object) => good.push(object),
                     Item::Malformed(bad) => results.push(
                         CheckResult::new(Status::Unknown, Some(Reason::ObservationMalformed), bad.to_string())
                             .with(Evidence::new(bad.object.to_string(), &bad.path, &bad.problem, "a readable field")),

@@ -117,10 +117,12 @@ fn contradiction<'a>(facts: &'a Facts, settings: &Settings, at: Timestamp) -> Op
         compare(kind, object, ready, &|pod| owner(pod, kind) == Some(object.name.as_str()));
     }
     // A budget that is not observed or failed to sync keeps old counts (`failSafe` in Kubernetes' `disruption.go`).
-    for budget in facts.pod_disruption_budgets.good().filter(|one| one.is_observed() && one.sync_failure().is_none()) {
+    for budget in
+        facts.pod_disruption_budgets.good().filter(|budget| budget.is_observed() && budget.sync_failure().is_none())
+    {
         compare("PodDisruptionBudget", &budget.metadata, budget.current_healthy, &|pod| budget.covers(&pod.metadata));
     }
-    found.iter().find(|one| one.conclusive).or(found.first().filter(|_| found.len() > 1)).copied()
+    found.iter().find(|evidence| evidence.conclusive).or(found.first().filter(|_| found.len() > 1)).copied()
 }
 
 /// The name of the pod's controller, if it is of this kind.

@@ -73,7 +73,7 @@ pub fn pool_of<'a>(facts: &Facts, settings: &'a Settings, node: &str) -> Option<
     if settings.pools.is_empty() {
         return None;
     }
-    settings.pool_of(facts.nodes.good().find(|one| one.metadata.name == node)?)
+    settings.pool_of(facts.nodes.good().find(|other| other.metadata.name == node)?)
 }
 
 /// The schedule of the node with this name.

@@ -142,7 +142,7 @@ fn cluster_name(context: &str) -> Option<&str> {
 
 fn distribution(facts: &Facts, servers: &[&Node]) -> &'static str {
     let is_rke2 =
-        |node: &Node| node.metadata.labels.get("node.kubernetes.io/instance-type").is_some_and(|one| one == "rke2");
+        |node: &Node| node.metadata.labels.get("node.kubernetes.io/instance-type").is_some_and(|label| label == "rke2");
     match servers.first().copied().or_else(|| facts.nodes.good().next()) {
         Some(node) if node.distribution == Distribution::K3s => "k3s",
         Some(node) if node.distribution == Distribution::Talos => "Talos",
@@ -198,7 +198,7 @@ fn add_control_plane(file: &mut Proposal, input: &InitInput<'_>, server: &Node, 
 fn add_components(file: &mut Proposal, facts: &Facts, nodes: usize) {
     let (label, value) = names::LABEL_DNS;
     let dns_pods =
-        facts.target_pods.good().filter(|pod| pod.metadata.labels.get(label).is_some_and(|one| one == value));
+        facts.target_pods.good().filter(|pod| pod.metadata.labels.get(label).is_some_and(|label| label == value));
     let dns = elsewhere(dns_pods.map(|pod| &pod.metadata.namespace), &file.settings.coredns.namespace);
     if nodes == 1 {
         let keys = format!("[coredns]\nmin_replicas = 1\nmin_nodes = 1\n{}", dns.unwrap_or_default());

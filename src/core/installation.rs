@@ -141,8 +141,11 @@ impl Installation {
     pub fn find(traces: &Traces, choice: &Choice, now: Timestamp) -> Result<Self, Ambiguous> {
         let candidates = candidates(traces, now);
         let top = candidates.values().map(Candidate::rank).max();
-        let best: Vec<String> =
-            candidates.iter().filter(|(_, one)| Some(one.rank()) == top).map(|(name, _)| (*name).to_owned()).collect();
+        let best: Vec<String> = candidates
+            .iter()
+            .filter(|(_, candidate)| Some(candidate.rank()) == top)
+            .map(|(name, _)| (*name).to_owned())
+            .collect();
         let default = Settings::default().namespace;
         let namespace = match (choice.named_namespace(), best.as_slice()) {
             (Some(named), _) => named.to_owned(),

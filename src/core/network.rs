@@ -44,5 +44,5 @@ pub fn is_cilium(daemon_set: &DaemonSet) -> bool {
 /// The distinct selectors of the agent pods.
 /// Fails if the DaemonSets are unknown, or if one is malformed, because it could be an agent's.
 pub fn pod_selectors(daemon_sets: &Listed<DaemonSet>) -> Result<Vec<PodSelector>, (FailureKind, String)> {
-    PodSelector::of_daemon_sets(daemon_sets, "the network agents'", |one| plugin_of(one).is_some())
+    PodSelector::of_daemon_sets(daemon_sets, "the network agents'", |set| plugin_of(set).is_some())
 }

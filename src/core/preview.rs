@@ -180,7 +180,7 @@ fn intended(input: &Input<'_>, name: &str, records: &[&Maintenance]) -> Result<I
 /// delays it.
 pub fn request(input: &Input<'_>, spec: &MaintenanceSpec, scope: &Scope, acts: ActionChoice) -> Preview {
     let (strategy, strategy_reason) = strategy_of(scope, spec.strategy == Some(Strategy::Drain.into()));
-    let overrides = spec.overrides.iter().map(|one| one.gate.as_str()).collect();
+    let overrides = spec.overrides.iter().map(|entry| entry.gate.as_str()).collect();
     let (scope, trigger) = (scope.clone(), spec.trigger.get().unwrap_or(Trigger::Manual));
     build(
         input,
@@ -246,7 +246,8 @@ fn finish(
     for request in active {
         fill_since_from_request(request, &mut findings);
     }
-    for finding in findings.iter_mut().filter(|one| one.blocks() && overrides.contains(&one.gate.as_str())) {
+    for finding in findings.iter_mut().filter(|finding| finding.blocks() && overrides.contains(&finding.gate.as_str()))
+    {
         finding.status = Status::Warn;
     }
     let drain = (strategy == Strategy::Drain).then(|| drain_of(input, name, acts.action));

@@ -80,7 +80,7 @@ impl<'a> Repeats<'a> {
 
     /// Whether this run is needed to recognize that its node repeats.
     pub(crate) fn depends_on(&self, run: &Maintenance) -> bool {
-        self.runs(&run.node_name).iter().take(MIN_RUNS).any(|one| one.metadata.name == run.metadata.name)
+        self.runs(&run.node_name).iter().take(MIN_RUNS).any(|other| other.metadata.name == run.metadata.name)
     }
 }
 

@@ -89,7 +89,7 @@ pub fn maintenances(
     action: Option<Action>,
     now: Timestamp,
 ) -> Vec<Maintenance> {
-    let names: BTreeSet<&str> = due.iter().map(|one| one.node.metadata.name.as_str()).collect();
+    let names: BTreeSet<&str> = due.iter().map(|request| request.node.metadata.name.as_str()).collect();
     let mut by_node: BTreeMap<&str, Vec<Maintenance>> = BTreeMap::new();
     for record in records.iter().filter(|record| names.contains(record.spec.node_name.as_str())) {
         by_node.entry(&record.spec.node_name).or_default().push(record.clone());

@@ -119,10 +119,10 @@ mod tests {
 
     #[test]
     fn equal_values_share_memory_until_one_changes() {
-        let (one, mut other) = (SharedString::from("healthy"), SharedString::from("healthy"));
-        assert!(Arc::ptr_eq(&one.0, &other.0));
+        let (first, mut other) = (SharedString::from("healthy"), SharedString::from("healthy"));
+        assert!(Arc::ptr_eq(&first.0, &other.0));
         other.push('!');
-        assert_eq!([one.as_str(), other.as_str()], ["healthy", "healthy!"]);
+        assert_eq!([first.as_str(), other.as_str()], ["healthy", "healthy!"]);
         assert_eq!(SharedString::from("healthy"), "healthy");
     }
 

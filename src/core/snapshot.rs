@@ -120,7 +120,7 @@ impl Snapshot {
         now: Timestamp,
     ) -> Self {
         let custom = facts.custom.into_iter().filter_map(|((gate, node), result)| {
-            let query = query_hash(settings.custom.iter().find(|one| one.id == gate)?);
+            let query = query_hash(settings.custom.iter().find(|other| other.id == gate)?);
             Some(SavedResult { gate, node, query, result })
         });
         let result = |(list, objects): &SavedList| {
@@ -160,7 +160,8 @@ impl Snapshot {
     /// The result of a custom gate, if the snapshot was taken with the same query.
     pub fn custom_result(&self, gate: &CustomGate, node: &str) -> Option<Observation<CustomResult>> {
         let query = query_hash(gate);
-        let saved = self.custom.iter().find(|one| one.gate == gate.id && one.node == node && one.query == query)?;
+        let saved =
+            self.custom.iter().find(|other| other.gate == gate.id && other.node == node && other.query == query)?;
         Some(saved.result.clone())
     }
 

@@ -159,7 +159,7 @@ impl Change<'_> {
         if self.old.get(key) == Some(&text) {
             return;
         }
-        for unreadable in self.decision.unreadable.iter_mut().filter(|one| one.key == key) {
+        for unreadable in self.decision.unreadable.iter_mut().filter(|unreadable| unreadable.key == key) {
             unreadable.replaced = true;
         }
         self.decision.data.insert(key, text);

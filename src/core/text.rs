@@ -104,8 +104,8 @@ pub(crate) fn hash(text: &str) -> u64 {
 }
 
 /// `one` if the number is 1, otherwise `many`.
-pub fn plural<'a>(number: impl Display, one: &'a str, many: &'a str) -> &'a str {
-    if number.to_string() == "1" { one } else { many }
+pub fn plural<'a>(number: impl Display, singular: &'a str, many: &'a str) -> &'a str {
+    if number.to_string() == "1" { singular } else { many }
 }
 
 /// A number and a regular noun: `1 pod`, `2 pods`, `3 retries`.

@@ -102,7 +102,7 @@ fn refusal(records: &[Maintenance], paused: Option<&Maintenance>) -> Option<Stri
 
 /// The leader removes the finalizer last, after the run's pods, sentinel and lock entry.
 fn is_unfinished(record: &Maintenance) -> bool {
-    record.phase().is_in_flight() || record.metadata.finalizers.iter().flatten().any(|one| one == FINALIZER)
+    record.phase().is_in_flight() || record.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == FINALIZER)
 }
 
 fn name(record: &Maintenance) -> &str {

@@ -97,7 +97,7 @@ impl<C: Calls> KubeFenced<C> {
 /// Builds the patch that adds or removes maint's finalizer.
 fn set_finalizer(record: &Maintenance, present: bool) -> Result<ApiRequest, WriteError> {
     let mut finalizers = record.metadata.finalizers.clone().unwrap_or_default();
-    finalizers.retain(|one| one != FINALIZER);
+    finalizers.retain(|finalizer| finalizer != FINALIZER);
     if present {
         finalizers.push(FINALIZER.to_owned());
     }

@@ -132,7 +132,12 @@ impl Rules {
             allow_self: settings.run.allow_self,
             keeps_last_replicas: settings.drain.rules.iter().all(|rule| rule.keep_last_replica),
             occurrences: occurrences
-                .map(|one| Occurrence { id: one.id(), window: one.window, starts: one.starts_at, ends: one.ends_at })
+                .map(|occurrence| Occurrence {
+                    id: occurrence.id(),
+                    window: occurrence.window,
+                    starts: occurrence.starts_at,
+                    ends: occurrence.ends_at,
+                })
                 .collect(),
             breaker: Breaker::new(settings.breaker.max_failed_runs),
             needs_approval: settings.mode == Mode::Approve,
@@ -148,7 +153,7 @@ impl Rules {
         node: &str,
     ) -> impl Iterator<Item = &'a Occurrence> + use<'a> {
         let windows = fleet::pool_of(self, objects, node).map_or(&[][..], |pool| pool.windows.as_slice());
-        self.occurrences.iter().filter(move |one| windows.is_empty() || windows.contains(&one.window))
+        self.occurrences.iter().filter(move |occurrence| windows.is_empty() || windows.contains(&occurrence.window))
     }
 
     /// Whether maint performed a step.
@@ -339,8 +344,8 @@ fn check_kured_lock_and_grants(rules: &Rules, history: &History) -> Vec<Violatio
 }
 
 fn check(when: When, rules: &Rules, history: &History) -> Vec<Violation> {
-    let selected = INVARIANTS.iter().filter(|one| one.when == when);
-    selected.flat_map(|one| (one.check)(rules, history)).collect()
+    let selected = INVARIANTS.iter().filter(|invariant| invariant.when == when);
+    selected.flat_map(|invariant| (invariant.check)(rules, history)).collect()
 }
 
 /// Runs the checks that hold at the end of a simulation.

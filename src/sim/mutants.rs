@@ -189,19 +189,19 @@ fn search(bug: Mutant, source: Source, first: u64, dirty: &mut Vec<String>) -> O
 fn planted_mutants_are_caught_and_every_invariant_catches_one() {
     let only = std::env::var("MAINT_SIM_PLANTED").ok();
     let first = std::env::var("MAINT_SIM_PLANTED_FIRST").ok().map(|text| text.parse::<u64>().expect("a number"));
-    let mut by_name: BTreeMap<&str, usize> = INVARIANTS.iter().map(|one| (one.name, 0)).collect();
+    let mut by_name: BTreeMap<&str, usize> = INVARIANTS.iter().map(|invariant| (invariant.name, 0)).collect();
     let source: Option<Source> = std::env::var("MAINT_SIM_PLANTED_IN").ok().map(|text| {
         let text: &'static str = text.leak();
         Source::parse(text).unwrap_or_else(|| panic!("invalid MAINT_SIM_PLANTED_IN: {text}"))
     });
     let (mut caught, mut missed, mut dirty) = (0, Vec::new(), Vec::new());
     let hunts: Vec<&Search> =
-        SEARCHES.iter().filter(|one| only.as_deref().is_none_or(|only| only == one.bug.name())).collect();
+        SEARCHES.iter().filter(|search| only.as_deref().is_none_or(|only| only == search.bug.name())).collect();
     assert!(!hunts.is_empty(), "unknown mutant {only:?}");
-    for one in &hunts {
-        let (name, about) = (one.bug.name(), one.bug.about());
-        let source = source.unwrap_or(one.source);
-        let Some(found) = search(one.bug, source, first.unwrap_or(one.first), &mut dirty) else {
+    for hunt in &hunts {
+        let (name, about) = (hunt.bug.name(), hunt.bug.about());
+        let source = source.unwrap_or(hunt.source);
+        let Some(found) = search(hunt.bug, source, first.unwrap_or(hunt.first), &mut dirty) else {
             println!("mutant {name}: NOT FOUND in {source:?} ({about})");
             missed.push(name);
             continue;

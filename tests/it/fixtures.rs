@@ -63,19 +63,27 @@ fn healthy_fixtures_pass() {
     for fixture in HEALTHY.iter() {
         assert!(fixture.blocking_gates().is_empty(), "{} is not healthy", fixture.name);
         let at_rest = fixture.moment == Moment::Start;
-        let nodes = fixture.cluster.objects.iter().filter(|one| one.kind == ("", "Node")).map(|one| one.name.as_str());
+        let nodes = fixture
+            .cluster
+            .objects
+            .iter()
+            .filter(|object| object.kind == ("", "Node"))
+            .map(|object| object.name.as_str());
         let targets = if at_rest && fixture.only.is_none() { nodes.collect() } else { vec![fixture.target()] };
         for target in targets {
             let findings = fixture.evaluation(target, fixture.moment).findings();
-            passed.extend(findings.iter().filter(|one| one.status == Status::Pass).map(|one| one.gate));
+            passed.extend(findings.iter().filter(|finding| finding.status == Status::Pass).map(|finding| finding.gate));
             let mut found = fixture.differences(&findings);
             // A cluster in which a run can start must also let it finish, and without a change nothing is new.
             if at_rest && found.is_empty() {
                 let after = fixture.evaluation(target, Moment::Settle).findings();
                 found.extend(
-                    after.iter().filter(|one| one.blocks()).map(|one| format!("at settle {}", format_finding(one))),
+                    after
+                        .iter()
+                        .filter(|finding| finding.blocks())
+                        .map(|finding| format!("at settle {}", format_finding(finding))),
                 );
-                let baseline: Vec<_> = findings.into_iter().filter(|one| one.status > Status::Pass).collect();
+                let baseline: Vec<_> = findings.into_iter().filter(|finding| finding.status > Status::Pass).collect();
                 let new = regressions(&fixture.settings, &baseline, None, &after).into_iter();
                 found.extend(new.map(|(gate, part)| format!("{gate} blames the run for: {}", part.message)));
             }

@@ -94,8 +94,8 @@ fn raw_list(path: &str) -> Option<Value> {
     let (api, resource) =
         path.trim_start_matches("/apis/").trim_start_matches("/api/").rsplit_once('/').expect("a path");
     let group = api.split_once('/').map_or("", |(group, _)| group);
-    let source = SOURCES.iter().find(|one| (one.group, one.resource) == (group, resource));
-    let (kind, built_in) = source.map_or(("CustomResourceDefinition", true), |one| (one.kind, one.built_in));
+    let source = SOURCES.iter().find(|source| (source.group, source.resource) == (group, resource));
+    let (kind, built_in) = source.map_or(("CustomResourceDefinition", true), |source| (source.kind, source.built_in));
     let name = if built_in { resource.to_owned() } else { format!("{resource}.{group}") };
     let files = ["yaml", "json"].map(|ending| root().join(DUMP).join(format!("{name}.{ending}")));
     let items = match files.iter().find(|file| file.exists()) {

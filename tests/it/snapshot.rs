@@ -13,7 +13,8 @@ fn findings(run: &Run) -> Vec<String> {
     let report: Value = serde_json::from_str(&run.stdout).unwrap_or_else(|_| panic!("{run}"));
     let list = |value: &Value| value.as_array().cloned().unwrap_or_else(|| panic!("{run}"));
     let describe = |node: &Value| {
-        let line = |one: &Value| format!("{} {} {} {}", node["name"], one["id"], one["status"], one["reason"]);
+        let line =
+            |finding: &Value| format!("{} {} {} {}", node["name"], finding["id"], finding["status"], finding["reason"]);
         list(&node["findings"]).iter().map(line).collect::<Vec<_>>()
     };
     list(&report["nodes"]).iter().flat_map(describe).collect()

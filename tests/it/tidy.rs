@@ -208,7 +208,7 @@ fn default_and_image_builds_have_no_mutants() {
     }
     for path in files("deploy", "") {
         let flags = ["all-features", "features planted", "features=planted"];
-        let bad = read_text(&path).lines().any(|line| flags.iter().any(|one| line.contains(one)));
+        let bad = read_text(&path).lines().any(|line| flags.iter().any(|flag| line.contains(flag)));
         assert!(!bad, "{} may enable mutants", relative_path(&path));
     }
     let bugs = read_text(&root().join("src/core/mutants.rs"));

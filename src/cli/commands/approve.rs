@@ -63,18 +63,22 @@ impl Approve {
             .iter()
             .map(|record| result(record, unconfirmed.as_deref().filter(|_| !is_handled(record))))
             .collect();
-        let line = |one: &Approved| terminal::line(&format!("{} ({}): {}", one.node, one.name, one.message));
+        let line = |approval: &Approved| {
+            terminal::line(&format!("{} ({}): {}", approval.node, approval.name, approval.message))
+        };
         let lines: String = results.iter().map(line).collect();
         let text = if results.is_empty() { "no request waits for an approval\n" } else { &lines };
         common.print_result(text, "Approvals", json!({"by": by, "items": results}))?;
-        Ok(if results.iter().any(|one| one.valid == Some(false)) { Exit::Conflict } else { Exit::Success })
+        Ok(if results.iter().any(|result| result.valid == Some(false)) { Exit::Conflict } else { Exit::Success })
     }
 
     async fn requests(&self, session: &Session) -> anyhow::Result<Vec<Maintenance>> {
         let mode = session.settings.mode;
         if self.all {
             let mut records = session.list(false).await?;
-            records.retain(|record| refusal(record, mode).is_none() && record.approval().is_none_or(|one| !one.valid));
+            records.retain(|record| {
+                refusal(record, mode).is_none() && record.approval().is_none_or(|approval| !approval.valid)
+            });
             return Ok(records);
         }
         let mut records = BTreeMap::new();

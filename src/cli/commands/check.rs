@@ -46,7 +46,7 @@ impl Check {
         let mut findings = report.nodes.iter().flat_map(|node| &node.findings);
         if !self.manual
             && common.output == Output::Text
-            && findings.any(|one| one.id == GateId::Window && one.status == Status::Block)
+            && findings.any(|finding| finding.id == GateId::Window && finding.status == Status::Block)
         {
             terminal::stdout("\nWindows restrict only unattended runs. To check for `maint reboot`, add --manual.\n")?;
         }
@@ -103,7 +103,7 @@ pub fn targets(facts: &Facts, node: Option<&str>) -> anyhow::Result<Vec<String>>
     };
     match node {
         None => Ok(known),
-        Some(node) if known.iter().any(|one| one == node) => Ok(vec![node.to_owned()]),
+        Some(node) if known.iter().any(|name| name == node) => Ok(vec![node.to_owned()]),
         Some(node) => Err(Failure::usage(UnknownName::new("node", node, known).to_string()).into()),
     }
 }

@@ -60,7 +60,8 @@ impl Notify {
             );
             return Err(Failure { exit: Exit::TimedOut, text }.into());
         };
-        let delivered = !result.receivers.is_empty() && result.receivers.iter().all(|one| one.error.is_none());
+        let delivered =
+            !result.receivers.is_empty() && result.receivers.iter().all(|receiver| receiver.error.is_none());
         let fields = json!({"delivered": delivered, "receivers": result.receivers});
         common.print_result(&output::notify_test(&result, common.style()), "NotifyTest", fields)?;
         if result.receivers.is_empty() {

@@ -222,7 +222,8 @@ fn is_held_by_hook(record: &Maintenance) -> bool {
 
 /// Describes the effect of `resume`, or why it is rejected.
 fn resume_effect(record: &Maintenance, accept: bool) -> Result<&'static str, String> {
-    let did_not_reboot = record.status.as_ref().is_some_and(|one| one.outcome == Outcome::NodeDidNotReboot.as_str());
+    let did_not_reboot =
+        record.status.as_ref().is_some_and(|status| status.outcome == Outcome::NodeDidNotReboot.as_str());
     match record.phase() {
         Phase::Held if is_held_by_hook(record) && accept => {
             Ok("accepted; the run continues without the failed post-hook, and this is recorded")

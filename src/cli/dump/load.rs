@@ -42,8 +42,9 @@ pub fn load(path: &Path, limits: Limits) -> Result<(Objects, Vec<String>), DumpE
     let (mut has_objects, mut bytes_left) = (false, limits.bytes);
     for file in files::list(path, limits)? {
         let file: Arc<Path> = file.into();
-        let is_data =
-            ["json", "yaml", "yml"].iter().any(|end| file.extension().is_some_and(|one| one.eq_ignore_ascii_case(end)));
+        let is_data = ["json", "yaml", "yml"]
+            .iter()
+            .any(|end| file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case(end)));
         let named = Some(Subject::of_file(&file)).filter(|subject| is_data && subject.is_read());
         let read = match read_text(&file, &*file == path, &mut bytes_left, limits)? {
             Ok(text) => add_file(&mut objects, &file, text),

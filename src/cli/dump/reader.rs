@@ -97,7 +97,7 @@ impl<'a> Reader<'a> {
         let (name, at) = (list_name(spec), self.at);
         match snapshot.lists.get(&name) {
             Some(Observation::Known { value: saved, .. }) => {
-                let is_saved = |name: &&str| saved.iter().any(|one| one == name);
+                let is_saved = |name: &&str| saved.iter().any(|file| file == name);
                 let needed = spec.namespaces.names(self.settings);
                 (!saved.is_empty() && !needed.is_some_and(|names| names.iter().all(is_saved))).then(|| {
                     let saved = saved.join(", ");
@@ -202,7 +202,8 @@ impl<'a> Reader<'a> {
 
 /// Detects a DaemonSet whose namespace has no pods. `description` starts the message, such as `kured runs`.
 fn missing_pods(description: &str, selectors: &[PodSelector], pods: &[Object]) -> Option<String> {
-    let namespace = &selectors.iter().find(|one| !pods.iter().any(|pod| *pod.namespace == *one.namespace))?.namespace;
+    let namespace =
+        &selectors.iter().find(|selector| !pods.iter().any(|pod| *pod.namespace == *selector.namespace))?.namespace;
     Some(format!(
         "{description} in {namespace}, but the dump has no pods from that namespace; save the output of `kubectl get \
          pods -A -o yaml`"

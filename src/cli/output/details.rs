@@ -197,8 +197,9 @@ fn findings(text: &mut String, title: &str, findings: &[FindingRecord], style: S
         let sentence = format!("{} ({}): {}{since}", finding.gate, finding.reason, finding.message);
         let _ = writeln!(text, "  {mark} {}", sanitize(&sentence));
         // Unlike the summaries, this output lists every object.
-        for one in &finding.evidence {
-            let seen = format!("{}: {} is {}, expected {}", one.object, one.field, one.value, one.wanted);
+        for evidence in &finding.evidence {
+            let seen =
+                format!("{}: {} is {}, expected {}", evidence.object, evidence.field, evidence.value, evidence.wanted);
             let _ = writeln!(text, "      {}", sanitize(&seen));
         }
         for line in findings::from_record(finding).iter().flat_map(findings::remedy_lines) {

@@ -180,7 +180,7 @@ fn remedy(lock: &LockEntryReport, several: bool) -> Option<String> {
     if lock.unreadable.is_some() || !lock.format_fits {
         return Some(format!("to release it: maint lock release --garbage --yes{which}"));
     }
-    let stale = lock.holders.iter().find(|one| one.ghost || (one.ours && one.record.is_none()))?;
+    let stale = lock.holders.iter().find(|holder| holder.ghost || (holder.ours && holder.record.is_none()))?;
     let yes = if stale.ghost { "" } else { " --yes" };
     Some(format!("to release it: maint lock release --holder {}{yes}{which}", stale.name))
 }

@@ -67,7 +67,8 @@ impl CheckRenderer<'_> {
         push(text, &self.headline(node));
         self.context(text);
         push(text, "");
-        let (folded, listed): (Vec<_>, Vec<_>) = node.findings.iter().partition(|one| self.fold && is_passing(one));
+        let (folded, listed): (Vec<_>, Vec<_>) =
+            node.findings.iter().partition(|finding| self.fold && is_passing(finding));
         self.findings(text, listed.into_iter());
         push_folded(text, folded.iter().map(|finding| finding.status), "gate", self.style);
     }
@@ -353,9 +354,9 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
     #[test]
     fn folding_hides_only_what_passes() {
         let absent = || finding(GateId::Gitops, Status::NotApplicable, Reason::NotInstalled, "no Flux");
-        let one = report(vec![("a", vec![pass(), blocked(), absent()])]);
+        let single = report(vec![("a", vec![pass(), blocked(), absent()])]);
         let two = report(vec![("a", vec![pass(), blocked(), absent()]), ("b", vec![pass(), absent()])]);
-        for report in [one, two] {
+        for report in [single, two] {
             let text = render(&report, Style::PLAIN, true);
             assert!(text.contains("volume v rebuilds") && !text.contains("no halt"), "{text}");
             assert!(text.ends_with("  √ 1 gate passed, 1 not applicable (-v shows all)\n"), "{text}");

@@ -80,7 +80,7 @@ pub fn report_text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
     runs(&mut text, status);
     skipped(&mut text, status, now);
     let runs = status.runs.iter().map(|run| (&run.node, &run.request));
-    let all = runs.chain(status.skipped.iter().map(|one| (&one.node, &one.request)));
+    let all = runs.chain(status.skipped.iter().map(|skipped| (&skipped.node, &skipped.request)));
     let mut requests = String::new();
     super::text::push_requests(&mut requests, all.filter_map(|(node, by)| Some((node.as_str(), by.as_deref()?))));
     if !requests.is_empty() {
@@ -120,14 +120,14 @@ fn skipped(text: &mut String, status: &MaintenanceReportStatus, now: Timestamp) 
     let rows: Vec<Vec<String>> = status
         .skipped
         .iter()
-        .map(|one| {
-            let reason = if one.would_have_started { "would have started" } else { &one.reason };
+        .map(|skipped| {
+            let reason = if skipped.would_have_started { "would have started" } else { &skipped.reason };
             vec![
-                sanitize(&one.node),
-                time(one.asked_at.as_str()),
-                time(one.blocked_since.as_str()),
+                sanitize(&skipped.node),
+                time(skipped.asked_at.as_str()),
+                time(skipped.blocked_since.as_str()),
                 sanitize(if reason.is_empty() { "-" } else { reason }),
-                sanitize(&one.message),
+                sanitize(&skipped.message),
             ]
         })
         .collect();

@@ -128,7 +128,10 @@ impl WindowsReport {
 
     /// The blackout in effect at an instant. Of several, the one that ends last.
     pub fn blackout_at(&self, at: Timestamp) -> Option<&BlackoutPeriod> {
-        self.blackouts.iter().filter(|one| one.starts_at <= at && at < one.ends_at).max_by_key(|one| one.ends_at)
+        self.blackouts
+            .iter()
+            .filter(|blackout| blackout.starts_at <= at && at < blackout.ends_at)
+            .max_by_key(|blackout| blackout.ends_at)
     }
 
     /// Why there is no next occurrence.
@@ -157,8 +160,9 @@ impl WindowsReport {
         };
         let (window, zone) = (&open.opening.window, &open.opening.rules);
         let left = duration(open.ends_at.duration_since(self.now).as_secs());
-        let cause =
-            self.blackout_at(open.ends_at).map_or_else(String::new, |one| format!(", for blackout {}", one.name));
+        let cause = self
+            .blackout_at(open.ends_at)
+            .map_or_else(String::new, |blackout| format!(", for blackout {}", blackout.name));
         let stop = format!("hard stop in {left}, {}{cause}", local_and_utc(open.ends_at, zone));
         if self.now > open.latest_start {
             return (

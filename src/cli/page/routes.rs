@@ -127,7 +127,7 @@ fn is_allowed(host: &str, is_local: bool, listed: &[String]) -> bool {
     let name = authority.host();
     name.eq_ignore_ascii_case("localhost")
         || name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
-        || listed.iter().any(|one| one.eq_ignore_ascii_case(name))
+        || listed.iter().any(|host| host.eq_ignore_ascii_case(name))
         || (listed.is_empty() && !is_local)
 }
 

@@ -161,10 +161,10 @@ async fn many_loads_cost_as_many_requests_as_one() {
     assert!(get(&first, "/favicon.ico").await.starts_with("HTTP/1.1 404"));
     assert_eq!(taken(), 0, "nothing is read before a page is loaded");
     assert!(get(&first, "/").await.starts_with("HTTP/1.1 200"));
-    let one = taken();
+    let single = taken();
     let paths = ["/", "/api/v1/status", "/api/v1/history", "/api/v1/windows?again=1"];
     let responses = join_all(paths.iter().cycle().take(40).map(|path| get(&second, path))).await;
     assert!(responses.iter().all(|response| response.starts_with("HTTP/1.1 200")), "{responses:?}");
-    assert_eq!(taken(), one);
-    println!("figure page.requests_of_a_full_read {one} requests");
+    assert_eq!(taken(), single);
+    println!("figure page.requests_of_a_full_read {single} requests");
 }

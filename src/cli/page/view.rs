@@ -191,8 +191,9 @@ fn facts(status: &StatusReport, windows: &WindowsReport, zone: &Zone) -> [[Strin
             ["Window".to_owned(), "Open".to_owned(), format!("until {}", local_time(open.ends_at, zone))]
         }
         (None, Some(next)) => {
-            let blackout =
-                windows.blackout_at(now).map_or_else(String::new, |one| format!(", after blackout {}", one.name));
+            let blackout = windows
+                .blackout_at(now)
+                .map_or_else(String::new, |blackout| format!(", after blackout {}", blackout.name));
             let note = format!("{}, in {}{blackout}", next.window, age(now, next.starts_at));
             // Beyond a week, the weekday does not identify the day.
             let format = if next.starts_at.duration_since(now).as_hours() < 7 * 24 { local_time } else { local };

@@ -76,7 +76,7 @@ fn write_failure(text: &mut String, batch: &Batch, results: &BatchResults, outco
     for violation in &outcome.failures {
         let _ = writeln!(text, "  {}", format_violation(violation));
     }
-    let shrunk = results.shrunk.iter().find(|one| one.outcome.case.seed == drawn.seed);
+    let shrunk = results.shrunk.iter().find(|smaller| smaller.outcome.case.seed == drawn.seed);
     if let Some(Shrunk { outcome, simulations: nights }) = shrunk {
         let _ = writeln!(text, "  minimal faults (attempts: {nights}): {}", fault_names(&outcome.case));
         for violation in &outcome.failures {
@@ -162,9 +162,9 @@ fn failure_json(batch: &Batch, results: &BatchResults, outcome: &Outcome) -> Val
         each.collect::<Vec<_>>()
     };
     let faults = |drawn: &SimulationCase| drawn.kinds.iter().map(|kind| kind.name()).collect::<Vec<_>>();
-    let shrunk = results.shrunk.iter().find(|one| one.outcome.case.seed == drawn.seed).map(|one| {
-        json!({"faults": faults(&one.outcome.case), "broken": wrongs(&one.outcome.failures),
-            "story": one.outcome.details.lines().collect::<Vec<_>>(), "nights": one.simulations})
+    let shrunk = results.shrunk.iter().find(|smaller| smaller.outcome.case.seed == drawn.seed).map(|smaller| {
+        json!({"faults": faults(&smaller.outcome.case), "broken": wrongs(&smaller.outcome.failures),
+            "story": smaller.outcome.details.lines().collect::<Vec<_>>(), "nights": smaller.simulations})
     });
     json!({"seed": drawn.seed, "family": drawn.family.name(), "scenario": drawn.scenario, "faults": faults(drawn),
         "broken": wrongs(&outcome.failures), "shrunk": shrunk, "again": replay_command(batch, drawn.seed)})

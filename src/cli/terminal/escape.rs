@@ -25,7 +25,7 @@ pub fn color_at(text: &str) -> Option<&str> {
 
 /// Sanitizes each line.
 pub fn text(text: &str, colors: Colors) -> String {
-    text.split('\n').map(|one| line(one, colors)).collect::<Vec<_>>().join("\n")
+    text.split('\n').map(|part| line(part, colors)).collect::<Vec<_>>().join("\n")
 }
 
 /// Sanitizes a line that may have maint's colors. Newlines are escaped too, so a value in it cannot forge a line.

@@ -39,9 +39,9 @@ fn plain(mut rest: &str) -> String {
 /// Wraps each line that is too long, except code blocks and the source excerpts of diagnostics.
 pub fn lines(text: &str, width: usize) -> String {
     let mut in_code = false;
-    let wrapped = text.split('\n').map(|one| {
-        in_code ^= is_fence(one);
-        if in_code || columns(one) <= width || is_excerpt(one) { one.to_owned() } else { line(one, width) }
+    let wrapped = text.split('\n').map(|part| {
+        in_code ^= is_fence(part);
+        if in_code || columns(part) <= width || is_excerpt(part) { part.to_owned() } else { line(part, width) }
     });
     wrapped.collect::<Vec<_>>().join("\n")
 }

@@ -14,11 +14,11 @@ type Row<'a> = (&'a str, Option<&'a str>, usize, &'a str, &'a [&'a str], Exit, &
 #[tokio::test(start_paused = true)]
 async fn releases_a_holder() {
     let two = format!(r#"{{"locks":[{DELETED_NODE},{NODE}],"maxOwners":2}}"#);
-    let one = r#"{"locks":[{"TTL":0,"nodeID":"worker1"}],"maxOwners":2}"#;
+    let single = r#"{"locks":[{"TTL":0,"nodeID":"worker1"}],"maxOwners":2}"#;
     let held: &[&str] = &["--holder", "worker9"];
     let rows: [Row<'_>; 15] = [
         ("a deleted node", Some(DELETED_NODE), 1, "Succeeded", held, Exit::Success, "", None),
-        ("a deleted node among two holders", Some(&two), 2, "Succeeded", held, Exit::Success, "", Some(one)),
+        ("a deleted node among two holders", Some(&two), 2, "Succeeded", held, Exit::Success, "", Some(single)),
         (
             "a node, without --yes",
             Some(NODE),

@@ -48,7 +48,9 @@ fn every_next_step_parses() {
     for (action, scope) in Action::ALL.iter().flat_map(|action| [(*action, "reboot"), (*action, "drain-only")]) {
         let (node_name, scope) = ("worker2".to_owned(), scope.to_owned());
         let spec = MaintenanceSpec { node_name, scope, action: action.into(), ..MaintenanceSpec::default() };
-        for (phase, outcome) in Phase::ALL.iter().flat_map(|phase| Outcome::ALL.iter().map(move |one| (*phase, one))) {
+        for (phase, outcome) in
+            Phase::ALL.iter().flat_map(|phase| Outcome::ALL.iter().map(move |outcome| (*phase, outcome)))
+        {
             let (phase, outcome, reboots) = (phase.into(), outcome.to_string(), spec.scope == "reboot");
             let status = MaintenanceStatus { phase, outcome, reboots, ..MaintenanceStatus::default() };
             commands.extend(next_steps("worker2-1", &spec, &status).into_iter().map(|step| step.command));

@@ -64,14 +64,18 @@ impl Remediation {
     /// wait ends with the latest one.
     pub fn combine(all: &[Self]) -> Option<Self> {
         let first = all.first()?;
-        let hardest = all.iter().rev().max_by_key(|one| one.heals)?;
+        let hardest = all.iter().rev().max_by_key(|remediation| remediation.heals)?;
         let needs = if hardest.needs == first.needs {
             first.needs.clone()
         } else {
             format!("{}, and also {}", first.needs, hardest.needs)
         };
         // An end time would be misleading if the problem needs user action.
-        let wait_ends = all.iter().filter_map(|one| one.wait_ends).max().filter(|_| hardest.heals != SelfResolving::No);
+        let wait_ends = all
+            .iter()
+            .filter_map(|remediation| remediation.wait_ends)
+            .max()
+            .filter(|_| hardest.heals != SelfResolving::No);
         Some(Self { needs, heals: hardest.heals, wait_ends })
     }
 }

@@ -144,7 +144,7 @@ impl Hook {
 
     /// Whether the hook applies to a run with this scope on a node with these labels.
     pub fn applies(&self, scope: &str, labels: &Labels) -> bool {
-        (self.scopes.is_empty() || self.scopes.iter().any(|one| one == scope))
+        (self.scopes.is_empty() || self.scopes.iter().any(|other| other == scope))
             && self.selector.selector().matches(labels)
     }
 

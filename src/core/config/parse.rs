@@ -104,8 +104,8 @@ fn was_removed(path: &[String], problem: &str, rest: &DeTable<'_>, original: &De
         };
     let Some((span, left)) = of(rest, &|index, _| number.parse() == Ok(index)) else { return false };
     let Some((_, written)) = of(original, &|_, found| *found == span) else { return false };
-    let is_mentioned = |one: &String| one == key || problem.contains(&format!("`{one}`"));
-    written.iter().any(|one| is_mentioned(one) && !left.contains(one))
+    let is_mentioned = |name: &String| name == key || problem.contains(&format!("`{name}`"));
+    written.iter().any(|name| is_mentioned(name) && !left.contains(name))
 }
 
 /// Returns the 1-based line and column of a byte offset. The column counts characters.

@@ -51,9 +51,10 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
 
 /// The result for a lock that cannot be located, because a flag is unreadable or kured installations disagree.
 fn unknown_location(daemon_sets: &[&DaemonSet], why: &str) -> CheckResult {
-    let hidden = installations(daemon_sets).iter().any(|one| {
+    let hidden = installations(daemon_sets).iter().any(|installation| {
         let texts = [Flag::DsNamespace, Flag::DsName, Flag::LockAnnotation];
-        texts.into_iter().any(|flag| one.template.text(flag).is_err()) || one.template.int(Flag::Concurrency).is_err()
+        texts.into_iter().any(|flag| installation.template.text(flag).is_err())
+            || installation.template.int(Flag::Concurrency).is_err()
     });
     let status = if hidden { Status::Unknown } else { Status::Block };
     let message = format!("cannot determine the location and concurrency of kured's lock: {why}");
@@ -205,7 +206,7 @@ fn check_holder(place: &LockLocation, lock_flag: &str, field: &str, holder: &Hol
 }
 
 fn check_orphaned_lock(input: &Input<'_>, place: &LockLocation, results: &mut Vec<CheckResult>) {
-    let of = |one: &&DaemonSet| one.metadata.namespace == place.namespace && one.metadata.name == place.name;
+    let of = |set: &&DaemonSet| set.metadata.namespace == place.namespace && set.metadata.name == place.name;
     let carrier = input.facts.daemon_sets.good().find(of);
     if carrier.is_some_and(|carrier| kured_container(carrier).is_none()) && place.text.is_some() {
         results.push(

@@ -41,7 +41,7 @@ mod tests {
     fn reports_empty_pools_and_kureds_lower_limit() {
         let facts = world(&["a1", "a2"]).with_kured().case().facts;
         let pools = "pools = [{ name = 'gpu', selector = 'gpu' }, { name = 'all', max_unavailable = '40%' }]";
-        let messages: Vec<String> = check(&facts, &settings(pools)).into_iter().map(|one| one.message).collect();
+        let messages: Vec<String> = check(&facts, &settings(pools)).into_iter().map(|check| check.message).collect();
         let expected = [
             "pool gpu has no nodes",
             "pool all has 5 nodes, and a limit of 2 (40% of 5)",

@@ -98,7 +98,7 @@ mod tests {
             );
             let results = lint(&Settings::parse(&text, "f").expect("settings"), now());
             let found: Vec<String> =
-                results.iter().map(|one| format!("{}: {}", one.status.as_str(), one.message)).collect();
+                results.iter().map(|result| format!("{}: {}", result.status.as_str(), result.message)).collect();
             assert_eq!(found.join("\n"), expected, "{text}");
         }
     }

@@ -32,10 +32,10 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     }
     if let LockLocations::Found(places) = find_locks_in(&daemon_sets) {
         for place in places {
-            let of = |one: &&&crate::facts::DaemonSet| {
-                one.metadata.namespace == place.namespace && one.metadata.name == place.name
+            let of = |set: &&&crate::facts::DaemonSet| {
+                set.metadata.namespace == place.namespace && set.metadata.name == place.name
             };
-            let Some((label, manager)) = daemon_sets.iter().find(of).and_then(|one| flux_strips_lock(one, &place.key))
+            let Some((label, manager)) = daemon_sets.iter().find(of).and_then(|set| flux_strips_lock(set, &place.key))
             else {
                 continue;
             };
@@ -79,14 +79,14 @@ fn check_pods(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResu
         let (Some(node), Some(flags)) = (pod.node_name.as_deref(), pod.flags()) else { continue };
         let mut advice = lint_flags(&flags, node, input.settings, input.now);
         advice.extend(lint_resolver(pod, &flags, input.settings));
-        if !advice.iter().any(|one| matches!(one.status, Status::Block | Status::Unknown)) {
+        if !advice.iter().any(|advice| matches!(advice.status, Status::Block | Status::Unknown)) {
             by_period.entry(flags.format_value(Flag::Period)).or_default().push(node);
         }
         if let Some(command) = sentinel_command(&flags) {
             commands.entry(command).or_default().push(node);
         }
-        for one in advice {
-            by_advice.entry(one).or_default().push(node);
+        for other in advice {
+            by_advice.entry(other).or_default().push(node);
         }
     }
     for (period, nodes) in &by_period {

@@ -31,7 +31,7 @@ fn run_family(family: FamilyId, mutate: impl FnOnce(&mut World, &mut Facts)) -> 
     let mut settings = case.settings;
     settings.action.pod.enabled = true;
     let input = Input { dry_runs: &[(Preflight::ActionPod, DryRun::Accepted)], ..input(&facts, &settings) };
-    let (_, results) = examine(&input).into_iter().find(|(one, _)| one.id == family).expect("the family");
+    let (_, results) = examine(&input).into_iter().find(|(check, _)| check.id == family).expect("the family");
     results
 }
 
@@ -244,6 +244,9 @@ fn a_sentinel_pod_that_cannot_work_is_reported() {
         case.settings.kured.sentinel.image = "busybox@sha256:00".into();
         let dry_runs = &[(Preflight::Sentinel("/var/run/reboot-required".into()), result)];
         let results = (actions::FAMILY.check)(&Input { dry_runs, ..input(&case.facts, &case.settings) });
-        assert!(matches!(&results[..], [one] if one.status == status && one.message.contains(text)), "{results:?}");
+        assert!(
+            matches!(&results[..], [other] if other.status == status && other.message.contains(text)),
+            "{results:?}"
+        );
     }
 }

@@ -94,7 +94,7 @@ impl Refusal {
             }
             Self::NoneAllowed { desired, healthy, operator, unready, .. } => {
                 let lifted = match operator {
-                    Some(one) => format!("; {}", one.relaxation()),
+                    Some(budget) => format!("; {}", budget.relaxation()),
                     None if *unready => format!("; {ALLOW_UNHEALTHY}"),
                     None => String::new(),
                 };
@@ -120,7 +120,7 @@ pub(super) fn check_eviction(entry: &PodEntry<'_>) -> EvictionCheck {
         [budget] => *budget,
         several => {
             return EvictionCheck::Refused(Refusal::TwoBudgets(
-                several.iter().map(|one| one.metadata.full_name()).collect(),
+                several.iter().map(|budget| budget.metadata.full_name()).collect(),
             ));
         }
     };
@@ -148,7 +148,7 @@ pub(super) fn check_eviction(entry: &PodEntry<'_>) -> EvictionCheck {
 /// Returns the operator that relaxes the budget. The pods identify it if the budget does not.
 fn operator_of(budget: &PodDisruptionBudget, entries: &[&PodEntry<'_>]) -> Option<Operator> {
     let operator = Operator::of_budget(budget).or_else(|| entries.iter().find_map(|entry| entry.operator));
-    operator.filter(|one| one.relaxes(budget, entries.iter().map(|entry| entry.pod)))
+    operator.filter(|operator| operator.relaxes(budget, entries.iter().map(|entry| entry.pod)))
 }
 
 /// Returns why a budget allows no eviction.

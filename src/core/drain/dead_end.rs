@@ -46,9 +46,9 @@ pub(super) fn find(view: &DrainView<'_>, waiting: &[(&PodEntry<'_>, &WaitReason)
 fn has_permanent_budget(entry: &PodEntry<'_>, summaries: &[BudgetSummary]) -> bool {
     let mut budgets = entry.budgets.iter().filter(|budget| is_static(budget, entry));
     budgets.any(|budget| {
-        summaries.iter().any(|one| {
-            one.verdict == BudgetVerdict::Permanent
-                && (&one.namespace, &one.name) == (&budget.metadata.namespace, &budget.metadata.name)
+        summaries.iter().any(|summary| {
+            summary.verdict == BudgetVerdict::Permanent
+                && (&summary.namespace, &summary.name) == (&budget.metadata.namespace, &budget.metadata.name)
         })
     })
 }

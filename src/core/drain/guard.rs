@@ -18,9 +18,10 @@ const FAILING_SECONDS: i64 = 600;
 const CRASHING_SECONDS: i64 = 300;
 
 /// The ReplicaSets of one Deployment count as one workload.
-fn is_same_workload(one: &Pod, other: &Pod) -> bool {
-    one.metadata.namespace == other.metadata.namespace
-        && (one.controller == other.controller || one.deployment().is_some_and(|name| other.deployment() == Some(name)))
+fn is_same_workload(first: &Pod, other: &Pod) -> bool {
+    first.metadata.namespace == other.metadata.namespace
+        && (first.controller == other.controller
+            || first.deployment().is_some_and(|name| other.deployment() == Some(name)))
 }
 
 fn workload_name(pod: &Pod) -> Option<&str> {
@@ -113,9 +114,9 @@ pub(super) fn wait(
             wait(format!("the node of pod {} is also being drained", other.metadata.name))
         }
         Some(other) => {
-            let is_crashing = |one: &&Pod| {
-                one.diagnosis.as_ref().is_some_and(|found| found.waiting.is_some())
-                    && is_unready_for(one, CRASHING_SECONDS, now)
+            let is_crashing = |pod: &&Pod| {
+                pod.diagnosis.as_ref().is_some_and(|found| found.waiting.is_some())
+                    && is_unready_for(pod, CRASHING_SECONDS, now)
             };
             // A replacement that does not exist yet may still succeed.
             let all_exist = i64::try_from(others.len()).is_ok_and(|count| count >= desired - 1);

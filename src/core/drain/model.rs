@@ -97,9 +97,10 @@ impl World {
     }
 
     fn ready(&mut self, set: &str, by: i64) {
-        for one in self.cluster.stateful_sets.iter_mut().filter(|one| one["metadata"]["name"] == set) {
-            one["status"]["readyReplicas"] = json!(one["status"]["readyReplicas"].as_i64().unwrap_or_default() + by);
-            bump(one);
+        for workload in self.cluster.stateful_sets.iter_mut().filter(|other| other["metadata"]["name"] == set) {
+            workload["status"]["readyReplicas"] =
+                json!(workload["status"]["readyReplicas"].as_i64().unwrap_or_default() + by);
+            bump(workload);
         }
     }
 
@@ -205,7 +206,7 @@ fn check(view: &DrainView<'_>, history: &EvictionHistory, found: &DrainStep) {
     let ending = found
         .waiting
         .iter()
-        .filter(|one| matches!(one.why, WaitReason::Terminating { .. } | WaitReason::Stuck { .. }))
+        .filter(|pod| matches!(pod.why, WaitReason::Terminating { .. } | WaitReason::Stuck { .. }))
         .count();
     assert_eq!(ending, found.terminating);
 }

@@ -109,7 +109,7 @@ fn uid<'e>(entry: &'e PodEntry<'_>) -> &'e str {
 fn earliest(a: Option<Timestamp>, b: Option<Timestamp>) -> Option<Timestamp> {
     match (a, b) {
         (Some(a), Some(b)) => Some(a.min(b)),
-        (one, None) | (None, one) => one,
+        (time, None) | (None, time) => time,
     }
 }
 
@@ -312,7 +312,9 @@ impl<'v, 'a> Queues<'v, 'a> {
         if let Some(why) = returns::lasting_harm(self.view, entry) {
             return Some(WaitReason::Returned { why, is_lasting: true });
         }
-        if let Some(conflict) = returns::budget_conflict(self.view, entry).filter(|one| one.is_lasting || is_drained) {
+        if let Some(conflict) =
+            returns::budget_conflict(self.view, entry).filter(|conflict| conflict.is_lasting || is_drained)
+        {
             return Some(WaitReason::Returned { why: format!("it {}", conflict.why), is_lasting: conflict.is_lasting });
         }
         if !is_drained {

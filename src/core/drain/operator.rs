@@ -48,13 +48,13 @@ impl Operator {
             selector.match_labels.keys().chain(selector.expressions.iter().map(|(key, _, _)| key))
         });
         let keys: Vec<&String> = budget.metadata.labels.keys().chain(selected).collect();
-        Self::ALL.iter().copied().find(|one| one.matches(&owners, keys.iter().copied()))
+        Self::ALL.iter().copied().find(|operator| operator.matches(&owners, keys.iter().copied()))
     }
 
     /// Identifies a pod's operator.
     pub fn of_pod(pod: &Pod) -> Option<Self> {
         let owners: Vec<&OwnerReference> = pod.controller.iter().collect();
-        Self::ALL.iter().copied().find(|one| one.matches(&owners, pod.metadata.labels.keys()))
+        Self::ALL.iter().copied().find(|operator| operator.matches(&owners, pod.metadata.labels.keys()))
     }
 
     /// Whether the operator relaxes a budget over these pods that allows no eviction.

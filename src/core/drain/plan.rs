@@ -120,7 +120,8 @@ impl DrainPlan {
         let mut unknown: Vec<String> = view.to_evict().filter_map(|entry| entry.budgets_unknown.clone()).collect();
         unknown.sort();
         unknown.dedup();
-        let blocked = budgets.iter().any(|one| matches!(one.verdict, BudgetVerdict::Permanent | BudgetVerdict::Now));
+        let blocked =
+            budgets.iter().any(|budget| matches!(budget.verdict, BudgetVerdict::Permanent | BudgetVerdict::Now));
         let open = !(blocked || !never.is_empty() || !unknown.is_empty());
         Self {
             node: view.node.to_owned(),
@@ -142,7 +143,7 @@ impl DrainPlan {
 
     /// Returns the budgets with this verdict.
     pub fn budgets_with(&self, verdict: BudgetVerdict) -> impl Iterator<Item = &BudgetSummary> {
-        self.budgets.iter().filter(move |one| one.verdict == verdict)
+        self.budgets.iter().filter(move |budget| budget.verdict == verdict)
     }
 }
 
@@ -156,9 +157,9 @@ fn unevictable(view: &DrainView<'_>, entry: &PodEntry<'_>, budgets: &[BudgetSumm
         (_, EvictionCheck::Refused(Refusal::TwoBudgets(names))) => (UnevictableReason::TwoBudgets(names), None),
         (_, EvictionCheck::Refused(_)) => {
             let budget = entry.budgets.first()?;
-            let summary = budgets.iter().find(|one| {
-                one.verdict == BudgetVerdict::Permanent
-                    && (one.namespace.as_str(), one.name.as_str())
+            let summary = budgets.iter().find(|other| {
+                other.verdict == BudgetVerdict::Permanent
+                    && (other.namespace.as_str(), other.name.as_str())
                         == (budget.metadata.namespace.as_str(), budget.metadata.name.as_str())
             });
             match summary {

@@ -157,10 +157,10 @@ fn by_uid<'a, T>(
 impl<'a> Workloads<'a> {
     fn of(facts: &'a Facts, now: Timestamp) -> Self {
         Self {
-            stateful_sets: by_uid(&facts.stateful_sets, now, StatefulSet::SPEC.max_age_seconds, |one| {
-                &one.metadata.uid
+            stateful_sets: by_uid(&facts.stateful_sets, now, StatefulSet::SPEC.max_age_seconds, |set| {
+                &set.metadata.uid
             }),
-            replica_sets: by_uid(&facts.replica_sets, now, ReplicaSet::SPEC.max_age_seconds, |one| &one.metadata.uid),
+            replica_sets: by_uid(&facts.replica_sets, now, ReplicaSet::SPEC.max_age_seconds, |set| &set.metadata.uid),
         }
     }
 
@@ -346,8 +346,8 @@ impl<'a> DrainView<'a> {
     /// Returns the name and scheduler message of the first unschedulable pod, by name, with the same controller.
     pub(super) fn unschedulable_sibling(&self, pod: &Pod) -> Option<(&'a str, &'a str)> {
         let owner = pod.controller.as_ref().filter(|owner| !owner.uid.is_empty())?;
-        let of_it = |one: &&&'a Pod| one.controller.as_ref().is_some_and(|other| other.uid == owner.uid);
-        let first = self.unscheduled.iter().filter(of_it).min_by_key(|one| &one.metadata.name)?;
+        let of_it = |pod: &&&'a Pod| pod.controller.as_ref().is_some_and(|other| other.uid == owner.uid);
+        let first = self.unscheduled.iter().filter(of_it).min_by_key(|pod| &pod.metadata.name)?;
         Some((first.metadata.name.as_str(), first.unschedulable()?))
     }
 

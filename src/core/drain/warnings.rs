@@ -234,8 +234,10 @@ mod tests {
         let settings =
             settings("[[drain.rules]]\nname = \"builds\"\npods = \"app=build\"\nthen = \"wait-for-completion\"\n");
         with_view(&cluster.facts(now()), &settings, now(), |view| {
-            let describe = |one: Warning| format!("{} {} {} {}", one.kind, one.object, one.message, one.remedy);
-            warnings(view, 1800).into_iter().map(|one| describe(one).trim_end().to_owned()).collect()
+            let describe = |warning: Warning| {
+                format!("{} {} {} {}", warning.kind, warning.object, warning.message, warning.remedy)
+            };
+            warnings(view, 1800).into_iter().map(|warning| describe(warning).trim_end().to_owned()).collect()
         })
     }
 
@@ -317,7 +319,9 @@ mod tests {
             let settings = settings(&format!("[[drain.rules]]\nname = \"r\"\npods = \"app=agent\"\n{says}\n"));
             let cluster = Cluster { pods: vec![agent()], ..Cluster::default() };
             let found = with_view(&cluster.facts(now()), &settings, now(), |view| {
-                let describe = |one: Warning| format!("{} {} {} {}", one.kind, one.object, one.message, one.remedy);
+                let describe = |warning: Warning| {
+                    format!("{} {} {} {}", warning.kind, warning.object, warning.message, warning.remedy)
+                };
                 assert_eq!(view.to_evict().count(), 0, "{row}: no pod is evicted");
                 warnings(view, 1800).into_iter().map(describe).collect::<Vec<_>>()
             });

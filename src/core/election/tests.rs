@@ -42,7 +42,7 @@ fn failed() -> EventKind {
 
 /// Formats actions compactly.
 fn describe(actions: &[Action]) -> String {
-    let one = |action: &Action| match action {
+    let describe_action = |action: &Action| match action {
         Action::Send { request: Request::Get, limit } => format!("get<{}", limit.as_secs()),
         Action::Send { request: Request::Create(record), .. } => format!("create {}", record.term),
         Action::Send { request: Request::Update(record, version), limit } => {
@@ -58,7 +58,7 @@ fn describe(actions: &[Action]) -> String {
         Action::Lost(why) => format!("lost: {why}"),
         Action::Released { confirmed } => format!("released {confirmed}"),
     };
-    actions.iter().map(one).collect::<Vec<_>>().join(", ")
+    actions.iter().map(describe_action).collect::<Vec<_>>().join(", ")
 }
 
 /// Applies events at their times and returns the actions of the last one.

@@ -36,7 +36,7 @@ pub struct Cluster {
 impl Cluster {
     /// Returns the status of the Ready condition, if present.
     pub fn ready(&self) -> Option<TriState> {
-        self.conditions.iter().find(|one| one.kind == "Ready").map(|one| one.status)
+        self.conditions.iter().find(|condition| condition.kind == "Ready").map(|condition| condition.status)
     }
 }
 

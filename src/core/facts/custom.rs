@@ -127,7 +127,7 @@ impl PromQl {
             (Some("vector"), Some(all)) if all.len() > MAX_ITEMS => {
                 return Err(invalid(&format!("more than {MAX_ITEMS} samples")));
             }
-            (Some("vector"), Some(all)) => all.iter().map(|one| (&one["metric"], &one["value"][1])).collect(),
+            (Some("vector"), Some(all)) => all.iter().map(|sample| (&sample["metric"], &sample["value"][1])).collect(),
             (Some("scalar"), Some(_)) => vec![(&Value::Null, &result[1])],
             _ => return Err(invalid("expected an instant vector or a scalar")),
         };

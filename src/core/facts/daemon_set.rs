@@ -43,7 +43,10 @@ impl DaemonSet {
     pub fn pods_by_node<'p>(&self, pods: impl Iterator<Item = &'p Pod>) -> BTreeMap<&'p str, &'p Pod> {
         let is_own = |pod: &&Pod| {
             pod.metadata.namespace == self.metadata.namespace
-                && pod.controller.as_ref().is_some_and(|one| one.kind == "DaemonSet" && one.name == self.metadata.name)
+                && pod
+                    .controller
+                    .as_ref()
+                    .is_some_and(|controller| controller.kind == "DaemonSet" && controller.name == self.metadata.name)
         };
         let mut by_node = BTreeMap::new();
         for pod in pods.filter(is_own) {

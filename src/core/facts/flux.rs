@@ -53,21 +53,21 @@ impl FluxObject {
     }
 
     fn condition(&self, kind: &str) -> Option<&Condition> {
-        self.conditions.iter().find(|one| one.kind == kind)
+        self.conditions.iter().find(|condition| condition.kind == kind)
     }
 
     /// Returns the reconciliation state. Conditions are outdated if the object is suspended or its generation has not
     /// been observed.
     pub fn state(&self) -> FluxState<'_> {
         let ready = self.condition("Ready");
-        let stalled = self.condition("Stalled").filter(|one| one.status == TriState::True);
+        let stalled = self.condition("Stalled").filter(|condition| condition.status == TriState::True);
         // kustomize-controller advances `status.observedGeneration` only on success (`finalizeStatus`).
         let is_current = self.ready_generation.is_some() && self.ready_generation == self.metadata.generation;
-        let failed = ready.filter(|one| is_current && one.status == TriState::False);
+        let failed = ready.filter(|condition| is_current && condition.status == TriState::False);
         if self.suspended {
             FluxState::Suspended
         } else if let Some(stalled) = stalled {
-            FluxState::Failing(ready.filter(|one| one.status == TriState::False).unwrap_or(stalled))
+            FluxState::Failing(ready.filter(|condition| condition.status == TriState::False).unwrap_or(stalled))
         } else if let Some(failed) = failed {
             FluxState::Failing(failed)
         } else if self.observed_generation.is_none() || self.observed_generation != self.metadata.generation {

@@ -28,7 +28,9 @@ impl Job {
 
     /// Whether the `Complete` or `Failed` condition is True. The Job controller never reverts either.
     pub fn is_finished(&self) -> bool {
-        let ends = |one: &Condition| matches!(one.kind.as_str(), "Complete" | "Failed") && one.status == TriState::True;
+        let ends = |condition: &Condition| {
+            matches!(condition.kind.as_str(), "Complete" | "Failed") && condition.status == TriState::True
+        };
         self.conditions.iter().any(ends)
     }
 

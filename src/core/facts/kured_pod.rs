@@ -113,7 +113,7 @@ impl Source for KuredPod {
             phase: status.optional_str("phase")?.unwrap_or_default().into(),
             has_ready_condition: Condition::list(&status)?
                 .iter()
-                .any(|one| one.kind == "Ready" && one.status == TriState::True),
+                .any(|condition| condition.kind == "Ready" && condition.status == TriState::True),
             ip: status.optional_str("podIP")?.map(str::to_owned),
             restarts,
             daemon_set,

@@ -226,10 +226,11 @@ fn conditions(status: &Fields<'_>, kinds: &[&str]) -> Result<Vec<Condition>, Mal
 }
 
 fn unusual_conditions(status: &Fields<'_>) -> Result<Vec<Condition>, Malformed> {
-    let usual =
-        |one: &Condition| if one.kind.eq_ignore_ascii_case("Restore") { TriState::False } else { TriState::True };
+    let usual = |condition: &Condition| {
+        if condition.kind.eq_ignore_ascii_case("Restore") { TriState::False } else { TriState::True }
+    };
     let mut found = conditions(status, &["Scheduled", "Restore"])?;
-    found.retain(|one| one.status != usual(one));
+    found.retain(|condition| condition.status != usual(condition));
     found.shrink_to_fit();
     Ok(found)
 }

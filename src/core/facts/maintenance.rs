@@ -154,7 +154,7 @@ impl Source for Maintenance {
             waits_since: findings.iter().filter_map(finding_start).collect(),
             workload_namespaces: workloads
                 .iter()
-                .map(|one| one.str("namespace").map(str::to_owned))
+                .map(|workload| workload.str("namespace").map(str::to_owned))
                 .collect::<Result<_, _>>()?,
             phase: phase.unwrap_or("Pending").into(),
             occurrence: occurrence.map(str::to_owned),

@@ -30,7 +30,7 @@ impl PersistentVolume {
         // The claim of an ephemeral volume is named `POD-VOLUME`.
         let ephemeral = claim.strip_prefix(&pod.metadata.name).and_then(|rest| rest.strip_prefix('-'));
         *namespace == pod.metadata.namespace
-            && pod.placement.claims.iter().any(|one| one == claim || Some(one.as_str()) == ephemeral)
+            && pod.placement.claims.iter().any(|other| other == claim || Some(other.as_str()) == ephemeral)
     }
 }
 

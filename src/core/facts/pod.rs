@@ -158,24 +158,30 @@ impl Pod {
 
     /// Whether the Ready condition is True. The eviction API checks only this.
     pub fn has_ready_condition(&self) -> bool {
-        self.conditions.iter().any(|one| one.kind == "Ready" && one.status == TriState::True)
+        self.conditions.iter().any(|condition| condition.kind == "Ready" && condition.status == TriState::True)
     }
 
     /// Returns the scheduler's message if the pod is unschedulable (`PodScheduled` is False with reason
     /// `Unschedulable`).
     pub fn unschedulable(&self) -> Option<&str> {
-        let is_unschedulable = |one: &&Condition| {
-            one.kind == "PodScheduled" && one.status == TriState::False && one.reason == "Unschedulable"
+        let is_unschedulable = |condition: &&Condition| {
+            condition.kind == "PodScheduled"
+                && condition.status == TriState::False
+                && condition.reason == "Unschedulable"
         };
         let waits = self.node_name.is_none() && !self.is_terminating() && !self.is_finished();
-        self.conditions.iter().find(is_unschedulable).filter(|_| waits).map(|one| one.message.as_str())
+        self.conditions.iter().find(is_unschedulable).filter(|_| waits).map(|condition| condition.message.as_str())
     }
 
     /// When the pod came to its node, which can be long after its creation. A restarted kubelet can rewrite the time of
     /// a condition, but it keeps the start time.
     pub fn arrived(&self) -> Option<Timestamp> {
-        let scheduled = self.conditions.iter().find(|one| one.kind == "PodScheduled" && one.status == TriState::True);
-        let bound = scheduled.and_then(|one| one.last_transition).map(|at| at.min(self.started.unwrap_or(at)));
+        let scheduled = self
+            .conditions
+            .iter()
+            .find(|condition| condition.kind == "PodScheduled" && condition.status == TriState::True);
+        let bound =
+            scheduled.and_then(|condition| condition.last_transition).map(|at| at.min(self.started.unwrap_or(at)));
         self.metadata.created.max(bound)
     }
 
@@ -273,7 +279,7 @@ impl Source for Pod {
 
 fn restarts(status: &Fields<'_>) -> Result<i64, Malformed> {
     let statuses = status.objects("containerStatuses")?;
-    statuses.iter().try_fold(0_i64, |sum, one| Ok(sum.saturating_add(one.i64("restartCount")?)))
+    statuses.iter().try_fold(0_i64, |sum, status| Ok(sum.saturating_add(status.i64("restartCount")?)))
 }
 
 fn ips(status: &Fields<'_>) -> Result<Vec<String>, Malformed> {

@@ -90,10 +90,12 @@ impl PodDisruptionBudget {
     /// Such a budget allows no eviction, and the message "needs 1 healthy pods and has 1 currently" is misleading
     /// (kubernetes/kubernetes#106286).
     pub fn sync_failure(&self) -> Option<&str> {
-        let failed = |one: &&Condition| {
-            one.kind == "DisruptionAllowed" && one.status == TriState::False && one.reason == "SyncFailed"
+        let failed = |condition: &&Condition| {
+            condition.kind == "DisruptionAllowed"
+                && condition.status == TriState::False
+                && condition.reason == "SyncFailed"
         };
-        self.conditions.iter().find(failed).map(|one| one.message.as_str())
+        self.conditions.iter().find(failed).map(|condition| condition.message.as_str())
     }
 }
 

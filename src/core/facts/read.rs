@@ -208,8 +208,9 @@ impl<'a> Fields<'a> {
 
     /// The members of this object, which must all be objects, in key order.
     pub fn all_members(&self) -> Result<Vec<(&'a str, Fields<'a>)>, Malformed> {
-        let one = |(name, value): (&'a String, &'a Value)| Ok((name.as_str(), self.child(self.path_of(name), value)?));
-        self.map.iter().map(one).collect()
+        let member =
+            |(name, value): (&'a String, &'a Value)| Ok((name.as_str(), self.child(self.path_of(name), value)?));
+        self.map.iter().map(member).collect()
     }
 
     /// Reads a map of objects in key order. An unset map is empty.

@@ -45,7 +45,8 @@ impl Source for ReplicaSet {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let is_failure = |one: &Condition| one.kind == "ReplicaFailure" && one.status == TriState::True;
+        let is_failure =
+            |condition: &Condition| condition.kind == "ReplicaFailure" && condition.status == TriState::True;
         Ok(Self {
             metadata: Metadata::of(root)?,
             replicas: root.object("spec")?.optional_i64("replicas")?.unwrap_or(1),
@@ -54,7 +55,7 @@ impl Source for ReplicaSet {
             failure: Condition::list(&root.object("status")?)?
                 .into_iter()
                 .find(is_failure)
-                .map(|one| one.message.to_string()),
+                .map(|condition| condition.message.to_string()),
             node_name: template_node_name(root)?,
         })
     }

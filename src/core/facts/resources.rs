@@ -67,7 +67,7 @@ impl fmt::Display for Resources {
 fn parse_quantity(text: &str, scale: f64) -> Option<u64> {
     let number = text.trim_end_matches(|sign: char| sign.is_ascii_alphabetic());
     let suffix = text.strip_prefix(number)?;
-    let power = |all: &[&str], first: i32| all.iter().zip(first..).find(|(one, _)| **one == suffix).map(|(_, at)| at);
+    let power = |all: &[&str], first: i32| all.iter().zip(first..).find(|(unit, _)| **unit == suffix).map(|(_, at)| at);
     let binary = power(&["Ki", "Mi", "Gi", "Ti", "Pi", "Ei"], 1).map(|power| 1024_f64.powi(power));
     let decimal = power(&["n", "u", "m", "", "k", "M", "G", "T", "P", "E"], -3).map(|power| 1000_f64.powi(power));
     let value = number.parse::<f64>().ok()? * binary.or(decimal)? * scale;

@@ -36,9 +36,11 @@ pub fn fields_read(spec: &SourceSpec, object: &Value) -> Value {
 fn copy(value: &Value, read: &[usize]) -> Value {
     let was_read = |value: &Value| read.binary_search(&std::ptr::from_ref(value).addr()).is_ok();
     match value {
-        Value::Object(map) => {
-            map.iter().filter(|(_, member)| was_read(member)).map(|(key, one)| (key.clone(), copy(one, read))).collect()
-        }
+        Value::Object(map) => map
+            .iter()
+            .filter(|(_, member)| was_read(member))
+            .map(|(key, member)| (key.clone(), copy(member, read)))
+            .collect(),
         Value::Array(list) => list.iter().filter(|entry| was_read(entry)).map(|entry| copy(entry, read)).collect(),
         scalar => scalar.clone(),
     }

@@ -21,7 +21,7 @@ impl Plan {
     /// The `Complete` condition, which means that all selected nodes run the latest version. It is absent in older
     /// releases and when the plan's spec was rejected.
     pub fn complete(&self) -> Option<&Condition> {
-        self.conditions.iter().find(|one| one.kind == "Complete")
+        self.conditions.iter().find(|condition| condition.kind == "Complete")
     }
 
     /// Whether the plan is incomplete and can start on a node by itself, when its window opens or on a retry.

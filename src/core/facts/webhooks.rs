@@ -100,7 +100,7 @@ impl FailClosedWebhook {
 fn has_rule(webhook: &Fields<'_>, operation: &str, resource: &str, subresource: &str) -> Result<bool, Malformed> {
     let fits = |pattern: &str, value: &str| pattern == "*" || pattern == value;
     for rule in webhook.objects("rules")? {
-        let has = |key: &str, value: &str| rule.strings(key).map(|all| all.iter().any(|one| fits(one, value)));
+        let has = |key: &str, value: &str| rule.strings(key).map(|all| all.iter().any(|pattern| fits(pattern, value)));
         let has_resource = rule.strings("resources")?.iter().any(|entry| {
             let (main, sub) = entry.split_once('/').unwrap_or((entry.as_str(), ""));
             fits(main, resource) && fits(sub, subresource)

@@ -76,7 +76,7 @@ impl<'a> Quorums<'a> {
                 *known = spare.min(*known);
             }
         }
-        for replica in facts.longhorn_replicas.good().filter(|one| one.metadata.deletion_timestamp.is_none()) {
+        for replica in facts.longhorn_replicas.good().filter(|replica| replica.metadata.deletion_timestamp.is_none()) {
             quorums.volumes.entry(&replica.node).or_default().insert(&replica.volume);
         }
         quorums
@@ -121,8 +121,8 @@ fn unshared_groups(pod: &Pod, settings: &Settings) -> Vec<String> {
     groups.extend(pod.is_own(&settings.namespace).then(|| MAINT.to_owned()));
     let cluster = labels.get("cnpg.io/cluster").filter(|_| !labels.contains_key("cnpg.io/poolerName"));
     groups.extend(cluster.map(|cluster| cnpg_group(namespace, cluster)));
-    let is_instance = |one: &&Database| {
-        one.namespace == *namespace && one.pods.selector().matches(labels) && !pod.is_controlled_by("Job")
+    let is_instance = |database: &&Database| {
+        database.namespace == *namespace && database.pods.selector().matches(labels) && !pod.is_controlled_by("Job")
     };
     groups.extend(settings.databases.iter().filter(is_instance).map(database_group));
     groups

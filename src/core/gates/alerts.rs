@@ -74,7 +74,8 @@ fn check(input: &GateInput<'_>) -> Finding {
 pub(super) fn is_ignored(input: &GateInput<'_>, alert: &Alert) -> bool {
     let name = alert.name();
     let of_target = name == IGNORED_ON_TARGET && alert.labels.get("node").is_some_and(|node| node == input.target);
-    let is_listed = ALWAYS_IGNORED.contains(&name) || input.settings.alerts.ignore.iter().any(|one| one == name);
+    let is_listed =
+        ALWAYS_IGNORED.contains(&name) || input.settings.alerts.ignore.iter().any(|ignored| ignored == name);
     alert.is_own() || is_listed || of_target
 }
 
@@ -88,7 +89,7 @@ fn is_relevant(input: &GateInput<'_>, alert: &Alert) -> bool {
     let label = |key: &str| alert.labels.get(key).map(String::as_str);
     // An alert without a severity matches every severity.
     let severe = settings.severities.is_empty()
-        || label("severity").is_none_or(|severity| settings.severities.iter().any(|one| one == severity));
+        || label("severity").is_none_or(|severity| settings.severities.iter().any(|other| other == severity));
     !is_ignored(input, alert) && severe
 }
 

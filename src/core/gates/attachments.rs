@@ -197,18 +197,25 @@ fn check_multi_attach(same: &[&VolumeAttachment], volumes: &Volumes<'_>) -> Opti
     if same.iter().all(|other| other.node_name == first.node_name) {
         return None;
     }
-    let settled = same.iter().all(|one| one.attached == Some(true) && one.metadata.deletion_timestamp.is_none());
+    let settled = same
+        .iter()
+        .all(|attachment| attachment.attached == Some(true) && attachment.metadata.deletion_timestamp.is_none());
     let status = match volumes.access_mode(first) {
         Some("rwx") => return None,
         None if settled && first.attacher != LONGHORN_DRIVER => Status::Warn,
         _ => Status::Block,
     };
-    let names: Vec<&str> = same.iter().map(|one| one.node_name.as_str()).collect();
+    let names: Vec<&str> = same.iter().map(|attachment| attachment.node_name.as_str()).collect();
     let message = format!("{} is attached to {} nodes: {}", volumes.label(first), names.len(), names.join(", "));
-    let evidence = same.iter().map(|one| {
-        let attached = one.attached.map_or("not set", |yes| if yes { "true" } else { "false" });
-        let value = format!("{} (attached: {attached})", one.node_name);
-        Evidence::new(format!("VolumeAttachment {}", one.metadata.name), "spec.nodeName", value, "one node per volume")
+    let evidence = same.iter().map(|attachment| {
+        let attached = attachment.attached.map_or("not set", |yes| if yes { "true" } else { "false" });
+        let value = format!("{} (attached: {attached})", attachment.node_name);
+        Evidence::new(
+            format!("VolumeAttachment {}", attachment.metadata.name),
+            "spec.nodeName",
+            value,
+            "one node per volume",
+        )
     });
     let reason = Reason::VolumeAttachmentStale;
     Some(Problem { status, reason, message, since: None, evidence: evidence.collect() })

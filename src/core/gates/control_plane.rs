@@ -65,7 +65,7 @@ const OTHER_SERVERS: &str = "other Ready control-plane nodes";
 
 /// Whether a finding from start predicts an API outage while the target is down.
 pub(crate) fn predicts_api_outage(finding: &Finding) -> bool {
-    finding.evidence.iter().any(|one| [OTHER_SERVERS, etcd::REMAINING_VOTERS].contains(&one.field.as_str()))
+    finding.evidence.iter().any(|evidence| [OTHER_SERVERS, etcd::REMAINING_VOTERS].contains(&evidence.field.as_str()))
 }
 
 fn check(input: &GateInput<'_>) -> Finding {
@@ -104,7 +104,7 @@ fn summarize(servers: Option<&[ApiServer]>, etcd: Option<&str>) -> String {
     let servers = match servers {
         None => "API servers were not queried for /readyz".to_owned(),
         Some([]) => "no API server is expected".to_owned(),
-        Some([one]) => format!("checked API server {}", one.name),
+        Some([other]) => format!("checked API server {}", other.name),
         Some(servers) => {
             let names: Vec<&str> = servers.iter().map(|server| server.name.as_str()).collect();
             format!("checked API servers {}", names.join(", "))

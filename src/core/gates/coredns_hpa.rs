@@ -86,11 +86,11 @@ fn check(input: &GateInput<'_>) -> Finding {
 }
 
 fn pass_message(active_autoscalers: &[&HorizontalPodAutoscaler]) -> String {
-    let one = |each: &&HorizontalPodAutoscaler| {
+    let describe = |each: &&HorizontalPodAutoscaler| {
         let replicas = crate::text::count(each.current_replicas, "replica");
         format!("{} is active: {replicas} (minimum {})", object(each), each.min_replicas)
     };
-    active_autoscalers.iter().map(one).collect::<Vec<_>>().join("; ")
+    active_autoscalers.iter().map(describe).collect::<Vec<_>>().join("; ")
 }
 
 fn object(autoscaler: &HorizontalPodAutoscaler) -> String {

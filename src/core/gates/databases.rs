@@ -117,13 +117,13 @@ fn check(input: &GateInput<'_>) -> Finding {
         });
         let (other_runs, mut needs_operator) = (OtherRuns::of(input), false);
         for cluster in clusters.iter().filter(|cluster| cluster.metadata.deletion_timestamp.is_none()) {
-            let one = ClusterCheck::new(input, &nodes, &by_namespace.of(&cluster.metadata.namespace), cluster);
+            let check = ClusterCheck::new(input, &nodes, &by_namespace.of(&cluster.metadata.namespace), cluster);
             let is_theirs = other_runs.members(&cnpg_group(&cluster.metadata.namespace, &cluster.metadata.name)) > 0;
-            if is_theirs && !one.has_instance_on_target() {
+            if is_theirs && !check.has_instance_on_target() {
                 continue;
             }
-            one.check(&mut draft);
-            needs_operator |= one.has_instance_on_target();
+            check.check(&mut draft);
+            needs_operator |= check.has_instance_on_target();
         }
         if needs_operator && input.moment == Moment::Start {
             operator::check(&mut draft, input);

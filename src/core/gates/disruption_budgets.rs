@@ -74,7 +74,7 @@ fn check(input: &GateInput<'_>) -> Finding {
             .not_applicable(Reason::Passed, "cordon-only evicts no pods, so PodDisruptionBudgets do not apply");
     }
     let budgets = read_built_in(&mut draft, SourceId::PodDisruptionBudgets, &input.facts.pod_disruption_budgets);
-    for budget in budgets.iter().flat_map(|all| &all.items).filter(|one| one.metadata.namespace.is_empty()) {
+    for budget in budgets.iter().flat_map(|all| &all.items).filter(|budget| budget.metadata.namespace.is_empty()) {
         report_missing_field(&mut draft, "PodDisruptionBudget", &budget.metadata, "metadata.namespace", "a namespace");
     }
     let Some(view) = drain::classify_pods(&mut draft, input) else { return draft.finish("") };
@@ -112,7 +112,7 @@ fn check(input: &GateInput<'_>) -> Finding {
 /// Returns a failing pod on another node, if such pods use up the budget even when all others are healthy.
 fn lasting_cause<'a>(input: &GateInput<'a>, summary: &BudgetSummary) -> Option<&'a Pod> {
     let is_exhausted = summary.verdict == BudgetVerdict::Now && summary.operator.is_none();
-    let budget = budget_of(input, summary).filter(|one| is_exhausted && one.is_observed())?;
+    let budget = budget_of(input, summary).filter(|budget| is_exhausted && budget.is_observed())?;
     let is_cause = |pod: &&Pod| {
         let is_active = !pod.is_finished() && !pod.is_terminating();
         is_active
@@ -122,15 +122,15 @@ fn lasting_cause<'a>(input: &GateInput<'a>, summary: &BudgetSummary) -> Option<&
     };
     let mut failing: Vec<&Pod> = input.facts.other_pods.good().filter(is_cause).collect();
     // Overlapping selectors list a pod twice.
-    failing.sort_by(|one, other| one.metadata.name.cmp(&other.metadata.name));
-    failing.dedup_by(|one, other| one.metadata.name == other.metadata.name);
+    failing.sort_by(|first, other| first.metadata.name.cmp(&other.metadata.name));
+    failing.dedup_by(|first, other| first.metadata.name == other.metadata.name);
     let spare = budget.expected_pods - budget.desired_healthy;
     failing.first().copied().filter(|_| i64::try_from(failing.len()).is_ok_and(|count| count >= spare))
 }
 
 fn budget_of<'a>(input: &GateInput<'a>, summary: &BudgetSummary) -> Option<&'a PodDisruptionBudget> {
     let mut all = input.facts.pod_disruption_budgets.good();
-    all.find(|one| one.metadata.namespace == summary.namespace && one.metadata.name == summary.name)
+    all.find(|budget| budget.metadata.namespace == summary.namespace && budget.metadata.name == summary.name)
 }
 
 fn check_last_replicas(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
@@ -147,8 +147,9 @@ fn check_last_replicas(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &Drai
 /// The namespaces and label selectors of the pods on other nodes that the gate needs.
 pub(super) fn related_pods(facts: &Facts) -> impl Iterator<Item = (String, String)> {
     // Longhorn has a budget for each node, and none of them needs other pods.
-    let is_relevant =
-        |one: &&PodDisruptionBudget| one.may_be_inflated() || Operator::of_budget(one) != Some(Operator::Longhorn);
+    let is_relevant = |budget: &&PodDisruptionBudget| {
+        budget.may_be_inflated() || Operator::of_budget(budget) != Some(Operator::Longhorn)
+    };
     let budgets = facts.pod_disruption_budgets.good().filter(is_relevant);
     budgets.flat_map(|budget| {
         let covered = facts.target_pods.good().filter(|pod| budget.covers(&pod.metadata));
@@ -192,8 +193,8 @@ const AT_ZERO_BY_DESIGN: &[(&str, Option<&str>, GateId)] = &[
 /// Whether the budget is at zero by design, has its desired healthy pods, and its responsible gate is enabled.
 fn is_checked_by_another_gate(input: &GateInput<'_>, assessment: &BudgetSummary) -> bool {
     let budget = budget_of(input, assessment);
-    let satisfied = budget.filter(|one| one.is_observed() && one.current_healthy >= one.desired_healthy);
-    let Some(selector) = satisfied.and_then(|one| one.selector.as_ref()) else { return false };
+    let satisfied = budget.filter(|budget| budget.is_observed() && budget.current_healthy >= budget.desired_healthy);
+    let Some(selector) = satisfied.and_then(|budget| budget.selector.as_ref()) else { return false };
     AT_ZERO_BY_DESIGN.iter().any(|(key, value, gate)| {
         selector.match_labels.get(key).is_some_and(|found| value.is_none_or(|value| found == value))
             && spec_of(*gate).is_some_and(|gate| gate.policy(input.settings) != Policy::Off)

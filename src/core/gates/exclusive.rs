@@ -56,7 +56,7 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     special.extend(nodes_that(input, |node| !node.is_ready()));
     special.extend(facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()));
     // Include every possible holder of kured's lock, regardless of its location and format.
-    let texts = facts.daemon_sets.good().flat_map(|one| one.metadata.annotations.values());
+    let texts = facts.daemon_sets.good().flat_map(|set| set.metadata.annotations.values());
     special.extend(texts.flat_map(|text| text.split(is_name_boundary)));
     special.extend(parallel::conflicting(input));
     special
@@ -215,7 +215,7 @@ fn check_count(
     let target = all.iter().find(|node| node.metadata.name == input.target);
     let strict = target.is_none_or(|node| node.is_server(input.settings));
     mutant!(StartsTwo => let strict = false);
-    let servers: Vec<&&str> = unavailable.iter().filter(|(_, one)| one.is_server).map(|(name, _)| name).collect();
+    let servers: Vec<&&str> = unavailable.iter().filter(|(_, node)| node.is_server).map(|(name, _)| name).collect();
     let named = |names: &mut dyn Iterator<Item = String>| {
         let shown = (&mut *names).take(5).collect::<Vec<_>>().join("; ");
         match names.count() {
@@ -223,7 +223,7 @@ fn check_count(
             more => format!("{shown}; and {more} more"),
         }
     };
-    let mut described = unavailable.iter().map(|(name, one)| format!("{name} is {}", one.why.join(" and ")));
+    let mut described = unavailable.iter().map(|(name, node)| format!("{name} is {}", node.why.join(" and ")));
     let message = if count >= limit {
         let listed = named(&mut described);
         let colon = if listed.is_empty() { "" } else { ": " };
@@ -239,8 +239,8 @@ fn check_count(
     } else {
         return;
     };
-    let since = unavailable.values().filter_map(|one| one.since).min();
-    let mut evidence: Vec<Evidence> = unavailable.values().map(|one| one.evidence.clone()).collect();
+    let since = unavailable.values().filter_map(|node| node.since).min();
+    let mut evidence: Vec<Evidence> = unavailable.values().map(|node| node.evidence.clone()).collect();
     if evidence.is_empty() {
         evidence.push(Evidence::new("Settings limits", "max_unavailable", limit.to_string(), "at least 1"));
     }

@@ -22,8 +22,9 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         let (namespace, labels) = MirrorPod::CONTROL_PLANE_SELECTION;
         BTreeSet::from([(namespace.to_owned(), labels.to_owned())])
     };
-    let webhooks =
-        || facts.validating_webhooks.good().chain(facts.mutating_webhooks.good()).flat_map(|one| &one.fail_closed);
+    let webhooks = || {
+        facts.validating_webhooks.good().chain(facts.mutating_webhooks.good()).flat_map(|webhook| &webhook.fail_closed)
+    };
     let lacking_pods = || facts.daemon_sets.good().filter(|set| set.lacks_pods());
     let needs_labels = |webhook: &FailClosedWebhook| webhook.affects_pods() && webhook.needs_namespace_labels();
     let selected = match source {
@@ -43,10 +44,13 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
             let is_needed = !related.is_empty() || pods().any(needs_capacity);
             if is_needed && is_small_cluster(facts, settings) { everything() } else { related }
         }
-        SourceId::WebhookServices => {
-            webhooks().filter(|one| one.affects_drain()).map(|one| (one.namespace.clone(), String::new())).collect()
-        }
-        SourceId::LonghornBackingImages if facts.longhorn_volumes.good().any(|one| !one.backing_image.is_empty()) => {
+        SourceId::WebhookServices => webhooks()
+            .filter(|webhook| webhook.affects_drain())
+            .map(|webhook| (webhook.namespace.clone(), String::new()))
+            .collect(),
+        SourceId::LonghornBackingImages
+            if facts.longhorn_volumes.good().any(|volume| !volume.backing_image.is_empty()) =>
+        {
             BTreeSet::from([(settings.longhorn.namespace.clone(), String::new())])
         }
         SourceId::LonghornEngineImages if !other_engine_images(facts).is_empty() => {
@@ -68,7 +72,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
             .map(|namespace| (namespace.clone(), String::new()))
             .collect(),
         SourceId::DatabasePods => {
-            settings.databases.iter().map(|one| (one.namespace.clone(), one.pods.to_string())).collect()
+            settings.databases.iter().map(|database| (database.namespace.clone(), database.pods.to_string())).collect()
         }
         SourceId::StaticPods | SourceId::WorkloadPods if is_small_cluster(facts, settings) => everything(),
         SourceId::StaticPods => control_plane(),

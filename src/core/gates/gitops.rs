@@ -55,12 +55,13 @@ fn check(input: &GateInput<'_>) -> Finding {
         let message = "Flux is not installed (no kustomizations.kustomize.toolkit.fluxcd.io)";
         return draft.not_applicable(Reason::NotInstalled, message);
     }
-    let kustomizations = kustomizations.unwrap_or_default().into_iter().map(|one| ("Kustomization", &one.0));
-    let releases = releases.unwrap_or_default().into_iter().map(|one| ("HelmRelease", &one.0));
+    let kustomizations =
+        kustomizations.unwrap_or_default().into_iter().map(|kustomization| ("Kustomization", &kustomization.0));
+    let releases = releases.unwrap_or_default().into_iter().map(|release| ("HelmRelease", &release.0));
     let all: Vec<(&str, &FluxObject)> = kustomizations.chain(releases).collect();
-    for (kind, one) in &all {
-        if one.metadata.deletion_timestamp.is_none() {
-            check_object(input, &mut draft, kind, one);
+    for (kind, object) in &all {
+        if object.metadata.deletion_timestamp.is_none() {
+            check_object(input, &mut draft, kind, object);
         }
     }
     let count = all.len();
@@ -82,10 +83,10 @@ fn read<'a, T>(
     }
 }
 
-fn check_object(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, one: &FluxObject) {
-    let (name, object) = (one.metadata.full_name(), format!("{kind} {}", one.metadata.full_name()));
+fn check_object(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, other: &FluxObject) {
+    let (name, object) = (other.metadata.full_name(), format!("{kind} {}", other.metadata.full_name()));
     let since = |condition: Option<&Condition>| condition.and_then(|condition| condition.last_transition);
-    let (status, reason, message, since, evidence) = match one.state() {
+    let (status, reason, message, since, evidence) = match other.state() {
         FluxState::Ready => return,
         FluxState::Suspended => {
             let message = format!("{kind} {name} is suspended: Flux applies no changes until it is resumed");

@@ -207,7 +207,13 @@ pub(crate) fn failed_servers<'a>(facts: &'a Facts, target: &str) -> Vec<&'a ApiS
         matches!(server.readiness, Readiness::NotReady { .. } | Readiness::Unreachable { .. })
             || down.contains(server.name.as_str())
     };
-    facts.api_servers.known().into_iter().flatten().filter(|one| !serves(one, target) && has_failed(one)).collect()
+    facts
+        .api_servers
+        .known()
+        .into_iter()
+        .flatten()
+        .filter(|server| !serves(server, target) && has_failed(server))
+        .collect()
 }
 
 /// Describes the failed end of a path, unless that is the target. `away` are the other nodes that are down.

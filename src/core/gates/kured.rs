@@ -190,7 +190,7 @@ fn check_rollout(draft: &mut Draft<'_>, installation: &Installation<'_>, pods: &
     // Use a set, because even thousands of pods usually share one revision.
     let revisions: BTreeSet<Option<&str>> = pods_of(daemon_set, pods).map(|pod| pod.revision.as_deref()).collect();
     if revisions.len() > 1 {
-        let seen = revisions.iter().map(|one| one.unwrap_or("none")).collect::<Vec<_>>().join(", ");
+        let seen = revisions.iter().map(|revision| revision.unwrap_or("none")).collect::<Vec<_>>().join(", ");
         let message = format!("pods of {object} have {} different templates (revisions {seen})", revisions.len());
         let evidence = Evidence::new(&object, "controller-revision-hash of its pods", seen, "one");
         draft.block(Reason::KuredRollingOut, message, evidence);
@@ -268,7 +268,7 @@ fn check_stale_holders(input: &GateInput<'_>, draft: &mut Draft<'_>, place: &Loc
 }
 
 fn check_flux_removal(draft: &mut Draft<'_>, daemon_sets: &[&DaemonSet], place: &LockLocation) {
-    let of = |one: &&&DaemonSet| one.metadata.namespace == place.namespace && one.metadata.name == place.name;
+    let of = |set: &&&DaemonSet| set.metadata.namespace == place.namespace && set.metadata.name == place.name;
     let Some(daemon_set) = daemon_sets.iter().find(of) else { return };
     if let Some((label, manager)) = flux_strips_lock(daemon_set, &place.key) {
         let object = place.object();

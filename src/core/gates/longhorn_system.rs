@@ -139,15 +139,18 @@ fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> 
     let nodes = AffectedIndex::new(everything.nodes, |node| {
         Affects::of(has_problem(Selection { nodes: vec![node], ..none() }), [node])
     });
-    let managers = AffectedIndex::new(everything.managers, |one| {
-        Affects::of(has_problem(Selection { managers: vec![one], ..none() }), [one.node.as_str()])
+    let managers = AffectedIndex::new(everything.managers, |manager| {
+        Affects::of(has_problem(Selection { managers: vec![manager], ..none() }), [manager.node.as_str()])
     });
-    let volumes = AffectedIndex::new(everything.volumes, |one| {
-        let nodes = system.replicas_of(one).iter().map(|replica| replica.node.as_str());
-        Affects::of(has_problem(Selection { volumes: vec![one], ..none() }), nodes.chain([one.current_node.as_str()]))
+    let volumes = AffectedIndex::new(everything.volumes, |manager| {
+        let nodes = system.replicas_of(manager).iter().map(|replica| replica.node.as_str());
+        Affects::of(
+            has_problem(Selection { volumes: vec![manager], ..none() }),
+            nodes.chain([manager.current_node.as_str()]),
+        )
     });
-    let attachments = AffectedIndex::new(everything.attachments, |one| {
-        Affects::Nodes(one.tickets.iter().map(|ticket| ticket.node.as_str()).collect())
+    let attachments = AffectedIndex::new(everything.attachments, |manager| {
+        Affects::Nodes(manager.tickets.iter().map(|ticket| ticket.node.as_str()).collect())
     });
     let finding_for = |input: &'a GateInput<'a>| {
         system.input = input;

@@ -204,7 +204,8 @@ fn examine<'a>(cluster: &LonghornIndex<'a>, volumes: &[&'a Volume]) -> Found {
     for volume in volumes.iter().filter(|volume| volume.metadata.deletion_timestamp.is_none()) {
         let (view, mut problems) = (VolumeState::new(cluster, volume), Vec::new());
         volume::evaluate(&view, &mut problems);
-        let (excused, left): (Vec<_>, Vec<_>) = problems.into_iter().partition(|one| other_runs::explains(&view, one));
+        let (excused, left): (Vec<_>, Vec<_>) =
+            problems.into_iter().partition(|problem| other_runs::explains(&view, problem));
         if excused.iter().any(|problem| problem.reason == Reason::LonghornVolumeInTransition) {
             found.moving += 1;
         } else if !excused.is_empty()

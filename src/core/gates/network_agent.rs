@@ -71,7 +71,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         return draft.finish("");
     };
     let agents: Vec<(Plugin, &DaemonSet)> =
-        daemon_sets.into_iter().filter_map(|one| Some((plugin_of(one)?, one))).collect();
+        daemon_sets.into_iter().filter_map(|set| Some((plugin_of(set)?, set))).collect();
     if agents.is_empty() {
         let message = "no network plugin DaemonSet was found (the flannel embedded in k3s has none)";
         return draft.not_applicable(Reason::NotInstalled, message);
@@ -135,9 +135,11 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let checker = AgentChecker::new(input, &all, &pods);
     let mut problems = checker.taints();
     let mut values = BTreeSet::new();
-    for (plugin, daemon_set) in facts.daemon_sets.good().filter_map(|one| Some((plugin_of(one)?, one))) {
+    for (plugin, daemon_set) in facts.daemon_sets.good().filter_map(|set| Some((plugin_of(set)?, set))) {
         problems.extend(checker.check_daemon_set(&mut Draft::new(GateId::NetworkAgent, input), plugin, daemon_set));
-        values.extend(daemon_set.containers.iter().flat_map(|one| &one.env).filter_map(|(_, value)| value.as_ref()));
+        values.extend(
+            daemon_set.containers.iter().flat_map(|container| &container.env).filter_map(|(_, value)| value.as_ref()),
+        );
     }
     if input.settings.network_agent.pod_cidrs_must_agree {
         problems.extend(checker.pod_cidrs(&facts.cilium_nodes.good().collect::<Vec<_>>()));

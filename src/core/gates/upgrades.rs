@@ -117,7 +117,8 @@ fn check_job(draft: &mut Draft<'_>, job: &Job, plans: &[&Plan]) {
     let (reason, message) = if is_upgrade(job) {
         let plan = label(LABEL_PLAN).unwrap_or("an unknown plan");
         let node = label(LABEL_NODE).unwrap_or("an unknown node");
-        let is_owner = |one: &&&Plan| one.metadata.name == plan && one.metadata.namespace == job.metadata.namespace;
+        let is_owner =
+            |other: &&&Plan| other.metadata.name == plan && other.metadata.namespace == job.metadata.namespace;
         let owner = plans.iter().find(is_owner);
         if owner.is_some_and(|plan| plan.applying.iter().any(|applying| applying == node)) {
             // Already reported for the Plan.

@@ -72,7 +72,9 @@ fn check(input: &GateInput<'_>) -> Finding {
     };
     let affected: Vec<&Instance> = instances
         .into_iter()
-        .filter(|one| !one.is_finished() && (is_on_target(input, one) || is_migrating_to_target(input, one)))
+        .filter(|instance| {
+            !instance.is_finished() && (is_on_target(input, instance) || is_migrating_to_target(input, instance))
+        })
         .collect();
     let target = input.target;
     if affected.is_empty() {
@@ -161,8 +163,10 @@ impl<'a> EvictionChecker<'a> {
     /// Blocks and returns true if a migration is pending or in progress.
     fn report_migration(&self, draft: &mut Draft<'_>, instance: &Instance) -> bool {
         let (name, metadata) = (instance.metadata.full_name(), &instance.metadata);
-        let request = self.migrations.iter().find(|one| {
-            !one.is_finished() && one.instance == metadata.name && one.metadata.namespace == metadata.namespace
+        let request = self.migrations.iter().find(|migration| {
+            !migration.is_finished()
+                && migration.instance == metadata.name
+                && migration.metadata.namespace == metadata.namespace
         });
         let running = instance.migration.as_ref().filter(|state| !state.finished);
         let (object, field, value, since) = match (request, running) {
@@ -270,7 +274,7 @@ fn default_strategy<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Opti
     let because = "there are virtual machines";
     let list = required(draft, SourceId::KubeVirts, &input.facts.kubevirts, because)?;
     match list.items.as_slice() {
-        [one] => Some(&one.eviction_strategy),
+        [resource] => Some(&resource.eviction_strategy),
         [] if !list.complete => None,
         all => {
             let found = all.len().to_string();

@@ -193,7 +193,7 @@ fn check_daemon_sets<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Find
             && !daemon_sets
                 .items
                 .iter()
-                .any(|one| one.metadata.namespace.is_empty() || one.metadata.full_name() == *name);
+                .any(|item| item.metadata.namespace.is_empty() || item.metadata.full_name() == *name);
         // A deleted DaemonSet needs no pod. A malformed pod may be the missing one and is already recorded as an
         // unknown.
         if deleted || ready.contains(name) || !pods.complete {

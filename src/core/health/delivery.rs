@@ -52,7 +52,10 @@ fn undelivered(input: &HealthInput<'_>, test: Option<&TestResult>) -> Vec<Proble
     };
     let passed_test = |pending: &PendingDelivery| {
         let later = test.filter(|test| test.at.instant() > pending.last_attempt_at.instant());
-        later.iter().flat_map(|test| &test.receivers).any(|one| one.name == pending.receiver && one.error.is_none())
+        later
+            .iter()
+            .flat_map(|test| &test.receivers)
+            .any(|receiver| receiver.name == pending.receiver && receiver.error.is_none())
     };
     let mut lost = Vec::new();
     let mut failing: BTreeMap<&str, &OutboxEntry> = BTreeMap::new();

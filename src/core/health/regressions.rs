@@ -32,7 +32,7 @@ fn open(records: &[Maintenance]) -> Vec<Open<'_>> {
         let ended = status.step_started_at.as_ref().and_then(crate::api::Time::instant);
         all.extend(status.regressions.iter().map(|regression| Open { regression, record, ended }));
     }
-    all.sort_by_key(|one| std::cmp::Reverse(one.ended));
+    all.sort_by_key(|entry| std::cmp::Reverse(entry.ended));
     let mut seen = BTreeSet::new();
     all.retain(|&Open { regression, ended, .. }| {
         let has_it = |finding: &FindingRecord| {
@@ -54,7 +54,7 @@ fn gate_of(regression: &Regression) -> Option<&'static GateSpec> {
 
 /// The further sources that show whether the problems that runs left behind still exist. Usually there are none.
 pub fn regression_sources(records: &[Maintenance]) -> BTreeSet<SourceId> {
-    let gates = open(records).into_iter().filter_map(|one| gate_of(one.regression));
+    let gates = open(records).into_iter().filter_map(|entry| gate_of(entry.regression));
     gates.flat_map(|gate| gate.reads_at(Moment::Settle)).collect()
 }
 
@@ -64,14 +64,14 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     let request = PostCheckInput { facts, settings, nodes: &[], is_dump: false, now };
     let mut findings = BTreeMap::new();
     let mut by_run: BTreeMap<&str, Problem> = BTreeMap::new();
-    for one in open(input.records) {
-        let finding = gate_of(one.regression).and_then(|gate| {
+    for entry in open(input.records) {
+        let finding = gate_of(entry.regression).and_then(|gate| {
             findings.entry(gate.id).or_insert_with(|| evaluate_at_settle(&request, gate.id, NO_NODE)).as_ref()
         });
-        let Some(current) = current(input, &one, finding) else { continue };
-        let problem = by_run.entry(one.record.name()).or_insert_with(|| {
-            let summary = format!("DEGRADED since the run of {}", one.record.spec.node_name);
-            Problem::new(ProblemKind::RunLeftProblem, Level::Warning, summary, current.next_step()).since(one.ended)
+        let Some(current) = current(input, &entry, finding) else { continue };
+        let problem = by_run.entry(entry.record.name()).or_insert_with(|| {
+            let summary = format!("DEGRADED since the run of {}", entry.record.spec.node_name);
+            Problem::new(ProblemKind::RunLeftProblem, Level::Warning, summary, current.next_step()).since(entry.ended)
         });
         problem.details.push(current.to_string());
     }
@@ -82,7 +82,9 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
 fn current(input: &HealthInput<'_>, open: &Open<'_>, finding: Option<&Finding>) -> Option<Regression> {
     let stored = open.regression.clone();
     let parts = || finding.iter().flat_map(|finding| &finding.parts);
-    if let Some(part) = parts().find(|part| part.evidence.as_ref().is_some_and(|one| one.object == stored.object)) {
+    if let Some(part) =
+        parts().find(|part| part.evidence.as_ref().is_some_and(|evidence| evidence.object == stored.object))
+    {
         let (reason, message, needs) = (part.reason.to_string(), part.message.clone(), part.outlook.needs.clone());
         return Some(Regression { reason, message, needs, ..stored });
     }

@@ -14,8 +14,10 @@ fn in_backoff(input: &HealthInput<'_>) -> Option<Problem> {
     let nodes = held_back(input.facts, input.settings, input.now).into_iter();
     let requests: Vec<(String, String)> = nodes.filter_map(|(node, held)| Some((node, held.request()?))).collect();
     let next = NextStep::optional("To reboot it now", format!("maint reboot {}", quoted(&requests.first()?.0)));
-    let summary =
-        format!("DELAYED {}: the reboot request is held back", list(requests.iter().map(|one| &one.0), MAX_NAMES));
+    let summary = format!(
+        "DELAYED {}: the reboot request is held back",
+        list(requests.iter().map(|request| &request.0), MAX_NAMES)
+    );
     let details = requests.iter().map(|(node, request)| format!("{node}: requested {request}")).collect();
     Some(Problem { details, ..Problem::new(ProblemKind::RequestHeldBack, Level::Warning, summary, next) })
 }
@@ -26,7 +28,7 @@ fn without_action(input: &HealthInput<'_>) -> Option<Problem> {
     let why = trigger_action(input.facts, input.settings).err()?;
     let due = due(input.facts, input.settings, input.now);
     let names: Vec<&str> =
-        due.iter().filter(|one| one.is_trigger()).map(|one| one.node.metadata.name.as_str()).collect();
+        due.iter().filter(|request| request.is_trigger()).map(|request| request.node.metadata.name.as_str()).collect();
     let next = NextStep::required("Enable an action; see", format!("maint plan {}", quoted(names.first()?)));
     let summary = format!("NO ACTION can reboot {}", list(&names, MAX_NAMES));
     Some(Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next).detail(why))

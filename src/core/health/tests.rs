@@ -193,7 +193,10 @@ fn check(rows: &[Row]) {
         let mut cluster = Cluster::healthy();
         change(&mut cluster);
         let health = cluster.assess();
-        let found = health.problems.iter().map(|one| format!("{} {}: {}", one.level, one.kind, one.next.command));
+        let found = health
+            .problems
+            .iter()
+            .map(|problem| format!("{} {}: {}", problem.level, problem.kind, problem.next.command));
         assert_eq!(found.collect::<Vec<_>>().join("; "), *expected, "{name}: {health:#?}");
         assert_eq!(health.level.as_str(), expected.split_once(' ').map_or("ok", |(level, _)| level), "{name}");
     }

@@ -47,7 +47,7 @@ pub(super) fn warnings(input: &HealthInput<'_>) -> Vec<Problem> {
         pending().map(node_of).filter_map(|node| repeats.describe(&node).map(|why| (node, why))).collect();
     if !repeating.is_empty() {
         let summary =
-            format!("REPEATING {}: other nodes go first", list(repeating.iter().map(|one| &one.0), MAX_NAMES));
+            format!("REPEATING {}: other nodes go first", list(repeating.iter().map(|entry| &entry.0), MAX_NAMES));
         let problem = Problem::new(ProblemKind::NodeRepeats, Level::Warning, summary, Repeats::next_step());
         let details = repeating.iter().take(MAX_NAMES).map(|(node, why)| format!("{node} {why}")).collect();
         problems.push(Problem { details, ..problem });

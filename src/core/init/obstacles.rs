@@ -36,7 +36,8 @@ pub fn obstacles(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Vec<
     let findings = evaluation.findings(facts, &nodes);
     let mut found = of_kured(facts, settings, now);
     // kured's own window is closed by day, and open in the proposed one.
-    let covered: BTreeSet<Reason> = found.iter().map(|one| one.reason).chain([Reason::KuredWindowTooNarrow]).collect();
+    let covered: BTreeSet<Reason> =
+        found.iter().map(|obstacle| obstacle.reason).chain([Reason::KuredWindowTooNarrow]).collect();
     let persists = |finding: &&Finding| {
         let is_passing = finding.outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::Yes);
         finding.blocks() && !is_passing && !covered.contains(&finding.reason)
@@ -50,7 +51,8 @@ pub fn obstacles(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Vec<
                 Reason::CoreDNSReplicasInsufficient | Reason::CoreDNSReplicasColocated | Reason::CoreDNSOnlyOnTarget
             );
             let command = scale_dns.clone().filter(|_| is_dns);
-            let is_same = |one: &&mut Obstacle| one.reason == reason || Some(&one.fix) == command.as_ref();
+            let is_same =
+                |obstacle: &&mut Obstacle| obstacle.reason == reason || Some(&obstacle.fix) == command.as_ref();
             match found.iter_mut().find(is_same) {
                 Some(known) if known.nodes.last() == Some(node) => {}
                 Some(known) => known.nodes.push(node.clone()),
@@ -71,8 +73,9 @@ pub fn obstacles(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Vec<
 /// The problems of kured's flags, one by one. Its gate would report only the worst.
 fn of_kured(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Obstacle> {
     let issues: BTreeSet<_> = all_flags(facts).flat_map(|flags| lint_flags(&flags, NODE, settings, now)).collect();
-    let blocking =
-        issues.into_iter().filter(|one| one.status >= Status::Unknown && one.reason != Reason::KuredWindowTooNarrow);
+    let blocking = issues
+        .into_iter()
+        .filter(|issue| issue.status >= Status::Unknown && issue.reason != Reason::KuredWindowTooNarrow);
     let obstacles = blocking.map(|issue| {
         let field = issue.flag.map_or_else(|| format!("kured's {}", issue.field()), crate::kured::Flag::describe);
         Obstacle {
@@ -89,7 +92,10 @@ fn of_kured(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Obstacle>
 /// The command that adds DNS replicas, if the Deployment asks for too few. k3s starts with one.
 fn scale_dns(facts: &Facts, settings: &Settings) -> Option<String> {
     let (label, value) = names::LABEL_DNS;
-    let dns = facts.deployments.good().find(|one| one.pod_labels.get(label).is_some_and(|found| found == value))?;
+    let dns = facts
+        .deployments
+        .good()
+        .find(|deployment| deployment.pod_labels.get(label).is_some_and(|found| found == value))?;
     let (metadata, replicas) = (&dns.metadata, settings.coredns.min_replicas);
     (dns.replicas < i64::from(replicas)).then(|| {
         format!("run: kubectl -n {} scale deployment/{} --replicas={replicas}", metadata.namespace, metadata.name)
@@ -116,7 +122,8 @@ mod tests {
                 "metadata": {"name": "post-check-1", "creationTimestamp": ago(age)},
                 "spec": {"kind": "post-check"}, "status": {"verdict": verdict},
             })]);
-            let mut reasons = obstacles(&mut case.facts, &case.settings, now()).into_iter().map(|one| one.reason);
+            let mut reasons =
+                obstacles(&mut case.facts, &case.settings, now()).into_iter().map(|obstacle| obstacle.reason);
             let found = reasons.find(|reason| matches!(reason, Reason::PostCheckRed | Reason::PostCheckRunning));
             assert_eq!(found, expected, "{verdict:?} after {age}s");
         }

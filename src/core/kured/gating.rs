@@ -31,7 +31,7 @@ crate::api::names! {
 pub fn gating(facts: &Facts, settings: &Settings, now: Timestamp) -> (Gating, BTreeSet<ConfigIssue>) {
     let mut is_unknown = matches!(find_locks(facts), LockLocations::Unreadable(_));
     let (mut is_installed, mut causes) = (false, BTreeSet::new());
-    for daemon_set in facts.daemon_sets.good().filter(|one| one.desired > 0) {
+    for daemon_set in facts.daemon_sets.good().filter(|set| set.desired > 0) {
         let Some(container) = kured_container(daemon_set) else { continue };
         is_installed = true;
         is_unknown |= !daemon_set.is_rolled_out();
@@ -65,8 +65,16 @@ pub fn active_entries(facts: &Facts, now: Timestamp) -> Option<Vec<Entry>> {
         LockLocations::NotInstalled => Vec::new(),
         LockLocations::Unreadable(_) => return None,
     };
-    let locks = locations.iter().filter(|one| !one.runners.is_empty()).filter_map(|one| hold::read(one).ok()?);
-    Some(locks.flat_map(|lock| lock.entries).filter(|one| !hold::is_maint_entry(one) && !one.is_expired(now)).collect())
+    let locks = locations
+        .iter()
+        .filter(|location| !location.runners.is_empty())
+        .filter_map(|location| hold::read(location).ok()?);
+    Some(
+        locks
+            .flat_map(|lock| lock.entries)
+            .filter(|entry| !hold::is_maint_entry(entry) && !entry.is_expired(now))
+            .collect(),
+    )
 }
 
 #[cfg(test)]

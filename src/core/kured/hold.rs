@@ -88,7 +88,7 @@ pub fn take(
             Some(lock) if lock.entries.is_empty() => Ok(Some(entry(node, maintenance, now, None).to_string())),
             Some(lock) => {
                 mutant!(OverwritesLock => return Ok(Some(entry(node, maintenance, now, None).to_string())));
-                Err(AcquireError::HeldBy(lock.entries.first().map(|one| one.node_id.clone()).unwrap_or_default()))
+                Err(AcquireError::HeldBy(lock.entries.first().map(|entry| entry.node_id.clone()).unwrap_or_default()))
             }
             None => Ok(Some(entry(node, maintenance, now, None).to_string())),
         };

@@ -110,27 +110,27 @@ fn consequence(location: &LockLocation, lock: Option<&Lock>, holders: &[Holder])
     }
     match holders.first() {
         None => "the lock is free; the next kured that may reboot takes it".to_owned(),
-        Some(one) if one.expired => {
-            format!("the lock has expired; the next kured that may reboot takes it from {}", one.name)
+        Some(holder) if holder.expired => {
+            format!("the lock has expired; the next kured that may reboot takes it from {}", holder.name)
         }
-        Some(one) if one.is_maint => match &one.record {
+        Some(holder) if holder.is_maint => match &holder.record {
             Some(record) => {
                 let name = record.split(' ').next().unwrap_or(record);
                 format!("all other nodes wait until the run ends and maint releases the lock; see: maint show {name}")
             }
             None => format!(
                 "no run owns the lock, so all nodes wait; release it with: maint lock release --holder {} --yes",
-                one.name
+                holder.name
             ),
         },
-        Some(one) if one.node_exists => {
+        Some(holder) if holder.node_exists => {
             format!(
                 "kured on {} continues its reboot, or releases the lock when it starts; all other nodes wait",
-                one.name
+                holder.name
             )
         }
-        Some(one) if one.ttl_seconds > 0 => {
-            let ttl = crate::text::duration(one.ttl_seconds);
+        Some(holder) if holder.ttl_seconds > 0 => {
+            let ttl = crate::text::duration(holder.ttl_seconds);
             format!("no kured will release the lock, so all nodes wait until it expires (TTL {ttl})")
         }
         Some(_) => "no kured will release the lock, so all nodes wait until it is removed".to_owned(),
@@ -138,9 +138,12 @@ fn consequence(location: &LockLocation, lock: Option<&Lock>, holders: &[Holder])
 }
 
 fn multi_consequence(slots: usize, holders: &[Holder]) -> String {
-    let expired = holders.iter().filter(|one| one.expired).count();
-    let on: BTreeSet<&str> =
-        holders.iter().filter(|one| one.node_exists && !one.expired).map(|one| one.name.as_str()).collect();
+    let expired = holders.iter().filter(|holder| holder.expired).count();
+    let on: BTreeSet<&str> = holders
+        .iter()
+        .filter(|holder| holder.node_exists && !holder.expired)
+        .map(|holder| holder.name.as_str())
+        .collect();
     let active = match on.len() {
         0 => String::new(),
         _ => format!(
@@ -234,8 +237,8 @@ mod tests {
         ];
         for (text, expected) in rows {
             let observed = inspect_lock(&lock_location(Some(text), 1), &nodes, &[], now);
-            let one = observed.holders.first().expect("one");
-            assert_eq!((one.node_exists, one.is_maint, one.is_orphaned()), expected, "{text}");
+            let holder = observed.holders.first().expect("one");
+            assert_eq!((holder.node_exists, holder.is_maint, holder.is_orphaned()), expected, "{text}");
         }
     }
 }

@@ -42,6 +42,7 @@ fn is_name(text: &str) -> bool {
 
 fn is_key(text: &str) -> bool {
     let Some((prefix, name)) = text.split_once('/') else { return is_name(text) };
-    let is_dns_label = |part: &str| is_name(part) && !part.contains(|one: char| one == '_' || one.is_ascii_uppercase());
+    let is_dns_label =
+        |part: &str| is_name(part) && !part.contains(|letter: char| letter == '_' || letter.is_ascii_uppercase());
     prefix.len() <= PREFIX_LIMIT && prefix.split('.').all(is_dns_label) && is_name(name)
 }

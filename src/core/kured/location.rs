@@ -210,8 +210,8 @@ fn locate_lock(own: &DaemonSet, flags: &Flags, all: &[&DaemonSet]) -> Result<Opt
     }
     let sentinel_command = flags.text(Flag::RebootSentinelCommand).map_err(known)?;
     let window = [Flag::RebootDays, Flag::StartTime, Flag::EndTime];
-    let is_lock_owner = |one: &DaemonSet| one.metadata.namespace == namespace && one.metadata.name == name;
-    let carrier = if is_lock_owner(own) { Some(own) } else { all.iter().copied().find(|one| is_lock_owner(one)) };
+    let is_lock_owner = |set: &DaemonSet| set.metadata.namespace == namespace && set.metadata.name == name;
+    let carrier = if is_lock_owner(own) { Some(own) } else { all.iter().copied().find(|set| is_lock_owner(set)) };
     Ok(carrier.map(|carrier| LockLocation {
         text: carrier.metadata.annotations.get(&key).cloned(),
         namespace,
@@ -383,13 +383,13 @@ mod tests {
 
     #[test]
     fn merges_settings_of_a_shared_lock() {
-        let one = kured("kured", "kube-system", &["--period=5m", "--reboot-sentinel=/sentinel/x"], json!({}));
+        let first = kured("kured", "kube-system", &["--period=5m", "--reboot-sentinel=/sentinel/x"], json!({}));
         let args = &["--ds-name=kured", "--period=1m", "--start-time=22:00", "--reboot-sentinel-command=test -e /x"];
         let two = kured("kured-gpu", "kube-system", args, json!({}));
         for (row, daemon_sets, expected) in [
-            ("one", vec![&one], (300, None, true)),
-            ("two on one lock", vec![&one, &two], (300, None, false)),
-            ("the other first", vec![&two, &one], (300, Some("test -e /x"), false)),
+            ("one", vec![&first], (300, None, true)),
+            ("two on one lock", vec![&first, &two], (300, None, false)),
+            ("the other first", vec![&two, &first], (300, Some("test -e /x"), false)),
         ] {
             let LockLocations::Found(locations) = find_locks_in(&daemon_sets) else { panic!("{row}") };
             let location = locations.first().expect("one");

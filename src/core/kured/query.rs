@@ -106,9 +106,9 @@ fn evaluate(query: &KuredQuery<'_>) -> Result<(), QueryDecision> {
             );
             return Err(QueryDecision::deny(format!("reboot request for {name} received; no run is planned {when}")));
         }
-        (Some(one), None) => one,
-        (Some(one), Some(other)) => {
-            let names = [one, other].map(|record| record.metadata.name.as_deref().unwrap_or_default());
+        (Some(only), None) => only,
+        (Some(only), Some(other)) => {
+            let names = [only, other].map(|record| record.metadata.name.as_deref().unwrap_or_default());
             return Err(QueryDecision::deny(format!(
                 "{name} has two active Maintenances, {} and {}; cancel one",
                 names[0], names[1]

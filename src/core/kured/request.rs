@@ -54,7 +54,7 @@ pub fn kured_pods(facts: &Facts) -> Result<Vec<&Pod>, String> {
 /// Classifies a query by the peer address of its connection. Headers are never used.
 pub fn source_of(address: Option<&str>, node: &Node, pods: &[&Pod]) -> QueryOrigin {
     let known = |address: &str| {
-        let of = |list: &[String]| list.iter().any(|one| one == address);
+        let of = |list: &[String]| list.iter().any(|entry| entry == address);
         of(&node.internal_ips) || pods.iter().any(|pod| of(&pod.ips))
     };
     // Anything on the host network has the node's address, so it counts only if kured runs on the node.

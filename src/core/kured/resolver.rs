@@ -32,7 +32,7 @@ pub fn lint_resolver(pod: &KuredPod, flags: &Flags, settings: &Settings) -> Opti
         return Some(issue(None, why, resolver.policy.clone(), expected.to_owned()));
     }
     let (own, domain) = (&pod.metadata.namespace, format!("{}.svc.", settings.namespace));
-    let is_searched = *own == settings.namespace || resolver.searches.iter().any(|one| one.starts_with(&domain));
+    let is_searched = *own == settings.namespace || resolver.searches.iter().any(|search| search.starts_with(&domain));
     (!host.contains('.') && !is_searched).then(|| {
         let why = format!("its pod is in namespace {own}, and the short name works only in {}", settings.namespace);
         issue(Some(Flag::PrometheusUrl), why, url.clone(), expected_url(settings))

@@ -8,5 +8,5 @@ use crate::facts::{DaemonSet, FailureKind, Listed, PodSelector};
 /// # Errors
 /// The DaemonSets are unknown, or one is malformed and may be kured's.
 pub fn pod_selectors(daemon_sets: &Listed<DaemonSet>) -> Result<Vec<PodSelector>, (FailureKind, String)> {
-    PodSelector::of_daemon_sets(daemon_sets, "kured's", |one| kured_container(one).is_some())
+    PodSelector::of_daemon_sets(daemon_sets, "kured's", |set| kured_container(set).is_some())
 }

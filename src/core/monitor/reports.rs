@@ -70,7 +70,7 @@ pub(super) fn open_or_new(input: &Input<'_>, kind: ReportKind) -> Update {
 /// Names a new report after the start of its subject, so that a delayed request cannot create a second report.
 pub(super) fn name_after((report, _): &mut Update, kind: ReportKind, since: Timestamp, input: &Input<'_>) {
     let name = Some(name(kind, since));
-    if report.metadata.uid.is_none() && input.reports.iter().all(|one| one.metadata.name != name) {
+    if report.metadata.uid.is_none() && input.reports.iter().all(|report| report.metadata.name != name) {
         report.metadata.name = name;
     }
 }
@@ -82,8 +82,13 @@ pub(super) fn stamp_status(status: MaintenanceReportStatus, input: &Input<'_>) -
 /// Whether two polls produced the same findings. Messages are ignored, because they contain ages and would cause a
 /// write on every poll.
 pub(super) fn same_findings(old: &[FindingRecord], new: &[FindingRecord]) -> bool {
-    fn key(one: &FindingRecord) -> (&str, &str, &str, Vec<(&String, &String)>) {
-        (&one.gate, &one.status, &one.reason, one.evidence.iter().map(|entry| (&entry.object, &entry.field)).collect())
+    fn key(finding: &FindingRecord) -> (&str, &str, &str, Vec<(&String, &String)>) {
+        (
+            &finding.gate,
+            &finding.status,
+            &finding.reason,
+            finding.evidence.iter().map(|entry| (&entry.object, &entry.field)).collect(),
+        )
     }
     old.iter().map(key).eq(new.iter().map(key))
 }
@@ -126,7 +131,7 @@ pub(super) fn expired<'a>(input: &Input<'a>) -> Option<&'a MaintenanceReport> {
         |entry: &OutboxEntry| entry.created_at.instant().is_none_or(|at| input.now > after(at, GIVE_UP_SECONDS));
     KINDS.into_iter().find_map(|kind| {
         let mut clear: Vec<_> =
-            of_kind(input.reports, kind).filter(|one| verdict_of(one) == Some(Verdict::Clear)).collect();
+            of_kind(input.reports, kind).filter(|report| verdict_of(report) == Some(Verdict::Clear)).collect();
         clear.sort_by_key(|report| &report.metadata.creation_timestamp);
         clear.truncate(clear.len().saturating_sub(MAX_RETAINED));
         clear.into_iter().find(|report| report.status.iter().flat_map(|status| &status.outbox).all(is_expired))

@@ -93,15 +93,18 @@ impl Leader {
         self.reports
             .iter()
             .flat_map(|report| &report.status)
-            .flat_map(|one| &one.outbox)
-            .map(|one| one.text.as_str())
+            .flat_map(|report| &report.outbox)
+            .map(|report| report.text.as_str())
             .collect()
     }
 
     /// The severities of the notifications that are not resolved.
     fn open(&self) -> Vec<&str> {
         let statuses = self.reports.iter().flat_map(|report| &report.status);
-        statuses.flat_map(|one| crate::notification::open(&one.outbox)).map(|one| one.severity.as_str()).collect()
+        statuses
+            .flat_map(|status| crate::notification::open(&status.outbox))
+            .map(|entry| entry.severity.as_str())
+            .collect()
     }
 
     fn set_control(&mut self, data: &Value) {

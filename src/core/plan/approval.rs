@@ -79,7 +79,9 @@ pub(super) fn update(run: &mut Run<'_>, node: &Node) -> Option<NextWindow> {
 /// Whether the earlier runs of the open window leave no room for this one.
 fn is_used_up(run: &Run<'_>) -> bool {
     let finding = run.with_gate_input(Moment::Start, |input| gates::spec_of(GateId::Window)?.evaluate(input));
-    finding.is_some_and(|one| matches!(one.reason, Reason::WindowFull | Reason::WindowStopped | Reason::WindowTried))
+    finding.is_some_and(|finding| {
+        matches!(finding.reason, Reason::WindowFull | Reason::WindowStopped | Reason::WindowTried)
+    })
 }
 
 /// The window that is open at `at` if a run can still start in it, and otherwise the next one.
@@ -158,12 +160,14 @@ pub(super) fn ask(run: &mut Run<'_>, next: &NextWindow, findings: &[Finding]) {
 /// The strategy, the pods to evict, and what the drain and the gates warn about.
 fn plan(run: &Run<'_>, findings: &[Finding]) -> Vec<String> {
     let (settings, strategy) = (run.input.settings, run.strategy());
-    let mut found: Vec<&Finding> = findings.iter().filter(|one| one.status >= Status::Warn).collect();
-    found.retain(|one| !matches!(one.gate, GateId::Control | GateId::Window));
-    found.sort_by_key(|one| std::cmp::Reverse(one.status));
-    let label = |one: &Finding| if one.blocks() { "blocked for now" } else { "warning" };
-    let mut warnings: Vec<String> =
-        found.into_iter().map(|one| format!("{} ({}): {}", label(one), one.reason, one.message)).collect();
+    let mut found: Vec<&Finding> = findings.iter().filter(|finding| finding.status >= Status::Warn).collect();
+    found.retain(|finding| !matches!(finding.gate, GateId::Control | GateId::Window));
+    found.sort_by_key(|finding| std::cmp::Reverse(finding.status));
+    let label = |finding: &Finding| if finding.blocks() { "blocked for now" } else { "warning" };
+    let mut warnings: Vec<String> = found
+        .into_iter()
+        .map(|finding| format!("{} ({}): {}", label(finding), finding.reason, finding.message))
+        .collect();
     let input =
         DrainInput { node: run.node_name(), settings, action: run.action().ok(), cutoff: None, now: run.input.now };
     let view = || DrainView::of(run.input.facts, &input, |pod| gates::is_action_pod(settings, pod));
@@ -174,8 +178,8 @@ fn plan(run: &Run<'_>, findings: &[Finding]) -> Vec<String> {
             let drain = DrainPlan::of(&view, settings.run.drain_timeout_seconds);
             // A gate reports some of the drain's warnings too.
             let is_new = |message: &str| !findings.iter().any(|finding| finding.message.contains(message));
-            let own = drain.warnings.iter().filter(|one| is_new(&one.message));
-            warnings.extend(own.map(|one| format!("warning: {} {}", one.object, one.message)));
+            let own = drain.warnings.iter().filter(|warning| is_new(&warning.message));
+            warnings.extend(own.map(|evidence| format!("warning: {} {}", evidence.object, evidence.message)));
             let pods =
                 drain.waves.iter().flat_map(|wave| &wave.pods).map(|pod| format!("{}/{}", pod.namespace, pod.name));
             let pods = (drain.planned() > 0).then(|| format!("evicts {}", list(pods, MAX_PODS)));

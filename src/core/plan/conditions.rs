@@ -136,8 +136,9 @@ mod tests {
         ];
         for (row, mut status, expected) in rows {
             update(&mut status, Timestamp::UNIX_EPOCH);
-            let letter =
-                |one: &ConditionRecord| if one.status == "Unknown" { "?" } else { &one.status[..1] }.to_owned();
+            let letter = |condition: &ConditionRecord| {
+                if condition.status == "Unknown" { "?" } else { &condition.status[..1] }.to_owned()
+            };
             let actual: Vec<String> = status.conditions.iter().map(letter).collect();
             assert_eq!(actual.join(" "), expected, "{row}");
         }
@@ -151,7 +152,8 @@ mod tests {
         update(&mut status, at(20));
         status.phase = "Held".into();
         update(&mut status, at(30));
-        let times: Vec<&str> = status.conditions.iter().map(|one| one.last_transition_time.as_str()).collect();
+        let times: Vec<&str> =
+            status.conditions.iter().map(|condition| condition.last_transition_time.as_str()).collect();
         assert_eq!(times[0], "1970-01-01T00:00:10Z", "Ready was false all along");
         assert_eq!(times[1], "1970-01-01T00:00:30Z", "Reconciling ended");
     }

@@ -71,8 +71,8 @@ fn earliest_drain<'r>(
     let young = now < after(started, VISIBILITY_SECONDS);
     // A drain without a start time counts as first.
     let key = |at: Option<Timestamp>, uid: &'r str| (at.unwrap_or(Timestamp::MIN), uid);
-    let others = records.filter(|one| one.phase == Phase::Draining && one.metadata.uid != uid);
-    let first = others.min_by_key(|one| key(one.step_started, &one.metadata.uid))?;
+    let others = records.filter(|maintenance| maintenance.phase == Phase::Draining && maintenance.metadata.uid != uid);
+    let first = others.min_by_key(|run| key(run.step_started, &run.metadata.uid))?;
     let before = key(first.step_started, &first.metadata.uid) < (started, uid);
     (young || before).then(|| first.node_name.clone())
 }
@@ -100,7 +100,7 @@ pub(super) fn evaluate(run: &mut Run<'_>) -> DrainState {
         run.wake_at = run.wake_at.min(at.max(run.input.now));
     }
     let hopeless =
-        found.waiting.iter().find(|one| matches!(one.why, WaitReason::LastReplica { is_hopeless: true, .. }));
+        found.waiting.iter().find(|pod| matches!(pod.why, WaitReason::LastReplica { is_hopeless: true, .. }));
     match (found.fatal, hopeless) {
         (Some(why), _) => DrainState::Impossible(Outcome::EvictionsRefused, why),
         (None, Some(pod)) => {
@@ -118,14 +118,14 @@ pub(super) fn evaluate(run: &mut Run<'_>) -> DrainState {
 /// for such a cause may intend to move the pod by hand, and has until the deadline.
 fn confirmed_dead_end(run: &mut Run<'_>, found: &[DeadEnd]) -> Option<String> {
     let (input, now) = (run.input, run.input.now);
-    let first = found.iter().find(|one| {
-        crate::gates::spec_of(one.gate).is_some_and(|gate| gate.policy(input.settings) == Policy::Require)
-            && !input.record.spec.overrides.iter().any(|overridden| overridden.gate == one.gate.as_str())
+    let first = found.iter().find(|pod| {
+        crate::gates::spec_of(pod.gate).is_some_and(|gate| gate.policy(input.settings) == Policy::Require)
+            && !input.record.spec.overrides.iter().any(|overridden| overridden.gate == pod.gate.as_str())
     });
     let drain = run.status.drain.as_mut()?;
     let since = drain.impossible_since.as_ref().and_then(Time::instant).unwrap_or(now);
     drain.impossible_since = first.map(|_| Time::from(since));
-    first.filter(|_| now >= after(since, IMPOSSIBLE_SECONDS)).map(|one| one.why.clone())
+    first.filter(|_| now >= after(since, IMPOSSIBLE_SECONDS)).map(|pod| pod.why.clone())
 }
 
 /// Updates the counts of a drain that ends early, if the pods can be read. They lag behind the evictions.
@@ -148,12 +148,12 @@ pub(super) fn evict(run: &mut Run<'_>, next: Vec<Eviction>, awaits: DrainTrigger
 
 /// The poll interval. A watch reports deleted pods, but only polling shows eviction results and Ready replacements.
 fn poll_interval(waiting: &[WaitingPod], watched: bool) -> i64 {
-    let any = |which: fn(&WaitReason) -> bool| waiting.iter().any(|one| which(&one.why));
+    let any = |which: fn(&WaitReason) -> bool| waiting.iter().any(|pod| which(&pod.why));
     let soon =
         any(|why| why.is_evicting() || matches!(why, WaitReason::StatefulSet { .. } | WaitReason::LastReplica { .. }));
     if soon || (!watched && any(WaitReason::is_leaving)) {
         FAST_POLL_SECONDS
-    } else if waiting.iter().all(|one| one.why.is_leaving()) {
+    } else if waiting.iter().all(|pod| pod.why.is_leaving()) {
         POLL_SECONDS
     } else {
         BLOCKED_POLL_SECONDS
@@ -188,11 +188,11 @@ fn note_plan(run: &mut Run<'_>, view: &DrainView<'_>) {
     // The action can start before such a replacement exists.
     warn_of_returns(run, view.to_evict().filter(|entry| entry.pinned && entry.returns.is_some()));
     let kinds = [WarningKind::SingleReplica, WarningKind::AllReplicasHere];
-    let short: Vec<_> = plan.warnings.iter().filter(|one| kinds.contains(&one.kind)).collect();
+    let short: Vec<_> = plan.warnings.iter().filter(|warning| kinds.contains(&warning.kind)).collect();
     if let Some(note) = downtime_note(&short) {
         run.note(note);
     }
-    for silent in plan.warnings.iter().filter(|one| one.kind == WarningKind::KubeletSilent) {
+    for silent in plan.warnings.iter().filter(|warning| warning.kind == WarningKind::KubeletSilent) {
         run.note(format!("{} {}", silent.object, silent.message));
     }
 }
@@ -201,9 +201,10 @@ fn note_plan(run: &mut Run<'_>, view: &DrainView<'_>) {
 fn downtime_note(short: &[&Warning]) -> Option<String> {
     let more = short.len().saturating_sub(MAX_NAMED_WORKLOADS);
     let more = if more > 0 { format!(", and {more} more") } else { String::new() };
-    let named = short.iter().take(MAX_NAMED_WORKLOADS).map(|one| one.object.as_str()).collect::<Vec<_>>().join(", ");
-    let remedy = short.iter().find(|one| !one.remedy.is_empty());
-    let remedy = remedy.map_or_else(String::new, |one| format!("; {}: {}", one.object, one.remedy));
+    let named =
+        short.iter().take(MAX_NAMED_WORKLOADS).map(|workload| workload.object.as_str()).collect::<Vec<_>>().join(", ");
+    let remedy = short.iter().find(|workload| !workload.remedy.is_empty());
+    let remedy = remedy.map_or_else(String::new, |remedy| format!("; {}: {}", remedy.object, remedy.remedy));
     (!short.is_empty())
         .then(|| format!("temporarily unavailable, with no replica on another node: {named}{more}{remedy}"))
 }

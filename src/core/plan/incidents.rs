@@ -91,7 +91,7 @@ fn record_nodes(run: &mut Run<'_>) {
         {
             known.ended_at = node.is_ready().then(|| known.ended_at.take().unwrap_or_else(|| Time::from(now)));
         } else if has_failed(run, node)
-            && run.status.incidents.iter().filter(|one| !one.node.is_empty()).count() < MAX_INCIDENTS
+            && run.status.incidents.iter().filter(|incident| !incident.node.is_empty()).count() < MAX_INCIDENTS
         {
             let kind = IncidentKind::NodeNotReady.to_string();
             run.status.incidents.push(Incident {
@@ -121,8 +121,8 @@ pub(super) fn record_servers(run: &mut Run<'_>) {
     for server in failed_servers(facts, run.node_name()) {
         let is_node_down =
             facts.nodes.good().any(|node| server.node.as_ref() == Some(&node.metadata.name) && node.is_down());
-        let known: Vec<&Incident> = run.status.incidents.iter().filter(|one| is_of_server(one)).collect();
-        if is_node_down || known.len() >= MAX_INCIDENTS || known.iter().any(|one| one.node == server.name) {
+        let known: Vec<&Incident> = run.status.incidents.iter().filter(|incident| is_of_server(incident)).collect();
+        if is_node_down || known.len() >= MAX_INCIDENTS || known.iter().any(|incident| incident.node == server.name) {
             continue;
         }
         run.status.incidents.push(Incident {
@@ -140,7 +140,9 @@ pub(super) fn record_servers(run: &mut Run<'_>) {
 fn end_server_incidents(run: &mut Run<'_>) {
     let servers = run.input.facts.api_servers.known().into_iter().flatten();
     for server in servers.filter(|server| server.readiness == Readiness::Ready) {
-        for incident in run.status.incidents.iter_mut().filter(|one| is_of_server(one) && one.node == server.name) {
+        for incident in
+            run.status.incidents.iter_mut().filter(|incident| is_of_server(incident) && incident.node == server.name)
+        {
             incident.ended_at.get_or_insert_with(|| Time::from(run.input.now));
         }
     }

@@ -46,7 +46,12 @@ impl Run<'_> {
         if self.status.outcome.parse::<Reason>().is_ok() {
             return self.status.outcome.clone();
         }
-        self.status.findings.iter().find(|one| one.blocks()).map(|one| one.reason.clone()).unwrap_or_default()
+        self.status
+            .findings
+            .iter()
+            .find(|finding| finding.blocks())
+            .map(|finding| finding.reason.clone())
+            .unwrap_or_default()
     }
 
     fn dns_outage(&self) -> Option<String> {

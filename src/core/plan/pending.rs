@@ -139,8 +139,9 @@ fn wait_for_storage(run: &mut Run<'_>, end: Timestamp) {
 
 /// Nothing in the cluster changes when a soak ends, so no watch reports it.
 fn wake_after_soak(run: &mut Run<'_>, findings: &[Finding]) {
-    let soaks = findings.iter().filter(|one| matches!(one.reason, Reason::PoolCanaryPending | Reason::PoolSoaking));
-    run.wake_at = soaks.filter_map(|one| one.outlook.as_ref()?.wait_ends).fold(run.wake_at, Timestamp::min);
+    let soaks =
+        findings.iter().filter(|finding| matches!(finding.reason, Reason::PoolCanaryPending | Reason::PoolSoaking));
+    run.wake_at = soaks.filter_map(|soak| soak.outlook.as_ref()?.wait_ends).fold(run.wake_at, Timestamp::min);
 }
 
 /// Why the members of the node cannot be stored. Later runs rely on them, even if this one is the first.

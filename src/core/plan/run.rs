@@ -119,7 +119,12 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn has_finalizer(&self) -> bool {
-        self.input.record.metadata.finalizers.as_ref().is_some_and(|all| all.iter().any(|one| one == FINALIZER))
+        self.input
+            .record
+            .metadata
+            .finalizers
+            .as_ref()
+            .is_some_and(|all| all.iter().any(|finalizer| finalizer == FINALIZER))
     }
 
     pub(super) fn strategy(&self) -> Strategy {

@@ -117,12 +117,13 @@ fn note_progress(run: &mut Run<'_>, findings: &[Finding]) -> bool {
     let is_storage = |finding: &&Finding| finding.gate == GateId::LonghornVolumes;
     let blocking = || findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
     let gates = blocking().filter(|finding| !is_storage(finding)).count();
-    let broken: usize = blocking().filter(is_storage).map(|one| one.evidence.len() + one.evidence_left_out).sum();
+    let broken: usize =
+        blocking().filter(is_storage).map(|finding| finding.evidence.len() + finding.evidence_left_out).sum();
     let engines = run.input.facts.longhorn_engines.good();
     let rebuilt: i64 = engines
         .flat_map(|engine| &engine.rebuilds)
-        .filter(|one| one.is_rebuilding)
-        .filter_map(|one| one.progress)
+        .filter(|progress| progress.is_rebuilding)
+        .filter_map(|progress| progress.progress)
         .sum();
     // In hundredths of a broken item.
     let broken = i64::try_from(broken).unwrap_or(i64::MAX).saturating_mul(100).saturating_sub(rebuilt).max(0);

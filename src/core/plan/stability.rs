@@ -30,8 +30,9 @@ pub(super) fn observe(run: &mut Run<'_>, findings: &[Finding]) {
 }
 
 fn has_settled_since(run: &Run<'_>, blocked_at: &Time) -> bool {
-    let is_settled =
-        |one: &&Maintenance| one.phase == Phase::Succeeded && one.outcome != Outcome::AcceptedUnproven.as_str();
+    let is_settled = |maintenance: &&Maintenance| {
+        maintenance.phase == Phase::Succeeded && maintenance.outcome != Outcome::AcceptedUnproven.as_str()
+    };
     let mut ends = run.input.facts.maintenances.good().filter(is_settled).filter_map(Maintenance::ended);
     blocked_at.instant().is_some_and(|blocked_at| ends.any(|end| end > blocked_at))
 }

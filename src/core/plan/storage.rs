@@ -35,7 +35,7 @@ pub(super) fn recheck(run: &Run<'_>, next: &mut Vec<Eviction>) -> Recheck {
     let facts = run.input.facts;
     let managers: Vec<_> = facts.target_pods.good().filter(|pod| gates::is_instance_manager(pod)).collect();
     let is_manager = |eviction: &Eviction| managers.iter().any(|pod| pod.metadata.uid == eviction.uid);
-    let overridden = run.input.record.spec.overrides.iter().any(|one| one.gate == GateId::LonghornVolumes.as_str());
+    let overridden = run.input.record.spec.overrides.iter().any(|entry| entry.gate == GateId::LonghornVolumes.as_str());
     let Some(gate) = gate(run.input.settings).filter(|_| !overridden && next.iter().any(is_manager)) else {
         return Recheck::Proceed;
     };

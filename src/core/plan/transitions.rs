@@ -35,7 +35,11 @@ impl Run<'_> {
             && fresh.iter().zip(&self.status.findings).all(|(new, old)| {
                 (&new.gate, &new.status, &new.reason) == (&old.gate, &old.status, &old.reason)
                     && new.outlook == old.outlook
-                    && new.evidence.iter().map(|one| &one.object).eq(old.evidence.iter().map(|one| &one.object))
+                    && new
+                        .evidence
+                        .iter()
+                        .map(|evidence| &evidence.object)
+                        .eq(old.evidence.iter().map(|evidence| &evidence.object))
             });
         // Progress is worth a write for a run that a user may be following, but not for each request in the queue.
         let is_followed = self.input.record.phase() != Phase::Pending || self.trigger() == Trigger::Manual;
@@ -55,7 +59,7 @@ impl Run<'_> {
         let mut new = record_of(finding);
         if new.since.is_none() && finding.blocks() {
             let is_same = |old: &&FindingRecord| {
-                let named = |first: &Evidence| old.evidence.iter().any(|one| one.object == first.object);
+                let named = |first: &Evidence| old.evidence.iter().any(|evidence| evidence.object == first.object);
                 (&old.gate, &old.reason) == (&new.gate, &new.reason) && finding.evidence.first().is_none_or(named)
             };
             let known = self.status.findings.iter().find(is_same).and_then(|old| old.since.clone());

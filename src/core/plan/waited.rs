@@ -18,7 +18,8 @@ pub(super) fn record(run: &mut Run<'_>, open: &Open, why: &str) {
     }
     // A step that could not evaluate the gates can leave the findings from before the window.
     let is_stale = run.status.findings.iter().any(|finding| finding.reason == Reason::OutsideWindow.as_str());
-    let cause = run.status.findings.iter().filter(|finding| finding.blocks() && !is_stale).min_by_key(|one| rank(one));
+    let cause =
+        run.status.findings.iter().filter(|finding| finding.blocks() && !is_stale).min_by_key(|finding| rank(finding));
     let mut new = WaitRecord { opening, ends_at: Time::from(open.ends_at), ..WaitRecord::default() };
     match cause {
         Some(finding) => {

@@ -68,11 +68,11 @@ pub fn turn_wait(input: &StepInput<'_>) -> Option<TurnWait> {
     let others = TURN_GATES.into_iter().filter(|id| *id != GateId::Exclusive).filter_map(block);
     let findings: Vec<Finding> = exclusive.into_iter().chain(others).collect();
     let ends = findings.iter().filter_map(|finding| finding.outlook.as_ref()?.wait_ends);
-    let in_flight = input.facts.maintenances.good().filter(|one| one.in_flight());
-    let requests = records.iter().filter(|item| matches!(item, Item::Good(one) if one.phase == Phase::Pending));
+    let in_flight = input.facts.maintenances.good().filter(|maintenance| maintenance.in_flight());
+    let requests = records.iter().filter(|item| matches!(item, Item::Good(request) if request.phase == Phase::Pending));
     Some(TurnWait {
         reasons: findings.iter().map(|finding| finding.reason).collect(),
-        runs: in_flight.map(|one| (one.metadata.name.clone(), one.phase == Phase::Held)).collect(),
+        runs: in_flight.map(|run| (run.metadata.name.clone(), run.phase == Phase::Held)).collect(),
         queue,
         ends_at: ends.filter(|end| *end > input.now).min(),
         requests: u32::try_from(requests.count()).unwrap_or(u32::MAX),
@@ -95,7 +95,8 @@ pub fn is_still_blocked(input: &StepInput<'_>) -> bool {
 
 /// The blocking gates of Verifying that are cheapest to evaluate. Gate `control` does not fail a verification.
 fn blockers(record: &Maintenance) -> Vec<&'static GateSpec> {
-    let findings = record.status.iter().filter(|status| status.phase == Phase::Verifying).flat_map(|one| &one.findings);
+    let findings =
+        record.status.iter().filter(|status| status.phase == Phase::Verifying).flat_map(|status| &status.findings);
     let reads = |gate: &GateSpec, source| gate.reads_at(Moment::Verify).any(|read| read == source);
     let (with_probes, without): (Vec<_>, Vec<_>) = findings
         .filter(|finding| finding.status == Status::Block.as_str())

@@ -61,32 +61,32 @@ pub(super) fn daemon_sets<'a>(
     // Each ignored node that is not Ready excuses one missing pod per DaemonSet. The counts allow no finer check.
     let is_away = |node: &&Node| !node.is_ready() && node.is_ignored(input.settings);
     let excused = i64::try_from(request.facts.nodes.good().filter(is_away).count()).unwrap_or(0);
-    for one in &all {
-        let is_unrelated = one.lacks_pods() && one.metadata.namespace != input.settings.longhorn.namespace;
-        let old = if is_unrelated { old_failures::count(request.facts, one, request.now) } else { 0 };
-        let is_excused = one.desired.saturating_sub(one.ready) <= excused + old;
-        daemon_set(draft, one, if is_excused { Status::Warn } else { severity }, old);
+    for set in &all {
+        let is_unrelated = set.lacks_pods() && set.metadata.namespace != input.settings.longhorn.namespace;
+        let old = if is_unrelated { old_failures::count(request.facts, set, request.now) } else { 0 };
+        let is_excused = set.desired.saturating_sub(set.ready) <= excused + old;
+        daemon_set(draft, set, if is_excused { Status::Warn } else { severity }, old);
     }
-    let pods: i64 = all.iter().map(|one| one.ready).sum();
+    let pods: i64 = all.iter().map(|set| set.ready).sum();
     let (sets, pods) = (crate::text::count(all.len(), "DaemonSet"), crate::text::count(pods, "pod"));
     format!("{sets} Ready on every scheduled node ({pods})").into()
 }
 
-fn daemon_set(draft: &mut Draft<'_>, one: &DaemonSet, severity: Status, old_failures: i64) {
-    let name = format!("{}/{}", one.metadata.namespace, one.metadata.name);
+fn daemon_set(draft: &mut Draft<'_>, set: &DaemonSet, severity: Status, old_failures: i64) {
+    let name = format!("{}/{}", set.metadata.namespace, set.metadata.name);
     let object = format!("DaemonSet {name}");
-    if one.ready < one.desired {
+    if set.ready < set.desired {
         let note =
             if old_failures > 0 { format!(" ({old_failures} failing regardless of the boot)") } else { String::new() };
-        let message = format!("DaemonSet {name} has {} of {} pods Ready{note}", one.ready, one.desired);
-        let evidence = Evidence::new(object, "status.numberReady", one.ready.to_string(), one.desired.to_string());
+        let message = format!("DaemonSet {name} has {} of {} pods Ready{note}", set.ready, set.desired);
+        let evidence = Evidence::new(object, "status.numberReady", set.ready.to_string(), set.desired.to_string());
         draft.add(severity, Reason::DaemonSetPodNotReady, message, None, vec![evidence]);
-    } else if one.metadata.generation.is_some_and(|generation| generation > one.observed_generation) {
+    } else if set.metadata.generation.is_some_and(|generation| generation > set.observed_generation) {
         let message =
             format!("the status of DaemonSet {name} is stale: its controller has not observed the latest change");
-        let expected = one.metadata.generation.map(|generation| generation.to_string()).unwrap_or_default();
+        let expected = set.metadata.generation.map(|generation| generation.to_string()).unwrap_or_default();
         let evidence =
-            Evidence::new(object, "status.observedGeneration", one.observed_generation.to_string(), expected);
+            Evidence::new(object, "status.observedGeneration", set.observed_generation.to_string(), expected);
         draft.unknown(Reason::ObservationStale, message, evidence);
     }
 }

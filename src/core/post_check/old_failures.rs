@@ -36,7 +36,8 @@ fn is_old(pod: &Pod, node: &Node, now: Timestamp) -> bool {
 /// When the kubelet saw the containers fail. The node controller also clears `Ready` when a node goes down
 /// (`MarkPodsNotReady`), but it leaves `ContainersReady` alone.
 fn failing_since(pod: &Pod) -> Option<Timestamp> {
-    let find = |kind: &str| pod.conditions.iter().find(|one| one.kind == kind);
-    let condition = find("ContainersReady").or_else(|| find("Ready").filter(|one| one.reason == "ContainersNotReady"));
-    condition.filter(|one| one.status == TriState::False)?.last_transition
+    let find = |kind: &str| pod.conditions.iter().find(|condition| condition.kind == kind);
+    let condition =
+        find("ContainersReady").or_else(|| find("Ready").filter(|condition| condition.reason == "ContainersNotReady"));
+    condition.filter(|condition| condition.status == TriState::False)?.last_transition
 }

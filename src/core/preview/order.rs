@@ -63,10 +63,14 @@ pub fn candidates(input: &Input<'_>, all: &[String]) -> Candidates {
     let (waiting, in_flight, unknown) = match records(&input.facts.maintenances, input.now) {
         Err(why) => (Vec::new(), Vec::new(), Some(why)),
         Ok(items) => {
-            let good = || items.iter().filter_map(|item| if let Item::Good(one) = item { Some(one) } else { None });
+            let good = || {
+                items
+                    .iter()
+                    .filter_map(|item| if let Item::Good(maintenance) = item { Some(maintenance) } else { None })
+            };
             let bad = items.iter().find_map(|item| if let Item::Malformed(bad) = item { Some(bad) } else { None });
-            let waiting = good().filter(|one| one.phase == Phase::Pending).collect();
-            let in_flight = good().filter(|one| one.in_flight()).map(InFlight::of).collect();
+            let waiting = good().filter(|request| request.phase == Phase::Pending).collect();
+            let in_flight = good().filter(|request| request.in_flight()).map(InFlight::of).collect();
             (waiting, in_flight, bad.map(|bad| format!("{} is malformed and may be ahead in the queue", bad.object)))
         }
     };
@@ -96,7 +100,7 @@ fn from_maintenance(record: &Maintenance) -> Candidate {
 /// Requests on nodes that have no Maintenance yet. It will be the newest.
 fn from_annotations(input: &Input<'_>, known: &[Candidate], in_flight: &[InFlight]) -> Vec<Candidate> {
     let known: BTreeSet<&String> =
-        known.iter().map(|one| &one.node).chain(in_flight.iter().map(|run| &run.node)).collect();
+        known.iter().map(|entry| &entry.node).chain(in_flight.iter().map(|run| &run.node)).collect();
     let held = held_back(input.facts, input.settings, input.now);
     let request = |node: &crate::facts::Node| {
         let name = node.metadata.name.as_str();

@@ -331,7 +331,7 @@ fn candidates_are_in_queue_order() {
     let names = |records: Vec<Value>, leader: Option<&str>| {
         let case = world(|world| world.of(SourceId::Maintenances).extend(records)).case();
         let found = candidates(&Input { leader, ..input(&case, &settings) }, &all);
-        let names: Vec<String> = found.nodes.iter().map(|one| one.node.clone()).collect();
+        let names: Vec<String> = found.nodes.iter().map(|node| node.node.clone()).collect();
         (found.requested, names.join(" "), found.in_flight.len())
     };
     let request = |node: &str, trigger: &str, created: &str| record(node, trigger, "Pending", created);
@@ -378,7 +378,7 @@ fn request_without_a_maintenance_is_the_newest() {
     })
     .case();
     let found = candidates(&input(&case, &settings), &[]);
-    let requests: Vec<String> = found.nodes.iter().map(|one| one.request.clone().unwrap_or_default()).collect();
+    let requests: Vec<String> = found.nodes.iter().map(|node| node.request.clone().unwrap_or_default()).collect();
     assert_eq!(requests, ["worker3-005900, unattended", "annotation, no Maintenance yet"]);
 }
 
@@ -464,7 +464,7 @@ fn a_request_that_is_held_back_starts_when_kured_is_told() {
     assert_eq!(preview.begins.at, until);
     assert!(preview.begins.message.starts_with(&format!("{held}; then when the gates pass")), "{:?}", preview.begins);
     assert_eq!(night(&input, &[Entry::of(&preview)]).runs.first().map(|run| run.starts_at), until);
-    let requests: Vec<_> = candidates(&input, &[]).nodes.into_iter().map(|one| one.request).collect();
+    let requests: Vec<_> = candidates(&input, &[]).nodes.into_iter().map(|node| node.request).collect();
     assert_eq!(requests, [Some(format!("by kured, {held}"))]);
     let manual = node(&Input { manual: true, ..input }, "worker2").expect("a configured scope");
     assert_eq!((manual.held_back, manual.begins.at), (None, Some(now())));

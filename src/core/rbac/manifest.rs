@@ -65,15 +65,15 @@ fn format_comment(why: &str) -> String {
 }
 
 /// Whether two permissions can be merged into one rule.
-fn can_merge(one: &Permission, other: &Permission) -> bool {
-    let same_kind = match (one.target, other.target) {
+fn can_merge(first: &Permission, other: &Permission) -> bool {
+    let same_kind = match (first.target, other.target) {
         (
             RuleTarget::Resource { group, names, .. },
             RuleTarget::Resource { group: other_group, names: other_names, .. },
         ) => group == other_group && names == other_names,
-        (one, other) => one == other,
+        (first, other) => first == other,
     };
-    same_kind && one.verbs == other.verbs && one.why == other.why
+    same_kind && first.verbs == other.verbs && first.why == other.why
 }
 
 fn rule(alike: &[&Permission]) -> String {

@@ -60,10 +60,10 @@ pub fn from_record(record: &FindingRecord) -> Option<FindingReport> {
 /// Formats evidence, worst first, as at most `max` lines plus one that counts the rest. Entries that differ only by
 /// object share a line.
 pub fn evidence_lines(evidence: &[Evidence], left_out: usize, max: usize) -> Vec<String> {
-    let groups = grouped(evidence, |one| (&one.field, &one.value, &one.wanted));
+    let groups = grouped(evidence, |line| (&line.field, &line.value, &line.wanted));
     let line = |same: &Vec<&Evidence>| {
         let Evidence { field, value, wanted, .. } = same.first()?;
-        let objects = list(same.iter().map(|one| one.object.as_str()), MAX_OBJECTS_PER_LINE);
+        let objects = list(same.iter().map(|line| line.object.as_str()), MAX_OBJECTS_PER_LINE);
         Some(format!("{objects}: {field} is {value}, expected {wanted}"))
     };
     let mut lines: Vec<String> = groups.iter().take(max).filter_map(line).collect();
@@ -83,10 +83,13 @@ pub type NodeFindings<'a> = (&'a str, Vec<&'a FindingReport>);
 /// Groups nodes whose findings differ only by node name and timestamps, worst first.
 pub fn group_nodes<'t, 'a>(nodes: &'t [NodeFindings<'a>]) -> Vec<Vec<&'t NodeFindings<'a>>> {
     let mut groups = grouped(nodes, |(node, findings)| {
-        let key = |one: &&FindingReport| (one.id, one.status, one.reason, replace_node_name(&one.message, node, "\0"));
+        let key = |finding: &&FindingReport| {
+            (finding.id, finding.status, finding.reason, replace_node_name(&finding.message, node, "\0"))
+        };
         findings.iter().map(key).collect::<Vec<_>>()
     });
-    let worst = |same: &[&NodeFindings<'_>]| same.first().and_then(|(_, all)| all.iter().map(|one| one.status).max());
+    let worst =
+        |same: &[&NodeFindings<'_>]| same.first().and_then(|(_, all)| all.iter().map(|finding| finding.status).max());
     groups.sort_by_key(|same| std::cmp::Reverse(worst(same)));
     groups
 }

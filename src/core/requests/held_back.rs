@@ -54,9 +54,9 @@ pub fn held_back(facts: &Facts, settings: &Settings, now: Timestamp) -> BTreeMap
     if found.is_empty() {
         return found;
     }
-    for one in due(facts, settings, now) {
-        if let Some(held) = found.get_mut(&one.node.metadata.name) {
-            held.requested_by.get_or_insert(match one.need {
+    for request in due(facts, settings, now) {
+        if let Some(held) = found.get_mut(&request.node.metadata.name) {
+            held.requested_by.get_or_insert(match request.need {
                 Need::Trigger(trigger) => trigger.name,
                 Need::Unserved(_) => "a user".to_owned(),
             });

@@ -54,7 +54,8 @@ pub(super) fn daemon_sets(all: &mut [Value], volumes: &[Value]) {
     let good = decoded.iter().filter_map(|item| if let Item::Good(set) = item { Some(set) } else { None });
     let (locks, _) = kured::lock_annotations(&good.collect::<Vec<_>>());
     let locks: BTreeSet<String> = locks.into_iter().map(|(_, key)| key).collect();
-    let drivers: BTreeSet<&str> = volumes.iter().filter_map(|one| one.pointer("/spec/csi/driver")?.as_str()).collect();
+    let drivers: BTreeSet<&str> =
+        volumes.iter().filter_map(|volume| volume.pointer("/spec/csi/driver")?.as_str()).collect();
     for set in all {
         annotations(set, &locks);
         containers(set.pointer_mut("/spec/template/spec"), |container| {

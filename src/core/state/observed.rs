@@ -55,7 +55,7 @@ impl ObservedState {
             Some((Moment::Start | Moment::Settle, findings)) => {
                 let now = Timestamp::from_second(now.as_second()).unwrap_or(now);
                 // A custom gate that refers to the node has a different result for each node.
-                let per_node = |gate| settings.custom.iter().any(|one| one.gate() == gate && one.is_per_node());
+                let per_node = |gate| settings.custom.iter().any(|other| other.gate() == gate && other.is_per_node());
                 findings
                     .iter()
                     .filter(|finding| !per_node(finding.gate))

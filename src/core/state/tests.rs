@@ -155,7 +155,7 @@ fn removes_a_server_only_when_its_node_is_deleted() {
         };
         edit(&mut world, &mut facts);
         let decision = decide(&known, &ObservedState { matrix: None, ..observe(&facts) }, 1, now());
-        let expected = expected.map(|all| all.iter().map(|one| (*one).to_owned()).collect::<Vec<_>>());
+        let expected = expected.map(|all| all.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>());
         assert_eq!(servers_of(&decision.data), expected, "{name}");
     }
 }
@@ -202,7 +202,8 @@ fn replaces_an_unreadable_key_only_with_verified_data() {
         let old =
             data(&[("api-servers", "worker1, worker2"), ("last-green-matrix", "9/9"), ("since", "{}"), ("term", "2")]);
         let decision = decide(&old, &observe(&facts), 2, now());
-        let reported: Vec<(&str, bool)> = decision.unreadable.iter().map(|one| (one.key, one.replaced)).collect();
+        let reported: Vec<(&str, bool)> =
+            decision.unreadable.iter().map(|unreadable| (unreadable.key, unreadable.replaced)).collect();
         assert_eq!(reported, [("api-servers", replaced), ("last-green-matrix", false), ("since", false)], "{name}");
         assert_eq!(decision.unreadable[0].text, "worker1, worker2", "{name}: the log has the old text");
         let written: Vec<&str> = decision.data.keys().copied().collect();
@@ -300,7 +301,9 @@ fn lines(text: &str) -> Vec<String> {
     let entries = SinceEntry::parse_list(text).expect("readable");
     entries
         .iter()
-        .map(|one| format!("{} {} {} {}", one.gate, one.reason, one.object, one.since.duration_since(now()).as_secs()))
+        .map(|entry| {
+            format!("{} {} {} {}", entry.gate, entry.reason, entry.object, entry.since.duration_since(now()).as_secs())
+        })
         .collect()
 }
 

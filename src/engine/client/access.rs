@@ -311,10 +311,10 @@ fn bad_kubeconfig(error: KubeconfigError) -> ClientError {
 }
 
 fn proxy_of(kubeconfig: &Kubeconfig, context: Option<&str>) -> Result<Proxy, ClientError> {
-    let context = kubeconfig.contexts.iter().find(|one| Some(one.name.as_str()) == context);
-    let name = context.and_then(|one| one.context.as_ref()).map(|context| &context.cluster);
-    let cluster = kubeconfig.clusters.iter().find(|one| Some(&one.name) == name);
-    let configured = cluster.and_then(|one| one.cluster.as_ref()?.proxy_url.as_deref());
+    let context = kubeconfig.contexts.iter().find(|other| Some(other.name.as_str()) == context);
+    let name = context.and_then(|context| context.context.as_ref()).map(|context| &context.cluster);
+    let cluster = kubeconfig.clusters.iter().find(|cluster| Some(&cluster.name) == name);
+    let configured = cluster.and_then(|cluster| cluster.cluster.as_ref()?.proxy_url.as_deref());
     Proxy::new(configured, |name| std::env::var(name).ok())
         .map_err(|error| bad_kubeconfig(KubeconfigError::ParseProxyUrl(error)))
 }

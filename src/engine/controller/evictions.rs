@@ -84,8 +84,9 @@ impl Evictions {
         let now = clock.instant();
         let mut state = self.lock();
         state.refused.retain(|_, at| now.duration_since(*at) < MIN_RETRY_DELAY);
-        let sendable =
-            |one: &&Eviction| !state.in_flight.contains_key(&one.uid) && !state.refused.contains_key(&one.uid);
+        let sendable = |eviction: &&Eviction| {
+            !state.in_flight.contains_key(&eviction.uid) && !state.refused.contains_key(&eviction.uid)
+        };
         let paused = state.withdrawn || state.not_before.is_some_and(|until| now < until);
         state.queue = if paused { VecDeque::new() } else { evictions.iter().filter(sendable).cloned().collect() };
         state.until = Some(until);
@@ -154,8 +155,9 @@ impl Evictions {
         if state.in_flight.len() >= max_parallel {
             return None;
         }
-        let free = |one: &Eviction| {
-            !state.in_flight.contains_key(&one.uid) && !state.in_flight.values().any(|lane| *lane == one.queue)
+        let free = |eviction: &Eviction| {
+            !state.in_flight.contains_key(&eviction.uid)
+                && !state.in_flight.values().any(|lane| *lane == eviction.queue)
         };
         let place = state.queue.iter().position(free)?;
         let eviction = state.queue.remove(place)?;
@@ -206,7 +208,7 @@ impl Evictions {
             }
             Some(answer) => {
                 if answer.ends_queue() {
-                    state.queue.retain(|one| one.queue != eviction.queue);
+                    state.queue.retain(|queued| queued.queue != eviction.queue);
                     state.refused.insert(eviction.uid.clone(), context.clock.instant());
                 }
                 if affects_all_pods(&answer) {
@@ -234,7 +236,7 @@ impl Evictions {
 async fn wait_for_any<F: Future<Output = ()>>(in_flight: &mut Vec<Pin<Box<F>>>) {
     poll_fn(|context| {
         let before = in_flight.len();
-        in_flight.retain_mut(|one| one.as_mut().poll(context).is_pending());
+        in_flight.retain_mut(|request| request.as_mut().poll(context).is_pending());
         if in_flight.len() < before { Poll::Ready(()) } else { Poll::Pending }
     })
     .await;

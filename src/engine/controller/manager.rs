@@ -285,7 +285,8 @@ async fn wake_until_unknown(changes: &mut mpsc::Receiver<String>, running: &BTre
 
 /// Whether the run has finished and is cleaned up.
 fn is_complete(record: &Maintenance) -> bool {
-    record.phase().is_terminal() && !record.metadata.finalizers.iter().flatten().any(|one| one == plan::FINALIZER)
+    record.phase().is_terminal()
+        && !record.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == plan::FINALIZER)
 }
 
 /// Waits for the next tick, or forever if there are no ticks.

@@ -109,10 +109,10 @@ async fn create<R: Records + RebootRequests>(
     let clock = &context.clock;
     let mut due = requests::due(facts, settings, clock.now());
     // Without its mark, a trigger would count again after the reboot.
-    due.retain(|one| !unmarked.contains(&one.node.metadata.name));
+    due.retain(|request| !unmarked.contains(&request.node.metadata.name));
     let action = requests::trigger_action(facts, settings);
     let needs_action = due.iter().any(requests::Due::is_trigger);
-    due.retain(|one| action.is_ok() || !one.is_trigger());
+    due.retain(|request| action.is_ok() || !request.is_trigger());
     if !due.is_empty() {
         let all = records.list(true).await.map_err(|error| error.to_string())?;
         let until = clock.instant() + TIME_LIMIT;

@@ -85,7 +85,7 @@ impl<O: Observe, F, R: Records> Reporter<O, F, R> {
         let is_complete =
             |report: &MaintenanceReport| report.status.as_ref().is_some_and(|status| !status.verdict.is_empty());
         let find = |span: &WindowSpan| {
-            known.iter().find(|one| one.metadata.name.as_deref() == Some(&window_report_name(span)))
+            known.iter().find(|report| report.metadata.name.as_deref() == Some(&window_report_name(span)))
         };
         spans.retain(|span| !find(span).is_some_and(is_complete) && !coverage.excluded.contains(&span.opening));
         if !spans.is_empty() {

@@ -117,7 +117,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
 
     /// Waits for the permission to evaluate a pending request. Only one with a finalizer can start.
     pub(super) async fn admit(&mut self, record: &Maintenance) -> Permit {
-        let has_finalizer = record.metadata.finalizers.iter().flatten().any(|one| one == plan::FINALIZER);
+        let has_finalizer = record.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == plan::FINALIZER);
         let mut was_delayed = false;
         loop {
             let (start, wait) = self.check_turn(record, START_AGE).await;

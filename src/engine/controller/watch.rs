@@ -280,10 +280,10 @@ impl NodeState {
     fn of(object: &Value) -> Self {
         let text = |value: Option<&Value>| value.and_then(Value::as_str).unwrap_or_default().to_owned();
         let conditions = object.pointer("/status/conditions").and_then(Value::as_array).into_iter().flatten();
-        let mut ready = conditions.filter(|one| one.get("type").and_then(Value::as_str) == Some("Ready"));
+        let mut ready = conditions.filter(|condition| condition.get("type").and_then(Value::as_str) == Some("Ready"));
         Self {
             unschedulable: object.pointer("/spec/unschedulable").and_then(Value::as_bool).unwrap_or_default(),
-            ready: text(ready.next().and_then(|one| one.get("status"))),
+            ready: text(ready.next().and_then(|condition| condition.get("status"))),
             boot_id: text(object.pointer("/status/nodeInfo/bootID")),
         }
     }

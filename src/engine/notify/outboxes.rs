@@ -46,7 +46,9 @@ impl Delivery {
     /// Whether nothing is left to send to any receiver.
     pub fn is_settled(&self, entries: &[OutboxEntry]) -> bool {
         let now = self.clock.now();
-        self.receivers.iter().all(|one| delivery::next(entries, one.name(), one.subscription(), now) == Next::Nothing)
+        self.receivers
+            .iter()
+            .all(|receiver| delivery::next(entries, receiver.name(), receiver.subscription(), now) == Next::Nothing)
     }
 
     /// The queue of each receiver.
@@ -57,7 +59,7 @@ impl Delivery {
             for receiver in self.receivers.iter() {
                 let (name, outboxes) = (receiver.name(), state.outboxes.values());
                 let queued =
-                    outboxes.flat_map(|one| delivery::queued(&one.entries, name, receiver.subscription(), now));
+                    outboxes.flat_map(|outbox| delivery::queued(&outbox.entries, name, receiver.subscription(), now));
                 let age =
                     |entry: &OutboxEntry| entry.created_at.instant().map_or(0, |at| now.duration_since(at).as_secs());
                 let (length, oldest) =
@@ -133,7 +135,7 @@ impl Delivery {
     /// Drops a detached outbox that needs nothing more. Beyond the limit, it also drops the least urgent one.
     fn release(&self, state: &mut State, record: &str) {
         let is_stored = |submitted: &Submitted| submitted.writer.is_none() && !submitted.unwritten;
-        if state.outboxes.get(record).is_some_and(|one| is_stored(one) && self.is_settled(&one.entries)) {
+        if state.outboxes.get(record).is_some_and(|outbox| is_stored(outbox) && self.is_settled(&outbox.entries)) {
             state.outboxes.remove(record);
         }
         let stored = || state.outboxes.iter().filter(|(_, submitted)| is_stored(submitted));
@@ -166,9 +168,9 @@ impl Delivery {
     pub fn unwritten(&self) -> Vec<(String, OutboxOwner)> {
         self.shared.with(|state| {
             let mut found: Vec<_> =
-                state.outboxes.iter().filter(|(_, one)| one.writer.is_none() && one.unwritten).collect();
-            found.sort_by_key(|(_, one)| one.entries.is_empty());
-            found.into_iter().map(|(name, one)| (name.clone(), one.owner.clone())).collect()
+                state.outboxes.iter().filter(|(_, outbox)| outbox.writer.is_none() && outbox.unwritten).collect();
+            found.sort_by_key(|(_, outbox)| outbox.entries.is_empty());
+            found.into_iter().map(|(name, outbox)| (name.clone(), outbox.owner.clone())).collect()
         })
     }
 

@@ -181,7 +181,7 @@ impl ReceiverQueue {
             // A problem can outlast the 24 hours of retries, so an entry counts even if it was never delivered.
             let attempted = |entry: &&OutboxEntry| {
                 delivery::is_delivered(entry, name)
-                    || entry.pending.iter().any(|one| one.receiver == name && one.given_up)
+                    || entry.pending.iter().any(|delivery| delivery.receiver == name && delivery.given_up)
             };
             Some(Notification::of(&record, submitted, submitted.entries.iter().rfind(attempted)?, true))
         })

@@ -19,7 +19,7 @@ pub(super) async fn read<S: Source>(
     metadata: fn(&S) -> &Metadata,
 ) -> Listed<S> {
     let selected: Vec<Selected> = match selectors {
-        Ok(selectors) => selectors.iter().map(|one| (one.namespace.clone(), one.text())).collect(),
+        Ok(selectors) => selectors.iter().map(|selector| (selector.namespace.clone(), selector.text())).collect(),
         Err((kind, detail)) => return Observation::Failed { kind, detail, at: clock.now() },
     };
     let read = Box::pin(list::read_selected(reader, clock, spec, &selected));

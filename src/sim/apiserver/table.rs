@@ -29,7 +29,9 @@ struct Column {
 pub(super) fn of(kind: &Kind, objects: &[Arc<Value>], metadata: Value, now: Timestamp) -> Value {
     let columns = columns(kind);
     let mut heads = vec![json!({"name": "Name", "type": "string", "format": "name"})];
-    heads.extend(columns.iter().map(|one| json!({"name": one.name, "type": "string", "priority": u8::from(one.wide)})));
+    heads.extend(
+        columns.iter().map(|column| json!({"name": column.name, "type": "string", "priority": u8::from(column.wide)})),
+    );
     let row = |found: &Arc<Value>| {
         let mut cells = vec![json!(object::name(found))];
         cells.extend(columns.iter().map(|column| match &column.cell {
@@ -82,12 +84,13 @@ fn columns(kind: &Kind) -> Vec<Column> {
 /// The `additionalPrinterColumns` of one of maint's CRDs, which use only simple JSON paths.
 fn printer_columns(kind: &Kind) -> Vec<Column> {
     let definitions = maint_core::api::crds().unwrap_or_default();
-    let definition = definitions.iter().find(|one| object::text(one, "/spec/names/kind") == kind.kind);
-    let columns = definition.and_then(|one| one.at("/spec/versions/0/additionalPrinterColumns")?.as_array());
-    let column = |one: &Value| {
-        let pointer = object::text(one, "/jsonPath").replace('.', "/");
-        let cell = if one["type"] == "date" { Cell::Since(pointer) } else { Cell::Field(pointer) };
-        Column { name: object::text(one, "/name").to_owned(), cell, wide: one["priority"] == 1 }
+    let definition = definitions.iter().find(|definition| object::text(definition, "/spec/names/kind") == kind.kind);
+    let columns =
+        definition.and_then(|definition| definition.at("/spec/versions/0/additionalPrinterColumns")?.as_array());
+    let column = |spec: &Value| {
+        let pointer = object::text(spec, "/jsonPath").replace('.', "/");
+        let cell = if spec["type"] == "date" { Cell::Since(pointer) } else { Cell::Field(pointer) };
+        Column { name: object::text(spec, "/name").to_owned(), cell, wide: spec["priority"] == 1 }
     };
     columns.into_iter().flatten().map(column).collect()
 }

@@ -34,54 +34,54 @@ async fn create_widget(probe: &Probe) -> Result<(String, super::Reply), Failure>
     equal("the CRD exists", &matches!(created.code, 201 | 409), &true)?;
     // A new CRD returns a plain-text 404, then 429 while its storage initializes, then 200.
     probe.wait_for(ALL, "/kind", &json!("WidgetList")).await?;
-    let one = format!("{ALL}/{}", probe.name);
+    let path = format!("{ALL}/{}", probe.name);
     // Widgets are cluster-scoped, so an earlier run may have left one behind.
-    let left = probe.delete(&one, &json!({})).await?;
+    let left = probe.delete(&path, &json!({})).await?;
     equal("no leftover widget", &matches!(left.code, 200 | 404), &true)?;
     let body = json!({"apiVersion": "conformance.maint.dev/v1", "kind": "Widget", "metadata": {"name": probe.name},
         "spec": {"size": 1}, "status": {"phase": "Given"}});
     let widget = probe.post(ALL, &body).await?.code(201)?;
-    Ok((one, widget))
+    Ok((path, widget))
 }
 
 async fn custom_create_drops_the_status(probe: &Probe) -> Result<(), Failure> {
-    let (one, created) = create_widget(probe).await?;
+    let (path, created) = create_widget(probe).await?;
     created.field("/status", Value::Null)?.field("/metadata/generation", json!(1))?;
-    probe.get(&one).await?.code(200)?.field("/status", Value::Null)?;
+    probe.get(&path).await?.code(200)?.field("/status", Value::Null)?;
     Ok(())
 }
 
 async fn custom_status_put_ignores_spec_labels_and_annotations(probe: &Probe) -> Result<(), Failure> {
-    let (one, created) = create_widget(probe).await?;
+    let (path, created) = create_widget(probe).await?;
     let mut object = created.json;
     object["status"] = json!({"phase": "Cordoning"});
     object["spec"]["size"] = json!(2);
     object["metadata"]["labels"] = json!({"a": "b"});
     object["metadata"]["annotations"] = json!({"a": "b"});
-    probe.put(&format!("{one}/status"), &object).await?.code(200)?;
-    let after = probe.get(&one).await?.code(200)?.field("/status/phase", json!("Cordoning"))?;
+    probe.put(&format!("{path}/status"), &object).await?.code(200)?;
+    let after = probe.get(&path).await?.code(200)?.field("/status/phase", json!("Cordoning"))?;
     let after = after.field("/spec/size", json!(1))?.field("/metadata/labels", Value::Null)?;
     after.field("/metadata/annotations", Value::Null)?.field("/metadata/generation", json!(1))?;
     Ok(())
 }
 
 async fn custom_put_ignores_the_status(probe: &Probe) -> Result<(), Failure> {
-    let (one, created) = create_widget(probe).await?;
+    let (path, created) = create_widget(probe).await?;
     let mut object = created.json;
     object["status"] = json!({"phase": "Sneaked"});
     let revision = object["metadata"]["resourceVersion"].clone();
-    let put = probe.put(&one, &object).await?.code(200)?.field("/status", Value::Null)?;
+    let put = probe.put(&path, &object).await?.code(200)?.field("/status", Value::Null)?;
     put.field("/metadata/resourceVersion", revision)?;
     Ok(())
 }
 
 async fn custom_generation_follows_the_spec_only(probe: &Probe) -> Result<(), Failure> {
-    let (one, _) = create_widget(probe).await?;
+    let (other, _) = create_widget(probe).await?;
     for (path, patch, generation) in [
-        (one.clone(), json!({"metadata": {"labels": {"a": "b"}}}), 1),
-        (format!("{one}/status"), json!({"status": {"phase": "X"}}), 1),
-        (one.clone(), json!({"spec": {"size": 2}}), 2),
-        (one.clone(), json!({"spec": {"size": 2}}), 2),
+        (other.clone(), json!({"metadata": {"labels": {"a": "b"}}}), 1),
+        (format!("{other}/status"), json!({"status": {"phase": "X"}}), 1),
+        (other.clone(), json!({"spec": {"size": 2}}), 2),
+        (other.clone(), json!({"spec": {"size": 2}}), 2),
     ] {
         let patched = probe.patch(&path, "merge-patch", &patch).await?.code(200)?;
         patched.field("/metadata/generation", json!(generation))?;
@@ -90,37 +90,37 @@ async fn custom_generation_follows_the_spec_only(probe: &Probe) -> Result<(), Fa
 }
 
 async fn custom_status_put_after_a_change_of_the_spec_is_409(probe: &Probe) -> Result<(), Failure> {
-    let (one, created) = create_widget(probe).await?;
-    probe.patch(&one, "merge-patch", &json!({"spec": {"size": 2}})).await?.code(200)?;
+    let (path, created) = create_widget(probe).await?;
+    probe.patch(&path, "merge-patch", &json!({"spec": {"size": 2}})).await?.code(200)?;
     let mut object = created.json;
     object["status"] = json!({"phase": "Cordoning"});
-    probe.put(&format!("{one}/status"), &object).await?.status(409, "Conflict")?;
+    probe.put(&format!("{path}/status"), &object).await?.status(409, "Conflict")?;
     Ok(())
 }
 
 async fn custom_status_merge_patch_with_a_stale_revision_is_409(probe: &Probe) -> Result<(), Failure> {
-    let (one, created) = create_widget(probe).await?;
+    let (path, created) = create_widget(probe).await?;
     let patch = json!({"metadata": {"resourceVersion": created.revision()}, "status": {"phase": "A"}});
-    probe.patch(&format!("{one}/status"), "merge-patch", &patch).await?.code(200)?;
+    probe.patch(&format!("{path}/status"), "merge-patch", &patch).await?.code(200)?;
     let patch = json!({"metadata": {"resourceVersion": created.revision()}, "status": {"phase": "B"}});
-    probe.patch(&format!("{one}/status"), "merge-patch", &patch).await?.status(409, "Conflict")?;
+    probe.patch(&format!("{path}/status"), "merge-patch", &patch).await?.status(409, "Conflict")?;
     Ok(())
 }
 
 async fn custom_put_without_revision_is_422(probe: &Probe) -> Result<(), Failure> {
-    let (one, created) = create_widget(probe).await?;
+    let (path, created) = create_widget(probe).await?;
     let mut object = created.json;
     if let Some(metadata) = object["metadata"].as_object_mut() {
         metadata.remove("resourceVersion");
     }
     object["spec"]["size"] = json!(2);
-    probe.put(&one, &object).await?.status(422, "Invalid")?;
+    probe.put(&path, &object).await?.status(422, "Invalid")?;
     Ok(())
 }
 
 async fn custom_strategic_merge_patch_is_415(probe: &Probe) -> Result<(), Failure> {
-    let (one, _) = create_widget(probe).await?;
-    probe.patch(&one, "strategic-merge-patch", &json!({"spec": {"size": 2}})).await?.code(415)?;
+    let (path, _) = create_widget(probe).await?;
+    probe.patch(&path, "strategic-merge-patch", &json!({"spec": {"size": 2}})).await?.code(415)?;
     Ok(())
 }
 

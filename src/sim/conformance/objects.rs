@@ -134,8 +134,8 @@ async fn create_without_a_name_is_422(probe: &Probe) -> Result<(), Failure> {
 }
 
 async fn lease_put_creates(probe: &Probe) -> Result<(), Failure> {
-    let (_, one, body) = lease(probe);
-    probe.put(&one, &body).await?.code(201)?;
+    let (_, path, body) = lease(probe);
+    probe.put(&path, &body).await?.code(201)?;
     Ok(())
 }
 
@@ -265,22 +265,22 @@ fn lease(probe: &Probe) -> (String, String, Value) {
 }
 
 async fn lease_put_is_a_compare_and_swap(probe: &Probe) -> Result<(), Failure> {
-    let (all, one, body) = lease(probe);
+    let (all, path, body) = lease(probe);
     let created = probe.post(&all, &body).await?.code(201)?.json;
     let mut first = created.clone();
     first["spec"]["holderIdentity"] = json!("b");
     let mut second = created;
     second["spec"]["holderIdentity"] = json!("c");
-    probe.put(&one, &first).await?.code(200)?;
-    probe.put(&one, &second).await?.status(409, "Conflict")?;
-    probe.get(&one).await?.code(200)?.field("/spec/holderIdentity", json!("b"))?;
+    probe.put(&path, &first).await?.code(200)?;
+    probe.put(&path, &second).await?.status(409, "Conflict")?;
+    probe.get(&path).await?.code(200)?.field("/spec/holderIdentity", json!("b"))?;
     Ok(())
 }
 
 async fn lease_put_without_revision_is_422(probe: &Probe) -> Result<(), Failure> {
-    let (all, one, body) = lease(probe);
+    let (all, path, body) = lease(probe);
     probe.post(&all, &body).await?.code(201)?;
-    let reply = probe.put(&one, &body).await?.status(422, "Invalid")?;
+    let reply = probe.put(&path, &body).await?.status(422, "Invalid")?;
     let why = "metadata.resourceVersion: Invalid value: 0: must be specified for an update";
     let expected = format!("leases.coordination.k8s.io \"{}\" is invalid: {why}", probe.name);
     reply.field("/message", json!(expected))?;

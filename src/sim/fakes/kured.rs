@@ -299,7 +299,8 @@ impl Kured {
             Group::Discovery => None,
         };
         let now = self.now;
-        let not_before = limiter.and_then(|index| self.limiters.get_mut(index)).map_or(now, |one| one.reserve(now));
+        let not_before =
+            limiter.and_then(|index| self.limiters.get_mut(index)).map_or(now, |limiter| limiter.reserve(now));
         self.effects.push(Effect::Api { id, not_before, call });
         id
     }

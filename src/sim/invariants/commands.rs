@@ -75,7 +75,9 @@ fn sets_only_own_conditions(change: &Change) -> bool {
             object::map(&mut node, "metadata").remove(bookkeeping);
         }
         if let Some(conditions) = node.pointer_mut("/status/conditions").and_then(Value::as_array_mut) {
-            conditions.retain(|one| !(OWN.contains(&object::text(one, "/type")) && one["reason"] == "MaintRun"));
+            conditions.retain(|condition| {
+                !(OWN.contains(&object::text(condition, "/type")) && condition["reason"] == "MaintRun")
+            });
         }
         node
     };

@@ -144,7 +144,7 @@ pub fn pace_limited(rules: &Rules, history: &History) -> Vec<Violation> {
             start.is_soaking(record) && pool_of(start.rules, start.objects, node_of(record)) == start.pool()
         };
         let busy: BTreeSet<&str> =
-            start.others().filter(|one| in_flight(one) || is_soaking(one)).map(node_of).collect();
+            start.others().filter(|run| in_flight(run) || is_soaking(run)).map(node_of).collect();
         is_at_limit(start.rules, start.objects, start.node, busy.iter().copied())
             .then(|| format!("{busy:?} were under maintenance or soaking"))
     })
@@ -166,7 +166,8 @@ pub fn parallel_runs_independent(rules: &Rules, history: &History) -> Vec<Violat
 
 /// The volumes and CloudNativePG clusters that have a replica on a node.
 fn hosted(objects: &Objects, node: &str) -> BTreeSet<String> {
-    let replicas = views::all(objects, "longhorn.io", "replicas").filter(|(_, one)| one["spec"]["nodeID"] == node);
+    let replicas =
+        views::all(objects, "longhorn.io", "replicas").filter(|(_, replica)| replica["spec"]["nodeID"] == node);
     let volumes = replicas.map(|(_, replica)| format!("volume {}", object::text(replica, "/spec/volumeName")));
     let pods = views::all(objects, "", "pods").filter(|(_, pod)| node_of(pod) == node);
     volumes.chain(pods.filter_map(|(_, pod)| Some(format!("database {}", label(pod, "cnpg.io/cluster")?)))).collect()

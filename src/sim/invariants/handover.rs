@@ -46,8 +46,8 @@ fn moments<'a>(rules: &Rules, history: &'a History, looked: CheckAt) -> Vec<Mome
             let Some(record) = change.after.as_deref() else { continue };
             let node = object::text(record, "/spec/nodeName");
             // A check that applies at the start does not apply to each renewal of the grant.
-            let renews =
-                looked == CheckAt::StartAndHandover && change.before.as_ref().is_some_and(|one| views::is_offered(one));
+            let renews = looked == CheckAt::StartAndHandover
+                && change.before.as_ref().is_some_and(|before| views::is_offered(before));
             let applies = (at_handover && offers(change) && !renews) || (at_start && starts_run(change));
             if applies && rules.is_by_maint(step) {
                 found.push(Moment { node: node.to_owned(), record, at: step.at, step: step.number });
@@ -186,8 +186,9 @@ fn target(objects: &Objects, record: &Value, name: &str) -> Option<String> {
 pub(super) fn exclusive(rules: &Rules, objects: &Objects, record: &Value, node: &str) -> Vec<(&'static str, String)> {
     let mut unavailable: BTreeSet<&str> =
         others(rules, objects, node).filter(|(_, other)| views::is_unavailable(other)).map(|(name, _)| name).collect();
-    let active = views::records(objects).filter(|one| views::in_flight(one) && object::uid(one) != object::uid(record));
-    unavailable.extend(active.map(|one| object::text(one, "/spec/nodeName")).filter(|name| *name != node));
+    let active = views::records(objects)
+        .filter(|maintenance| views::in_flight(maintenance) && object::uid(maintenance) != object::uid(record));
+    unavailable.extend(active.map(|run| object::text(run, "/spec/nodeName")).filter(|name| *name != node));
     let mut found = Vec::new();
     if super::fleet::is_at_limit(rules, objects, node, unavailable.iter().copied()) {
         found.push(("exclusive", format!("these nodes are unavailable: {unavailable:?}")));

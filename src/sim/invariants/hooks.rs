@@ -34,10 +34,11 @@ pub fn pre_hooks_first(rules: &Rules, history: &History) -> Vec<Violation> {
         if !rules.is_by_maint(step) {
             return;
         }
-        let evicted = changes(step, "", "pods").filter(|_| is_eviction(step)).filter_map(|one| one.before.as_deref());
+        let evicted =
+            changes(step, "", "pods").filter(|_| is_eviction(step)).filter_map(|change| change.before.as_deref());
         let offered = changes(step, "maint.dev", "maintenances").filter(|change| offers(change));
         let touched = evicted.chain(offered.filter_map(|change| change.after.as_deref()));
-        let nodes = touched.map(|one| object::text(one, "/spec/nodeName"));
+        let nodes = touched.map(|run| object::text(run, "/spec/nodeName"));
         for node in nodes.chain(changes(step, "", "pods").filter_map(acted_on)) {
             let Some(record) = views::record_of(objects, node) else { continue };
             for hook in hooks(record).filter(|hook| !hook["pre"].is_null()) {
@@ -62,7 +63,8 @@ pub fn post_hooks_follow(rules: &Rules, history: &History) -> Vec<Violation> {
             return;
         }
         let mut bad = |what: String| found.push(Violation { invariant: "post-hooks-follow", step: step.number, what });
-        let created = changes(step, "batch", "jobs").filter(|one| one.before.is_none() && one.key.namespace == HOOKS);
+        let created =
+            changes(step, "batch", "jobs").filter(|change| change.before.is_none() && change.key.namespace == HOOKS);
         for job in created.filter_map(|change| change.after.as_deref()) {
             let [uid, hook] =
                 ["maint.dev/maintenance", "maint.dev/hook"].map(|key| label(job, key).unwrap_or_default());

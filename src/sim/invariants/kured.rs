@@ -38,7 +38,7 @@ const MAX_GRANT: SignedDuration = SignedDuration::from_secs(30);
 
 /// Explains why a grant or its renewal is invalid. `cordoned` is the time at which maint cordoned the node.
 fn grant_error(change: &Change, cordoned: Option<&Timestamp>, now: Timestamp) -> Option<String> {
-    let record = change.after.as_ref().filter(|one| object::text(one, "/spec/action") == "kured")?;
+    let record = change.after.as_ref().filter(|run| object::text(run, "/spec/action") == "kured")?;
     if !views::offers(change) {
         return None;
     }

@@ -84,7 +84,7 @@ fn has_movable_pod(objects: &Objects, node: &str) -> bool {
 /// Checks that the Service of each fail-closed webhook has an endpoint.
 fn dead_webhook(objects: &Objects) -> Option<String> {
     let configurations = all(objects, "admissionregistration.k8s.io", "validatingwebhookconfigurations");
-    let webhooks = configurations.filter_map(|(_, one)| one["webhooks"].as_array()).flatten();
+    let webhooks = configurations.filter_map(|(_, configuration)| configuration["webhooks"].as_array()).flatten();
     let mut services = webhooks
         .filter(|webhook| webhook["failurePolicy"] == "Fail")
         .map(|webhook| object::text(webhook, "/clientConfig/service/name"));
@@ -102,7 +102,8 @@ fn broken_node_service(objects: &Objects, node: &str) -> Option<String> {
     let set = objects.get(&ObjectKey::new("apps", "daemonsets", "kube-system", NODE_SERVICE))?;
     set.at("/status/numberUnavailable")?.as_i64().filter(|unavailable| *unavailable > 0)?;
     let accepts_pods = |name: &str| {
-        views::node(objects, name).is_some_and(|one| !views::is_unavailable(one) && one.at("/spec/taints/0").is_none())
+        views::node(objects, name)
+            .is_some_and(|node| !views::is_unavailable(node) && node.at("/spec/taints/0").is_none())
     };
     let (_, pod) = all(objects, "", "pods").find(|(_, pod)| {
         label(pod, "app") == Some(NODE_SERVICE)
@@ -118,7 +119,7 @@ fn lasting_degradation(objects: &Objects, node: &str) -> Option<String> {
     let limit = "concurrent-replica-rebuild-per-node-limit";
     objects
         .get(&ObjectKey::new("longhorn.io", "settings", LONGHORN_NAMESPACE, limit))
-        .filter(|one| one["value"] == "0")?;
+        .filter(|object| object["value"] == "0")?;
     let (key, _) = all(objects, "longhorn.io", "volumes").find(|(key, volume)| {
         let replicas = all(objects, "longhorn.io", "replicas").map(|(_, replica)| &replica["spec"]);
         let nodes: Vec<&str> =
@@ -172,13 +173,14 @@ fn is_last_replica(objects: &Objects, set: &ObjectKey, pod: &Value) -> bool {
     let desired = objects.get(set).and_then(|set| set.at("/spec/replicas")?.as_i64());
     let has_budget = all(objects, "policy", "poddisruptionbudgets").any(|(key, budget)| {
         key.namespace == set.namespace
-            && Labels::of_object(budget.at("/spec/selector")).is_some_and(|one| one.matches(pod))
+            && Labels::of_object(budget.at("/spec/selector")).is_some_and(|selector| selector.matches(pod))
     });
     let mut others = all(objects, "", "pods")
         .map(|(_, other)| other)
         .filter(|other| object::uid(other) != object::uid(pod) && replica_set_of(other).as_ref() == Some(set));
-    let is_unschedulable =
-        |other: &Value| object::condition(other, "PodScheduled").is_some_and(|one| one["reason"] == "Unschedulable");
+    let is_unschedulable = |other: &Value| {
+        object::condition(other, "PodScheduled").is_some_and(|condition| condition["reason"] == "Unschedulable")
+    };
     let is_bound = objects.get(set).is_some_and(|set| set.at("/spec/template/spec/nodeName").is_some());
     let can_move = !is_bound && !is_only_node(objects);
     desired > Some(1) && can_move && !has_budget && !others.any(|other| is_serving(other) || is_unschedulable(other))

@@ -135,8 +135,9 @@ pub fn notifications_delivered(_: &Rules, history: &History) -> Vec<Violation> {
             continue;
         }
         let marked = !list(entry, "/deliveredTo").is_empty();
-        let given_up =
-            list(entry, "/pending").iter().any(|one| one.at("/givenUp").and_then(Value::as_bool) == Some(true));
+        let given_up = list(entry, "/pending")
+            .iter()
+            .any(|delivery| delivery.at("/givenUp").and_then(Value::as_bool) == Some(true));
         let what = match (marked, deliveries.contains_key(id)) {
             (true, true) => continue,
             (true, false) => "is marked as delivered but was never received",

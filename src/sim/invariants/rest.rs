@@ -37,7 +37,9 @@ fn is_left_to_user(objects: &Objects, name: &str, node: &Value) -> bool {
         let warnings = record.at("/status/warnings").and_then(Value::as_array).into_iter().flatten();
         object::text(record, "/status/outcome") == "NodeOnHold"
             || was(record)
-            || warnings.filter_map(Value::as_str).any(|one| one.contains("stays cordoned because it is on hold"))
+            || warnings
+                .filter_map(Value::as_str)
+                .any(|warning| warning.contains("stays cordoned because it is on hold"))
     };
     views::owner(node).is_none() && views::records(objects).filter(of_it).any(says)
 }
@@ -68,7 +70,7 @@ fn is_retained_for_unreadable_lock(objects: &Objects, record: &Value) -> bool {
 fn has_held_notification(record: &Value) -> bool {
     let held = object::time(record, "/status/heldAt");
     let outbox = record.at("/status/outbox").and_then(Value::as_array).into_iter().flatten();
-    outbox.filter(|one| object::text(one, "/kind") == "held").any(|one| object::time(one, "/createdAt") >= held)
+    outbox.filter(|entry| object::text(entry, "/kind") == "held").any(|entry| object::time(entry, "/createdAt") >= held)
 }
 
 /// `runs-finish`: at the end, every run is finished without a finalizer, Held with a delivered notification, or Pending

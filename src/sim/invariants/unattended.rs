@@ -108,8 +108,11 @@ pub fn approval_respected(rules: &Rules, history: &History) -> Vec<Violation> {
         for record in started(step) {
             let (node, requested) = (node_of(record), object::text(record, "/spec/bootID"));
             let has_rebooted = !requested.is_empty() && views::node(objects, node).map(boot_id) != Some(requested);
-            let has_lapsed =
-                |at| rules.occurrences_of(objects, node).any(|one| at <= one.starts && one.ends <= step.at);
+            let has_lapsed = |at| {
+                rules
+                    .occurrences_of(objects, node)
+                    .any(|occurrence| at <= occurrence.starts && occurrence.ends <= step.at)
+            };
             let why = match object::time(record, "/spec/approved/at") {
                 None => "without an approval",
                 Some(_) if has_rebooted => "with the approval of an earlier boot",

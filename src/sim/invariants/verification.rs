@@ -54,8 +54,9 @@ fn peers_are_ready(objects: &Objects, path: &str, name: &str, now: Timestamp) ->
 fn has_failed_elsewhere(record: &Value, path: &str, name: &str) -> bool {
     let Some((server, rest)) = path.split_once(" -> ") else { return false };
     let mut incidents = record.at("/status/incidents").and_then(Value::as_array).into_iter().flatten();
-    let is_reported =
-        incidents.any(|one| object::text(one, "/kind") == "APIServerNotReady" && object::text(one, "/node") == server);
+    let is_reported = incidents.any(|incident| {
+        object::text(incident, "/kind") == "APIServerNotReady" && object::text(incident, "/node") == server
+    });
     (is_reported && server != name)
         || rest.split_once(": ").is_some_and(|(node, verdict)| node != name && verdict.starts_with("unhealthy"))
 }

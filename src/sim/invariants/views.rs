@@ -202,7 +202,7 @@ pub fn is_manual(record: &Value) -> bool {
 /// Whether a user overrode a gate.
 pub fn overrides_gate(record: &Value, gate: &str) -> bool {
     let all = record.at("/spec/overrides").and_then(Value::as_array);
-    all.into_iter().flatten().any(|one| object::text(one, "/gate") == gate)
+    all.into_iter().flatten().any(|entry| object::text(entry, "/gate") == gate)
 }
 
 /// The target node, if the change creates an action pod.

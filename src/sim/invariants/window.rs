@@ -27,15 +27,16 @@ pub fn only_inside_a_window(rules: &Rules, history: &History) -> Vec<Violation> 
         };
         let late = |stop: &Timestamp| step.at >= *stop + rules.notice;
         for change in changes(step, "maint.dev", "maintenances") {
-            let Some(record) = change.after.as_ref().filter(|one| !is_manual(one) && !overrides_gate(one, "window"))
+            let Some(record) = change.after.as_ref().filter(|run| !is_manual(run) && !overrides_gate(run, "window"))
             else {
                 continue;
             };
             let node = object::text(record, "/spec/nodeName");
             if starts_run(change) {
-                let open =
-                    rules.occurrences_of(objects, node).filter(|one| one.starts <= step.at && step.at < one.ends);
-                match open.map(|one| one.ends).max() {
+                let open = rules
+                    .occurrences_of(objects, node)
+                    .filter(|occurrence| occurrence.starts <= step.at && step.at < occurrence.ends);
+                match open.map(|occurrence| occurrence.ends).max() {
                     None => bad(node, "the run started while no window was open"),
                     Some(ends) => {
                         if step.at + rules.expected > ends + rules.notice {
@@ -49,8 +50,11 @@ pub fn only_inside_a_window(rules: &Rules, history: &History) -> Vec<Violation> 
                 bad(node, "the action was offered after the hard stop");
             }
         }
-        let stopped =
-            |node: &str| views::record_of(objects, node).and_then(|one| stops.get(object::uid(one))).is_some_and(late);
+        let stopped = |node: &str| {
+            views::record_of(objects, node)
+                .and_then(|maintenance| stops.get(object::uid(maintenance)))
+                .is_some_and(late)
+        };
         for node in changes(step, "", "pods").filter_map(acted_on).filter(|node| stopped(node)) {
             bad(node, "the action ran after the hard stop");
         }
@@ -77,10 +81,9 @@ pub fn every_window_is_reported(rules: &Rules, history: &History) -> Vec<Violati
     };
     // A report waits for runs in flight.
     let has_active_run = views::records(&objects).any(views::in_flight);
-    let over = rules
-        .occurrences
-        .iter()
-        .filter(|one| one.ends >= began && one.ends + REPORT_DEADLINE <= end.at && !has_active_run);
+    let over = rules.occurrences.iter().filter(|occurrence| {
+        occurrence.ends >= began && occurrence.ends + REPORT_DEADLINE <= end.at && !has_active_run
+    });
     let missing = over.filter(|occurrence| !reported(occurrence));
     missing
         .map(|occurrence| {

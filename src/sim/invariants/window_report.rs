@@ -122,11 +122,17 @@ pub fn report_is_true(rules: &Rules, history: &History) -> Vec<Violation> {
         let new = reports.filter(|change| !change.before.as_deref().is_some_and(is_complete));
         for report in new.filter_map(|change| change.after.as_deref()).filter(|report| is_complete(report)) {
             let name = object::name(report);
-            let covered = |one: &&Occurrence| (first.at..=step.at).contains(&one.ends);
-            let errors = match rules.occurrences.iter().filter(covered).find(|one| format!("window-{}", one.id) == name)
+            let covered = |occurrence: &&Occurrence| (first.at..=step.at).contains(&occurrence.ends);
+            let errors = match rules
+                .occurrences
+                .iter()
+                .filter(covered)
+                .find(|occurrence| format!("window-{}", occurrence.id) == name)
             {
                 Some(window) => {
-                    let covers = |node: &str| rules.occurrences_of(&history.initial, node).any(|one| one == window);
+                    let covers = |node: &str| {
+                        rules.occurrences_of(&history.initial, node).any(|occurrence| occurrence == window)
+                    };
                     Claims { report, truth: &truth, window, covers: &covers, expected: rules.expected }.errors()
                 }
                 None => vec!["no such window ended while maint was installed".to_owned()],
@@ -183,7 +189,8 @@ impl Claims<'_> {
         let Occurrence { starts, ends, .. } = *self.window;
         let omitted = |run: &RunHistory<'_>| {
             let record = run.versions.last()?.1?;
-            let always = |wanted: &str| run.since(ends).all(|version| version.is_some_and(|one| phase(one) == wanted));
+            let always =
+                |wanted: &str| run.since(ends).all(|version| version.is_some_and(|version| phase(version) == wanted));
             // A manual run can be decided before the window opens and written after.
             let from = if is_manual(record) { starts + MAX_LAG } else { starts };
             let started = run.first_time(in_flight).is_some_and(|at| (from..ends).contains(&at));
@@ -237,7 +244,7 @@ impl Claims<'_> {
             }
             // No gate blocked it at last. A request that was blocked in time cannot count as not evaluated.
             "" => !(was_blocked_in_time && object::text(entry, "/message").contains("did not evaluate")),
-            reason => run.since(starts).flatten().any(|record| blocking_reasons(record).any(|one| one == reason)),
+            reason => run.since(starts).flatten().any(|record| blocking_reasons(record).any(|other| other == reason)),
         }
     }
 

@@ -251,7 +251,9 @@ async fn two_at_once(sim: &Simulation) {
     person.request_reboot("n2-night", "n2").await;
     let over = |sim: &Simulation| {
         let record = sim.object(&ObjectKey::new("maint.dev", "maintenances", "", "n2-night"));
-        record.is_some_and(|one| matches!(object::text(&one, "/status/phase"), "Succeeded" | "Failed" | "Cancelled"))
+        record.is_some_and(|maintenance| {
+            matches!(object::text(&maintenance, "/status/phase"), "Succeeded" | "Failed" | "Cancelled")
+        })
     };
     while !over(sim) {
         sleep(Duration::from_secs(1)).await;

@@ -120,8 +120,10 @@ pub(super) fn timeline_lines(status: &MaintenanceStatus) -> impl Iterator<Item =
 
 /// One line per finding and warning.
 pub(super) fn finding_lines(status: &MaintenanceStatus) -> impl Iterator<Item = String> {
-    let findings =
-        status.findings.iter().map(|one| format!("{} {} {}: {}", one.gate, one.status, one.reason, one.message));
+    let findings = status
+        .findings
+        .iter()
+        .map(|finding| format!("{} {} {}: {}", finding.gate, finding.status, finding.reason, finding.message));
     findings.chain(status.warnings.iter().map(|warning| format!("warning: {warning}")))
 }
 

@@ -110,7 +110,9 @@ impl KuredSimulation {
         let wanted = inner.store.all("maint.dev", "maintenances").filter(|object| is_wanted(object));
         let mut found: Vec<_> = wanted.filter_map(|object| self.base.decoded.record(object).ok()).collect();
         drop(inner);
-        let place = |one: &Maintenance| (one.metadata.creation_timestamp.clone(), one.metadata.name.clone());
+        let place = |maintenance: &Maintenance| {
+            (maintenance.metadata.creation_timestamp.clone(), maintenance.metadata.name.clone())
+        };
         found.sort_by_key(place);
         found
     }
@@ -152,8 +154,9 @@ impl KuredSimulation {
 
     fn reports(&self) -> Vec<MaintenanceReport> {
         let inner = self.base.cluster.lock();
-        let all = inner.store.all("maint.dev", "maintenancereports").filter(|one| one["spec"]["kind"] == "window");
-        all.filter_map(|one| serde_json::from_value(Value::clone(one)).ok()).collect()
+        let all =
+            inner.store.all("maint.dev", "maintenancereports").filter(|report| report["spec"]["kind"] == "window");
+        all.filter_map(|object| serde_json::from_value(Value::clone(object)).ok()).collect()
     }
 }
 

@@ -53,12 +53,16 @@ impl FakeReceiver {
     pub fn kinds(&self) -> Vec<String> {
         let mail = self.lock();
         let mut seen = std::collections::BTreeSet::new();
-        mail.delivered.iter().filter(|one| seen.insert(one.id.clone())).map(|one| one.kind.clone()).collect()
+        mail.delivered
+            .iter()
+            .filter(|notification| seen.insert(notification.id.clone()))
+            .map(|notification| notification.kind.clone())
+            .collect()
     }
 
     /// The ID and text of every delivery, including duplicates.
     pub fn notifications(&self) -> Vec<(String, String)> {
-        self.lock().delivered.iter().map(|one| (one.id.clone(), one.text.clone())).collect()
+        self.lock().delivered.iter().map(|notification| (notification.id.clone(), notification.text.clone())).collect()
     }
 
     /// Takes the receiver down or brings it back.

@@ -80,7 +80,7 @@ pub async fn simulate(transport: Transport, site: Site, period: &Period, plan: &
     let mut random = Random::new(plan.seed ^ 0x0ea2_0ea2);
     let mut year = Year {
         rules: Rules {
-            occurrences: occurrences.flatten().filter(|one| one.starts > begin).collect(),
+            occurrences: occurrences.flatten().filter(|occurrence| occurrence.starts > begin).collect(),
             blackouts: calendar::blackouts(),
             ..Rules::of(&sim.settings, begin)
         },
@@ -161,7 +161,11 @@ impl Year {
     /// The start of the window that is open.
     fn open_window(&self) -> Option<Timestamp> {
         let now = self.now();
-        self.rules.occurrences.iter().find(|one| (one.starts..=one.ends).contains(&now)).map(|one| one.starts)
+        self.rules
+            .occurrences
+            .iter()
+            .find(|occurrence| (occurrence.starts..=occurrence.ends).contains(&now))
+            .map(|occurrence| occurrence.starts)
     }
 
     /// Stays until no visit is due and the cluster is at rest, or until a check fails.
@@ -223,14 +227,17 @@ impl Year {
                 self.sim.object(&ObjectKey::new("maint.dev", "maintenancereports", "", &format!("window-{id}")));
             report.is_some_and(|report| !object::text(&report, "/status/verdict").is_empty())
         };
-        let mut ended =
-            self.rules.occurrences.iter().filter(|one| (one.ends..one.ends + REPORT_PATIENCE).contains(&now));
-        if let Some(window) = ended.find(|one| !is_reported(&one.id)) {
+        let mut ended = self
+            .rules
+            .occurrences
+            .iter()
+            .filter(|occurrence| (occurrence.ends..occurrence.ends + REPORT_PATIENCE).contains(&now));
+        if let Some(window) = ended.find(|occurrence| !is_reported(&occurrence.id)) {
             return Some(format!("{} has no report", window.id));
         }
         let inner = self.sim.cluster.lock();
         let find = |group, resource, is_busy: fn(&Value) -> bool| {
-            let found = inner.store.all(group, resource).find(|one| is_busy(one))?;
+            let found = inner.store.all(group, resource).find(|object| is_busy(object))?;
             Some(format!("{resource} {} {}", object::name(found), object::text(found, "/status/message")))
         };
         let is_waiting = |run: &Value| phase(run) == "Pending" && !object::text(run, "/status/message").is_empty();

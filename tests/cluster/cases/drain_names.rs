@@ -65,7 +65,7 @@ impl PodHistory {
             while let Ok(Some(event)) = events.next().await {
                 let uid = event["object"]["metadata"]["uid"].as_str().unwrap_or("").to_string();
                 let mut all = into.0.lock().unwrap_or_else(PoisonError::into_inner);
-                match all.iter_mut().find(|(one, _)| *one == uid) {
+                match all.iter_mut().find(|(known, _)| *known == uid) {
                     Some((_, gone)) => *gone |= event["type"] == "DELETED",
                     None => all.push((uid, event["type"] == "DELETED")),
                 }

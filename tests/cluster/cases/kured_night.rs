@@ -107,9 +107,9 @@ async fn observe(partners: &mut Partners) -> Result<()> {
     ensure!(reports.len() == 1 && occurrence(late).starts_with("late-"), "{reports:?}");
     ensure!(late["status"]["verdict"] == "observed" && late["status"]["runs"].is_null(), "{}", late["status"]);
     let skipped = late["status"]["skipped"].as_array().cloned().unwrap_or_default();
-    let all: BTreeSet<&str> = skipped.iter().filter_map(|one| one["node"].as_str()).collect();
+    let all: BTreeSet<&str> = skipped.iter().filter_map(|request| request["node"].as_str()).collect();
     ensure!(all == BTreeSet::from(NODES), "{}", late["status"]);
-    ensure!(skipped.iter().all(|one| one["wouldHaveStarted"] == true), "{}", late["status"]);
+    ensure!(skipped.iter().all(|request| request["wouldHaveStarted"] == true), "{}", late["status"]);
     let service = partners.log()?.by(&Maint::user(NAMESPACE));
     ensure_only_reporting_writes(&service)?;
     partners.ensure_safe(&[]).await?;
@@ -226,7 +226,8 @@ async fn reports(partners: &mut Partners, count: usize) -> Result<Vec<Value>> {
         let mut reports = partners.cluster.any_client().await?.list(REPORTS).await?;
         reports.retain(|report| report["spec"]["kind"] == "window");
         reports.retain(|report| report["status"]["verdict"].as_str().is_some_and(|verdict| !verdict.is_empty()));
-        let verdicts: Vec<_> = reports.iter().map(|one| (occurrence(one), &one["status"]["verdict"])).collect();
+        let verdicts: Vec<_> =
+            reports.iter().map(|report| (occurrence(report), &report["status"]["verdict"])).collect();
         ensure!(reports.len() == count, "{verdicts:?}");
         Ok(Some(reports))
     })

@@ -162,7 +162,10 @@ impl Partners {
         wait::until(QUERIED, format!("a Maintenance for {node}"), || async {
             let records = self.cluster.any_client().await?.list(MAINTENANCES).await?;
             let over = |record: &&Value| is_finished(record);
-            let mine = records.iter().filter(|record| record["spec"]["nodeName"] == node).find(|one| !over(one));
+            let mine = records
+                .iter()
+                .filter(|record| record["spec"]["nodeName"] == node)
+                .find(|maintenance| !over(maintenance));
             Ok(mine.and_then(|record| record["metadata"]["name"].as_str()).map(String::from))
         })
         .await
@@ -289,7 +292,7 @@ fn locks_after_go(log: &Log, received: &[KuredResponse], booted: &BTreeSet<Strin
         let locks = acquired(log, node);
         ensure!(!booted.contains(node) || !locks.is_empty(), "{node} booted without kured's lock");
         for lock in locks {
-            let last = received.iter().rfind(|one| one.node == node && one.at < lock.time);
+            let last = received.iter().rfind(|query| query.node == node && query.at < lock.time);
             let last = last.with_context(|| format!("{node} took the lock without any response"))?;
             ensure!(last.is_go(), "{node} took the lock at {} after {last:?}", lock.time);
             let granted = |entry: &&Entry| {

@@ -43,7 +43,8 @@ async fn report(cluster: &Cluster, fragment: &str, verdict: &str) -> Result<Stri
     wait::until(VERDICT, format!("a report `{fragment}` that is {verdict}"), || async {
         let reports = cluster.any_client().await?.list(REPORTS).await?;
         let line = |report: &Value| report["status"]["message"].to_string();
-        let found = reports.iter().find(|one| line(one).contains(fragment) && one["status"]["verdict"] == verdict);
+        let found =
+            reports.iter().find(|report| line(report).contains(fragment) && report["status"]["verdict"] == verdict);
         let found = found.with_context(|| reports.iter().map(line).collect::<String>())?;
         Ok(found["metadata"]["name"].as_str().map(String::from))
     })
@@ -78,7 +79,7 @@ async fn wait_metrics(lines: &[&str]) -> Result<()> {
         let (_, body) =
             HttpFetch::default().get(&format!("http://{}/metrics", ADDRESSES[0])).await.map_err(|why| anyhow!(why))?;
         let text = String::from_utf8(body)?;
-        ensure!(lines.iter().all(|line| text.lines().any(|one| one == *line)), "{text}");
+        ensure!(lines.iter().all(|line| text.lines().any(|other| other == *line)), "{text}");
         Ok(Some(()))
     })
     .await

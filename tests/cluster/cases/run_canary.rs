@@ -63,7 +63,11 @@ fn order(log: &Log) -> String {
         _ if entry.namespace == CANARY => Some(entry.verb.clone()),
         _ if entry.sets_unschedulable() == Some(false) => Some("uncordon".to_owned()),
         canary => canary.map(|canary| {
-            format!("{}:{}", canary["attempt"], canary.get("reason").and_then(|one| one.as_str()).unwrap_or("begun"))
+            format!(
+                "{}:{}",
+                canary["attempt"],
+                canary.get("reason").and_then(|canary| canary.as_str()).unwrap_or("begun")
+            )
         }),
     };
     let mut steps: Vec<String> = Vec::new();

@@ -218,7 +218,8 @@ async fn check_events(cluster: &Cluster, maint: &Maint, name: &str) -> Result<()
         ["MaintenanceWished", "MaintenanceStarted", "MaintenanceCommitted", "MaintenanceHeld", "MaintenanceFinished"];
     wait::until(wait::SHORT, "the Events of the run", || async {
         let reasons = event_reasons(cluster, &record).await?;
-        let missing: Vec<_> = expected.iter().filter(|one| !reasons.iter().any(|reason| reason == *one)).collect();
+        let missing: Vec<_> =
+            expected.iter().filter(|wanted| !reasons.iter().any(|reason| reason == *wanted)).collect();
         ensure!(missing.is_empty(), "no {missing:?} in {reasons:?}");
         Ok(Some(()))
     })

@@ -46,7 +46,7 @@ impl CpuUsage {
     /// Formats the usage, largest first, omitting idle programs.
     pub fn text(&self) -> String {
         let mut all: Vec<_> = self.0.iter().filter(|(_, seconds)| **seconds >= 1.0 / TICKS).collect();
-        all.sort_by(|one, other| other.1.total_cmp(one.1));
+        all.sort_by(|first, other| other.1.total_cmp(first.1));
         let total: f64 = all.iter().map(|(_, seconds)| **seconds).sum();
         let each: Vec<_> = all.iter().map(|(name, seconds)| format!("{name} {seconds:.2}")).collect();
         format!("{total:.2} s ({})", each.join(", "))

@@ -104,8 +104,11 @@ pub fn replacement_time(timeline: &Timeline, group: &str) -> Option<f64> {
 pub fn lag(timeline: &Timeline, group: &str) -> Option<f64> {
     let ready = timeline.pods.iter().filter(|pod| pod.group == group && !pod.on_target).filter_map(|pod| pod.ready);
     let allowed_after = |ready: f64| {
-        let later = timeline.allowed.iter().filter(|one| one.group == group && one.disruptions > 0 && one.at >= ready);
-        later.map(|one| one.at).reduce(f64::min)
+        let later = timeline
+            .allowed
+            .iter()
+            .filter(|sample| sample.group == group && sample.disruptions > 0 && sample.at >= ready);
+        later.map(|sample| sample.at).reduce(f64::min)
     };
     median(ready.filter_map(|ready| Some(allowed_after(ready)? - ready)).collect())
 }

@@ -55,9 +55,9 @@ fn figures(cell: Cell, kubectl_drains: &[Drained], maint_drains: &[Drained]) -> 
         figure(&format!("ratio_{what}"), kubectl / maint, "times faster");
         Ok(kubectl / maint)
     };
-    from_start("empty", |one| one.gone - one.started)?;
-    let faster = from_start("whole", |one| one.free - one.started)?;
-    figure("run_maint", median_by(maint_drains, |one| one.ended - one.started)?, "s");
+    from_start("empty", |pod| pod.gone - pod.started)?;
+    let faster = from_start("whole", |pod| pod.free - pod.started)?;
+    figure("run_maint", median_by(maint_drains, |pod| pod.ended - pod.started)?, "s");
     for (what, all) in [("requests_kubectl", kubectl_drains), ("requests", maint_drains)] {
         println!("figure {name}.{what} {:.0} requests", median_by(all, Drained::requests_while_draining)?);
     }

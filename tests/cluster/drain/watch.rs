@@ -77,7 +77,7 @@ impl Observer {
         wait::until(wait::CONTROLLERS, format!("{pods} Ready replacements"), || async {
             let state = lock(&self.state);
             let mut last: BTreeMap<&str, i64> = BTreeMap::new();
-            last.extend(state.allowed.iter().map(|one| (one.group.as_str(), one.disruptions)));
+            last.extend(state.allowed.iter().map(|sample| (sample.group.as_str(), sample.disruptions)));
             let ready = state.pods.values().filter(|pod| !pod.on_target && pod.ready.is_some()).count();
             Ok((ready >= pods && last.values().all(|allowed| *allowed > 0)).then_some(()))
         })

@@ -169,7 +169,7 @@ impl Maint {
 impl Maint {
     /// Starts a replica that uses API server `server`. Its log file is appended to.
     pub fn start(&mut self, name: &str, server: usize) -> Result<()> {
-        let index = REPLICAS.iter().position(|one| *one == name).context("no such replica")?;
+        let index = REPLICAS.iter().position(|replica| *replica == name).context("no such replica")?;
         let kubeconfig = self.kubeconfigs.get(name).context("it has no kubeconfig")?;
         let mut arguments: Vec<String> = ["-v", "serve", "--listen"].map(String::from).to_vec();
         arguments.push(ADDRESSES[index].to_string());

@@ -175,7 +175,10 @@ fn into_worker_object(mut object: Value) -> Value {
         object["status"]["instanceReplicas"] = instances(&["r-1a8fe4de", "r-44772f29", "r-f3c91c02"]);
     } else if object["kind"] == "Node" && object["apiVersion"] == "v1" {
         object["metadata"]["labels"].as_object_mut().expect("labels").retain(|key, _| !key.starts_with("node-role"));
-        object["status"]["conditions"].as_array_mut().expect("a list").retain(|one| one["type"] != "EtcdIsVoter");
+        object["status"]["conditions"]
+            .as_array_mut()
+            .expect("a list")
+            .retain(|condition| condition["type"] != "EtcdIsVoter");
         // The maximum that a kubelet reports.
         let image = |n: u32| {
             let name = format!("images.example/shop/service-{n}");

@@ -70,7 +70,7 @@ pub(super) async fn run(
     }
     if !args.ask.yes {
         let (expected, what) = match targets.as_slice() {
-            [one] => (one.spec.node_name.clone(), "the node name"),
+            [other] => (other.spec.node_name.clone(), "the node name"),
             all => (all.len().to_string(), "the number of nodes"),
         };
         confirm(&prompt(&session.cluster(), spec, &targets, what), &expected, "the answer does not match")?;
@@ -134,7 +134,7 @@ fn prompt(cluster: &str, spec: &MaintenanceSpec, targets: &[Target], what: &str)
         Some(begins) => format!("starts    {}", begins.message),
         None => "starts    now, one node after another; the first run that does not succeed stops the rest".to_owned(),
     });
-    lines.extend(spec.overrides.iter().map(|one| format!("override  {}: {}", one.gate, one.reason)));
+    lines.extend(spec.overrides.iter().map(|entry| format!("override  {}: {}", entry.gate, entry.reason)));
     for target in targets {
         let replaced = target.pending.iter().map(|record| format!(", replaces {}", name_and_phase(record)));
         let (node, action) = (&target.spec.node_name, &target.spec.action);

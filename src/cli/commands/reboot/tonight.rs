@@ -53,7 +53,7 @@ pub(super) fn prepare(session: &Session, facts: &Facts, scope: &Scope, target: &
     }
     // A halt or a hold does not end with the window.
     if let Some(control) =
-        preview.findings.iter().find(|one| one.gate == GateId::Control && one.status == Status::Block)
+        preview.findings.iter().find(|finding| finding.gate == GateId::Control && finding.status == Status::Block)
     {
         begins.message = format!("{}; however, {}", begins.message, control.message);
     }

@@ -16,7 +16,7 @@ const MAX_NAMED_NODES: usize = 10;
 /// Appends the forecast. Without a window it is left out, because the gates already say so.
 pub(super) fn push_night(text: &mut String, night: &Night, requested: bool) {
     if night.runs.is_empty()
-        && night.left_out.iter().all(|one| matches!(one.reason, Obstacle::NoWindow | Obstacle::Blocked))
+        && night.left_out.iter().all(|omitted| matches!(omitted.reason, Obstacle::NoWindow | Obstacle::Blocked))
     {
         return;
     }
@@ -33,8 +33,8 @@ pub(super) fn push_night(text: &mut String, night: &Night, requested: bool) {
         push(text, &format!("  {} until about {end}, if the gates keep passing", count(night.runs.len(), "run")));
     }
     let mut left_out: BTreeMap<(Obstacle, &str), Vec<&str>> = BTreeMap::new();
-    for one in &night.left_out {
-        left_out.entry((one.reason, &one.message)).or_default().push(&one.node);
+    for omitted in &night.left_out {
+        left_out.entry((omitted.reason, &omitted.message)).or_default().push(&omitted.node);
     }
     if !left_out.is_empty() {
         push(text, "");

@@ -79,7 +79,7 @@ pub(super) fn end<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<T
 pub(super) fn days<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<Day>>, D::Error> {
     let entries = match Value::deserialize(deserializer)? {
         Value::Array(entries) => entries,
-        one => vec![one],
+        other => vec![other],
     };
     let mut days = Vec::new();
     for entry in entries {

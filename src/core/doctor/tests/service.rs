@@ -83,7 +83,7 @@ fn a_healthy_installation_passes() {
     let found = Setup::healthy().examine(Stage::Installed);
     for (family, results) in found.iter().filter(|(family, _)| OF_MAINT.contains(&family.id)) {
         assert!(
-            !results.is_empty() && results.iter().all(|one| one.status == Status::Pass),
+            !results.is_empty() && results.iter().all(|result| result.status == Status::Pass),
             "{}: {results:?}",
             family.id
         );
@@ -134,7 +134,7 @@ fn a_short_window_is_useful_only_next_to_another() {
     let short = |start: &str| NIGHT.replace("night", "short").replace("01:00", start).replace("1h", "10m");
     for (start, warnings) in [("02:00", 0), ("00:50", 0), ("03:00", 1)] {
         let results = lint(&settings(&format!("mode = 'auto'\nwindows = [{NIGHT}, {}]", short(start))), now());
-        assert!(results.len() == warnings && results.iter().all(|one| one.status == Status::Warn), "{results:?}");
+        assert!(results.len() == warnings && results.iter().all(|result| result.status == Status::Warn), "{results:?}");
     }
 }
 
@@ -145,8 +145,9 @@ fn before_the_installation_only_the_cluster_can_block() {
     world.named(SourceId::KuredPods, "kured-worker1")["spec"]["containers"][0]["args"] = json!([]);
     setup.facts = world.case().facts;
     setup.report(ProblemKind::NoLeader, Level::Broken);
-    let worst =
-        |setup: &Setup, stage| setup.examine(stage).into_iter().flat_map(|(_, all)| all).map(|one| one.status).max();
+    let worst = |setup: &Setup, stage| {
+        setup.examine(stage).into_iter().flat_map(|(_, all)| all).map(|result| result.status).max()
+    };
     assert_eq!(worst(&setup, Stage::Installed), Some(Status::Block));
     assert_eq!(worst(&setup, Stage::BeforeInstall), Some(Status::Warn));
     setup.live.denied = read(install_access(&setup.settings).into_iter().collect());

@@ -62,7 +62,7 @@ pub(in crate::drain) fn summaries(view: &DrainView<'_>) -> Vec<BudgetSummary> {
     }
     let mut found: Vec<BudgetSummary> =
         covered.values().map(|(budget, entries)| summarize(view, budget, entries)).collect();
-    found.sort_by_key(|one| one.verdict);
+    found.sort_by_key(|summary| summary.verdict);
     found
 }
 
@@ -192,14 +192,14 @@ fn evaluate(
             (BudgetVerdict::Permanent, why.detail(), advice.to_owned())
         }
         Some(Refusal::NoneAllowed { .. }) if expected > 0 && desired >= expected => match operator {
-            Some(one) => {
+            Some(candidate) => {
                 let primary = entries.iter().any(|entry| operator::is_primary(entry.pod));
                 let held = if primary {
                     "it protects the primary until the switchover"
                 } else {
                     "it currently protects all of its pods"
                 };
-                (BudgetVerdict::Now, format!("{held}; {}", one.relaxation()), one.advice().to_owned())
+                (BudgetVerdict::Now, format!("{held}; {}", candidate.relaxation()), candidate.advice().to_owned())
             }
             None => {
                 let leftovers = match budget.expected_pods - expected {

@@ -198,9 +198,9 @@ fn unreadable_budgets_block_all_evictions() {
 fn verdict(pods: Vec<Value>, budgets: Vec<Value>) -> String {
     let cluster = Cluster { pods, budgets, ..Cluster::default() };
     with_view(&cluster.facts(now()), &settings(""), now(), |view| {
-        let lines = summaries(view).into_iter().map(|one| {
-            let rounds = one.rounds.map_or_else(|| "-".to_owned(), |rounds| rounds.to_string());
-            format!("{} ({rounds}): {} | {}", one.verdict, one.why, one.advice)
+        let lines = summaries(view).into_iter().map(|summary| {
+            let rounds = summary.rounds.map_or_else(|| "-".to_owned(), |rounds| rounds.to_string());
+            format!("{} ({rounds}): {} | {}", summary.verdict, summary.why, summary.advice)
         });
         lines.collect::<Vec<_>>().join("\n")
     })

@@ -25,11 +25,11 @@ fn decide(facts: &Facts, rules: &str, earlier_drain: Option<&str>) -> String {
         let mut view = view.clone();
         view.earlier_drain = earlier_drain.map(str::to_owned);
         let step = next_step(&view, &EvictionHistory::default(), now());
-        let sent: Vec<&str> = step.send.iter().map(|one| one.name.as_str()).collect();
-        let waiting = step.waiting.iter().filter(|one| !one.why.is_leaving());
-        let is_held = step.waiting.iter().any(|one| matches!(one.why, WaitReason::LastReplica { .. }));
+        let sent: Vec<&str> = step.send.iter().map(|eviction| eviction.name.as_str()).collect();
+        let waiting = step.waiting.iter().filter(|pod| !pod.why.is_leaving());
+        let is_held = step.waiting.iter().any(|pod| matches!(pod.why, WaitReason::LastReplica { .. }));
         assert_eq!(step.triggers.last_replica, is_held);
-        let waiting: Vec<String> = waiting.map(|one| format!("{} {}", one.name, one.why)).collect();
+        let waiting: Vec<String> = waiting.map(|pod| format!("{} {}", pod.name, pod.why)).collect();
         format!("[{}] {}", sent.join(" "), waiting.concat())
     })
 }

@@ -15,12 +15,12 @@ mod rescheduled;
 
 /// Formats the evicted pods, then what each other pod waits for.
 fn describe(found: &DrainStep) -> String {
-    let evicted: Vec<&str> = found.send.iter().map(|one| one.name.as_str()).collect();
+    let evicted: Vec<&str> = found.send.iter().map(|eviction| eviction.name.as_str()).collect();
     let waits = found
         .waiting
         .iter()
-        .filter(|one| one.why != WaitReason::Evicting)
-        .map(|one| format!("{} {}", one.name, one.why));
+        .filter(|pod| pod.why != WaitReason::Evicting)
+        .map(|pod| format!("{} {}", pod.name, pod.why));
     format!("[{}] {}", evicted.join(" "), waits.collect::<Vec<_>>().join("; "))
 }
 
@@ -54,7 +54,7 @@ fn terminating(name: &str, seconds: i64) -> Value {
 }
 
 fn result_for(found: &DrainStep, name: &str, response: EvictionResponse, seconds: i64) -> EvictionResult {
-    let eviction = found.send.iter().find(|one| one.name == name).expect("an eviction was sent").clone();
+    let eviction = found.send.iter().find(|eviction| eviction.name == name).expect("an eviction was sent").clone();
     EvictionResult { eviction, response, at: later(seconds) }
 }
 
@@ -619,9 +619,9 @@ fn eviction_carries_grace_period_and_basis() {
     let rule = settings("[[drain.rules]]\nname = \"quick\"\npods = \"app=web\"\ngrace_seconds = 5\n");
     let cluster = cluster(vec![web("a")], vec![budget_document("web", json!({"metadata": {"resourceVersion": "42"}}))]);
     let found = decide_with(&cluster, &rule, &EvictionHistory::default(), 0);
-    let one = &found.send[0];
-    assert_eq!((one.grace_seconds, one.basis.as_str(), one.uid.as_str()), (Some(5), "42", "uid-a"));
-    assert_eq!(one.queue, EvictionQueue::Budget("uid-budget-web".to_owned()));
+    let eviction = &found.send[0];
+    assert_eq!((eviction.grace_seconds, eviction.basis.as_str(), eviction.uid.as_str()), (Some(5), "42", "uid-a"));
+    assert_eq!(eviction.queue, EvictionQueue::Budget("uid-budget-web".to_owned()));
 }
 
 #[test]

@@ -23,5 +23,5 @@ pub(super) fn why(started: Option<Timestamp>, last_success: Option<Timestamp>, n
 
 /// When the last of the backups in the successful phase started.
 pub(super) fn last_success<'a>(backups: impl Iterator<Item = &'a Progress>, successful: &str) -> Option<Timestamp> {
-    backups.filter(|one| one.phase == successful).filter_map(|one| one.since).max()
+    backups.filter(|backup| backup.phase == successful).filter_map(|backup| backup.since).max()
 }

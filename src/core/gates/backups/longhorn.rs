@@ -66,13 +66,13 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool
     let system_restores = optional(draft, SourceId::LonghornSystemRestores, &facts.longhorn_system_restores);
     if input.moment == Moment::Start {
         let works = |progress: &Progress| !SYSTEM_FINAL_STATES.contains(&progress.phase.as_str());
-        for one in system_restores.into_iter().flatten().filter(|one| works(&one.progress)) {
-            job("SystemRestore", &one.metadata, &one.progress, Reason::RestoreRunning).report(draft, input.now);
+        for restore in system_restores.into_iter().flatten().filter(|other| works(&other.progress)) {
+            job("SystemRestore", &restore.metadata, &restore.progress, Reason::RestoreRunning).report(draft, input.now);
         }
         let last_success =
-            abandoned::last_success(facts.longhorn_system_backups.good().map(|one| &one.progress), "Ready");
-        for one in system_backups.into_iter().flatten().filter(|one| works(&one.progress)) {
-            let job = job("SystemBackup", &one.metadata, &one.progress, Reason::BackupRunning);
+            abandoned::last_success(facts.longhorn_system_backups.good().map(|backup| &backup.progress), "Ready");
+        for backup in system_backups.into_iter().flatten().filter(|other| works(&other.progress)) {
+            let job = job("SystemBackup", &backup.metadata, &backup.progress, Reason::BackupRunning);
             Job { last_success, ..job }.report(draft, input.now);
         }
     }
@@ -81,8 +81,10 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool
 
 /// The volumes that are being backed up or purged.
 fn busy_volumes(facts: &Facts) -> BTreeSet<&str> {
-    let engines = facts.longhorn_engines.good().filter(|one| !one.backing_up.is_empty() || !one.purging.is_empty());
-    let backups = facts.longhorn_backups.good().filter(|one| !FINAL_STATES.contains(&one.progress.phase.as_str()));
+    let engines =
+        facts.longhorn_engines.good().filter(|engine| !engine.backing_up.is_empty() || !engine.purging.is_empty());
+    let backups =
+        facts.longhorn_backups.good().filter(|backup| !FINAL_STATES.contains(&backup.progress.phase.as_str()));
     engines.map(|engine| engine.volume.as_str()).chain(backups.map(|backup| backup.subject.as_str())).collect()
 }
 

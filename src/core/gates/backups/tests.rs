@@ -57,7 +57,9 @@ fn engine<'w>(world: &'w mut World, volume: &str) -> &'w mut Value {
 }
 
 fn only_on(world: &mut World, volume: &str, node: &str) {
-    world.of(LonghornReplicas).retain(|one| one["spec"]["volumeName"] != volume || one["spec"]["nodeID"] == node);
+    world
+        .of(LonghornReplicas)
+        .retain(|object| object["spec"]["volumeName"] != volume || object["spec"]["nodeID"] == node);
 }
 
 fn cordoned_only(case: &mut Case) {

@@ -155,10 +155,10 @@ fn settle_requires_no_worse_than_the_start() {
         slice(&mut world)["endpoints"] = json!(endpoints);
         world.case()
     };
-    let one = [dns_endpoint("coredns-a", "worker1")];
-    let baseline = before(&one).evaluate(&GATE);
+    let single = [dns_endpoint("coredns-a", "worker1")];
+    let baseline = before(&single).evaluate(&GATE);
     let rows: [(&str, Vec<Value>, Status); 3] = [
-        ("the same shortage", one.to_vec(), Warn),
+        ("the same shortage", single.to_vec(), Warn),
         ("healed", vec![dns_endpoint("coredns-a", "worker1"), dns_endpoint("coredns-b", "worker3")], Pass),
         (
             "all endpoints unready now",

@@ -63,8 +63,9 @@ pub(super) fn obstacle(
     summary: &BudgetSummary,
 ) -> Option<(Reason, String)> {
     let operator = summary.operator?;
-    let is_it =
-        |one: &&&PodDisruptionBudget| one.metadata.namespace == summary.namespace && one.metadata.name == summary.name;
+    let is_it = |budget: &&&PodDisruptionBudget| {
+        budget.metadata.namespace == summary.namespace && budget.metadata.name == summary.name
+    };
     let (entry, budget) = view.to_evict().find_map(|entry| Some((entry, *entry.budgets.iter().find(is_it)?)))?;
     // While OSDs are down or recovering, Rook sets `maxUnavailable: 0` on all other failure domains. A cordon does not
     // change that (`reconcilePDBsForOSDs` in Rook's `clusterdisruption/osd.go`).

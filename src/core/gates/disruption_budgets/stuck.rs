@@ -42,5 +42,5 @@ fn kured_waits(input: &GateInput<'_>, overdue: i64) -> bool {
     action.is_none_or(|action| action == Action::Kured)
         && installations(&daemon_sets)
             .iter()
-            .any(|one| !one.template.int(Flag::SkipWaitForDeleteTimeout).is_ok_and(skips))
+            .any(|installation| !installation.template.int(Flag::SkipWaitForDeleteTimeout).is_ok_and(skips))
 }

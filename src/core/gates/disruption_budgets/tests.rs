@@ -44,9 +44,9 @@ fn budgets() -> Table {
         (
             "without /scale",
             |w| {
-                let one = &mut w.of(PodDisruptionBudgets)[0];
-                one["status"]["disruptionsAllowed"] = json!(0);
-                one["status"]["conditions"] = json!([{"type": "DisruptionAllowed", "status": "False", "reason": "SyncFailed", "message": "foos.example.com does not implement the scale subresource"}]);
+                let candidate = &mut w.of(PodDisruptionBudgets)[0];
+                candidate["status"]["disruptionsAllowed"] = json!(0);
+                candidate["status"]["conditions"] = json!([{"type": "DisruptionAllowed", "status": "False", "reason": "SyncFailed", "message": "foos.example.com does not implement the scale subresource"}]);
             },
             start,
             Block,

@@ -133,7 +133,8 @@ fn evidence_has_one_entry_per_node() {
     case.facts.nodes =
         good(&NODES.map(|name| if name == "worker2" { node(name) } else { cordoned(not_ready(node(name))) }));
     let finding = case.evaluate(&GATE);
-    let shown: Vec<_> = finding.evidence.iter().map(|one| (one.object.as_str(), one.value.as_str())).collect();
+    let shown: Vec<_> =
+        finding.evidence.iter().map(|evidence| (evidence.object.as_str(), evidence.value.as_str())).collect();
     assert_eq!(shown, [("Node worker1", "NotReady, cordoned"), ("Node worker3", "NotReady, cordoned")]);
     assert_eq!(finding.since.map(|since| since.to_string()).as_deref(), Some(ago(86_400).as_str()));
 }

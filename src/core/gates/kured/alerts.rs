@@ -30,7 +30,9 @@ pub(super) fn check<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, flags: 
             return Some("the alerts of [kured] prometheus were not evaluated, which needs a live query".to_owned());
         }
         // The drain may have evicted Prometheus itself.
-        Observation::Failed { detail, .. } if is_drained && namespace.is_some_and(|one| lost_pods(input, one)) => {
+        Observation::Failed { detail, .. }
+            if is_drained && namespace.is_some_and(|namespace| lost_pods(input, namespace)) =>
+        {
             let message = format!("{detail}; this does not block, because the drain evicted pods of its namespace");
             let evidence = Evidence::new(SourceId::KuredAlerts.as_str(), "read", "failed", "a response");
             draft.warn(Reason::KuredAlertActive, message, evidence);
@@ -61,7 +63,7 @@ pub(super) fn check<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, flags: 
 fn may_be_caused_by_drain(input: &GateInput<'_>, alert: &Alert) -> bool {
     let is_target = |value: &str| {
         let host = host_of(value).trim_matches(['[', ']']);
-        host == input.target || input.run.is_some_and(|run| run.addresses_before.iter().any(|one| one == host))
+        host == input.target || input.run.is_some_and(|run| run.addresses_before.iter().any(|address| address == host))
     };
     alert.labels.iter().any(|(key, value)| {
         // Longhorn's instance manager is evicted too, but is not among the run's workloads.

@@ -64,8 +64,8 @@ fn manually_attached(system: &System<'_>, selection: &Selection<'_>) -> Vec<Prob
         return Vec::new();
     }
     let target = system.input.target;
-    let here = |one: &&&crate::facts::longhorn::Attachment| {
-        one.tickets.iter().any(|ticket| ticket.kind == MANUAL_TICKET && ticket.node == target)
+    let here = |attachment: &&&crate::facts::longhorn::Attachment| {
+        attachment.tickets.iter().any(|ticket| ticket.kind == MANUAL_TICKET && ticket.node == target)
     };
     let problem = |volume: &String| {
         let claim = system.volume(volume).and_then(|volume| volume.claim.as_deref());
@@ -78,16 +78,16 @@ fn manually_attached(system: &System<'_>, selection: &Selection<'_>) -> Vec<Prob
         let evidence = Evidence::new(object, "spec.attachmentTickets", MANUAL_TICKET, "csi-attacher, or another node");
         Problem::new(Status::Block, Reason::LonghornManuallyAttached, message, evidence)
     };
-    selection.attachments.iter().filter(here).map(|one| problem(&one.volume)).collect()
+    selection.attachments.iter().filter(here).map(|attachment| problem(&attachment.volume)).collect()
 }
 
 /// Whether Longhorn counts this replica. It must be on a schedulable node whose instance manager is running and has a
 /// budget.
 fn is_counted(system: &System<'_>, replica: &Replica) -> bool {
-    let manager = |one: &&&crate::facts::longhorn::InstanceManager| {
-        one.kind != "engine" && one.state == ProcessState::Running && system.is_protected(one)
+    let manager = |manager: &&&crate::facts::longhorn::InstanceManager| {
+        manager.kind != "engine" && manager.state == ProcessState::Running && system.is_protected(manager)
     };
-    system.nodes.is_schedulable(&replica.node) && system.managers_on(&replica.node).iter().any(|one| manager(&one))
+    system.nodes.is_schedulable(&replica.node) && system.managers_on(&replica.node).iter().any(|other| manager(&other))
 }
 
 /// The healthy replicas of a volume that are not on the target.
@@ -132,14 +132,14 @@ fn check_evictions(
     let evicts_all = policy_name == "block-for-eviction";
     let moving: Vec<_> = held
         .iter()
-        .filter(|(_, _, all)| evicts_all || !other_replicas(system, all).any(|one| is_counted(system, one)))
+        .filter(|(_, _, all)| evicts_all || !other_replicas(system, all).any(|replica| is_counted(system, replica)))
         .collect();
     let Some((_, first, _)) = moving.first() else { return };
     let target = system.input.target;
     // Longhorn deletes a surplus replica, such as one left by a canceled eviction, so it needs no new node
     // (`cleanupExtraHealthyReplicas` in longhorn-manager).
     let is_spare = |volume: &Volume, all: &[&Replica]| {
-        let counted = other_replicas(system, all).filter(|one| is_counted(system, one)).count();
+        let counted = other_replicas(system, all).filter(|replica| is_counted(system, replica)).count();
         i64::try_from(counted).is_ok_and(|counted| counted >= volume.number_of_replicas.max(1))
     };
     let mut scheduler = Scheduler::new(system);

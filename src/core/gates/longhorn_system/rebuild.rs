@@ -17,11 +17,11 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
     let attached = selection
         .volumes
         .iter()
-        .filter(|one| one.state == AttachState::Attached && one.metadata.deletion_timestamp.is_none());
+        .filter(|volume| volume.state == AttachState::Attached && volume.metadata.deletion_timestamp.is_none());
     // Most obstacles affect every volume, so list each only once.
     let mut listed = Vec::new();
     for mut problem in attached.filter_map(|volume| check_volume(system, &mut scheduler, node, volume)) {
-        problem.evidence.retain(|one| !listed.contains(one));
+        problem.evidence.retain(|evidence| !listed.contains(evidence));
         listed.extend(problem.evidence.iter().cloned());
         problems.push(problem);
     }
@@ -34,7 +34,8 @@ fn check_volume<'a>(
     volume: &Volume,
 ) -> Option<Problem> {
     let mut locations = locations_elsewhere(system, volume);
-    let lost = || system.replicas_of(volume).iter().filter(|one| one.has_data() && system.is_target(&one.node));
+    let lost =
+        || system.replicas_of(volume).iter().filter(|replica| replica.has_data() && system.is_target(&replica.node));
     let desired = usize::try_from(volume.number_of_replicas).unwrap_or_default();
     let goal = desired.min(locations.len() + lost().count());
     // Gate `longhorn-volumes` covers a volume without another replica.
@@ -43,8 +44,8 @@ fn check_volume<'a>(
     }
     let problem = |cause: String, obstacles: Vec<Obstacle>| {
         let message = format!("volume {} would stay degraded after the run: {cause}", label(volume));
-        let status = obstacles.iter().map(|one| one.status).min().unwrap_or(Status::Block);
-        let evidence = obstacles.into_iter().map(|one| one.evidence).collect();
+        let status = obstacles.iter().map(|obstacle| obstacle.status).min().unwrap_or(Status::Block);
+        let evidence = obstacles.into_iter().map(|obstacle| obstacle.evidence).collect();
         Some(Problem {
             status,
             reason: Reason::LonghornCannotRebuild,

@@ -95,7 +95,8 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         };
         self.check_disk(volume, node, disk)?;
         // A disk that is only over-provisioned still takes back its own replicas.
-        let over_provisioned = disk.condition("Schedulable").is_some_and(|one| one.reason == "DiskPressure");
+        let over_provisioned =
+            disk.condition("Schedulable").is_some_and(|condition| condition.reason == "DiskPressure");
         match disk.space {
             Some(space) if over_provisioned || disk.is("Schedulable") => {
                 self.check_free(volume, node, disk, space, 0)?;
@@ -169,8 +170,10 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         if !self.system.nodes.is_schedulable(name) {
             return Err(obstacle(format!("Node {name}"), "spec.unschedulable", "true", "false"));
         }
-        let mut running = self.system.managers_on(name).iter().filter(|one| one.state == ProcessState::Running);
-        if !running.any(|one| one.kind != "engine" && (one.data_engine == "v2") == (volume.data_engine == "v2")) {
+        let mut running = self.system.managers_on(name).iter().filter(|manager| manager.state == ProcessState::Running);
+        if !running
+            .any(|manager| manager.kind != "engine" && (manager.data_engine == "v2") == (volume.data_engine == "v2"))
+        {
             return Err(on_node(node, "the instance manager", "not running", "one for the volume's data engine"));
         }
         Ok(())
@@ -266,7 +269,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         of_image: Option<&[String]>,
         kind: &str,
     ) -> Result<Option<String>, Obstacle> {
-        for (selector, owner) in [(own, "volume")].into_iter().chain(of_image.map(|one| (one, "backing image"))) {
+        for (selector, owner) in [(own, "volume")].into_iter().chain(of_image.map(|tags| (tags, "backing image"))) {
             if selector.is_empty() && !tags.is_empty() {
                 let name = format!("allow-empty-{kind}-selector-volume");
                 if !self.flag(&name, volume, true)? {

@@ -138,8 +138,8 @@ impl<'a> System<'a> {
         let volumes = or_empty(required(draft, SourceId::LonghornVolumes, &facts.longhorn_volumes, because));
         let engines = or_empty(required(draft, SourceId::LonghornEngines, &facts.longhorn_engines, because));
         system.engines_complete = volumes.complete && engines.complete;
-        system.volumes = volumes.items.into_iter().map(|one| (one.metadata.name.as_str(), one)).collect();
-        system.engines = engines.items.into_iter().map(|one| (one.metadata.name.as_str(), one)).collect();
+        system.volumes = volumes.items.into_iter().map(|item| (item.metadata.name.as_str(), item)).collect();
+        system.engines = engines.items.into_iter().map(|item| (item.metadata.name.as_str(), item)).collect();
         let replicas = or_empty(required(draft, SourceId::LonghornReplicas, &facts.longhorn_replicas, because)).items;
         let staying = replicas.into_iter().filter(|replica| replica.metadata.deletion_timestamp.is_none());
         system.replicas = Groups::by(staying, |replica| &replica.volume);
@@ -147,7 +147,7 @@ impl<'a> System<'a> {
         system.managers_by_node = Groups::by(system.managers.items.iter().copied(), |manager| &manager.node);
         // This kind does not exist before Longhorn 1.5.
         if let Read::Known(attachments) = draft.read(SourceId::LonghornAttachments, &facts.longhorn_attachments) {
-            system.attachments = Groups::by(attachments.into_iter(), |one| &one.volume);
+            system.attachments = Groups::by(attachments.into_iter(), |attachment| &attachment.volume);
         }
         if input.moment == Moment::Start {
             system.budgets = budgets(draft, input);
@@ -308,7 +308,7 @@ fn other_images<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> BTreeMap
     let objects = optional(draft, SourceId::LonghornEngineImages, listed, "the states of older engine images");
     // A malformed object could be that of any image.
     let Some(objects) = objects.filter(|_| unreadable(listed).is_empty()) else { return BTreeMap::new() };
-    used.into_iter().map(|image| (image, objects.iter().copied().find(|one| one.image == image))).collect()
+    used.into_iter().map(|image| (image, objects.iter().copied().find(|object| object.image == image))).collect()
 }
 
 /// Reads a list that a dump may lack. In that case, the draft says `what` was not evaluated.
@@ -333,9 +333,9 @@ fn optional<'a, T: Source>(
 /// it is True.
 pub(super) fn not_true(condition: Option<&Condition>) -> Option<(String, Option<Timestamp>)> {
     match condition {
-        Some(one) if one.status == TriState::True => None,
-        Some(one) if one.reason.is_empty() => Some((one.status.as_str().to_owned(), one.last_transition)),
-        Some(one) => Some((format!("{} ({})", one.status.as_str(), one.reason), one.last_transition)),
+        Some(other) if other.status == TriState::True => None,
+        Some(other) if other.reason.is_empty() => Some((other.status.as_str().to_owned(), other.last_transition)),
+        Some(other) => Some((format!("{} ({})", other.status.as_str(), other.reason), other.last_transition)),
         None => Some(("missing".to_owned(), None)),
     }
 }

@@ -20,9 +20,9 @@ fn set_disk_condition(world: &mut World, node: &str, kind: &str, status: &str, r
 }
 fn set(conditions: &mut Value, kind: &str, status: &str, reason: &str) {
     let list = conditions.as_array_mut().expect("a list");
-    let one = list.iter_mut().find(|one| one["type"] == kind).expect(kind);
-    one["status"] = json!(status);
-    one["reason"] = json!(reason);
+    let condition = list.iter_mut().find(|other| other["type"] == kind).expect(kind);
+    condition["status"] = json!(status);
+    condition["reason"] = json!(reason);
 }
 fn disk<'w>(world: &'w mut World, node: &str) -> &'w mut Value {
     &mut member(world, node)["spec"]["disks"]["default"]
@@ -38,18 +38,18 @@ fn replica<'w>(world: &'w mut World, volume: &str, node: &str) -> &'w mut Value 
 }
 fn setting(world: &mut World, name: &str, value: &str) {
     let settings = world.of(LonghornSettings);
-    settings.retain(|one| one["metadata"]["name"] != name);
+    settings.retain(|setting| setting["metadata"]["name"] != name);
     settings.push(longhorn_setting(name, value));
 }
 fn without_budget(world: &mut World, node: &str) {
     let name = format!("instance-manager-{node}");
-    world.of(PodDisruptionBudgets).retain(|one| one["metadata"]["name"] != name.as_str());
+    world.of(PodDisruptionBudgets).retain(|budget| budget["metadata"]["name"] != name.as_str());
 }
 fn without_manager(world: &mut World, node: &str) {
-    world.of(LonghornInstanceManagers).retain(|one| one["spec"]["nodeID"] != node);
+    world.of(LonghornInstanceManagers).retain(|manager| manager["spec"]["nodeID"] != node);
 }
 fn without_replicas(world: &mut World, node: &str) {
-    world.of(LonghornReplicas).retain(|one| one["spec"]["nodeID"] != node);
+    world.of(LonghornReplicas).retain(|replica| replica["spec"]["nodeID"] != node);
 }
 /// Turns `pvc-b` into a shared volume that is served from the target.
 fn share(world: &mut World, state: &str) {

@@ -54,22 +54,23 @@ pub(super) fn replicated_claims<'a>(input: &'a GateInput<'a>) -> BTreeMap<String
         let owner = pod.controller.as_ref();
         let is_owner = |kind: &str, name: &str| owner.is_some_and(|owner| owner.kind == kind && owner.name == name);
         let cluster = || {
-            let mut all = clusters.iter().filter(|one| one.metadata.namespace == *namespace);
-            let one = all.find(|one| is_owner("Cluster", &one.metadata.name))?;
-            let name = format!("PostgreSQL cluster {}", one.metadata.full_name());
-            (one.ready_instances >= one.instances).then_some((name, one.instances))
+            let mut all = clusters.iter().filter(|cluster| cluster.metadata.namespace == *namespace);
+            let other = all.find(|cluster| is_owner("Cluster", &cluster.metadata.name))?;
+            let name = format!("PostgreSQL cluster {}", other.metadata.full_name());
+            (other.ready_instances >= other.instances).then_some((name, other.instances))
         };
         let set = || {
-            let mut all = sets.iter().filter(|one| one.metadata.namespace == *namespace);
-            let one = all.find(|one| is_owner("StatefulSet", &one.metadata.name))?;
-            let name = format!("StatefulSet {}", one.metadata.full_name());
-            (one.ready_replicas >= one.replicas).then_some((name, one.replicas))
+            let mut all = sets.iter().filter(|set| set.metadata.namespace == *namespace);
+            let other = all.find(|cluster| is_owner("StatefulSet", &cluster.metadata.name))?;
+            let name = format!("StatefulSet {}", other.metadata.full_name());
+            (other.ready_replicas >= other.replicas).then_some((name, other.replicas))
         };
         // Gate `databases` checks that the members of a configured database are Ready.
         let configured = || {
             let mut all = input.settings.databases.iter();
-            let one = all.find(|one| one.namespace == *namespace && one.pods.selector().matches(labels))?;
-            Some((format!("database {} in {namespace}", one.pods), i64::try_from(one.instances).ok()?))
+            let other =
+                all.find(|cluster| cluster.namespace == *namespace && cluster.pods.selector().matches(labels))?;
+            Some((format!("database {} in {namespace}", other.pods), i64::try_from(other.instances).ok()?))
         };
         if let Some((name, count)) = configured().or_else(cluster).or_else(set) {
             members.entry((name, count, node)).or_default().push(pod);

@@ -11,8 +11,9 @@ use crate::text::duration;
 /// The problem of a volume in a transient state, or of a detached one that is requested.
 pub(super) fn problem(view: &VolumeState<'_, '_>) -> Problem {
     let (input, state) = (view.cluster.input, &view.volume.state);
-    let requested_at = view.pending_attachment().and_then(|one| one.created);
-    let deleted_at = view.attachments().filter_map(|one| one.metadata.deletion_timestamp.as_deref().copied()).min();
+    let requested_at = view.pending_attachment().and_then(|attachment| attachment.created);
+    let deleted_at =
+        view.attachments().filter_map(|attachment| attachment.metadata.deletion_timestamp.as_deref().copied()).min();
     let awaited_on = view.requested_node().filter(|_| match state.known() {
         Some(AttachState::Detached) => true,
         Some(AttachState::Detaching) => deleted_at.is_none() && requested_at.is_some(),

@@ -85,7 +85,8 @@ impl<'a> LonghornIndex<'a> {
         tickets: Vec<&'a Attachment>,
     ) -> Self {
         // Gate `attachments` reports a failure to read them.
-        let attachments = input.facts.volume_attachments.good().filter(|one| one.persistent_volume.is_some());
+        let attachments =
+            input.facts.volume_attachments.good().filter(|attachment| attachment.persistent_volume.is_some());
         let attachments = List { items: attachments.collect(), complete: false };
         Self {
             input,
@@ -95,8 +96,10 @@ impl<'a> LonghornIndex<'a> {
             busy_nodes: crate::gates::parallel::busy_nodes(input),
             replicas: replicas.map(|list| Index::new(list, |replica| &replica.volume)),
             engines: engines.map(|list| Index::new(list, |engine| &engine.volume)),
-            attachments: Index::new(attachments, |one| one.persistent_volume.as_deref().unwrap_or_default()),
-            tickets: Index::new(List { items: tickets, complete: false }, |one| &one.volume),
+            attachments: Index::new(attachments, |attachment| {
+                attachment.persistent_volume.as_deref().unwrap_or_default()
+            }),
+            tickets: Index::new(List { items: tickets, complete: false }, |attachment| &attachment.volume),
         }
     }
 }
@@ -182,14 +185,17 @@ impl<'a, 'c> VolumeState<'a, 'c> {
 
     /// The oldest VolumeAttachment that waits for the volume.
     pub fn pending_attachment(&self) -> Option<&'a VolumeAttachment> {
-        let waits = |one: &&VolumeAttachment| one.attached != Some(true) && one.metadata.deletion_timestamp.is_none();
-        self.attachments().filter(waits).min_by_key(|one| one.created)
+        let waits = |attachment: &&VolumeAttachment| {
+            attachment.attached != Some(true) && attachment.metadata.deletion_timestamp.is_none()
+        };
+        self.attachments().filter(waits).min_by_key(|attachment| attachment.created)
     }
 
     /// The node that a pending VolumeAttachment or one of Longhorn's tickets requests the volume for.
     pub fn requested_node(&self) -> Option<&'a str> {
-        let tickets = self.cluster.tickets.of(&self.volume.metadata.name).iter().flat_map(|one| &one.tickets);
-        let pending = self.pending_attachment().map(|one| one.node_name.as_str());
+        let tickets =
+            self.cluster.tickets.of(&self.volume.metadata.name).iter().flat_map(|attachment| &attachment.tickets);
+        let pending = self.pending_attachment().map(|attachment| attachment.node_name.as_str());
         pending.into_iter().chain(tickets.map(|ticket| ticket.node.as_str())).find(|node| !node.is_empty())
     }
 
@@ -248,9 +254,9 @@ pub(super) fn format_locations<'a>(
     view: &VolumeState<'_, '_>,
     states: impl Iterator<Item = &'a ReplicaState<'a>>,
 ) -> String {
-    let one = |state: &ReplicaState<'_>| {
+    let describe = |state: &ReplicaState<'_>| {
         let node = if state.object.node.is_empty() { "no node" } else { &state.object.node };
         format!("{} on {node}", view.short_name(&state.object.metadata.name))
     };
-    states.map(one).collect::<Vec<_>>().join(", ")
+    states.map(describe).collect::<Vec<_>>().join(", ")
 }

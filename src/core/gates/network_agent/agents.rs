@@ -95,7 +95,7 @@ impl<'a> AgentChecker<'a> {
 
     /// Checks that the node has a Ready agent. At verify, the target's agent must have been Ready for `READY_SECONDS`.
     fn check_node(&self, node: &'a str, plugin: Plugin, pods: &[&Pod]) -> Option<Problem<'a>> {
-        let ready = |pod: &&Pod| pod.conditions.iter().find(|one| one.kind == "Ready").cloned();
+        let ready = |pod: &&Pod| pod.conditions.iter().find(|condition| condition.kind == "Ready").cloned();
         let block = |reason, message, since, evidence| {
             Some(Problem { node, status: Status::Block, reason, message, since, evidence })
         };
@@ -177,7 +177,7 @@ impl<'a> AgentChecker<'a> {
     /// Checks that each agent allocates addresses from the pod CIDRs that Kubernetes assigned to its node.
     pub(super) fn pod_cidrs(&self, of_agents: &[&CiliumNode]) -> Vec<Problem<'a>> {
         let of_agents: BTreeMap<&str, &[String]> =
-            of_agents.iter().map(|one| (one.metadata.name.as_str(), one.pod_cidrs.as_slice())).collect();
+            of_agents.iter().map(|node| (node.metadata.name.as_str(), node.pod_cidrs.as_slice())).collect();
         let mut problems = Vec::new();
         for (&name, &node) in &self.checked {
             let mut assigned = node.pod_cidrs.clone();
@@ -205,7 +205,7 @@ impl<'a> AgentChecker<'a> {
             })
         };
         let foreign: BTreeSet<&str> =
-            of_agents.iter().filter(is_foreign).map(|one| one.metadata.name.as_str()).collect();
+            of_agents.iter().filter(is_foreign).map(|node| node.metadata.name.as_str()).collect();
         let mut problems = self.pod_cidrs(of_agents);
         problems.retain(|problem| foreign.contains(problem.node));
         problems
@@ -216,7 +216,8 @@ impl<'a> AgentChecker<'a> {
         let strict = |name: &str| {
             name == self.input.target || self.checked.get(name).is_none_or(|node| node.is_server(self.input.settings))
         };
-        let workers: BTreeSet<&str> = problems.iter().map(|one| one.node).filter(|name| !strict(name)).collect();
+        let workers: BTreeSet<&str> =
+            problems.iter().map(|problem| problem.node).filter(|name| !strict(name)).collect();
         let limit = tolerated_failures(self.input);
         let tolerated = u32::try_from(workers.len()).unwrap_or(u32::MAX) < limit;
         let after = matches!(self.input.moment, Moment::Verify | Moment::Settle);

@@ -14,7 +14,7 @@ use crate::selector::Labels;
 pub(super) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec<&'a FailClosedWebhook> {
     let validating = required(draft, SourceId::ValidatingWebhooks, &input.facts.validating_webhooks);
     let mutating = required(draft, SourceId::MutatingWebhooks, &input.facts.mutating_webhooks);
-    let all = validating.into_iter().chain(mutating).flatten().flat_map(|one| &one.fail_closed);
+    let all = validating.into_iter().chain(mutating).flatten().flat_map(|configuration| &configuration.fail_closed);
     all.filter(|webhook| webhook.affects_drain()).collect()
 }
 
@@ -61,7 +61,8 @@ fn backends<'a>(webhooks: &[&'a FailClosedWebhook], slices: &[&'a EndpointSlice]
         let own = slices.iter().copied().filter(|slice| {
             slice.metadata.namespace == *namespace && slice.metadata.labels.get(names::LABEL_SERVICE_NAME) == Some(name)
         });
-        let ready = own.flat_map(|slice| &slice.endpoints).filter(|one| one.ready && !one.terminating).collect();
+        let ready =
+            own.flat_map(|slice| &slice.endpoints).filter(|endpoint| endpoint.ready && !endpoint.terminating).collect();
         backends.push(Backend { object: format!("Service {namespace}/{name}"), webhooks, ready });
     }
     backends
@@ -137,7 +138,7 @@ fn report_lost_in_drain<'a>(matcher: &mut Matcher<'_, 'a>, backends: &[Backend<'
         });
     }
     for (backend, own) in lost {
-        let is_own = |pod: &Pod| own.iter().any(|one| std::ptr::eq(*one, pod));
+        let is_own = |pod: &Pod| own.iter().any(|member| std::ptr::eq(*member, pod));
         // Name the backend itself first, because that is a deadlock.
         let mut pods: Vec<&Pod> = evicted.iter().map(|entry| entry.pod).collect();
         pods.sort_by_key(|pod| !is_own(pod));
@@ -235,7 +236,10 @@ impl<'a> Matcher<'_, 'a> {
             return false;
         }
         !webhook.needs_namespace_labels()
-            || self.namespaces(webhook).iter().any(|one| webhook.namespace_selector.matches(&one.metadata.labels))
+            || self
+                .namespaces(webhook)
+                .iter()
+                .any(|namespace| webhook.namespace_selector.matches(&namespace.metadata.labels))
     }
 
     fn covers(&mut self, webhook: &'a FailClosedWebhook, namespace: &str) -> bool {
@@ -245,8 +249,8 @@ impl<'a> Matcher<'_, 'a> {
         if !webhook.needs_namespace_labels() {
             return true;
         }
-        let found = self.namespaces(webhook).iter().find(|one| one.metadata.name == namespace);
-        let matches = found.map(|one| webhook.namespace_selector.matches(&one.metadata.labels));
+        let found = self.namespaces(webhook).iter().find(|other| other.metadata.name == namespace);
+        let matches = found.map(|namespace| webhook.namespace_selector.matches(&namespace.metadata.labels));
         // A namespace that is missing from a known list may have any labels.
         matches.unwrap_or(matches!(self.namespaces, Some(Read::Known(_))))
     }

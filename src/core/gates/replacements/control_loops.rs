@@ -19,7 +19,8 @@ const FAILOVER_SECONDS: i64 = 30;
 pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     let Some(leases) = required(draft, SourceId::Leases, &input.facts.leases) else { return };
     for (name, effect) in LOOPS {
-        let found = leases.iter().find(|one| one.metadata.namespace == "kube-system" && one.metadata.name == name);
+        let found =
+            leases.iter().find(|lease| lease.metadata.namespace == "kube-system" && lease.metadata.name == name);
         let Some(lease) = found else { continue };
         let limit = lease.duration_seconds.unwrap_or(0).max(DEFAULT_DURATION_SECONDS).saturating_add(FAILOVER_SECONDS);
         // Measured from the read, so that cached Leases do not appear expired.

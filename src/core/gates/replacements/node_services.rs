@@ -33,7 +33,7 @@ fn words(name: &str) -> impl Iterator<Item = &str> {
 fn settings(set: &DaemonSet) -> impl Iterator<Item = &String> {
     set.containers.iter().flat_map(|container| {
         let values = container.env.iter().filter_map(|(_, value)| value.as_ref());
-        container.args.iter().chain(values).chain(container.mounts.iter().filter_map(|one| one.host_path.as_ref()))
+        container.args.iter().chain(values).chain(container.mounts.iter().filter_map(|mount| mount.host_path.as_ref()))
     })
 }
 
@@ -94,7 +94,8 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, sets: &
             let (object, name) = (format!("DaemonSet {}", set.metadata.full_name()), &node.metadata.name);
             let message = format!("{object} is not Ready on node {name} ({why})");
             let evidence = Evidence::new(object, format!("Ready pods on {name}"), "none", "1");
-            let is_healthy = |node: &&Node| broken.iter().all(|(one, _)| one.metadata.name != node.metadata.name);
+            let is_healthy =
+                |node: &&Node| broken.iter().all(|(unhealthy, _)| unhealthy.metadata.name != node.metadata.name);
             let effect = match pods {
                 Pods::Any => (!is_tolerated).then(|| "new pods cannot work there".to_owned()),
                 Pods::Evicted(evicted) => evicted.iter().map(|entry| entry.pod).find_map(|pod| {
@@ -130,13 +131,14 @@ fn served_volumes<'a>(
         let names: BTreeSet<&String> = users.map(|volume| &*volume.persistent_volume).collect();
         return volumes.iter().copied().filter(|volume| names.contains(&volume.name)).collect();
     }
-    let plugins: Vec<&DaemonSet> = input.facts.daemon_sets.good().filter(|one| is_csi_plugin(one)).collect();
+    let plugins: Vec<&DaemonSet> = input.facts.daemon_sets.good().filter(|set| is_csi_plugin(set)).collect();
     let mut drivers: BTreeSet<&str> = volumes.iter().filter_map(|volume| volume.csi_driver.as_deref()).collect();
     drivers.retain(|driver| {
         let own = similarity(set, driver);
         own > 0 && plugins.iter().all(|other| similarity(other, driver) <= own)
     });
-    let is_served = |volume: &&PersistentVolume| volume.csi_driver.as_deref().is_some_and(|one| drivers.contains(one));
+    let is_served =
+        |volume: &&PersistentVolume| volume.csi_driver.as_deref().is_some_and(|driver| drivers.contains(driver));
     volumes.iter().copied().filter(is_served).collect()
 }
 

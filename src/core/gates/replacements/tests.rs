@@ -203,10 +203,10 @@ fn broken(world: &mut World, name: &str, node: &str) {
     let mut set = daemon_set(name);
     set["status"]["numberReady"] = json!(2);
     world.of(DaemonSets).push(set);
-    for one in NODES {
-        let mut pod = daemon(&format!("{name}-{one}"), name);
-        pod["spec"]["nodeName"] = json!(one);
-        pod["status"]["conditions"][0]["status"] = json!(if one == node { "False" } else { "True" });
+    for other in NODES {
+        let mut pod = daemon(&format!("{name}-{other}"), name);
+        pod["spec"]["nodeName"] = json!(other);
+        pod["status"]["conditions"][0]["status"] = json!(if other == node { "False" } else { "True" });
         world.of(DaemonPods).push(pod);
     }
 }

@@ -89,7 +89,7 @@ impl<'a> BatchEvaluation<'a> {
 
     /// Returns one gate's finding for each target at moment `start`, or nothing if the gate is off.
     pub(crate) fn findings_of(&self, gate: GateId, facts: &Facts, targets: &[String]) -> Vec<Finding> {
-        let Some(gate) = self.enabled_gates().find(|one| one.id == gate) else { return Vec::new() };
+        let Some(gate) = self.enabled_gates().find(|other| other.id == gate) else { return Vec::new() };
         let per_node = || targets.iter().filter_map(|target| gate.evaluate(&self.input(facts, target))).collect();
         self.evaluate_together(gate, facts, targets).unwrap_or_else(per_node)
     }

@@ -249,11 +249,11 @@ fn slice_endpoints(slice: &EndpointSlice) -> impl Iterator<Item = RawEndpoint<'_
 /// Groups endpoints that are the same pod, by UID, name or shared address. A dual-stack Service has one slice per
 /// address family, and two Services can share pods.
 fn group_by_pod<'a, 'b>(found: &'b [RawEndpoint<'a>]) -> Vec<Vec<&'b RawEndpoint<'a>>> {
-    let same = |one: &RawEndpoint<'_>, other: &RawEndpoint<'_>| {
-        (one.uid.is_some() && one.uid == other.uid)
-            || (one.name.is_some() && one.name == other.name)
-            || ((one.uid.is_none() || other.uid.is_none())
-                && one.addresses.iter().any(|address| other.addresses.contains(address)))
+    let same = |endpoint: &RawEndpoint<'_>, other: &RawEndpoint<'_>| {
+        (endpoint.uid.is_some() && endpoint.uid == other.uid)
+            || (endpoint.name.is_some() && endpoint.name == other.name)
+            || ((endpoint.uid.is_none() || other.uid.is_none())
+                && endpoint.addresses.iter().any(|address| other.addresses.contains(address)))
     };
     let mut groups: Vec<Vec<&RawEndpoint<'_>>> = Vec::new();
     for next in found {
@@ -339,7 +339,7 @@ impl Dns<'_> {
 
     /// Describes the endpoints: `coredns-a on worker1, coredns-b not counted (not ready)`.
     pub(crate) fn describe(&self) -> String {
-        let one = |endpoint: &DnsEndpoint| match &endpoint.state {
+        let describe = |endpoint: &DnsEndpoint| match &endpoint.state {
             EndpointState::ReadyOn(node) => format!("{} on {node}", endpoint.name),
             EndpointState::Excluded(why) | EndpointState::Undetermined(why) => {
                 format!("{} not counted ({why})", endpoint.name)
@@ -347,7 +347,7 @@ impl Dns<'_> {
         };
         // Keep the message short. The evidence has the counts.
         let shown = 6;
-        let mut parts: Vec<String> = self.endpoints.iter().take(shown).map(one).collect();
+        let mut parts: Vec<String> = self.endpoints.iter().take(shown).map(describe).collect();
         if self.endpoints.len() > shown {
             parts.push(format!("{} more", self.endpoints.len() - shown));
         }

@@ -312,7 +312,7 @@ mod tests {
         };
         let mut filled = finding(None);
         filled.set_since(old);
-        let heals = [finding(None), finding(old), filled].map(|one| one.outlook.expect("a remediation").heals);
+        let heals = [finding(None), finding(old), filled].map(|finding| finding.outlook.expect("a remediation").heals);
         assert_eq!(heals, [SelfResolving::Perhaps, SelfResolving::No, SelfResolving::No]);
     }
 

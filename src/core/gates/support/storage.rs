@@ -116,16 +116,21 @@ pub(crate) fn is_engine_image(set: &DaemonSet) -> bool {
 
 /// The engine images of attached volumes, except the default one, which each release of Longhorn deploys and supports.
 pub(crate) fn other_engine_images(facts: &Facts) -> BTreeSet<&str> {
-    let Some(default) = facts.longhorn_settings.good().find(|one| one.metadata.name == "default-engine-image") else {
+    let Some(default) = facts.longhorn_settings.good().find(|setting| setting.metadata.name == "default-engine-image")
+    else {
         return BTreeSet::new();
     };
-    let volumes =
-        facts.longhorn_volumes.good().filter(|one| one.state == AttachState::Attached && one.data_engine != "v2");
-    volumes.map(|one| one.image.as_str()).filter(|image| !image.is_empty() && *image != default.value).collect()
+    let volumes = facts
+        .longhorn_volumes
+        .good()
+        .filter(|volume| volume.state == AttachState::Attached && volume.data_engine != "v2");
+    volumes.map(|volume| volume.image.as_str()).filter(|image| !image.is_empty() && *image != default.value).collect()
 }
 
 /// Whether the engine and replicas of a volume need the image of this DaemonSet on their nodes. Data engine v2 needs
 /// none (`CheckDataEngineImageReadiness` in longhorn-manager).
 pub(crate) fn runs_engine_image(volume: &Volume, set: &DaemonSet) -> bool {
-    is_engine_image(set) && volume.data_engine != "v2" && set.containers.iter().any(|one| one.image == volume.image)
+    is_engine_image(set)
+        && volume.data_engine != "v2"
+        && set.containers.iter().any(|container| container.image == volume.image)
 }

@@ -306,7 +306,7 @@ const UNKNOWN: &[Row] = &[
 #[test]
 fn reports_the_start_time() {
     let since = |row: &str| {
-        let row = UNHEALTHY.iter().find(|one| one.0 == row).expect("a row");
+        let row = UNHEALTHY.iter().find(|candidate| candidate.0 == row).expect("a row");
         case_of(idle, *row).evaluate(&GATE).since.map(|since| now().duration_since(since).as_secs())
     };
     assert_eq!(since("a plan is upgrading another node"), Some(300), "from the Complete condition");

@@ -58,7 +58,8 @@ fn webhooks<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, target_pods: &[
     let mutating = read_or_warn(draft, input, SourceId::MutatingWebhooks, &facts.mutating_webhooks);
     // A Service often backs many webhooks. Report it once.
     let mut services = BTreeMap::new();
-    for webhook in validating.into_iter().chain(mutating).flatten().flat_map(|one| &one.fail_closed) {
+    for webhook in validating.into_iter().chain(mutating).flatten().flat_map(|configuration| &configuration.fail_closed)
+    {
         if target_pods.iter().any(|pod| pod.metadata.namespace == webhook.namespace) {
             services.entry((&webhook.namespace, &webhook.service)).or_insert(&webhook.name);
         }
@@ -72,8 +73,10 @@ fn webhooks<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, target_pods: &[
             slice.metadata.namespace == *namespace
                 && slice.metadata.labels.get(names::LABEL_SERVICE_NAME) == Some(service)
         });
-        let ready = service_slices.flat_map(|slice| &slice.endpoints).filter(|one| one.ready && !one.terminating);
-        let nodes: BTreeSet<Option<&str>> = ready.map(|one| one.node_name.as_deref()).collect();
+        let ready = service_slices
+            .flat_map(|slice| &slice.endpoints)
+            .filter(|endpoint| endpoint.ready && !endpoint.terminating);
+        let nodes: BTreeSet<Option<&str>> = ready.map(|endpoint| endpoint.node_name.as_deref()).collect();
         if nodes == BTreeSet::from([Some(target)]) {
             let object = format!("Service {namespace}/{service}");
             let message =
@@ -94,7 +97,7 @@ fn identity_providers<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, targe
             target_pods.iter().filter(serves).map(|pod| (&pod.metadata.namespace, pod)).collect();
         for (namespace, pod) in by_namespace {
             let Some(all) = read_or_warn(draft, input, SourceId::OtherPods, &input.facts.other_pods) else { return };
-            let stays = |one: &&Pod| one.metadata.namespace == *namespace && one.node_name.as_deref() != Some(target);
+            let stays = |pod: &&Pod| pod.metadata.namespace == *namespace && pod.node_name.as_deref() != Some(target);
             if !all.iter().filter(serves).any(stays) {
                 let name = pod.metadata.full_name();
                 let message = format!(

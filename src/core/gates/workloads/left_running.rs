@@ -47,8 +47,8 @@ fn read_replica_sets<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: 
         return;
     }
     let returning = || replicas().filter(|entry| entry.guarded && entry.returns == Some(ReturnCause::Toleration));
-    let is_crowded =
-        returning().any(|one| returning().filter(|other| other.pod.controller == one.pod.controller).count() > 1);
+    let is_crowded = returning()
+        .any(|replica| returning().filter(|other| other.pod.controller == replica.pod.controller).count() > 1);
     if is_crowded || sets.known().is_some() {
         read_built_in(draft, SourceId::ReplicaSets, sets);
     } else {

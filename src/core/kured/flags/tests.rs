@@ -110,7 +110,7 @@ fn environment_precedence_depends_on_the_version() {
             Ok(expected) => assert_eq!(flags.format_value(flag), expected, "{row}"),
             Err(part) => {
                 let problems = flags.problems();
-                assert!(problems.iter().any(|one| one.to_string().contains(part)), "{row}: {problems:?}");
+                assert!(problems.iter().any(|problem| problem.to_string().contains(part)), "{row}: {problems:?}");
                 assert_eq!(problems.len(), 1, "{row}: {problems:?}");
             }
         }

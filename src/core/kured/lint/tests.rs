@@ -123,7 +123,7 @@ fn reports_each_bad_flag_once() {
     ];
     for (tag, args, status, reason, description) in rows {
         let found = lint(tag, args);
-        let actual: Vec<_> = found.iter().map(|one| (one.status, one.reason)).collect();
+        let actual: Vec<_> = found.iter().map(|problem| (problem.status, problem.reason)).collect();
         assert_eq!(actual, [(status, reason)], "{tag} {args:?}: {found:?}");
         assert!(found[0].description.contains(description), "{tag} {args:?}: {}", found[0].description);
     }

@@ -35,8 +35,11 @@ fn a_lasting_fault_is_reported_once_and_so_is_its_end() {
 fn an_inactive_autoscaler_is_reported() {
     let mut leader = Leader::new();
     let conditions = &mut leader.world.of(SourceId::HorizontalPodAutoscalers)[0]["status"]["conditions"];
-    for condition in
-        conditions.as_array_mut().expect("conditions").iter_mut().filter(|one| one["type"] == "ScalingActive")
+    for condition in conditions
+        .as_array_mut()
+        .expect("conditions")
+        .iter_mut()
+        .filter(|condition| condition["type"] == "ScalingActive")
     {
         (condition["status"], condition["reason"]) = (json!("False"), json!("FailedGetResourceMetric"));
     }

@@ -58,7 +58,8 @@ impl StepCopy {
     }
 
     fn all(run: &Run<'_>) -> Vec<Self> {
-        let steps = (0..run.status.hooks.len()).flat_map(|index| HookStage::ALL.iter().map(move |one| (index, *one)));
+        let steps =
+            (0..run.status.hooks.len()).flat_map(|index| HookStage::ALL.iter().map(move |stage| (index, *stage)));
         steps.filter_map(|(index, stage)| Self::of(run, index, stage)).collect()
     }
 

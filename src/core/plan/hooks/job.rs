@@ -20,7 +20,7 @@ fn read<'a, T>(run: &Run<'a>, listed: &'a Listed<T>, name: &str) -> Option<Vec<&
     let mut found = Vec::new();
     for item in run.current(listed, Job::HOOKS.max_age_seconds)? {
         match item {
-            Item::Good(one) => found.push(one),
+            Item::Good(object) => found.push(object),
             Item::Malformed(bad) if bad.object.short().contains(name) => return None,
             Item::Malformed(_) => {}
         }
@@ -31,7 +31,9 @@ fn read<'a, T>(run: &Run<'a>, listed: &'a Listed<T>, name: &str) -> Option<Vec<&
 pub(super) fn find<'a>(run: &Run<'a>, name: &str) -> JobState<'a> {
     let Some(jobs) = read(run, &run.input.facts.hook_jobs, name) else { return JobState::Unreadable };
     let Some(job) = jobs.into_iter().find(|job| job.metadata.name == name) else { return JobState::Missing };
-    let condition = |kind: &str| job.conditions.iter().find(|one| one.kind == kind && one.status == TriState::True);
+    let condition = |kind: &str| {
+        job.conditions.iter().find(|condition| condition.kind == kind && condition.status == TriState::True)
+    };
     match (condition("Failed"), condition("Complete")) {
         (Some(failed), _) => JobState::Failed(&failed.reason),
         (None, Some(_)) => JobState::Complete,

@@ -113,6 +113,6 @@ fn the_stored_finding_follows_a_rebuild() {
         longhorn(&mut sim.scene, Some(percent));
         sim.advance();
         let findings = sim.status().findings;
-        assert!(findings.iter().any(|one| one.message.contains(&format!("at {percent}%"))), "{findings:?}");
+        assert!(findings.iter().any(|finding| finding.message.contains(&format!("at {percent}%"))), "{findings:?}");
     }
 }

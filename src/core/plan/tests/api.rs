@@ -93,8 +93,8 @@ impl Scene {
             }
             Effect::SetLock(set) => {
                 Self::assert_lock_change_is_allowed(set);
-                let found = self.world.of(SourceId::DaemonSets).iter_mut().find(|one| {
-                    (&one["metadata"]["namespace"], &one["metadata"]["name"])
+                let found = self.world.of(SourceId::DaemonSets).iter_mut().find(|workload| {
+                    (&workload["metadata"]["namespace"], &workload["metadata"]["name"])
                         == (&json!(set.namespace), &json!(set.name))
                 });
                 let annotations = &mut found.ok_or("404")?["metadata"]["annotations"];

@@ -113,7 +113,9 @@ impl Roll {
                     publish(&mut facts, index, record);
                 }
             }
-            for (index, record) in records.iter_mut().enumerate().filter(|(_, one)| one.phase() == Phase::Pending) {
+            for (index, record) in
+                records.iter_mut().enumerate().filter(|(_, request)| request.phase() == Phase::Pending)
+            {
                 let status = Some(sim.decide_at(record, &facts, at).status);
                 if status != record.status {
                     record.status = status;
@@ -127,7 +129,8 @@ impl Roll {
                 return intervals;
             }
         }
-        let messages: Vec<_> = records.iter().filter_map(|one| Some(&one.status.as_ref()?.message)).collect();
+        let messages: Vec<_> =
+            records.iter().filter_map(|maintenance| Some(&maintenance.status.as_ref()?.message)).collect();
         panic!("the roll stalled: {intervals:?} {messages:#?}");
     }
 
@@ -147,8 +150,8 @@ impl Roll {
             }
             let occupied = others().filter(|(_, (from, to))| (*from..*to + self.soak_ticks).contains(&start)).count();
             assert!(occupied < self.limit, "{node} exceeds the limit");
-            let partner = self.shared.filter(|(one, _)| one == node).map(|(_, other)| other);
-            let reverse = self.shared.filter(|(_, other)| other == node).map(|(one, _)| one);
+            let partner = self.shared.filter(|(first, _)| first == node).map(|(_, other)| other);
+            let reverse = self.shared.filter(|(_, other)| other == node).map(|(first, _)| first);
             assert!(partner.or(reverse).is_none_or(|other| !running.contains(other)), "{node} shares a volume");
             if self.canary && others().any(|(_, (from, _))| *from <= start) {
                 assert!(start >= first.1 + self.soak_ticks, "{node} starts before the canary has soaked");

@@ -255,7 +255,10 @@ fn the_cordon_that_is_not_written_yet_is_no_finding() {
     sim.run_until(Draining, 0);
     for (record, facts, now) in sim.statuses.clone() {
         let step = sim.decide_at(&record, &facts, now);
-        assert!(step.status.findings.iter().all(|one| one.reason != Reason::CordonRemoved.as_str()), "{step:?}");
+        assert!(
+            step.status.findings.iter().all(|finding| finding.reason != Reason::CordonRemoved.as_str()),
+            "{step:?}"
+        );
         let evaluated = step.evaluated.map(|(_, findings)| findings).unwrap_or_default();
         assert!(evaluated.iter().all(|finding| finding.reason != Reason::CordonRemoved), "{evaluated:?}");
     }

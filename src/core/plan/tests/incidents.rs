@@ -59,8 +59,8 @@ fn an_expected_outage_is_no_warning() {
     outage_has_ended(&mut sim);
     sim.run();
     let status = sim.status();
-    assert!(!status.warnings.iter().any(|one| one.contains("unreachable")), "{:?}", status.warnings);
-    assert!(status.timeline.iter().any(|one| one.message.starts_with("as expected, the Kubernetes API was")));
+    assert!(!status.warnings.iter().any(|warning| warning.contains("unreachable")), "{:?}", status.warnings);
+    assert!(status.timeline.iter().any(|entry| entry.message.starts_with("as expected, the Kubernetes API was")));
     assert_eq!(
         (status.incidents.len(), sim.messages().as_str()),
         (1, "started:info finished:info"),
@@ -77,7 +77,7 @@ fn an_outage_before_the_handover_is_not_expected() {
     sim.scene.now = later(sim.scene.now, 61);
     outage_has_ended(&mut sim);
     sim.run();
-    assert!(sim.status().warnings.iter().any(|one| one.contains("unreachable for 1m")), "{}", sim.describe());
+    assert!(sim.status().warnings.iter().any(|warning| warning.contains("unreachable for 1m")), "{}", sim.describe());
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn an_outage_after_the_return_is_not_expected() {
     sim.scene.now = later(sim.scene.now, 61);
     outage_has_ended(&mut sim);
     sim.run();
-    assert!(sim.status().warnings.iter().any(|one| one.contains("unreachable for 1m")), "{}", sim.describe());
+    assert!(sim.status().warnings.iter().any(|warning| warning.contains("unreachable for 1m")), "{}", sim.describe());
 }
 
 #[test]
@@ -102,5 +102,8 @@ fn a_node_failure_notifies_in_the_next_step() {
     assert_eq!(crate::notification::open(&sim.status().outbox).count(), 0);
     assert!(sim.status().outbox[2].text.starts_with("worker3 is Ready again\n- resolved"), "{}", sim.describe());
     let incidents = sim.status().incidents;
-    assert!(matches!(&incidents[..], [one] if one.node == "worker3" && one.ended_at.is_some()), "{incidents:?}");
+    assert!(
+        matches!(&incidents[..], [incident] if incident.node == "worker3" && incident.ended_at.is_some()),
+        "{incidents:?}"
+    );
 }

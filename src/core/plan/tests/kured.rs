@@ -241,7 +241,8 @@ impl Scene {
     /// Asserts the guarantees of the grant when a gated kured takes its lock.
     fn assert_may_go(&mut self) {
         let line = self.node_line();
-        let theirs = self.record.as_ref().and_then(|record| record.status.as_ref()).and_then(|one| one.node.as_ref());
+        let theirs =
+            self.record.as_ref().and_then(|record| record.status.as_ref()).and_then(|status| status.node.as_ref());
         if theirs.is_none_or(|node| !node.was_unschedulable) {
             let left_by_kured = self.kured().acquired > 0;
             assert!(line == "cordoned by maint, owned" || left_by_kured, "kured proceeds while the node is {line}");

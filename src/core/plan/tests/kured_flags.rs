@@ -40,7 +40,7 @@ fn post_reboot_labels_are_set_when_the_node_returns_to_service() {
         sim.run_until(phase, 0);
         event(&mut sim);
         sim.run();
-        let warned = sim.status().warnings.iter().any(|one| one.ends_with("--overwrite example.com/lb=on"));
+        let warned = sim.status().warnings.iter().any(|warning| warning.ends_with("--overwrite example.com/lb=on"));
         let found = sim.scene.find(TARGET).unwrap()["metadata"]["labels"]["example.com/lb"].clone();
         assert_eq!((found.as_str(), warned), (label, warns), "{}", sim.describe());
     }

@@ -73,7 +73,7 @@ fn a_held_run_is_repeated_until_any_end_resolves_it() {
         }
         let last = contents(&sim).pop().expect("a result");
         assert_eq!(last.headline, format!("worker2 {verdict}"), "{}", sim.describe());
-        assert!(last.lines.iter().any(|one| one == line), "{last:?}");
+        assert!(last.lines.iter().any(|other| other == line), "{last:?}");
         assert!(open_ids(&sim).iter().all(|id| !id.ends_with("/held")), "{last:?}");
     }
 }
@@ -142,7 +142,7 @@ fn a_request_retains_what_blocked_it_while_it_could_start() {
     for (time, finding) in [("04:59:50", "WindowTooShort"), ("05:10:00", "OutsideWindow")] {
         sim.scene.now = format!("2026-11-30T{time}Z").parse().expect("a time");
         sim.advance();
-        assert!(sim.status().findings.iter().any(|one| one.reason == finding), "{}", sim.describe());
+        assert!(sim.status().findings.iter().any(|other| other.reason == finding), "{}", sim.describe());
         assert_eq!(sim.status().waited.as_ref(), Some(&waited));
     }
 }

@@ -72,7 +72,7 @@ fn a_rollback_reports_only_what_cannot_recover() {
     let required = required_facts(sim.scene.record.as_ref().expect("a record"), &sim.scene.settings, None);
     assert!(required.sources.contains(&SourceId::LonghornReplicas));
     sim.run();
-    let messages: Vec<String> = sim.status().regressions.into_iter().map(|one| one.message).collect();
+    let messages: Vec<String> = sim.status().regressions.into_iter().map(|regression| regression.message).collect();
     assert_eq!((sim.phase(), messages), (Phase::Cancelled, vec![LOST.to_owned()]));
     assert!(last_notification(&sim).1.needs_action);
 }
@@ -85,7 +85,7 @@ fn accepting_a_run_that_did_not_settle_names_the_degraded_volume() {
     sim.run_until(Phase::Held, 0);
     sim.edit_spec(|spec| spec.resume = operator_command(true));
     sim.run();
-    let objects: Vec<String> = sim.status().regressions.into_iter().map(|one| one.object).collect();
+    let objects: Vec<String> = sim.status().regressions.into_iter().map(|regression| regression.object).collect();
     assert_eq!(objects, ["Volume longhorn-system/pvc-a"], "{}", sim.describe());
     assert!(last_notification(&sim).1.needs_action);
 }

@@ -383,7 +383,7 @@ impl Simulation {
     pub(super) fn assert_nothing_left(&mut self, row: &str) {
         assert_eq!(self.scene.owner(), None, "{row}: the owner annotation is left\n{}", self.describe());
         if let Some(record) = &self.scene.record {
-            let left = record.metadata.finalizers.iter().flatten().any(|one| one == FINALIZER);
+            let left = record.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == FINALIZER);
             assert!(!left, "{row}: the finalizer is left\n{}", self.describe());
         }
         let pods = self.scene.world.of(SourceId::ActionPods).len();

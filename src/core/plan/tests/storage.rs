@@ -43,7 +43,8 @@ fn replica_that_fails_elsewhere_keeps_the_instance_manager() {
     sim.scene.world.named(SourceId::LonghornReplicas, "pvc-a-r-worker1")["spec"]["failedAt"] =
         json!(sim.scene.now.to_string());
     sim.advance();
-    let finding = |sim: &Simulation| sim.status().findings.into_iter().find(|one| one.gate == "longhorn-volumes");
+    let finding =
+        |sim: &Simulation| sim.status().findings.into_iter().find(|finding| finding.gate == "longhorn-volumes");
     let first = finding(&sim).expect("a finding");
     assert_eq!(first.reason, "LonghornVolumeDegraded");
     sim.scene.now = later(sim.scene.now, 10);
@@ -70,7 +71,7 @@ fn drain_that_longhorn_holds_shows_the_rebuild() {
     let (mut record, facts) = (sim.scene.record.clone().expect("a record"), sim.scene.facts());
     let step = sim.decide(&record, &facts, &EvictionHistory::default());
     assert!(!evicts(&step));
-    let shown = step.status.findings.iter().any(|one| one.shows_progress() && one.message.contains("42%"));
+    let shown = step.status.findings.iter().any(|finding| finding.shows_progress() && finding.message.contains("42%"));
     assert!(shown, "{:?}", step.status.findings);
     record.status = Some(step.status);
     let required = required_facts(&record, &sim.scene.settings, step.awaits.as_ref());

@@ -56,7 +56,7 @@ fn summary(night: &Night) -> String {
         }
         words.push(format!("{}{} {}", run.node, if run.canary { "*" } else { "" }, run.starts_at.strftime("%H:%M")));
     }
-    words.extend(night.left_out.iter().map(|one| format!("-{} {}", one.node, one.reason)));
+    words.extend(night.left_out.iter().map(|omitted| format!("-{} {}", omitted.node, omitted.reason)));
     words.join(" ")
 }
 

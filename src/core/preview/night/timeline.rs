@@ -90,7 +90,7 @@ pub(super) fn forecast<'a>(input: &Input<'a>, entries: &'a [Entry]) -> Night {
     };
     let left_out = entries.iter().filter(|entry| !started.contains(entry.node.as_str())).map(leave_out).collect();
     let mut windows: Vec<NightWindow> = timeline.rounds.into_values().map(|round| round.window).collect();
-    windows.sort_by(|one, other| (one.starts_at, &one.opening).cmp(&(other.starts_at, &other.opening)));
+    windows.sort_by(|window, other| (window.starts_at, &window.opening).cmp(&(other.starts_at, &other.opening)));
     windows.dedup();
     Night {
         windows,
@@ -251,24 +251,24 @@ impl<'a> Timeline<'a> {
             let now = self.now;
             self.slots.retain(|slot| now < slot.frees);
             let mut is_closed = vec![false; lanes.len()];
-            waiting.retain_mut(|one| {
-                let Some(is_closed) = is_closed.get_mut(one.lane).filter(|closed| !**closed) else { return true };
-                if now < one.not_before {
+            waiting.retain_mut(|request| {
+                let Some(is_closed) = is_closed.get_mut(request.lane).filter(|closed| !**closed) else { return true };
+                if now < request.not_before {
                     return true;
                 }
-                *is_closed = !self.is_turn_of(one, &lanes);
-                if *is_closed || !self.fits(one) {
+                *is_closed = !self.is_turn_of(request, &lanes);
+                if *is_closed || !self.fits(request) {
                     return true;
                 }
-                self.start(one);
-                if let Some((_, _, left)) = lanes.get_mut(one.lane) {
+                self.start(request);
+                if let Some((_, _, left)) = lanes.get_mut(request.lane) {
                     *left -= 1;
                 }
                 false
             });
             let of_slots = self.slots.iter().flat_map(|slot| [slot.ends, slot.frees]);
             let events = of_slots.chain(self.rounds.values().map(|round| round.window.starts_at));
-            let events = events.chain(waiting.iter().map(|one| one.not_before));
+            let events = events.chain(waiting.iter().map(|request| request.not_before));
             let Some(next) = events.filter(|at| now < *at && *at < Timestamp::MAX).min() else { break };
             self.now = next;
         }
@@ -293,15 +293,15 @@ impl<'a> Timeline<'a> {
     }
 
     /// Checks the rules that apply to all nodes of a lane. Each lane has its first place and its number of requests.
-    fn is_turn_of(&self, one: &Waiting<'a>, lanes: &[(Lane<'a>, Place<'a>, usize)]) -> bool {
-        let Some((own, ..)) = lanes.get(one.lane) else { return false };
+    fn is_turn_of(&self, request: &Waiting<'a>, lanes: &[(Lane<'a>, Place<'a>, usize)]) -> bool {
+        let Some((own, ..)) = lanes.get(request.lane) else { return false };
         let is_ahead = |(lane, place, left): &(Lane<'a>, Place<'a>, usize)| {
             lane.is_unattended && *left > 0 && lane.stage.precedes(&own.stage) && self.is_window_open(place)
         };
-        if own.is_unattended && (!self.is_window_open(&one.place) || lanes.iter().any(is_ahead)) {
+        if own.is_unattended && (!self.is_window_open(&request.place) || lanes.iter().any(is_ahead)) {
             return false;
         }
-        let (node, now) = (one.entry.node.as_str(), self.now);
+        let (node, now) = (request.entry.node.as_str(), self.now);
         let nodes =
             |soaking| self.slots.iter().filter(move |slot| slot.is_soaking(now) == soaking).map(|slot| slot.node);
         let window = self.rounds.get(&own.pool).filter(|_| own.is_unattended).map(|round| match round.canary {
@@ -313,28 +313,28 @@ impl<'a> Timeline<'a> {
     }
 
     /// Checks whether the node may be down together with the nodes that are in a run.
-    fn fits(&self, one: &mut Waiting<'a>) -> bool {
-        let node = one.entry.node.as_str();
+    fn fits(&self, request: &mut Waiting<'a>) -> bool {
+        let node = request.entry.node.as_str();
         // The leader hands over only while no run is in flight.
         let is_alone = self.input.leader == Some(node);
         let excludes = |slot: &&Slot<'a>| {
             is_alone
                 || slot.node == node
                 // Another action holds kured's lock for the entire run.
-                || (self.queue.concurrency.is_some() && slot.uses_kured != one.entry.uses_kured)
-                || one.place.separation(&slot.place).is_some()
+                || (self.queue.concurrency.is_some() && slot.uses_kured != request.entry.uses_kured)
+                || request.place.separation(&slot.place).is_some()
                 || self.quorums.shared_volume(node, slot.node).is_some()
         };
         if let Some(ends) = self.running().find(excludes).map(|slot| slot.ends) {
-            one.not_before = ends;
+            request.not_before = ends;
             return false;
         }
         let others: Vec<(&str, &Members)> = self.running().map(|slot| (slot.node, &slot.members)).collect();
         self.quorums.conflict(node, &others).is_none()
     }
 
-    fn start(&mut self, one: &Waiting<'a>) {
-        let Waiting { entry, place, .. } = *one;
+    fn start(&mut self, request: &Waiting<'a>) {
+        let Waiting { entry, place, .. } = *request;
         let node = entry.node.as_str();
         let duration = self.durations.estimate(&self.queue.fleet, node, &entry.scope);
         let ends = after(self.now, duration.seconds.max(1));

@@ -162,11 +162,12 @@ fn events_respect_api_limits() {
         assert!(note.name.len() <= 253, "{}", note.name.len());
     }
     let reasons =
-        EventReason::ALL.iter().map(|reason| reason.as_str()).chain(Reason::ALL.iter().map(|one| one.as_str()));
+        EventReason::ALL.iter().map(|reason| reason.as_str()).chain(Reason::ALL.iter().map(|reason| reason.as_str()));
     for reason in reasons {
         assert!(reason.len() <= 128 && reason.chars().all(char::is_alphanumeric), "{reason}");
     }
-    let twice = EventReason::ALL.iter().find(|one| Reason::ALL.iter().any(|reason| reason.as_str() == one.as_str()));
+    let twice =
+        EventReason::ALL.iter().find(|other| Reason::ALL.iter().any(|reason| reason.as_str() == other.as_str()));
     assert_eq!(twice, None, "Event reasons must not collide with gate reasons");
 }
 

@@ -24,7 +24,7 @@ pub(super) fn find(input: &WindowInput<'_>) -> Vec<Skipped> {
         .filter(|record| uses_window(input, record))
         .map(|record| skip(record, cause(input, record, stopped.as_deref())))
         .collect();
-    found.sort_by_cached_key(|one| (one.reported.asked_at.clone(), one.reported.record.clone()));
+    found.sort_by_cached_key(|skipped| (skipped.reported.asked_at.clone(), skipped.reported.record.clone()));
     found
 }
 

@@ -106,8 +106,8 @@ pub(super) fn notification(
     let new_problem = |(node, regression): (&str, &Regression)| format!("new since the run of {node}: {regression}");
     lines.extend(regressions(results).take(MAX_NOTIFIED / 2).map(new_problem));
     // The line of a run that did not succeed also explains why its node is waiting again.
-    let has_line = |one: &&Skipped| others.iter().any(|run| run.reported.node == one.reported.node);
-    lines.extend(cause_lines(results.skipped.iter().filter(|one| !has_line(one))));
+    let has_line = |skipped: &&Skipped| others.iter().any(|run| run.reported.node == skipped.reported.node);
+    lines.extend(cause_lines(results.skipped.iter().filter(|request| !has_line(request))));
     lines.extend(verified.into_iter().map(run_line));
     if lines.len() > MAX_NOTIFIED {
         let more = lines.split_off(MAX_NOTIFIED).len();
@@ -118,11 +118,13 @@ pub(super) fn notification(
         let age = age.map_or_else(String::new, |age| format!(", oldest request {} ago", duration(age)));
         format!("backlog: {}{age}", count(results.skipped.len(), "node"))
     });
-    let stuck = results.skipped.iter().map(|one| &one.reported).find(|one| one.needs_action);
+    let stuck = results.skipped.iter().map(|request| &request.reported).find(|request| request.needs_action);
     let step = others.iter().find_map(|run| run.record.next_steps().into_iter().next());
-    let of_stuck = stuck.map(|one| NextStep::required("Fix the cause; see", format!("maint explain {}", one.reason)));
-    let unapproved = results.skipped.iter().filter(|one| one.reported.reason == Reason::ApprovalRequired.as_str());
-    let unapproved: Vec<String> = unapproved.map(|one| one.reported.node.clone()).collect();
+    let of_stuck =
+        stuck.map(|request| NextStep::required("Fix the cause; see", format!("maint explain {}", request.reason)));
+    let unapproved =
+        results.skipped.iter().filter(|request| request.reported.reason == Reason::ApprovalRequired.as_str());
+    let unapproved: Vec<String> = unapproved.map(|request| request.reported.node.clone()).collect();
     let approve =
         (!unapproved.is_empty()).then(|| NextStep::optional("For the next window", approve_command(&unapproved)));
     let repair = regressions(results).next().map(|(_, regression)| regression.next_step());
@@ -167,13 +169,13 @@ fn run_line(WindowRun { reported: run, record }: &WindowRun<'_>) -> String {
 /// One line for each cause, with all the nodes that share it.
 fn cause_lines<'a>(skipped: impl Iterator<Item = &'a Skipped>) -> Vec<String> {
     let mut causes: BTreeMap<(bool, &str, &str), Vec<&Skipped>> = BTreeMap::new();
-    for one in skipped {
-        let key = (!one.reported.needs_action, one.reported.reason.as_str(), one.object.as_str());
-        causes.entry(key).or_default().push(one);
+    for request in skipped {
+        let key = (!request.reported.needs_action, request.reported.reason.as_str(), request.object.as_str());
+        causes.entry(key).or_default().push(request);
     }
     let line = |group: Vec<&Skipped>| {
         let first = &group.first()?.reported;
-        let nodes = list(group.iter().map(|one| &one.reported.node).collect::<BTreeSet<_>>(), MAX_NOTIFIED);
+        let nodes = list(group.iter().map(|skipped| &skipped.reported.node).collect::<BTreeSet<_>>(), MAX_NOTIFIED);
         Some(match first.reason.as_str() {
             _ if first.would_have_started => format!("{nodes} passed all gates, but the mode is observe"),
             "" => format!("{nodes} skipped: {}", first.message),

@@ -19,9 +19,9 @@ fn settings(window: &str, blackouts: &[&str]) -> Settings {
 }
 
 fn line(occurrences: &[Occurrence]) -> String {
-    let text = |one: &Occurrence| {
-        let clock = |at: Timestamp| at.to_zoned(one.zone.rules().clone()).strftime("%d %H:%M").to_string();
-        format!("{} {} to {}", one.id(), clock(one.starts_at), clock(one.ends_at))
+    let text = |occurrence: &Occurrence| {
+        let clock = |at: Timestamp| at.to_zoned(occurrence.zone.rules().clone()).strftime("%d %H:%M").to_string();
+        format!("{} {} to {}", occurrence.id(), clock(occurrence.starts_at), clock(occurrence.ends_at))
     };
     occurrences.iter().map(text).collect::<Vec<_>>().join(", ")
 }
@@ -56,7 +56,7 @@ fn next_occurrences() {
         let (schedule, now) = (settings.schedule(), at(&format!("{day}T00:00:00Z")));
         let found = schedule.next(now, 2);
         assert_eq!(line(&found), *expected, "{name}");
-        assert!(found.iter().all(|one| schedule.zone_of(&one.id()) == Some(&one.zone)), "{name}");
+        assert!(found.iter().all(|occurrence| schedule.zone_of(&occurrence.id()) == Some(&occurrence.zone)), "{name}");
     }
 }
 
@@ -76,7 +76,7 @@ fn a_yearly_window_has_a_last_and_a_next_occurrence() {
     let settings = settings("cron = '0 2 1 1 *', duration = '1h'", &[]);
     for now in ["2026-01-02T00:00:00Z", "2026-12-31T00:00:00Z"] {
         let WindowState::Closed(closed) = settings.schedule().state(at(now)) else { panic!("open") };
-        let ids = [closed.last, closed.next].map(|one| one.expect("an occurrence").id());
+        let ids = [closed.last, closed.next].map(|occurrence| occurrence.expect("an occurrence").id());
         assert_eq!(ids, ["w-2026-01-01", "w-2027-01-01"]);
     }
 }

@@ -232,7 +232,7 @@ proptest! {
             let (is_open, predicted) = match schedule.state(now) {
                 WindowState::Open(found) => {
                     let id = found.opening.id();
-                    prop_assert!(ended.iter().any(|one| one.id() == id && one.contains(now)), "{} {}", id, text);
+                    prop_assert!(ended.iter().any(|occurrence| occurrence.id() == id && occurrence.contains(now)), "{} {}", id, text);
                     (true, Some(found.ends_at))
                 }
                 WindowState::Closed(closed) => (false, closed.next.map(|next| next.starts_at)),

@@ -172,7 +172,11 @@ async fn run_steps(steps: &[(u64, &[(&str, &str)])], watch: Option<Script>, seco
 
 fn recorded_responses(evictions: &Evictions) -> Vec<String> {
     let answers = evictions.answers();
-    answers.last().into_iter().map(|one| format!("{} {}", one.eviction.name, one.response.category())).collect()
+    answers
+        .last()
+        .into_iter()
+        .map(|response| format!("{} {}", response.eviction.name, response.response.category()))
+        .collect()
 }
 
 #[tokio::test(start_paused = true)]
@@ -255,7 +259,7 @@ async fn watch_is_checked_first_and_replaces_a_lost_response() {
         let (api, evictions, _) = run_steps(&[(1, step)], watch, 9).await;
         assert_eq!(api.sent(), sent, "{row}");
         assert_eq!(recorded_responses(&evictions), answers, "{row}");
-        let presence = api.sent.lock().expect("not poisoned").iter().find(|one| one.0 == "ok-2").map(|one| one.2);
+        let presence = api.sent.lock().expect("not poisoned").iter().find(|call| call.0 == "ok-2").map(|call| call.2);
         assert_eq!(presence, Some(if shows_ok_2 { PodPresence::Present } else { PodPresence::Unknown }), "{row}");
     }
 }

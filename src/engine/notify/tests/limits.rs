@@ -116,7 +116,8 @@ async fn the_bot_edits_the_message_of_a_run_unless_it_must_ring() {
         let notification = Notification { outbox: vec![started, entry.clone()], entry, ..held("", "") };
         let attempt = Configured::new("slack_bot", &server.url(), &[]).post(&notification).await;
         assert_eq!(attempt, Attempt::Delivered(Some("C1/1.1".to_owned())));
-        let paths: Vec<String> = server.received().iter().map(|one| one.uri.path().replace("/T41nt/", "")).collect();
+        let paths: Vec<String> =
+            server.received().iter().map(|request| request.uri.path().replace("/T41nt/", "")).collect();
         assert_eq!(paths, expected, "{stored} {severity}");
     }
 }

@@ -109,7 +109,7 @@ async fn discovery_only_confirms_that_a_kind_is_absent() {
         let responses = || [fail(ReadError::Absent), page(&[], None)];
         let script =
             Script::default().with("volumes longhorn-system", responses()).with("engines longhorn-system", responses());
-        *script.groups.lock().expect("lock") = groups.map(|all| all.iter().map(|one| (*one).to_owned()).collect());
+        *script.groups.lock().expect("lock") = groups.map(|all| all.iter().map(|group| (*group).to_owned()).collect());
         let (fixture, sources) =
             (Fixture::new(script), wanted(&[SourceId::LonghornVolumes, SourceId::LonghornEngines]));
         fixture.step(&sources, recent()).await;

@@ -80,19 +80,28 @@ impl QueryPort for Arc<Fake> {
         self.clock.sleep(world.delay).await;
         self.concurrent.fetch_sub(1, Ordering::SeqCst);
         let at = self.clock.now();
-        let nodes: Vec<Value> = [world.node].into_iter().filter(|one| one["metadata"]["name"] == node).collect();
+        let nodes: Vec<Value> = [world.node].into_iter().filter(|object| object["metadata"]["name"] == node).collect();
         let facts = Facts {
             nodes: known(&nodes, at),
             daemon_sets: known(&[world.daemon_set], at),
             config_maps: known(&[], at),
             ..Facts::default()
         };
-        let records = world.records.iter().map(|one| serde_json::from_value(one.clone()).expect("a record")).collect();
+        let records = world
+            .records
+            .iter()
+            .map(|maintenance| serde_json::from_value(maintenance.clone()).expect("a record"))
+            .collect();
         QuerySnapshot { facts, records: Ok(records) }
     }
 
     async fn records(&self, _: &str) -> NodeRecords {
-        Ok(self.world().records.iter().map(|one| serde_json::from_value(one.clone()).expect("a record")).collect())
+        Ok(self
+            .world()
+            .records
+            .iter()
+            .map(|maintenance| serde_json::from_value(maintenance.clone()).expect("a record"))
+            .collect())
     }
 
     async fn pods(&self, _: &str) -> Listed<Pod> {

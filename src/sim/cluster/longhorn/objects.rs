@@ -28,8 +28,8 @@ pub(in crate::cluster) fn reconcile(state: &mut State, store: &Store, now: Times
     longhorn.advance(&nodes, &claims.collect(), now);
     let mut writes = vec![Write::Later(state.settings.operator_period, ClusterEvent::Longhorn)];
     // An evicted instance manager returns only after the uncordon.
-    let lacking = longhorn.members.iter().filter(|(node, one)| {
-        one.manager == Manager::Error && one.is_ready() && !one.cordoned && manager_of(store, node).is_none()
+    let lacking = longhorn.members.iter().filter(|(node, member)| {
+        member.manager == Manager::Error && member.is_ready() && !member.cordoned && manager_of(store, node).is_none()
     });
     writes.extend(lacking.map(|(node, _)| Write::Create(manager_pod(node))));
     if state.longhorn_published.as_ref() == Some(longhorn) {
@@ -52,12 +52,12 @@ pub(in crate::cluster) fn reconcile(state: &mut State, store: &Store, now: Times
             continue;
         }
         writes.extend(of_volume(name, volume, now).into_iter().map(Write::Apply));
-        let gone = before.into_iter().flat_map(|one| one.replicas.by_node.keys());
+        let gone = before.into_iter().flat_map(|volume| volume.replicas.by_node.keys());
         let key = |node| ObjectKey::new("longhorn.io", "replicas", LONGHORN_NAMESPACE, &format!("{name}-r-{node}"));
         writes.extend(gone.filter(|node| !volume.replicas.is_on(node)).map(|node| Write::Remove(key(node))));
         writes.extend(attachments(name, volume));
         // `auto-delete-pod-when-volume-detached-unexpectedly`
-        if before.is_some_and(|one| matches!(one.attachment, Attachment::Crashed(_))) {
+        if before.is_some_and(|volume| matches!(volume.attachment, Attachment::Crashed(_))) {
             let users = store.all("", "pods").filter(|pod| claim_of(pod) == Some(name.as_str()));
             writes.extend(users.map(|pod| Write::Delete(ObjectKey::pod(object::namespace(pod), object::name(pod)))));
         }

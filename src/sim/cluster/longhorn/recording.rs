@@ -59,22 +59,22 @@ fn recording() -> Vec<Line> {
 }
 
 /// The fields that a recording has.
-fn state_of(kind: &str, one: &Value) -> Value {
-    let (spec, status) = (&one["spec"], &one["status"]);
+fn state_of(kind: &str, object: &Value) -> Value {
+    let (spec, status) = (&object["spec"], &object["status"]);
     let is_set = |time: &Value| time != "";
     let is_ready = |disk: &Value| object::is_true(&json!({"status": disk}), "Ready");
     match kind {
         "Volume" => {
             json!({"state": status["state"], "robustness": status["robustness"], "node": status["currentNodeID"],
-            "degradedAt": is_set(&status["lastDegradedAt"]), "scheduled": object::is_true(one, "Scheduled")})
+            "degradedAt": is_set(&status["lastDegradedAt"]), "scheduled": object::is_true(object, "Scheduled")})
         }
         "Engine" => json!({"volume": spec["volumeName"], "node": spec["nodeID"], "state": status["currentState"],
             "modes": status["replicaModeMap"]}),
         "Replica" => json!({"volume": spec["volumeName"], "node": spec["nodeID"], "state": status["currentState"],
             "healthyAt": is_set(&spec["healthyAt"]), "failedAt": is_set(&spec["failedAt"])}),
         "InstanceManager" => json!({"node": spec["nodeID"], "state": status["currentState"]}),
-        "LonghornNode" => json!({"ready": object::is_true(one, "Ready"),
-            "schedulable": object::is_true(one, "Schedulable"), "disksReady": is_ready(&status["diskStatus"]["default"])}),
+        "LonghornNode" => json!({"ready": object::is_true(object, "Ready"),
+            "schedulable": object::is_true(object, "Schedulable"), "disksReady": is_ready(&status["diskStatus"]["default"])}),
         _ => json!({"exists": true}),
     }
 }
@@ -90,7 +90,9 @@ fn record(sequences: &mut Sequences, store: &Store, at: f64) {
         ("PodDisruptionBudget", "policy", "poddisruptionbudgets"),
     ] {
         states.extend(
-            store.all(group, resource).map(|one| (format!("{kind} {}", object::name(one)), state_of(kind, one))),
+            store
+                .all(group, resource)
+                .map(|object| (format!("{kind} {}", object::name(object)), state_of(kind, object))),
         );
     }
     for (name, state) in states {

@@ -93,7 +93,7 @@ impl Replicas {
     /// its eviction is requested, and a failed one only when it is stale.
     pub fn clean_up(&mut self, input: Input<'_>) {
         if !self.have_all_failed() {
-            self.by_node.retain(|_, one| !matches!(*one, Replica::Failed(at, _) if input.now >= at + STALE));
+            self.by_node.retain(|_, replica| !matches!(*replica, Replica::Failed(at, _) if input.now >= at + STALE));
         }
         if self.healthy().count() > self.desired
             && let Some((node, _)) = self.evicting.pop_first()
@@ -105,7 +105,8 @@ impl Replicas {
             DrainPolicy::BlockForEvictionIfLast => !self.has_protected(input.members),
             _ => false,
         };
-        let leaving = self.by_node.keys().filter(|node| evicts && input.is(node, |one| one.cordoned && one.is_ready()));
+        let leaving =
+            self.by_node.keys().filter(|node| evicts && input.is(node, |member| member.cordoned && member.is_ready()));
         self.evicting = leaving.map(|node| (node.clone(), *self.evicting.get(node).unwrap_or(&input.now))).collect();
     }
 
@@ -129,11 +130,14 @@ impl Replicas {
         self.unschedulable = false;
         let Input { settings, now, .. } = input;
         let stays = |node: &str| !self.evicting.contains_key(node);
-        let is_busy = self.by_node.values().any(|one| matches!(one, Replica::Starting(_) | Replica::Rebuilding(_)));
+        let is_busy =
+            self.by_node.values().any(|replica| matches!(replica, Replica::Starting(_) | Replica::Rebuilding(_)));
         if is_busy || !settings.rebuilds || self.healthy().filter(|node| stays(node)).count() >= self.desired {
             return;
         }
-        let reusable = || self.by_node.iter().filter(|(node, one)| one.has_failed() && stays(node)).map(|one| one.0);
+        let reusable = || {
+            self.by_node.iter().filter(|(node, replica)| replica.has_failed() && stays(node)).map(|replica| replica.0)
+        };
         let wait = if reusable().next().is_some() { settings.replenishment } else { REPLACE_DELAY };
         let waits = degraded_at.is_some_and(|at| now <= at + wait);
         let free = input.members.keys().filter(|node| !waits && !self.is_on(node));

@@ -92,7 +92,7 @@ impl Volume {
 
     /// Fails the replicas on all other nodes, if this node has a healthy one.
     pub fn fail_all_but(&mut self, node: &str, now: Timestamp) {
-        if self.replicas.healthy().any(|one| one == node) {
+        if self.replicas.healthy().any(|host| host == node) {
             self.fail(|other| other != node, now);
         }
     }

@@ -241,7 +241,7 @@ impl Drain {
 /// Formats errors like a Kubernetes aggregate error.
 fn aggregate(errors: &[String]) -> String {
     match errors {
-        [one] => one.clone(),
+        [error] => error.clone(),
         many => format!("[{}]", many.join(", ")),
     }
 }

@@ -121,8 +121,9 @@ impl Condition<'_> {
 
     /// Creates objects, and removes them when `wait` has finished.
     async fn with_objects(&self, objects: Vec<Value>, wait: impl Future<Output = ()>) {
-        let keys: Vec<ObjectKey> =
-            self.sim.with(|_, inner, now| objects.into_iter().filter_map(|one| inner.store.seed(one, now)).collect());
+        let keys: Vec<ObjectKey> = self
+            .sim
+            .with(|_, inner, now| objects.into_iter().filter_map(|object| inner.store.seed(object, now)).collect());
         wait.await;
         self.sim.with(|_, inner, _| {
             for key in &keys {

@@ -196,10 +196,10 @@ impl WorkloadFault {
 
 /// Removes each transient fault that has an endless counterpart on the same pods.
 pub fn distinct(mut drawn: Vec<WorkloadFault>) -> Vec<WorkloadFault> {
-    let endless: Vec<WorkloadFault> = drawn.iter().copied().filter(|one| one.is_endless()).collect();
+    let endless: Vec<WorkloadFault> = drawn.iter().copied().filter(|fault| fault.is_endless()).collect();
     let same =
-        |one: &WorkloadFault, other: &WorkloadFault| std::mem::discriminant(one) == std::mem::discriminant(other);
-    drawn.retain(|one| one.is_endless() || !endless.iter().any(|other| same(one, other)));
+        |fault: &WorkloadFault, other: &WorkloadFault| std::mem::discriminant(fault) == std::mem::discriminant(other);
+    drawn.retain(|fault| fault.is_endless() || !endless.iter().any(|other| same(fault, other)));
     drawn
 }
 
@@ -212,7 +212,7 @@ pub(crate) fn count_hits(
     let mut found = others.clone();
     let arrived = |step: &&Step| step.subresource == "eviction" && step.client.starts_with("maint") && step.code != 0;
     // `EndingNamespace` is counted when the namespace starts terminating.
-    for fault in workload_faults.iter().filter(|one| **one != WorkloadFault::EndingNamespace) {
+    for fault in workload_faults.iter().filter(|fault| **fault != WorkloadFault::EndingNamespace) {
         let concerns = |step: &&Step| fault.pods().is_none_or(|pods| step.name.starts_with(pods));
         let count = history.steps.iter().filter(arrived).filter(concerns).count();
         if count > 0 {

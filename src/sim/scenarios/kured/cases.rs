@@ -233,8 +233,9 @@ async fn drain_fails(sim: &KuredSimulation) {
 /// The notification receiver is down until all nodes are verified.
 async fn receiver_down(sim: &KuredSimulation) {
     sim.base.mail.set_down(true);
-    let verified =
-        |sim: &KuredSimulation, node: &&str| sim.record(node).is_some_and(|one| one.phase() == Phase::Succeeded);
+    let verified = |sim: &KuredSimulation, node: &&str| {
+        sim.record(node).is_some_and(|maintenance| maintenance.phase() == Phase::Succeeded)
+    };
     sim.until(|sim| NODES.iter().all(|node| verified(sim, node))).await;
     sim.base.mail.set_down(false);
 }

@@ -95,8 +95,12 @@ impl KuredResult {
             let timeline = &record.status.as_ref()?.timeline;
             timeline.iter().find(|entry| entry.phase.as_str() == "Cordoning").map(|entry| entry.at.to_string())
         };
-        let mut found: Vec<(String, &str)> =
-            self.end.records.iter().filter_map(|one| Some((cordoned_at(one)?, one.spec.node_name.as_str()))).collect();
+        let mut found: Vec<(String, &str)> = self
+            .end
+            .records
+            .iter()
+            .filter_map(|maintenance| Some((cordoned_at(maintenance)?, maintenance.spec.node_name.as_str())))
+            .collect();
         found.sort();
         found.into_iter().map(|(_, node)| node).collect()
     }
@@ -106,11 +110,11 @@ impl KuredResult {
         let mut lines: Vec<String> = Vec::new();
         for step in &self.history.steps {
             let records = step.changes.iter().filter(|change| change.key.resource.resource == "maintenances");
-            for record in records.filter_map(|change| change.after.as_ref()).filter(|one| in_flight(one)) {
+            for record in records.filter_map(|change| change.after.as_ref()).filter(|run| in_flight(run)) {
                 let findings = record.pointer("/status/findings").and_then(Value::as_array);
-                for one in findings.into_iter().flatten().filter(|one| object::text(one, "/status") != "warn") {
-                    let (name, gate) = (object::name(record), object::text(one, "/gate"));
-                    let (reason, message) = (object::text(one, "/reason"), object::text(one, "/message"));
+                for finding in findings.into_iter().flatten().filter(|other| object::text(other, "/status") != "warn") {
+                    let (name, gate) = (object::name(record), object::text(finding, "/gate"));
+                    let (reason, message) = (object::text(finding, "/reason"), object::text(finding, "/message"));
                     lines.push(format!("{} {name} blocked: {gate} {reason}: {message}", step.at));
                 }
             }

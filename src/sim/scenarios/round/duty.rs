@@ -92,10 +92,10 @@ impl<'a> OnCall<'a> {
     async fn spread_dns(&self) {
         let pods: Vec<_> = self.sim.cluster.lock().store.all("", "pods").cloned().collect();
         let dns = pods.iter().filter(|pod| label(pod, "k8s-app") == Some("kube-dns") && object::is_true(pod, "Ready"));
-        if let [one, other] = dns.collect::<Vec<_>>()[..]
-            && node_of(one) == node_of(other)
+        if let [first, other] = dns.collect::<Vec<_>>()[..]
+            && node_of(first) == node_of(other)
         {
-            self.person.delete(&format!("/api/v1/namespaces/kube-system/pods/{}", object::name(one))).await;
+            self.person.delete(&format!("/api/v1/namespaces/kube-system/pods/{}", object::name(first))).await;
         }
     }
 
@@ -143,5 +143,5 @@ impl<'a> OnCall<'a> {
 /// Whether a Maintenance has a blocking finding with this field value.
 fn is_blocked(record: &Value, field: &str, value: &str) -> bool {
     let mut findings = record.at("/status/findings").and_then(Value::as_array).into_iter().flatten();
-    findings.any(|one| object::text(one, field) == value && object::text(one, "/status") == "block")
+    findings.any(|finding| object::text(finding, field) == value && object::text(finding, "/status") == "block")
 }

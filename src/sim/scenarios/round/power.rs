@@ -53,7 +53,9 @@ async fn wait_until_verified(sim: &Simulation) {
 /// Waits for the verdict of the second report. The first is the initial post-check.
 async fn verdict(sim: &Simulation) -> (Verdict, Vec<FindingRecord>) {
     loop {
-        if let Some((verdict, report)) = reports(sim).get(1).and_then(|one| Some((verdict_of(one)?, one.clone()))) {
+        if let Some((verdict, report)) =
+            reports(sim).get(1).and_then(|report| Some((verdict_of(report)?, report.clone())))
+        {
             return (verdict, report.status.and_then(|status| status.check).expect("a check").findings);
         }
         sleep(POLL_INTERVAL).await;

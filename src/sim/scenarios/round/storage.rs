@@ -78,7 +78,8 @@ fn no_run_starts_while_a_volume_cannot_attach() {
         let all = round.history.steps.iter().flat_map(|step| changes(step, group, resource));
         all.filter(|change| change.key.name.starts_with(VOLUME) && test(change.after.as_deref())).count()
     };
-    let gaps = count("longhorn.io", "volumes", |after| after.is_some_and(|one| one["status"]["state"] == "detached"));
+    let gaps =
+        count("longhorn.io", "volumes", |after| after.is_some_and(|volume| volume["status"]["state"] == "detached"));
     let deletions = count("", "pods", |after| after.is_none());
     assert!(gaps >= 20 && deletions >= 20, "{gaps} gaps, {deletions} deletions");
 }

@@ -25,10 +25,11 @@ fn run_starts_only_after_a_condition_has_ended() {
         (FaultKind::ScaleDown, "TooManyUnavailable"),
     ] {
         let result = drain(&Plan { seed: EARLY, conditions: vec![kind], ..Plan::default() });
-        let states = result.history.steps.iter().flat_map(|step| &step.changes).filter_map(|one| one.after.as_ref());
-        let pending = states.filter(|one| object::text(one, "/status/phase") == "Pending");
-        let mut findings = pending.filter_map(|one| one.at("/status/findings")?.as_array()).flatten();
-        let was_blocked = findings.any(|one| one["reason"] == reason && one["status"] == "block");
+        let states =
+            result.history.steps.iter().flat_map(|step| &step.changes).filter_map(|change| change.after.as_ref());
+        let pending = states.filter(|state| object::text(state, "/status/phase") == "Pending");
+        let mut findings = pending.filter_map(|run| run.at("/status/findings")?.as_array()).flatten();
+        let was_blocked = findings.any(|finding| finding["reason"] == reason && finding["status"] == "block");
         assert!(was_blocked && result.end.phase == "Succeeded", "{}\n{}", kind.name(), details(&result));
     }
 }
@@ -51,10 +52,14 @@ fn instance_manager_stays_while_it_has_the_last_replica() {
     let plan = Plan { seed: EARLY, conditions: vec![FaultKind::DegradesInDrain], ..Plan::default() };
     let round = sample::block_on(round::simulate(Transport::Typed, &shape, &plan));
     assert_eq!((&round.violations, &round.end.left), (&Vec::new(), &Vec::new()), "{}", round.details());
-    let states = round.history.steps.iter().flat_map(|step| &step.changes).filter_map(|one| one.after.as_ref());
-    let draining = states.filter(|one| object::text(one, "/status/phase") == "Draining");
-    let mut findings = draining.filter_map(|one| one.at("/status/findings")?.as_array()).flatten();
-    assert!(findings.any(|one| one["gate"] == "longhorn-volumes" && one["status"] == "block"), "{}", round.details());
+    let states = round.history.steps.iter().flat_map(|step| &step.changes).filter_map(|change| change.after.as_ref());
+    let draining = states.filter(|state| object::text(state, "/status/phase") == "Draining");
+    let mut findings = draining.filter_map(|run| run.at("/status/findings")?.as_array()).flatten();
+    assert!(
+        findings.any(|finding| finding["gate"] == "longhorn-volumes" && finding["status"] == "block"),
+        "{}",
+        round.details()
+    );
 }
 
 /// kured leaves its annotation on a node whose sentinel was removed.

@@ -125,9 +125,11 @@ fn another_node_can_be_drained_after_a_failed_drain() {
 /// Sets `maxUnavailable` in the budgets of all applications.
 fn set_budgets(sim: &Simulation, limit: i64) {
     sim.with(|_, inner, _| {
-        let budgets =
-            inner.store.all("policy", "poddisruptionbudgets").filter(|one| one["metadata"]["namespace"] == "default");
-        let names: Vec<String> = budgets.map(|one| object::name(one).to_owned()).collect();
+        let budgets = inner
+            .store
+            .all("policy", "poddisruptionbudgets")
+            .filter(|budget| budget["metadata"]["namespace"] == "default");
+        let names: Vec<String> = budgets.map(|budget| object::name(budget).to_owned()).collect();
         for name in names {
             let key = ObjectKey::new("policy", "poddisruptionbudgets", "default", &name);
             inner.store.edit(&key, |budget| budget["spec"]["maxUnavailable"] = limit.into());
@@ -182,8 +184,8 @@ fn drains_two_workers_concurrently() {
     };
     for seed in 1..=5 {
         let result = run_scenario(&scenario, &Plan { seed, ..Plan::default() });
-        let (one, other) = (drain_interval(&result, RECORD), drain_interval(&result, OTHER));
-        assert!(one.0 < other.1 && other.0 < one.1, "seed {seed}: {one:?} {other:?}\n{}", details(&result));
+        let (first, other) = (drain_interval(&result, RECORD), drain_interval(&result, OTHER));
+        assert!(first.0 < other.1 && other.0 < first.1, "seed {seed}: {first:?} {other:?}\n{}", details(&result));
         assert_eq!((result.violations.clone(), eviction_hot_loops(&result)), (Vec::new(), Vec::new()), "seed {seed}");
         assert!(result.end.evicted.len() >= 4, "seed {seed}: {:?}", result.end.evicted);
     }

@@ -84,7 +84,7 @@ impl Site {
         let namespace = |name: &str| json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
         let dns = json!({"k8s-app": "kube-dns"});
         let mut objects = vec![namespace("maint"), namespace(ACTION_NAMESPACE)];
-        objects.extend(defaults::controllers(now).into_iter().filter(|one| one["kind"] == "Lease"));
+        objects.extend(defaults::controllers(now).into_iter().filter(|controller| controller["kind"] == "Lease"));
         objects.extend(fixture::application("kube-system", "coredns", &dns, 2).into_iter().take(1));
         objects.push(json!({"apiVersion": "v1", "kind": "Service",
             "metadata": {"name": "kube-dns", "namespace": "kube-system", "labels": dns},
@@ -209,8 +209,11 @@ fn status(sim: &Simulation) -> MaintenanceStatus {
 
 /// The reasons for which gates block, other than the window.
 fn blockers(status: &MaintenanceStatus) -> Vec<&str> {
-    let blocking = status.findings.iter().filter(|one| one.status.as_str() == "block" && one.gate.as_str() != "window");
-    blocking.map(|one| one.reason.as_str()).collect()
+    let blocking = status
+        .findings
+        .iter()
+        .filter(|finding| finding.status.as_str() == "block" && finding.gate.as_str() != "window");
+    blocking.map(|finding| finding.reason.as_str()).collect()
 }
 
 fn has_ended_or_is_blocked(status: &MaintenanceStatus) -> bool {

@@ -159,14 +159,14 @@ fn roll(size: usize, runs: usize, limit: u32) -> SimulationResult<Counts> {
 
 #[test]
 fn parallel_runs_share_their_cluster_wide_reads() {
-    let (one, all) = (roll(WORKERS, 1, 20), roll(WORKERS, WORKERS, 20));
+    let (single, all) = (roll(WORKERS, 1, 20), roll(WORKERS, WORKERS, 20));
     assert!(entered(&all.history, "Cordoning").last() < entered(&all.history, "Verifying").first(), "not parallel");
-    println!("{:#?}\n{:#?}", one.end, all.end);
-    let [alone, together] = [&one, &all].map(|result| u32::try_from(result.end.cluster_wide()).expect("few"));
+    println!("{:#?}\n{:#?}", single.end, all.end);
+    let [alone, together] = [&single, &all].map(|result| u32::try_from(result.end.cluster_wide()).expect("few"));
     println!("figure parallel.sim.1.cluster_wide_reads {alone} requests");
     println!("figure parallel.sim.20.cluster_wide_reads {together} requests");
     println!("figure parallel.sim.20.ratio_one {:.2} x", f64::from(together) / f64::from(alone));
-    println!("figure parallel.sim.20.seconds {} s (one run: {})", all.seconds, one.seconds);
+    println!("figure parallel.sim.20.seconds {} s (one run: {})", all.seconds, single.seconds);
     assert!(together <= 2 * alone);
 }
 

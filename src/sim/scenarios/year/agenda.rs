@@ -35,7 +35,7 @@ impl Agenda {
         for day in period.each_day() {
             for window in site.windows() {
                 visits.extend(window.candidate(day).map(|span| around(span.start)));
-                visits.extend(window.occurrence(day).map(|one| around(one.ends - MINUTE / 2)));
+                visits.extend(window.occurrence(day).map(|occurrence| around(occurrence.ends - MINUTE / 2)));
             }
             if random.chance(RANDOM_VISIT) {
                 visits.push(around(local(day, 0, 0) + Duration::from_secs(random.below(86_400))));

@@ -121,8 +121,9 @@ mod tests {
             (PATCH_DAY, date(YEAR, 12, 14), Some("12-13 23:30 to 01:30")),
         ];
         for (window, day, expected) in rows {
-            let format =
-                |one: Occurrence| format!("{} to {}", one.starts.strftime("%m-%d %H:%M"), one.ends.strftime("%H:%M"));
+            let format = |occurrence: Occurrence| {
+                format!("{} to {}", occurrence.starts.strftime("%m-%d %H:%M"), occurrence.ends.strftime("%H:%M"))
+            };
             assert_eq!(window.occurrence(day).map(format).as_deref(), expected, "{} on {day}", window.keys);
         }
     }

@@ -83,7 +83,7 @@ impl Year {
         let started = || history.steps.iter().flat_map(views::started);
         for (name, boot) in &mut self.boots {
             let windows = self.rules.occurrences_of(&history.initial, name);
-            for window in windows.filter(|one| (since..now).contains(&one.ends)) {
+            for window in windows.filter(|window| (since..now).contains(&window.ends)) {
                 if !may_start || self.story.failing == Some(*name) || boot.requested.is_none_or(|at| at > window.starts)
                 {
                     continue;
@@ -103,7 +103,7 @@ impl Year {
     /// Checks that maint's objects stay few and small, and that it does not write to a run again that was done.
     pub(super) fn check_growth(&mut self, history: &History, objects: &Objects) {
         let was_done = |name: &str| {
-            history.initial.get(&ObjectKey::new("maint.dev", "maintenances", "", name)).is_some_and(|one| is_done(one))
+            history.initial.get(&ObjectKey::new("maint.dev", "maintenances", "", name)).is_some_and(|run| is_done(run))
         };
         let mut writes = history.steps.iter().filter(|step| step.resource == "maintenances" && step.verb != "delete");
         if let Some(step) = writes.find(|step| !step.changes.is_empty() && was_done(&step.name)) {

@@ -99,7 +99,8 @@ impl Site {
 
     /// Parses the settings, as the service would.
     pub(super) fn settings(self) -> Result<Settings, String> {
-        let window = |one: Window| format!(r#"{{ name = "{}", {}, zone = "Europe/Berlin" }}"#, one.name, one.keys);
+        let window =
+            |window: Window| format!(r#"{{ name = "{}", {}, zone = "Europe/Berlin" }}"#, window.name, window.keys);
         let text = [
             format!("windows = [{}]", self.windows().map(window).join(", ")).as_str(),
             format!(r#"requests = {{ max_uptime = "{MAX_UPTIME_DAYS}d" }}"#).as_str(),

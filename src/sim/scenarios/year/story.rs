@@ -137,7 +137,7 @@ impl Year {
         let approves = sim.current_settings().mode == Mode::Approve && !self.story.is_away;
         for record in round::records(&sim) {
             let (name, time) = (object::name(&record), |pointer| object::time(&record, pointer));
-            let has_lapsed = |at| self.rules.occurrences.iter().any(|one| (at..now).contains(&one.ends));
+            let has_lapsed = |at| self.rules.occurrences.iter().any(|occurrence| (at..now).contains(&occurrence.ends));
             match phase(&record) {
                 "Pending" if approves && time("/spec/approved/at").is_none_or(has_lapsed) => {
                     person().send_to(name, Field::Approved, false).await;

@@ -102,7 +102,7 @@ pub async fn api_server_stops(cluster: Arc<Cluster>) -> Result<()> {
     cluster.start_apiserver(2)?;
     partners.wait_end(&name, "Succeeded", "Proven").await?;
     let (log, output) = (partners.log()?, partners.service.responses());
-    let (locks, last) = (acquired(&log, NODE), output.iter().rfind(|one| one.node == NODE && one.is_go()));
+    let (locks, last) = (acquired(&log, NODE), output.iter().rfind(|query| query.node == NODE && query.is_go()));
     let last = last.context("no go")?;
     ensure!(locks.len() == 1 && last.at < stopped && stopped < locks[0].time, "{last:?} {stopped} {locks:?}");
     partners.ensure_once(NODE)?;

@@ -60,7 +60,7 @@ pub async fn foreign_after_cordon(cluster: Arc<Cluster>) -> Result<()> {
         })
         .await?;
     }
-    let goes = partners.service.responses().iter().filter(|one| one.node == NODE && one.is_go()).count();
+    let goes = partners.service.responses().iter().filter(|response| response.node == NODE && response.is_go()).count();
     ensure!(goes == 0 && acquired(&partners.log()?, NODE).is_empty(), "kured received a go {goes} times");
     partners.write_lock(None).await?;
     partners.wait_end(&name, "Succeeded", "Proven").await?;
@@ -134,8 +134,8 @@ async fn deliver_stale_go(partners: &Partners) -> Result<()> {
 /// kured would allow two nodes, but maint allows one, and the other waits for the next window. A single-holder lock
 /// value under `--concurrency 2` blocks all nodes.
 pub async fn two_slots(cluster: Arc<Cluster>) -> Result<()> {
-    let one = AUTO.replace("max_nodes_per_window = 100", "max_nodes_per_window = 1");
-    let maint = Maint::install_with(&cluster, &SHORT, &one).await?;
+    let config = AUTO.replace("max_nodes_per_window = 100", "max_nodes_per_window = 1");
+    let maint = Maint::install_with(&cluster, &SHORT, &config).await?;
     let mut partners = Partners::install(&cluster, maint, &[("--concurrency=1", "--concurrency=2")]).await?;
     partners.write_lock(Some(&lock_of("worker1"))).await?;
     for node in [NODES[1], NODES[2]] {

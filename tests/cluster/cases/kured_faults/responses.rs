@@ -48,7 +48,7 @@ pub async fn slow(cluster: Arc<Cluster>) -> Result<()> {
     let locks = acquired(&log, NODE);
     partners.ensure_once(NODE)?;
     let responses = partners.service.responses();
-    let go = responses.iter().rfind(|one| one.node == NODE && one.is_go()).context("no go")?;
+    let go = responses.iter().rfind(|response| response.node == NODE && response.is_go()).context("no go")?;
     let late = locks[0].time.parse::<Timestamp>()?.duration_since(go.at.parse::<Timestamp>()?);
     ensure!(late.as_millis() >= 2_000, "the lock was taken {late:?} after the go");
     partners.ensure_safe(&[NODE]).await

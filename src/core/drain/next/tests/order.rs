@@ -47,7 +47,7 @@ fn storage_waits_for_a_client_that_a_budget_holds() {
         let pods = vec![labelled("osd", json!({"app": "rook-ceph-osd"})), held];
         let found =
             decide(&cluster(pods, vec![budget_document("web", status(0, 2, 2, 3))]), &EvictionHistory::default(), 0);
-        found.send.into_iter().map(|one| one.name).collect::<Vec<_>>()
+        found.send.into_iter().map(|eviction| eviction.name).collect::<Vec<_>>()
     };
     assert!(evicted(web("client")).is_empty());
     assert_eq!(evicted(labelled("mon", json!({"rook_cluster": "ceph"}))), ["osd"], "a pod of the storage system");

@@ -44,9 +44,9 @@ struct Model<'a> {
 fn model<'a>(gate: &GateSpec, inputs: &[GateInput<'a>], plain: &BTreeSet<&str>) -> Option<Model<'a>> {
     // Sample from the end, because messages and evidence name the first nodes of a list.
     let mut samples = inputs.iter().rev().filter(|input| plain.contains(input.target));
-    let (one, other) = (samples.next()?, samples.next()?);
-    let (finding, second_sample) = ((gate.check)(one), (gate.check)(other));
-    let node = (finding != second_sample).then_some(one.target);
+    let (first, other) = (samples.next()?, samples.next()?);
+    let (finding, second_sample) = ((gate.check)(first), (gate.check)(other));
+    let node = (finding != second_sample).then_some(first.target);
     node.is_none_or(|node| retarget(&finding, node, other.target) == second_sample).then_some(Model { finding, node })
 }
 
@@ -59,7 +59,8 @@ pub(crate) fn nodes_that<'a>(input: &GateInput<'a>, matches: impl Fn(&Node) -> b
 fn retarget(finding: &Finding, from: &str, to: &str) -> Finding {
     let mut finding = finding.clone();
     let evidence = finding.evidence.iter_mut();
-    let texts = evidence.flat_map(|one| [&mut one.object, &mut one.field, &mut one.value, &mut one.wanted]);
+    let texts = evidence
+        .flat_map(|evidence| [&mut evidence.object, &mut evidence.field, &mut evidence.value, &mut evidence.wanted]);
     for text in texts.chain([&mut finding.message]) {
         *text = replace_node_name(text, from, to);
     }

@@ -66,8 +66,9 @@ impl DnsSnapshot {
             return self.ready;
         }
         let found: Vec<RawEndpoint<'_>> = slices.filter(|slice| self.covers(slice)).flat_map(slice_endpoints).collect();
-        let serves =
-            |one: &&RawEndpoint<'_>| one.fault.is_none() && one.node.is_some_and(|node| !self.down.contains(node));
+        let serves = |endpoint: &&RawEndpoint<'_>| {
+            endpoint.fault.is_none() && endpoint.node.is_some_and(|node| !self.down.contains(node))
+        };
         group_by_pod(&found).iter().filter(|same| same.iter().all(serves)).count()
     }
 }

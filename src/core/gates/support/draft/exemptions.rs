@@ -55,8 +55,9 @@ pub(super) struct Exemptions<'a> {
 impl<'a> Exemptions<'a> {
     /// Whether a blocking problem concerns only exempt objects. Records the result for [`Self::suffix`].
     pub(super) fn cover(&mut self, input: &GateInput<'a>, gate: GateId, reason: Reason, evidence: &[Evidence]) -> bool {
-        let objects = evidence.iter().map(|one| one.object.as_str());
-        let objects: Vec<&str> = objects.filter(|one| !VOLUME_PARTS.iter().any(|part| one.starts_with(part))).collect();
+        let objects = evidence.iter().map(|evidence| evidence.object.as_str());
+        let objects: Vec<&str> =
+            objects.filter(|object| !VOLUME_PARTS.iter().any(|part| object.starts_with(part))).collect();
         let found: Vec<(&str, &'a str)> =
             objects.iter().filter_map(|object| Some((*object, self.reason_of(input, object)?))).collect();
         // A custom gate has its own selector.
@@ -87,7 +88,7 @@ impl<'a> Exemptions<'a> {
 
     fn reason_of(&mut self, input: &GateInput<'a>, object: &str) -> Option<&'a str> {
         let kind = Exemption::kind_of(object)?;
-        if let Some(configured) = input.settings.exemptions.iter().find(|one| one.object == object) {
+        if let Some(configured) = input.settings.exemptions.iter().find(|exemption| exemption.object == object) {
             return Some(&configured.reason);
         }
         let annotations = self.annotations.entry(kind).or_insert_with(|| annotations(input.facts, kind));
@@ -99,7 +100,7 @@ impl<'a> Exemptions<'a> {
 fn annotations<'a>(facts: &'a Facts, kind: &str) -> Annotations<'a> {
     macro_rules! of {
         ($($list:ident),+) => {
-            [$(full(&facts.$list, |one| &one.metadata)),+].into_iter().flatten().collect()
+            [$(full(&facts.$list, |object| &object.metadata)),+].into_iter().flatten().collect()
         };
     }
     match kind {
@@ -107,10 +108,10 @@ fn annotations<'a>(facts: &'a Facts, kind: &str) -> Annotations<'a> {
         "Cluster" => of!(cnpg_clusters),
         "DaemonSet" => of!(daemon_sets),
         "Deployment" => of!(deployments),
-        "HelmRelease" => full(&facts.flux_helm_releases, |one| &one.0.metadata),
+        "HelmRelease" => full(&facts.flux_helm_releases, |object| &object.0.metadata),
         "HorizontalPodAutoscaler" => of!(horizontal_pod_autoscalers),
         "Job" => of!(jobs),
-        "Kustomization" => full(&facts.flux_kustomizations, |one| &one.0.metadata),
+        "Kustomization" => full(&facts.flux_kustomizations, |object| &object.0.metadata),
         "Pod" => of!(target_pods, network_agent_pods),
         "PodDisruptionBudget" => of!(pod_disruption_budgets),
         "Restore" => of!(velero_restores),
@@ -118,22 +119,23 @@ fn annotations<'a>(facts: &'a Facts, kind: &str) -> Annotations<'a> {
         "SystemBackup" => of!(longhorn_system_backups),
         "SystemRestore" => of!(longhorn_system_restores),
         "VirtualMachineInstance" => of!(virtual_machine_instances),
-        "Volume" => minimal(&facts.longhorn_volumes, |one| &one.metadata),
-        "VolumeAttachment" => minimal(&facts.volume_attachments, |one| &one.metadata),
+        "Volume" => minimal(&facts.longhorn_volumes, |object| &object.metadata),
+        "VolumeAttachment" => minimal(&facts.volume_attachments, |object| &object.metadata),
         _ => Annotations::new(),
     }
 }
 
 fn full<T>(listed: &Listed<T>, metadata: fn(&T) -> &Metadata) -> Annotations<'_> {
     let all = listed.good().map(metadata);
-    all.filter_map(|one| one.annotations.get(ANNOTATION_EXEMPT).map(|why| (one.full_name(), why.as_str()))).collect()
+    all.filter_map(|object| object.annotations.get(ANNOTATION_EXEMPT).map(|why| (object.full_name(), why.as_str())))
+        .collect()
 }
 
 fn minimal<T>(listed: &Listed<T>, metadata: fn(&T) -> &MinimalMetadata) -> Annotations<'_> {
     listed
         .good()
         .map(metadata)
-        .filter_map(|one| one.exemption.as_ref().map(|why| (one.full_name(), why.as_str())))
+        .filter_map(|object| object.exemption.as_ref().map(|why| (object.full_name(), why.as_str())))
         .collect()
 }
 

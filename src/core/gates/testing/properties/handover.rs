@@ -196,7 +196,8 @@ impl Shape {
             endpoints.extend(place.map(|node| testing::dns_endpoint(&pod_name, &name(node))));
         }
         if self.dns_budget.is_some() {
-            let [required, ready, count] = [required, endpoints.len(), count].map(|one| one.try_into().expect("few"));
+            let [required, ready, count] =
+                [required, endpoints.len(), count].map(|number| number.try_into().expect("few"));
             let mut budget = budget("dns", required, ready, count);
             budget["metadata"]["namespace"] = json!("kube-system");
             budget["spec"]["selector"] = json!({"matchLabels": {"k8s-app": "kube-dns"}});

@@ -61,7 +61,7 @@ fn extra_sources_are_read_only_when_needed() {
     for source in AT_START_ONLY {
         assert_eq!(selections(*source, &case.facts, &case.settings), []);
         for moment in Moment::ALL {
-            assert_eq!(GATE.reads_at(*moment).any(|one| one == *source), *moment == Moment::Start);
+            assert_eq!(GATE.reads_at(*moment).any(|read| read == *source), *moment == Moment::Start);
         }
     }
 }

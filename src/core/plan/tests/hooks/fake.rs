@@ -39,7 +39,9 @@ fn step_name(attempt: &HookAttempt) -> String {
 impl Hooks {
     /// `a-pre a-post:verified`
     pub(in crate::plan::tests) fn line(&self) -> String {
-        let entry = |one: &HookAttempt| format!("{}:{}", step_name(one), one.result).trim_end_matches(':').to_owned();
+        let entry = |attempt: &HookAttempt| {
+            format!("{}:{}", step_name(attempt), attempt.result).trim_end_matches(':').to_owned()
+        };
         self.attempts.iter().map(entry).collect::<Vec<_>>().join(" ")
     }
 
@@ -120,7 +122,7 @@ impl Scene {
     }
 
     fn attempts_of<'a>(&'a self, hook: &'a str, stage: HookStage) -> impl Iterator<Item = &'a HookAttempt> {
-        self.hooks.attempts.iter().filter(move |one| one.hook == hook && one.stage == stage)
+        self.hooks.attempts.iter().filter(move |attempt| attempt.hook == hook && attempt.stage == stage)
     }
 
     /// No eviction or action without the pre steps, or after a post step.
@@ -144,7 +146,7 @@ impl Scene {
         assert!(!self.find(TARGET).is_some_and(is_marked), "{row}: the node is still excluded");
         let status = self.record.as_ref().and_then(|record| record.status.as_ref());
         let may_be_accepted =
-            status.is_none_or(|status| status.warnings.iter().any(|one| one.contains("accepted that")));
+            status.is_none_or(|status| status.warnings.iter().any(|warning| warning.contains("accepted that")));
         for hook in self.settings.hooks.iter().filter(|hook| hook.post.is_some() && !may_be_accepted) {
             let [pre, post] =
                 [HookStage::Pre, HookStage::Post].map(|stage| self.attempts_of(&hook.name, stage).count());

@@ -68,7 +68,11 @@ fn intervals(result: &KuredResult, from: Phase, to: Phase) -> BTreeMap<&str, (i6
         Some(entry.at.instant()?.as_second())
     };
     let records = result.end.records.iter();
-    records.filter_map(|one| Some((one.spec.node_name.as_str(), (entered(one, from)?, entered(one, to)?)))).collect()
+    records
+        .filter_map(|maintenance| {
+            Some((maintenance.spec.node_name.as_str(), (entered(maintenance, from)?, entered(maintenance, to)?)))
+        })
+        .collect()
 }
 
 /// The most intervals that contain one instant.

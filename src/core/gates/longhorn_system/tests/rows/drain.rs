@@ -64,7 +64,7 @@ pub(super) const DRAIN: &[Row] = &[
     (
         "the one other replica is not protected",
         |w| {
-            w.of(LonghornReplicas).retain(|one| one["metadata"]["name"] != "pvc-a-r-worker1");
+            w.of(LonghornReplicas).retain(|replica| replica["metadata"]["name"] != "pvc-a-r-worker1");
             without_budget(w, "worker3");
         },
         start,
@@ -107,7 +107,7 @@ pub(super) const DRAIN: &[Row] = &[
         "block-for-eviction with room elsewhere",
         |w| {
             setting(w, "node-drain-policy", "block-for-eviction");
-            w.of(LonghornReplicas).retain(|one| one["spec"]["nodeID"] != "worker3");
+            w.of(LonghornReplicas).retain(|replica| replica["spec"]["nodeID"] != "worker3");
         },
         start,
         Warn,
@@ -118,7 +118,7 @@ pub(super) const DRAIN: &[Row] = &[
         "block-for-eviction where the replica is one too many",
         |w| {
             setting(w, "node-drain-policy", "block-for-eviction");
-            w.of(LonghornVolumes).iter_mut().for_each(|one| one["spec"]["numberOfReplicas"] = json!(2));
+            w.of(LonghornVolumes).iter_mut().for_each(|replica| replica["spec"]["numberOfReplicas"] = json!(2));
         },
         start,
         Warn,
@@ -129,7 +129,7 @@ pub(super) const DRAIN: &[Row] = &[
         "block-for-eviction where the replica that is one too many has failed",
         |w| {
             setting(w, "node-drain-policy", "block-for-eviction");
-            w.of(LonghornVolumes).iter_mut().for_each(|one| one["spec"]["numberOfReplicas"] = json!(2));
+            w.of(LonghornVolumes).iter_mut().for_each(|replica| replica["spec"]["numberOfReplicas"] = json!(2));
             w.named(LonghornReplicas, "pvc-a-r-worker2")["spec"]["failedAt"] = json!("2026-11-30T00:50:00Z");
         },
         start,
@@ -162,7 +162,7 @@ pub(super) const DRAIN: &[Row] = &[
         |w| {
             setting(w, "node-drain-policy", "block-for-eviction-if-contains-last-replica");
             w.of(LonghornReplicas)
-                .retain(|one| one["spec"]["volumeName"] != "pvc-a" || one["spec"]["nodeID"] == "worker2");
+                .retain(|replica| replica["spec"]["volumeName"] != "pvc-a" || replica["spec"]["nodeID"] == "worker2");
             set_disk_condition(w, "worker1", "Schedulable", "False", "DiskPressure");
             disk(w, "worker3")["allowScheduling"] = json!(false);
         },

@@ -9,7 +9,7 @@ pub(super) const HEALTHY: &[Row] = &[
     (
         "Longhorn does not run on the target",
         |w| {
-            w.of(LonghornNodes).retain(|one| one["metadata"]["name"] != "worker2");
+            w.of(LonghornNodes).retain(|node| node["metadata"]["name"] != "worker2");
             without_manager(w, "worker2");
             without_replicas(w, "worker2");
         },
@@ -86,11 +86,11 @@ pub(super) const HEALTHY: &[Row] = &[
         "Longhorn 1.4: an engine and a replica manager on each node",
         |w| {
             let mut engines = Vec::new();
-            for one in w.of(LonghornInstanceManagers) {
-                let mut other = one.clone();
-                one["spec"]["type"] = json!("replica");
-                one["spec"].as_object_mut().expect("an object").remove("dataEngine");
-                one["status"] =
+            for node in w.of(LonghornInstanceManagers) {
+                let mut other = node.clone();
+                node["spec"]["type"] = json!("replica");
+                node["spec"].as_object_mut().expect("an object").remove("dataEngine");
+                node["status"] =
                     json!({"currentState": "running", "instances": {"pvc-a-r-x": {"status": {"state": "running"}}}});
                 let name = other["metadata"]["name"].as_str().expect("a name").replace("manager", "manager-e");
                 other["metadata"]["name"] = json!(name);
@@ -180,7 +180,7 @@ pub(super) const HEALTHY: &[Row] = &[
         "a stopped replica, and the policy allows it",
         |w| {
             setting(w, "node-drain-policy", "allow-if-replica-is-stopped");
-            w.of(LonghornReplicas).retain(|one| one["spec"]["volumeName"] == "pvc-c");
+            w.of(LonghornReplicas).retain(|node| node["spec"]["volumeName"] == "pvc-c");
             without_budget(w, "worker1");
             without_budget(w, "worker3");
         },

@@ -42,7 +42,7 @@ pub(super) const MEMBERS: &[Row] = &[
     ),
     (
         "a node that holds replicas is not a Longhorn node",
-        |w| w.of(LonghornNodes).retain(|one| one["metadata"]["name"] != "worker3"),
+        |w| w.of(LonghornNodes).retain(|node| node["metadata"]["name"] != "worker3"),
         start,
         Block,
         LonghornNodeNotReady,

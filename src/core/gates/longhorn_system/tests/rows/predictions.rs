@@ -72,7 +72,7 @@ pub(in super::super) const PREDICTIONS: &[Row] = &[
          (there is no spare node); and 1 more"),
     ("a restart fails no replica", scheduling_off, |c| (c.strategy, c.scope.reboots) = (Strategy::CordonOnly, false), Pass, Passed, ALL_READY),
     ("a reboot without a drain does", scheduling_off, cordon_only, Block, STUCK, "allowScheduling"),
-    ("only a detached volume", |w| { scheduling_off(w); w.of(LonghornReplicas).retain(|one| one["spec"]["volumeName"] == "pvc-c"); }, start, Pass, Passed, ALL_READY),
+    ("only a detached volume", |w| { scheduling_off(w); w.of(LonghornReplicas).retain(|replica| replica["spec"]["volumeName"] == "pvc-c"); }, start, Pass, Passed, ALL_READY),
     ("surplus replicas", |w| { scheduling_off(w); for name in ["pvc-a", "pvc-b"] { volume(w, name)["spec"]["numberOfReplicas"] = json!(2); } }, start, Pass, Passed, ALL_READY),
     ("the disk's scheduling is off", |w| disk(w, "worker2")["allowScheduling"] = json!(false), start, Block, STUCK, "spec.disks[default].allowScheduling"),
     ("the disk is full", |w| space(w, "worker2", 20, 6), start, Block, STUCK, "storage-minimal-available-percentage is 25"),
@@ -118,7 +118,7 @@ pub(in super::super) const PREDICTIONS: &[Row] = &[
     }, start, Block, LonghornDrainRefused, "concurrent-replica-rebuild-per-node-limit is 0"),
     ("a strict-local replica cannot be evicted", |w| {
         setting(w, "node-drain-policy", "block-for-eviction-if-contains-last-replica");
-        w.of(LonghornReplicas).retain(|one| one["spec"]["volumeName"] != "pvc-b" || one["spec"]["nodeID"] == "worker2");
+        w.of(LonghornReplicas).retain(|replica| replica["spec"]["volumeName"] != "pvc-b" || replica["spec"]["nodeID"] == "worker2");
         volume(w, "pvc-b")["spec"]["dataLocality"] = json!("strict-local");
     }, start, Block, LonghornDrainRefused, "replica pvc-b-r-worker2 cannot move (its volume is strict-local)"),
     ("budgets on demand", |w| {
