@@ -1,6 +1,6 @@
 //! Chooses the action for `maint reboot`: the one that the user named, otherwise the first that can succeed.
 
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Action, SourceId};
 use maint_core::config::Settings;
 use maint_core::doctor::DryRun;
@@ -41,7 +41,7 @@ pub async fn choose_action(
         facts,
         settings,
         node: name,
-        is_queried: pending.iter().any(|record| is_kured_request(record, node)),
+        is_queried: pending.iter().any(|maintenance| is_kured_request(maintenance, node)),
         insists_on_kured: named == Some(Action::Kured),
     };
     let Routes { usable, mut obstacles } = reboot.routes().map_err(|why| read_error(facts, &why, name))?;

@@ -1,7 +1,7 @@
 //! Decides whether `maint run` may claim the external action of a Maintenance.
 
 use maint_core::api::Phase;
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::jiff::Timestamp;
 
 /// Whether the action may be claimed.
@@ -26,10 +26,10 @@ pub enum Claim {
 
 /// Decides whether `by` may claim the action. A claim needs a grant for the node's current boot that is valid by the
 /// local clock. `by` must be unique, so that a claim whose response was lost can be recognized.
-pub fn evaluate_claim(record: &Maintenance, by: &str, boot_id: Option<&str>, now: Timestamp) -> Claim {
+pub fn evaluate_claim(maintenance: &Maintenance, by: &str, boot_id: Option<&str>, now: Timestamp) -> Claim {
     let never = |why: String| Claim::Never { why, taken: false };
-    let spec = &record.spec;
-    let phase = record.phase();
+    let spec = &maintenance.spec;
+    let phase = maintenance.phase();
     if let Some(command) = &spec.claimed {
         if command.by == by {
             let in_time = matches!(phase, Phase::Acting | Phase::Returning);
@@ -43,7 +43,7 @@ pub fn evaluate_claim(record: &Maintenance, by: &str, boot_id: Option<&str>, now
     if let Some(newer) = &spec.superseded_by {
         return never(format!("superseded by {newer}"));
     }
-    if record.metadata.deletion_timestamp.is_some() {
+    if maintenance.metadata.deletion_timestamp.is_some() {
         return never("the Maintenance is being deleted".to_owned());
     }
     match phase {
@@ -51,7 +51,9 @@ pub fn evaluate_claim(record: &Maintenance, by: &str, boot_id: Option<&str>, now
         Phase::Acting => {}
         _ => return never(format!("the run is {phase}")),
     }
-    let Some(intent) = record.status.as_ref().and_then(|status| status.intent.as_ref()) else { return Claim::Wait };
+    let Some(intent) = maintenance.status.as_ref().and_then(|status| status.intent.as_ref()) else {
+        return Claim::Wait;
+    };
     // A grant with an invalid expiry time counts as expired.
     if intent.valid_until.instant().is_none_or(|until| until <= now) || intent.boot_id.is_empty() {
         return Claim::Wait;
@@ -67,15 +69,15 @@ pub fn evaluate_claim(record: &Maintenance, by: &str, boot_id: Option<&str>, now
 #[cfg(test)]
 mod tests {
     use super::*;
-    use maint_core::api::record::{Intent, MaintenanceSpec, MaintenanceStatus, OperatorCommand};
+    use maint_core::api::v1alpha1::{Intent, MaintenanceSpec, MaintenanceStatus, OperatorCommand};
 
     fn now() -> Timestamp {
         "2026-11-30T01:00:00Z".parse().expect("a time")
     }
 
     fn acting(mutate: impl FnOnce(&mut Maintenance)) -> Maintenance {
-        let mut record = Maintenance::new("n", MaintenanceSpec::default());
-        record.status = Some(MaintenanceStatus {
+        let mut maintenance = Maintenance::new("n", MaintenanceSpec::default());
+        maintenance.status = Some(MaintenanceStatus {
             phase: "Acting".into(),
             intent: Some(Intent {
                 boot_id: "b1".into(),
@@ -84,16 +86,16 @@ mod tests {
             }),
             ..MaintenanceStatus::default()
         });
-        mutate(&mut record);
-        record
+        mutate(&mut maintenance);
+        maintenance
     }
 
-    fn status(record: &mut Maintenance) -> &mut MaintenanceStatus {
-        record.status.as_mut().expect("a status")
+    fn status(maintenance: &mut Maintenance) -> &mut MaintenanceStatus {
+        maintenance.status.as_mut().expect("a status")
     }
 
-    fn until(record: &mut Maintenance, text: &str) {
-        status(record).intent.as_mut().expect("an intent").valid_until = text.into();
+    fn until(maintenance: &mut Maintenance, text: &str) {
+        status(maintenance).intent.as_mut().expect("an intent").valid_until = text.into();
     }
 
     #[test]
@@ -153,8 +155,8 @@ mod tests {
                 never("superseded by m", false),
             ),
         ];
-        for (row, record, boot_id, expected) in rows {
-            assert_eq!(evaluate_claim(&record, "anna", boot_id, now()), expected, "{row}");
+        for (row, maintenance, boot_id, expected) in rows {
+            assert_eq!(evaluate_claim(&maintenance, "anna", boot_id, now()), expected, "{row}");
         }
     }
 }

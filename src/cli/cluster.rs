@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use clap::Args;
 use kube::api::GetParams;
-use maint_core::api::record::{Maintenance, MaintenanceReport, OperatorCommand};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, OperatorCommand};
 use maint_core::api::{Phase, SourceId, Time, UnknownName, names};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, FailureKind, Fields, Item, Lease, Node, Observation, Source as _};
@@ -17,7 +17,7 @@ use maint_core::jiff::Timestamp;
 use maint_core::rbac::{Account, RuleTarget, permissions};
 use maint_core::text::sanitize;
 use maint_engine::client::{Exchange, api, send_with_retries};
-use maint_engine::controller::{KubeRecords, KubeWatches, RecordChanges, Records as _};
+use maint_engine::controller::{KubeMaintenances, KubeWatches, MaintenanceChanges, MaintenanceStore as _};
 use maint_engine::execute::{KubeReports, WriteError};
 use maint_engine::observe::{KubeReader, LiveObserver, was_unauthorized};
 use maint_engine::ports::{Observe as _, Wanted};
@@ -126,7 +126,7 @@ pub struct Session {
     /// Sends operator writes.
     pub requests: Requests,
     /// Reads Maintenances.
-    pub records: KubeRecords,
+    pub maintenances: KubeMaintenances,
     client: kube::Client,
     observer: LiveObserver,
 }
@@ -166,7 +166,7 @@ impl Session {
         Self {
             rng,
             requests: Requests::new(client.clone(), clock.clone(), settings.namespace.clone()),
-            records: KubeRecords::new(client.clone(), clock.clone()),
+            maintenances: KubeMaintenances::new(client.clone(), clock.clone()),
             observer: LiveObserver::new(reader, servers.into(), Arc::new(settings.clone()), clock.clone())
                 .with_results(installation.query_results()),
             settings,
@@ -177,7 +177,7 @@ impl Session {
     }
 
     /// Watches one Maintenance.
-    pub fn changes_of(&self, name: &str) -> RecordChanges {
+    pub fn changes_of(&self, name: &str) -> MaintenanceChanges {
         KubeWatches::new(self.client.clone()).changes_of(name)
     }
 
@@ -233,11 +233,11 @@ impl Session {
         let mut known = Vec::new();
         for item in node_items(&facts)? {
             match item {
-                Item::Good(node) if node.metadata.name == name => return Ok(node.clone()),
-                Item::Malformed(bad) if bad.object.is_named(name) => {
-                    return Err(Failure { exit: Exit::Unknown, text: bad.to_string() }.into());
+                Item::Valid(node) if node.metadata.name == name => return Ok(node.clone()),
+                Item::Malformed(malformed) if malformed.object.is_named(name) => {
+                    return Err(Failure { exit: Exit::Unknown, text: malformed.to_string() }.into());
                 }
-                Item::Good(node) => known.push(node.metadata.name.clone()),
+                Item::Valid(node) => known.push(node.metadata.name.clone()),
                 Item::Malformed(_) => {}
             }
         }
@@ -271,7 +271,7 @@ impl Session {
         match code {
             200 => match Fields::root("Lease", &document).and_then(|root| Lease::decode(&root)) {
                 Ok(value) => Observation::Known { value, at },
-                Err(bad) => failed(FailureKind::Server, bad.to_string()),
+                Err(malformed) => failed(FailureKind::Server, malformed.to_string()),
             },
             // Only a Status means that the Lease is absent. Any other 404 does not come from an API server.
             404 if document.get("kind").and_then(serde_json::Value::as_str) == Some("Status") => {
@@ -285,7 +285,7 @@ impl Session {
     /// Lists the unfinished Maintenances, or all of them with `include_finished`.
     /// Fails if they cannot be read. If the CRDs are missing, the message shows how to install them.
     pub async fn list(&self, include_finished: bool) -> anyhow::Result<Vec<Maintenance>> {
-        self.records.list(include_finished).await.map_err(|error| explain(error, Permission::READ))
+        self.maintenances.list(include_finished).await.map_err(|error| explain(error, Permission::READ))
     }
 
     /// Lists all Maintenances, and the errors for those that cannot be parsed.
@@ -293,7 +293,7 @@ impl Session {
     /// # Errors
     /// See [`Session::list`].
     pub async fn all(&self) -> anyhow::Result<(Vec<Maintenance>, Vec<String>)> {
-        self.records.all(true).await.map_err(|error| explain(error, Permission::READ))
+        self.maintenances.all(true).await.map_err(|error| explain(error, Permission::READ))
     }
 
     /// Lists all reports, and the errors for those that cannot be parsed.
@@ -310,34 +310,37 @@ impl Session {
     /// # Errors
     /// See [`Session::list`].
     pub async fn active_of(&self, node: &str) -> anyhow::Result<Vec<Maintenance>> {
-        let mut records = self.list(false).await?;
-        records.retain(|record| record.spec.node_name == node && !record.phase().is_terminal());
-        Ok(records)
+        let mut maintenances = self.list(false).await?;
+        maintenances.retain(|maintenance| maintenance.spec.node_name == node && !maintenance.phase().is_terminal());
+        Ok(maintenances)
     }
 
     /// Reads a Maintenance by its name or its node's. A node stands for its run in flight, otherwise for its pending
     /// request, otherwise for its latest run.
     /// Fails if it does not exist (a usage error that suggests the nearest name) or cannot be read.
-    pub async fn record(&self, name: &str) -> anyhow::Result<Maintenance> {
-        if let Some(record) = self.records.get(name).await.map_err(|error| explain(error, Permission::READ))? {
-            return Ok(record);
+    pub async fn maintenance(&self, name: &str) -> anyhow::Result<Maintenance> {
+        if let Some(run) = self.maintenances.get(name).await.map_err(|error| explain(error, Permission::READ))? {
+            return Ok(run);
         }
         // A missing CRD also returns 404. Listing distinguishes the two cases.
-        let mut records = self.list(true).await?;
-        records.sort_by_key(|record| std::cmp::Reverse(record.metadata.creation_timestamp.as_ref().map(|at| at.0)));
-        let of_node = records.iter().filter(|record| record.spec.node_name == name);
-        let precedence = |record: &&Maintenance| {
-            let phase = record.phase();
-            (!phase.is_in_flight(), phase.is_terminal(), record.spec.superseded_by.is_some())
+        let mut maintenances = self.list(true).await?;
+        maintenances.sort_by_key(|run| std::cmp::Reverse(run.metadata.creation_timestamp.as_ref().map(|at| at.0)));
+        let of_node = maintenances.iter().filter(|run| run.spec.node_name == name);
+        let precedence = |run: &&Maintenance| {
+            let phase = run.phase();
+            (!phase.is_in_flight(), phase.is_terminal(), run.spec.superseded_by.is_some())
         };
-        if let Some(record) = of_node.min_by_key(precedence) {
-            return Ok(record.clone());
+        if let Some(run) = of_node.min_by_key(precedence) {
+            return Ok(run.clone());
         }
         if self.node(name).await.is_ok() {
             return Err(Failure::usage(format!("node {name} has no runs\n  hint: maint history")).into());
         }
-        let mut unknown =
-            UnknownName::new("run", name, records.iter().map(|maintenance| maintenance.name().to_owned()).collect());
+        let mut unknown = UnknownName::new(
+            "run",
+            name,
+            maintenances.iter().map(|maintenance| maintenance.name().to_owned()).collect(),
+        );
         unknown.known.truncate(MAX_NAMES_IN_ERROR);
         if unknown.known.is_empty() {
             return Err(Failure::usage(format!("unknown run `{name}`; there are no runs")).into());
@@ -347,8 +350,9 @@ impl Session {
 
     /// Builds an operator command. It is never dated before the start of the current phase, because the leader ignores
     /// older commands and the local clock may be behind the leader's.
-    pub fn command(&self, by: &str, record: &Maintenance) -> OperatorCommand {
-        let started = record.status.as_ref().and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant);
+    pub fn command(&self, by: &str, maintenance: &Maintenance) -> OperatorCommand {
+        let started =
+            maintenance.status.as_ref().and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant);
         let now = self.now();
         OperatorCommand {
             by: by.to_owned(),
@@ -373,8 +377,8 @@ pub fn node_items(facts: &Facts) -> anyhow::Result<&[Item<Node>]> {
 }
 
 /// `worker2-x7k2m (Draining)`
-pub fn name_and_phase(record: &Maintenance) -> String {
-    format!("{} ({})", record.name(), record.phase())
+pub fn name_and_phase(maintenance: &Maintenance) -> String {
+    format!("{} ({})", maintenance.name(), maintenance.phase())
 }
 
 /// Turns a failed call into an error message with a hint. Callers handle missing objects, so `NotFound` here means that

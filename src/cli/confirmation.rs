@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Action, Phase};
 use maint_core::facts::{Leadership, Observation};
 use maint_core::text::duration;
-use maint_engine::controller::Records as _;
+use maint_engine::controller::MaintenanceStore as _;
 
 use super::cluster::Session;
 
@@ -47,7 +47,7 @@ pub async fn await_leader(
     loop {
         for run in runs.iter_mut().filter(|run| !is_handled(run)) {
             // After a failed read the last known state stands, which is unconfirmed.
-            if let Ok(Some(newer)) = session.records.get(run.name()).await {
+            if let Ok(Some(newer)) = session.maintenances.get(run.name()).await {
                 *run = newer;
             }
         }
@@ -75,11 +75,11 @@ async fn leader(session: &Session) -> Result<(), Unconfirmed> {
 }
 
 /// Whether a run that is not committed has offered its action, and has not made that offer void yet.
-pub fn may_still_act(record: &Maintenance) -> bool {
-    let Some(status) = &record.status else { return false };
+pub fn may_still_act(maintenance: &Maintenance) -> bool {
+    let Some(status) = &maintenance.status else { return false };
     let closing = status.kured.as_ref().and_then(|kured| kured.closing.as_ref());
-    let is_open = record.spec.action != Action::Kured
+    let is_open = maintenance.spec.action != Action::Kured
         || status.intent.is_some()
         || closing.is_some_and(|closing| closing.used || closing.taken_at.is_none());
-    matches!(record.phase(), Phase::Acting | Phase::BackingOut) && status.offered_at.is_some() && is_open
+    matches!(maintenance.phase(), Phase::Acting | Phase::BackingOut) && status.offered_at.is_some() && is_open
 }

@@ -82,7 +82,7 @@ impl Dump {
                     let listed = Reader { dump: self, settings, at }.list(&cel.source_spec());
                     maint_engine::cel::evaluate_gate(cel, listed).await
                 }
-                _ => Observation::NotAsked,
+                _ => Observation::NotQueried,
             };
             results.insert((gate.id, node), result);
         }

@@ -3,12 +3,12 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use maint_core::api::record::{Maintenance, OperatorCommand};
+use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
 use maint_core::api::{Outcome, Phase};
 use maint_core::jiff::Timestamp;
 use maint_core::report::Follow;
 use maint_core::text::sanitize;
-use maint_engine::controller::Records as _;
+use maint_engine::controller::MaintenanceStore as _;
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 use maint_engine::runtime::Instant;
@@ -39,7 +39,7 @@ pub enum WatchEnd {
 /// The result of reading the Maintenance once.
 pub enum PollResult {
     /// The current Maintenance.
-    Record(Box<Maintenance>),
+    Maintenance(Box<Maintenance>),
     /// The Maintenance was deleted.
     Deleted,
     /// The read failed. The next poll retries it.
@@ -62,28 +62,28 @@ pub struct Watcher<'a> {
 
 impl<'a> Watcher<'a> {
     /// Watches a new Maintenance.
-    pub fn for_new(session: &'a Session, record: &Maintenance, interrupts: Interrupts) -> Self {
-        let created = record.metadata.creation_timestamp.as_ref().map(|time| time.0);
+    pub fn for_new(session: &'a Session, maintenance: &Maintenance, interrupts: Interrupts) -> Self {
+        let created = maintenance.metadata.creation_timestamp.as_ref().map(|time| time.0);
         let follow = Follow::from_start(created.unwrap_or_else(|| session.now()));
-        Self::new(session, record, follow, interrupts, None)
+        Self::new(session, maintenance, follow, interrupts, None)
     }
 
     /// Watches a Held run that was just resumed.
-    pub fn for_resumed(session: &'a Session, record: &Maintenance, interrupts: Interrupts) -> Self {
-        let follow = Follow::from_here(record, session.now());
-        Self::new(session, record, follow, interrupts, Some(status_fingerprint(record)))
+    pub fn for_resumed(session: &'a Session, maintenance: &Maintenance, interrupts: Interrupts) -> Self {
+        let follow = Follow::from_here(maintenance, session.now());
+        Self::new(session, maintenance, follow, interrupts, Some(status_fingerprint(maintenance)))
     }
 
     fn new(
         session: &'a Session,
-        record: &Maintenance,
+        maintenance: &Maintenance,
         follow: Follow,
         interrupts: Interrupts,
         resumed_from: Option<String>,
     ) -> Self {
         Self {
             session,
-            name: record.name().to_owned(),
+            name: maintenance.name().to_owned(),
             follow: follow.with_settings(session.installation.is_configured().then_some(&session.settings.run)),
             screen: Screen::new(),
             interrupts,
@@ -96,8 +96,8 @@ impl<'a> Watcher<'a> {
 
     /// Reads the Maintenance and prints what changed.
     pub async fn poll(&mut self) -> std::io::Result<PollResult> {
-        let record = match self.session.records.get(&self.name).await {
-            Ok(Some(record)) => Box::new(record),
+        let maintenance = match self.session.maintenances.get(&self.name).await {
+            Ok(Some(maintenance)) => Box::new(maintenance),
             Ok(None) => return Ok(PollResult::Deleted),
             Err(error) => {
                 let text = error.to_string();
@@ -112,12 +112,12 @@ impl<'a> Watcher<'a> {
             self.screen.line("the run is readable again")?;
         }
         let now = self.session.now();
-        for line in self.follow.new_lines(&record, now) {
+        for line in self.follow.new_lines(&maintenance, now) {
             self.screen.line(&line)?;
         }
-        self.screen.live(&self.follow.live(&record, now))?;
-        self.last = Some(record.clone());
-        Ok(PollResult::Record(record))
+        self.screen.live(&self.follow.live(&maintenance, now))?;
+        self.last = Some(maintenance.clone());
+        Ok(PollResult::Maintenance(maintenance))
     }
 
     /// Waits for the next poll. Returns false if interrupted.
@@ -159,15 +159,15 @@ impl<'a> Watcher<'a> {
     }
 
     /// Whether the leader timeout passed without a status change.
-    pub fn leader_is_missing(&self, record: &Maintenance) -> bool {
+    pub fn leader_is_missing(&self, maintenance: &Maintenance) -> bool {
         let waited = self.session.clock.instant().duration_since(self.started);
-        waited >= LEADER_TIMEOUT && self.is_untouched(record)
+        waited >= LEADER_TIMEOUT && self.is_untouched(maintenance)
     }
 
-    fn is_untouched(&self, record: &Maintenance) -> bool {
+    fn is_untouched(&self, maintenance: &Maintenance) -> bool {
         match &self.resumed_from {
-            None => record.status.is_none(),
-            Some(before) => status_fingerprint(record) == *before,
+            None => maintenance.status.is_none(),
+            Some(before) => status_fingerprint(maintenance) == *before,
         }
     }
 
@@ -182,14 +182,14 @@ impl<'a> Watcher<'a> {
             match self.poll().await? {
                 PollResult::Deleted => return self.end(WatchEnd::Deleted),
                 PollResult::Failed => {}
-                PollResult::Record(record) => {
-                    let phase = record.phase();
+                PollResult::Maintenance(maintenance) => {
+                    let phase = maintenance.phase();
                     let newly_held =
-                        phase == Phase::Held && !(self.resumed_from.is_some() && self.is_untouched(&record));
+                        phase == Phase::Held && !(self.resumed_from.is_some() && self.is_untouched(&maintenance));
                     if phase.is_terminal() || newly_held {
-                        return self.end(WatchEnd::Finished(record));
+                        return self.end(WatchEnd::Finished(maintenance));
                     }
-                    if self.leader_is_missing(&record) {
+                    if self.leader_is_missing(&maintenance) {
                         return self.end(WatchEnd::NoLeader);
                     }
                 }
@@ -229,8 +229,8 @@ impl<'a> Watcher<'a> {
 }
 
 /// A value that changes whenever the leader advances the run.
-fn status_fingerprint(record: &Maintenance) -> String {
-    let Some(status) = &record.status else { return String::new() };
+fn status_fingerprint(maintenance: &Maintenance) -> String {
+    let Some(status) = &maintenance.status else { return String::new() };
     let last = status.timeline.last().map(|entry| format!("{} {}", entry.at, entry.message)).unwrap_or_default();
     format!("{} {:?} {last}", status.phase, status.step_started_at)
 }
@@ -244,7 +244,7 @@ pub async fn conclude(
     ended: WatchEnd,
 ) -> anyhow::Result<Exit> {
     match ended {
-        WatchEnd::Finished(record) => print_result(session, common, &record),
+        WatchEnd::Finished(maintenance) => print_result(session, common, &maintenance),
         WatchEnd::Deleted => {
             terminal::stderr(&format!("the Maintenance {name} was deleted\n  hint: maint status\n"))?;
             Ok(Exit::NeedsAttention)
@@ -254,37 +254,37 @@ pub async fn conclude(
             terminal::stderr(&text)?;
             Ok(Exit::TimedOut)
         }
-        WatchEnd::Interrupted(record) => {
-            terminal::stderr(&interrupted(name, record.as_deref()))?;
+        WatchEnd::Interrupted(maintenance) => {
+            terminal::stderr(&interrupted(name, maintenance.as_deref()))?;
             Ok(Exit::Interrupted)
         }
     }
 }
 
 /// Prints the result of a finished or Held run.
-fn print_result(session: &Session, common: &Common, record: &Maintenance) -> anyhow::Result<Exit> {
+fn print_result(session: &Session, common: &Common, maintenance: &Maintenance) -> anyhow::Result<Exit> {
     let now: Timestamp = session.now();
-    common.print(&RunDocument::new(record, now), |_, style| format!("{}\n", verdict(record, style, now)))?;
-    let name = record.name().to_owned();
-    match record.phase() {
+    common.print(&RunDocument::new(maintenance, now), |_, style| format!("{}\n", verdict(maintenance, style, now)))?;
+    let name = maintenance.name().to_owned();
+    match maintenance.phase() {
         Phase::Succeeded => {
-            if let Some(regression) = record.status.as_ref().and_then(|status| status.regressions.first()) {
+            if let Some(regression) = maintenance.status.as_ref().and_then(|status| status.regressions.first()) {
                 terminal::stderr(&format!("{}\n", sanitize(&regression.next_step().to_string())))?;
             }
             return Ok(Exit::Success);
         }
-        Phase::Held => terminal::stderr(&held_hints(record, &name))?,
+        Phase::Held => terminal::stderr(&held_hints(maintenance, &name))?,
         _ => terminal::stderr(&format!("see: maint show {name}\n"))?,
     }
     Ok(Exit::NeedsAttention)
 }
 
-fn held_hints(record: &Maintenance, name: &str) -> String {
-    let on_hold = record.status.as_ref().is_some_and(|status| status.outcome == Outcome::NodeOnHold.as_str());
+fn held_hints(maintenance: &Maintenance, name: &str) -> String {
+    let on_hold = maintenance.status.as_ref().is_some_and(|status| status.outcome == Outcome::NodeOnHold.as_str());
     if on_hold {
-        return format!("see: maint show {name}; continue: maint release {}\n", record.spec.node_name);
+        return format!("see: maint show {name}; continue: maint release {}\n", maintenance.spec.node_name);
     }
-    let resume = if maint_core::plan::can_retry(record) { "retry the action" } else { "continue" };
+    let resume = if maint_core::plan::can_retry(maintenance) { "retry the action" } else { "continue" };
     format!(
         "see: maint show {name}; {resume}: maint resume {name}; uncordon without verification: maint cancel \
          {name} --accept\n"
@@ -294,8 +294,8 @@ fn held_hints(record: &Maintenance, name: &str) -> String {
 /// Cancels a run that no leader picked up, so that it does not start unexpectedly later. Returns the message to print.
 async fn give_up(session: &Session, name: &str, by: &str) -> String {
     let seconds = LEADER_TIMEOUT.as_secs();
-    let record = match session.records.get(name).await {
-        Ok(Some(record)) => record,
+    let maintenance = match session.maintenances.get(name).await {
+        Ok(Some(maintenance)) => maintenance,
         Ok(None) => return format!("no leader picked up {name} within {seconds}s, and it has been deleted\n"),
         Err(error) => {
             return format!(
@@ -304,12 +304,12 @@ async fn give_up(session: &Session, name: &str, by: &str) -> String {
             );
         }
     };
-    if record.status.is_some() {
+    if maintenance.status.is_some() {
         return format!(
             "no leader handled the command within {seconds}s; it remains pending in {name}\n  hint: maint status\n"
         );
     }
-    match session.requests.send_command(name, Field::Cancel, &session.command(by, &record), None).await {
+    match session.requests.send_command(name, Field::Cancel, &session.command(by, &maintenance), None).await {
         Ok(()) => format!(
             "no leader picked up {name} within {seconds}s; it was cancelled so that it does not start later\n  \
              hint: check that `maint serve` is deployed; `maint status` shows the leader\n"
@@ -321,8 +321,8 @@ async fn give_up(session: &Session, name: &str, by: &str) -> String {
     }
 }
 
-fn interrupted(name: &str, record: Option<&Maintenance>) -> String {
-    let phase = record.map_or(Phase::Pending, Maintenance::phase);
+fn interrupted(name: &str, maintenance: Option<&Maintenance>) -> String {
+    let phase = maintenance.map_or(Phase::Pending, Maintenance::phase);
     let mut text = format!("\ninterrupted: stopped watching, but the run continues\n  see: maint show {name}\n");
     if is_before_commit(phase) {
         let _ = writeln!(text, "  cancel: maint cancel {name}");
@@ -334,7 +334,7 @@ fn interrupted(name: &str, record: Option<&Maintenance>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use maint_core::api::record::{MaintenanceSpec, MaintenanceStatus};
+    use maint_core::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
 
     use super::*;
 
@@ -348,9 +348,9 @@ mod tests {
             ("Settling", "the run can no longer be cancelled"),
         ];
         for (phase, expected) in rows {
-            let mut record = Maintenance::new("n", MaintenanceSpec::default());
-            record.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
-            let text = interrupted("n", Some(&record));
+            let mut maintenance = Maintenance::new("n", MaintenanceSpec::default());
+            maintenance.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
+            let text = interrupted("n", Some(&maintenance));
             assert!(
                 text.contains("the run continues\n  see: maint show n\n") && text.contains(expected),
                 "{phase}: {text}"

@@ -1,6 +1,6 @@
 //! Reads what the health verdict needs, for `status`, `doctor` and `report`.
 
-use maint_core::api::record::{Maintenance, MaintenanceReport};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, Lease, Observation};
 use maint_core::health::{HealthInput, Level, SOURCES, regression_sources};
@@ -14,7 +14,7 @@ use super::cluster::Session;
 pub struct Observed {
     facts: Facts,
     lease: Observation<Lease>,
-    records: Vec<Maintenance>,
+    maintenances: Vec<Maintenance>,
     reports: Vec<MaintenanceReport>,
     errors: Vec<String>,
     now: Timestamp,
@@ -25,27 +25,27 @@ pub struct Observed {
 impl Observed {
     /// Reads the cluster.
     pub async fn read(session: &Session) -> Self {
-        let (facts, lease, records, reports) =
-            tokio::join!(session.facts(SOURCES), session.lease(), session.records.all(true), session.reports());
-        let lacks_crds = matches!(records, Err(WriteError::NotFound(_)));
+        let (facts, lease, maintenances, reports) =
+            tokio::join!(session.facts(SOURCES), session.lease(), session.maintenances.all(true), session.reports());
+        let lacks_crds = matches!(maintenances, Err(WriteError::NotFound(_)));
         // Both kinds are also in the facts, which then report a failure themselves.
         let mut errors = Vec::new();
-        let records = keep(records, facts.maintenances.known().map(|_| "Maintenances"), &mut errors);
+        let maintenances = keep(maintenances, facts.maintenances.known().map(|_| "Maintenances"), &mut errors);
         let reports = keep(reports, facts.maintenance_reports.known().map(|_| "reports"), &mut errors);
-        let mut sources = regression_sources(&records);
+        let mut sources = regression_sources(&maintenances);
         let facts = if sources.is_empty() {
             facts
         } else {
             sources.extend(SOURCES);
             Box::pin(session.facts(&Vec::from_iter(sources))).await
         };
-        Self { facts, lease, records, reports, errors, now: session.now(), lacks_crds }
+        Self { facts, lease, maintenances, reports, errors, now: session.now(), lacks_crds }
     }
 
     /// The input of the verdict.
     pub fn input<'a>(&'a self, settings: &'a Settings) -> HealthInput<'a> {
-        let Self { facts, lease, records, reports, errors, now, .. } = self;
-        HealthInput { facts, lease, records, reports, errors, settings, now: *now }
+        let Self { facts, lease, maintenances, reports, errors, now, .. } = self;
+        HealthInput { facts, lease, maintenances, reports, errors, settings, now: *now }
     }
 }
 

@@ -5,7 +5,7 @@ use std::io::IsTerminal as _;
 
 use anyhow::anyhow;
 use clap::Args;
-use maint_core::api::record::{Maintenance, MaintenanceSpec, Override};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, Override};
 use maint_core::api::{Action, Document as _, GateId, LastQuery, Phase, Strategy, Trigger, names};
 use maint_core::config::{Scope, Settings};
 use maint_core::facts::Node;
@@ -129,8 +129,8 @@ impl RequestArgs {
         let report = PlanReport::new(head, preview, command, settings.expected_duration_seconds);
         if self.dry_run {
             common.print(&report, output::plan)?;
-            for record in pending {
-                terminal::stderr(&format!("the request would replace {}\n", sanitize(&name_and_phase(record))))?;
+            for maintenance in pending {
+                terminal::stderr(&format!("the request would replace {}\n", sanitize(&name_and_phase(maintenance))))?;
             }
             return Ok(Some(report.verdict.into()));
         }
@@ -146,7 +146,7 @@ impl RequestArgs {
 pub async fn load_target(session: &Session, name: &str) -> anyhow::Result<(Node, Vec<Maintenance>)> {
     let node = session.node(name).await?;
     let active = session.active_of(name).await?;
-    match active.iter().find(|record| record.phase() != Phase::Pending) {
+    match active.iter().find(|maintenance| maintenance.phase() != Phase::Pending) {
         Some(running) => Err(in_progress(running)),
         None => Ok((node, active)),
     }
@@ -168,13 +168,13 @@ pub async fn create(
 ) -> anyhow::Result<Maintenance> {
     let query = last_kured_query(spec, node, pending);
     for _ in 0..NAME_ATTEMPTS {
-        let name = record_name(&spec.node_name, &session.rng.suffix(SUFFIX_LENGTH));
+        let name = maintenance_name(&spec.node_name, &session.rng.suffix(SUFFIX_LENGTH));
         supersede(session, pending, &name).await?;
-        let mut record = Maintenance::new(&name, spec.clone());
-        record.metadata.annotations =
-            query.map(|query| [(names::ANNOTATION_ASKED.to_owned(), query.to_owned())].into());
-        match session.requests.create(&record).await {
-            Ok(record) => return Ok(record),
+        let mut maintenance = Maintenance::new(&name, spec.clone());
+        maintenance.metadata.annotations =
+            query.map(|query| [(names::ANNOTATION_LAST_QUERY.to_owned(), query.to_owned())].into());
+        match session.requests.create(&maintenance).await {
+            Ok(maintenance) => return Ok(maintenance),
             // The name is taken and nothing was written. Try another name.
             Err(WriteError::Conflict(_)) => {}
             Err(error @ (WriteError::TimedOut { .. } | WriteError::Transport(_))) => {
@@ -211,26 +211,26 @@ pub async fn open_and_validate<T>(
 /// For action `kured`, returns kured's last query for the node's current boot from a pending request. If kured is
 /// already querying, a manual run needs no sentinel file.
 fn last_kured_query<'a>(spec: &MaintenanceSpec, node: &Node, pending: &'a [Maintenance]) -> Option<&'a str> {
-    let requested = pending.iter().filter(|record| is_kured_request(record, node));
+    let requested = pending.iter().filter(|maintenance| is_kured_request(maintenance, node));
     requested.filter(|_| spec.action == Action::Kured).find_map(kured_query_annotation)
 }
 
 /// Whether the Maintenance is kured's reboot request for the node's current boot.
-pub fn is_kured_request(record: &Maintenance, node: &Node) -> bool {
-    record.spec.action == Action::Kured
-        && record.spec.trigger == Trigger::Unattended
-        && record.spec.boot_id.as_deref() == Some(node.boot_id.as_str())
-        && kured_query_annotation(record).is_some()
+pub fn is_kured_request(maintenance: &Maintenance, node: &Node) -> bool {
+    maintenance.spec.action == Action::Kured
+        && maintenance.spec.trigger == Trigger::Unattended
+        && maintenance.spec.boot_id.as_deref() == Some(node.boot_id.as_str())
+        && kured_query_annotation(maintenance).is_some()
 }
 
-fn kured_query_annotation(record: &Maintenance) -> Option<&str> {
-    let text = record.metadata.annotations.as_ref()?.get(names::ANNOTATION_ASKED)?;
+fn kured_query_annotation(maintenance: &Maintenance) -> Option<&str> {
+    let text = maintenance.metadata.annotations.as_ref()?.get(names::ANNOTATION_LAST_QUERY)?;
     LastQuery::parse(text).is_ok_and(|query| query.is_confirmed()).then_some(text)
 }
 
 /// Marks the node's pending Maintenances as superseded by `name`.
 async fn supersede(session: &Session, active: &[Maintenance], name: &str) -> anyhow::Result<()> {
-    for pending in active.iter().filter(|record| record.spec.superseded_by.is_none()) {
+    for pending in active.iter().filter(|maintenance| maintenance.spec.superseded_by.is_none()) {
         let old = pending.name().to_owned();
         match session.requests.supersede(&old, name).await {
             Ok(()) => terminal::stderr(&format!("{name} replaces the pending run {old}\n"))?,
@@ -242,7 +242,7 @@ async fn supersede(session: &Session, active: &[Maintenance], name: &str) -> any
     Ok(())
 }
 
-fn record_name(node: &str, suffix: &str) -> String {
+fn maintenance_name(node: &str, suffix: &str) -> String {
     let cut: String = node.chars().take(MAX_NODE_NAME_LENGTH).collect();
     format!("{}-{suffix}", cut.trim_end_matches(['-', '.']))
 }
@@ -277,11 +277,11 @@ fn can_prompt() -> bool {
 /// Fails with `mismatch` if it is not the `expected` one.
 pub fn confirm(prompt: &str, expected: &str, mismatch: &str) -> anyhow::Result<()> {
     terminal::stderr(prompt)?;
-    let mut answer = String::new();
-    if std::io::stdin().read_line(&mut answer)? == 0 {
+    let mut response = String::new();
+    if std::io::stdin().read_line(&mut response)? == 0 {
         terminal::stderr("\n")?;
     }
-    if answer.trim() == expected {
+    if response.trim() == expected {
         return Ok(());
     }
     Err(Failure::usage(format!("{mismatch}; no run was requested")).into())
@@ -303,8 +303,8 @@ fn prompt(cluster: &str, spec: &MaintenanceSpec, scope: &Scope, pending: &[Maint
     for gate_override in &spec.overrides {
         lines.push(format!("override  {}: {}", gate_override.gate, gate_override.reason));
     }
-    for record in pending {
-        lines.push(format!("replaces  {}", name_and_phase(record)));
+    for maintenance in pending {
+        lines.push(format!("replaces  {}", name_and_phase(maintenance)));
     }
     let list = lines.iter().map(|line| sanitize(line)).collect::<Vec<_>>().join("\n  ");
     format!("Maintenance request:\n  {list}\n\n{summary}\nType the node name to confirm: ")
@@ -346,10 +346,10 @@ mod tests {
         let long = "a".repeat(253);
         let rows = [("worker2", "worker2-x7k2m"), ("a.b", "a.b-x7k2m")];
         for (node, expected) in rows {
-            assert_eq!(record_name(node, "x7k2m"), expected);
+            assert_eq!(maintenance_name(node, "x7k2m"), expected);
         }
-        assert!(format!("maint-{}", record_name(&long, "x7k2m")).len() <= 253);
-        assert_eq!(record_name(&format!("{}.{long}", "a".repeat(239)), "x"), format!("{}-x", "a".repeat(239)));
+        assert!(format!("maint-{}", maintenance_name(&long, "x7k2m")).len() <= 253);
+        assert_eq!(maintenance_name(&format!("{}.{long}", "a".repeat(239)), "x"), format!("{}-x", "a".repeat(239)));
     }
 
     #[test]

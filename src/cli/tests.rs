@@ -59,7 +59,7 @@ const REBOOT: &[&str] = &["reboot", "worker2", "--yes", "--as", "anna", "--actio
 
 /// A leader that sets the next status at each poll and keeps the last one.
 fn steps(statuses: Vec<Value>) -> impl FnMut(&mut Value, usize) + Send + 'static {
-    move |record, poll| record["status"] = statuses[(poll - 1).min(statuses.len() - 1)].clone()
+    move |maintenance, poll| maintenance["status"] = statuses[(poll - 1).min(statuses.len() - 1)].clone()
 }
 
 #[tokio::test(start_paused = true)]
@@ -74,10 +74,10 @@ async fn reboot_creates_a_run_and_watches_it() {
         let steps = steps(vec![status("Pending", ""), status("Draining", ""), status(phase, outcome)]);
         let cluster = Cluster::new().leader(steps);
         assert_eq!(run(&cluster, REBOOT).await, (expected, String::new()), "{row}");
-        let record = cluster.created(&[]);
-        let name = record["metadata"]["name"].as_str().expect("a name");
+        let maintenance = cluster.created(&[]);
+        let name = maintenance["metadata"]["name"].as_str().expect("a name");
         assert_eq!((name.len(), &name[..8]), (13, "worker2-"), "{row}");
-        let spec = &record["spec"];
+        let spec = &maintenance["spec"];
         assert_eq!((&spec["trigger"], &spec["requestedBy"]), (&json!("manual"), &json!("anna")), "{row}");
         assert_eq!((&spec["startTimeoutSeconds"], &spec["commandWaits"]), (&json!(600), &json!(false)), "{row}");
         assert_eq!(cluster.writes(), ["POST "], "{row}: nothing else is written");
@@ -86,7 +86,7 @@ async fn reboot_creates_a_run_and_watches_it() {
 
 #[tokio::test(start_paused = true)]
 async fn supersedes_a_pending_run_before_creating_the_new_one() {
-    let cluster = Cluster::new().record("old", "Pending").leader(steps(vec![status("Succeeded", "Proven")]));
+    let cluster = Cluster::new().maintenance("old", "Pending").leader(steps(vec![status("Succeeded", "Proven")]));
     assert_eq!(run(&cluster, REBOOT).await.0, Exit::Success);
     let new = cluster.created(&["old"]);
     assert_eq!(cluster.writes(), ["PATCH old supersededBy", "POST "]);
@@ -101,14 +101,19 @@ async fn reports_obstacles_without_writing() {
     let rows: Vec<(&str, Cluster, Exit, &str)> = vec![
         (
             "in flight",
-            Cluster::new().record("running", "Draining"),
+            Cluster::new().maintenance("running", "Draining"),
             Exit::Conflict,
             "a run on worker2 is in progress: running (Draining)",
         ),
-        ("held", Cluster::new().record("held", "Held"), Exit::Conflict, "a run on worker2 is in progress: held (Held)"),
+        (
+            "held",
+            Cluster::new().maintenance("held", "Held"),
+            Exit::Conflict,
+            "a run on worker2 is in progress: held (Held)",
+        ),
         (
             "a phase of a later version",
-            Cluster::new().record("odd", "Resting"),
+            Cluster::new().maintenance("odd", "Resting"),
             Exit::Conflict,
             "a run on worker2 is in progress: odd (Held)",
         ),
@@ -148,9 +153,9 @@ async fn reports_obstacles_without_writing() {
 async fn cancels_a_run_that_no_leader_picks_up() {
     let cluster = Cluster::new();
     assert_eq!(run(&cluster, REBOOT).await.0, Exit::TimedOut);
-    let record = cluster.created(&[]);
-    assert_eq!(record["spec"]["cancel"]["by"], "anna");
-    assert_eq!(record["spec"]["cancel"]["at"], "2026-11-30T01:00:30Z", "after 30 s");
+    let maintenance = cluster.created(&[]);
+    assert_eq!(maintenance["spec"]["cancel"]["by"], "anna");
+    assert_eq!(maintenance["spec"]["cancel"]["at"], "2026-11-30T01:00:30Z", "after 30 s");
 }
 
 #[tokio::test(start_paused = true)]
@@ -180,9 +185,9 @@ async fn run_command_with(cluster: &Cluster, code: u8, interrupts: Interrupts) -
 }
 
 /// A leader that grants until the action is claimed, and finishes the run once the action is done.
-fn granting_leader(record: &mut Value, _: usize) {
-    let spec = &record["spec"];
-    record["status"] = match (&spec["claimed"], &spec["actionDone"], &spec["cancel"]) {
+fn granting_leader(maintenance: &mut Value, _: usize) {
+    let spec = &maintenance["spec"];
+    maintenance["status"] = match (&spec["claimed"], &spec["actionDone"], &spec["cancel"]) {
         (_, _, Value::Object(_)) => status("Cancelled", "Cancelled"),
         (Value::Null, ..) => granted("2026-11-30T02:00:00Z"),
         (_, Value::Null, _) => status("Returning", ""),
@@ -210,12 +215,12 @@ async fn runs_the_command_once_and_reports_its_result() {
         let cluster = faults.into_iter().fold(cluster, |cluster, (words, fault)| cluster.fault(words, fault));
         let (exit, text, ran) = run_command(&cluster, code).await;
         assert_eq!((exit, ran), (expected, times), "{row}: {text}");
-        let record = cluster.created(&[]);
-        assert_eq!(record["spec"]["commandWaits"], json!(true), "{row}");
-        assert_eq!(record["spec"]["cancel"].is_null(), times == 1, "{row}: an unclaimed run must be cancelled");
+        let maintenance = cluster.created(&[]);
+        assert_eq!(maintenance["spec"]["commandWaits"], json!(true), "{row}");
+        assert_eq!(maintenance["spec"]["cancel"].is_null(), times == 1, "{row}: an unclaimed run must be cancelled");
         if times == 1 {
-            assert_eq!(record["spec"]["actionDone"]["failed"] == json!(true), code != 0, "{row}");
-            assert_eq!(record["spec"]["claimed"]["by"], record["spec"]["actionDone"]["by"], "{row}");
+            assert_eq!(maintenance["spec"]["actionDone"]["failed"] == json!(true), code != 0, "{row}");
+            assert_eq!(maintenance["spec"]["claimed"]["by"], maintenance["spec"]["actionDone"]["by"], "{row}");
         }
     }
 }
@@ -223,15 +228,15 @@ async fn runs_the_command_once_and_reports_its_result() {
 #[tokio::test(start_paused = true)]
 async fn the_first_claim_wins() {
     let mut polls = 0;
-    let cluster = Cluster::new().leader(move |record, _| {
+    let cluster = Cluster::new().leader(move |maintenance, _| {
         polls += 1;
-        record["status"] = granted("2026-11-30T02:00:00Z");
+        maintenance["status"] = granted("2026-11-30T02:00:00Z");
         if polls == 3 {
-            record["spec"]["claimed"] = json!({"by": "ben", "at": "2026-11-30T01:00:02Z"});
+            maintenance["spec"]["claimed"] = json!({"by": "ben", "at": "2026-11-30T01:00:02Z"});
         }
         if polls < 3 {
             // The status changes at every poll, so no compare-and-swap can succeed.
-            record["status"]["greenSweeps"] = json!(polls);
+            maintenance["status"]["greenSweeps"] = json!(polls);
         }
     });
     let cluster = (0..2).fold(cluster, |cluster, _| cluster.fault(CLAIM, Refuse(409)));
@@ -242,8 +247,8 @@ async fn the_first_claim_wins() {
 
 #[tokio::test(start_paused = true)]
 async fn never_runs_the_command_without_a_valid_grant() {
-    let end = |poll, record: &mut Value, first: Value| {
-        record["status"] = if poll < 5 { first } else { status("Cancelled", "HandoverTimeout") };
+    let end = |poll, maintenance: &mut Value, first: Value| {
+        maintenance["status"] = if poll < 5 { first } else { status("Cancelled", "HandoverTimeout") };
     };
     let rows: Vec<(&str, Cluster, Exit)> = vec![
         (
@@ -294,10 +299,10 @@ async fn an_interrupt_keeps_a_reboot_but_cancels_an_unclaimed_command() {
 #[tokio::test(start_paused = true)]
 async fn resume_wait_watches_the_run() {
     let resumes = |outcome: &'static str, phase: &'static str| {
-        move |record: &mut Value, poll: usize| {
-            if !record["spec"]["resume"].is_null() && poll > 3 {
-                record["status"] = status(phase, outcome);
-                record["status"]["stepStartedAt"] = json!("2026-11-30T01:00:05Z");
+        move |maintenance: &mut Value, poll: usize| {
+            if !maintenance["spec"]["resume"].is_null() && poll > 3 {
+                maintenance["status"] = status(phase, outcome);
+                maintenance["status"]["stepStartedAt"] = json!("2026-11-30T01:00:05Z");
             }
         }
     };
@@ -307,11 +312,11 @@ async fn resume_wait_watches_the_run() {
         ("no leader", Cluster::new(), Exit::TimedOut),
     ];
     for (row, cluster, expected) in rows {
-        let cluster = cluster.record("r", "Held");
+        let cluster = cluster.maintenance("r", "Held");
         assert_eq!(run(&cluster, &["resume", "r", "--wait", "--as", "anna"]).await.0, expected, "{row}");
         assert_eq!(cluster.writes(), ["PATCH r resume"], "{row}: only the command is written");
     }
-    let moving = Cluster::new().record("r", "Draining");
+    let moving = Cluster::new().maintenance("r", "Draining");
     let (exit, text) = run(&moving, &["resume", "r"]).await;
     assert_eq!((exit, text.as_str()), (Exit::Conflict, "the run is Draining: only a Held run can be resumed"));
     assert!(moving.writes().is_empty());
@@ -319,7 +324,7 @@ async fn resume_wait_watches_the_run() {
     assert_eq!((exit, text.as_str()), (Exit::Conflict, "the run is Draining: only a Held run can be resumed"));
     let (exit, text) = run(&moving, &["resume", "worker1"]).await;
     assert_eq!((exit, text.as_str()), (Exit::Usage, "node worker1 has no runs\n  hint: maint history"));
-    let several = Cluster::new().record("a", "Succeeded").record("b", "Pending").record("c", "Held");
+    let several = Cluster::new().maintenance("a", "Succeeded").maintenance("b", "Pending").maintenance("c", "Held");
     assert_eq!(run(&several, &["resume", "worker2", "--as", "anna"]).await.0, Exit::Success);
     assert_eq!(several.writes(), ["PATCH c resume"], "a node stands for its run in flight");
     let (exit, text) = run(&moving, &["resume", "rr"]).await;

@@ -12,10 +12,10 @@ pub mod names;
 mod next_step;
 mod owner;
 mod phase;
-pub mod record;
 mod remediation;
 mod source;
 mod time;
+pub mod v1alpha1;
 mod verdict;
 
 pub(crate) use catalog::gate_table;
@@ -31,10 +31,10 @@ pub use owner::{
     Document, Halt, Hold, LastQuery, Owner, QueryOrigin, Unhalt, UnreadableDocument, VerifiedBoot, is_expired,
 };
 pub use phase::{Action, MessageKind, Outcome, Phase};
-pub use record::{Acceptance, CheckRecord, ReportKind, RequestCause};
 pub use remediation::{Remediation, SelfResolving};
 pub use source::SourceId;
 pub(crate) use source::source_table;
 pub use time::Time;
 pub(crate) use time::after;
+pub use v1alpha1::{Acceptance, CheckStatus, ReportKind, RequestCause};
 pub use verdict::Verdict;

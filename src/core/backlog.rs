@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use crate::api::record::Maintenance;
+use crate::api::v1alpha1::Maintenance;
 
 /// By node, the latest boot that a reboot was requested for, and when it was first requested. A failed attempt is
 /// followed by a new request for the same boot, which continues the wait.
@@ -12,18 +12,18 @@ use crate::api::record::Maintenance;
 pub(crate) struct FirstRequests(BTreeMap<String, (String, Timestamp)>);
 
 impl FirstRequests {
-    pub(crate) fn of(records: &[Maintenance]) -> Self {
+    pub(crate) fn of(maintenances: &[Maintenance]) -> Self {
         let mut known = Self::default();
-        for record in records {
-            known.add(record);
+        for maintenance in maintenances {
+            known.add(maintenance);
         }
         known
     }
 
     /// Adds a Maintenance. The order and repetitions do not matter.
-    pub(crate) fn add(&mut self, record: &Maintenance) {
-        let (Some(boot), Some(at)) = (&record.spec.boot_id, record.created()) else { return };
-        let known = self.0.entry(record.spec.node_name.clone()).or_insert_with(|| (boot.clone(), at));
+    pub(crate) fn add(&mut self, maintenance: &Maintenance) {
+        let (Some(boot), Some(at)) = (&maintenance.spec.boot_id, maintenance.created()) else { return };
+        let known = self.0.entry(maintenance.spec.node_name.clone()).or_insert_with(|| (boot.clone(), at));
         if known.0 == *boot {
             known.1 = known.1.min(at);
         } else if at > known.1 {

@@ -29,7 +29,8 @@ pub struct FailedRun {
     /// When it failed or was held.
     pub at: Timestamp,
     /// Name of the Maintenance.
-    pub record: String,
+    #[serde(rename = "record")]
+    pub maintenance: String,
     /// Its UID. A new Maintenance can have the name of a deleted one.
     pub uid: String,
     /// Name of the node.
@@ -112,7 +113,7 @@ impl Breaker {
         let from = breaker.counts_from.max(through).max(success);
         breaker.counts_from = from;
         for run in failed_runs(facts, now) {
-            breaker.failed_runs.retain(|known| (&known.record, &known.uid) != (&run.record, &run.uid));
+            breaker.failed_runs.retain(|known| (&known.maintenance, &known.uid) != (&run.maintenance, &run.uid));
             breaker.failed_runs.push(run);
         }
         let runs = &mut breaker.failed_runs;
@@ -163,7 +164,7 @@ impl Reset {
 /// Whether the facts are complete enough to determine the breaker.
 pub fn is_known(facts: &Facts) -> bool {
     fn is_complete<T>(listed: &Listed<T>) -> bool {
-        listed.known().is_some_and(|items| items.iter().all(|item| matches!(item, Item::Good(_))))
+        listed.known().is_some_and(|items| items.iter().all(|item| matches!(item, Item::Valid(_))))
     }
     is_complete(&facts.config_maps) && is_complete(&facts.maintenances)
 }
@@ -194,13 +195,13 @@ pub(crate) fn update(breaker: &Breaker, facts: &Facts, settings: &Settings, now:
 }
 
 fn failed_runs(facts: &Facts, now: Timestamp) -> impl Iterator<Item = FailedRun> {
-    facts.maintenances.good().filter(|run| run.is_unattended_run()).filter_map(move |run| {
+    facts.maintenances.valid().filter(|run| run.is_unattended_run()).filter_map(move |run| {
         let (at, outcome) = match run.held_at {
             Some(at) => (at, Phase::Held.to_string()),
             None => (run.ended().filter(|_| run.phase == Phase::Failed)?, run.outcome.clone()),
         };
-        let (record, uid, node) = (run.metadata.name.clone(), run.metadata.uid.clone(), run.node_name.clone());
-        is_plausible(Some(at), now).then_some(FailedRun { at, record, uid, node, outcome })
+        let (maintenance, uid, node) = (run.metadata.name.clone(), run.metadata.uid.clone(), run.node_name.clone());
+        is_plausible(Some(at), now).then_some(FailedRun { at, maintenance, uid, node, outcome })
     })
 }
 
@@ -210,7 +211,7 @@ fn last_success(facts: &Facts, now: Timestamp) -> Option<Timestamp> {
     };
     facts
         .maintenances
-        .good()
+        .valid()
         .filter(is_success)
         .filter_map(Maintenance::ended)
         .filter(|at| is_plausible(Some(*at), now))

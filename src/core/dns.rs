@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use crate::api::after;
-use crate::api::record::{DnsRecord, Maintenance};
+use crate::api::v1alpha1::{DnsStatus, Maintenance};
 use crate::config::Settings;
 use crate::facts::{EndpointSlice, Facts, Item};
 use crate::gates::DnsSnapshot;
@@ -36,7 +36,7 @@ pub struct DnsTracker {
 
 impl DnsTracker {
     /// Returns the statistics for the status, or `None` before the first poll of a run in flight.
-    pub fn record(&self) -> Option<DnsRecord> {
+    pub fn record(&self) -> Option<DnsStatus> {
         self.stats.as_ref().map(DnsStats::record)
     }
 
@@ -66,8 +66,8 @@ impl DnsTracker {
     /// Records a watch event for a slice.
     pub fn on_watch_event(&mut self, slice: Item<EndpointSlice>, gone: bool, now: Timestamp) {
         match slice {
-            Item::Good(slice) if self.snapshot.as_ref().is_some_and(|snapshot| !snapshot.covers(&slice)) => {}
-            Item::Good(slice) if self.watch_events.len() < MAX_SLICES => {
+            Item::Valid(slice) if self.snapshot.as_ref().is_some_and(|snapshot| !snapshot.covers(&slice)) => {}
+            Item::Valid(slice) if self.watch_events.len() < MAX_SLICES => {
                 self.watch_events.insert(slice.metadata.name.clone(), (now, (!gone).then_some(slice)));
                 self.count(now);
                 self.watching = true;

@@ -195,17 +195,22 @@ fn read<'a, T>(source: SourceId, listed: &'a Listed<T>, results: &mut Vec<CheckR
     };
     match listed {
         Observation::Known { value, .. } => {
-            let mut good = Vec::with_capacity(value.len());
+            let mut valid = Vec::with_capacity(value.len());
             for item in value {
                 match item {
-                    Item::Good(object) => good.push(object),
-                    Item::Malformed(bad) => results.push(
-                        CheckResult::new(Status::Unknown, Some(Reason::ObservationMalformed), bad.to_string())
-                            .with(Evidence::new(bad.object.to_string(), &bad.path, &bad.problem, "a readable field")),
+                    Item::Valid(object) => valid.push(object),
+                    Item::Malformed(malformed) => results.push(
+                        CheckResult::new(Status::Unknown, Some(Reason::ObservationMalformed), malformed.to_string())
+                            .with(Evidence::new(
+                                malformed.object.to_string(),
+                                &malformed.path,
+                                &malformed.problem,
+                                "a readable field",
+                            )),
                     ),
                 }
             }
-            Some(good)
+            Some(valid)
         }
         Observation::Failed { kind, detail, .. } => {
             results.push(failed(format!("{kind}: {detail}")));
@@ -215,7 +220,7 @@ fn read<'a, T>(source: SourceId, listed: &'a Listed<T>, results: &mut Vec<CheckR
             results.push(failed("the API server reports that this built-in kind does not exist".to_owned()));
             None
         }
-        Observation::NotAsked => {
+        Observation::NotQueried => {
             results.push(failed("it was not requested".to_owned()));
             None
         }

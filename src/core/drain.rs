@@ -33,7 +33,7 @@ mod testing;
 
 pub use budgets::{BudgetSummary, BudgetVerdict, EvictionCheck, Refusal};
 pub use classify::{Disposition, StayReason, UnevictableReason};
-pub use dead_end::{DeadEnd, STUCK_FOR_GOOD_SECONDS};
+pub use dead_end::{DeadEnd, PERMANENTLY_STUCK_SECONDS};
 pub use eviction::{Eviction, EvictionQueue, EvictionResponse, EvictionResult};
 pub use guard::{failing_sibling, is_failing};
 pub use guarded::guarded_namespaces;

@@ -26,7 +26,7 @@ pub const SELECTED_PODS: [SourceId; 3] = [SourceId::OtherPods, SourceId::DaemonP
 pub fn select_pods(facts: &mut Facts, settings: &Settings, target: Option<&str>) {
     // A malformed pod may belong to any list.
     let those = |all: &Listed<Pod>, is_selected: &dyn Fn(&Pod) -> bool| -> Listed<Pod> {
-        let keep = |item: &&Item<Pod>| if let Item::Good(pod) = item { is_selected(pod) } else { true };
+        let keep = |item: &&Item<Pod>| if let Item::Valid(pod) = item { is_selected(pod) } else { true };
         all.map(|items| items.iter().filter(keep).cloned().collect())
     };
     let on_all_nodes = target.map(|node| {
@@ -39,7 +39,7 @@ pub fn select_pods(facts: &mut Facts, settings: &Settings, target: Option<&str>)
         let selections: Vec<(String, PodSelection)> =
             selections.map(|(namespace, labels)| (namespace, labels.parse().unwrap_or_default())).collect();
         if selections.is_empty() && all.known().is_some() {
-            return Observation::NotAsked;
+            return Observation::NotQueried;
         }
         those(all, &|pod| {
             selections.iter().any(|(namespace, labels)| {
@@ -81,7 +81,7 @@ fn contradiction<'a>(facts: &'a Facts, settings: &Settings, at: Timestamp) -> Op
     let mut by_namespace: BTreeMap<&str, Vec<&Pod>> = BTreeMap::new();
     for item in facts.target_pods.known()? {
         // The gates report a malformed pod, and its owner is unknown.
-        let Item::Good(pod) = item else { return None };
+        let Item::Valid(pod) = item else { return None };
         by_namespace.entry(&pod.metadata.namespace).or_default().push(pod);
     }
     let mut found = Vec::new();
@@ -103,7 +103,7 @@ fn contradiction<'a>(facts: &'a Facts, settings: &Settings, at: Timestamp) -> Op
             found.push(Shortfall { kind, object, ready, listed, conclusive });
         }
     };
-    for set in facts.replica_sets.good() {
+    for set in facts.replica_sets.valid() {
         // A rollout moves pods between the ReplicaSets of a Deployment, which are named `DEPLOYMENT-HASH`.
         let deployment = set.controller.as_ref().map(|owner| owner.name.as_str());
         let is_revision = |name: &str| name.rsplit_once('-').is_some_and(|(prefix, _)| Some(prefix) == deployment);
@@ -111,14 +111,14 @@ fn contradiction<'a>(facts: &'a Facts, settings: &Settings, at: Timestamp) -> Op
             owner(pod, "ReplicaSet").is_some_and(|name| name == set.metadata.name || is_revision(name))
         });
     }
-    let stateful = facts.stateful_sets.good().map(|set| ("StatefulSet", &set.metadata, set.ready_replicas));
-    let daemons = facts.daemon_sets.good().map(|set| ("DaemonSet", &set.metadata, set.ready));
+    let stateful = facts.stateful_sets.valid().map(|set| ("StatefulSet", &set.metadata, set.ready_replicas));
+    let daemons = facts.daemon_sets.valid().map(|set| ("DaemonSet", &set.metadata, set.ready));
     for (kind, object, ready) in stateful.chain(daemons) {
         compare(kind, object, ready, &|pod| owner(pod, kind) == Some(object.name.as_str()));
     }
     // A budget that is not observed or failed to sync keeps old counts (`failSafe` in Kubernetes' `disruption.go`).
     for budget in
-        facts.pod_disruption_budgets.good().filter(|budget| budget.is_observed() && budget.sync_failure().is_none())
+        facts.pod_disruption_budgets.valid().filter(|budget| budget.is_observed() && budget.sync_failure().is_none())
     {
         compare("PodDisruptionBudget", &budget.metadata, budget.current_healthy, &|pod| budget.covers(&pod.metadata));
     }

@@ -73,7 +73,7 @@ pub fn pool_of<'a>(facts: &Facts, settings: &'a Settings, node: &str) -> Option<
     if settings.pools.is_empty() {
         return None;
     }
-    settings.pool_of(facts.nodes.good().find(|other| other.metadata.name == node)?)
+    settings.pool_of(facts.nodes.valid().find(|other| other.metadata.name == node)?)
 }
 
 /// The schedule of the node with this name.
@@ -83,8 +83,8 @@ pub fn schedule_of<'a>(facts: &Facts, settings: &'a Settings, node: &str) -> Sch
 
 /// The lowest `--concurrency` of kured's locks. `None` if kured is not installed or its lock is unknown.
 pub fn kured_concurrency(facts: &Facts) -> Option<usize> {
-    let LockLocations::Found(places) = find_locks(facts) else { return None };
-    places.iter().map(|place| place.concurrency).min()
+    let LockLocations::Found(locations) = find_locks(facts) else { return None };
+    locations.iter().map(|topology| topology.concurrency).min()
 }
 
 /// Whether the run is in flight and not Held. A phase that this version does not know counts as Held.
@@ -120,7 +120,7 @@ pub enum CanaryNode<'a> {
 
 /// Where a node stands in the fleet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Place<'a> {
+pub struct Topology<'a> {
     /// Its pool.
     pub pool: Option<&'a Pool>,
     /// The value of its pool's zone label. Empty without a pool or without that label.
@@ -129,7 +129,7 @@ pub struct Place<'a> {
     pub is_server: bool,
 }
 
-impl<'a> Place<'a> {
+impl<'a> Topology<'a> {
     /// The place of a node.
     pub fn of(settings: &'a Settings, node: &'a Node) -> Self {
         let pool = settings.pool_of(node);
@@ -168,7 +168,7 @@ impl<'a> Place<'a> {
 pub struct Fleet<'a> {
     facts: &'a Facts,
     settings: &'a Settings,
-    places: BTreeMap<&'a str, Place<'a>>,
+    locations: BTreeMap<&'a str, Topology<'a>>,
     /// The number of nodes in each pool, without `ignore_nodes`.
     sizes: BTreeMap<&'a str, u32>,
 }
@@ -176,25 +176,25 @@ pub struct Fleet<'a> {
 impl<'a> Fleet<'a> {
     /// Indexes the nodes. Malformed nodes and Maintenances are left out; gate `exclusive` blocks on them.
     pub fn of(facts: &'a Facts, settings: &'a Settings) -> Self {
-        let (mut places, mut sizes) = (BTreeMap::new(), BTreeMap::new());
-        for node in facts.nodes.good() {
-            let place = Place::of(settings, node);
-            if let Some(pool) = place.pool_name().filter(|_| !node.is_ignored(settings)) {
+        let (mut locations, mut sizes) = (BTreeMap::new(), BTreeMap::new());
+        for node in facts.nodes.valid() {
+            let topology = Topology::of(settings, node);
+            if let Some(pool) = topology.pool_name().filter(|_| !node.is_ignored(settings)) {
                 *sizes.entry(pool).or_insert(0) += 1;
             }
-            places.insert(node.metadata.name.as_str(), place);
+            locations.insert(node.metadata.name.as_str(), topology);
         }
-        Self { facts, settings, places, sizes }
+        Self { facts, settings, locations, sizes }
     }
 
     /// The place of a node. An unknown node is a worker without a pool.
-    pub fn place(&self, node: &str) -> Place<'a> {
-        self.places.get(node).copied().unwrap_or(Place { pool: None, zone: "", is_server: false })
+    pub fn topology(&self, node: &str) -> Topology<'a> {
+        self.locations.get(node).copied().unwrap_or(Topology { pool: None, zone: "", is_server: false })
     }
 
     /// Whether the node exists.
     pub fn has(&self, node: &str) -> bool {
-        self.places.contains_key(node)
+        self.locations.contains_key(node)
     }
 
     /// The number of nodes in a pool.
@@ -230,13 +230,13 @@ impl<'a> Fleet<'a> {
 
     /// The active runs of existing nodes.
     pub fn active(&self) -> impl Iterator<Item = &'a Maintenance> {
-        self.facts.maintenances.good().filter(|run| is_active(run) && self.has(&run.node_name))
+        self.facts.maintenances.valid().filter(|run| is_active(run) && self.has(&run.node_name))
     }
 
     /// The runs of a pool's nodes, in any phase.
     pub fn runs_of(&self, pool: Option<&Pool>) -> impl Iterator<Item = &'a Maintenance> {
         let name = pool.map(|pool| pool.name.as_str());
-        self.facts.maintenances.good().filter(move |run| self.place(&run.node_name).pool_name() == name)
+        self.facts.maintenances.valid().filter(move |run| self.topology(&run.node_name).pool_name() == name)
     }
 
     /// The nodes of a pool whose run succeeded less than the soak ago, each with the end of its soak.
@@ -249,9 +249,9 @@ impl<'a> Fleet<'a> {
 
     /// What is left of this node's limit beside the other nodes that are in flight or soaking.
     pub fn free_slots(&self, node: &str, now: Timestamp) -> usize {
-        let place = self.place(node);
-        let in_flight = self.facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str());
-        let soaking = place.pool.into_iter().flat_map(|pool| self.soaking(pool, now).into_keys());
+        let topology = self.topology(node);
+        let in_flight = self.facts.maintenances.valid().filter(|run| run.in_flight()).map(|run| run.node_name.as_str());
+        let soaking = topology.pool.into_iter().flat_map(|pool| self.soaking(pool, now).into_keys());
         self.free_slots_beside(node, in_flight, soaking)
     }
 
@@ -262,14 +262,14 @@ impl<'a> Fleet<'a> {
         in_flight: impl Iterator<Item = &'n str>,
         soaking: impl Iterator<Item = &'n str>,
     ) -> usize {
-        let place = self.place(node);
-        let soaking = soaking.filter(|other| self.place(other).pool_name() == place.pool_name());
+        let topology = self.topology(node);
+        let soaking = soaking.filter(|other| self.topology(other).pool_name() == topology.pool_name());
         let counts = |other: &&str| {
             let is_ignored = self.facts.nodes.named(other).is_some_and(|other| other.is_ignored(self.settings));
-            *other != node && !is_ignored && place.counts(&self.place(other))
+            *other != node && !is_ignored && topology.counts(&self.topology(other))
         };
         let occupied: BTreeSet<&str> = in_flight.chain(soaking).filter(counts).collect();
-        usize::try_from(self.limit(place.pool)).unwrap_or(usize::MAX).saturating_sub(occupied.len())
+        usize::try_from(self.limit(topology.pool)).unwrap_or(usize::MAX).saturating_sub(occupied.len())
     }
 
     /// The nodes of a pool, or those without one, whose run started in a window occurrence.

@@ -38,7 +38,7 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use crate::api::record::WorkloadRecord;
+use crate::api::v1alpha1::WorkloadStatus;
 use crate::api::{Action, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy, Trigger, gate_table};
 use crate::config::{Scope, Settings};
 use crate::facts::Facts;
@@ -181,7 +181,7 @@ pub struct RunContext {
     /// `namespace/name` of the target's static pods that were Ready at the start.
     pub static_pods: Vec<String>,
     /// The workloads that must recover.
-    pub workloads: Vec<WorkloadRecord>,
+    pub workloads: Vec<WorkloadStatus>,
     /// The findings that were failing or overridden at the start. Verify and settle only require that they are no
     /// worse.
     pub baseline: Vec<Finding>,

@@ -17,7 +17,7 @@ mod unattended;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::api::record::{Maintenance, MaintenanceReport};
+use crate::api::v1alpha1::{Maintenance, MaintenanceReport};
 use crate::api::{NextStep, SourceId, Status};
 use crate::config::Settings;
 use crate::facts::{Facts, FailureKind, Item, Lease, Listed, Observation};
@@ -168,7 +168,7 @@ pub struct HealthInput<'a> {
     /// The leader's Lease; absent if it does not exist.
     pub lease: &'a Observation<Lease>,
     /// All Maintenances, including finished ones.
-    pub records: &'a [Maintenance],
+    pub maintenances: &'a [Maintenance],
     /// All reports, for their notifications.
     pub reports: &'a [MaintenanceReport],
     /// Why `records` or `reports` are incomplete.
@@ -187,7 +187,7 @@ impl HealthInput<'_> {
 
     /// Whether a run is in flight on any node.
     fn is_busy(&self) -> bool {
-        self.records.iter().any(|record| record.phase().is_in_flight())
+        self.maintenances.iter().any(|maintenance| maintenance.phase().is_in_flight())
     }
 }
 
@@ -236,7 +236,7 @@ fn unreadable(input: &HealthInput<'_>) -> Option<Problem> {
 fn read_error<T>(what: &str, observation: &Observation<T>) -> Option<String> {
     match observation {
         Observation::Known { .. } | Observation::Absent { .. } => None,
-        Observation::NotAsked => Some(format!("{what}: not queried")),
+        Observation::NotQueried => Some(format!("{what}: not queried")),
         Observation::Failed { kind, detail, .. } => Some(format!("{what} ({kind}): {detail}")),
     }
 }
@@ -244,8 +244,8 @@ fn read_error<T>(what: &str, observation: &Observation<T>) -> Option<String> {
 /// Describes why a list could not be read, or each of its malformed items.
 fn list_errors<T>(what: &str, listed: &Listed<T>) -> Vec<String> {
     let malformed = listed.known().into_iter().flatten().filter_map(|item| match item {
-        Item::Good(_) => None,
-        Item::Malformed(bad) => Some(bad.to_string()),
+        Item::Valid(_) => None,
+        Item::Malformed(invalid) => Some(invalid.to_string()),
     });
     read_error(what, listed).into_iter().chain(malformed).collect()
 }

@@ -49,7 +49,7 @@ pub fn sources() -> BTreeSet<SourceId> {
 
 /// Proposes a configuration in mode `observe`.
 pub fn propose(input: &InitInput<'_>) -> Proposal {
-    let nodes: Vec<&Node> = input.facts.nodes.good().collect();
+    let nodes: Vec<&Node> = input.facts.nodes.valid().collect();
     let mut file = Proposal { text: String::new(), settings: Settings::default() };
     let servers: Vec<&Node> = nodes.iter().copied().filter(|node| node.is_server(&file.settings)).collect();
     let (distribution, size) = (distribution(input.facts, &servers), text::count(nodes.len(), "node"));
@@ -143,13 +143,13 @@ fn cluster_name(context: &str) -> Option<&str> {
 fn distribution(facts: &Facts, servers: &[&Node]) -> &'static str {
     let is_rke2 =
         |node: &Node| node.metadata.labels.get("node.kubernetes.io/instance-type").is_some_and(|label| label == "rke2");
-    match servers.first().copied().or_else(|| facts.nodes.good().next()) {
+    match servers.first().copied().or_else(|| facts.nodes.valid().next()) {
         Some(node) if node.distribution == Distribution::K3s => "k3s",
         Some(node) if node.distribution == Distribution::Talos => "Talos",
         Some(node) if is_rke2(node) => "RKE2",
         Some(node) if node.has_voter_condition() => "k3s or RKE2",
         _ if servers.is_empty() => "a managed cluster",
-        _ if facts.control_plane_pods.good().any(|pod| pod.0.is_some()) => "kubeadm",
+        _ if facts.control_plane_pods.valid().any(|pod| pod.0.is_some()) => "kubeadm",
         _ => "Kubernetes",
     }
 }
@@ -198,7 +198,7 @@ fn add_control_plane(file: &mut Proposal, input: &InitInput<'_>, server: &Node, 
 fn add_components(file: &mut Proposal, facts: &Facts, nodes: usize) {
     let (label, value) = names::LABEL_DNS;
     let dns_pods =
-        facts.target_pods.good().filter(|pod| pod.metadata.labels.get(label).is_some_and(|label| label == value));
+        facts.target_pods.valid().filter(|pod| pod.metadata.labels.get(label).is_some_and(|label| label == value));
     let dns = elsewhere(dns_pods.map(|pod| &pod.metadata.namespace), &file.settings.coredns.namespace);
     if nodes == 1 {
         let keys = format!("[coredns]\nmin_replicas = 1\nmin_nodes = 1\n{}", dns.unwrap_or_default());
@@ -207,7 +207,7 @@ fn add_components(file: &mut Proposal, facts: &Facts, nodes: usize) {
     } else if let Some(key) = dns {
         file.add("The namespace of the cluster's DNS.", &format!("[coredns]\n{key}"));
     }
-    let managers = facts.daemon_sets.good().filter(|set| set.metadata.name == "longhorn-manager");
+    let managers = facts.daemon_sets.valid().filter(|set| set.metadata.name == "longhorn-manager");
     if let Some(key) = elsewhere(managers.map(|set| &set.metadata.namespace), &file.settings.longhorn.namespace) {
         file.add("The namespace of Longhorn.", &format!("[longhorn]\n{key}"));
     }

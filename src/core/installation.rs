@@ -233,16 +233,16 @@ impl Installation {
 
 fn candidates(traces: &Traces, now: Timestamp) -> BTreeMap<&str, Candidate<'_>> {
     let mut found: BTreeMap<&str, Candidate<'_>> = BTreeMap::new();
-    for map in traces.states.good().filter(|map| map.metadata.name == names::STATE_CONFIG_MAP) {
+    for map in traces.states.valid().filter(|map| map.metadata.name == names::STATE_CONFIG_MAP) {
         found.entry(&map.metadata.namespace).or_default().state = Some(&map.data);
     }
     let (key, value) = names::LABEL_OWN_PODS;
-    for deployment in traces.deployments.good() {
+    for deployment in traces.deployments.valid() {
         if deployment.metadata.labels.get(key).is_some_and(|label| label == value) {
             found.entry(&deployment.metadata.namespace).or_default().deployed = true;
         }
     }
-    for lease @ Lease { metadata, .. } in traces.leases.good() {
+    for lease @ Lease { metadata, .. } in traces.leases.valid() {
         let renewed = lease.leader_within(LEADING_SECONDS, now) != Leadership::Vacant;
         // A node may be named `maint`.
         if renewed && metadata.name == names::LEASE && metadata.namespace != Lease::NODE_NAMESPACE {

@@ -95,7 +95,8 @@ pub struct Matrix {
     /// Columns: nodes by name.
     pub nodes: Vec<String>,
     /// The probed cells, in row-major order.
-    pub cells: Vec<Cell>,
+    #[serde(rename = "cells")]
+    pub paths: Vec<PathResult>,
     /// If the matrix is too large for a full sweep, only the paths to and from this node were probed. `None` for a full
     /// sweep.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -109,7 +110,7 @@ pub struct Matrix {
 /// The result for one path.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Cell {
+pub struct PathResult {
     /// The API server.
     pub server: String,
     /// The node.
@@ -117,7 +118,7 @@ pub struct Cell {
     /// Whether the API server runs on this node. k3s reaches its own kubelet without a tunnel.
     pub diagonal: bool,
     /// The verdict.
-    pub verdict: CellVerdict,
+    pub verdict: PathVerdict,
     /// A description of the result for the user.
     pub detail: String,
     /// Duration of the fresh dial, in milliseconds.
@@ -126,9 +127,9 @@ pub struct Cell {
 
 crate::api::names! {
     /// The verdict on one path.
-    CellVerdict, "cell verdict", {
+    PathVerdict, "cell verdict", {
         /// The fresh dial succeeded and the kubelet is healthy.
-        Green = "green",
+        Reachable = "green",
         /// The fresh dial failed: no tunnel, no route, or the kubelet is down.
         Broken = "broken",
         /// The kubelet is reachable, but is unhealthy or rejects this API server.
@@ -140,7 +141,7 @@ crate::api::names! {
     }
 }
 
-impl Cell {
+impl PathResult {
     /// The path, as API server and node.
     pub fn path(&self) -> (&str, &str) {
         (&self.server, &self.node)
@@ -148,17 +149,17 @@ impl Cell {
 
     /// Whether the fresh dial failed.
     pub fn is_broken(&self) -> bool {
-        self.verdict == CellVerdict::Broken
+        self.verdict == PathVerdict::Broken
     }
 
     /// Whether the kubelet responded, even if it is unhealthy.
     pub const fn is_reached(&self) -> bool {
-        matches!(self.verdict, CellVerdict::Green | CellVerdict::Unhealthy)
+        matches!(self.verdict, PathVerdict::Reachable | PathVerdict::Unhealthy)
     }
 
     /// Whether the path fails for this cause.
     pub fn fails_with(&self, cause: classify::DialFailure) -> bool {
-        self.verdict != CellVerdict::Green && classify::DialFailure::of(&self.detail) == cause
+        self.verdict != PathVerdict::Reachable && classify::DialFailure::of(&self.detail) == cause
     }
 }
 
@@ -170,13 +171,13 @@ impl Matrix {
 
     /// Passing cells out of probed cells, such as `8/9`, with a note if the weak probe was used.
     pub fn summary(&self) -> String {
-        let green = self.cells.iter().filter(|cell| cell.verdict == CellVerdict::Green).count();
+        let reachable = self.paths.iter().filter(|path| path.verdict == PathVerdict::Reachable).count();
         let by = if self.probe == Probe::PodLog { " (weak probe pod-log)" } else { "" };
-        format!("{green}/{}{by}", self.cells.len())
+        format!("{reachable}/{}{by}", self.paths.len())
     }
 
     /// The cell of a path, if it was probed.
-    pub fn cell(&self, server: &str, node: &str) -> Option<&Cell> {
-        self.cells.iter().find(|cell| cell.server == server && cell.node == node)
+    pub fn path(&self, server: &str, node: &str) -> Option<&PathResult> {
+        self.paths.iter().find(|path| path.server == server && path.node == node)
     }
 }

@@ -10,14 +10,14 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use crate::api::record::MaintenanceReport;
+use crate::api::v1alpha1::MaintenanceReport;
 use crate::api::{Phase, ReportKind, Trigger, Verdict};
 use crate::breaker::{self, Breaker};
 use crate::config::{Mode, Settings};
 use crate::facts::Facts;
 use crate::health::{self, Level};
 use crate::kured::{LockLocations, find_locks, inspect_lock};
-use crate::matrix::{CellVerdict, Matrix};
+use crate::matrix::{Matrix, PathVerdict};
 use crate::monitor::{DnsHealth, open, verdict_of};
 use crate::repeats::Repeats;
 use crate::windows::WindowState;
@@ -102,7 +102,7 @@ pub fn of_settings(settings: &Settings, now: Timestamp) -> Vec<Metric> {
 pub fn of_cluster(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Metric> {
     let is_halted = !facts.halt(settings, now).is_ok_and(|halt| !halt.is_set());
     let unavailable =
-        facts.nodes.good().filter(|node| (node.is_cordoned() || !node.is_ready()) && !node.is_ignored(settings));
+        facts.nodes.valid().filter(|node| (node.is_cordoned() || !node.is_ready()) && !node.is_ignored(settings));
     let has_nodes = facts.nodes.known().is_some();
     let mut metrics = vec![
         Metric::time("poll_timestamp_seconds", "When the leader last read the nodes", has_nodes.then_some(now)),
@@ -119,10 +119,11 @@ pub fn of_cluster(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Met
         ),
     ];
     metrics.extend(of_requests(facts, settings, now));
-    if let (LockLocations::Found(places), true, Some(_)) = (find_locks(facts), has_nodes, facts.maintenances.known()) {
-        let nodes: BTreeSet<&str> = facts.nodes.good().map(|node| node.metadata.name.as_str()).collect();
-        let runs: Vec<_> = facts.maintenances.good().collect();
-        let locks: Vec<_> = places.iter().map(|place| inspect_lock(place, &nodes, &runs, now)).collect();
+    if let (LockLocations::Found(locations), true, Some(_)) = (find_locks(facts), has_nodes, facts.maintenances.known())
+    {
+        let nodes: BTreeSet<&str> = facts.nodes.valid().map(|node| node.metadata.name.as_str()).collect();
+        let runs: Vec<_> = facts.maintenances.valid().collect();
+        let locks: Vec<_> = locations.iter().map(|location| inspect_lock(location, &nodes, &runs, now)).collect();
         let holders = || locks.iter().flat_map(|lock| &lock.holders);
         let is_stuck = locks.iter().any(|lock| lock.parse_error.is_some())
             || holders().any(|holder| health::holder_level(holder, &runs, now) > Level::Ok);
@@ -147,7 +148,7 @@ fn of_requests(facts: &Facts, settings: &Settings, now: Timestamp) -> [Metric; 4
     let failed_runs = state.and_then(Result::ok).map(|state| state.failed_runs.len());
     let (repeats, is_known) = (Repeats::of(facts, now), facts.maintenances.known().is_some());
     let pending =
-        || facts.maintenances.good().filter(|run| run.phase == Phase::Pending && run.trigger != Trigger::Manual);
+        || facts.maintenances.valid().filter(|run| run.phase == Phase::Pending && run.trigger != Trigger::Manual);
     let unapproved = pending().filter(|run| settings.mode == Mode::Approve && !run.approved);
     let repeating = pending().filter(|run| repeats.describe(&run.node_name).is_some());
     [
@@ -199,16 +200,16 @@ pub fn of_reports(reports: &[MaintenanceReport]) -> Vec<Metric> {
 
 /// A full sweep.
 pub fn of_matrix(matrix: &Matrix) -> Vec<Metric> {
-    let counts = CellVerdict::ALL
+    let counts = PathVerdict::ALL
         .iter()
-        .map(|verdict| (label("verdict", verdict), count(matrix.cells.iter().filter(|cell| cell.verdict == *verdict))));
-    let cells = matrix.cells.iter().filter(|_| matrix.nodes.len() <= MAX_LABELED_NODES).map(|cell| {
-        let labels = vec![("apiserver", cell.server.clone()), ("node", cell.node.clone())];
-        (labels, i64::from(cell.verdict == CellVerdict::Green))
+        .map(|verdict| (label("verdict", verdict), count(matrix.paths.iter().filter(|path| path.verdict == *verdict))));
+    let paths = matrix.paths.iter().filter(|_| matrix.nodes.len() <= MAX_LABELED_NODES).map(|path| {
+        let labels = vec![("apiserver", path.server.clone()), ("node", path.node.clone())];
+        (labels, i64::from(path.verdict == PathVerdict::Reachable))
     });
     vec![
         Metric::time("matrix_sweep_timestamp_seconds", "Start time of the last full sweep", Some(matrix.swept_at)),
         Metric::gauge("matrix_cells", "Number of paths from API server to kubelet in the last full sweep", counts),
-        Metric::gauge("matrix_cell_up", "Whether the API server reached the kubelet in the last full sweep", cells),
+        Metric::gauge("matrix_cell_up", "Whether the API server reached the kubelet in the last full sweep", paths),
     ]
 }

@@ -27,7 +27,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use crate::api::record::{MaintenanceReport, MaintenanceReportStatus};
+use crate::api::v1alpha1::{MaintenanceReport, MaintenanceReportStatus};
 use crate::api::{Finding, GateId, Phase, Reason, ReportKind, SourceId};
 use crate::config::Settings;
 use crate::facts::Facts;
@@ -180,7 +180,7 @@ impl<'a> Input<'a> {
     }
 
     fn node_count(&self) -> i64 {
-        self.facts.nodes.good().count().try_into().unwrap_or(i64::MAX)
+        self.facts.nodes.valid().count().try_into().unwrap_or(i64::MAX)
     }
 
     /// Seconds until the next poll. Larger clusters are polled less often.
@@ -191,14 +191,14 @@ impl<'a> Input<'a> {
 
     /// The nodes with a run in flight, which will verify them or become Held.
     fn in_flight(&self) -> BTreeSet<&'a str> {
-        self.facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()).collect()
+        self.facts.maintenances.valid().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()).collect()
     }
 
     /// Whether a run is progressing toward its own deadline. Such a run may be causing the failures, and reports them
     /// itself.
     fn is_run_active(&self) -> bool {
         let halted = || self.control(NO_NODE).is_some_and(|finding| finding.reason == Reason::Halted);
-        self.facts.maintenances.good().any(|run| run.in_flight() && run.phase != Phase::Held) && !halted()
+        self.facts.maintenances.valid().any(|run| run.in_flight() && run.phase != Phase::Held) && !halted()
     }
 
     /// Evaluates gate `control` for a halt and for a hold on the node.

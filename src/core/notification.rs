@@ -8,7 +8,7 @@ mod tests;
 
 use jiff::Timestamp;
 
-use crate::api::record::{Content, MaintenanceStatus, OutboxEntry};
+use crate::api::v1alpha1::{Content, MaintenanceStatus, OutboxEntry};
 use crate::api::{MessageKind, NextStep, Phase, Time, after};
 use crate::config::{Settings, Severity, Zone};
 use crate::mutant;

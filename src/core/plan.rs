@@ -87,7 +87,7 @@ mod waits;
 
 use jiff::Timestamp;
 
-use crate::api::record::{DnsRecord, Maintenance, MaintenanceStatus};
+use crate::api::v1alpha1::{DnsStatus, Maintenance, MaintenanceStatus};
 use crate::api::{Finding, Moment, Outcome, Phase};
 use crate::config::{Settings, Severity};
 use crate::drain::{DrainTriggers, EvictionHistory};
@@ -101,11 +101,11 @@ pub use hooks::{HookAttempt, HookResponse};
 pub use incidents::api_lost;
 pub(crate) use ownership::is_verified;
 pub(crate) use persist::finding_of;
-pub use persist::record_of;
+pub use persist::maintenance_of;
 pub use placement::{LeaderPlacement, declines_lease};
 pub use reads::{ReadPolicy, commit_facts, is_ready_for_action};
 pub use required::{RequiredFacts, required_drain_facts, required_facts};
-pub use waits::{TurnWait, blocker_sources, is_still_blocked, overlap_sources, turn_sources, turn_wait};
+pub use waits::{QueueWait, blocker_sources, is_still_blocked, overlap_sources, queue_sources, queue_wait};
 
 use run::{Run, Target};
 
@@ -117,7 +117,7 @@ pub const FINALIZER: &str = "maint.dev/in-flight";
 #[derive(Debug, Clone, Copy)]
 pub struct StepInput<'a> {
     /// The current Maintenance.
-    pub record: &'a Maintenance,
+    pub maintenance: &'a Maintenance,
     /// Fresh facts that cover at least [`required_facts`].
     pub facts: &'a Facts,
     /// The settings.
@@ -125,13 +125,13 @@ pub struct StepInput<'a> {
     /// The leader's term.
     pub term: i64,
     /// The API responses to this run's evictions, and the evictions that are still pending.
-    pub answers: &'a EvictionHistory,
+    pub responses: &'a EvictionHistory,
     /// Where the leader's pod runs, if known.
     pub placement: Option<&'a LeaderPlacement>,
     /// A watch reports when the node's pods are gone, so they need not be polled every two seconds.
     pub watched: bool,
     /// DNS statistics of the run so far, from [`crate::dns::Tally`]. `None` leaves those in the status unchanged.
-    pub dns: Option<&'a DnsRecord>,
+    pub dns: Option<&'a DnsStatus>,
     /// The latest outage that this replica has observed.
     pub outage: Option<Outage>,
     /// The pod that the API server keeps rejecting, if any.
@@ -165,7 +165,7 @@ pub struct Step {
 /// Decides the next step of a run.
 pub fn step(input: &StepInput<'_>) -> Step {
     let mut run = Run::new(input);
-    let phase = input.record.phase();
+    let phase = input.maintenance.phase();
     if run.status.term > input.term {
         // A newer leader owns the run.
         return run.finish();
@@ -177,7 +177,7 @@ pub fn step(input: &StepInput<'_>) -> Step {
         return run.finish();
     }
     run.status.term = input.term;
-    run.status.observed_generation = input.record.metadata.generation.unwrap_or_default();
+    run.status.observed_generation = input.maintenance.metadata.generation.unwrap_or_default();
     run.store_dns();
     incidents::record(&mut run, phase);
     labels::store(&mut run, phase);

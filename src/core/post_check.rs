@@ -229,7 +229,7 @@ fn effective_settings(request: &PostCheckInput<'_>) -> Settings {
         settings.gates.insert(GateId::Alerts, crate::api::Policy::Off);
     }
     if !request.nodes.is_empty() {
-        let names = request.facts.nodes.good().map(|node| &node.metadata.name);
+        let names = request.facts.nodes.valid().map(|node| &node.metadata.name);
         let others = names.filter(|name| !request.nodes.contains(name)).cloned();
         settings.limits.ignore_nodes.extend(others.collect::<Vec<_>>());
     }
@@ -249,8 +249,8 @@ fn worst(lines: &[CheckEntry]) -> Verdict {
 fn skipped_sources(request: &PostCheckInput<'_>) -> Vec<SourceId> {
     let facts = request.facts;
     let live = [
-        (SourceId::ApiServers, matches!(facts.api_servers, Observation::NotAsked)),
-        (SourceId::Matrix, matches!(facts.matrix, Observation::NotAsked)),
+        (SourceId::ApiServers, matches!(facts.api_servers, Observation::NotQueried)),
+        (SourceId::Matrix, matches!(facts.matrix, Observation::NotQueried)),
     ];
     live.into_iter().filter(|(_, missing)| request.is_dump && *missing).map(|(source, _)| source).collect()
 }

@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::api::record::MaintenanceSpec;
+use crate::api::v1alpha1::MaintenanceSpec;
 use crate::api::{Action, Finding, GateId, Moment, Phase, SourceId, Status, Strategy, Trigger, UnknownName, Verdict};
 use crate::config::{Scope, Settings};
 use crate::drain::{self, DrainPlan, DrainView};
@@ -157,22 +157,22 @@ pub fn node(input: &Input<'_>, name: &str) -> Result<Preview, UnknownName> {
 }
 
 /// The run that a node would get, given its active Maintenances.
-fn intended(input: &Input<'_>, name: &str, records: &[&Maintenance]) -> Result<Intended<'static>, UnknownName> {
+fn intended(input: &Input<'_>, name: &str, maintenances: &[&Maintenance]) -> Result<Intended<'static>, UnknownName> {
     // A node should have only one active Maintenance. If it has two, the one in flight takes precedence.
-    let waiting = records.iter().find(|record| record.phase == Phase::Pending).copied();
-    let named = input.scope.or(waiting.map(|record| record.scope.as_str())).filter(|scope| !scope.is_empty());
+    let waiting = maintenances.iter().find(|maintenance| maintenance.phase == Phase::Pending).copied();
+    let named = input.scope.or(waiting.map(|maintenance| maintenance.scope.as_str())).filter(|scope| !scope.is_empty());
     let scope = Scope::find(input.settings, named.unwrap_or(Scope::DEFAULT))?;
     // A Maintenance with another scope is a different request.
-    let request = waiting.filter(|record| record.scope == scope.name);
+    let request = waiting.filter(|maintenance| maintenance.scope == scope.name);
     let (strategy, strategy_reason) =
-        strategy_of(&scope, request.is_some_and(|record| record.strategy == Some(Strategy::Drain.into())));
+        strategy_of(&scope, request.is_some_and(|maintenance| maintenance.strategy == Some(Strategy::Drain.into())));
     let acts = choose_action(input, name, &scope, request);
     let trigger = match request {
-        Some(record) if record.trigger == Trigger::Manual => Trigger::Manual,
+        Some(maintenance) if maintenance.trigger == Trigger::Manual => Trigger::Manual,
         _ if input.manual => Trigger::Manual,
         _ => Trigger::Unattended,
     };
-    let request = request.map(|record| record.metadata.name.clone());
+    let request = request.map(|maintenance| maintenance.metadata.name.clone());
     Ok(Intended { scope, strategy, strategy_reason, acts, trigger, request, overrides: Vec::new() })
 }
 
@@ -238,8 +238,8 @@ fn finish(
 ) -> Preview {
     let Intended { scope, strategy, strategy_reason, acts, trigger, request, overrides } = intended;
     let held_back = held_back.filter(|_| trigger == Trigger::Unattended);
-    let is_approved = active.iter().any(|record| record.approved);
-    let in_flight = active.iter().copied().find(|record| record.in_flight()).map(InFlight::of);
+    let is_approved = active.iter().any(|maintenance| maintenance.approved);
+    let in_flight = active.iter().copied().find(|maintenance| maintenance.in_flight()).map(InFlight::of);
     let query = gate_input(input, name, &scope, strategy, trigger);
     excuse_kured(&mut findings, &query, acts.action);
     since.fill(&mut findings);
@@ -275,11 +275,16 @@ fn finish(
 
 /// The node's active Maintenances. The gates report unreadable ones as unknown.
 fn active_maintenances<'a>(input: &Input<'a>, node: &str) -> Vec<&'a Maintenance> {
-    input.facts.maintenances.good().filter(|record| record.node_name == node && is_active(record)).collect()
+    input
+        .facts
+        .maintenances
+        .valid()
+        .filter(|maintenance| maintenance.node_name == node && is_active(maintenance))
+        .collect()
 }
 
-fn is_active(record: &Maintenance) -> bool {
-    record.in_flight() || record.phase == Phase::Pending
+fn is_active(maintenance: &Maintenance) -> bool {
+    maintenance.in_flight() || maintenance.phase == Phase::Pending
 }
 
 fn strategy_of(scope: &Scope, wants_drain: bool) -> (Strategy, String) {
@@ -291,11 +296,11 @@ fn strategy_of(scope: &Scope, wants_drain: bool) -> (Strategy, String) {
 }
 
 fn choose_action(input: &Input<'_>, node: &str, scope: &Scope, request: Option<&Maintenance>) -> ActionChoice {
-    if let Some(record) = request
-        && let Ok(action) = record.action.get()
+    if let Some(maintenance) = request
+        && let Ok(action) = maintenance.action.get()
     {
-        let by = record.request.description.as_ref().map(|by| format!(", requested by {by}")).unwrap_or_default();
-        let reason = format!("set by Maintenance {}{by}", record.metadata.name);
+        let by = maintenance.request.description.as_ref().map(|by| format!(", requested by {by}")).unwrap_or_default();
+        let reason = format!("set by Maintenance {}{by}", maintenance.metadata.name);
         return ActionChoice { action: Some(action), reason };
     }
     if !scope.reboots {
@@ -373,12 +378,12 @@ fn failed<T>(listed: &Listed<T>) -> Option<&str> {
         Observation::Known { .. } => None,
         Observation::Failed { detail, .. } => Some(detail),
         Observation::Absent { .. } => Some("the API does not serve this resource"),
-        Observation::NotAsked => Some("not requested"),
+        Observation::NotQueried => Some("not requested"),
     }
 }
 
 /// The Maintenances, or why they are unknown. Without the CRD, the list is empty.
-fn records(listed: &Listed<Maintenance>, now: Timestamp) -> Result<&[Item<Maintenance>], String> {
+fn maintenances(listed: &Listed<Maintenance>, now: Timestamp) -> Result<&[Item<Maintenance>], String> {
     match listed {
         Observation::Known { value, at } => {
             let age = now.duration_since(*at).as_secs();
@@ -390,6 +395,6 @@ fn records(listed: &Listed<Maintenance>, now: Timestamp) -> Result<&[Item<Mainte
         }
         Observation::Absent { .. } => Ok(&[]),
         Observation::Failed { detail, .. } => Err(format!("cannot read the Maintenances: {detail}")),
-        Observation::NotAsked => Err("the Maintenances were not read".to_owned()),
+        Observation::NotQueried => Err("the Maintenances were not read".to_owned()),
     }
 }

@@ -29,7 +29,7 @@ pub struct Repeats<'a> {
     /// The consecutive ones up to now, newest first.
     in_vain: BTreeMap<&'a str, Vec<&'a Maintenance>>,
     /// When each finished unattended run ended, in order.
-    turns: Vec<Timestamp>,
+    starts: Vec<Timestamp>,
     nodes: usize,
 }
 
@@ -37,14 +37,14 @@ impl<'a> Repeats<'a> {
     /// Derives them from the Maintenances and the nodes.
     pub fn of(facts: &'a Facts, now: Timestamp) -> Self {
         let mut by_node: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
-        for record in facts.maintenances.good() {
-            by_node.entry(&record.node_name).or_default().push(record);
+        for maintenance in facts.maintenances.valid() {
+            by_node.entry(&maintenance.node_name).or_default().push(maintenance);
         }
-        let attempts = facts.maintenances.good().filter(|record| record.is_unattended_run());
-        let mut turns: Vec<Timestamp> = attempts.filter_map(Maintenance::ended).collect();
-        turns.sort_unstable();
-        let in_vain = by_node.into_iter().map(|(node, records)| (node, in_vain(records, now))).collect();
-        Self { in_vain, turns, nodes: facts.nodes.good().count() }
+        let attempts = facts.maintenances.valid().filter(|maintenance| maintenance.is_unattended_run());
+        let mut starts: Vec<Timestamp> = attempts.filter_map(Maintenance::ended).collect();
+        starts.sort_unstable();
+        let in_vain = by_node.into_iter().map(|(node, maintenances)| (node, in_vain(maintenances, now))).collect();
+        Self { in_vain, starts, nodes: facts.nodes.valid().count() }
     }
 
     fn runs(&self, node: &str) -> &[&'a Maintenance] {
@@ -59,7 +59,7 @@ impl<'a> Repeats<'a> {
 
     /// The rank of the node's request.
     pub fn rank(&self, node: &str) -> Rank {
-        let turns_since = |at: &Timestamp| self.turns.len() - self.turns.partition_point(|turn| turn <= at);
+        let turns_since = |at: &Timestamp| self.starts.len() - self.starts.partition_point(|turn| turn <= at);
         Rank(self.latest(node).and_then(Maintenance::ended).filter(|at| turns_since(at) < self.nodes))
     }
 
@@ -85,18 +85,18 @@ impl<'a> Repeats<'a> {
 }
 
 /// Follows a node's records back in time for as long as each is soon followed by the next.
-fn in_vain(mut records: Vec<&Maintenance>, now: Timestamp) -> Vec<&Maintenance> {
-    records.sort_by_key(|record| std::cmp::Reverse(record.created));
+fn in_vain(mut maintenances: Vec<&Maintenance>, now: Timestamp) -> Vec<&Maintenance> {
+    maintenances.sort_by_key(|maintenance| std::cmp::Reverse(maintenance.created));
     let (mut found, mut next) = (Vec::new(), now);
-    for record in records {
-        if let Some(ended) = record.ended() {
-            let is_made_good = record.trigger == Trigger::Manual && record.phase == Phase::Succeeded;
-            if is_made_good || next > after(ended, SOON_SECONDS) {
+    for maintenance in maintenances {
+        if let Some(ended) = maintenance.ended() {
+            let is_recovered = maintenance.trigger == Trigger::Manual && maintenance.phase == Phase::Succeeded;
+            if is_recovered || next > after(ended, SOON_SECONDS) {
                 break;
             }
-            found.extend(record.is_unattended_run().then_some(record));
+            found.extend(maintenance.is_unattended_run().then_some(maintenance));
         }
-        next = record.created.unwrap_or(next);
+        next = maintenance.created.unwrap_or(next);
     }
     found
 }

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use crate::api::record::{Maintenance, MaintenanceSpec};
+use crate::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use crate::api::{Action, Outcome, Phase, RequestCause, SourceId};
 use crate::config::Settings;
 use crate::facts::{self, Facts, Item, Node};
@@ -53,7 +53,7 @@ pub fn due<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -> Vec<Due
         return Vec::new();
     }
     let mut by_node: BTreeMap<&str, Vec<&facts::Maintenance>> = BTreeMap::new();
-    for run in facts.maintenances.good() {
+    for run in facts.maintenances.valid() {
         by_node.entry(&run.node_name).or_default().push(run);
     }
     let of_node = |node: &'a Node| {
@@ -64,7 +64,7 @@ pub fn due<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -> Vec<Due
         let trigger = || triggers_of(node, settings, now).into_iter().next().map(Need::Trigger);
         Some(Due { node, need: unserved(node, runs).map(Need::Unserved).or_else(trigger)? })
     };
-    facts.nodes.good().filter_map(of_node).collect()
+    facts.nodes.valid().filter_map(of_node).collect()
 }
 
 /// The user's latest request for the current boot, if it still stands. A cancel or an acceptance of it or of a later
@@ -85,30 +85,30 @@ fn unserved<'a>(node: &Node, runs: &[&'a facts::Maintenance]) -> Option<&'a str>
 /// waits for the backoff after its last attempt, and a trigger without an `action`.
 pub fn maintenances(
     due: &[Due<'_>],
-    records: &[Maintenance],
+    maintenances: &[Maintenance],
     action: Option<Action>,
     now: Timestamp,
 ) -> Vec<Maintenance> {
     let names: BTreeSet<&str> = due.iter().map(|request| request.node.metadata.name.as_str()).collect();
     let mut by_node: BTreeMap<&str, Vec<Maintenance>> = BTreeMap::new();
-    for record in records.iter().filter(|record| names.contains(record.spec.node_name.as_str())) {
-        by_node.entry(&record.spec.node_name).or_default().push(record.clone());
+    for maintenance in maintenances.iter().filter(|maintenance| names.contains(maintenance.spec.node_name.as_str())) {
+        by_node.entry(&maintenance.spec.node_name).or_default().push(maintenance.clone());
     }
     let build = |Due { node, need }: &Due<'_>| {
-        let records = by_node.get(node.metadata.name.as_str()).map(Vec::as_slice).unwrap_or_default();
-        let new = |action, by: &str, why: &str| request::new_maintenance(node, records, action, by, why, now);
+        let maintenances = by_node.get(node.metadata.name.as_str()).map(Vec::as_slice).unwrap_or_default();
+        let new = |action, by: &str, why: &str| request::new_maintenance(node, maintenances, action, by, why, now);
         match need {
             Need::Trigger(trigger) => {
-                let mut record = new(action?, &trigger.name, &trigger.reason)?;
-                record.spec.cause = Some(trigger.cause.into());
-                Some(record)
+                let mut maintenance = new(action?, &trigger.name, &trigger.reason)?;
+                maintenance.spec.cause = Some(trigger.cause.into());
+                Some(maintenance)
             }
             Need::Unserved(name) => {
-                let earlier = &records.iter().find(|record| record.name() == *name)?.spec;
-                let mut record = new(earlier.action.get().ok()?, &earlier.requested_by, &earlier.reason)?;
+                let earlier = &maintenances.iter().find(|maintenance| maintenance.name() == *name)?.spec;
+                let mut maintenance = new(earlier.action.get().ok()?, &earlier.requested_by, &earlier.reason)?;
                 let MaintenanceSpec { scope, cause, strategy, .. } = earlier.clone();
-                record.spec = MaintenanceSpec { scope, cause, strategy, ..record.spec };
-                Some(record)
+                maintenance.spec = MaintenanceSpec { scope, cause, strategy, ..maintenance.spec };
+                Some(maintenance)
             }
         }
     };
@@ -126,7 +126,7 @@ pub(crate) fn withdrawn(spec: &MaintenanceSpec, node: &Node, settings: &Settings
 /// Fails if no action is available, or if it is unknown whether kured is installed.
 pub fn trigger_action(facts: &Facts, settings: &Settings) -> Result<Action, String> {
     let has_sentinel = settings.kured.sentinel.is_enabled()
-        && facts.daemon_sets.good().filter_map(kured_container).any(|container| sentinel_of(container).is_ok());
+        && facts.daemon_sets.valid().filter_map(kured_container).any(|container| sentinel_of(container).is_ok());
     match (settings.requests.action, unattended_action(facts, settings)?) {
         (None | Some(Action::Kured), Action::Kured) if has_sentinel => Ok(Action::Kured),
         (None | Some(Action::Pod), _) if settings.action.pod.enabled => Ok(Action::Pod),

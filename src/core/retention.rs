@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use crate::api::record::MaintenanceReport;
+use crate::api::v1alpha1::MaintenanceReport;
 use crate::api::{Phase, after};
 use crate::config::Settings;
 use crate::facts::{Facts, Item, Maintenance};
@@ -24,9 +24,9 @@ pub fn expired_runs<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -
     if facts.nodes.known().is_none_or(|nodes| nodes.iter().any(|node| matches!(node, Item::Malformed(_)))) {
         return Vec::new();
     }
-    let nodes: BTreeSet<&str> = facts.nodes.good().map(|node| node.metadata.name.as_str()).collect();
+    let nodes: BTreeSet<&str> = facts.nodes.valid().map(|node| node.metadata.name.as_str()).collect();
     let mut last_success: BTreeMap<&str, Option<Timestamp>> = BTreeMap::new();
-    for run in facts.maintenances.good().filter(|run| run.phase == Phase::Succeeded) {
+    for run in facts.maintenances.valid().filter(|run| run.phase == Phase::Succeeded) {
         let last = last_success.entry(&run.node_name).or_default();
         *last = (*last).max(run.step_started);
     }
@@ -36,7 +36,7 @@ pub fn expired_runs<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -
         nodes.contains(node)
             && (run.step_started >= last_success.get(node).copied().flatten() || repeats.depends_on(run))
     };
-    let finished = facts.maintenances.good().filter(|run| run.phase.get().is_ok_and(Phase::is_terminal));
+    let finished = facts.maintenances.valid().filter(|run| run.phase.get().is_ok_and(Phase::is_terminal));
     let expired = finished.filter(|run| is_expired(run.step_started, settings, now) && !is_needed(run));
     expired.filter(|run| run.metadata.deletion_timestamp.is_none()).take(MAX_PER_POLL).collect()
 }
@@ -90,7 +90,7 @@ mod tests {
             let name = format!("{node}-{days}-{phase}");
             assert_eq!(found.iter().any(|run| run.metadata.name == name), expected, "{name}");
         }
-        case.facts.nodes = crate::facts::Observation::NotAsked;
+        case.facts.nodes = crate::facts::Observation::NotQueried;
         assert!(expired_runs(&case.facts, &case.settings, now()).is_empty(), "every node would seem deleted");
     }
 

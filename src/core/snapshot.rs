@@ -151,7 +151,7 @@ impl Snapshot {
         facts.kured_alerts = self.kured_alerts.clone();
         if let (false, Observation::Known { value: nodes, .. }) = (self.has_taint_values, &mut facts.nodes) {
             for item in nodes {
-                let Item::Good(node) = item else { continue };
+                let Item::Valid(node) = item else { continue };
                 node.taints.iter_mut().for_each(|taint| taint.value = None);
             }
         }

@@ -34,7 +34,7 @@ pub(crate) fn known<S: Source>(documents: &[Value]) -> Listed<S> {
 }
 
 /// Like [`known`], but panics on a malformed object, to catch typos in fixtures.
-pub(crate) fn good<S: Source>(documents: &[Value]) -> Listed<S> {
+pub(crate) fn valid<S: Source>(documents: &[Value]) -> Listed<S> {
     let listed = known::<S>(documents);
     if let Observation::Known { value, .. } = &listed {
         for item in value {

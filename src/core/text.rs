@@ -50,12 +50,12 @@ pub fn redact_urls(text: &str) -> String {
     let (mut safe, mut rest) = (String::new(), text);
     while let Some((before, after)) = rest.split_once("://") {
         let (url, next) = after.split_at(after.find(|c: char| c.is_whitespace() || c == '"').unwrap_or(after.len()));
-        let (user, place) = url.rsplit_once('@').map_or((None, url), |(user, place)| (Some(user), place));
+        let (user, location) = url.rsplit_once('@').map_or((None, url), |(user, location)| (Some(user), location));
         // An `@` after a `?` is in the query or in the password, so either side may be a secret.
-        let place = if user.is_some_and(|user| user.contains('?')) { "" } else { place };
+        let location = if user.is_some_and(|user| user.contains('?')) { "" } else { location };
         safe.extend([before, "://"]);
         safe.extend(user.map(|_| [REDACTED, "@"]).into_iter().flatten());
-        safe.extend(place.split_once('?').map_or([place, "", ""], |(place, _)| [place, "?", REDACTED]));
+        safe.extend(location.split_once('?').map_or([location, "", ""], |(location, _)| [location, "?", REDACTED]));
         rest = next;
     }
     safe + rest

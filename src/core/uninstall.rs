@@ -5,7 +5,7 @@
 
 use jiff::Timestamp;
 
-use crate::api::record::Maintenance;
+use crate::api::v1alpha1::Maintenance;
 use crate::api::{Halt, Phase, after, is_expired};
 use crate::facts::Restriction;
 use crate::plan::FINALIZER;
@@ -49,23 +49,23 @@ pub struct Step<'a> {
 }
 
 /// Plans the next step from all Maintenances and the halt.
-pub fn step<'a>(records: &'a [Maintenance], halt: &Restriction<Halt>, now: Timestamp) -> Step<'a> {
+pub fn step<'a>(maintenances: &'a [Maintenance], halt: &Restriction<Halt>, now: Timestamp) -> Step<'a> {
     let own_halt = match halt {
         Restriction::Active(halt) if halt.by == AUTHOR => Some(halt),
         _ => None,
     };
     let halted_by_user = halt.is_set() && own_halt.is_none();
     let lift = own_halt.is_some().then_some(HaltChange::Lift);
-    let unfinished = records.iter().find(|record| is_unfinished(record));
-    let has_committed = records.iter().any(|record| record.phase().is_committed());
-    if let Some(why) = refusal(records, unfinished.filter(|_| halted_by_user)) {
+    let unfinished = maintenances.iter().find(|maintenance| is_unfinished(maintenance));
+    let has_committed = maintenances.iter().any(|maintenance| maintenance.phase().is_committed());
+    if let Some(why) = refusal(maintenances, unfinished.filter(|_| halted_by_user)) {
         return Step { halt: lift, cancel: Vec::new(), progress: Progress::Refused(why) };
     }
-    let cancel = records.iter().filter(|record| {
-        let phase = record.phase();
+    let cancel = maintenances.iter().filter(|maintenance| {
+        let phase = maintenance.phase();
         // kured would repeat a cancelled request at each query while the committed run lasts.
         let is_queued = phase == Phase::Pending && has_committed;
-        !phase.is_terminal() && !phase.is_committed() && !is_queued && record.spec.cancel.is_none()
+        !phase.is_terminal() && !phase.is_committed() && !is_queued && maintenance.spec.cancel.is_none()
     });
     let is_halted = halted_by_user || own_halt.is_some_and(|halt| !is_expired(halt.until, after(now, RENEW_SECONDS)));
     let halt = match unfinished {
@@ -79,7 +79,9 @@ pub fn step<'a>(records: &'a [Maintenance], halt: &Restriction<Halt>, now: Times
         })),
     };
     let progress = match unfinished {
-        Some(record) => Progress::Waiting(format!("waiting for run {} ({})", name(record), record.phase())),
+        Some(maintenance) => {
+            Progress::Waiting(format!("waiting for run {} ({})", name(maintenance), maintenance.phase()))
+        }
         None if halt.is_some() => Progress::Waiting("halting maintenance".to_owned()),
         None => Progress::Ready,
     };
@@ -87,8 +89,8 @@ pub fn step<'a>(records: &'a [Maintenance], halt: &Restriction<Halt>, now: Times
 }
 
 /// Why waiting cannot help. `paused` is a run that a user's halt keeps from finishing.
-fn refusal(records: &[Maintenance], paused: Option<&Maintenance>) -> Option<String> {
-    if let Some(held) = records.iter().find(|record| record.phase() == Phase::Held) {
+fn refusal(maintenances: &[Maintenance], paused: Option<&Maintenance>) -> Option<String> {
+    if let Some(held) = maintenances.iter().find(|maintenance| maintenance.phase() == Phase::Held) {
         let (name, node) = (name(held), &held.spec.node_name);
         return Some(format!(
             "run {name} is Held, and {node} is not verified\n  hint: run `maint show {name}`, then `maint resume \
@@ -101,26 +103,27 @@ fn refusal(records: &[Maintenance], paused: Option<&Maintenance>) -> Option<Stri
 }
 
 /// The leader removes the finalizer last, after the run's pods, sentinel and lock entry.
-fn is_unfinished(record: &Maintenance) -> bool {
-    record.phase().is_in_flight() || record.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == FINALIZER)
+fn is_unfinished(maintenance: &Maintenance) -> bool {
+    maintenance.phase().is_in_flight()
+        || maintenance.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == FINALIZER)
 }
 
-fn name(record: &Maintenance) -> &str {
-    record.metadata.name.as_deref().unwrap_or_default()
+fn name(maintenance: &Maintenance) -> &str {
+    maintenance.metadata.name.as_deref().unwrap_or_default()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::record::{MaintenanceSpec, MaintenanceStatus};
+    use crate::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
 
     /// A Maintenance that is named after its phase. A trailing `*` adds the finalizer.
-    fn record(text: &str) -> Maintenance {
+    fn maintenance(text: &str) -> Maintenance {
         let phase = text.trim_end_matches('*');
-        let mut record = Maintenance::new(phase, MaintenanceSpec::default());
-        record.metadata.finalizers = (phase != text).then(|| vec![FINALIZER.to_owned()]);
-        record.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
-        record
+        let mut maintenance = Maintenance::new(phase, MaintenanceSpec::default());
+        maintenance.metadata.finalizers = (phase != text).then(|| vec![FINALIZER.to_owned()]);
+        maintenance.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
+        maintenance
     }
 
     #[test]
@@ -154,8 +157,8 @@ mod tests {
             ("Held* Draining*", own, "lift||refused"),
         ];
         for (runs, stored, expected) in rows {
-            let records: Vec<Maintenance> = runs.split_whitespace().map(record).collect();
-            let step = step(&records, &Restriction::parse(stored.as_ref(), |halt: &Halt| halt.until, now), now);
+            let maintenances: Vec<Maintenance> = runs.split_whitespace().map(maintenance).collect();
+            let step = step(&maintenances, &Restriction::parse(stored.as_ref(), |halt: &Halt| halt.until, now), now);
             let change = match step.halt {
                 None => "",
                 Some(HaltChange::Set(_)) => "set",

@@ -8,7 +8,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
-use maint_core::api::record::{CanaryResult, QueryCounts};
+use maint_core::api::v1alpha1::{CanaryResult, QueryCounts};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE, header_buffer};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UdpSocket};
@@ -40,7 +40,7 @@ impl From<io::Error> for Loss {
 /// The name to resolve is not a valid DNS name.
 #[derive(Debug, thiserror::Error)]
 #[error("`{0}` is not a valid DNS name")]
-pub struct BadName(String);
+pub struct InvalidName(String);
 
 #[derive(Clone, Copy)]
 enum Protocol {
@@ -64,8 +64,8 @@ pub fn first_nameserver(resolv_conf: &str) -> Option<SocketAddr> {
 
 impl<'a> Canary<'a> {
     /// Creates a canary that resolves `name` in the server's address family, with `limit` as the timeout per query.
-    pub fn new(server: SocketAddr, name: &'a str, limit: Duration, clock: Clock) -> Result<Self, BadName> {
-        let name = Name::new(name).map_err(|_| BadName(name.to_owned()))?;
+    pub fn new(server: SocketAddr, name: &'a str, limit: Duration, clock: Clock) -> Result<Self, InvalidName> {
+        let name = Name::new(name).map_err(|_| InvalidName(name.to_owned()))?;
         let kind = if server.is_ipv4() { TYPE::A } else { TYPE::AAAA };
         Ok(Self { server, question: Question::new(name, kind.into(), CLASS::IN.into(), false), limit, clock })
     }
@@ -77,7 +77,7 @@ impl<'a> Canary<'a> {
     }
 
     async fn count(&self, protocol: Protocol, queries: u16) -> QueryCounts {
-        let mut counts = QueryCounts { asked: queries.into(), ..QueryCounts::default() };
+        let mut counts = QueryCounts { sent: queries.into(), ..QueryCounts::default() };
         let mut ends = stream::iter(1..=queries).map(|id| self.send_query(protocol, id)).buffer_unordered(IN_FLIGHT);
         while let Some(end) = ends.next().await {
             match end {

@@ -39,7 +39,7 @@ pub fn check(gate: &Cel) -> Result<(), String> {
 /// Evaluates an expression on the listed objects that the gate selects.
 pub async fn evaluate_gate(gate: Cel, listed: Listed<AnyObject>) -> Observation<CustomResult> {
     match listed {
-        Observation::NotAsked => Observation::NotAsked,
+        Observation::NotQueried => Observation::NotQueried,
         Observation::Absent { at } => Observation::Absent { at },
         Observation::Failed { kind, detail, at } => Observation::Failed { kind, detail, at },
         Observation::Known { value, at } => {
@@ -64,21 +64,25 @@ fn evaluate_items(gate: &Cel, items: Vec<Item<AnyObject>>, limit: Duration) -> R
     let (kind, mut objects) = (gate.kind.as_str(), Vec::new());
     for item in items {
         match item {
-            Item::Good(mut object) if gate.selects(&object.metadata) => {
+            Item::Valid(mut object) if gate.selects(&object.metadata) => {
                 // List items have these fields in some responses but not in others.
                 object.value["apiVersion"] = gate.api_version.as_str().into();
                 object.value["kind"] = kind.into();
                 objects.push((object.name(kind), value_of(object.value)));
             }
-            Item::Good(object) if gate.namespace.is_some() && object.metadata.namespace.is_empty() => {
+            Item::Valid(object) if gate.namespace.is_some() && object.metadata.namespace.is_empty() => {
                 let evidence =
                     Evidence::new(object.name(kind), "metadata.namespace", "missing", "a gate without `namespace`");
                 return Ok(vec![(Reason::ObservationMalformed, evidence)]);
             }
-            Item::Good(_) => {}
-            Item::Malformed(bad) => {
-                let evidence =
-                    Evidence::new(*bad.object, bad.path, bad.problem.trim_start_matches("is "), "a readable field");
+            Item::Valid(_) => {}
+            Item::Malformed(malformed) => {
+                let evidence = Evidence::new(
+                    *malformed.object,
+                    malformed.path,
+                    malformed.problem.trim_start_matches("is "),
+                    "a readable field",
+                );
                 return Ok(vec![(Reason::ObservationMalformed, evidence)]);
             }
         }
@@ -109,14 +113,14 @@ fn evaluate(
         CelInput::List => "objects",
     };
     let (source, shared) = (gate.expression.clone(), budget.clone());
-    let ((compiled_tx, compiled), (answer_tx, answer)) = (mpsc::channel(), mpsc::channel());
+    let ((compiled_tx, compiled), (result_tx, result)) = (mpsc::channel(), mpsc::channel());
     // A send fails only if the caller has stopped waiting.
     let work = move || match Program::compile(&source, variable, &shared) {
         Err(why) => drop(compiled_tx.send(Err(why))),
         Ok(mut program) => {
             let _ = compiled_tx.send(Ok(()));
             let faults = subjects.into_iter().filter_map(|(name, value)| to_failure(name, program.run(value)));
-            let _ = answer_tx.send(faults.collect::<CustomResult>());
+            let _ = result_tx.send(faults.collect::<CustomResult>());
         }
     };
     let thread = std::thread::Builder::new().name("cel".to_owned()).stack_size(STACK_BYTES);
@@ -134,11 +138,11 @@ fn evaluate(
     };
     let compiled = compiled.recv_timeout(COMPILE_LIMIT).map_err(|error| gave_up(error, COMPILE_LIMIT))?;
     compiled.map_err(|why| (FailureKind::Server, one_line(&why)))?;
-    let answer = answer.recv_timeout(limit).map_err(|error| gave_up(error, limit))?;
+    let result = result.recv_timeout(limit).map_err(|error| gave_up(error, limit))?;
     if budget.is_spent() {
         return Err((FailureKind::Partial, format!("processes more than {} MiB of data", Budget::BYTES >> 20)));
     }
-    Ok(answer)
+    Ok(result)
 }
 
 fn to_failure(name: String, result: Result<Value, ExecutionError>) -> Option<(Reason, Evidence)> {

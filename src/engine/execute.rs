@@ -23,7 +23,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Node, Pod};
 use kube::api::{DeleteParams, Patch, PropagationPolicy};
 use kube::core::Request;
 use maint_core::api::names::{self, FIELD_MANAGER};
-use maint_core::api::record::{Maintenance, MaintenanceStatus};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use maint_core::config::Settings;
 use maint_core::drain::{Eviction, EvictionResponse};
 use maint_core::mutant;
@@ -95,16 +95,16 @@ impl<C: Calls> KubeFenced<C> {
 }
 
 /// Builds the patch that adds or removes maint's finalizer.
-fn set_finalizer(record: &Maintenance, present: bool) -> Result<ApiRequest, WriteError> {
-    let mut finalizers = record.metadata.finalizers.clone().unwrap_or_default();
+fn set_finalizer(maintenance: &Maintenance, present: bool) -> Result<ApiRequest, WriteError> {
+    let mut finalizers = maintenance.metadata.finalizers.clone().unwrap_or_default();
     finalizers.retain(|finalizer| finalizer != FINALIZER);
     if present {
         finalizers.push(FINALIZER.to_owned());
     }
     let body = json!({
-        "metadata": {"resourceVersion": record.metadata.resource_version, "finalizers": finalizers},
+        "metadata": {"resourceVersion": maintenance.metadata.resource_version, "finalizers": finalizers},
     });
-    let name = record.metadata.name.as_deref().unwrap_or_default();
+    let name = maintenance.metadata.name.as_deref().unwrap_or_default();
     Ok(api::all::<Maintenance>().patch(name, &patch_as(FIELD_MANAGER), &Patch::Merge(body))?)
 }
 
@@ -112,12 +112,12 @@ impl<C: Calls> Fenced for KubeFenced<C> {
     async fn write_status(
         &self,
         guard: &LeaseGuard,
-        record: &Maintenance,
+        maintenance: &Maintenance,
         status: &MaintenanceStatus,
     ) -> Result<Maintenance, WriteError> {
-        let mut next = record.clone();
+        let mut next = maintenance.clone();
         next.status = Some(status.clone());
-        let (name, body) = (record.metadata.name.as_deref().unwrap_or_default(), api::body(&next)?);
+        let (name, body) = (maintenance.metadata.name.as_deref().unwrap_or_default(), api::body(&next)?);
         let request = api::all::<Maintenance>().replace_subresource("status", name, &post_as(FIELD_MANAGER), body)?;
         decode(&*fenced(&self.calls, guard, request).await?)
     }
@@ -142,10 +142,10 @@ impl<C: Calls> Fenced for KubeFenced<C> {
         self.evict_one(guard, node, eviction, presence).await
     }
 
-    async fn perform(&self, guard: &LeaseGuard, record: &Maintenance, effect: &Effect) -> Result<(), WriteError> {
+    async fn perform(&self, guard: &LeaseGuard, maintenance: &Maintenance, effect: &Effect) -> Result<(), WriteError> {
         match effect {
-            Effect::AddFinalizer => self.write(guard, set_finalizer(record, true)?).await,
-            Effect::RemoveFinalizer => self.remove(guard, set_finalizer(record, false)?).await,
+            Effect::AddFinalizer => self.write(guard, set_finalizer(maintenance, true)?).await,
+            Effect::RemoveFinalizer => self.remove(guard, set_finalizer(maintenance, false)?).await,
             // Evictions go through `evict`, so that no response is lost.
             Effect::Evict(_) => Err(WriteError::Invalid("evictions must be sent individually".to_owned())),
             Effect::CreateActionPod { name, node, boot_id } => {
@@ -170,13 +170,13 @@ impl<C: Calls> Fenced for KubeFenced<C> {
             }
             Effect::DeletePreflightPod { namespace, name, uid } => self.delete_pod(guard, namespace, name, uid).await,
             Effect::CreateCanaryPod { name, node, mark } => {
-                let pod = canary_pod::manifest(&self.settings, record, name, node, mark);
+                let pod = canary_pod::manifest(&self.settings, maintenance, name, node, mark);
                 self.create_pod(guard, names::CANARY, pod).await
             }
             Effect::DeleteCanaryPod { name, uid } => self.delete_pod(guard, names::CANARY, name, uid).await,
             Effect::CreateHookJob(attempt) => {
                 let missing = || WriteError::Invalid(format!("hook {} has no such Job", attempt.hook));
-                let job = hook_job::manifest(&self.settings, record, attempt).ok_or_else(missing)?;
+                let job = hook_job::manifest(&self.settings, maintenance, attempt).ok_or_else(missing)?;
                 self.create(guard, api::namespaced::<Job>(names::HOOKS), job).await
             }
             Effect::DeleteHookJob { name, uid } => {

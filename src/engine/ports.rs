@@ -186,7 +186,7 @@ pub enum ProbeRequest<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProbeReply {
     /// The response, or the reason why there is none.
-    pub answer: ProbeResult,
+    pub result: ProbeResult,
     /// The server certificate is trusted but not valid for the address.
     pub wrong_name: bool,
 }

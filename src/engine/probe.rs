@@ -5,11 +5,11 @@
 //! timed out, because every hanging probe holds a connection in the API server.
 
 mod account;
-mod cells;
 mod dial;
 mod outcome;
+mod paths;
 mod sweep;
 
 pub use account::ProbeServers;
-pub use cells::select_cells;
+pub use paths::select_paths;
 pub use sweep::Prober;

@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Node};
 use kube::api::Patch;
 use kube::core::Request;
 use maint_core::api::names::FIELD_MANAGER;
-use maint_core::api::record::{Maintenance, MaintenanceReport, OperatorCommand};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, OperatorCommand};
 use maint_core::api::{Acceptance, LastQuery, Unhalt, names};
 use maint_core::plan::SetLock;
 use serde_json::{Value, json};
@@ -72,8 +72,8 @@ impl<C: Calls> Requests<C> {
     ///
     /// # Errors
     /// [`WriteError::Conflict`] if the name is taken, [`WriteError::NotFound`] if the CRD is missing.
-    pub async fn create(&self, record: &Maintenance) -> Result<Maintenance, WriteError> {
-        let request = api::all::<Maintenance>().create(&post_as(USER_MANAGER), api::body(record)?)?;
+    pub async fn create(&self, maintenance: &Maintenance) -> Result<Maintenance, WriteError> {
+        let request = api::all::<Maintenance>().create(&post_as(USER_MANAGER), api::body(maintenance)?)?;
         decode(&*self.calls.call(request).await?)
     }
 
@@ -81,8 +81,9 @@ impl<C: Calls> Requests<C> {
     ///
     /// # Errors
     /// [`WriteError::NotFound`] if the CRD is missing. See [`WriteError`] for the rest.
-    pub async fn create_pending(&self, record: &Maintenance) -> Result<bool, WriteError> {
-        match self.calls.call(api::all::<Maintenance>().create(&post_as(FIELD_MANAGER), api::body(record)?)?).await {
+    pub async fn create_pending(&self, maintenance: &Maintenance) -> Result<bool, WriteError> {
+        match self.calls.call(api::all::<Maintenance>().create(&post_as(FIELD_MANAGER), api::body(maintenance)?)?).await
+        {
             Ok(_) => Ok(true),
             Err(WriteError::Conflict(_)) => Ok(false),
             Err(error) => Err(error),
@@ -93,13 +94,13 @@ impl<C: Calls> Requests<C> {
     ///
     /// # Errors
     /// [`WriteError::Conflict`] if the Maintenance changed since it was read. The next query retries the write.
-    pub async fn record_query(&self, record: &Maintenance, query: &LastQuery) -> Result<(), WriteError> {
+    pub async fn record_query(&self, maintenance: &Maintenance, query: &LastQuery) -> Result<(), WriteError> {
         let text = serde_json::to_string(query).map_err(|error| WriteError::Invalid(error.to_string()))?;
         let body = json!({"metadata": {
-            "resourceVersion": record.metadata.resource_version,
-            "annotations": {names::ANNOTATION_ASKED: text},
+            "resourceVersion": maintenance.metadata.resource_version,
+            "annotations": {names::ANNOTATION_LAST_QUERY: text},
         }});
-        let name = record.metadata.name.as_deref().unwrap_or_default();
+        let name = maintenance.metadata.name.as_deref().unwrap_or_default();
         let request = api::all::<Maintenance>().patch(name, &patch_as(FIELD_MANAGER), &Patch::Merge(body))?;
         self.calls.call(request).await.map(drop)
     }

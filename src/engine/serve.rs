@@ -11,7 +11,7 @@ mod ticks;
 
 pub use health::{Health, StatusProvider, health_routes};
 pub use kured::{
-    ApiQueryPort, BUDGET, Fetch, HttpFetch, NodeRecords, Peer, QueryHandler, QueryPort, QuerySnapshot, routes,
+    ApiQueryPort, BUDGET, Fetch, HttpFetch, NodeMaintenances, Peer, QueryHandler, QueryPort, QuerySnapshot, routes,
 };
 pub use listen::{accept, accept_at_most, bind, listen};
 pub use live::{LiveOptions, ServeError, serve};

@@ -111,7 +111,7 @@ impl Servers for FakeServers {
     type Client = kube::Client;
 
     fn client(&self, address: &str, _: Option<&str>) -> Result<kube::Client, ClientError> {
-        let respond = self.responders.get(address).cloned().ok_or_else(|| ClientError::BadAddress {
+        let respond = self.responders.get(address).cloned().ok_or_else(|| ClientError::InvalidAddress {
             address: address.to_owned(),
             detail: "no such server in this test".to_owned(),
         })?;

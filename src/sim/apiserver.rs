@@ -291,8 +291,8 @@ impl Store {
         self.revision += 1;
         let revision = self.revision;
         let objects = self.objects.entry(key.resource.clone()).or_default();
-        let place = (key.namespace.clone(), key.name.clone());
-        let before = objects.get(&place).cloned();
+        let location = (key.namespace.clone(), key.name.clone());
+        let before = objects.get(&location).cloned();
         let after = object.map(|mut object| {
             object::set_revision(&mut object, revision);
             Arc::new(object)
@@ -306,8 +306,8 @@ impl Store {
             _ => None,
         };
         match &after {
-            Some(object) => objects.insert(place, Arc::clone(object)),
-            None => objects.remove(&place),
+            Some(object) => objects.insert(location, Arc::clone(object)),
+            None => objects.remove(&location),
         };
         let response = after.clone().or_else(|| last.clone());
         self.history.push_back(Arc::new(Change { revision, key, before, after, last }));

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
-use maint_core::api::record::MaintenanceReport;
+use maint_core::api::v1alpha1::MaintenanceReport;
 use maint_core::config::{PodAction, Settings, Window};
 
 pub use narrator::{Line, LineSource};

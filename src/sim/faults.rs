@@ -222,7 +222,7 @@ impl Faults {
         }
     }
 
-    fn record(&mut self, client: &str, fault: Fault) -> Fault {
+    fn maintenance(&mut self, client: &str, fault: Fault) -> Fault {
         self.count_response(client, FaultKind::of_request(fault));
         self.hit(fault)
     }
@@ -260,24 +260,24 @@ impl Faults {
     /// What happens to the next request of a client.
     pub fn next(&mut self, client: &str, mutating: bool) -> Option<Fault> {
         if let Some(fault) = self.upcoming.remove(client) {
-            return Some(self.record(client, fault));
+            return Some(self.maintenance(client, fault));
         }
         if mutating {
             let count = self.writes.entry(client.to_owned()).or_insert(0);
             *count += 1;
-            let place = (client.to_owned(), *count);
-            if let Some(fault) = self.script.get(&place).copied() {
+            let key = (client.to_owned(), *count);
+            if let Some(fault) = self.script.get(&key).copied() {
                 if fault == Fault::StopAnswered {
                     self.on_next(client, Fault::StopBefore);
                 }
-                return Some(self.record(client, fault));
+                return Some(self.maintenance(client, fault));
             }
         }
         if !self.clients.contains(client) {
             return None;
         }
         let drawn = self.draw(mutating)?;
-        Some(self.record(client, drawn))
+        Some(self.maintenance(client, drawn))
     }
 
     fn draw(&mut self, mutating: bool) -> Option<Fault> {

@@ -413,24 +413,24 @@ mod tests {
     /// Each check distinguishes a bad history from a good one.
     #[test]
     fn every_invariant_rejects_a_bad_history_and_accepts_a_good_one() {
-        let (mut bad, mut good) = (0, 0);
+        let (mut rejections, mut acceptances) = (0, 0);
         for invariant in INVARIANTS {
             let sets = CASES.iter().filter(|(name, _)| *name == invariant.name);
             let rows: Vec<Row> = sets.flat_map(|(_, rows)| rows.iter().copied()).collect();
             HistoryBuilder::assert_rows(invariant, &rows);
             let rejected = rows.iter().filter(|row| row.1).count();
             assert!(rejected > 0 && rejected < rows.len(), "{} needs a valid and an invalid history", invariant.name);
-            bad += rejected;
-            good += rows.len() - rejected;
+            rejections += rejected;
+            acceptances += rows.len() - rejected;
         }
         println!("figure invariants {} count", INVARIANTS.len());
-        println!("figure invariants.bad_histories {bad} count");
-        println!("figure invariants.good_histories {good} count");
+        println!("figure invariants.bad_histories {rejections} count");
+        println!("figure invariants.good_histories {acceptances} count");
     }
 
     #[test]
     fn check_all_names_the_violated_invariants() {
-        let good = HistoryBuilder::run(|history| {
+        let acceptances = HistoryBuilder::run(|history| {
             for node in ["n1", "n2"] {
                 history.spec(node, |spec| spec["trigger"] = json!("manual"));
             }
@@ -445,14 +445,14 @@ mod tests {
             history.record("n1", |status| status["phase"] = json!("Succeeded"));
             history.start("n2");
         });
-        assert_eq!(good, Vec::new());
-        let bad = HistoryBuilder::run(|history| {
+        assert_eq!(acceptances, Vec::new());
+        let rejections = HistoryBuilder::run(|history| {
             history.spec("n1", |spec| spec["trigger"] = json!("manual"));
             history.start("n1");
             history.wait(31);
             history.act("n2", "boot-n1");
         });
-        let mut names: Vec<_> = bad.iter().map(|violation| violation.invariant).collect();
+        let mut names: Vec<_> = rejections.iter().map(|violation| violation.invariant).collect();
         names.dedup();
         names.sort_unstable();
         names.dedup();

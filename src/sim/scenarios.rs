@@ -44,7 +44,7 @@ use crate::faults::{Chances, Fault, FaultKind};
 /// The node under maintenance. The first replica connects to its API server.
 pub const TARGET: &str = "n1";
 /// The name of the Maintenance.
-pub const RECORD: &str = "n1-night";
+pub const MAINTENANCE: &str = "n1-night";
 /// The replicas.
 pub const REPLICAS: [&str; 2] = ["maint-1", "maint-2"];
 /// The start time of every simulation.

@@ -9,8 +9,8 @@
 mod calls;
 mod decoded;
 mod lease;
+mod maintenances;
 mod reader;
-mod records;
 mod servers;
 #[cfg(test)]
 mod tests;
@@ -25,8 +25,8 @@ use maint_engine::runtime::Clock;
 pub use calls::TypedCalls;
 pub use decoded::Decoded;
 pub use lease::TypedLease;
+pub use maintenances::TypedMaintenances;
 pub use reader::TypedReader;
-pub use records::TypedRecords;
 pub use servers::{TypedServer, TypedServers};
 pub use watches::TypedWatches;
 

@@ -67,8 +67,8 @@ impl Api {
     }
 
     /// Adds a Maintenance.
-    pub fn with_run(self, record: &Value) -> Self {
-        self.with_objects([record.clone()])
+    pub fn with_run(self, maintenance: &Value) -> Self {
+        self.with_objects([maintenance.clone()])
     }
 
     /// Sets the response to a request. A string is sent as plain text, like the 404 for a kind without a CRD.

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::api::{Api, MAINTENANCES, config_map};
 use crate::support::{Run, folder};
 
-fn record(name: &str, trigger: &str, status: &Value) -> Value {
+fn maintenance(name: &str, trigger: &str, status: &Value) -> Value {
     json!({
         "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance", "metadata": {"name": name},
         "spec": {"nodeName": name.split('-').next(), "scope": "reboot", "action": "kured", "trigger": trigger},
@@ -16,14 +16,14 @@ fn record(name: &str, trigger: &str, status: &Value) -> Value {
 /// A cluster without a leader, in which only `worker1-a` waits for an approval.
 fn requests() -> Api {
     let pending = |approval: Value| json!({"phase": "Pending", "approval": approval});
-    let records = [
-        record("worker1-a", "unattended", &pending(json!({"valid": false}))),
-        record("worker2-a", "unattended", &pending(json!({"valid": true}))),
-        record("manual-a", "manual", &pending(Value::Null)),
-        record("auto-a", "unattended", &pending(Value::Null)),
-        record("busy-a", "unattended", &json!({"phase": "Draining"})),
+    let maintenances = [
+        maintenance("worker1-a", "unattended", &pending(json!({"valid": false}))),
+        maintenance("worker2-a", "unattended", &pending(json!({"valid": true}))),
+        maintenance("manual-a", "manual", &pending(Value::Null)),
+        maintenance("auto-a", "unattended", &pending(Value::Null)),
+        maintenance("busy-a", "unattended", &json!({"phase": "Draining"})),
     ];
-    Api::new().with_objects(records)
+    Api::new().with_objects(maintenances)
 }
 
 #[test]

@@ -102,8 +102,9 @@ fn no_role_has_a_wildcard_or_reads_secrets() {
             for rule in document["rules"].as_array().into_iter().flatten() {
                 rules += 1;
                 let text = rule.to_string();
-                let bad = ["\"*\"", "secrets", "pods/exec", "pods/attach"].iter().find(|word| text.contains(**word));
-                assert!(bad.is_none(), "{} grants {bad:?}: {text}", relative_path(&path));
+                let failures =
+                    ["\"*\"", "secrets", "pods/exec", "pods/attach"].iter().find(|word| text.contains(**word));
+                assert!(failures.is_none(), "{} grants {failures:?}: {text}", relative_path(&path));
             }
         }
     }

@@ -15,42 +15,42 @@ const HEADINGS: [&str; 6] =
 
 #[test]
 fn every_reason_has_a_runbook_with_its_headings() {
-    let mut bad = Vec::new();
+    let mut failures = Vec::new();
     for reason in Reason::ALL {
         let Ok(text) = fs::read_to_string(root().join(format!("runbooks/reasons/{reason}.md"))) else {
-            bad.push(format!("runbooks/reasons/{reason}.md is missing"));
+            failures.push(format!("runbooks/reasons/{reason}.md is missing"));
             continue;
         };
         if text.lines().next() != Some(&format!("# {reason}")) {
-            bad.push(format!("runbooks/reasons/{reason}.md does not begin with `# {reason}`"));
+            failures.push(format!("runbooks/reasons/{reason}.md does not begin with `# {reason}`"));
         }
         let found: Vec<&str> = text.lines().filter(|line| line.starts_with("## ")).collect();
         if found != HEADINGS {
-            bad.push(format!("runbooks/reasons/{reason}.md has the headings {found:?}"));
+            failures.push(format!("runbooks/reasons/{reason}.md has the headings {found:?}"));
         }
     }
     for name in ["lost-lock", "stuck-drain", "broken-pair", "faulted-volumes-after-address-change", "inert-hpa", "halt"]
     {
         let path = root().join(format!("runbooks/operations/{name}.md"));
         if read_text(&path).lines().filter(|line| line.starts_with("## ")).ne(HEADINGS) {
-            bad.push(format!("{} has other headings", relative_path(&path)));
+            failures.push(format!("{} has other headings", relative_path(&path)));
         }
     }
-    assert_none("runbooks", &bad);
+    assert_none("runbooks", &failures);
     println!("figure gates.count {} gates", GATES.len());
     println!("figure reasons.count {} reasons", Reason::ALL.len());
 }
 
 #[test]
 fn every_runbook_has_a_reason() {
-    let bad: Vec<String> = fs::read_dir(root().join("runbooks/reasons"))
+    let failures: Vec<String> = fs::read_dir(root().join("runbooks/reasons"))
         .into_iter()
         .flatten()
         .map(|entry| entry.expect("an entry").file_name().into_string().expect("UTF-8"))
         .filter(|name| name != "README.md")
         .filter(|name| !Reason::ALL.iter().any(|reason| format!("{reason}.md") == *name))
         .collect();
-    assert_none("runbooks without a reason", &bad);
+    assert_none("runbooks without a reason", &failures);
 }
 
 #[test]
@@ -151,18 +151,18 @@ fn the_architecture_page_lists_the_invariants() {
 fn relative_links_resolve() {
     let pages = files("", ".md");
     assert!(pages.len() > 60, "found only {} pages", pages.len());
-    let mut bad = Vec::new();
+    let mut failures = Vec::new();
     for page in pages {
         let text = read_text(&page);
         let folder = page.parent().expect("a folder");
         let links = text.split("](").skip(1).filter_map(|rest| rest.split([')', '#', ' ']).next());
         for link in links.filter(|link| !link.is_empty() && !link.starts_with("http")) {
             if !folder.join(link).exists() {
-                bad.push(format!("{}: {link}", relative_path(&page)));
+                failures.push(format!("{}: {link}", relative_path(&page)));
             }
         }
     }
-    assert_none("broken links", &bad);
+    assert_none("broken links", &failures);
 }
 
 /// Comments cite decisions by number, so the others keep theirs.
@@ -170,14 +170,14 @@ const REMOVED_DECISIONS: [u32; 2] = [25, 26];
 
 #[test]
 fn decisions_are_numbered_consecutively() {
-    let mut bad = Vec::new();
+    let mut failures = Vec::new();
     let numbers = (1..).filter(|number| !REMOVED_DECISIONS.contains(number));
     for (number, (name, heading)) in numbers.zip(pages_in("decisions")) {
         if !name.starts_with(&format!("{number:04}-")) || !heading.starts_with(&format!("{number:04}: ")) {
-            bad.push(format!("{name} with the heading `{heading}`: expected number {number:04}"));
+            failures.push(format!("{name} with the heading `{heading}`: expected number {number:04}"));
         }
     }
-    assert_none("decisions", &bad);
+    assert_none("decisions", &failures);
     // Every `decision NNNN` reference must exist.
     let known: Vec<String> = files("runbooks/decisions", ".md").iter().map(|path| relative_path(path)).collect();
     for page in files("", ".md") {

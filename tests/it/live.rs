@@ -67,16 +67,16 @@ fn no_kubeconfig_at_all() {
 fn unusable_kubeconfigs() {
     // The listener is dropped, so the port is closed.
     let closed = TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("an address");
-    let good = kubeconfig(&format!("https://{closed}"));
+    let valid = kubeconfig(&format!("https://{closed}"));
     let rows: &[(&str, &str, &[&str], &[&str])] = &[
         (
             "an unknown context",
-            &good,
+            &valid,
             &["--context", "prod"],
             &["no context `prod`; available contexts: good, dangling"],
         ),
-        ("a context without its cluster", &good, &["--context", "dangling"], &["gone"]),
-        ("a closed port", &good, &[], &[&closed.to_string(), "cannot reach the API server", "refused"]),
+        ("a context without its cluster", &valid, &["--context", "dangling"], &["gone"]),
+        ("a closed port", &valid, &[], &[&closed.to_string(), "cannot reach the API server", "refused"]),
         ("invalid YAML", "{ clusters: [", &[], &["invalid kubeconfig", "config"]),
         ("an empty file", "", &[], &["has no current context; available contexts: none"]),
         ("no URL", &kubeconfig("not a url"), &[], &["invalid kubeconfig"]),

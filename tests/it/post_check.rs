@@ -28,9 +28,9 @@ fn the_json_is_one_document() {
     for id in ["nodes-ready", "control-plane", "kubelet-reachability", "daemon-sets", "cordons", "clocks", "boots"] {
         assert_eq!(ids.iter().filter(|known| **known == id).count(), 1, "{id}: {ids:?}");
     }
-    let not_asked: Vec<&str> =
+    let not_queried: Vec<&str> =
         document["notAsked"].as_array().expect("a list").iter().filter_map(|entry| entry["source"].as_str()).collect();
-    assert_eq!(not_asked, ["api-servers", "matrix"]);
+    assert_eq!(not_queried, ["api-servers", "matrix"]);
 }
 
 /// A copy of the dump with one file changed.

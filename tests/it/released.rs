@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use maint_core::api::record::{Maintenance, MaintenanceReport};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport};
 use maint_core::api::{Document, Halt, Hold, LastQuery, Owner, VerifiedBoot};
 use maint_core::config::Settings;
 use maint_core::facts::SOURCES;

@@ -81,9 +81,9 @@ fn every_command_runs_against_the_demo() {
     }
     distinct.retain(|arguments, _| !NOT_EXECUTED.contains(&arguments[0].as_str()));
     assert!(distinct.len() > 60, "found only {} commands", distinct.len());
-    let failed = distinct.iter().filter_map(|(arguments, place)| {
+    let failed = distinct.iter().filter_map(|(arguments, location)| {
         let run = maint_with(arguments, &[("KUBECONFIG", &kubeconfig)]);
-        matches!(run.code, 1 | 2).then(|| format!("{place}\n{run}"))
+        matches!(run.code, 1 | 2).then(|| format!("{location}\n{run}"))
     });
     assert_none("commands that fail", &failed.collect::<Vec<_>>());
     println!("figure runbooks.commands {} commands", distinct.len());

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::api::{Api, CONFIG_MAPS, LEASE, MAINTENANCES, config_map};
 use crate::support::{assert_run, maint};
 
-fn record(phase: &str) -> Value {
+fn maintenance(phase: &str) -> Value {
     json!({
         "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance",
         "metadata": {
@@ -144,7 +144,8 @@ fn the_crds_are_yaml_for_kubectl() {
 #[test]
 fn missing_crds_and_permissions_print_a_remedy() {
     let missing = || Api::new().with_response(&format!("GET {MAINTENANCES}"), 404, json!("404 page not found"));
-    let refused = |request: &str| Api::new().with_run(&record("Held")).refuse(request, 403, "User \"anna\" cannot");
+    let refused =
+        |request: &str| Api::new().with_run(&maintenance("Held")).refuse(request, 403, "User \"anna\" cannot");
     let crds = "error: maint's CRDs are not installed in this cluster\n  hint: maint crds | kubectl apply -f -\n";
     let reboot = &["reboot", "worker1", "--action", "pod", "--yes"][..];
     let rows: Vec<(&str, Api, &[&str], &str)> = vec![
@@ -194,7 +195,7 @@ fn missing_crds_and_permissions_print_a_remedy() {
 
 #[test]
 fn shows_a_run() {
-    let api = Api::new().with_run(&record("Succeeded"));
+    let api = Api::new().with_run(&maintenance("Succeeded"));
     assert_run!("show", api.maint(&["show", "worker2-x7k2m"]));
     let run = api.maint(&["show", "worker2-x7k2m", "-o", "json"]);
     let document: Value = serde_json::from_str(&run.stdout).expect("one document");
@@ -207,7 +208,7 @@ fn shows_a_run() {
 
 #[test]
 fn lists_the_history() {
-    let api = Api::new().with_run(&record("Succeeded"));
+    let api = Api::new().with_run(&maintenance("Succeeded"));
     let run = api.maint(&["history"]);
     let expected = "  CREATED               NAME           NODE     SCOPE   RESULT              DURATION  MESSAGE
   2026-11-30T01:00:00Z  worker2-x7k2m  worker2  reboot  Succeeded (Proven)  20m       boot b1 -> b2, matrix 9/9 -> 9/9
@@ -225,16 +226,16 @@ fn status_output_and_exit_codes() {
         ("no leader", Api::new(), 3, "× NO LEADER: no run starts or continues\n"),
         (
             "held",
-            Api::new().with_run(&record("Held")),
+            Api::new().with_run(&maintenance("Held")),
             5,
             "× HELD worker2: operator action required; no other run starts\n",
         ),
-        ("held and unreadable", forbidden(Api::new().with_run(&record("Held"))), 5, "× HELD worker2: "),
+        ("held and unreadable", forbidden(Api::new().with_run(&maintenance("Held"))), 5, "× HELD worker2: "),
         ("unreadable", forbidden(Api::new()), 4, "? UNKNOWN: some data could not be read\n"),
         (
             "a malformed Maintenance",
             Api::new().with_leader().with_run(&{
-                let mut malformed = record("Held");
+                let mut malformed = maintenance("Held");
                 malformed["status"]["term"] = json!("three");
                 malformed
             }),
@@ -256,7 +257,7 @@ fn status_output_and_exit_codes() {
 
 #[test]
 fn halt_and_hold_write_their_documents() {
-    let api = Api::new().with_run(&record("Draining"));
+    let api = Api::new().with_run(&maintenance("Draining"));
     let run = api.maint(&["halt", "--reason", "storm", "--until", "2999-01-01T00:00:00Z"]);
     let expected = "\
 halted until 2999-01-01T00:00:00Z: no runs start, no pods are evicted and no reboots are granted
@@ -276,7 +277,7 @@ halted until 2999-01-01T00:00:00Z: no runs start, no pods are evicted and no reb
     assert_eq!((run.code, run.stdout.as_str()), (0, "maintenance was not halted\n"), "{run}");
     assert!(api.writes()[1].1["data"]["halt"].is_null());
 
-    let api = Api::new().with_run(&record("Draining"));
+    let api = Api::new().with_run(&maintenance("Draining"));
     let run = api.maint(&["hold", "worker2", "--reason", "disk", "--as", "carl"]);
     let expected = "\
 worker2 is on hold until `maint release worker2`: maint starts no runs on it and does not change its cordon
@@ -345,7 +346,7 @@ fn operator_commands_depend_on_the_phase() {
         ("Returning", &["done", "worker2-x7k2m"], 6, "error: action `pod` completes by itself"),
     ];
     for (phase, arguments, code, expected) in rows {
-        let api = Api::new().with_run(&record(phase));
+        let api = Api::new().with_run(&maintenance(phase));
         let run = api.maint(arguments);
         assert_eq!(run.code, *code, "{phase}: {run}");
         let text = if *code == 0 { &run.stdout } else { &run.stderr };
@@ -356,7 +357,7 @@ fn operator_commands_depend_on_the_phase() {
             assert_eq!(body["spec"][arguments[0]]["accept"], true, "{phase}");
         }
     }
-    let mut external = record("Returning");
+    let mut external = maintenance("Returning");
     external["spec"]["action"] = json!("external");
     let api = Api::new().with_run(&external);
     let run = api.maint(&["done", "worker2-x7k2m", "--failed", "-o", "json"]);
@@ -396,7 +397,7 @@ fn a_detached_reboot_prints_its_name() {
         "overrides": [{"gate": "longhorn-volumes", "reason": "backed up", "by": "anna@desk"}],
     });
     assert_eq!(spec, &expected);
-    let run = Api::new().with_run(&record("Draining")).maint(&["reboot", "worker2", "--action", "pod", "--yes"]);
+    let run = Api::new().with_run(&maintenance("Draining")).maint(&["reboot", "worker2", "--action", "pod", "--yes"]);
     let expected =
         "error: a run on worker2 is in progress: worker2-x7k2m (Draining)\n  hint: maint show worker2-x7k2m\n";
     assert_eq!((run.code, run.stderr.as_str()), (6, expected), "{run}");
@@ -404,7 +405,7 @@ fn a_detached_reboot_prints_its_name() {
 
 #[test]
 fn an_interrupt_stops_only_the_watch() {
-    let api = Api::new().with_run(&record("Held"));
+    let api = Api::new().with_run(&maintenance("Held"));
     let (code, stderr) = api.with(|kubeconfig| {
         let mut child = Command::new(env!("CARGO_BIN_EXE_maint"))
             .args(["--kubeconfig", kubeconfig, "resume", "worker2-x7k2m", "--wait"])

@@ -59,9 +59,9 @@ fn code(text: &str) -> impl Iterator<Item = (usize, &str)> {
 
 #[test]
 fn every_source_has_a_module_header() {
-    let bad: Vec<String> =
+    let failures: Vec<String> =
         sources().iter().filter(|path| !read_text(path).starts_with("//! ")).map(|path| relative_path(path)).collect();
-    assert_none("the first line is not a `//! ` comment", &bad);
+    assert_none("the first line is not a `//! ` comment", &failures);
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn core_has_no_side_effects() {
         "println!",
         "rand::",
     ];
-    let mut bad = Vec::new();
+    let mut failures = Vec::new();
     for path in files("src/core", ".rs") {
         for (line, text) in code(&read_text(&path)) {
             // Tests may print the figures that they measure.
@@ -97,11 +97,11 @@ fn core_has_no_side_effects() {
                 continue;
             }
             for word in forbidden.iter().filter(|word| text.contains(**word)) {
-                bad.push(format!("{}:{line}: {word}", relative_path(&path)));
+                failures.push(format!("{}:{line}: {word}", relative_path(&path)));
             }
         }
     }
-    assert_none("src/core must be pure", &bad);
+    assert_none("src/core must be pure", &failures);
 }
 
 /// The numbered lines of product code that match a pattern, outside the files that may.
@@ -208,8 +208,8 @@ fn default_and_image_builds_have_no_mutants() {
     }
     for path in files("deploy", "") {
         let flags = ["all-features", "features planted", "features=planted"];
-        let bad = read_text(&path).lines().any(|line| flags.iter().any(|flag| line.contains(flag)));
-        assert!(!bad, "{} may enable mutants", relative_path(&path));
+        let failures = read_text(&path).lines().any(|line| flags.iter().any(|flag| line.contains(flag)));
+        assert!(!failures, "{} may enable mutants", relative_path(&path));
     }
     let bugs = read_text(&root().join("src/core/mutants.rs"));
     let names = bugs.lines().filter_map(|line| line.trim().split_once(", \"")).map(|(name, _)| name);
@@ -246,23 +246,23 @@ fn the_main_file_stays_small() {
 fn no_test_is_skipped() {
     // Split, so that this file does not match itself.
     let skip = concat!("#[", "ignore");
-    let mut bad: Vec<String> =
+    let mut failures: Vec<String> =
         sources().iter().filter(|path| read_text(path).contains(skip)).map(|path| relative_path(path)).collect();
     // `.ci/run tool-tests` runs these.
-    bad.retain(|path| !path.starts_with("tests/it/tools/"));
-    assert_none("tests must not be ignored", &bad);
+    failures.retain(|path| !path.starts_with("tests/it/tools/"));
+    assert_none("tests must not be ignored", &failures);
 }
 
 #[test]
 fn the_top_level_has_only_expected_entries() {
     let allowed =
         ["Cargo.lock", "Cargo.toml", "LICENSE", "README.md", "config", "deploy", "runbooks", "src", "target", "tests"];
-    let bad: Vec<String> = fs::read_dir(root())
+    let failures: Vec<String> = fs::read_dir(root())
         .expect("the root")
         .map(|entry| entry.expect("an entry").file_name().into_string().expect("UTF-8"))
         .filter(|name| !name.starts_with('.') && !allowed.contains(&name.as_str()))
         .collect();
-    assert_none("unexpected top-level entries", &bad);
+    assert_none("unexpected top-level entries", &failures);
 }
 
 pub fn assert_or_bless(path: &Path, expected: &str) {

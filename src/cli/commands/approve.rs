@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use maint_core::api::record::{Maintenance, OperatorCommand, WindowSpan};
+use maint_core::api::v1alpha1::{Maintenance, OperatorCommand, WindowSpan};
 use maint_core::api::{Phase, Trigger};
 use maint_core::config::Mode;
 use maint_engine::request::Field;
@@ -47,21 +47,21 @@ impl Approve {
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let by = self.who.name()?;
         let session = Session::open_for_writes(common).await?;
-        let mut records = self.requests(&session).await?;
+        let mut maintenances = self.requests(&session).await?;
         let mut commands: BTreeMap<String, OperatorCommand> = BTreeMap::new();
-        for record in &records {
-            let command = session.command(&by, record);
-            send(&session, record.name(), Field::Approved, &command).await?;
-            commands.insert(record.name().to_owned(), command);
+        for maintenance in &maintenances {
+            let command = session.command(&by, maintenance);
+            send(&session, maintenance.name(), Field::Approved, &command).await?;
+            commands.insert(maintenance.name().to_owned(), command);
         }
-        let is_handled = |record: &Maintenance| {
-            let handled = record.approval().and_then(|approval| approval.handled.as_ref());
-            record.phase() != Phase::Pending || handled == commands.get(record.name())
+        let is_handled = |maintenance: &Maintenance| {
+            let handled = maintenance.approval().and_then(|approval| approval.handled.as_ref());
+            maintenance.phase() != Phase::Pending || handled == commands.get(maintenance.name())
         };
-        let unconfirmed = await_leader(&session, &mut records, &is_handled).await.err().map(|why| why.to_string());
-        let results: Vec<Approved> = records
+        let unconfirmed = await_leader(&session, &mut maintenances, &is_handled).await.err().map(|why| why.to_string());
+        let results: Vec<Approved> = maintenances
             .iter()
-            .map(|record| result(record, unconfirmed.as_deref().filter(|_| !is_handled(record))))
+            .map(|maintenance| result(maintenance, unconfirmed.as_deref().filter(|_| !is_handled(maintenance))))
             .collect();
         let line = |approval: &Approved| {
             terminal::line(&format!("{} ({}): {}", approval.node, approval.name, approval.message))
@@ -75,51 +75,58 @@ impl Approve {
     async fn requests(&self, session: &Session) -> anyhow::Result<Vec<Maintenance>> {
         let mode = session.settings.mode;
         if self.all {
-            let mut records = session.list(false).await?;
-            records.retain(|record| {
-                refusal(record, mode).is_none() && record.approval().is_none_or(|approval| !approval.valid)
+            let mut maintenances = session.list(false).await?;
+            maintenances.retain(|maintenance| {
+                refusal(maintenance, mode).is_none() && maintenance.approval().is_none_or(|approval| !approval.valid)
             });
-            return Ok(records);
+            return Ok(maintenances);
         }
-        let mut records = BTreeMap::new();
+        let mut maintenances = BTreeMap::new();
         for name in &self.names {
-            let record = session.record(name).await?;
-            if let Some(why) = refusal(&record, mode) {
-                return Err(conflict(format!("{} {why}; nothing was approved\n  hint: maint status", record.name())));
+            let maintenance = session.maintenance(name).await?;
+            if let Some(why) = refusal(&maintenance, mode) {
+                return Err(conflict(format!(
+                    "{} {why}; nothing was approved\n  hint: maint status",
+                    maintenance.name()
+                )));
             }
-            records.insert(record.name().to_owned(), record);
+            maintenances.insert(maintenance.name().to_owned(), maintenance);
         }
-        Ok(records.into_values().collect())
+        Ok(maintenances.into_values().collect())
     }
 }
 
 /// Why a Maintenance cannot be approved, if so. Its status shows the leader's mode even if the settings differ.
-fn refusal(record: &Maintenance, mode: Mode) -> Option<String> {
-    match record.phase() {
-        Phase::Pending if record.spec.trigger == Trigger::Manual => Some("is manual and needs no approval".to_owned()),
-        Phase::Pending if mode == Mode::Approve || record.approval().is_some() => None,
+fn refusal(maintenance: &Maintenance, mode: Mode) -> Option<String> {
+    match maintenance.phase() {
+        Phase::Pending if maintenance.spec.trigger == Trigger::Manual => {
+            Some("is manual and needs no approval".to_owned())
+        }
+        Phase::Pending if mode == Mode::Approve || maintenance.approval().is_some() => None,
         Phase::Pending => Some(format!("takes no approval in mode {mode}")),
         phase => Some(format!("is {phase}, and only a pending request can be approved")),
     }
 }
 
-fn result(record: &Maintenance, unconfirmed: Option<&str>) -> Approved {
-    let approval = record.approval().cloned().unwrap_or_default();
-    let is_valid = approval.valid && !record.phase().is_terminal();
+fn result(maintenance: &Maintenance, unconfirmed: Option<&str>) -> Approved {
+    let approval = maintenance.approval().cloned().unwrap_or_default();
+    let is_valid = approval.valid && !maintenance.phase().is_terminal();
     let message = match (unconfirmed, &approval.window) {
         (Some(why), _) => {
             format!("recorded, but not confirmed: {why}; it is for the open window, or else the next one")
         }
-        (None, Some(WindowSpan { opening, starts_at, ends_at })) if is_valid => {
-            format!("approved for window {opening}, {starts_at} to {ends_at}; the gates still apply")
+        (None, Some(WindowSpan { occurrence, starts_at, ends_at })) if is_valid => {
+            format!("approved for window {occurrence}, {starts_at} to {ends_at}; the gates still apply")
         }
-        _ if record.phase() != Phase::Pending => format!("not approved: the run is already {}", record.phase()),
+        _ if maintenance.phase() != Phase::Pending => {
+            format!("not approved: the run is already {}", maintenance.phase())
+        }
         (None, Some(_)) => "not approved: its window has passed; check your clock, and try again".to_owned(),
         (None, None) => "not approved: no window is scheduled; see `maint windows`".to_owned(),
     };
     let valid = unconfirmed.is_none().then_some(is_valid);
     let window = approval.window.filter(|_| valid == Some(true));
-    Approved { name: record.name().to_owned(), node: record.spec.node_name.clone(), valid, window, message }
+    Approved { name: maintenance.name().to_owned(), node: maintenance.spec.node_name.clone(), valid, window, message }
 }
 
 #[cfg(test)]
@@ -139,8 +146,8 @@ mod tests {
         ];
         for (phase, valid, window, unconfirmed, expected, message) in rows {
             let status = json!({"phase": phase, "approval": {"valid": valid, "window": window}});
-            let record = Maintenance { status: serde_json::from_value(status).ok(), ..Maintenance::default() };
-            let found = result(&record, unconfirmed);
+            let maintenance = Maintenance { status: serde_json::from_value(status).ok(), ..Maintenance::default() };
+            let found = result(&maintenance, unconfirmed);
             assert!(found.valid == expected && found.message.starts_with(message), "{message}: {found:?}");
         }
     }

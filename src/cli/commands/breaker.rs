@@ -50,7 +50,7 @@ async fn status(common: &Common) -> anyhow::Result<Exit> {
     };
 
     let mut lines = vec![format!("{}: {message}", word.to_uppercase())];
-    lines.extend(runs.iter().map(|run| format!("  {} {run}: maint show {}", run.at, run.record)));
+    lines.extend(runs.iter().map(|run| format!("  {} {run}: maint show {}", run.at, run.maintenance)));
     lines.extend((exit != Exit::Success).then(|| format!("  {}", breaker::next_step())));
     let text: String = lines.iter().map(|line| terminal::line(line)).collect();
     let opened_at = state.as_ref().ok().and_then(|state| state.opened_at);

@@ -68,7 +68,7 @@ pub fn evaluate(
     let survey = BatchEvaluation { settings, scope, moment, trigger, now: *now };
     let findings = survey.findings(facts, &nodes);
     let mut results: Vec<(String, Vec<Finding>)> = nodes.into_iter().zip(findings).collect();
-    let waiting = facts.maintenances.good().filter(|request| !request.waits_since.is_empty());
+    let waiting = facts.maintenances.valid().filter(|request| !request.waits_since.is_empty());
     let requests: BTreeMap<_, _> = waiting.map(|request| (request.node_name.as_str(), request)).collect();
     for (node, findings) in &mut results {
         since.fill(findings);
@@ -111,10 +111,10 @@ pub fn targets(facts: &Facts, node: Option<&str>) -> anyhow::Result<Vec<String>>
 /// The live-only sources that were not read.
 pub fn unread_sources(facts: &Facts) -> Vec<SourceId> {
     let mut sources = Vec::new();
-    if matches!(facts.api_servers, Observation::NotAsked) {
+    if matches!(facts.api_servers, Observation::NotQueried) {
         sources.push(SourceId::ApiServers);
     }
-    if matches!(facts.matrix, Observation::NotAsked) {
+    if matches!(facts.matrix, Observation::NotQueried) {
         sources.push(SourceId::Matrix);
     }
     sources

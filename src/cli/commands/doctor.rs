@@ -45,7 +45,7 @@ impl Doctor {
         if self.input.is_live() {
             let session = Session::open(common).await?;
             live = Some(Box::pin(inspect(&session, &gathered.facts, stage)).await);
-            let node = gathered.facts.nodes.good().next().map_or("", |node| &node.metadata.name);
+            let node = gathered.facts.nodes.valid().next().map_or("", |node| &node.metadata.name);
             for pod in doctor::configured_pods(&gathered.facts, settings).into_iter().filter(|_| !self.pre) {
                 let result = session.requests.dry_run(settings, &pod, node).await;
                 dry_runs.push((pod, result));

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use clap::Args;
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Halt as HaltDocument, Phase, SourceId, Unhalt};
 use maint_core::facts::Restriction;
 use maint_core::jiff::Timestamp;
@@ -49,19 +49,19 @@ impl Halt {
             )))?;
         }
         // The halt is already stored. The list only shows the affected runs.
-        let mut records = session.list(false).await;
-        let confirmation = match &mut records {
-            Ok(records) => Some(confirm(&session, records).await),
+        let mut maintenances = session.list(false).await;
+        let confirmation = match &mut maintenances {
+            Ok(maintenances) => Some(confirm(&session, maintenances).await),
             Err(_) => None,
         };
-        let runs = records.as_deref().unwrap_or_default();
+        let runs = maintenances.as_deref().unwrap_or_default();
         let effects = confirmation.as_ref().map(|result| describe_effects(runs, result, &session.settings.namespace));
         let fields = json!({
             "halt": halt, "waits": runs.iter().map(name_and_phase).collect::<Vec<_>>(),
             "confirmed": confirmation == Some(Ok(())), "message": effects,
         });
         common.print_result(&(describe_halt(&halt) + &effects.unwrap_or_default()), "Halt", fields)?;
-        if let Err(error) = records {
+        if let Err(error) = maintenances {
             terminal::stderr(&format!("not confirmed: cannot list the affected runs: {error}\n"))?;
         }
         Ok(Exit::Success)
@@ -110,17 +110,17 @@ async fn current_halt(session: &Session) -> Option<Restriction<HaltDocument>> {
 }
 
 /// Whether the leader has yet to pause the run.
-fn is_running(record: &Maintenance) -> bool {
-    let phase = record.phase();
-    let paused = record.status.as_ref().is_some_and(|status| status.halted_since.is_some());
+fn is_running(maintenance: &Maintenance) -> bool {
+    let phase = maintenance.phase();
+    let paused = maintenance.status.as_ref().is_some_and(|status| status.halted_since.is_some());
     phase != Phase::Pending && is_before_commit(phase) && !paused
 }
 
 /// Waits until the leader has paused every run that can be paused, and updates those records.
-pub async fn confirm(session: &Session, records: &mut [Maintenance]) -> Result<(), Unconfirmed> {
-    records.sort_by_key(|record| !is_running(record));
-    let (running, _) = records.split_at_mut(records.partition_point(is_running));
-    await_leader(session, running, |record| !is_running(record)).await
+pub async fn confirm(session: &Session, maintenances: &mut [Maintenance]) -> Result<(), Unconfirmed> {
+    maintenances.sort_by_key(|maintenance| !is_running(maintenance));
+    let (running, _) = maintenances.split_at_mut(maintenances.partition_point(is_running));
+    await_leader(session, running, |maintenance| !is_running(maintenance)).await
 }
 
 fn describe_halt(halt: &HaltDocument) -> String {
@@ -129,17 +129,22 @@ fn describe_halt(halt: &HaltDocument) -> String {
 }
 
 /// Describes what the leader confirmed, and the effect on each unfinished run.
-pub fn describe_effects(records: &[Maintenance], confirmation: &Result<(), Unconfirmed>, namespace: &str) -> String {
-    let is_paused = |record: &Maintenance| record.status.as_ref().is_some_and(|status| status.halted_since.is_some());
+pub fn describe_effects(
+    maintenances: &[Maintenance],
+    confirmation: &Result<(), Unconfirmed>,
+    namespace: &str,
+) -> String {
+    let is_paused =
+        |maintenance: &Maintenance| maintenance.status.as_ref().is_some_and(|status| status.halted_since.is_some());
     let mut text = match confirmation {
-        Ok(()) if records.iter().any(is_paused) => "  confirmed by the leader\n".to_owned(),
+        Ok(()) if maintenances.iter().any(is_paused) => "  confirmed by the leader\n".to_owned(),
         Ok(()) => format!("  a leader is running in namespace {namespace}, and reads the halt before each step\n"),
         Err(why) => format!("  not confirmed: {why}; the halt is stored, and applies once a leader reads it\n"),
     };
-    for record in records {
-        let effect = if is_running(record) { "not paused yet" } else { halt_effect(record.phase()) };
-        let _ = writeln!(text, "  {}: {effect}", name_and_phase(record));
-        if may_still_act(record) {
+    for maintenance in maintenances {
+        let effect = if is_running(maintenance) { "not paused yet" } else { halt_effect(maintenance.phase()) };
+        let _ = writeln!(text, "  {}: {effect}", name_and_phase(maintenance));
+        if may_still_act(maintenance) {
             let _ = writeln!(text, "    warning: {MAY_STILL_ACT}");
         }
     }
@@ -162,18 +167,23 @@ const fn halt_effect(phase: Phase) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use maint_core::api::record::{MaintenanceSpec, MaintenanceStatus};
+    use maint_core::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
 
     #[test]
     fn describes_the_effect_on_each_run() {
-        let record = |name: &str, phase: &str| {
-            let mut record = Maintenance::new(name, MaintenanceSpec::default());
-            record.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
-            record
+        let maintenance = |name: &str, phase: &str| {
+            let mut maintenance = Maintenance::new(name, MaintenanceSpec::default());
+            maintenance.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
+            maintenance
         };
         let since: Timestamp = "2026-11-30T01:00:00Z".parse().expect("a time");
         let halt = HaltDocument { by: "anna".into(), reason: "disk".into(), since, until: None };
-        let records = [record("a", "Pending"), record("b", "Draining"), record("c", "Returning"), record("d", "Held")];
+        let maintenances = [
+            maintenance("a", "Pending"),
+            maintenance("b", "Draining"),
+            maintenance("c", "Returning"),
+            maintenance("d", "Held"),
+        ];
         let expected =
             "  not confirmed: the leader did not respond within 15s; the halt is stored, and applies once a \
                         leader reads it
@@ -182,7 +192,7 @@ mod tests {
   c (Returning): already committed, so the action goes ahead; the uncordon waits for `maint unhalt`
   d (Held): stays Held and does not resume by itself
 ";
-        assert_eq!(describe_effects(&records, &Err(Unconfirmed::TimedOut), "maint"), expected);
+        assert_eq!(describe_effects(&maintenances, &Err(Unconfirmed::TimedOut), "maint"), expected);
         assert!(describe_halt(&halt).starts_with("halted until `maint unhalt`: "));
         let until = HaltDocument { until: Some(since), ..halt };
         assert!(describe_halt(&until).starts_with("halted until 2026-11-30T01:00:00Z: "));

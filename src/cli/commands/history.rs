@@ -24,9 +24,13 @@ impl History {
     /// Fails if the Maintenances cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
-        let (records, malformed) = session.all().await?;
-        let history =
-            output::History::new(&records, self.node.as_deref().or(self.name.as_deref()), self.limit, session.now());
+        let (maintenances, malformed) = session.all().await?;
+        let history = output::History::new(
+            &maintenances,
+            self.node.as_deref().or(self.name.as_deref()),
+            self.limit,
+            session.now(),
+        );
         common.print(&history, |history, _| output::history(history))?;
         warn_skipped(&malformed)?;
         Ok(if malformed.is_empty() { Exit::Success } else { Exit::Unknown })

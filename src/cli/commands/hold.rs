@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use clap::Args;
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Hold as HoldDocument, Phase};
 use maint_core::facts::Restriction;
 use maint_engine::execute::WriteError;
@@ -52,13 +52,13 @@ impl Hold {
         if let Restriction::Active(old) | Restriction::Expired(old) = node.hold(session.now()) {
             terminal::stderr(&terminal::line(&format!("replaced the hold set by {}: {}", old.by, old.reason)))?;
         }
-        let records = session.active_of(&self.node).await;
+        let maintenances = session.active_of(&self.node).await;
         let fields = json!({
             "node": self.node, "hold": hold,
-            "waits": records.as_deref().unwrap_or_default().iter().map(name_and_phase).collect::<Vec<_>>(),
+            "waits": maintenances.as_deref().unwrap_or_default().iter().map(name_and_phase).collect::<Vec<_>>(),
         });
-        common.print_result(&describe_hold(&self.node, &hold, records.as_deref().ok()), "Hold", fields)?;
-        if let Err(error) = records {
+        common.print_result(&describe_hold(&self.node, &hold, maintenances.as_deref().ok()), "Hold", fields)?;
+        if let Err(error) = maintenances {
             terminal::stderr(&format!("on hold, but cannot list the affected runs: {error}\n"))?;
         }
         Ok(Exit::Success)
@@ -99,11 +99,11 @@ async fn write(session: &Session, node: &str, hold: Option<&HoldDocument>) -> an
 }
 
 /// Describes the hold and its effect on each unfinished run.
-fn describe_hold(node: &str, hold: &HoldDocument, records: Option<&[Maintenance]>) -> String {
+fn describe_hold(node: &str, hold: &HoldDocument, maintenances: Option<&[Maintenance]>) -> String {
     let end = hold.until.map_or_else(|| format!("until `maint release {node}`"), |until| format!("until {until}"));
     let mut text = format!("{node} is on hold {end}: maint starts no runs on it and does not change its cordon\n");
-    for record in records.into_iter().flatten() {
-        let _ = writeln!(text, "  {}: {}", name_and_phase(record), hold_effect(record.phase()));
+    for maintenance in maintenances.into_iter().flatten() {
+        let _ = writeln!(text, "  {}: {}", name_and_phase(maintenance), hold_effect(maintenance.phase()));
     }
     text
 }
@@ -125,7 +125,7 @@ const fn hold_effect(phase: Phase) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use maint_core::api::record::{MaintenanceSpec, MaintenanceStatus};
+    use maint_core::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
 
     #[test]
     fn describes_the_effect_on_each_run() {
@@ -137,9 +137,9 @@ mod tests {
         ];
         let hold = HoldDocument { by: "anna".into(), reason: "disk".into(), until: None };
         for (phase, expected) in rows {
-            let mut record = Maintenance::new("r", MaintenanceSpec::default());
-            record.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
-            let text = describe_hold("worker2", &hold, Some(&[record]));
+            let mut maintenance = Maintenance::new("r", MaintenanceSpec::default());
+            maintenance.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
+            let text = describe_hold("worker2", &hold, Some(&[maintenance]));
             assert!(text.starts_with("worker2 is on hold until `maint release worker2`: "), "{phase}: {text}");
             assert!(text.contains(&format!("  r ({phase}): {expected}")), "{phase}: {text}");
         }

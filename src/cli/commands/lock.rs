@@ -87,9 +87,9 @@ impl Show {
         let Gathered { facts, now, origin } =
             self.input.gather(common, &settings, BTreeSet::from(SOURCES), None).await?;
         let locations = lock_locations(&facts)?;
-        let (nodes, records) = (nodes(&facts)?, records(&facts)?);
+        let (nodes, maintenances) = (nodes(&facts)?, maintenances(&facts)?);
         let locks = locations.into_iter().map(|location| {
-            let observed = inspect_lock(&location, &nodes, &records, now);
+            let observed = inspect_lock(&location, &nodes, &maintenances, now);
             (location, observed)
         });
         let report = LockReport::new(machine_clock(), now, origin, locks.collect());
@@ -113,7 +113,7 @@ impl Release {
         let facts = session.facts(&SOURCES).await;
         let location = self.select_lock(lock_locations(&facts)?)?;
         let target = self.holder.as_deref().map_or(ReleaseRequest::Garbage, ReleaseRequest::Holder);
-        let change = release(&location, target, &nodes(&facts)?, &records(&facts)?).map_err(refused)?;
+        let change = release(&location, target, &nodes(&facts)?, &maintenances(&facts)?).map_err(refused)?;
         if change.needs_yes && !self.yes {
             let text = format!(
                 "{} of {} would be replaced:\n  before: {}\n  after:  {}\nuse --yes to confirm that no node is \
@@ -207,19 +207,21 @@ fn nodes(facts: &Facts) -> anyhow::Result<BTreeSet<&str>> {
 }
 
 /// The Maintenances, or none if the CRD is missing. A malformed one is an error, because it may be in progress.
-fn records(facts: &Facts) -> anyhow::Result<Vec<&Maintenance>> {
+fn maintenances(facts: &Facts) -> anyhow::Result<Vec<&Maintenance>> {
     match &facts.maintenances {
         Observation::Known { value, .. } => value
             .iter()
             .map(|item| match item {
-                Item::Good(record) => Ok(record),
-                Item::Malformed(bad) => Err(unknown(format!("cannot determine whether a run holds the lock: {bad}"))),
+                Item::Valid(maintenance) => Ok(maintenance),
+                Item::Malformed(malformed) => {
+                    Err(unknown(format!("cannot determine whether a run holds the lock: {malformed}")))
+                }
             })
             .collect(),
         Observation::Absent { .. } => Ok(Vec::new()),
         Observation::Failed { kind, detail, .. } => {
             Err(unknown(format!("cannot determine whether a run holds the lock ({kind}): {detail}")))
         }
-        Observation::NotAsked => Err(unknown("cannot determine whether a run holds the lock".to_owned())),
+        Observation::NotQueried => Err(unknown("cannot determine whether a run holds the lock".to_owned())),
     }
 }

@@ -106,13 +106,13 @@ impl Sweeper<'_> {
 
     fn report(&self, facts: &Facts, earlier: &[Sweep]) -> MatrixReport {
         let persisted = state::data_of(facts, self.settings).and_then(|data| data.get(names::STATE_MATRIX_KEY));
-        let last_green = persisted.and_then(|text| HealthyMatrix::parse(text).ok());
+        let last_healthy = persisted.and_then(|text| HealthyMatrix::parse(text).ok());
         let sweeps = Sweeps {
             api_servers: &facts.api_servers,
             matrix: &facts.matrix,
             earlier,
             nodes: &facts.nodes,
-            last_green: last_green.as_ref(),
+            last_healthy: last_healthy.as_ref(),
             only: self.args.node(),
         };
         MatrixReport::new(&sweeps, self.observer.source(), self.clock.now())
@@ -197,8 +197,8 @@ impl Sweeper<'_> {
 
 /// A one-line summary of a sweep, for progress output.
 fn summary(facts: &Facts) -> String {
-    use maint_core::matrix::CellVerdict;
+    use maint_core::matrix::PathVerdict;
     let Some(sweep) = facts.matrix.known() else { return "unknown".to_owned() };
-    let reachable = sweep.cells.iter().filter(|cell| cell.verdict == CellVerdict::Green).count();
-    format!("{reachable} of {} reachable", maint_core::text::count(sweep.cells.len(), "path"))
+    let reachable = sweep.paths.iter().filter(|path| path.verdict == PathVerdict::Reachable).count();
+    format!("{reachable} of {} reachable", maint_core::text::count(sweep.paths.len(), "path"))
 }

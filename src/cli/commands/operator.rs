@@ -1,7 +1,7 @@
 //! `maint done`, `maint resume` and `maint cancel`: send an operator command to a run, if its phase allows it.
 
 use clap::Args;
-use maint_core::api::record::{Maintenance, OperatorCommand};
+use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
 use maint_core::api::{Action, Outcome, Phase, RequestCause};
 use maint_core::plan::{can_abort, can_retry};
 use maint_core::text::{quoted, sanitize};
@@ -66,10 +66,10 @@ impl Done {
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let by = self.who.name()?;
         let session = Session::open_for_writes(common).await?;
-        let record = session.record(&self.name).await?;
-        let name = record.name().to_owned();
-        let effect = done_effect(&record).map_err(conflict)?;
-        let command = OperatorCommand { failed: self.failed, ..session.command(&by, &record) };
+        let maintenance = session.maintenance(&self.name).await?;
+        let name = maintenance.name().to_owned();
+        let effect = done_effect(&maintenance).map_err(conflict)?;
+        let command = OperatorCommand { failed: self.failed, ..session.command(&by, &maintenance) };
         send(&session, &name, Field::ActionDone, &command).await?;
         print_result(common, &name, Field::ActionDone, &command, effect, None)?;
         Ok(Exit::Success)
@@ -92,10 +92,10 @@ impl Resume {
         interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
     ) -> anyhow::Result<Exit> {
         let by = self.who.name()?;
-        let record = session.record(&self.name).await?;
-        let name = record.name().to_owned();
-        let effect = resume_effect(&record, self.accept).map_err(conflict)?;
-        let command = OperatorCommand { accept: self.accept, ..session.command(&by, &record) };
+        let maintenance = session.maintenance(&self.name).await?;
+        let name = maintenance.name().to_owned();
+        let effect = resume_effect(&maintenance, self.accept).map_err(conflict)?;
+        let command = OperatorCommand { accept: self.accept, ..session.command(&by, &maintenance) };
         if !self.wait {
             send(session, &name, Field::Resume, &command).await?;
             print_result(common, &name, Field::Resume, &command, effect, None)?;
@@ -104,7 +104,7 @@ impl Resume {
         let interrupts = interrupts()?;
         send(session, &name, Field::Resume, &command).await?;
         terminal::stderr(&format!("{effect}\n"))?;
-        let ended = Watcher::for_resumed(session, &record, interrupts).watch(None).await?;
+        let ended = Watcher::for_resumed(session, &maintenance, interrupts).watch(None).await?;
         conclude(session, common, &name, &by, ended).await
     }
 }
@@ -115,12 +115,12 @@ impl Cancel {
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let by = self.who.name()?;
         let session = Session::open_for_writes(common).await?;
-        let record = session.record(&self.name).await?;
-        let name = record.name().to_owned();
-        let effect = cancel_effect(&record, self.accept).map_err(conflict)?;
-        let command = OperatorCommand { accept: self.accept, ..session.command(&by, &record) };
+        let maintenance = session.maintenance(&self.name).await?;
+        let name = maintenance.name().to_owned();
+        let effect = cancel_effect(&maintenance, self.accept).map_err(conflict)?;
+        let command = OperatorCommand { accept: self.accept, ..session.command(&by, &maintenance) };
         send(&session, &name, Field::Cancel, &command).await?;
-        let (message, confirmed) = confirm_cancel(&session, record, &command, effect).await;
+        let (message, confirmed) = confirm_cancel(&session, maintenance, &command, effect).await;
         print_result(common, &name, Field::Cancel, &command, &message, Some(confirmed))?;
         Ok(Exit::Success)
     }
@@ -130,30 +130,33 @@ impl Cancel {
 /// responded.
 pub async fn confirm_cancel(
     session: &Session,
-    record: Maintenance,
+    maintenance: Maintenance,
     command: &OperatorCommand,
     expected: &str,
 ) -> (String, bool) {
-    let is_handled = |record: &Maintenance| {
-        let acknowledged = record.status.as_ref().is_some_and(|status| status.heard_cancel.as_ref() == Some(command));
-        acknowledged || record.phase() == Phase::BackingOut || record.phase().is_terminal()
+    let is_handled = |maintenance: &Maintenance| {
+        let acknowledged =
+            maintenance.status.as_ref().is_some_and(|status| status.heard_cancel.as_ref() == Some(command));
+        acknowledged || maintenance.phase() == Phase::BackingOut || maintenance.phase().is_terminal()
     };
-    let mut runs = [record];
+    let mut runs = [maintenance];
     let confirmation = await_leader(session, &mut runs, is_handled).await;
-    let [record] = runs;
-    let mut text = match (&confirmation, record.phase()) {
+    let [maintenance] = runs;
+    let mut text = match (&confirmation, maintenance.phase()) {
         (Err(why), _) => format!("recorded, but not confirmed: {why}; once a leader handles it, {expected}"),
         (Ok(()), Phase::BackingOut) => "confirmed by the leader: the run is rolling back".to_owned(),
         (Ok(()), Phase::Cancelled) => "confirmed by the leader: the run ended Cancelled".to_owned(),
         (Ok(()), phase) if phase.is_terminal() => format!("the run ended {phase}"),
         (Ok(()), phase) => format!("NOT cancelled: the run is already committed ({phase}) and continues; {CONTINUES}"),
     };
-    if record.spec.own_cause().is_some_and(|cause| cause != RequestCause::User) && !record.phase().is_committed() {
-        let (by, node) = (sanitize(&record.spec.requested_by), quoted(&record.spec.node_name));
+    if maintenance.spec.own_cause().is_some_and(|cause| cause != RequestCause::User)
+        && !maintenance.phase().is_committed()
+    {
+        let (by, node) = (sanitize(&maintenance.spec.requested_by), quoted(&maintenance.spec.node_name));
         let note = format!("\n  note: the request returns while its trigger applies ({by}); see `maint hold {node}`");
         text.push_str(&note);
     }
-    if may_still_act(&record) {
+    if may_still_act(&maintenance) {
         text.extend(["\n  warning: ", MAY_STILL_ACT]);
     }
     (text, confirmation.is_ok())
@@ -184,9 +187,9 @@ fn print_result(
 }
 
 /// Describes the effect of `done`, or why it is rejected.
-fn done_effect(record: &Maintenance) -> Result<&'static str, String> {
-    let spec = &record.spec;
-    let phase = record.phase();
+fn done_effect(maintenance: &Maintenance) -> Result<&'static str, String> {
+    let spec = &maintenance.spec;
+    let phase = maintenance.phase();
     if spec.action != Action::External {
         return Err(format!(
             "action `{}` completes by itself; `maint done` is only for action `external`",
@@ -216,24 +219,24 @@ fn done_effect(record: &Maintenance) -> Result<&'static str, String> {
     }
 }
 
-fn is_held_by_hook(record: &Maintenance) -> bool {
-    record.status.as_ref().is_some_and(|status| status.held_from.is_some())
+fn is_held_by_hook(maintenance: &Maintenance) -> bool {
+    maintenance.status.as_ref().is_some_and(|status| status.held_from.is_some())
 }
 
 /// Describes the effect of `resume`, or why it is rejected.
-fn resume_effect(record: &Maintenance, accept: bool) -> Result<&'static str, String> {
+fn resume_effect(maintenance: &Maintenance, accept: bool) -> Result<&'static str, String> {
     let did_not_reboot =
-        record.status.as_ref().is_some_and(|status| status.outcome == Outcome::NodeDidNotReboot.as_str());
-    match record.phase() {
-        Phase::Held if is_held_by_hook(record) && accept => {
+        maintenance.status.as_ref().is_some_and(|status| status.outcome == Outcome::NodeDidNotReboot.as_str());
+    match maintenance.phase() {
+        Phase::Held if is_held_by_hook(maintenance) && accept => {
             Ok("accepted; the run continues without the failed post-hook, and this is recorded")
         }
-        Phase::Held if is_held_by_hook(record) => Ok("accepted; the failed post-hook runs again"),
+        Phase::Held if is_held_by_hook(maintenance) => Ok("accepted; the failed post-hook runs again"),
         Phase::Held if accept => Ok("accepted; the run continues as if verification had passed, and this is recorded"),
-        Phase::Held if can_retry(record) && record.spec.action == Action::Kured => {
+        Phase::Held if can_retry(maintenance) && maintenance.spec.action == Action::Kured => {
             Ok("accepted; unless the node has rebooted, kured gets another grant once its pod there has restarted")
         }
-        Phase::Held if can_retry(record) => {
+        Phase::Held if can_retry(maintenance) => {
             Ok("accepted; the action is retried when the gates pass, unless the node has rebooted")
         }
         Phase::Held if did_not_reboot => {
@@ -246,12 +249,12 @@ fn resume_effect(record: &Maintenance, accept: bool) -> Result<&'static str, Str
 }
 
 /// Describes the effect of `cancel`, or why it is rejected.
-fn cancel_effect(record: &Maintenance, accept: bool) -> Result<&'static str, String> {
-    let phase = record.phase();
+fn cancel_effect(maintenance: &Maintenance, accept: bool) -> Result<&'static str, String> {
+    let phase = maintenance.phase();
     let only_held = format!("the run is {phase}: --accept applies only to a Held run or a failed action");
     match phase {
-        Phase::Held if is_held_by_hook(record) && accept => Ok("the run ends without the failed post-hook"),
-        Phase::Held if is_held_by_hook(record) => {
+        Phase::Held if is_held_by_hook(maintenance) && accept => Ok("the run ends without the failed post-hook"),
+        Phase::Held if is_held_by_hook(maintenance) => {
             Err("a post-hook has failed: use `maint resume` to run it again, or --accept to skip it".to_owned())
         }
         Phase::Held if accept => Ok("the node is uncordoned without verification, and the run ends Cancelled"),
@@ -265,7 +268,9 @@ fn cancel_effect(record: &Maintenance, accept: bool) -> Result<&'static str, Str
         Phase::Uncordoning | Phase::Settling => {
             Err(format!("the run is {phase}: the node is verified, and nothing is left to cancel"))
         }
-        _ if accept && can_abort(record) => Ok("the run is aborted and the node is uncordoned, unless it has rebooted"),
+        _ if accept && can_abort(maintenance) => {
+            Ok("the run is aborted and the node is uncordoned, unless it has rebooted")
+        }
         _ if accept => Err(only_held),
         Phase::Pending => Ok("the run ends Cancelled, and the node was not changed"),
         phase if is_before_commit(phase) => Ok("the run rolls back and ends Cancelled"),
@@ -276,13 +281,13 @@ fn cancel_effect(record: &Maintenance, accept: bool) -> Result<&'static str, Str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use maint_core::api::record::{MaintenanceSpec, MaintenanceStatus};
+    use maint_core::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
 
-    fn record(phase: &str) -> Maintenance {
+    fn maintenance(phase: &str) -> Maintenance {
         let spec = MaintenanceSpec { action: "external".into(), ..MaintenanceSpec::default() };
-        let mut record = Maintenance::new("n", spec);
-        record.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
-        record
+        let mut maintenance = Maintenance::new("n", spec);
+        maintenance.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
+        maintenance
     }
 
     /// Asserts that the result has the expected variant and message prefix.
@@ -316,13 +321,13 @@ mod tests {
         ];
         assert_eq!(rows.len(), Phase::ALL.len());
         for (phase, expected) in rows {
-            let record = record(phase);
+            let maintenance = maintenance(phase);
             let results = [
-                done_effect(&record).is_ok(),
-                resume_effect(&record, false).is_ok(),
-                resume_effect(&record, true).is_ok(),
-                cancel_effect(&record, false).is_ok(),
-                cancel_effect(&record, true).is_ok(),
+                done_effect(&maintenance).is_ok(),
+                resume_effect(&maintenance, false).is_ok(),
+                resume_effect(&maintenance, true).is_ok(),
+                cancel_effect(&maintenance, false).is_ok(),
+                cancel_effect(&maintenance, true).is_ok(),
             ];
             let shown: String = results.map(|accepted| if accepted { 'o' } else { 'x' }).iter().collect();
             assert_eq!(shown, expected, "{phase}");
@@ -331,9 +336,9 @@ mod tests {
 
     #[test]
     fn messages_explain_the_result() {
-        let mut pod = record("Returning");
+        let mut pod = maintenance("Returning");
         pod.spec.action = "pod".into();
-        let mut reported = record("Returning");
+        let mut reported = maintenance("Returning");
         reported.spec.action_done = Some(OperatorCommand {
             by: "ben".into(),
             at: "2026-11-30T01:00:00Z".into(),
@@ -348,20 +353,20 @@ mod tests {
         );
         check(
             "too early",
-            done_effect(&record("Draining")),
+            done_effect(&maintenance("Draining")),
             Err("the run is Draining: the action has not been granted yet"),
         );
         check(
             "held, without --accept",
-            cancel_effect(&record("Held"), false),
+            cancel_effect(&maintenance("Held"), false),
             Err("the run is Held: cancelling uncordons"),
         );
         check(
             "committed",
-            cancel_effect(&record("Returning"), false),
+            cancel_effect(&maintenance("Returning"), false),
             Ok("the run is NOT cancelled: it is already committed and continues"),
         );
-        check("before commit", cancel_effect(&record("Acting"), false), Ok("the run rolls back"));
-        check("not held", resume_effect(&record("Draining"), false), Err("the run is Draining: only a Held run"));
+        check("before commit", cancel_effect(&maintenance("Acting"), false), Ok("the run rolls back"));
+        check("not held", resume_effect(&maintenance("Draining"), false), Err("the run is Draining: only a Held run"));
     }
 }

@@ -7,7 +7,7 @@ use maint_core::api::Verdict;
 use maint_core::config::Settings;
 use maint_core::facts::Facts;
 use maint_core::jiff::SignedDuration;
-use maint_core::post_check::{Next, PostCheck as Answer, PostCheckInput, Wait, examine, sources};
+use maint_core::post_check::{Next, PostCheck as Checked, PostCheckInput, Wait, examine, sources};
 use maint_core::text::{duration, sanitize};
 use maint_engine::observe::LiveObserver;
 use maint_engine::ports::Wanted;
@@ -135,7 +135,7 @@ impl PostCheck {
 type PollResult = Result<Sample, Vec<String>>;
 
 struct Sample {
-    result: Answer,
+    result: Checked,
     origin: Origin,
     now: maint_core::jiff::Timestamp,
 }
@@ -212,7 +212,7 @@ impl Watch<'_> {
         let wanted = Wanted { sources: sources(&self.settings), target: None, all_paths: true };
         let facts = observe_when_ready(&observer, &self.clock, &wanted).await;
         let name = observer.source();
-        if let Some(reason) = Answer::connection_error(&facts) {
+        if let Some(reason) = Checked::connection_error(&facts) {
             // Drop the connection, so that the next poll tries all addresses.
             return Ok(Err(vec![format!("{name}: {reason}")]));
         }

@@ -57,21 +57,21 @@ impl PreDelete {
 async fn advance(session: &Session) -> anyhow::Result<Progress> {
     let facts = session.facts(&[SourceId::ConfigMaps]).await;
     let halt = facts.halt(&session.settings, session.now()).map_err(|unknown| anyhow!("{unknown}"))?;
-    let (records, malformed) = match session.records.all(true).await {
+    let (maintenances, malformed) = match session.maintenances.all(true).await {
         // Without the CRD there are no runs.
         Err(WriteError::NotFound(_)) => return Ok(Progress::Ready),
         listed => listed.context("cannot list the runs")?,
     };
     ensure!(malformed.is_empty(), "cannot read {}", malformed.join("; "));
-    let step = uninstall::step(&records, &halt, session.now());
+    let step = uninstall::step(&maintenances, &halt, session.now());
     match &step.halt {
         Some(HaltChange::Set(halt)) => session.requests.halt(Some(&serde_json::to_value(halt)?)).await?,
         Some(HaltChange::Lift) => session.requests.halt(None).await?,
         None => {}
     }
-    for record in step.cancel {
-        let name = record.metadata.name.as_deref().unwrap_or_default();
-        session.requests.send_command(name, Field::Cancel, &session.command(AUTHOR, record), None).await?;
+    for maintenance in step.cancel {
+        let name = maintenance.metadata.name.as_deref().unwrap_or_default();
+        session.requests.send_command(name, Field::Cancel, &session.command(AUTHOR, maintenance), None).await?;
         terminal::stderr(&format!("cancelled run {name}\n"))?;
     }
     Ok(step.progress)

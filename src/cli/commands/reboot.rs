@@ -7,7 +7,7 @@ mod tonight;
 
 use clap::{ArgGroup, Args};
 use maint_core::api::Action;
-use maint_core::api::record::MaintenanceSpec;
+use maint_core::api::v1alpha1::MaintenanceSpec;
 use maint_core::config::{PodSelection, Scope, Settings};
 
 use crate::cli::action::choose_action;
@@ -40,7 +40,7 @@ pub struct Reboot {
     #[arg(long, conflicts_with_all = ["wait", "overrides"])]
     tonight: bool,
     #[command(flatten)]
-    ask: RequestArgs,
+    request: RequestArgs,
     /// How to reboot the node: kured, pod, or external (reboot it yourself, then run `maint done`) [default: the
     /// first of kured and pod that can succeed]
     #[arg(long, value_name = "NAME")]
@@ -79,7 +79,7 @@ impl Reboot {
             ));
         }
         let node = self.only_node().unwrap_or_default();
-        Ok((self.ask.build_spec(node, settings, &scope, self.action, false)?, scope))
+        Ok((self.request.build_spec(node, settings, &scope, self.action, false)?, scope))
     }
 
     /// The node, if exactly one is named.
@@ -102,16 +102,18 @@ impl Reboot {
         let (node, pending) = load_target(session, &spec.node_name).await?;
         let action = Box::pin(choose_action(session, None, self.action, &node, &pending)).await?;
         spec.action = action.action.map(Into::into).unwrap_or_default();
-        if let Some(exit) = Box::pin(self.ask.confirm_request(session, common, &spec, scope, action, &pending)).await? {
+        if let Some(exit) =
+            Box::pin(self.request.confirm_request(session, common, &spec, scope, action, &pending)).await?
+        {
             return Ok(exit);
         }
         // Install the handlers only now, so that Ctrl-C at the prompt exits.
         let interrupts = interrupts()?;
         let by = spec.requested_by.clone();
-        let record = create(session, &spec, &node, &pending).await?;
-        let name = record.name().to_owned();
+        let maintenance = create(session, &spec, &node, &pending).await?;
+        let name = maintenance.name().to_owned();
         if self.detach {
-            common.print(&RunDocument::new(&record, session.now()), |_, _| format!("{name}\n"))?;
+            common.print(&RunDocument::new(&maintenance, session.now()), |_, _| format!("{name}\n"))?;
             terminal::stderr(&format!(
                 "requested; it starts once its gates pass\n  see: maint show {name}\n  cancel: maint cancel {name}\n"
             ))?;
@@ -122,7 +124,7 @@ impl Reboot {
             spec.action,
             session.source()
         ))?;
-        let ended = Watcher::for_new(session, &record, interrupts).watch(None).await?;
+        let ended = Watcher::for_new(session, &maintenance, interrupts).watch(None).await?;
         conclude(session, common, &name, &by, ended).await
     }
 

@@ -1,7 +1,7 @@
 //! `maint report [NAME]`: shows the report of a window, or of the service's post-check or sweep.
 
 use clap::Args;
-use maint_core::api::record::MaintenanceReport;
+use maint_core::api::v1alpha1::MaintenanceReport;
 use maint_core::api::{Acceptance, ReportKind, Time, Verdict};
 use maint_core::health::{self, Health, Level};
 use maint_core::monitor::{acceptance, is_monitor_report, verdict_of};
@@ -107,7 +107,7 @@ impl Report {
         let newest: Vec<String> = reports.iter().rev().take(MAX_NAMES_IN_ERROR).map(name).collect();
         let wanted = |report: &MaintenanceReport| match &self.name {
             Some(wanted) => {
-                let is_occurrence = report.spec.window.as_ref().is_some_and(|window| window.opening == *wanted);
+                let is_occurrence = report.spec.window.as_ref().is_some_and(|window| window.occurrence == *wanted);
                 name(report) == *wanted || report.spec.kind == *wanted || is_occurrence
             }
             None => report.spec.window.is_some(),

@@ -6,11 +6,11 @@ use std::path::Path;
 use std::process::Stdio;
 
 use clap::Args;
-use maint_core::api::record::{Maintenance, MaintenanceSpec, OperatorCommand};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, OperatorCommand};
 use maint_core::api::{Action, Time};
 use maint_core::config::{Scope, Settings};
 use maint_core::preview::ActionChoice;
-use maint_engine::controller::Records as _;
+use maint_engine::controller::MaintenanceStore as _;
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 
@@ -27,7 +27,7 @@ pub struct Run {
     /// Name of the node
     node: String,
     #[command(flatten)]
-    ask: RequestArgs,
+    request: RequestArgs,
     /// Kind of maintenance: service-restart, reboot, power-off, or a configured scope
     #[arg(long, value_name = "NAME")]
     scope: String,
@@ -60,7 +60,7 @@ impl Run {
     /// Builds the spec and resolves its scope.
     pub fn build_spec(&self, settings: &Settings) -> Result<(MaintenanceSpec, Scope), Failure> {
         let scope = Scope::find(settings, &self.scope).map_err(|unknown| Failure::usage(unknown.to_string()))?;
-        let spec = self.ask.build_spec(&self.node, settings, &scope, Some(Action::External), true)?;
+        let spec = self.request.build_spec(&self.node, settings, &scope, Some(Action::External), true)?;
         self.find_command()?;
         Ok((spec, scope))
     }
@@ -77,17 +77,19 @@ impl Run {
         let (node, pending) = load_target(session, &self.node).await?;
         let action =
             ActionChoice { action: Some(Action::External), reason: "your command runs on this machine".into() };
-        if let Some(exit) = Box::pin(self.ask.confirm_request(session, common, &spec, scope, action, &pending)).await? {
+        if let Some(exit) =
+            Box::pin(self.request.confirm_request(session, common, &spec, scope, action, &pending)).await?
+        {
             return Ok(exit);
         }
         // Install the handlers only now, so that Ctrl-C at the prompt exits.
         let interrupts = interrupts()?;
         // A unique name, so that two processes of the same user cannot confuse their claims.
         let by = format!("{} (maint run {})", spec.requested_by, session.rng.suffix(8));
-        let record = create(session, &spec, &node, &pending).await?;
-        let name = record.name().to_owned();
+        let maintenance = create(session, &spec, &node, &pending).await?;
+        let name = maintenance.name().to_owned();
         terminal::stderr(&format!("requested {name}; the command runs once the node is cordoned or drained\n"))?;
-        let mut watcher = Watcher::for_new(session, &record, interrupts);
+        let mut watcher = Watcher::for_new(session, &maintenance, interrupts);
         let done = match claim(&mut watcher, &name, &by).await? {
             ClaimOutcome::Owned => self.execute(&mut watcher, common, &by).await?,
             ClaimOutcome::Never { why, exit } => {
@@ -181,11 +183,11 @@ async fn claim(watcher: &mut Watcher<'_>, name: &str, by: &str) -> std::io::Resu
         match watcher.poll().await? {
             PollResult::Deleted => return Ok(ClaimOutcome::Ended(WatchEnd::Deleted)),
             PollResult::Failed => {}
-            PollResult::Record(record) => {
-                if watcher.leader_is_missing(&record) {
+            PollResult::Maintenance(maintenance) => {
+                if watcher.leader_is_missing(&maintenance) {
                     return Ok(ClaimOutcome::Ended(WatchEnd::NoLeader));
                 }
-                if let Some(claimed) = try_claim(watcher, &record, name, by).await? {
+                if let Some(claimed) = try_claim(watcher, &maintenance, name, by).await? {
                     return Ok(claimed);
                 }
             }
@@ -204,14 +206,14 @@ async fn claim(watcher: &mut Watcher<'_>, name: &str, by: &str) -> std::io::Resu
 /// Tries to claim the action once. `None` means to try again at the next poll.
 async fn try_claim(
     watcher: &mut Watcher<'_>,
-    record: &Maintenance,
+    maintenance: &Maintenance,
     name: &str,
     by: &str,
 ) -> std::io::Result<Option<ClaimOutcome>> {
     let session = watcher.session;
-    let boot_id = if evaluate_claim(record, by, None, session.clock.now()) == Claim::NeedsBootId {
+    let boot_id = if evaluate_claim(maintenance, by, None, session.clock.now()) == Claim::NeedsBootId {
         // Read the node after the Maintenance, so that the compare-and-swap below covers both.
-        match session.node(&record.spec.node_name).await {
+        match session.node(&maintenance.spec.node_name).await {
             Ok(node) => Some(node.boot_id),
             Err(error) => {
                 watcher.print(&format!("cannot read the node, so the command is delayed: {error}"))?;
@@ -221,13 +223,13 @@ async fn try_claim(
     } else {
         None
     };
-    match evaluate_claim(record, by, boot_id.as_deref(), session.clock.now()) {
+    match evaluate_claim(maintenance, by, boot_id.as_deref(), session.clock.now()) {
         Claim::Wait | Claim::NeedsBootId => Ok(None),
         Claim::Owned => Ok(Some(ClaimOutcome::Owned)),
         Claim::Never { why, taken } => Ok(Some(ClaimOutcome::Never { why, exit: taken.then_some(Exit::Conflict) })),
         Claim::Now => {
-            let command = session.command(by, record);
-            let version = record.metadata.resource_version.as_deref();
+            let command = session.command(by, maintenance);
+            let version = maintenance.metadata.resource_version.as_deref();
             match session.requests.send_command(name, Field::Claimed, &command, version).await {
                 Ok(()) => Ok(Some(ClaimOutcome::Owned)),
                 Err(WriteError::Conflict(_)) => {
@@ -253,9 +255,9 @@ async fn try_claim(
 /// Cancels a run whose action this process will not claim. Returns whether it was cancelled.
 async fn cancel_run(watcher: &mut Watcher<'_>, name: &str, by: &str) -> anyhow::Result<bool> {
     let session = watcher.session;
-    let result = match session.records.get(name).await {
-        Ok(Some(record)) => {
-            session.requests.send_command(name, Field::Cancel, &session.command(by, &record), None).await
+    let result = match session.maintenances.get(name).await {
+        Ok(Some(maintenance)) => {
+            session.requests.send_command(name, Field::Cancel, &session.command(by, &maintenance), None).await
         }
         Ok(None) => return Ok(false),
         Err(error) => Err(error),

@@ -19,9 +19,9 @@ impl Show {
     /// Fails if the Maintenance does not exist or cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
-        let record = session.record(&self.name).await?;
+        let maintenance = session.maintenance(&self.name).await?;
         let now = session.now();
-        common.print(&RunDocument::new(&record, now), |_, style| details(&record, style, now))?;
+        common.print(&RunDocument::new(&maintenance, now), |_, style| details(&maintenance, style, now))?;
         Ok(Exit::Success)
     }
 }

@@ -37,7 +37,7 @@ impl ListSource for Reader<'_> {
             Some(snapshot) => !snapshot.lists.contains_key(&list_name(spec)),
             None => matches!(self.dump.objects.coverage(spec), Coverage::Missing),
         };
-        if is_missing { Observation::NotAsked } else { self.list(spec) }
+        if is_missing { Observation::NotQueried } else { self.list(spec) }
     }
 }
 
@@ -45,7 +45,7 @@ impl<'a> Reader<'a> {
     /// The objects of a source.
     fn select(&mut self, spec: &SourceSpec) -> Observation<Vec<&'a Object>> {
         if SELECTED_PODS.contains(&spec.id) {
-            return Observation::NotAsked;
+            return Observation::NotQueried;
         }
         let (dump, at) = (self.dump, self.at);
         let gap = match dump.snapshot() {
@@ -108,7 +108,7 @@ impl<'a> Reader<'a> {
             Some(Observation::Failed { kind, detail, .. }) => {
                 Some(Observation::Failed { kind: *kind, detail: detail.clone(), at })
             }
-            Some(Observation::NotAsked) | None => {
+            Some(Observation::NotQueried) | None => {
                 Some(self.partial(format!("the snapshot has no list of {name}; take it with this version of maint")))
             }
         }

@@ -35,12 +35,12 @@ fn outcome_of<S: Source>(files: &[(&str, String)], complete: bool, settings: &Se
         Err(error) => return format!("error {error}"),
     };
     match (Reader { dump: &dump, settings, at: AT.parse().expect("a time") }).list::<S>(row) {
-        Observation::NotAsked => "not asked".to_owned(),
+        Observation::NotQueried => "not asked".to_owned(),
         Observation::Absent { .. } => "absent".to_owned(),
         Observation::Failed { kind, detail, .. } => format!("failed {kind}: {}", detail.replace(&prefix, "")),
         Observation::Known { value, .. } => {
-            let bad = value.iter().filter(|item| matches!(item, Item::Malformed(_))).count();
-            format!("known {} bad {bad}", value.len() - bad)
+            let malformed = value.iter().filter(|item| matches!(item, Item::Malformed(_))).count();
+            format!("known {} bad {malformed}", value.len() - malformed)
         }
     }
 }
@@ -450,10 +450,10 @@ fn an_optional_source_is_not_asked_only_if_the_dump_omits_its_kind() {
         let mut reader = Reader { dump: &dump, settings: &Settings::default(), at: AT.parse().expect("a time") };
         reader.list_optional::<Volume>(&Volume::SPEC)
     };
-    assert_eq!(optional("nodes.json", list(&[node("n1", "1")])), Observation::NotAsked);
-    assert_eq!(optional("crds.json", crds(&[("longhorn.io", "Volume")])), Observation::NotAsked);
-    assert_eq!(optional("crds.json", crds(&[("example.com", "Other")])), Observation::NotAsked);
-    assert_eq!(optional("volumes.json", list(&[volume("v1", "longhorn-system")])).good().count(), 1);
+    assert_eq!(optional("nodes.json", list(&[node("n1", "1")])), Observation::NotQueried);
+    assert_eq!(optional("crds.json", crds(&[("longhorn.io", "Volume")])), Observation::NotQueried);
+    assert_eq!(optional("crds.json", crds(&[("example.com", "Other")])), Observation::NotQueried);
+    assert_eq!(optional("volumes.json", list(&[volume("v1", "longhorn-system")])).valid().count(), 1);
     assert!(matches!(optional("volumes.json", forbidden("volumes", "longhorn.io")), Observation::Failed { .. }));
 }
 

@@ -88,7 +88,8 @@ pub struct CheckReport {
     /// The nodes, in the order of the API's list.
     pub nodes: Vec<NodeReport>,
     /// The sources that this input cannot provide. They do not affect the verdict.
-    pub not_asked: Vec<SkippedSource>,
+    #[serde(rename = "notAsked")]
+    pub not_queried: Vec<SkippedSource>,
 }
 
 /// The result for one node.
@@ -123,7 +124,7 @@ impl CheckReport {
         source: Origin,
         question: CheckParameters,
         results: Vec<(String, Vec<Finding>)>,
-        not_asked: &[SourceId],
+        not_queried: &[SourceId],
     ) -> Self {
         let nodes: Vec<NodeReport> = results
             .into_iter()
@@ -143,7 +144,7 @@ impl CheckReport {
             question,
             verdict,
             nodes,
-            not_asked: not_asked.iter().filter_map(|source| SkippedSource::of(*source, moment)).collect(),
+            not_queried: not_queried.iter().filter_map(|source| SkippedSource::of(*source, moment)).collect(),
         }
     }
 }

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use kube::core::ObjectMeta;
-use maint_core::api::record::{FindingRecord, Maintenance, MaintenanceSpec, MaintenanceStatus, OutboxEntry};
+use maint_core::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus, OutboxEntry};
 use maint_core::api::{Lenient, NextStep, Phase, Status, Time};
 use maint_core::report::findings;
 use maint_core::text::{duration, sanitize};
@@ -39,33 +39,33 @@ pub struct RunDocument {
 
 impl RunDocument {
     /// Builds the document for a Maintenance.
-    pub fn new(record: &Maintenance, now: Timestamp) -> Self {
-        let mut metadata = record.metadata.clone();
+    pub fn new(maintenance: &Maintenance, now: Timestamp) -> Self {
+        let mut metadata = maintenance.metadata.clone();
         metadata.managed_fields = None;
         Self {
             header: Header::new("MaintenanceResult", now),
-            verdict: line(record, now),
-            phase: record.phase().into(),
-            next_steps: next_steps(record),
+            verdict: line(maintenance, now),
+            phase: maintenance.phase().into(),
+            next_steps: next_steps(maintenance),
             metadata,
-            spec: record.spec.clone(),
-            status: record.status.clone(),
+            spec: maintenance.spec.clone(),
+            status: maintenance.status.clone(),
         }
     }
 }
 
 /// Renders the verdict line: mark, name, phase, outcome, age and message.
-pub fn verdict(record: &Maintenance, style: Style, now: Timestamp) -> String {
-    let status = severity_of(record);
-    format!("{} {}", style.mark(status), style.status(status, &line(record, now)))
+pub fn verdict(maintenance: &Maintenance, style: Style, now: Timestamp) -> String {
+    let status = severity_of(maintenance);
+    format!("{} {}", style.mark(status), style.status(status, &line(maintenance, now)))
 }
 
-fn line(record: &Maintenance, now: Timestamp) -> String {
-    let name = record.metadata.name.as_deref().unwrap_or_default();
-    let Some(status) = &record.status else {
+fn line(maintenance: &Maintenance, now: Timestamp) -> String {
+    let name = maintenance.metadata.name.as_deref().unwrap_or_default();
+    let Some(status) = &maintenance.status else {
         return sanitize(&format!("{name} PENDING: waiting for a leader to pick it up"));
     };
-    let phase = record.phase();
+    let phase = maintenance.phase();
     let mut line = format!("{name} {}", phase.as_str().to_uppercase());
     if !status.phase.is_empty() && status.phase.get().is_err() {
         line = format!("{name} in phase `{}` (unknown to this version)", status.phase);
@@ -83,9 +83,9 @@ fn line(record: &Maintenance, now: Timestamp) -> String {
 }
 
 /// Returns the status that determines the mark and color of the verdict line.
-pub fn severity_of(record: &Maintenance) -> Status {
-    let warned = record.status.as_ref().is_some_and(|status| !status.warnings.is_empty());
-    match record.phase() {
+pub fn severity_of(maintenance: &Maintenance) -> Status {
+    let warned = maintenance.status.as_ref().is_some_and(|status| !status.warnings.is_empty());
+    match maintenance.phase() {
         Phase::Succeeded if !warned => Status::Pass,
         Phase::Succeeded | Phase::Cancelled => Status::Warn,
         Phase::Held | Phase::Failed => Status::Block,
@@ -94,11 +94,11 @@ pub fn severity_of(record: &Maintenance) -> Status {
 }
 
 /// Renders all details of a Maintenance.
-pub fn details(record: &Maintenance, style: Style, now: Timestamp) -> String {
-    let mut text = verdict(record, style, now);
-    let spec = &record.spec;
+pub fn details(maintenance: &Maintenance, style: Style, now: Timestamp) -> String {
+    let mut text = verdict(maintenance, style, now);
+    let spec = &maintenance.spec;
     let empty = MaintenanceStatus::default();
-    let status = record.status.as_ref().unwrap_or(&empty);
+    let status = maintenance.status.as_ref().unwrap_or(&empty);
     let strategy = if status.strategy.is_empty() { String::new() } else { format!(", strategy {}", status.strategy) };
     let by = if spec.requested_by.is_empty() { "unknown" } else { &spec.requested_by };
     let why = if spec.reason.is_empty() { String::new() } else { format!(": {}", spec.reason) };
@@ -107,10 +107,10 @@ pub fn details(record: &Maintenance, style: Style, now: Timestamp) -> String {
         spec.node_name, spec.scope, spec.action, spec.trigger
     );
     let _ = write!(text, "\n  {}\n", style.dim(&sanitize(&context)));
-    push_next_steps(&mut text, record);
+    push_next_steps(&mut text, maintenance);
     node(&mut text, status);
-    section(&mut text, "kured", &kured::rows(record, now));
-    timeline(&mut text, record, status);
+    section(&mut text, "kured", &kured::rows(maintenance, now));
+    timeline(&mut text, maintenance, status);
     findings(&mut text, "findings", &status.findings, style);
     progress(&mut text, status);
     operator_commands(&mut text, spec);
@@ -128,8 +128,8 @@ fn section(text: &mut String, title: &str, rows: &[Vec<String>]) {
     }
 }
 
-fn push_next_steps(text: &mut String, record: &Maintenance) {
-    let steps = next_steps(record);
+fn push_next_steps(text: &mut String, maintenance: &Maintenance) {
+    let steps = next_steps(maintenance);
     let is_required = steps.iter().any(|step| step.required);
     text.push_str(if is_required { "\naction required\n" } else { "\naction required: none\n" });
     for step in &steps {
@@ -137,9 +137,9 @@ fn push_next_steps(text: &mut String, record: &Maintenance) {
     }
 }
 
-fn next_steps(record: &Maintenance) -> Vec<NextStep> {
-    let mut steps = record.next_steps();
-    if kured::still_holds_lock(record) {
+fn next_steps(maintenance: &Maintenance) -> Vec<NextStep> {
+    let mut steps = maintenance.next_steps();
+    if kured::still_holds_lock(maintenance) {
         let advice = "maint keeps kured's lock until it has denied kured's next query; see";
         steps.push(NextStep::optional(advice, "maint lock show"));
     }
@@ -163,9 +163,9 @@ fn node(text: &mut String, status: &MaintenanceStatus) {
     section(text, "node", &rows);
 }
 
-fn timeline(text: &mut String, record: &Maintenance, status: &MaintenanceStatus) {
+fn timeline(text: &mut String, maintenance: &Maintenance, status: &MaintenanceStatus) {
     let first = status.timeline.first().and_then(|entry| entry.at.instant());
-    let started = record.metadata.creation_timestamp.as_ref().map(|time| time.0).or(first);
+    let started = maintenance.metadata.creation_timestamp.as_ref().map(|time| time.0).or(first);
     let rows: Vec<_> = status
         .timeline
         .iter()
@@ -185,7 +185,7 @@ fn timeline(text: &mut String, record: &Maintenance, status: &MaintenanceStatus)
     section(text, "timeline", &rows);
 }
 
-fn findings(text: &mut String, title: &str, findings: &[FindingRecord], style: Style) {
+fn findings(text: &mut String, title: &str, findings: &[FindingStatus], style: Style) {
     if findings.is_empty() {
         return;
     }
@@ -202,7 +202,7 @@ fn findings(text: &mut String, title: &str, findings: &[FindingRecord], style: S
                 format!("{}: {} is {}, expected {}", evidence.object, evidence.field, evidence.value, evidence.wanted);
             let _ = writeln!(text, "      {}", sanitize(&seen));
         }
-        for line in findings::from_record(finding).iter().flat_map(findings::remedy_lines) {
+        for line in findings::from_status(finding).iter().flat_map(findings::remedy_lines) {
             let _ = writeln!(text, "      {}", sanitize(&line));
         }
     }
@@ -308,16 +308,16 @@ pub(super) fn notifications(text: &mut String, outbox: &[OutboxEntry]) {
 
 #[cfg(test)]
 mod tests {
-    use maint_core::api::record::{
-        DrainRecord, EvidenceRecord, MatrixRecord, NodeRecord, OperatorCommand, PendingDelivery, TimelineEntry,
+    use maint_core::api::v1alpha1::{
+        DrainStatus, EvidenceStatus, MatrixStatus, NodeStatus, OperatorCommand, PendingDelivery, TimelineEntry,
     };
 
     use super::*;
-    use crate::cli::output::testing::{at, record};
+    use crate::cli::output::testing::{at, maintenance};
 
     #[test]
     fn verdict_line_for_each_phase() {
-        let mut no_leader = record("Pending", |_| {});
+        let mut no_leader = maintenance("Pending", |_| {});
         no_leader.status = None;
         let message = |text: &str| {
             let text = text.to_owned();
@@ -325,27 +325,27 @@ mod tests {
         };
         let rows = vec![
             ("no leader", no_leader, "– worker2-x7k2m PENDING: waiting for a leader to pick it up"),
-            ("in flight", record("Draining", message("m")), "– worker2-x7k2m DRAINING for 10m (01:20:00Z): m"),
-            ("succeeded", record("Succeeded", message("9/9")), "√ worker2-x7k2m SUCCEEDED: 9/9"),
+            ("in flight", maintenance("Draining", message("m")), "– worker2-x7k2m DRAINING for 10m (01:20:00Z): m"),
+            ("succeeded", maintenance("Succeeded", message("9/9")), "√ worker2-x7k2m SUCCEEDED: 9/9"),
             (
                 "with a warning",
-                record("Succeeded", |status| status.warnings = vec!["w".into()]),
+                maintenance("Succeeded", |status| status.warnings = vec!["w".into()]),
                 "‼ worker2-x7k2m SUCCEEDED",
             ),
             (
                 "held",
-                record("Held", |status| status.outcome = "NodeNotBack".into()),
+                maintenance("Held", |status| status.outcome = "NodeNotBack".into()),
                 "× worker2-x7k2m HELD (NodeNotBack) for 10m (01:20:00Z)",
             ),
             (
                 "failed",
-                record("Failed", |status| status.outcome = "DrainDeadline".into()),
+                maintenance("Failed", |status| status.outcome = "DrainDeadline".into()),
                 "× worker2-x7k2m FAILED (DrainDeadline)",
             ),
-            ("cancelled", record("Cancelled", |_| {}), "‼ worker2-x7k2m CANCELLED"),
+            ("cancelled", maintenance("Cancelled", |_| {}), "‼ worker2-x7k2m CANCELLED"),
             (
                 "a phase of a later version",
-                record("Resting", |_| {}),
+                maintenance("Resting", |_| {}),
                 "× worker2-x7k2m in phase `Resting` (unknown to this version) for 10m (01:20:00Z)",
             ),
         ];
@@ -358,7 +358,7 @@ mod tests {
     fn suggests_next_steps() {
         let commands =
             |run: &Maintenance| -> Vec<String> { next_steps(run).into_iter().map(|step| step.command).collect() };
-        let mut external = record("Returning", |_| {});
+        let mut external = maintenance("Returning", |_| {});
         external.spec.action = "external".into();
         let mut done = external.clone();
         done.spec.action_done = Some(OperatorCommand::default());
@@ -371,7 +371,7 @@ mod tests {
         ];
         let broken = |status: &mut MaintenanceStatus| {
             status.outcome = "KubeletUnreachable".into();
-            status.matrix = Some(MatrixRecord { broken: vec!["a -> b".into()], ..MatrixRecord::default() });
+            status.matrix = Some(MatrixStatus { broken: vec!["a -> b".into()], ..MatrixStatus::default() });
         };
         let needs_fix = |status: &mut MaintenanceStatus| {
             let finding = |reason: &str, heals: &str| {
@@ -384,26 +384,28 @@ mod tests {
         let when_broken = vec!["maint explain KubeletUnreachable", resume[0], "maint matrix", resume[1], resume[2]];
         let when_not_back = [&["maint explain NodeNotBack"][..], &resume].concat();
         let rows: Vec<(&str, Maintenance, Vec<&str>)> = vec![
-            ("held by a broken path", record("Held", broken), when_broken),
-            ("not back", record("Held", |s| s.outcome = "NodeNotBack".into()), when_not_back),
+            ("held by a broken path", maintenance("Held", broken), when_broken),
+            ("not back", maintenance("Held", |s| s.outcome = "NodeNotBack".into()), when_not_back),
             (
                 "failed",
-                record("Failed", |s| s.outcome = "DrainDeadline".into()),
+                maintenance("Failed", |s| s.outcome = "DrainDeadline".into()),
                 vec!["maint reboot worker2 --action pod"],
             ),
-            ("on hold", record("Held", |s| s.outcome = "NodeOnHold".into()), vec!["maint release worker2"]),
+            ("on hold", maintenance("Held", |s| s.outcome = "NodeOnHold".into()), vec!["maint release worker2"]),
             ("external action pending", external, vec!["maint done worker2-x7k2m"]),
             ("external action done", done, vec![]),
             ("a command performs the action", program, vec![]),
-            ("halted", record("Draining", |s| s.halted_since = Some("t".into())), vec!["maint unhalt"]),
+            ("halted", maintenance("Draining", |s| s.halted_since = Some("t".into())), vec!["maint unhalt"]),
             (
                 "cordoned before the run",
-                record("Succeeded", |s| s.node = Some(NodeRecord { was_unschedulable: true, ..Default::default() })),
+                maintenance("Succeeded", |s| {
+                    s.node = Some(NodeStatus { was_unschedulable: true, ..Default::default() })
+                }),
                 vec!["kubectl uncordon worker2"],
             ),
-            ("succeeded", record("Succeeded", |_| {}), vec![]),
-            ("blocked", record("Pending", needs_fix), vec!["maint explain KuredLockHeld"]),
-            ("in progress", record("Draining", |_| {}), vec![]),
+            ("succeeded", maintenance("Succeeded", |_| {}), vec![]),
+            ("blocked", maintenance("Pending", needs_fix), vec!["maint explain KuredLockHeld"]),
+            ("in progress", maintenance("Draining", |_| {}), vec![]),
         ];
         for (row, run, wanted) in rows {
             assert_eq!(commands(&run), wanted, "{row}");
@@ -412,19 +414,19 @@ mod tests {
 
     #[test]
     fn held_run_shows_all_sections() {
-        let mut run = record("Held", |status| {
+        let mut run = maintenance("Held", |status| {
             status.outcome = "KubeletUnreachable".into();
             status.message = "worker1 cannot reach the kubelet of worker2".into();
-            status.node = Some(NodeRecord {
+            status.node = Some(NodeStatus {
                 boot_id_before: "b1".into(),
                 boot_id_after: "b2".into(),
                 kernel_before: "6.8".into(),
                 kernel_after: "6.8".into(),
-                ..NodeRecord::default()
+                ..NodeStatus::default()
             });
             status.timeline =
                 vec![TimelineEntry { at: "2026-11-30T01:20:00Z".into(), phase: "Held".into(), message: "red".into() }];
-            status.findings = vec![FindingRecord {
+            status.findings = vec![FindingStatus {
                 gate: "kubelet-reachability".into(),
                 status: "block".into(),
                 reason: "KubeletUnreachable".into(),
@@ -432,15 +434,15 @@ mod tests {
                 since: None,
                 evidence_left_out: None,
                 outlook: None,
-                evidence: vec![EvidenceRecord {
+                evidence: vec![EvidenceStatus {
                     object: "worker1 -> worker2".into(),
                     field: "dial".into(),
                     value: "502".into(),
                     wanted: "reachable".into(),
                 }],
             }];
-            status.drain = Some(DrainRecord { planned: 12, evicted: 12, ..DrainRecord::default() });
-            status.matrix = Some(MatrixRecord { before: "9/9".into(), after: "8/9".into(), broken: vec!["a".into()] });
+            status.drain = Some(DrainStatus { planned: 12, evicted: 12, ..DrainStatus::default() });
+            status.matrix = Some(MatrixStatus { before: "9/9".into(), after: "8/9".into(), broken: vec!["a".into()] });
             status.dns = Some(crate::cli::output::testing::dns_outage());
             status.warnings = vec!["odd".into()];
             status.outbox = vec![OutboxEntry {
@@ -511,7 +513,7 @@ notifications
 
     #[test]
     fn renders_a_maintenance_without_status() {
-        let mut run = record("Pending", |_| {});
+        let mut run = maintenance("Pending", |_| {});
         run.status = None;
         let text = details(&run, Style::PLAIN, at("01:30:00"));
         assert!(text.ends_with("requested by anna@desk: kernel update\n\naction required: none\n"), "{text}");

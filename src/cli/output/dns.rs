@@ -1,10 +1,10 @@
 //! Formats a run's DNS statistics for its details and for the window report.
 
-use maint_core::api::record::{DnsEvent, DnsRecord};
+use maint_core::api::v1alpha1::{DnsEvent, DnsStatus};
 use maint_core::text::sanitize;
 
 /// All statistics in one line.
-pub(super) fn summary(dns: &DnsRecord) -> String {
+pub(super) fn summary(dns: &DnsStatus) -> String {
     let unwatched = match dns.unwatched_seconds {
         0 => String::new(),
         seconds => format!(
@@ -16,7 +16,7 @@ pub(super) fn summary(dns: &DnsRecord) -> String {
 }
 
 /// The statistics, followed by the events.
-pub(super) fn rows(dns: &DnsRecord) -> Vec<Vec<String>> {
+pub(super) fn rows(dns: &DnsStatus) -> Vec<Vec<String>> {
     let event = |event: &DnsEvent| match event.ready {
         None => format!("{}  unknown", event.at),
         Some(0) => format!("{}  NONE ready", event.at),
@@ -24,7 +24,7 @@ pub(super) fn rows(dns: &DnsRecord) -> Vec<Vec<String>> {
     };
     let mut lines: Vec<String> = dns.events.iter().map(event).collect();
     if dns.events_left_out > 0 {
-        lines.insert(DnsRecord::EVENTS_AT_EACH_END.min(lines.len()), format!("and {} more", dns.events_left_out));
+        lines.insert(DnsStatus::EVENTS_AT_EACH_END.min(lines.len()), format!("and {} more", dns.events_left_out));
     }
     lines.extend(dns.counted_until.iter().map(|until| format!("{until}  end of measurement")));
     std::iter::once(summary(dns)).chain(lines).map(|line| vec![sanitize(&line)]).collect()

@@ -58,9 +58,9 @@ pub struct FindingReport {
 }
 
 impl From<CheckResult> for FindingReport {
-    fn from(answer: CheckResult) -> Self {
+    fn from(result: CheckResult) -> Self {
         // Without `..`, so that a new field cannot be forgotten.
-        let CheckResult { status, reason, message, evidence, remedy } = answer;
+        let CheckResult { status, reason, message, evidence, remedy } = result;
         Self { status, reason, message, evidence, remedy, hint: reason.map(|reason| format!("maint explain {reason}")) }
     }
 }
@@ -168,7 +168,7 @@ mod tests {
     use super::super::check::Clock;
     use super::*;
 
-    fn answer(status: Status) -> CheckResult {
+    fn result(status: Status) -> CheckResult {
         CheckResult { status, reason: None, message: "m".into(), evidence: vec![], remedy: vec![] }
     }
 
@@ -189,7 +189,7 @@ mod tests {
         for (statuses, verdict, headline) in rows {
             let origin = Origin { kind: "dump", name: "d".into(), clock: Clock::Given };
             let now: Timestamp = "2026-11-30T01:00:00Z".parse().expect("a time");
-            let results = statuses.iter().copied().map(answer).collect();
+            let results = statuses.iter().copied().map(result).collect();
             let report = DoctorReport::new(now, now, origin, vec![(&FAMILIES[0], results)]);
             assert_eq!(report.verdict, verdict, "{statuses:?}");
             assert!(doctor(&report, Style::PLAIN).starts_with(&format!("{headline}\n")), "{statuses:?}");

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Lenient, Phase, Time};
 use maint_core::text::{duration, sanitize};
 use serde::Serialize;
@@ -49,10 +49,13 @@ pub struct HistoryEntry {
 
 impl History {
     /// The newest `limit` Maintenances, optionally of one node only.
-    pub fn new(records: &[Maintenance], node: Option<&str>, limit: usize, now: Timestamp) -> Self {
-        let mut expected: Vec<&Maintenance> =
-            records.iter().filter(|record| node.is_none_or(|node| record.spec.node_name == node)).collect();
-        expected.sort_by_key(|record| (std::cmp::Reverse(record.created()), record.metadata.name.clone()));
+    pub fn new(maintenances: &[Maintenance], node: Option<&str>, limit: usize, now: Timestamp) -> Self {
+        let mut expected: Vec<&Maintenance> = maintenances
+            .iter()
+            .filter(|maintenance| node.is_none_or(|node| maintenance.spec.node_name == node))
+            .collect();
+        expected
+            .sort_by_key(|maintenance| (std::cmp::Reverse(maintenance.created()), maintenance.metadata.name.clone()));
         let left_out = expected.len().saturating_sub(limit);
         Self {
             header: Header::new("History", now),
@@ -63,24 +66,24 @@ impl History {
 }
 
 impl HistoryEntry {
-    fn of(record: &Maintenance) -> Self {
-        let phase = record.phase();
-        let status = record.status.as_ref();
+    fn of(maintenance: &Maintenance) -> Self {
+        let phase = maintenance.phase();
+        let status = maintenance.status.as_ref();
         // The run ended when it entered its terminal phase.
         let ended = status.and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant);
-        let seconds = match (ended.filter(|_| phase.is_terminal()), record.created()) {
+        let seconds = match (ended.filter(|_| phase.is_terminal()), maintenance.created()) {
             (Some(ended), Some(created)) => Some(ended.duration_since(created).as_secs().max(0)),
             _ => None,
         };
         Self {
-            name: record.metadata.name.clone().unwrap_or_default(),
-            node: record.spec.node_name.clone(),
-            scope: record.spec.scope.clone(),
-            created: record.created(),
+            name: maintenance.metadata.name.clone().unwrap_or_default(),
+            node: maintenance.spec.node_name.clone(),
+            scope: maintenance.spec.scope.clone(),
+            created: maintenance.created(),
             phase: phase.into(),
             outcome: status.map(|status| status.outcome.clone()).unwrap_or_default(),
             seconds,
-            requested_by: record.spec.requested_by.clone(),
+            requested_by: maintenance.spec.requested_by.clone(),
             message: status.map(|status| status.message.clone()).unwrap_or_default(),
         }
     }
@@ -116,10 +119,10 @@ pub fn history(report: &History) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::output::testing::{at, record};
+    use crate::cli::output::testing::{at, maintenance};
 
     fn named(name: &str, node: &str, phase: &str, time: &str) -> Maintenance {
-        let mut run = record(phase, |status| status.message = "m".into());
+        let mut run = maintenance(phase, |status| status.message = "m".into());
         run.metadata.name = Some(name.into());
         run.spec.node_name = node.into();
         run.metadata.creation_timestamp = Some(k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(at(time)));
@@ -128,13 +131,13 @@ mod tests {
 
     #[test]
     fn sorts_newest_first_and_applies_the_limit() {
-        let records = [
+        let maintenances = [
             named("a", "worker1", "Succeeded", "01:00:00"),
             named("c", "worker2", "Draining", "01:10:00"),
             named("b", "worker1", "Failed", "01:05:00"),
         ];
         let names = |node, limit| -> Vec<String> {
-            History::new(&records, node, limit, at("02:00:00")).items.into_iter().map(|item| item.name).collect()
+            History::new(&maintenances, node, limit, at("02:00:00")).items.into_iter().map(|item| item.name).collect()
         };
         let rows: [(&str, Option<&str>, usize, &[&str]); 4] = [
             ("all", None, 10, &["c", "b", "a"]),
@@ -149,7 +152,7 @@ mod tests {
 
     #[test]
     fn as_text() {
-        let records = [
+        let maintenances = [
             named("a", "worker1", "Succeeded", "01:00:00"),
             named("c", "worker2", "Draining", "01:10:00"),
             named("d", "worker2", "Failed", "00:10:00"),
@@ -159,7 +162,7 @@ mod tests {
   2026-11-30T01:00:00Z  a     worker1  reboot  Succeeded  20m       m
   and 1 older: use --limit to show more
 ";
-        assert_eq!(history(&History::new(&records, None, 2, at("02:00:00"))), expected);
+        assert_eq!(history(&History::new(&maintenances, None, 2, at("02:00:00"))), expected);
         assert_eq!(history(&History::new(&[], None, 2, at("02:00:00"))), "no maintenances found\n");
     }
 }

@@ -1,59 +1,59 @@
 //! The kured section of `maint show`.
 
 use jiff::Timestamp;
-use maint_core::api::record::{KuredRecord, Maintenance, MaintenanceStatus};
+use maint_core::api::v1alpha1::{KuredStatus, Maintenance, MaintenanceStatus};
 use maint_core::api::{Document, LastQuery, QueryOrigin, Time, names};
 use maint_core::report::kured::{kured_status, uses_kured, waits_for};
 use maint_core::text::{duration, sanitize};
 
 /// The last recorded query from kured.
-fn last_query(record: &Maintenance) -> Option<LastQuery> {
-    LastQuery::parse(record.metadata.annotations.as_ref()?.get(names::ANNOTATION_ASKED)?).ok()
+fn last_query(maintenance: &Maintenance) -> Option<LastQuery> {
+    LastQuery::parse(maintenance.metadata.annotations.as_ref()?.get(names::ANNOTATION_LAST_QUERY)?).ok()
 }
 
 /// Whether a finished run still holds kured's lock because a withdrawn grant is not known to be spent.
-pub(super) fn still_holds_lock(record: &Maintenance) -> bool {
-    record.phase().is_terminal() && kured_status(record).is_some_and(|(_, kured)| kured.closing.is_some())
+pub(super) fn still_holds_lock(maintenance: &Maintenance) -> bool {
+    maintenance.phase().is_terminal() && kured_status(maintenance).is_some_and(|(_, kured)| kured.closing.is_some())
 }
 
 /// The rows of the `kured` section in a run's details, each with a label and a value.
-pub(super) fn rows(record: &Maintenance, now: Timestamp) -> Vec<Vec<String>> {
+pub(super) fn rows(maintenance: &Maintenance, now: Timestamp) -> Vec<Vec<String>> {
     let mut rows: Vec<Vec<String>> = Vec::new();
     let mut row = |what: &str, text: String| rows.push(vec![what.to_owned(), sanitize(&text)]);
-    if let Some(asked) = last_query(record) {
-        let elsewhere = match asked.source {
+    if let Some(query) = last_query(maintenance) {
+        let elsewhere = match query.source {
             QueryOrigin::Kured => "",
             QueryOrigin::Elsewhere => ", from an address that is not kured's",
         };
-        row("query", format!("{}, response `{}`{elsewhere}", asked.at, asked.answer));
+        row("query", format!("{}, response `{}`{elsewhere}", query.at, query.response));
     }
-    let Some((status, kured)) = kured_status(record) else { return rows };
+    let Some((status, kured)) = kured_status(maintenance) else { return rows };
     if kured.period_seconds > 0 {
         row("period", maint_core::text::duration(kured.period_seconds));
     }
     if let Some(sentinel) = &kured.sentinel {
-        let end = match (sentinel.removed_at.is_empty(), record.phase().is_terminal()) {
+        let end = match (sentinel.removed_at.is_empty(), maintenance.phase().is_terminal()) {
             (false, _) => format!("removed at {}", sentinel.removed_at),
             (true, true) => "being removed".to_owned(),
             (true, false) => "removed when the run ends".to_owned(),
         };
-        row("sentinel", format!("{}, created at {}; {end}", sentinel.path, sentinel.asked_at));
+        row("sentinel", format!("{}, created at {}; {end}", sentinel.path, sentinel.requested_at));
     }
-    if let Some(grant) = grant(record, status, kured) {
+    if let Some(grant) = grant(maintenance, status, kured) {
         row("grant", grant);
     }
-    if let Some(lock) = lock(record, kured, now) {
+    if let Some(lock) = lock(maintenance, kured, now) {
         row("lock", lock);
     }
-    let waits = waits_for(record).map(|wait| wait.describe(now));
-    if let Some(waits) = waits.or_else(|| release_condition(record, kured)) {
+    let waits = waits_for(maintenance).map(|wait| wait.describe(now));
+    if let Some(waits) = waits.or_else(|| release_condition(maintenance, kured)) {
         row("next", waits);
     }
     rows
 }
 
-fn grant(record: &Maintenance, status: &MaintenanceStatus, kured: &KuredRecord) -> Option<String> {
-    if !uses_kured(record) {
+fn grant(maintenance: &Maintenance, status: &MaintenanceStatus, kured: &KuredStatus) -> Option<String> {
+    if !uses_kured(maintenance) {
         return None;
     }
     let times = match kured.grants {
@@ -74,8 +74,8 @@ fn grant(record: &Maintenance, status: &MaintenanceStatus, kured: &KuredRecord) 
     }
 }
 
-fn lock(record: &Maintenance, kured: &KuredRecord, now: Timestamp) -> Option<String> {
-    let over = record.phase().is_terminal();
+fn lock(maintenance: &Maintenance, kured: &KuredStatus, now: Timestamp) -> Option<String> {
+    let over = maintenance.phase().is_terminal();
     let ours = |at: &Time| match at.instant() {
         Some(from) => format!("held by maint since {at}, for {}", duration(now.duration_since(from).as_secs())),
         None => format!("held by maint since {at}"),
@@ -91,14 +91,14 @@ fn lock(record: &Maintenance, kured: &KuredRecord, now: Timestamp) -> Option<Str
         return Some(format!("taken by kured{when}"));
     }
     let held = kured.held_since.as_ref()?;
-    let finalizers = record.metadata.finalizers.as_ref().is_none_or(Vec::is_empty);
+    let finalizers = maintenance.metadata.finalizers.as_ref().is_none_or(Vec::is_empty);
     Some(if over && finalizers { format!("held by maint from {held}, released") } else { ours(held) })
 }
 
 /// Describes when a finished run releases the lock.
-fn release_condition(record: &Maintenance, kured: &KuredRecord) -> Option<String> {
+fn release_condition(maintenance: &Maintenance, kured: &KuredStatus) -> Option<String> {
     kured.closing.as_ref()?;
-    let node = &record.spec.node_name;
+    let node = &maintenance.spec.node_name;
     Some(format!(
         "maint releases the lock once kured on {node} queries again and is refused, its pod is replaced, or the \
          node reboots"

@@ -74,7 +74,8 @@ pub struct HolderReport {
     /// The entry belongs to maint.
     pub ours: bool,
     /// The Maintenance that it belongs to.
-    pub record: Option<String>,
+    #[serde(rename = "record")]
+    pub maintenance: Option<String>,
 }
 
 impl LockReport {
@@ -85,15 +86,15 @@ impl LockReport {
         source: Origin,
         locks: Vec<(LockLocation, ObservedLock)>,
     ) -> Self {
-        let locks = locks.into_iter().map(|(place, observed)| LockEntryReport::new(place, observed)).collect();
+        let locks = locks.into_iter().map(|(location, observed)| LockEntryReport::new(location, observed)).collect();
         Self { header: Header::new("LockReport", generated_at), now, source, locks }
     }
 }
 
 impl LockEntryReport {
-    pub(super) fn new(place: LockLocation, observed: ObservedLock) -> Self {
-        let format_fits = place.format_matches();
-        let LockLocation { namespace, name, key, text, concurrency, .. } = place;
+    pub(super) fn new(location: LockLocation, observed: ObservedLock) -> Self {
+        let format_fits = location.format_matches();
+        let LockLocation { namespace, name, key, text, concurrency, .. } = location;
         let ObservedLock { format, parse_error: garbage, holders, consequence } = observed;
         Self {
             namespace,
@@ -116,8 +117,9 @@ impl LockEntryReport {
 impl From<Holder> for HolderReport {
     fn from(holder: Holder) -> Self {
         let ghost = holder.is_orphaned();
-        let Holder { name, node_exists, expired, created, ttl_seconds, unschedulable, is_maint: ours, record } = holder;
-        Self { name, node_exists, ghost, expired, created, ttl_seconds, unschedulable, ours, record }
+        let Holder { name, node_exists, expired, created, ttl_seconds, unschedulable, is_maint: ours, maintenance } =
+            holder;
+        Self { name, node_exists, ghost, expired, created, ttl_seconds, unschedulable, ours, maintenance }
     }
 }
 
@@ -137,9 +139,9 @@ pub fn lock(report: &LockReport, style: Style) -> String {
             (None, true, true) => (Status::Pass, "FREE"),
             (None, true, false) => (Status::Warn, "HELD"),
         };
-        let place = format!("DaemonSet {}/{}, {}", lock.namespace, lock.daemon_set, lock.annotation);
+        let location = format!("DaemonSet {}/{}, {}", lock.namespace, lock.daemon_set, lock.annotation);
         let format = lock.format.map_or_else(String::new, |format| format!(", format {format}"));
-        push(&mut text, &format!("{} {}", style.status(status, label), sanitize(&place)));
+        push(&mut text, &format!("{} {}", style.status(status, label), sanitize(&location)));
         push(&mut text, &format!("  {}", style.dim(&format!("--concurrency {}{format}", lock.concurrency))));
         for holder in &lock.holders {
             push(&mut text, &format!("  {}", sanitize(&describe_holder(holder, report.now))));
@@ -160,7 +162,7 @@ pub fn lock(report: &LockReport, style: Style) -> String {
 
 fn describe_holder(holder: &HolderReport, now: Timestamp) -> String {
     let who = match holder {
-        HolderReport { record: Some(record), .. } => format!("{}: maint run {record}", holder.name),
+        HolderReport { maintenance: Some(maintenance), .. } => format!("{}: maint run {maintenance}", holder.name),
         HolderReport { ours: true, .. } => format!("{}: a maint run that no longer exists", holder.name),
         HolderReport { ghost: true, .. } => format!("{}: a node that no longer exists", holder.name),
         _ if holder.name == MANUAL => format!("{}: locked manually", holder.name),
@@ -180,7 +182,7 @@ fn remedy(lock: &LockEntryReport, several: bool) -> Option<String> {
     if lock.unreadable.is_some() || !lock.format_fits {
         return Some(format!("to release it: maint lock release --garbage --yes{which}"));
     }
-    let stale = lock.holders.iter().find(|holder| holder.ghost || (holder.ours && holder.record.is_none()))?;
+    let stale = lock.holders.iter().find(|holder| holder.ghost || (holder.ours && holder.maintenance.is_none()))?;
     let yes = if stale.ghost { "" } else { " --yes" };
     Some(format!("to release it: maint lock release --holder {}{yes}{which}", stale.name))
 }

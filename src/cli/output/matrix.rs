@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use maint_core::facts::{Listed, Node, NodeReadiness, Observation};
 use maint_core::matrix::diagnosis::{Context, Diagnosis, Problem, Shape, diagnose};
 use maint_core::matrix::history::path_histories;
-use maint_core::matrix::{ApiServer, Cell, CellVerdict, Matrix, Probe, Readiness, caveats};
+use maint_core::matrix::{ApiServer, Matrix, PathResult, PathVerdict, Probe, Readiness, caveats};
 use maint_core::state::HealthyMatrix;
 use maint_core::text::sanitize;
 use serde::Serialize;
@@ -55,7 +55,7 @@ pub struct Sweeps<'a> {
     /// The nodes, if they were read. Their readiness distinguishes a dead kubelet from a broken tunnel.
     pub nodes: &'a Listed<Node>,
     /// The last full sweep that passed, from ConfigMap `maint-state`.
-    pub last_green: Option<&'a HealthyMatrix>,
+    pub last_healthy: Option<&'a HealthyMatrix>,
     /// Limits the report to this node's column, and to its row if it runs an API server.
     pub only: Option<&'a str>,
 }
@@ -83,9 +83,10 @@ impl From<&MatrixReport> for EarlierSweep {
 /// How many cells have each verdict.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct CellCounts {
+pub struct PathCounts {
     /// Reachable.
-    pub green: usize,
+    #[serde(rename = "green")]
+    pub reachable: usize,
     /// Broken.
     pub broken: usize,
     /// The kubelet is unhealthy or rejects the API server.
@@ -95,7 +96,8 @@ pub struct CellCounts {
     /// The result is unknown.
     pub unknown: usize,
     /// Paths that this sweep did not probe.
-    pub not_asked: usize,
+    #[serde(rename = "notAsked")]
+    pub not_queried: usize,
 }
 
 /// The output of `maint matrix`. Changes within `maint.dev/v1` are additive.
@@ -109,13 +111,14 @@ pub struct MatrixReport {
     /// The worst result.
     pub verdict: MatrixVerdict,
     /// Cells by verdict.
-    pub counts: CellCounts,
+    pub counts: PathCounts,
     /// The expected API servers and their `/readyz` responses.
     pub api_servers: Vec<ApiServer>,
     /// Columns: nodes by name.
     pub nodes: Vec<String>,
     /// The probed cells, row by row. Empty if there was no sweep.
-    pub cells: Vec<Cell>,
+    #[serde(rename = "cells")]
+    pub paths: Vec<PathResult>,
     /// When the sweep started.
     pub swept_at: Option<Timestamp>,
     /// The probe that was used, or `None` if there was no sweep.
@@ -134,8 +137,8 @@ pub struct MatrixReport {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
     /// The last full sweep that passed, as stored by the service.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub last_green: Option<HealthyMatrix>,
+    #[serde(rename = "lastGreen", skip_serializing_if = "Option::is_none")]
+    pub last_healthy: Option<HealthyMatrix>,
 }
 
 /// Maximum number of paths in text output. The JSON contains all of them.
@@ -156,16 +159,16 @@ impl MatrixReport {
         let matrix = matrix.unwrap_or_else(|| Matrix {
             servers: Vec::new(),
             nodes: Vec::new(),
-            cells: Vec::new(),
+            paths: Vec::new(),
             around: None,
             swept_at: generated_at,
             probe: Probe::NodeProxy,
         });
         let swept_at = sweeps.matrix.known().map(|matrix| matrix.swept_at);
-        if problems.is_empty() && matrix.cells.is_empty() {
+        if problems.is_empty() && matrix.paths.is_empty() {
             problems.push("no path was probed".to_owned());
         }
-        let counts = count(&matrix.cells, path_count(&matrix, sweeps.only, &api_servers));
+        let counts = count(&matrix.paths, path_count(&matrix, sweeps.only, &api_servers));
         let was_broken = suspects.iter().any(Problem::is_broken);
         let verdict = verdict(&counts, &api_servers, &problems, was_broken);
         problems.dedup();
@@ -178,14 +181,14 @@ impl MatrixReport {
             caveats: caveats(matrix.probe, &api_servers),
             api_servers,
             nodes: matrix.nodes,
-            cells: matrix.cells,
+            paths: matrix.paths,
             swept_at,
             problems,
             shape,
             suspects,
             sweeps: earlier.len() + usize::from(swept_at.is_some()),
             node: sweeps.only.map(str::to_owned),
-            last_green: sweeps.last_green.cloned(),
+            last_healthy: sweeps.last_healthy.cloned(),
         }
     }
 
@@ -220,7 +223,7 @@ impl MatrixReport {
 fn filter_by_node(matrix: &Matrix, node: Option<&str>, servers: Option<&Vec<ApiServer>>) -> Matrix {
     let mut matrix = matrix.clone();
     if let Some(node) = node {
-        matrix.cells.retain(|cell| cell.node == node || runs_on(servers, &cell.server, node));
+        matrix.paths.retain(|path| path.node == node || runs_on(servers, &path.server, node));
     }
     matrix
 }
@@ -240,11 +243,11 @@ fn path_count(matrix: &Matrix, only: Option<&str>, servers: &Vec<ApiServer>) -> 
 }
 
 fn diagnosis(matrix: &Matrix, earlier: &[Matrix], sweeps: &Sweeps<'_>) -> Diagnosis {
-    let reported = sweeps.nodes.good().filter(|node| node.readiness() != NodeReadiness::Unreported);
+    let reported = sweeps.nodes.valid().filter(|node| node.readiness() != NodeReadiness::Unreported);
     let ready = reported.map(|node| (node.metadata.name.as_str(), node.is_ready())).collect();
     let courses = if earlier.is_empty() { BTreeMap::new() } else { path_histories(earlier.iter().chain([matrix])) };
-    let partial = matrix.cells.len() < matrix.servers.len() * matrix.nodes.len();
-    diagnose(&matrix.cells, &Context { ready, histories: courses, partial })
+    let partial = matrix.paths.len() < matrix.servers.len() * matrix.nodes.len();
+    diagnose(&matrix.paths, &Context { ready, histories: courses, partial })
 }
 
 /// The observed value. If there is none, adds the cause to `problems`.
@@ -253,20 +256,20 @@ fn known<'a, T>(observation: &'a Observation<T>, what: &str, problems: &mut Vec<
         Observation::Known { value, .. } => return Some(value),
         Observation::Failed { kind, detail, .. } => problems.push(format!("{kind}: {detail}")),
         Observation::Absent { .. } => problems.push(format!("{what}: absent")),
-        Observation::NotAsked => problems.push(format!("{what}: not requested")),
+        Observation::NotQueried => problems.push(format!("{what}: not requested")),
     }
     None
 }
 
-fn count(cells: &[Cell], paths: usize) -> CellCounts {
-    let mut counts = CellCounts { not_asked: paths.saturating_sub(cells.len()), ..CellCounts::default() };
-    for cell in cells {
-        let counter = match cell.verdict {
-            CellVerdict::Green => &mut counts.green,
-            CellVerdict::Broken => &mut counts.broken,
-            CellVerdict::Unhealthy => &mut counts.unhealthy,
-            CellVerdict::ServerDown => &mut counts.server_down,
-            CellVerdict::Unknown => &mut counts.unknown,
+fn count(results: &[PathResult], paths: usize) -> PathCounts {
+    let mut counts = PathCounts { not_queried: paths.saturating_sub(results.len()), ..PathCounts::default() };
+    for path in results {
+        let counter = match path.verdict {
+            PathVerdict::Reachable => &mut counts.reachable,
+            PathVerdict::Broken => &mut counts.broken,
+            PathVerdict::Unhealthy => &mut counts.unhealthy,
+            PathVerdict::ServerDown => &mut counts.server_down,
+            PathVerdict::Unknown => &mut counts.unknown,
         };
         *counter += 1;
     }
@@ -274,8 +277,8 @@ fn count(cells: &[Cell], paths: usize) -> CellCounts {
 }
 
 /// `was_broken`: something is broken, or was in one of the sweeps.
-fn verdict(counts: &CellCounts, servers: &[ApiServer], problems: &[String], was_broken: bool) -> MatrixVerdict {
-    let CellCounts { green: _, broken, unhealthy, server_down, unknown, not_asked: _ } = *counts;
+fn verdict(counts: &PathCounts, servers: &[ApiServer], problems: &[String], was_broken: bool) -> MatrixVerdict {
+    let PathCounts { reachable: _, broken, unhealthy, server_down, unknown, not_queried: _ } = *counts;
     let down = servers
         .iter()
         .any(|server| matches!(server.readiness, Readiness::NotReady { .. } | Readiness::Unreachable { .. }));
@@ -292,14 +295,14 @@ fn verdict(counts: &CellCounts, servers: &[ApiServer], problems: &[String], was_
 /// The changes between two sweeps, one per line: `s1 -> s2 was green, is now broken: detail`. Lists at most
 /// `MAX_PATH_LINES`.
 pub fn changes(before: &MatrixReport, after: &MatrixReport) -> Vec<String> {
-    let old: BTreeMap<(&str, &str), CellVerdict> =
-        before.cells.iter().map(|cell| ((cell.server.as_str(), cell.node.as_str()), cell.verdict)).collect();
+    let old: BTreeMap<(&str, &str), PathVerdict> =
+        before.paths.iter().map(|path| ((path.server.as_str(), path.node.as_str()), path.verdict)).collect();
     let mut lines = Vec::new();
-    for cell in &after.cells {
-        let was = old.get(&(cell.server.as_str(), cell.node.as_str()));
-        if was != Some(&cell.verdict) {
+    for path in &after.paths {
+        let was = old.get(&(path.server.as_str(), path.node.as_str()));
+        if was != Some(&path.verdict) {
             let was = was.map_or("not probed", |verdict| verdict.as_str());
-            let line = format!("{} -> {} was {was}, is now {}: {}", cell.server, cell.node, cell.verdict, cell.detail);
+            let line = format!("{} -> {} was {was}, is now {}: {}", path.server, path.node, path.verdict, path.detail);
             lines.push(sanitize(&line));
         }
     }

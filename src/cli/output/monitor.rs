@@ -1,7 +1,7 @@
 //! Text output of a post-check or sweep by the service: the verdict, the findings and the notifications.
 
 use jiff::Timestamp;
-use maint_core::api::record::{FindingRecord, MaintenanceReport};
+use maint_core::api::v1alpha1::{FindingStatus, MaintenanceReport};
 use maint_core::api::{Evidence, Reason, ReportKind, Status, Time, Verdict};
 use maint_core::monitor::{acceptance, verdict_of};
 use maint_core::post_check::CheckEntry;
@@ -45,7 +45,7 @@ pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
 }
 
 /// Converts a stored finding. A status from another version is shown as unknown, with its message.
-fn line(stored: &FindingRecord) -> CheckEntry {
+fn line(stored: &FindingStatus) -> CheckEntry {
     CheckEntry {
         id: sanitize(&stored.gate),
         status: stored.status.parse().unwrap_or(Status::Unknown),

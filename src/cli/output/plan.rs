@@ -34,7 +34,8 @@ pub struct PlanHeader {
     /// Where the facts came from.
     pub source: Origin,
     /// Sources that this input does not provide. They do not affect the verdict.
-    pub not_asked: Vec<SkippedSource>,
+    #[serde(rename = "notAsked")]
+    pub not_queried: Vec<SkippedSource>,
 }
 
 impl PlanHeader {
@@ -44,7 +45,7 @@ impl PlanHeader {
         now: Timestamp,
         at: Option<Timestamp>,
         source: Origin,
-        not_asked: &[SourceId],
+        not_queried: &[SourceId],
     ) -> Self {
         Self {
             api_version: names::OUTPUT_API_VERSION,
@@ -53,7 +54,7 @@ impl PlanHeader {
             now,
             at,
             source,
-            not_asked: not_asked.iter().filter_map(|source| SkippedSource::of(*source, Moment::Start)).collect(),
+            not_queried: not_queried.iter().filter_map(|source| SkippedSource::of(*source, Moment::Start)).collect(),
         }
     }
 }
@@ -321,7 +322,7 @@ fn headline(preview: &Preview) -> (Status, String) {
     let never = planned.map_or(0, |plan| plan.never.len());
     let tally = Tally(preview.findings.iter().map(|finding| (finding.status, finding.gate, finding.reason)).collect());
     let (status, line) = if let Some(run) = &preview.in_flight {
-        (Status::Block, format!("IN PROGRESS: {} is {}", run.record, run.phase))
+        (Status::Block, format!("IN PROGRESS: {} is {}", run.maintenance, run.phase))
     } else if never > 0 {
         let others: Vec<String> = preview
             .findings

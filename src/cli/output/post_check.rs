@@ -50,7 +50,8 @@ pub struct PostCheckReport {
     /// The checks, worst first.
     pub lines: Vec<CheckEntry>,
     /// Sources that this input does not provide. They do not affect the verdict.
-    pub not_asked: Vec<SkippedSource>,
+    #[serde(rename = "notAsked")]
+    pub not_queried: Vec<SkippedSource>,
 }
 
 const fn is_passing(status: Status) -> bool {
@@ -67,7 +68,7 @@ impl PostCheckReport {
         now: Timestamp,
         generated_at: Timestamp,
     ) -> Self {
-        let PostCheck { verdict, lines, skipped: not_asked } = check;
+        let PostCheck { verdict, lines, skipped: not_queried } = check;
         Self {
             header: Header::new("PostCheckReport", generated_at),
             now,
@@ -76,7 +77,10 @@ impl PostCheckReport {
             nodes,
             waited,
             lines,
-            not_asked: not_asked.into_iter().filter_map(|source| SkippedSource::of(source, Moment::Settle)).collect(),
+            not_queried: not_queried
+                .into_iter()
+                .filter_map(|source| SkippedSource::of(source, Moment::Settle))
+                .collect(),
         }
     }
 
@@ -126,7 +130,7 @@ pub fn post_check(report: &PostCheckReport, style: Style) -> String {
     push(&mut text, &format!("  {}", style.dim(&sanitize(&report.context()))));
     push(&mut text, "");
     push_lines(&mut text, &report.lines, style, report.now);
-    push_not_checked(&mut text, &report.not_asked);
+    push_not_checked(&mut text, &report.not_queried);
     if report.verdict != Verdict::Clear {
         push(&mut text, "");
         push(&mut text, NOTHING_DONE);
@@ -185,7 +189,7 @@ pub fn post_check_markdown(report: &PostCheckReport) -> String {
         let mark = Style::PLAIN.mark(line.status);
         push(&mut text, &format!("| {mark} | {} | {reason}{message}{hint} |", line.id));
     }
-    for entry in &report.not_asked {
+    for entry in &report.not_queried {
         push(&mut text, &format!("| – | {} | not checked: {} |", entry.source, entry.what));
     }
     if report.verdict != Verdict::Clear {

@@ -5,7 +5,7 @@ mod open_reports;
 mod text;
 
 use jiff::Timestamp;
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Document, Halt, Lenient, Phase, Status, Time, VerifiedBoot, names};
 use maint_core::facts::{Leadership, Node, Restriction};
 use maint_core::health::{self, Health, HealthInput, Level, ProblemKind};
@@ -118,7 +118,8 @@ pub struct RunRow {
     /// The phase.
     pub phase: Lenient<Phase>,
     /// Queue position, starting at 1, of an unattended request that is not blocked.
-    pub place: Option<usize>,
+    #[serde(rename = "place")]
+    pub position: Option<usize>,
     /// Whether gates block this unattended request, so that later requests go first.
     pub passed_over: bool,
     /// When the current step started.
@@ -137,17 +138,19 @@ pub struct RunRow {
 impl StatusReport {
     /// Builds the report.
     pub fn new(input: &StatusInput<'_>) -> Self {
-        let HealthInput { facts, lease, records, settings, now, .. } = input.cluster;
+        let HealthInput { facts, lease, maintenances, settings, now, .. } = input.cluster;
         let health = health::assess(&input.cluster);
-        let records: Vec<Maintenance> =
-            records.iter().filter(|record| !record.phase().is_terminal()).cloned().collect();
-        let places = context::queue_positions(&input.cluster);
-        let mut runs: Vec<(u8, RunRow)> = records
+        let maintenances: Vec<Maintenance> =
+            maintenances.iter().filter(|maintenance| !maintenance.phase().is_terminal()).cloned().collect();
+        let locations = context::queue_positions(&input.cluster);
+        let mut runs: Vec<(u8, RunRow)> = maintenances
             .iter()
-            .map(|record| (phase_rank(record.phase()), run(record, places.get(record.name()).copied())))
+            .map(|maintenance| {
+                (phase_rank(maintenance.phase()), run(maintenance, locations.get(maintenance.name()).copied()))
+            })
             .collect();
         // Queued requests come first, in order, followed by skipped ones.
-        let rank = |run: &RunRow| (run.passed_over, run.place);
+        let rank = |run: &RunRow| (run.passed_over, run.position);
         runs.sort_by(|a, b| (a.0, rank(&a.1), &a.1.name).cmp(&(b.0, rank(&b.1), &b.1.name)));
         Self {
             header: Header::new("StatusReport", now),
@@ -170,7 +173,7 @@ impl StatusReport {
             kured: gating(facts, settings, now).0,
             locks: context::locks(facts, now),
             reports: open_reports::rows(&facts.maintenance_reports),
-            nodes: facts.nodes.good().map(|node| node_row(node, &records, now)).collect(),
+            nodes: facts.nodes.valid().map(|node| node_row(node, &maintenances, now)).collect(),
             runs: runs.into_iter().map(|(_, run)| run).collect(),
             unread: health.find(ProblemKind::Unreadable).map(|problem| problem.details.clone()).unwrap_or_default(),
             health,
@@ -178,25 +181,26 @@ impl StatusReport {
     }
 }
 
-fn node_row(node: &Node, records: &[Maintenance], now: Timestamp) -> NodeRow {
+fn node_row(node: &Node, maintenances: &[Maintenance], now: Timestamp) -> NodeRow {
     NodeRow {
         name: node.metadata.name.clone(),
         ready: node.condition("Ready").map(|ready| ready.status.as_str().to_owned()).unwrap_or_default(),
-        cordoned_by: cordoned_by(node, records),
+        cordoned_by: cordoned_by(node, maintenances),
         hold: hold(node, now),
         proven: verification_state(node),
     }
 }
 
-fn cordoned_by(node: &Node, records: &[Maintenance]) -> Option<String> {
+fn cordoned_by(node: &Node, maintenances: &[Maintenance]) -> Option<String> {
     if !node.is_cordoned() {
         return None;
     }
     let manager = node.unschedulable_manager.as_deref();
     let own = node.owner().filter(|_| manager == Some(names::FIELD_MANAGER));
     let Some(owner) = own else { return Some(manager.unwrap_or("unknown").to_owned()) };
-    let record = records.iter().find(|record| record.metadata.uid.as_deref() == Some(owner.maintenance.as_str()));
-    Some(match record.and_then(|record| record.metadata.name.as_ref()) {
+    let maintenance =
+        maintenances.iter().find(|maintenance| maintenance.metadata.uid.as_deref() == Some(owner.maintenance.as_str()));
+    Some(match maintenance.and_then(|maintenance| maintenance.metadata.name.as_ref()) {
         Some(name) => name.clone(),
         None => format!("maint, for a finished run ({})", owner.maintenance),
     })
@@ -230,16 +234,16 @@ const fn phase_rank(phase: Phase) -> u8 {
     }
 }
 
-fn run(record: &Maintenance, place: Option<usize>) -> RunRow {
-    let status = record.status.as_ref();
-    let findings = status.iter().flat_map(|status| &status.findings).filter_map(findings::from_record);
+fn run(maintenance: &Maintenance, position: Option<usize>) -> RunRow {
+    let status = maintenance.status.as_ref();
+    let findings = status.iter().flat_map(|status| &status.findings).filter_map(findings::from_status);
     RunRow {
-        name: record.metadata.name.clone().unwrap_or_default(),
-        node: record.spec.node_name.clone(),
-        phase: record.phase().into(),
-        place,
-        request: record.spec.own_request(),
-        passed_over: place.is_none() && context::is_blocked(record),
+        name: maintenance.metadata.name.clone().unwrap_or_default(),
+        node: maintenance.spec.node_name.clone(),
+        phase: maintenance.phase().into(),
+        position,
+        request: maintenance.spec.own_request(),
+        passed_over: position.is_none() && context::is_blocked(maintenance),
         since: status.and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant),
         deadline: status.and_then(|status| status.deadline.as_ref()).and_then(Time::instant),
         message: status

@@ -31,7 +31,7 @@ fn render(report: &CheckReport, style: Style, fold: bool) -> String {
         [node] => view.single_node(&mut text, node),
         nodes => view.multiple_nodes(&mut text, nodes),
     }
-    push_not_checked(&mut text, &report.not_asked);
+    push_not_checked(&mut text, &report.not_queried);
     text
 }
 
@@ -178,13 +178,13 @@ pub(super) fn push_folded(text: &mut String, folded: impl Iterator<Item = Status
 }
 
 /// Lists the sources that this input does not provide.
-pub(super) fn push_not_checked(text: &mut String, not_asked: &[SkippedSource]) {
-    if not_asked.is_empty() {
+pub(super) fn push_not_checked(text: &mut String, not_queried: &[SkippedSource]) {
+    if not_queried.is_empty() {
         return;
     }
     push(text, "");
     push(text, "not checked (requires a live cluster; does not affect the exit code)");
-    for entry in not_asked {
+    for entry in not_queried {
         let gates: Vec<&str> = entry.gates.iter().map(|gate| gate.as_str()).collect();
         push(text, &format!("  {:12}  {} (gate {})", entry.source.as_str(), entry.what, gates.join(", ")));
     }
@@ -314,7 +314,7 @@ mod tests {
         }
     }
 
-    fn report(answers: Vec<(&str, Vec<Finding>)>) -> CheckReport {
+    fn report(results: Vec<(&str, Vec<Finding>)>) -> CheckReport {
         let question = CheckParameters {
             scope: "reboot".to_owned(),
             strategy: Strategy::Drain,
@@ -323,8 +323,8 @@ mod tests {
             trigger: Trigger::Unattended,
         };
         let source = Origin { kind: "dump", name: "d".to_owned(), clock: Clock::Given };
-        let answers = answers.into_iter().map(|(node, findings)| (node.to_owned(), findings)).collect();
-        CheckReport::new(now(), now(), source, question, answers, &[])
+        let results = results.into_iter().map(|(node, findings)| (node.to_owned(), findings)).collect();
+        CheckReport::new(now(), now(), source, question, results, &[])
     }
 
     fn blocked() -> Finding {

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 use kube::core::ObjectMeta;
 use maint_core::api::Status;
-use maint_core::api::record::{MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus};
+use maint_core::api::v1alpha1::{MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus};
 use maint_core::health::Health;
 use maint_core::report::WindowVerdict;
 use maint_core::text::{duration, sanitize};
@@ -105,7 +105,7 @@ fn runs(text: &mut String, status: &MaintenanceReportStatus) {
                 sanitize(&run.node),
                 sanitize(&result),
                 duration(run.seconds),
-                sanitize(&run.record),
+                sanitize(&run.maintenance),
                 sanitize(&run.message),
             ]
         })
@@ -124,7 +124,7 @@ fn skipped(text: &mut String, status: &MaintenanceReportStatus, now: Timestamp) 
             let reason = if skipped.would_have_started { "would have started" } else { &skipped.reason };
             vec![
                 sanitize(&skipped.node),
-                time(skipped.asked_at.as_str()),
+                time(skipped.requested_at.as_str()),
                 time(skipped.blocked_since.as_str()),
                 sanitize(if reason.is_empty() { "-" } else { reason }),
                 sanitize(&skipped.message),
@@ -149,14 +149,14 @@ fn section(text: &mut String, title: &str, head: &[&str], rows: Vec<Vec<String>>
 
 #[cfg(test)]
 mod tests {
-    use maint_core::api::record::{ReportedRun, SkippedNode, WindowSpan};
+    use maint_core::api::v1alpha1::{ReportedRun, SkippedNode, WindowSpan};
 
     use super::*;
     use crate::cli::output::testing::at;
 
     fn report() -> MaintenanceReport {
         let window = WindowSpan {
-            opening: "nightly-2026-11-30".into(),
+            occurrence: "nightly-2026-11-30".into(),
             starts_at: "2026-11-30T01:00:00Z".into(),
             ends_at: "2026-11-30T05:00:00Z".into(),
         };
@@ -168,7 +168,7 @@ mod tests {
             made_at: "2026-11-30T05:00:30Z".into(),
             mode: "auto".into(),
             runs: vec![ReportedRun {
-                record: "worker2-1".into(),
+                maintenance: "worker2-1".into(),
                 node: "worker2".into(),
                 request: None,
                 phase: "Held".into(),
@@ -179,10 +179,10 @@ mod tests {
                 dns: Some(crate::cli::output::testing::dns_outage()),
             }],
             skipped: vec![SkippedNode {
-                record: "worker3-1".into(),
+                maintenance: "worker3-1".into(),
                 node: "worker3".into(),
                 request: None,
-                asked_at: "2026-11-30T00:30:00Z".into(),
+                requested_at: "2026-11-30T00:30:00Z".into(),
                 gate: "longhorn-volumes".into(),
                 reason: "LonghornRebuilding".into(),
                 message: "volume pvc-1 is rebuilding".into(),

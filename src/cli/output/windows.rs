@@ -56,7 +56,8 @@ pub struct WindowsReport {
 #[serde(rename_all = "camelCase")]
 pub struct OpenPeriodReport {
     /// The open occurrence that started first.
-    pub opening: OccurrenceReport,
+    #[serde(rename = "opening")]
+    pub occurrence: OccurrenceReport,
     /// The start of the uninterrupted open period.
     pub since: Timestamp,
     /// The latest time at which a run may start. It may be in the past.
@@ -95,15 +96,15 @@ impl WindowsReport {
     /// Evaluates the configured windows at `now`.
     pub fn new(settings: &Settings, now: Timestamp, clock: Clock) -> Self {
         let schedule = settings.schedule();
-        let to_report = |opening: Occurrence| {
-            let latest_start = schedule.latest_start(&opening);
-            OccurrenceReport::new(opening, latest_start)
+        let to_report = |occurrence: Occurrence| {
+            let latest_start = schedule.latest_start(&occurrence);
+            OccurrenceReport::new(occurrence, latest_start)
         };
         let (open, last) = match schedule.state(now) {
             WindowState::Closed(closed) => (None, closed.last.map(to_report)),
             WindowState::Open(open) => {
                 let (since, latest_start, ends_at) = (open.since, open.latest_start, open.ends_at);
-                (Some(OpenPeriodReport { opening: to_report(open.opening), since, latest_start, ends_at }), None)
+                (Some(OpenPeriodReport { occurrence: to_report(open.occurrence), since, latest_start, ends_at }), None)
             }
         };
         let in_time = open.as_ref().is_some_and(|open| now <= open.latest_start);
@@ -158,7 +159,7 @@ impl WindowsReport {
                 }
             };
         };
-        let (window, zone) = (&open.opening.window, &open.opening.rules);
+        let (window, zone) = (&open.occurrence.window, &open.occurrence.rules);
         let left = duration(open.ends_at.duration_since(self.now).as_secs());
         let cause = self
             .blackout_at(open.ends_at)
@@ -177,10 +178,10 @@ impl WindowsReport {
 }
 
 impl OccurrenceReport {
-    fn new(opening: Occurrence, latest_start: Option<Timestamp>) -> Self {
-        let Occurrence { window, day, starts_at, ends_at, zone, .. } = &opening;
+    fn new(occurrence: Occurrence, latest_start: Option<Timestamp>) -> Self {
+        let Occurrence { window, day, starts_at, ends_at, zone, .. } = &occurrence;
         Self {
-            id: opening.id(),
+            id: occurrence.id(),
             window: window.clone(),
             day: *day,
             zone: zone.to_string(),
@@ -206,8 +207,8 @@ pub fn windows(report: &WindowsReport, style: Style) -> String {
     let (status, verdict) = report.verdict();
     let mut text = format!("{} {}\n", style.mark(status), style.status(status, &verdict));
     if let Some(open) = &report.open {
-        let since = local_and_utc(open.since, &open.opening.rules);
-        let _ = writeln!(text, "  window {}, open since {since}", open.opening.id);
+        let since = local_and_utc(open.since, &open.occurrence.rules);
+        let _ = writeln!(text, "  window {}, open since {since}", open.occurrence.id);
     } else if let Some(last) = &report.last {
         let _ = writeln!(text, "  {} closed {}", last.id, local_and_utc(last.ends_at, &last.rules));
     }

@@ -61,7 +61,7 @@ fn check(read: &Snapshot) -> Option<Response> {
 }
 
 fn history(read: &Snapshot) -> Option<Response> {
-    Some(Json(History::new(&read.records, None, HISTORY_LIMIT, read.now())).into_response())
+    Some(Json(History::new(&read.maintenances, None, HISTORY_LIMIT, read.now())).into_response())
 }
 
 fn latest_report(read: &Snapshot) -> Option<Response> {
@@ -79,8 +79,9 @@ async fn report(State(cache): Shared, Path(name): Path<String>) -> Response {
 
 async fn run(State(cache): Shared, Path(name): Path<String>) -> Response {
     respond(&cache, |read| {
-        let record = read.records.iter().find(|record| record.metadata.name.as_ref() == Some(&name))?;
-        Some(Json(RunDocument::new(record, read.now())).into_response())
+        let maintenance =
+            read.maintenances.iter().find(|maintenance| maintenance.metadata.name.as_ref() == Some(&name))?;
+        Some(Json(RunDocument::new(maintenance, read.now())).into_response())
     })
     .await
 }

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use maint_core::api::record::{Maintenance, MaintenanceReport};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport};
 use maint_core::health::HealthInput;
 use maint_core::state::{Grid, data_of};
 
@@ -18,7 +18,7 @@ pub struct Snapshot {
     pub check: Option<Arc<CheckReport>>,
     /// The leader's latest sweep.
     pub grid: Option<Grid>,
-    pub records: Vec<Maintenance>,
+    pub maintenances: Vec<Maintenance>,
     pub reports: Vec<MaintenanceReport>,
 }
 
@@ -30,7 +30,7 @@ impl Snapshot {
             windows: WindowsReport::new(cluster.settings, cluster.now, output::Clock::Machine),
             check: None,
             grid: data_of(cluster.facts, cluster.settings).and_then(Grid::read),
-            records: cluster.records.to_vec(),
+            maintenances: cluster.maintenances.to_vec(),
             reports: cluster.reports.to_vec(),
         }
     }

@@ -6,11 +6,11 @@ use axum::Json;
 use axum::http::Uri;
 use futures_util::future::join_all;
 use jiff::Timestamp;
-use maint_core::api::record::{Maintenance, MaintenanceReport, MaintenanceSpec};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, MaintenanceSpec};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, Node, Observation, Source as _};
 use maint_core::health::HealthInput;
-use maint_core::matrix::{Cell, CellVerdict, Matrix, Probe};
+use maint_core::matrix::{Matrix, PathResult, PathVerdict, Probe};
 use maint_core::state::Grid;
 use maint_engine::client::{AccessOptions, install_crypto_provider};
 use maint_engine::runtime::Env;
@@ -28,15 +28,15 @@ fn at(time: &str) -> Timestamp {
     format!("2026-11-30T{time}Z").parse().expect("a time")
 }
 
-fn grid(nodes: &[String], verdict: CellVerdict, detail: &str) -> Option<Grid> {
+fn grid(nodes: &[String], verdict: PathVerdict, detail: &str) -> Option<Grid> {
     let servers = nodes[..3].to_vec();
-    let cell = |(server, node): (&String, &String)| {
+    let path = |(server, node): (&String, &String)| {
         let (server, node, detail) = (server.clone(), node.clone(), detail.to_owned());
-        Cell { server, node, diagonal: false, verdict, detail, milliseconds: 1 }
+        PathResult { server, node, diagonal: false, verdict, detail, milliseconds: 1 }
     };
-    let cells = servers.iter().flat_map(|server| nodes.iter().map(move |node| (server, node))).map(cell).collect();
+    let paths = servers.iter().flat_map(|server| nodes.iter().map(move |node| (server, node))).map(path).collect();
     let (nodes, swept_at) = (nodes.to_vec(), at("02:00:00"));
-    Grid::of(&Matrix { servers, nodes, cells, around: None, swept_at, probe: Probe::NodeProxy })
+    Grid::of(&Matrix { servers, nodes, paths, around: None, swept_at, probe: Probe::NodeProxy })
 }
 
 /// A cluster in which everything is wrong with every node, and every string contains `text`.
@@ -50,7 +50,7 @@ fn troubled(size: usize, text: &str) -> (Snapshot, Settings) {
             &json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": {}, "status": {"nodeInfo": {"bootID": "b"}}}),
         )
     };
-    let record = |(index, name): (usize, &String)| {
+    let maintenance = |(index, name): (usize, &String)| {
         let phase = ["Held", "Draining", "Failed", "Pending"][index.min(39) % 4];
         let message = format!("{text} {}", "a long message ".repeat(10));
         let event = |phase, time| json!({"at": at(time), "phase": phase, "message": message});
@@ -58,9 +58,9 @@ fn troubled(size: usize, text: &str) -> (Snapshot, Settings) {
         let timeline: Vec<_> =
             (0..events).flat_map(|_| [event("Cordoning", "02:00:00"), event(phase, "02:01:00")]).collect();
         let status = json!({"phase": phase, "outcome": text, "message": message, "timeline": timeline});
-        let mut record = Maintenance::new(name, MaintenanceSpec { node_name: name.clone(), ..Default::default() });
-        record.status = Some(from_value(status).expect("a status"));
-        record
+        let mut maintenance = Maintenance::new(name, MaintenanceSpec { node_name: name.clone(), ..Default::default() });
+        maintenance.status = Some(from_value(status).expect("a status"));
+        maintenance
     };
     let report = |name: &String| {
         let spec = json!({"kind": "window", "window": {"opening": name, "startsAt": now, "endsAt": now}});
@@ -72,13 +72,13 @@ fn troubled(size: usize, text: &str) -> (Snapshot, Settings) {
     let input = HealthInput {
         facts: &facts,
         lease: &Observation::Absent { at: now },
-        records: &names.iter().enumerate().map(record).collect::<Vec<_>>(),
+        maintenances: &names.iter().enumerate().map(maintenance).collect::<Vec<_>>(),
         reports: &names.iter().take(365).map(report).collect::<Vec<_>>(),
         errors: &[text.to_owned()],
         settings: &settings,
         now,
     };
-    let snapshot = Snapshot { grid: grid(&names, CellVerdict::Broken, text), ..Snapshot::new(text, input) };
+    let snapshot = Snapshot { grid: grid(&names, PathVerdict::Broken, text), ..Snapshot::new(text, input) };
     assert_eq!(snapshot.status.nodes.len(), size);
     (snapshot, settings)
 }
@@ -114,11 +114,11 @@ fn stays_under_300_kb_with_5000_nodes() {
 #[test]
 fn an_old_or_missing_sweep_is_not_green() {
     let (mut snapshot, settings) = troubled(3, "");
-    let is_green = |snapshot: &Snapshot| page(snapshot, &settings).contains("<td class=\"pass\"");
-    snapshot.grid = grid(&["a", "b", "c"].map(str::to_owned), CellVerdict::Green, "");
-    assert!(is_green(&snapshot));
+    let is_reachable = |snapshot: &Snapshot| page(snapshot, &settings).contains("<td class=\"pass\"");
+    snapshot.grid = grid(&["a", "b", "c"].map(str::to_owned), PathVerdict::Reachable, "");
+    assert!(is_reachable(&snapshot));
     snapshot.status.header.generated_at = at("09:00:00");
-    assert!(!is_green(&snapshot) && page(&snapshot, &settings).contains("The latest sweep is outdated"));
+    assert!(!is_reachable(&snapshot) && page(&snapshot, &settings).contains("The latest sweep is outdated"));
     snapshot.grid = None;
     assert!(page(&snapshot, &settings).contains("The leader has published no sweep"));
 }

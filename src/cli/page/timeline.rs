@@ -2,7 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 use maint_core::api::Phase;
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Zone;
 use maint_core::text::duration;
 use maint_core::windows::local;
@@ -50,8 +50,8 @@ struct Span {
 }
 
 /// The phases of a run after Pending, each with its start and end.
-fn phases(record: &Maintenance, now: Timestamp) -> Vec<(Phase, Timestamp, Timestamp)> {
-    let entries = record.status.iter().flat_map(|status| &status.timeline);
+fn phases(maintenance: &Maintenance, now: Timestamp) -> Vec<(Phase, Timestamp, Timestamp)> {
+    let entries = maintenance.status.iter().flat_map(|status| &status.timeline);
     let mut starts: Vec<_> = entries.filter_map(|entry| Some((entry.phase.effective(), entry.at.instant()?))).collect();
     starts.dedup_by_key(|(phase, _)| *phase);
     let ends = starts.iter().skip(1).map(|(_, at)| *at).chain([now]);
@@ -61,10 +61,10 @@ fn phases(record: &Maintenance, now: Timestamp) -> Vec<(Phase, Timestamp, Timest
 
 impl Timeline {
     /// Returns `None` if no run has ever started.
-    pub fn new(records: &[Maintenance], zone: &Zone, now: Timestamp) -> Option<Self> {
-        let started = records.iter().filter_map(|record| {
-            let phases = phases(record, now);
-            Some((phases.first()?.1, phases.last()?.2, record, phases))
+    pub fn new(maintenances: &[Maintenance], zone: &Zone, now: Timestamp) -> Option<Self> {
+        let started = maintenances.iter().filter_map(|maintenance| {
+            let phases = phases(maintenance, now);
+            Some((phases.first()?.1, phases.last()?.2, maintenance, phases))
         });
         let mut runs: Vec<_> = started.collect();
         runs.sort_by_key(|(start, ..)| *start);
@@ -76,30 +76,30 @@ impl Timeline {
         let length = last.duration_since(first).max(SignedDuration::from_secs(1));
         let percent = |part: SignedDuration| format!("{:.2}", 100.0 * part.div_duration_f64(length));
         let clock = |at: Timestamp, format: &str| at.to_zoned(zone.rules().clone()).strftime(format).to_string();
-        let lane = |(start, end, record, phases): (Timestamp, Timestamp, &Maintenance, Vec<_>)| {
+        let lane = |(start, end, maintenance, phases): (Timestamp, Timestamp, &Maintenance, Vec<_>)| {
             let span = |(phase, start, end): (Phase, Timestamp, Timestamp)| Span {
                 phase,
                 start: percent(start.duration_since(first)),
                 width: percent(end.duration_since(start)),
                 took: duration(end.duration_since(start).as_secs()),
             };
-            let events = record.status.iter().flat_map(|status| &status.timeline).map(|entry| {
+            let events = maintenance.status.iter().flat_map(|status| &status.timeline).map(|entry| {
                 let at = entry.at.instant().map(|at| clock(at, "%H:%M:%S")).unwrap_or_default();
                 [at, entry.phase.to_string(), entry.message.clone()]
             });
             let mut events = Listing::new(events.rev(), MAX_EVENTS);
             events.items.reverse();
-            let outcome = record.status.as_ref().map_or("", |status| status.outcome.as_str());
+            let outcome = maintenance.status.as_ref().map_or("", |status| status.outcome.as_str());
             Lane {
-                name: record.name().to_owned(),
-                node: record.spec.node_name.clone(),
-                status: match record.phase() {
+                name: maintenance.name().to_owned(),
+                node: maintenance.spec.node_name.clone(),
+                status: match maintenance.phase() {
                     phase if phase.is_in_flight() && phase != Phase::Held => BUSY,
-                    _ => crate::cli::output::run_status(record).as_str(),
+                    _ => crate::cli::output::run_status(maintenance).as_str(),
                 },
                 result: match outcome {
-                    "" | "Proven" => record.phase().to_string(),
-                    outcome => format!("{} ({outcome})", record.phase()),
+                    "" | "Proven" => maintenance.phase().to_string(),
+                    outcome => format!("{} ({outcome})", maintenance.phase()),
                 },
                 took: duration(end.duration_since(start).as_secs()),
                 spans: phases.into_iter().take(MAX_EVENTS).map(span).collect(),

@@ -3,11 +3,11 @@
 use std::cmp::Reverse;
 
 use jiff::Timestamp;
-use maint_core::api::record::MaintenanceReport;
+use maint_core::api::v1alpha1::MaintenanceReport;
 use maint_core::api::{GateId, NextStep, Phase, Reason, Status};
 use maint_core::config::{Mode, Settings, Zone};
 use maint_core::health::Problem;
-use maint_core::matrix::CellVerdict;
+use maint_core::matrix::PathVerdict;
 use maint_core::report::FindingReport;
 use maint_core::state::{Grid, VERSION};
 use maint_core::text::{count, duration, list, quoted};
@@ -139,7 +139,7 @@ impl View {
                 complete: read.status.unread.is_empty(),
                 facts: facts(&read.status, &read.windows, &zone),
                 running: Listing::new(runs(false).map(|run| running(run, &zone, now)), MAX_NAMES),
-                timeline: Timeline::new(&read.records, &zone, now),
+                timeline: Timeline::new(&read.maintenances, &zone, now),
                 gates: gates(read.check.as_deref(), &zone),
                 matrix: matrix(read.grid.as_ref(), settings, read.status.nodes.len(), now),
                 backlog: Listing::new(runs(true).map(|run| request(run, now)), MAX_ITEMS),
@@ -251,17 +251,17 @@ fn shown_status(finding: &FindingReport) -> Status {
 
 fn request(run: &RunRow, now: Timestamp) -> Item {
     let cause = run.why_not.iter().find(|finding| finding.reason != Reason::OutsideWindow).or(run.why_not.first());
-    let line = match (cause, run.place) {
+    let line = match (cause, run.position) {
         (Some(finding), _) if finding.reason == Reason::OutsideWindow => "waits for the next window".to_owned(),
         (Some(finding), _) => format!("waits for {} ({})", finding.id, finding.reason),
-        (None, Some(place)) => format!("number {place} in the queue"),
+        (None, Some(position)) => format!("number {position} in the queue"),
         (None, None) => run.message.clone(),
     };
     Item::new(Status::NotApplicable, &run.node, [line]).aside(lasting(run.since, now))
 }
 
 fn night(report: &MaintenanceReport) -> Item {
-    let name = report.spec.window.as_ref().map_or("", |window| &window.opening);
+    let name = report.spec.window.as_ref().map_or("", |window| &window.occurrence);
     let (verdict, message) = report.status.as_ref().map_or(("", ""), |status| (&status.verdict, &status.message));
     let message = message.strip_prefix(name).map_or(message, |rest| rest.trim_start_matches([':', ' ']));
     Item::new(window_status(verdict), name, [message.to_owned()]).aside(verdict.to_owned())
@@ -319,13 +319,13 @@ fn matrix(grid: Option<&Grid>, settings: &Settings, nodes: usize, now: Timestamp
         (0, unknown) => (Status::Unknown, format!("{unknown} of {paths} unknown")),
         (broken, _) => (Status::Block, format!("{broken} of {paths} broken")),
     };
-    let cell = |verdict: &Option<CellVerdict>| match verdict {
-        Some(CellVerdict::Green) if is_old => (Status::NotApplicable, "was reachable"),
-        Some(CellVerdict::Green) => (Status::Pass, "reachable"),
-        Some(CellVerdict::Broken) => (Status::Block, "broken"),
-        Some(CellVerdict::Unhealthy) => (Status::Block, "kubelet unhealthy"),
-        Some(CellVerdict::ServerDown) => (Status::Block, "API server down"),
-        Some(CellVerdict::Unknown) => (Status::Unknown, "unknown"),
+    let cell = |verdict: &Option<PathVerdict>| match verdict {
+        Some(PathVerdict::Reachable) if is_old => (Status::NotApplicable, "was reachable"),
+        Some(PathVerdict::Reachable) => (Status::Pass, "reachable"),
+        Some(PathVerdict::Broken) => (Status::Block, "broken"),
+        Some(PathVerdict::Unhealthy) => (Status::Block, "kubelet unhealthy"),
+        Some(PathVerdict::ServerDown) => (Status::Block, "API server down"),
+        Some(PathVerdict::Unknown) => (Status::Unknown, "unknown"),
         None => (Status::NotApplicable, "not probed"),
     };
     let summary = Item::new(status, title, grid.failures.iter().cloned()).aside(format!("{} ago", age(grid.at, now)));

@@ -46,7 +46,7 @@ pub fn text(batch: &Batch, results: &BatchResults) -> String {
     let verdict = match (tally.failed.len(), results.interrupted) {
         (0, false) => "PASSED: no failures".to_owned(),
         (0, true) => "interrupted: no failures so far".to_owned(),
-        (bad, _) => format!("FAILED: {}", maint_core::text::count(bad, "failure")),
+        (failed, _) => format!("FAILED: {}", maint_core::text::count(failed, "failure")),
     };
     let total = maint_core::text::count(tally.total(), "simulation");
     let _ = writeln!(text, "{verdict} in {total}, seeds {} to {}", batch.first, batch.last);

@@ -141,8 +141,8 @@ impl BatchResults {
     /// Fails if a runtime cannot be created.
     pub async fn shrink(&mut self, transport: Transport) -> anyhow::Result<()> {
         let first: Vec<Outcome> = self.tally.failed.values().take(MAX_SHRUNK).cloned().collect();
-        for bad in first {
-            self.shrunk.push(tokio::task::spawn_blocking(move || batch::shrink(transport, &bad)).await??);
+        for failed in first {
+            self.shrunk.push(tokio::task::spawn_blocking(move || batch::shrink(transport, &failed)).await??);
         }
         Ok(())
     }

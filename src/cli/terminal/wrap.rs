@@ -67,8 +67,8 @@ fn line(text: &str, width: usize) -> String {
         pieces.iter().take(index).map(|piece| piece.gap + columns(piece.text)).sum::<usize>()
             + pieces.get(index).map_or(0, |piece| piece.gap)
     };
-    let last_cell = pieces.iter().rposition(|piece| piece.gap > 1).filter(|index| *index > 0).map(start_of);
-    match last_cell {
+    let last_path = pieces.iter().rposition(|piece| piece.gap > 1).filter(|index| *index > 0).map(start_of);
+    match last_path {
         Some(start) if start <= width / 2 => fill(&pieces, start, width, false),
         Some(_) => fill(&pieces, indent + 4, width, true),
         None if has_marker(text) => fill(&pieces, start_of(1), width, false),
@@ -88,13 +88,13 @@ pub fn hanging(text: &str, indent: usize, width: usize) -> String {
 }
 
 /// Puts as many pieces on each line as fit. With `by_cell`, a cell that does not fit starts a new line.
-fn fill(pieces: &[Piece<'_>], indent: usize, width: usize, by_cell: bool) -> String {
+fn fill(pieces: &[Piece<'_>], indent: usize, width: usize, by_path: bool) -> String {
     let mut text = String::new();
     let mut column = 0;
     let mut rest = pieces;
     while let Some((piece, after)) = rest.split_first() {
         let size = columns(piece.text);
-        let cell = after.iter().take_while(|next| by_cell && piece.gap > 1 && next.gap == 1);
+        let cell = after.iter().take_while(|next| by_path && piece.gap > 1 && next.gap == 1);
         let needed = size + cell.map(|next| 1 + columns(next.text)).sum::<usize>();
         // A piece that is too long moves to the left, if it then fits.
         let shifted = |start: usize| if size <= width { start.min(width - size) } else { start };

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use crate::cli::cluster::Session;
 
 const CLIENT: &str = "cli";
-const RECORDS: &str = "/apis/maint.dev/v1alpha1/maintenances";
+const MAINTENANCES: &str = "/apis/maint.dev/v1alpha1/maintenances";
 const LOCK: &str = "weave.works/kured-node-lock";
 const NODES: [&str; 2] = ["worker1", "worker2"];
 
@@ -47,7 +47,7 @@ fn start() -> Timestamp {
     "2026-11-30T01:00:00Z".parse().expect("a time")
 }
 
-fn record_key(name: &str) -> ObjectKey {
+fn maintenance_key(name: &str) -> ObjectKey {
     ObjectKey::new("maint.dev", "maintenances", "", name)
 }
 
@@ -129,7 +129,7 @@ impl Cluster {
     }
 
     /// Adds a Maintenance for worker2.
-    pub fn record(self, name: &str, phase: &str) -> Self {
+    pub fn maintenance(self, name: &str, phase: &str) -> Self {
         self.with(json!({
             "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance",
             "metadata": {"name": name, "uid": name, "creationTimestamp": "2026-11-30T00:50:00Z"},
@@ -168,10 +168,10 @@ impl Cluster {
 
     /// Adds kured's reboot request for worker2 on boot b1, with this last-query annotation.
     pub fn kured_request(self, name: &str, request: &str) -> Self {
-        self.record(name, "Pending").edit(&record_key(name), |record| {
-            object::annotate(record, "maint.dev/asked", request);
+        self.maintenance(name, "Pending").edit(&maintenance_key(name), |maintenance| {
+            object::annotate(maintenance, "maint.dev/asked", request);
             for (field, value) in [("action", "kured"), ("trigger", "unattended"), ("bootID", "b1")] {
-                record["spec"][field] = json!(value);
+                maintenance["spec"][field] = json!(value);
             }
         })
     }
@@ -196,9 +196,9 @@ impl Cluster {
     pub fn created(&self, except: &[&str]) -> Value {
         let inner = self.api.lock();
         let all = inner.store.all("maint.dev", "maintenances");
-        let records: Vec<_> = all.filter(|record| !except.contains(&object::name(record))).collect();
-        assert_eq!(records.len(), 1, "{records:?}");
-        Value::clone(records[0])
+        let maintenances: Vec<_> = all.filter(|maintenance| !except.contains(&object::name(maintenance))).collect();
+        assert_eq!(maintenances.len(), 1, "{maintenances:?}");
+        Value::clone(maintenances[0])
     }
 
     /// Opens a session whose clock starts at 01:00:00.
@@ -214,7 +214,7 @@ impl Cluster {
 
 impl Script {
     fn before(&mut self, inner: &mut Inner, request: &Request) {
-        let name = request.path.strip_prefix(RECORDS).map(|rest| rest.trim_start_matches('/'));
+        let name = request.path.strip_prefix(MAINTENANCES).map(|rest| rest.trim_start_matches('/'));
         let mut line = format!("{} {}", request.method, name.unwrap_or(&request.path));
         if request.method == "PATCH" {
             let body = request.json().expect("a patch");
@@ -225,9 +225,9 @@ impl Script {
         if let Some(index) = fault {
             inner.faults.on_next(CLIENT, self.faults.remove(index).1);
         } else if let (Some(leader), Some(name), "get") = (&mut self.leader, name, request.verb()) {
-            inner.store.edit(&record_key(name), |record| {
+            inner.store.edit(&maintenance_key(name), |maintenance| {
                 self.polls += 1;
-                leader(record, self.polls);
+                leader(maintenance, self.polls);
             });
         }
         if request.is_mutating() && request.parameter("dryRun").is_empty() {

@@ -1,6 +1,6 @@
 //! Tests what `maint halt` and `maint cancel` report, depending on how the leader responds.
 
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
 use serde_json::{Value, json};
 
@@ -20,9 +20,9 @@ fn with(phase: &str, fields: &Value) -> Value {
 /// A run through kured whose status changes at each poll.
 fn cluster(statuses: Vec<Value>) -> Cluster {
     let mut leader = steps(statuses);
-    Cluster::new().record("r", "Draining").leader(move |record, poll| {
-        record["spec"]["action"] = json!("kured");
-        leader(record, poll);
+    Cluster::new().maintenance("r", "Draining").leader(move |maintenance, poll| {
+        maintenance["spec"]["action"] = json!("kured");
+        leader(maintenance, poll);
     })
 }
 
@@ -65,9 +65,9 @@ async fn cancel_reports_what_the_leader_did() {
     ];
     for (leading, statuses, expected, may_reboot) in rows {
         let session = cluster(statuses).leading(leading).session(Settings::default());
-        let record: Maintenance = session.list(false).await.expect("a list").remove(0);
-        let command = session.command("anna", &record);
-        let (text, confirmed) = operator::confirm_cancel(&session, record, &command, "it ends").await;
+        let maintenance: Maintenance = session.list(false).await.expect("a list").remove(0);
+        let command = session.command("anna", &maintenance);
+        let (text, confirmed) = operator::confirm_cancel(&session, maintenance, &command, "it ends").await;
         assert!(text.starts_with(expected), "{expected}: {text}");
         assert_eq!(confirmed, !expected.contains("not confirmed"), "{text}");
         assert_eq!(text.contains("the reboot may still happen"), may_reboot, "{text}");
@@ -88,9 +88,9 @@ async fn halt_reports_what_the_leader_did() {
     ];
     for (cluster, expected) in rows {
         let session = cluster.session(Settings::default());
-        let mut records = session.list(false).await.expect("a list");
-        let confirmation = halt::confirm(&session, &mut records).await;
-        let text = halt::describe_effects(&records, &confirmation, "maint");
+        let mut maintenances = session.list(false).await.expect("a list");
+        let confirmation = halt::confirm(&session, &mut maintenances).await;
+        let text = halt::describe_effects(&maintenances, &confirmation, "maint");
         assert!(text.contains(expected), "{expected}: {text}");
         assert_eq!(confirmation.is_ok(), !expected.contains("not "), "{text}");
     }

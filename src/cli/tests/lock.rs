@@ -115,7 +115,7 @@ async fn releases_a_holder() {
         ),
     ];
     for (row, lock, concurrency, phase, arguments, exit, message, after) in rows {
-        let cluster = Cluster::new().record("r", phase).kured(lock, concurrency);
+        let cluster = Cluster::new().maintenance("r", phase).kured(lock, concurrency);
         let (got, text) = run(&cluster, &[&["lock", "release"], arguments].concat()).await;
         assert_eq!(got, exit, "{row}: {text}");
         assert!(text.contains(message), "{row}: {text}");
@@ -127,7 +127,7 @@ async fn releases_a_holder() {
 #[tokio::test(start_paused = true)]
 async fn does_not_overwrite_a_changed_lock() {
     for (row, then) in [("taken by another", Some(NODE)), ("released", None)] {
-        let cluster = Cluster::new().record("r", "Succeeded").kured(Some(DELETED_NODE), 1).lock_becomes(then);
+        let cluster = Cluster::new().maintenance("r", "Succeeded").kured(Some(DELETED_NODE), 1).lock_becomes(then);
         let (exit, text) = run(&cluster, &["lock", "release", "--holder", "worker9"]).await;
         assert_eq!(exit, Exit::Conflict, "{row}: {text}");
         assert!(text.contains("kured's lock changed since it was read"), "{row}: {text}");
@@ -137,7 +137,7 @@ async fn does_not_overwrite_a_changed_lock() {
 
 #[tokio::test(start_paused = true)]
 async fn without_kured_there_is_nothing_to_release() {
-    let cluster = Cluster::new().record("r", "Succeeded");
+    let cluster = Cluster::new().maintenance("r", "Succeeded");
     let (exit, text) = run(&cluster, &["lock", "release", "--holder", "worker9"]).await;
     assert_eq!((exit, text.as_str()), (Exit::Usage, "kured is not installed, and no lock was found"));
 }

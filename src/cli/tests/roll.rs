@@ -17,8 +17,9 @@ async fn reboot(cluster: &Cluster, arguments: &[&str], settings: &str, interrupt
 
 /// A leader with which the run on worker1 ends in this phase, and every other succeeds.
 fn first_ends(phase: &'static str) -> Cluster {
-    Cluster::new().leader(move |record: &mut Value, _| {
-        record["status"] = status(if record["spec"]["nodeName"] == "worker1" { phase } else { "Succeeded" }, "");
+    Cluster::new().leader(move |maintenance: &mut Value, _| {
+        maintenance["status"] =
+            status(if maintenance["spec"]["nodeName"] == "worker1" { phase } else { "Succeeded" }, "");
     })
 }
 
@@ -39,7 +40,7 @@ async fn a_roll_stops_at_the_first_run_that_does_not_succeed() {
 async fn nothing_is_requested_after_an_interrupt_or_an_error() {
     let rows: [(Cluster, &[&str], Interrupts, Exit); 8] = [
         (Cluster::new(), &["--all"], Interrupts::one(), Exit::Interrupted),
-        (Cluster::new().record("busy", "Draining"), &["--all"], Interrupts::none(), Exit::Conflict),
+        (Cluster::new().maintenance("busy", "Draining"), &["--all"], Interrupts::none(), Exit::Conflict),
         (Cluster::new(), &["--all", "--detach"], Interrupts::none(), Exit::Usage),
         (Cluster::new(), &["-l", "role=db"], Interrupts::none(), Exit::Usage),
         (Cluster::new(), &["-l", ""], Interrupts::none(), Exit::Usage),

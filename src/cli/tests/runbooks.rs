@@ -4,7 +4,7 @@ use std::path::Path;
 
 use clap::Parser as _;
 
-use maint_core::api::record::{MaintenanceSpec, MaintenanceStatus};
+use maint_core::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
 use maint_core::api::{Action, Outcome, Phase, next_steps};
 
 use super::Cli;
@@ -21,7 +21,7 @@ fn arguments(line: &str) -> Vec<String> {
 
 #[test]
 fn every_runbook_command_parses() {
-    let (mut count, mut bad) = (0, Vec::new());
+    let (mut count, mut failures) = (0, Vec::new());
     for folder in ["runbooks/reasons", "runbooks/operations", "runbooks/guide"] {
         let entries = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).read_dir().expect("a folder");
         for path in
@@ -31,7 +31,7 @@ fn every_runbook_command_parses() {
             let code = text.split("```").skip(1).step_by(2).flat_map(str::lines);
             for line in code.filter(|line| line.starts_with("maint ")) {
                 count += 1;
-                bad.extend(
+                failures.extend(
                     Cli::try_parse_from(arguments(line))
                         .err()
                         .map(|error| format!("{}: {line}: {error}", path.display())),
@@ -39,7 +39,7 @@ fn every_runbook_command_parses() {
             }
         }
     }
-    assert!(count > 100 && bad.is_empty(), "of {count} commands:\n{}", bad.join("\n"));
+    assert!(count > 100 && failures.is_empty(), "of {count} commands:\n{}", failures.join("\n"));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use kube_core::CustomResourceExt;
 use serde_json::{Value, json};
 
-use super::record::{Maintenance, MaintenanceReport};
+use super::v1alpha1::{Maintenance, MaintenanceReport};
 use super::{Action, Strategy, Trigger};
 
 /// Returns both CRDs, ready to apply.

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::gate::names;
-use super::record::{EvidenceRecord, FindingRecord};
+use super::v1alpha1::{EvidenceStatus, FindingStatus};
 use super::{GateId, Reason, Remediation};
 use crate::mutant;
 
@@ -50,20 +50,20 @@ impl Evidence {
     }
 }
 
-impl From<&EvidenceRecord> for Evidence {
-    fn from(stored: &EvidenceRecord) -> Self {
+impl From<&EvidenceStatus> for Evidence {
+    fn from(stored: &EvidenceStatus) -> Self {
         Self::new(&stored.object, &stored.field, &stored.value, &stored.wanted)
     }
 }
 
-impl From<&Evidence> for EvidenceRecord {
+impl From<&Evidence> for EvidenceStatus {
     fn from(evidence: &Evidence) -> Self {
         let Evidence { object, field, value, wanted } = evidence.clone();
         Self { object, field, value, wanted }
     }
 }
 
-impl FindingRecord {
+impl FindingStatus {
     /// Whether the status is `block` or `unknown`.
     pub fn blocks(&self) -> bool {
         matches!(self.status.parse(), Ok(Status::Block | Status::Unknown))

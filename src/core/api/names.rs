@@ -34,7 +34,7 @@ pub const LABEL_DRAIN: &str = "cluster.x-k8s.io/drain";
 
 /// Maintenance annotation: kured's last query for the node and the response, see [`super::LastQuery`]. Any replica can
 /// write it.
-pub const ANNOTATION_ASKED: &str = "maint.dev/asked";
+pub const ANNOTATION_LAST_QUERY: &str = "maint.dev/asked";
 
 /// ConfigMap that holds the halt. The CLI creates it; it must not be managed by GitOps.
 pub const CONTROL_CONFIG_MAP: &str = "maint-control";

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::record::{Maintenance, MaintenanceSpec, MaintenanceStatus, Regression};
+use super::v1alpha1::{Maintenance, MaintenanceSpec, MaintenanceStatus, Regression};
 use super::{Action, Outcome, Phase, Reason};
 use crate::text::quoted;
 

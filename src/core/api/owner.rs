@@ -80,7 +80,8 @@ pub struct LastQuery {
     /// When the query arrived, by the receiving replica's clock. Used for display and to expire a reboot request.
     pub at: Timestamp,
     /// The response: `go`, or the name of the refusal.
-    pub answer: String,
+    #[serde(rename = "answer")]
+    pub response: String,
     /// `status.kured.askEpoch` as read after the query arrived, or 0 if it was not set yet.
     #[serde(default)]
     pub epoch: i64,

@@ -5,12 +5,12 @@ use serde_json::{Value, json};
 use super::*;
 use crate::api::{GateId, Moment, Reason, Status, Trigger};
 use crate::gates::spec_of;
-use crate::gates::testing::{Case, ago, good, now};
+use crate::gates::testing::{Case, ago, now, valid};
 
 /// A cluster whose breaker opens after two runs.
 #[derive(Default)]
 struct Cluster {
-    records: Vec<Value>,
+    maintenances: Vec<Value>,
     state: Option<String>,
     reset: Option<String>,
     hours: i64,
@@ -33,7 +33,7 @@ impl Cluster {
                     let update = breaker.and_then(|breaker| update(&breaker, &facts, &settings, now()));
                     cluster.state = update.map(|update| update.text).or(cluster.state);
                 }
-                'x' => cluster.records.clear(),
+                'x' => cluster.maintenances.clear(),
                 // The user's clock is an hour behind.
                 '0' => {
                     let reset = Reset::new(&facts, &settings, "anna".to_owned(), after(now(), -3_600));
@@ -55,8 +55,8 @@ impl Cluster {
             'c' => ("Cancelled", "Cancelled"),
             _ => ("Succeeded", "Proven"),
         };
-        self.records.push(json!({
-            "metadata": {"name": format!("run-{}", self.records.len()), "uid": self.hours.to_string()},
+        self.maintenances.push(json!({
+            "metadata": {"name": format!("run-{}", self.maintenances.len()), "uid": self.hours.to_string()},
             "spec": {"nodeName": "worker1", "trigger": if run.is_uppercase() { "manual" } else { "unattended" }},
             "status": {"phase": phase, "outcome": outcome, "stepStartedAt": at,
                 "heldAt": matches!(run, 'h' | 'r').then_some(&at), "node": (run != 'p').then(|| json!({}))},
@@ -71,7 +71,7 @@ impl Cluster {
         let maps: Vec<Value> =
             state.into_iter().chain(map("maint-control", "breaker-reset", self.reset.as_ref())).collect();
         let mut case = Case { moment: Moment::Start, trigger: Trigger::Unattended, ..Case::default() };
-        (case.facts.config_maps, case.facts.maintenances) = (good(&maps), good(&self.records));
+        (case.facts.config_maps, case.facts.maintenances) = (valid(&maps), valid(&self.maintenances));
         case.settings.breaker.max_failed_runs = 2;
         case
     }

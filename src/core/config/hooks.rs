@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::notify::source;
 use super::{HttpAuth, PodSelection, SecretSource, Settings};
-use crate::api::record::HookStage;
+use crate::api::v1alpha1::HookStage;
 use crate::selector::Labels;
 
 /// One `[[hooks]]` entry.

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use crate::api::Time;
-use crate::api::record::{DnsEvent, DnsRecord};
+use crate::api::v1alpha1::{DnsEvent, DnsStatus};
 use crate::facts::{EndpointSlice, Source};
 
 /// Milliseconds.
@@ -11,10 +11,10 @@ const SECOND: i64 = 1000;
 /// How long a sample stays valid, in milliseconds. Gates use the same limit.
 const MAX_SAMPLE_AGE: i64 = EndpointSlice::SPEC.max_age_seconds * SECOND;
 
-/// A [`DnsRecord`] being updated. Durations are in milliseconds and add to the seconds already in the record.
+/// A [`DnsStatus`] being updated. Durations are in milliseconds and add to the seconds already in the record.
 #[derive(Debug, Clone)]
 pub(super) struct DnsStats {
-    record: DnsRecord,
+    record: DnsStatus,
     /// The time of the last sample. `ready` is its value.
     until: Timestamp,
     ready: Option<i64>,
@@ -27,7 +27,7 @@ pub(super) struct DnsStats {
 
 impl DnsStats {
     /// Continues from stored statistics. The time since they were written counts as unknown.
-    pub(super) fn resume(written: Option<&DnsRecord>, now: Timestamp) -> Self {
+    pub(super) fn resume(written: Option<&DnsStatus>, now: Timestamp) -> Self {
         let record = written.cloned().unwrap_or_default();
         let until = record.counted_until.as_ref().and_then(Time::instant).map_or(now, |until| until.min(now));
         Self { record, until, ready: None, zero: 0, unknown: 0, unwatched: 0, unconfirmed: 0 }
@@ -70,20 +70,20 @@ impl DnsStats {
     }
 
     fn event(&mut self, ready: Option<i64>) {
-        let DnsRecord { events, events_left_out, .. } = &mut self.record;
+        let DnsStatus { events, events_left_out, .. } = &mut self.record;
         if events.last().is_none_or(|last| last.ready != ready) {
             events.push(DnsEvent { at: Time::from(self.until), ready });
         }
-        if events.len() > 2 * DnsRecord::EVENTS_AT_EACH_END {
-            events.remove(DnsRecord::EVENTS_AT_EACH_END);
+        if events.len() > 2 * DnsStatus::EVENTS_AT_EACH_END {
+            events.remove(DnsStatus::EVENTS_AT_EACH_END);
             *events_left_out = events_left_out.saturating_add(1);
         }
     }
 
-    pub(super) fn record(&self) -> DnsRecord {
+    pub(super) fn record(&self) -> DnsStatus {
         let rounded_up = |seconds: i64, more: i64| seconds.saturating_add((more + SECOND - 1) / SECOND);
         let record = self.record.clone();
-        DnsRecord {
+        DnsStatus {
             // Any outage counts as at least one second.
             zero_ready_seconds: rounded_up(record.zero_ready_seconds, self.zero).max(record.had_outage().into()),
             unknown_seconds: rounded_up(record.unknown_seconds, self.unknown),

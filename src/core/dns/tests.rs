@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::*;
 use crate::api::SourceId;
-use crate::api::record::{MaintenanceSpec, MaintenanceStatus};
+use crate::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
 use crate::facts::{Observation, Source};
 use crate::gates::testing::{NODES, World, node_lease, now};
 use Step::*;
@@ -53,7 +53,7 @@ fn facts(mut world: World, requested_at: Timestamp, dead: bool) -> Facts {
 }
 
 /// Runs a script of steps, each at an offset in milliseconds.
-fn run_script(script: &[(i64, Step)]) -> DnsRecord {
+fn run_script(script: &[(i64, Step)]) -> DnsStatus {
     let mut record = Maintenance::new("a", MaintenanceSpec::default());
     record.status = Some(MaintenanceStatus { phase: "Draining".into(), ..MaintenanceStatus::default() });
     let (mut tracker, settings) = (DnsTracker::default(), Settings::default());
@@ -101,7 +101,7 @@ const ROWS: &[(&str, &[(i64, Step)], &str, &str, i64, i64)] = &[
 
 #[test]
 fn classifies_every_second() {
-    let describe = |event: &crate::api::record::DnsEvent| {
+    let describe = |event: &crate::api::v1alpha1::DnsEvent| {
         let second = event.at.instant().expect("a time").duration_since(now()).as_secs();
         format!("{second}:{}", event.ready.map_or("?".to_owned(), |ready| ready.to_string()))
     };

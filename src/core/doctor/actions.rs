@@ -30,7 +30,7 @@ pub enum DryRun {
 }
 
 fn sentinels(facts: &Facts) -> impl Iterator<Item = (&DaemonSet, Result<String, SentinelError>)> {
-    facts.daemon_sets.good().filter_map(|set| Some((set, sentinel_of(kured_container(set)?))))
+    facts.daemon_sets.valid().filter_map(|set| Some((set, sentinel_of(kured_container(set)?))))
 }
 
 /// The pods that this configuration lets maint create.

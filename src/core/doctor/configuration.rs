@@ -77,7 +77,7 @@ fn check_prometheus(input: &Input<'_>) -> Option<CheckResult> {
             let message = format!("[kured] prometheus was not checked from inside the cluster: {detail}");
             CheckResult::new(Status::Warn, None, message).help(input.in_pod())
         }
-        Observation::Absent { .. } | Observation::NotAsked => {
+        Observation::Absent { .. } | Observation::NotQueried => {
             CheckResult::not_applicable("[kured] prometheus can only be checked in a live cluster")
         }
     })

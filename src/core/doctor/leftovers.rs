@@ -30,21 +30,21 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let held = match find_locks_in(&daemon_sets) {
         LockLocations::NotInstalled => Some(Vec::new()),
         LockLocations::Unreadable(_) => None,
-        LockLocations::Found(places) => places
+        LockLocations::Found(locations) => locations
             .iter()
-            .map(|place| {
-                place.text.as_deref().map_or(Ok(Vec::new()), |text| Lock::parse(text).map(|lock| lock.entries))
+            .map(|location| {
+                location.text.as_deref().map_or(Ok(Vec::new()), |text| Lock::parse(text).map(|lock| lock.entries))
             })
             .collect::<Result<Vec<_>, _>>()
             .ok()
             .map(|entries| entries.into_iter().flatten().map(|entry| entry.node_id).collect()),
     };
-    let records = maintenances(input, &mut results);
+    let runs = maintenances(input, &mut results);
     let unread = results.len();
     for node in &nodes {
         let name = node.metadata.name.as_str();
         let holds = held.as_ref().map(|held: &Vec<String>| held.iter().any(|holder| holder == name));
-        let in_flight = records.iter().any(|run| run.node_name == name && run.in_flight());
+        let in_flight = runs.iter().any(|run| run.node_name == name && run.in_flight());
         let kured = pods.iter().copied().find(|pod| pod.node_name.as_deref() == Some(name) && !pod.is_finished());
         if holds == Some(false) && !in_flight {
             check_cordon(node, &mut results);

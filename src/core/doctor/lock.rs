@@ -22,7 +22,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let mut results = Vec::new();
     let KuredObjects { daemon_sets, nodes, .. } = KuredObjects::of(input, &mut results);
     let (Some(daemon_sets), Some(nodes)) = (daemon_sets, nodes) else { return results };
-    let places = match find_locks_in(&daemon_sets) {
+    let locations = match find_locks_in(&daemon_sets) {
         LockLocations::NotInstalled => {
             if results.is_empty() {
                 results.push(CheckResult::not_applicable("kured is not installed, and no lock remains"));
@@ -33,18 +33,18 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
             results.push(unknown_location(&daemon_sets, &why));
             return results;
         }
-        LockLocations::Found(places) => places,
+        LockLocations::Found(locations) => locations,
     };
-    check_shared_lock(&daemon_sets, &places, &mut results);
-    let records = maintenances(input, &mut results);
+    check_shared_lock(&daemon_sets, &locations, &mut results);
+    let runs = maintenances(input, &mut results);
     let names: BTreeSet<&str> = nodes.iter().map(|node| node.metadata.name.as_str()).collect();
-    for place in &places {
+    for location in &locations {
         // With several locks, a suggested command must name one.
-        let lock_flag = match places.as_slice() {
+        let lock_flag = match locations.as_slice() {
             [_] => String::new(),
-            _ => format!(" --daemon-set {}/{}", place.namespace, place.name),
+            _ => format!(" --daemon-set {}/{}", location.namespace, location.name),
         };
-        check_lock(input, place, &lock_flag, &names, &records, &mut results);
+        check_lock(input, location, &lock_flag, &names, &runs, &mut results);
     }
     results
 }
@@ -69,12 +69,12 @@ fn unknown_location(daemon_sets: &[&DaemonSet], why: &str) -> CheckResult {
 }
 
 /// Checks that all kured installations share one lock. With separate locks they do not coordinate.
-fn check_shared_lock(daemon_sets: &[&DaemonSet], places: &[LockLocation], results: &mut Vec<CheckResult>) {
+fn check_shared_lock(daemon_sets: &[&DaemonSet], locations: &[LockLocation], results: &mut Vec<CheckResult>) {
     let kureds = installations(daemon_sets).len();
     if kureds < 2 {
         return;
     }
-    let objects: Vec<String> = places.iter().map(LockLocation::object).collect();
+    let objects: Vec<String> = locations.iter().map(LockLocation::object).collect();
     if let [only] = objects.as_slice() {
         results.push(CheckResult::pass(format!("{kureds} kured installations share the lock on {only}")));
         return;
@@ -98,78 +98,78 @@ fn check_shared_lock(daemon_sets: &[&DaemonSet], places: &[LockLocation], result
 
 fn check_lock(
     input: &Input<'_>,
-    place: &LockLocation,
+    location: &LockLocation,
     lock_flag: &str,
     nodes: &BTreeSet<&str>,
-    records: &[&Maintenance],
+    maintenances: &[&Maintenance],
     results: &mut Vec<CheckResult>,
 ) {
-    let field = format!("metadata.annotations[{}]", place.key);
-    let text = place.text.clone().unwrap_or_default();
+    let field = format!("metadata.annotations[{}]", location.key);
+    let text = location.text.clone().unwrap_or_default();
     let free = format!(
         "maint lock release --garbage --yes{lock_flag}   # first check with `kubectl get nodes` that no \
              node is rebooting"
     );
-    if let Some(Err(error)) = place.text.as_deref().map(Lock::parse) {
+    if let Some(Err(error)) = location.text.as_deref().map(Lock::parse) {
         results.push(
             CheckResult::new(
                 Status::Block,
                 Some(Reason::KuredLockUnreadable),
-                format!("the lock on {} {error}; kured cannot take it and reboots no node", place.object()),
+                format!("the lock on {} {error}; kured cannot take it and reboots no node", location.object()),
             )
-            .with(Evidence::new(place.object(), &field, crate::text::shorten(&text, 80), "a lock in kured's format"))
+            .with(Evidence::new(location.object(), &field, crate::text::shorten(&text, 80), "a lock in kured's format"))
             .help(free),
         );
         return;
     }
-    if !place.format_matches() {
+    if !location.format_matches() {
         results.push(
             CheckResult::new(
                 Status::Block,
                 Some(Reason::KuredLockFormat),
                 format!(
                     "the format of the lock on {} does not match --concurrency {}",
-                    place.object(),
-                    place.concurrency
+                    location.object(),
+                    location.concurrency
                 ),
             )
             .with(Evidence::new(
-                place.object(),
+                location.object(),
                 &field,
                 crate::text::shorten(&text, 80),
-                if place.concurrency > 1 { "a list" } else { "one lock" },
+                if location.concurrency > 1 { "a list" } else { "one lock" },
             ))
             .help(free),
         );
         return;
     }
-    let observed = inspect_lock(place, nodes, records, input.now);
+    let observed = inspect_lock(location, nodes, maintenances, input.now);
     if observed.holders.is_empty() {
         results.push(CheckResult::pass(format!(
             "the lock on {} is free (concurrency {})",
-            place.object(),
-            place.concurrency
+            location.object(),
+            location.concurrency
         )));
     }
     for holder in &observed.holders {
-        let mut result = check_holder(place, lock_flag, &field, holder);
-        let status = holder_level(holder, records, input.now).status();
+        let mut result = check_holder(location, lock_flag, &field, holder);
+        let status = holder_level(holder, maintenances, input.now).status();
         if result.remedy.is_empty() && status > Status::Pass {
             result = result.help("maint lock show");
         }
         results.push(CheckResult { status: result.status.max(status), ..result });
     }
-    check_orphaned_lock(input, place, results);
+    check_orphaned_lock(input, location, results);
 }
 
-fn check_holder(place: &LockLocation, lock_flag: &str, field: &str, holder: &Holder) -> CheckResult {
-    let object = place.object();
+fn check_holder(location: &LockLocation, lock_flag: &str, field: &str, holder: &Holder) -> CheckResult {
+    let object = location.object();
     let free = format!("maint lock release --holder {} --yes{lock_flag}", holder.name);
     let since = holder.created.map_or_else(String::new, |created| format!(", since {created}"));
     let evidence = Evidence::new(&object, field, &holder.name, "free");
     let name = &holder.name;
-    let (status, reason, message, help) = if let Some(record) = &holder.record {
-        let message = format!("maint's run {record} holds the lock on {object}{since}");
+    let (status, reason, message, help) = if let Some(maintenance) = &holder.maintenance {
+        let message = format!("maint's run {maintenance} holds the lock on {object}{since}");
         (Status::Pass, None, message, None)
     } else if holder.is_maint {
         let message = format!("a maint run that no longer exists holds the lock on {object} ({name}){since}");
@@ -205,17 +205,17 @@ fn check_holder(place: &LockLocation, lock_flag: &str, field: &str, holder: &Hol
     }
 }
 
-fn check_orphaned_lock(input: &Input<'_>, place: &LockLocation, results: &mut Vec<CheckResult>) {
-    let of = |set: &&DaemonSet| set.metadata.namespace == place.namespace && set.metadata.name == place.name;
-    let carrier = input.facts.daemon_sets.good().find(of);
-    if carrier.is_some_and(|carrier| kured_container(carrier).is_none()) && place.text.is_some() {
+fn check_orphaned_lock(input: &Input<'_>, location: &LockLocation, results: &mut Vec<CheckResult>) {
+    let of = |set: &&DaemonSet| set.metadata.namespace == location.namespace && set.metadata.name == location.name;
+    let carrier = input.facts.daemon_sets.valid().find(of);
+    if carrier.is_some_and(|carrier| kured_container(carrier).is_none()) && location.text.is_some() {
         results.push(
             CheckResult::new(
                 Status::Warn,
                 Some(Reason::KuredSettingRisky),
-                format!("{} has a lock but does not run kured", place.object()),
+                format!("{} has a lock but does not run kured", location.object()),
             )
-            .with(Evidence::new(place.object(), "containers", "no kured container", "kured, or no lock"))
+            .with(Evidence::new(location.object(), "containers", "no kured container", "kured, or no lock"))
             .help("maint lock release --holder HOLDER --yes"),
         );
     }

@@ -141,7 +141,7 @@ fn check_access(input: &Input<'_>, live: &Live, severity: Status) -> CheckResult
             let message = format!("the service's RBAC could not be checked: {detail}");
             CheckResult::new(Status::Unknown, Some(Reason::ObservationFailed), message)
         }
-        Observation::Absent { .. } | Observation::NotAsked => {
+        Observation::Absent { .. } | Observation::NotQueried => {
             CheckResult::not_applicable("the service uses no service account of this cluster")
         }
     }

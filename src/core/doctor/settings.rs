@@ -30,28 +30,34 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     if let Some(pods) = pods {
         check_pods(input, &pods, &mut results);
     }
-    if let LockLocations::Found(places) = find_locks_in(&daemon_sets) {
-        for place in places {
+    if let LockLocations::Found(locations) = find_locks_in(&daemon_sets) {
+        for location in locations {
             let of = |set: &&&crate::facts::DaemonSet| {
-                set.metadata.namespace == place.namespace && set.metadata.name == place.name
+                set.metadata.namespace == location.namespace && set.metadata.name == location.name
             };
-            let Some((label, manager)) = daemon_sets.iter().find(of).and_then(|set| flux_strips_lock(set, &place.key))
+            let Some((label, manager)) =
+                daemon_sets.iter().find(of).and_then(|set| flux_strips_lock(set, &location.key))
             else {
                 continue;
             };
             let message = format!(
                 "Flux will remove the lock from {} at its next reconciliation, because `{manager}` set it",
-                place.object()
+                location.object()
             );
             results.push(
                 CheckResult::new(Status::Warn, Some(Reason::KuredLockStripped), message)
                     .with(Evidence::new(
-                        place.object(),
-                        format!("managedFields of {}", place.key),
+                        location.object(),
+                        format!("managedFields of {}", location.key),
                         manager,
                         "kured or maint",
                     ))
-                    .with(Evidence::new(place.object(), "metadata.labels", label, "an object that Flux does not apply"))
+                    .with(Evidence::new(
+                        location.object(),
+                        "metadata.labels",
+                        label,
+                        "an object that Flux does not apply",
+                    ))
                     .help("use `maint halt` or `maint hold NODE` instead of kubectl annotate"),
             );
         }

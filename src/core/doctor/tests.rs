@@ -22,10 +22,10 @@ fn run_family(family: FamilyId, mutate: impl FnOnce(&mut World, &mut Facts)) -> 
     mutate(&mut world, &mut unused);
     let case = world.case();
     let mut facts = case.facts;
-    if !matches!(unused.nodes, Observation::NotAsked) {
+    if !matches!(unused.nodes, Observation::NotQueried) {
         facts.nodes = unused.nodes;
     }
-    if !matches!(unused.daemon_sets, Observation::NotAsked) {
+    if !matches!(unused.daemon_sets, Observation::NotQueried) {
         facts.daemon_sets = unused.daemon_sets;
     }
     let mut settings = case.settings;

@@ -136,7 +136,7 @@ impl DaemonSets {
         for item in items {
             match item {
                 // A DaemonSet without a UID (in a dump) could own any pod.
-                Item::Good(found) if !found.metadata.uid.is_empty() => drop(uids.insert(found.metadata.uid.clone())),
+                Item::Valid(found) if !found.metadata.uid.is_empty() => drop(uids.insert(found.metadata.uid.clone())),
                 _ => return Self(None),
             }
         }

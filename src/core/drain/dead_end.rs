@@ -8,7 +8,7 @@ use super::wait::WaitReason;
 use crate::api::GateId;
 
 /// A pod is not expected to terminate this many seconds after the end of its grace period.
-pub const STUCK_FOR_GOOD_SECONDS: i64 = 600;
+pub const PERMANENTLY_STUCK_SECONDS: i64 = 600;
 
 /// Why a drain cannot finish.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,7 +33,7 @@ pub(super) fn find(view: &DrainView<'_>, waiting: &[(&PodEntry<'_>, &WaitReason)
             WaitReason::Unscheduled { .. } if entry.pinned && entry.pod.is_controlled_by("ReplicaSet") => {
                 GateId::DisruptionBudgets
             }
-            WaitReason::Stuck { due, .. } if now.duration_since(*due).as_secs() >= STUCK_FOR_GOOD_SECONDS => {
+            WaitReason::Stuck { due, .. } if now.duration_since(*due).as_secs() >= PERMANENTLY_STUCK_SECONDS => {
                 GateId::DisruptionBudgets
             }
             _ => return None,

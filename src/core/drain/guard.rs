@@ -55,7 +55,7 @@ pub(super) fn predicted_loss(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Opti
     let all_return = here().all(|other| other.returns.is_some())
         && i64::try_from(here().count()).is_ok_and(|count| count >= desired);
     // During a rollout, another ReplicaSet can have a pod elsewhere.
-    let others = || elsewhere(view, pod, view.facts.other_pods.good().chain(view.facts.target_pods.good()));
+    let others = || elsewhere(view, pod, view.facts.other_pods.valid().chain(view.facts.target_pods.valid()));
     let name = workload_name(pod)?;
     (all_return && !others().iter().any(|other| other.is_ready())).then(|| total_loss(name, desired))
 }
@@ -88,7 +88,7 @@ pub(super) fn wait(
     if let Err(why) = current(&view.facts.replica_pods, now, Pod::REPLICAS.max_age_seconds) {
         return wait(format!("cannot read its other pods: {why}"));
     }
-    let mut others = elsewhere(view, pod, view.facts.replica_pods.good());
+    let mut others = elsewhere(view, pod, view.facts.replica_pods.valid());
     let returned = view.returned().map(|other| other.pod).filter(|other| is_same_workload(pod, other));
     if !entry.has_returned() {
         // A replacement on this node serves until the reboot.
@@ -99,7 +99,7 @@ pub(super) fn wait(
     // An earlier drain may be evicting the replicas on its cordoned node.
     let is_drained = |other: &Pod| {
         let is_its_node = |name: &String| other.node_name.as_ref() == Some(name) && name != view.node;
-        let mut cordoned = view.facts.nodes.good().filter(|node| node.is_cordoned());
+        let mut cordoned = view.facts.nodes.valid().filter(|node| node.is_cordoned());
         view.earlier_drain.is_some() && cordoned.any(|node| is_its_node(&node.metadata.name))
     };
     let has_no_place = |other: &&Pod| {
@@ -151,7 +151,7 @@ pub fn failing_sibling<'a>(view: &DrainView<'a>, entry: &PodEntry<'_>, now: Time
         return None;
     }
     // A reader may list the pods of all nodes as `target_pods`.
-    let others = elsewhere(view, pod, view.facts.other_pods.good().chain(view.facts.target_pods.good()));
+    let others = elsewhere(view, pod, view.facts.other_pods.valid().chain(view.facts.target_pods.valid()));
     let is_replica = |other: &&Pod| other.controller == pod.controller && other.node_name.is_some();
     others.iter().copied().find(is_replica).filter(|_| others.iter().all(|other| is_failing(other, now)))
 }

@@ -38,7 +38,7 @@ pub fn guarded_namespaces<'a>(
     settings: &'a Settings,
 ) -> impl Iterator<Item = &'a String> {
     let guarded = pods.filter(|pod| {
-        let budgets = facts.pod_disruption_budgets.good().filter(|budget| budget.covers(&pod.metadata));
+        let budgets = facts.pod_disruption_budgets.valid().filter(|budget| budget.covers(&pod.metadata));
         is_candidate(pod, &Treatment::of(pod, &settings.drain), budgets, settings)
     });
     guarded.map(|pod| &pod.metadata.namespace)

@@ -155,8 +155,8 @@ impl EvictionHistory {
     /// reflect them yet.
     pub(super) fn taken_since(&self, queue: &EvictionQueue, at: Timestamp) -> i64 {
         let newer = |record: &&LastResponse| {
-            let EvictionResult { eviction, response, at: answered_at } = &record.result;
-            *response == EvictionResponse::Accepted && eviction.queue == *queue && *answered_at >= at
+            let EvictionResult { eviction, response, at: responded_at } = &record.result;
+            *response == EvictionResponse::Accepted && eviction.queue == *queue && *responded_at >= at
         };
         let in_flight = self.in_flight.values().filter(|eviction| eviction.queue == *queue).count();
         i64::try_from(self.pods.values().filter(newer).count().saturating_add(in_flight)).unwrap_or(i64::MAX)

@@ -14,7 +14,7 @@ pub fn is_pinned(pod: &Pod, node: &str, facts: &Facts) -> bool {
     let Some(nodes) = facts.nodes.known() else { return false };
     let constraints = Constraints::of(pod, facts);
     !nodes.iter().any(|item| match item {
-        Item::Good(other) => other.metadata.name != node && constraints.allow(other, Taints::Lasting),
+        Item::Valid(other) => other.metadata.name != node && constraints.allow(other, Taints::Lasting),
         Item::Malformed(_) => true,
     })
 }
@@ -35,7 +35,7 @@ pub(super) fn can_share_volumes(pod: &Pod, facts: &Facts) -> bool {
 fn uses_strict_local_volume(pod: &Pod, facts: &Facts) -> bool {
     pod.placement.claims.iter().any(|claim| {
         let claim = Some(format!("{}/{claim}", pod.metadata.namespace));
-        facts.longhorn_volumes.good().any(|volume| volume.is_strict_local() && volume.claim == claim)
+        facts.longhorn_volumes.valid().any(|volume| volume.is_strict_local() && volume.claim == claim)
     })
 }
 

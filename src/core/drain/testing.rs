@@ -37,7 +37,7 @@ pub(super) fn merge(document: &mut Value, over: Value) {
 
 pub(super) fn decode<S: Source>(document: &Value) -> S {
     let root = Fields::root("object", document).expect("an object");
-    S::decode(&root).unwrap_or_else(|bad| panic!("{bad}"))
+    S::decode(&root).unwrap_or_else(|malformed| panic!("{malformed}"))
 }
 
 /// A Ready pod of ReplicaSet `web` in namespace `shop` on the node.

@@ -134,7 +134,7 @@ pub(super) fn current<T>(
                 Err(format!("the last response is {} old", crate::text::duration(age)))
             }
         }
-        Observation::NotAsked => Err("not requested".to_owned()),
+        Observation::NotQueried => Err("not requested".to_owned()),
         Observation::Absent { .. } => Err("the API server does not serve this kind".to_owned()),
         Observation::Failed { detail, .. } => Err(detail.clone()),
     }
@@ -147,11 +147,11 @@ fn by_uid<'a, T>(
     uid: fn(&T) -> &str,
 ) -> Option<BTreeMap<&'a str, &'a T>> {
     let (items, _) = current(listed, now, max_age_seconds).ok()?;
-    let good = |item: &'a Item<T>| match item {
-        Item::Good(found) => Some((uid(found), found)),
+    let valid = |item: &'a Item<T>| match item {
+        Item::Valid(found) => Some((uid(found), found)),
         Item::Malformed(_) => None,
     };
-    items.iter().map(good).collect()
+    items.iter().map(valid).collect()
 }
 
 impl<'a> Workloads<'a> {
@@ -202,7 +202,7 @@ impl<'a> Workloads<'a> {
 
 /// The budgets of the cluster.
 struct Budgets<'a> {
-    good: Vec<&'a PodDisruptionBudget>,
+    valid: Vec<&'a PodDisruptionBudget>,
     /// Namespaces with a malformed budget, and the problem.
     malformed: BTreeMap<String, String>,
     unknown: Option<String>,
@@ -212,17 +212,17 @@ struct Budgets<'a> {
 impl<'a> Budgets<'a> {
     fn of(facts: &'a Facts, now: Timestamp) -> Self {
         let listed = &facts.pod_disruption_budgets;
-        let mut budgets = Self { good: Vec::new(), malformed: BTreeMap::new(), unknown: None, at: None };
+        let mut budgets = Self { valid: Vec::new(), malformed: BTreeMap::new(), unknown: None, at: None };
         match current(listed, now, PodDisruptionBudget::SPEC.max_age_seconds) {
             Err(why) => budgets.unknown = Some(format!("cannot read PodDisruptionBudgets: {why}")),
             Ok((items, at)) => {
                 budgets.at = Some(at);
                 for item in items {
                     match item {
-                        Item::Good(budget) => budgets.good.push(budget),
-                        Item::Malformed(bad) => match &bad.object.namespace {
-                            Some(namespace) => drop(budgets.malformed.insert(namespace.clone(), bad.to_string())),
-                            None => budgets.unknown = Some(bad.to_string()),
+                        Item::Valid(budget) => budgets.valid.push(budget),
+                        Item::Malformed(malformed) => match &malformed.object.namespace {
+                            Some(namespace) => drop(budgets.malformed.insert(namespace.clone(), malformed.to_string())),
+                            None => budgets.unknown = Some(malformed.to_string()),
                         },
                     }
                 }
@@ -232,7 +232,7 @@ impl<'a> Budgets<'a> {
     }
 
     fn covering(&self, pod: &Pod) -> (Vec<&'a PodDisruptionBudget>, Option<String>) {
-        let found = self.good.iter().copied().filter(|budget| budget.covers(&pod.metadata)).collect();
+        let found = self.valid.iter().copied().filter(|budget| budget.covers(&pod.metadata)).collect();
         let unknown = self.unknown.clone().or_else(|| self.malformed.get(&pod.metadata.namespace).cloned());
         (found, unknown)
     }
@@ -284,8 +284,8 @@ impl<'a> DrainView<'a> {
         let mut entries = Vec::new();
         for item in items {
             let pod = match item {
-                Item::Good(pod) => pod,
-                Item::Malformed(bad) => return Err(bad.to_string()),
+                Item::Valid(pod) => pod,
+                Item::Malformed(malformed) => return Err(malformed.to_string()),
             };
             if pod.node_name.as_deref() != Some(input.node) || leave_out(pod) {
                 continue;
@@ -327,7 +327,7 @@ impl<'a> DrainView<'a> {
         let unscheduled = current(&facts.unscheduled_pods, now, Pod::UNSCHEDULED.max_age_seconds).map_or_else(
             // Unscheduled pods only improve messages. They affect no decision.
             |_| Vec::new(),
-            |_| facts.unscheduled_pods.good().filter(|pod| pod.unschedulable().is_some()).collect(),
+            |_| facts.unscheduled_pods.valid().filter(|pod| pod.unschedulable().is_some()).collect(),
         );
         let budgets_at = budgets.at;
         Ok(Self {

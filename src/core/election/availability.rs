@@ -7,7 +7,7 @@
 use jiff::{SignedDuration, Timestamp};
 
 use super::{LeaseResponse, LeaseTiming};
-use crate::api::record::IncidentKind;
+use crate::api::v1alpha1::IncidentKind;
 
 /// Shorter gaps can be a failover: a rebooting API server hangs two requests, one through the Service and one at its
 /// own address.

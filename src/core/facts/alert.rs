@@ -63,7 +63,7 @@ impl Alert {
             if is_prometheus { Self::from_prometheus(&root) } else { Self::from_alertmanager(&root) }
         };
         match Fields::root("Alert", value).and_then(read) {
-            Ok(alert) => Item::Good(alert),
+            Ok(alert) => Item::Valid(alert),
             Err(malformed) => {
                 Item::Malformed(Malformed { object: ObjectName::new("Alert", None, name).into(), ..malformed })
             }
@@ -129,8 +129,8 @@ mod tests {
         for (row, status, body, expected) in rows {
             let got = match Alert::parse_response("P", status, body.as_bytes(), at) {
                 Observation::Known { value, .. } => {
-                    let bad = value.iter().filter(|item| matches!(item, Item::Malformed(_))).count();
-                    Ok((value.len() - bad, bad))
+                    let malformed = value.iter().filter(|item| matches!(item, Item::Malformed(_))).count();
+                    Ok((value.len() - malformed, malformed))
                 }
                 Observation::Failed { detail, .. } => Err(detail),
                 other => panic!("{row}: {other:?}"),

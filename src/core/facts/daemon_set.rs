@@ -206,7 +206,7 @@ mod tests {
             }]}}},
             "status": {"desiredNumberScheduled": 3, "numberReady": 3, "updatedNumberScheduled": 2, "observedGeneration": 4},
         });
-        let Item::Good(found) = DaemonSet::item(&document) else { panic!("a valid object") };
+        let Item::Valid(found) = DaemonSet::item(&document) else { panic!("a valid object") };
         assert_eq!(found.metadata.annotations, BTreeMap::from([("example.com/lock".to_owned(), "x".to_owned())]));
         assert_eq!(found.annotation_managers.get("example.com/lock").map(String::as_str), Some("kubectl-annotate"));
         assert_eq!((found.updated, found.is_rolled_out()), (2, false));

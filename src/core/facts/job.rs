@@ -88,7 +88,7 @@ mod tests {
         ];
         for (row, spec, status, in_progress) in rows {
             let document = json!({"metadata": {"name": "j", "namespace": "n"}, "spec": spec, "status": status});
-            let Item::Good(job) = Job::item(&document) else { panic!("{row}") };
+            let Item::Valid(job) = Job::item(&document) else { panic!("{row}") };
             assert_eq!(job.is_in_progress(), in_progress, "{row}");
         }
     }

@@ -148,7 +148,7 @@ mod tests {
 
     #[test]
     fn decodes_a_running_pod() {
-        let Item::Good(pod) = KuredPod::item(&document()) else { panic!("a valid object") };
+        let Item::Valid(pod) = KuredPod::item(&document()) else { panic!("a valid object") };
         assert_eq!((pod.node_name.as_deref(), pod.ip.as_deref()), (Some("worker2"), Some("10.42.1.9")));
         assert_eq!((pod.revision.as_deref(), pod.daemon_set.as_deref()), (Some("6f5d"), Some("kured")));
         assert_eq!(pod.restarts, [("kured".to_owned(), 3)]);
@@ -167,12 +167,12 @@ mod tests {
         for (row, path, value) in rows {
             let mut mutated = document();
             *mutated.pointer_mut(path).expect(row) = value;
-            let Item::Good(pod) = KuredPod::item(&mutated) else { panic!("{row}") };
+            let Item::Valid(pod) = KuredPod::item(&mutated) else { panic!("{row}") };
             assert!(!pod.is_ready(), "{row}");
         }
         let mut leaving = document();
         leaving["metadata"]["deletionTimestamp"] = json!("2026-11-30T01:00:00Z");
-        let Item::Good(pod) = KuredPod::item(&leaving) else { panic!("leaving") };
+        let Item::Valid(pod) = KuredPod::item(&leaving) else { panic!("leaving") };
         assert!(!pod.is_ready());
     }
 

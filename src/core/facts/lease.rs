@@ -59,7 +59,7 @@ impl Facts {
         let Leadership::Held(identity) = lease.leader(settings, now) else { return None };
         // The identity is the name of the pod, `_` and a random suffix.
         let (name, _) = identity.rsplit_once('_')?;
-        self.own_pods.good().find(|pod| pod.metadata.name == name)?.node_name.as_deref()
+        self.own_pods.valid().find(|pod| pod.metadata.name == name)?.node_name.as_deref()
     }
 }
 

@@ -62,8 +62,8 @@ impl<'a> Logs<'a> {
     /// name.
     pub fn choose(namespace: &'a str, pods: &'a Listed<LogPod>, nodes: &'a Listed<Node>) -> Self {
         let boots: BTreeMap<&str, &str> =
-            nodes.good().map(|node| (node.metadata.name.as_str(), node.boot_id.as_str())).collect();
-        let mut pods: Vec<&LogPod> = pods.good().collect();
+            nodes.valid().map(|node| (node.metadata.name.as_str(), node.boot_id.as_str())).collect();
+        let mut pods: Vec<&LogPod> = pods.valid().collect();
         pods.sort_by_key(|pod| (!pod.of_daemon_set, &pod.name));
         let mut by_node = BTreeMap::new();
         for pod in pods {
@@ -93,7 +93,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::gates::testing::{NODES, good, node};
+    use crate::gates::testing::{NODES, node, valid};
 
     fn pod(name: &str, node: &str, owner: &str, state: &str) -> Value {
         let owner = json!({"apiVersion": "apps/v1", "kind": owner, "name": "o", "uid": "u", "controller": true});
@@ -110,14 +110,14 @@ mod tests {
     fn a_running_container_that_outlasts_a_drain_is_chosen() {
         let mut ending = pod("e", "worker3", "DaemonSet", "running");
         ending["metadata"]["deletionTimestamp"] = json!("2026-11-30T01:00:00Z");
-        let pods = good(&[
+        let pods = valid(&[
             pod("a", "worker1", "ReplicaSet", "running"),
             pod("b", "worker1", "DaemonSet", "running"),
             pod("c", "worker2", "DaemonSet", "terminated"),
             pod("d", "worker2", "ReplicaSet", "running"),
             ending,
         ]);
-        let nodes = good(&NODES.map(node));
+        let nodes = valid(&NODES.map(node));
         let logs = Logs::choose("probe", &pods, &nodes);
         let chosen = NODES.map(|node| logs.of(node).ok().map(|log| (log.pod, log.container)));
         assert_eq!(chosen, [Some(("b", "main")), Some(("d", "main")), None]);

@@ -166,7 +166,7 @@ impl Listed<Node> {
     /// The names of the nodes, including malformed ones. Empty if the list is unknown.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.known().into_iter().flatten().map(|item| match item {
-            Item::Good(node) => node.metadata.name.as_str(),
+            Item::Valid(node) => node.metadata.name.as_str(),
             Item::Malformed(malformed) => malformed.object.short(),
         })
     }
@@ -175,10 +175,10 @@ impl Listed<Node> {
     pub fn named(&self, name: &str) -> Option<&Node> {
         let items = self.known()?;
         let first =
-            items.partition_point(|item| matches!(item, Item::Good(node) if node.metadata.name.as_str() < name));
+            items.partition_point(|item| matches!(item, Item::Valid(node) if node.metadata.name.as_str() < name));
         match items.get(first) {
-            Some(Item::Good(node)) if node.metadata.name == name => Some(node),
-            _ => self.good().find(|node| node.metadata.name == name),
+            Some(Item::Valid(node)) if node.metadata.name == name => Some(node),
+            _ => self.valid().find(|node| node.metadata.name == name),
         }
     }
 }

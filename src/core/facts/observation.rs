@@ -12,7 +12,8 @@ use serde_json::Value;
 pub enum Observation<T> {
     /// The source was not requested, or this input cannot provide it.
     #[default]
-    NotAsked,
+    #[serde(rename = "notAsked")]
+    NotQueried,
     /// Read completely.
     Known {
         /// What was read.
@@ -43,7 +44,7 @@ impl<T> Observation<T> {
     /// The same result with another value.
     pub fn map<U>(&self, convert: impl FnOnce(&T) -> U) -> Observation<U> {
         match self {
-            Self::NotAsked => Observation::NotAsked,
+            Self::NotQueried => Observation::NotQueried,
             Self::Known { value, at } => Observation::Known { value: convert(value), at: *at },
             Self::Absent { at } => Observation::Absent { at: *at },
             Self::Failed { kind, detail, at } => Observation::Failed { kind: *kind, detail: detail.clone(), at: *at },
@@ -61,7 +62,7 @@ impl<T> Observation<T> {
     /// When it was observed.
     pub const fn at(&self) -> Option<Timestamp> {
         match self {
-            Self::NotAsked => None,
+            Self::NotQueried => None,
             Self::Known { at, .. } | Self::Absent { at } | Self::Failed { at, .. } => Some(*at),
         }
     }
@@ -71,9 +72,9 @@ impl<T> Observation<Vec<Item<T>>> {
     /// Returns the items that were decoded, or nothing if the list is unknown.
     ///
     /// Use this only to enrich messages. Gates decide through `Draft::read`, which reports malformed items.
-    pub fn good(&self) -> impl Iterator<Item = &T> {
+    pub fn valid(&self) -> impl Iterator<Item = &T> {
         self.known().into_iter().flatten().filter_map(|item| match item {
-            Item::Good(value) => Some(value),
+            Item::Valid(value) => Some(value),
             Item::Malformed(_) => None,
         })
     }
@@ -100,7 +101,8 @@ crate::api::names! {
 #[serde(rename_all = "camelCase")]
 pub enum Item<T> {
     /// Decoded.
-    Good(T),
+    #[serde(rename = "good")]
+    Valid(T),
     /// Could not be decoded.
     Malformed(Malformed),
 }

@@ -5,7 +5,7 @@ use crate::api::source_table;
 
 /// Replaces a source that was requested again. A failed read also replaces it, so old data never hides a failure.
 fn refresh<T>(known: &mut Observation<T>, newer: Observation<T>) {
-    if !matches!(newer, Observation::NotAsked) {
+    if !matches!(newer, Observation::NotQueried) {
         *known = newer;
     }
 }
@@ -13,8 +13,8 @@ fn refresh<T>(known: &mut Observation<T>, newer: Observation<T>) {
 /// Replaces one node. The list keeps its older observation time.
 fn refresh_node(known: &mut Listed<Node>, newer: Listed<Node>, name: &str) {
     let is_it = |item: &Item<Node>| match item {
-        Item::Good(node) => node.metadata.name == name,
-        Item::Malformed(bad) => bad.object.is_named(name),
+        Item::Valid(node) => node.metadata.name == name,
+        Item::Malformed(malformed) => malformed.object.is_named(name),
     };
     match (known, newer) {
         (Observation::Known { value: known, .. }, Observation::Known { value: newer, .. }) => {

@@ -155,8 +155,8 @@ mod tests {
                     "message": "foos.example.com does not implement the scale subresource"}]},
         });
         match PodDisruptionBudget::item(&document) {
-            Item::Good(budget) => budget,
-            Item::Malformed(bad) => panic!("{bad}"),
+            Item::Valid(budget) => budget,
+            Item::Malformed(malformed) => panic!("{malformed}"),
         }
     }
 

@@ -32,7 +32,7 @@ impl PodSelector {
                 let text = format!("cannot read the DaemonSets to find {whose} pods: {detail}");
                 return Err((*kind, text));
             }
-            Observation::Absent { .. } | Observation::NotAsked => {
+            Observation::Absent { .. } | Observation::NotQueried => {
                 let text = format!("cannot find {whose} pods because the DaemonSets were not read");
                 return Err((FailureKind::Server, text));
             }
@@ -40,13 +40,13 @@ impl PodSelector {
         let mut found = BTreeSet::new();
         for item in items {
             match item {
-                Item::Good(daemon_set) if is_match(daemon_set) => {
+                Item::Valid(daemon_set) if is_match(daemon_set) => {
                     let namespace = daemon_set.metadata.namespace.clone();
                     found.insert(Self { namespace, labels: daemon_set.selector.clone() });
                 }
-                Item::Good(_) => {}
-                Item::Malformed(bad) => {
-                    let text = format!("{bad}; this DaemonSet might be {whose}, so some pods could be missed");
+                Item::Valid(_) => {}
+                Item::Malformed(malformed) => {
+                    let text = format!("{malformed}; this DaemonSet might be {whose}, so some pods could be missed");
                     return Err((FailureKind::Partial, text));
                 }
             }

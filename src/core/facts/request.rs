@@ -1,7 +1,7 @@
 //! The fields of a Maintenance that say what was requested.
 
 use super::{Fields, Malformed};
-use crate::api::record::describe_request;
+use crate::api::v1alpha1::describe_request;
 use crate::api::{RequestCause, Trigger};
 
 /// The request behind a Maintenance.

@@ -20,7 +20,7 @@ pub trait Source: Sized + Clone + Send + 'static {
     /// Decodes one list item. A malformed item is retained with its name.
     fn item(value: &Value) -> Item<Self> {
         match Fields::root(Self::DISPLAY_NAME, value).and_then(|root| Self::decode(&root)) {
-            Ok(fact) => Item::Good(fact),
+            Ok(fact) => Item::Valid(fact),
             Err(malformed) => Item::Malformed(malformed),
         }
     }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::{Fleet, Place, is_active};
+use super::{Fleet, Topology, is_active};
 use crate::api::Phase;
 use crate::facts::Maintenance;
 use crate::repeats::{Rank, Repeats};
@@ -79,13 +79,13 @@ impl<'f, 'a> Order<'f, 'a> {
         for pool in &fleet.settings.pools {
             let counts = |run: &&Maintenance| {
                 let has_run = is_active(run) || (run.phase == Phase::Succeeded && run.occurrence.is_some());
-                has_run && !fleet.place(&run.node_name).is_server
+                has_run && !fleet.topology(&run.node_name).is_server
             };
             let mut runs: Vec<&Maintenance> = fleet.runs_of(Some(pool)).filter(counts).collect();
             runs.sort_by_key(|run| Reverse((is_active(run), run.step_started)));
-            let Some(zone) = runs.first().map(|latest| fleet.place(&latest.node_name).zone) else { continue };
+            let Some(zone) = runs.first().map(|latest| fleet.topology(&latest.node_name).zone) else { continue };
             let nodes = runs.into_iter().map(|run| run.node_name.as_str());
-            let done = nodes.take_while(|node| fleet.place(node).zone == zone).collect();
+            let done = nodes.take_while(|node| fleet.topology(node).zone == zone).collect();
             progress.insert(pool.name.as_str(), Progress { zone, done });
         }
         Self { fleet, progress, repeats: Repeats::of(fleet.facts, now) }
@@ -99,8 +99,8 @@ impl<'f, 'a> Order<'f, 'a> {
         if self.fleet.settings.pools.is_empty() {
             return Stage::default();
         }
-        let place @ Place { zone, is_server, .. } = self.fleet.place(node);
-        let Some(pool) = place.pool_name().filter(|_| !is_server) else {
+        let topology @ Topology { zone, is_server, .. } = self.fleet.topology(node);
+        let Some(pool) = topology.pool_name().filter(|_| !is_server) else {
             return Stage { tier: if is_server { Tier::Server } else { Tier::Other }, ..Stage::default() };
         };
         let lap = match self.progress.get(pool) {

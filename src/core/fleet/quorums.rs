@@ -57,12 +57,12 @@ pub struct Quorums<'a> {
 impl<'a> Quorums<'a> {
     /// Indexes Longhorn's replicas, and the target's pods, which are those of all nodes if the facts have no target.
     pub fn of(facts: &'a Facts, settings: &Settings) -> Self {
-        Self::of_pods(facts, settings, facts.target_pods.good())
+        Self::of_pods(facts, settings, facts.target_pods.valid())
     }
 
     /// Like [`Self::of`], but with the pods of one node only.
     pub fn around(facts: &'a Facts, settings: &Settings, node: &str) -> Self {
-        Self::of_pods(facts, settings, facts.target_pods.good().filter(|pod| pod.node_name.as_deref() == Some(node)))
+        Self::of_pods(facts, settings, facts.target_pods.valid().filter(|pod| pod.node_name.as_deref() == Some(node)))
     }
 
     fn of_pods(facts: &'a Facts, settings: &Settings, pods: impl Iterator<Item = &'a Pod>) -> Self {
@@ -76,7 +76,7 @@ impl<'a> Quorums<'a> {
                 *known = spare.min(*known);
             }
         }
-        for replica in facts.longhorn_replicas.good().filter(|replica| replica.metadata.deletion_timestamp.is_none()) {
+        for replica in facts.longhorn_replicas.valid().filter(|replica| replica.metadata.deletion_timestamp.is_none()) {
             quorums.volumes.entry(&replica.node).or_default().insert(&replica.volume);
         }
         quorums
@@ -143,12 +143,12 @@ impl<'a> Owners<'a> {
     fn of(facts: &'a Facts) -> Self {
         let mut budgets: BTreeMap<&str, Vec<_>> = BTreeMap::new();
         // Longhorn has a budget with one pod for each node.
-        for budget in facts.pod_disruption_budgets.good().filter(|budget| budget.expected_pods != 1) {
+        for budget in facts.pod_disruption_budgets.valid().filter(|budget| budget.expected_pods != 1) {
             budgets.entry(&budget.metadata.namespace).or_default().push(budget);
         }
         Self {
-            stateful_sets: facts.stateful_sets.good().map(|set| (key_of(&set.metadata), set)).collect(),
-            replica_sets: facts.replica_sets.good().map(|set| (key_of(&set.metadata), set)).collect(),
+            stateful_sets: facts.stateful_sets.valid().map(|set| (key_of(&set.metadata), set)).collect(),
+            replica_sets: facts.replica_sets.valid().map(|set| (key_of(&set.metadata), set)).collect(),
             budgets,
         }
     }

@@ -57,8 +57,8 @@ fn a_node_has_the_limits_and_windows_of_its_first_pool() {
     let rows =
         [("g1", Some("gpu"), 1, Some(4), 1), ("a1", Some("zoned"), 3, None, 2), ("worker1", None, 2, Some(1), 2)];
     for (node, name, limit, per_window, windows) in rows {
-        let place = fleet.place(node);
-        let found = (place.pool_name(), fleet.limit(place.pool), fleet.nodes_per_window(place.pool));
+        let topology = fleet.topology(node);
+        let found = (topology.pool_name(), fleet.limit(topology.pool), fleet.nodes_per_window(topology.pool));
         assert_eq!(found, (name, limit, per_window), "{node}");
         assert_eq!(schedule_of(&facts, &settings, node).windows().len(), windows, "{node}");
     }

@@ -95,12 +95,12 @@ fn is_relevant(input: &GateInput<'_>, alert: &Alert) -> bool {
 
 fn report_alert(input: &GateInput<'_>, draft: &mut Draft<'_>, alert: &Alert) {
     let location_labels = ["namespace", "node", "instance", "pod"];
-    let place: Vec<String> =
+    let location: Vec<String> =
         location_labels.iter().filter_map(|key| Some(format!("{key} {}", alert.labels.get(*key)?))).collect();
-    let place = if place.is_empty() { String::new() } else { format!(" ({})", place.join(", ")) };
+    let location = if location.is_empty() { String::new() } else { format!(" ({})", location.join(", ")) };
     let severity = alert.labels.get("severity").map_or_else(String::new, |severity| format!(" [{severity}]"));
-    let message = format!("alert {}{severity} is firing{place}", alert.name());
-    let evidence = Evidence::new(format!("Alert {}{place}", alert.name()), "state", "firing", "not firing");
+    let message = format!("alert {}{severity} is firing{location}", alert.name());
+    let evidence = Evidence::new(format!("Alert {}{location}", alert.name()), "state", "firing", "not firing");
     let after = matches!(input.moment, Moment::Verify | Moment::Settle);
     if after && was_failing(input, GateId::Alerts, &evidence) {
         let message = format!("{message}; already failing before the run");

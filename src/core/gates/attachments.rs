@@ -229,7 +229,7 @@ struct Volumes<'a>(BTreeMap<&'a str, &'a longhorn::Volume>);
 
 impl<'a> Volumes<'a> {
     fn new(input: &'a GateInput<'_>) -> Self {
-        let volumes = input.facts.longhorn_volumes.good().filter(|volume| !volume.persistent_volume.is_empty());
+        let volumes = input.facts.longhorn_volumes.valid().filter(|volume| !volume.persistent_volume.is_empty());
         Self(volumes.map(|volume| (volume.persistent_volume.as_str(), volume)).collect())
     }
 

@@ -89,8 +89,8 @@ fn outliers<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
     let facts = input.facts;
     let moves = |pod: &&Pod| !pod.is_finished() && MOVERS.iter().any(|(key, ..)| pod.metadata.labels.contains_key(key));
     let backed_up =
-        facts.cnpg_backups.good().any(|backup| !CNPG_FINAL_PHASES.contains(&backup.progress.phase.as_str()));
-    let pods = facts.target_pods.good().filter(moves).chain(facts.cnpg_pods.good().filter(|_| backed_up));
+        facts.cnpg_backups.valid().any(|backup| !CNPG_FINAL_PHASES.contains(&backup.progress.phase.as_str()));
+    let pods = facts.target_pods.valid().filter(moves).chain(facts.cnpg_pods.valid().filter(|_| backed_up));
     pods.filter_map(|pod| pod.node_name.as_deref()).chain(longhorn::busy_nodes(facts)).collect()
 }
 
@@ -202,8 +202,8 @@ fn check_cnpg<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
         let here = |pod: &&Pod| {
             let of = pod.metadata.labels.get("cnpg.io/cluster").is_none_or(|name| *name == backup.subject);
             let namespace = [backup.metadata.namespace.as_str(), ""].contains(&pod.metadata.namespace.as_str());
-            let place = pod.node_name.as_deref().is_none_or(|node| node == input.target);
-            of && namespace && place && !pod.is_finished()
+            let location = pod.node_name.as_deref().is_none_or(|node| node == input.target);
+            of && namespace && location && !pod.is_finished()
         };
         if pods.iter().any(here) {
             let about = format!(" of PostgreSQL cluster {}/{}", backup.metadata.namespace, backup.subject);
@@ -211,7 +211,7 @@ fn check_cnpg<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
             let (kind, tool, field, reason) = ("Backup", "CloudNativePG", "status.phase", Reason::BackupRunning);
             let same = facts
                 .cnpg_backups
-                .good()
+                .valid()
                 .filter(|other| other.subject == backup.subject && other.metadata.namespace == metadata.namespace);
             let last_success = abandoned::last_success(same.map(|other| &other.progress), "completed");
             Job { kind, tool, metadata, progress, field, about, reason, last_success }.report(draft, input.now);

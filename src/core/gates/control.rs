@@ -57,7 +57,7 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
 
 /// The nodes whose request the leader has found approved.
 fn approved_nodes<'a>(input: &GateInput<'a>) -> impl Iterator<Item = &'a str> + use<'a> {
-    let requests = input.facts.maintenances.good().filter(|run| run.approved && run.phase == Phase::Pending);
+    let requests = input.facts.maintenances.valid().filter(|run| run.approved && run.phase == Phase::Pending);
     requests.map(|run| run.node_name.as_str())
 }
 

@@ -55,7 +55,7 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let mut apart = nodes_that(input, |node| servers.iter().any(|server| serves(server, node)));
     apart.extend(input.settings.control_plane.etcd_members.iter().map(String::as_str));
     apart.extend(input.settings.control_plane.api_servers.keys().map(String::as_str));
-    let pods = input.facts.control_plane_pods.good().filter_map(|pod| pod.0.as_deref());
+    let pods = input.facts.control_plane_pods.valid().filter_map(|pod| pod.0.as_deref());
     apart.extend(pods.filter(|pod| pod.is_component("etcd")).filter_map(|pod| pod.node_name.as_deref()));
     apart
 }

@@ -46,9 +46,9 @@ fn check(input: &GateInput<'_>) -> Finding {
 fn check_count(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>) -> String {
     let (wanted, without_target) = required_endpoints(input, dns);
     let counted = dns.serving_nodes().filter(|node| !without_target || *node != input.target).count();
-    let place = if without_target { format!(" not on {}", input.target) } else { String::new() };
+    let location = if without_target { format!(" not on {}", input.target) } else { String::new() };
     let noun = if counted == 1 { "endpoint" } else { "endpoints" };
-    let message = format!("{counted} ready DNS {noun}{place} behind {} (minimum {wanted})", dns.backend);
+    let message = format!("{counted} ready DNS {noun}{location} behind {} (minimum {wanted})", dns.backend);
     if counted < wanted {
         let field = if without_target { "ready endpoints not on the target" } else { "ready endpoints" };
         let lack = Shortage { reason: Reason::CoreDNSReplicasInsufficient, field, message };

@@ -58,8 +58,8 @@ fn check(input: &GateInput<'_>) -> Finding {
 /// The nodes whose finding at start can differ from the others: those that serve DNS.
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let dns = dns::read(&mut Draft::new(GateId::CorednsSpread, input), input);
-    let places: BTreeSet<&str> = dns.iter().flat_map(Dns::serving_nodes).collect();
-    input.facts.nodes.good().map(|node| node.metadata.name.as_str()).filter(|name| places.contains(name)).collect()
+    let hosts: BTreeSet<&str> = dns.iter().flat_map(Dns::serving_nodes).collect();
+    input.facts.nodes.valid().map(|node| node.metadata.name.as_str()).filter(|name| hosts.contains(name)).collect()
 }
 
 fn ready_nodes(count: usize) -> String {

@@ -45,7 +45,7 @@ fn check(gate: &CustomGate, input: &GateInput<'_>) -> Finding {
     let node = if gate.is_per_node() { input.target } else { "" };
     let unread = |how: &str| Evidence::new(id.as_str(), "read", how, "a response");
     match (input.facts.custom.get(&(gate.id, node.to_owned())), SourceId::custom_at(input.moment)) {
-        (Some(Observation::NotAsked), _) if input.run.is_none() => {
+        (Some(Observation::NotQueried), _) if input.run.is_none() => {
             return draft.not_applicable(Reason::NotAsked, format!("cannot check from a dump whether {condition}"));
         }
         (Some(Observation::Failed { kind, detail, .. }), _) => {
@@ -111,10 +111,10 @@ mod tests {
     use crate::facts::FailureKind;
     use crate::facts::custom::CustomResult;
 
-    fn case(more: &str, answer: Observation<CustomResult>) -> Case {
+    fn case(more: &str, result: Observation<CustomResult>) -> Case {
         let text = format!("[[custom]]\nid = 'custom-a'\nhttp.url = 'http://$node/taints?token=secret'\n{more}");
         let mut case = Case { settings: Settings::parse(&text, "f").expect("settings"), ..Case::healthy() };
-        case.facts.custom.insert((case.settings.custom[0].id, "worker2".to_owned()), answer);
+        case.facts.custom.insert((case.settings.custom[0].id, "worker2".to_owned()), result);
         case
     }
 
@@ -141,13 +141,13 @@ mod tests {
             (says(Reason::CustomGateSelectorEmpty, "a"), Status::Unknown),
             (Observation::Absent { at: now() }, Status::Unknown),
             (Observation::Failed { kind: FailureKind::Timeout, detail: String::new(), at: now() }, Status::Unknown),
-            (Observation::NotAsked, Status::Unknown),
+            (Observation::NotQueried, Status::Unknown),
         ];
-        for (answer, wanted) in rows {
-            assert_eq!(status(&case("", answer.clone()).with_run()), Some(wanted), "{answer:?}");
-            assert_eq!(status(&case("policy = 'warn'", answer).with_run()), Some(wanted.min(Status::Warn)));
+        for (result, wanted) in rows {
+            assert_eq!(status(&case("", result.clone()).with_run()), Some(wanted), "{result:?}");
+            assert_eq!(status(&case("policy = 'warn'", result).with_run()), Some(wanted.min(Status::Warn)));
         }
-        assert_eq!(status(&case("", Observation::NotAsked)), Some(Status::NotApplicable), "a dump");
+        assert_eq!(status(&case("", Observation::NotQueried)), Some(Status::NotApplicable), "a dump");
         assert_eq!(status(&Case { target: "worker1".to_owned(), ..case("", yes(0)) }), Some(Status::Unknown));
         for hostile in ["", "a/../b", "a' || true || '", "a@b", ".."] {
             assert_eq!(case("", yes(0)).settings.custom[0].check_for(hostile), None, "{hostile}");
@@ -162,7 +162,7 @@ mod tests {
             ("[gates]\ncustom-a = 'off'", false),
             ("moments = ['settle']", false),
         ] {
-            let case = case(more, Observation::NotAsked);
+            let case = case(more, Observation::NotQueried);
             let read = sources_of(Moment::Start, &case.settings).contains(&SourceId::CustomAtStart);
             assert_eq!((found(&case).is_some(), read), (evaluated, evaluated), "{more}");
         }
@@ -206,6 +206,9 @@ mod tests {
                 .message
                 .contains("reads `taint` at verify, when maint has cordoned the node")
         );
-        assert_eq!((both.settings.warnings().len(), case("", Observation::NotAsked).settings.warnings().len()), (1, 0));
+        assert_eq!(
+            (both.settings.warnings().len(), case("", Observation::NotQueried).settings.warnings().len()),
+            (1, 0)
+        );
     }
 }

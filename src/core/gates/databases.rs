@@ -86,7 +86,7 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
             // An unrecognized source could tie a database to any node.
             _ => return nodes_that(input, |_| true),
         };
-        apart.extend(pods.good().filter_map(|pod| pod.node_name.as_deref()));
+        apart.extend(pods.valid().filter_map(|pod| pod.node_name.as_deref()));
     }
     apart
 }

@@ -120,7 +120,7 @@ fn lasting_cause<'a>(input: &GateInput<'a>, summary: &BudgetSummary) -> Option<&
             && is_failing(pod, input.now)
             && budget.covers(&pod.metadata)
     };
-    let mut failing: Vec<&Pod> = input.facts.other_pods.good().filter(is_cause).collect();
+    let mut failing: Vec<&Pod> = input.facts.other_pods.valid().filter(is_cause).collect();
     // Overlapping selectors list a pod twice.
     failing.sort_by(|first, other| first.metadata.name.cmp(&other.metadata.name));
     failing.dedup_by(|first, other| first.metadata.name == other.metadata.name);
@@ -129,7 +129,7 @@ fn lasting_cause<'a>(input: &GateInput<'a>, summary: &BudgetSummary) -> Option<&
 }
 
 fn budget_of<'a>(input: &GateInput<'a>, summary: &BudgetSummary) -> Option<&'a PodDisruptionBudget> {
-    let mut all = input.facts.pod_disruption_budgets.good();
+    let mut all = input.facts.pod_disruption_budgets.valid();
     all.find(|budget| budget.metadata.namespace == summary.namespace && budget.metadata.name == summary.name)
 }
 
@@ -150,9 +150,9 @@ pub(super) fn related_pods(facts: &Facts) -> impl Iterator<Item = (String, Strin
     let is_relevant = |budget: &&PodDisruptionBudget| {
         budget.may_be_inflated() || Operator::of_budget(budget) != Some(Operator::Longhorn)
     };
-    let budgets = facts.pod_disruption_budgets.good().filter(is_relevant);
+    let budgets = facts.pod_disruption_budgets.valid().filter(is_relevant);
     budgets.flat_map(|budget| {
-        let covered = facts.target_pods.good().filter(|pod| budget.covers(&pod.metadata));
+        let covered = facts.target_pods.valid().filter(|pod| budget.covers(&pod.metadata));
         covered.flat_map(|pod| selections(budget, pod))
     })
 }

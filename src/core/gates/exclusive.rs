@@ -54,9 +54,9 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let facts = input.facts;
     let mut special = nodes_that(input, |node| node.is_cordoned() || departure(node).is_some());
     special.extend(nodes_that(input, |node| !node.is_ready()));
-    special.extend(facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()));
+    special.extend(facts.maintenances.valid().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()));
     // Include every possible holder of kured's lock, regardless of its location and format.
-    let texts = facts.daemon_sets.good().flat_map(|set| set.metadata.annotations.values());
+    let texts = facts.daemon_sets.valid().flat_map(|set| set.metadata.annotations.values());
     special.extend(texts.flat_map(|text| text.split(is_name_boundary)));
     special.extend(parallel::conflicting(input));
     special
@@ -68,13 +68,13 @@ fn check(input: &GateInput<'_>) -> Finding {
     let maintenances = installed(input, &mut draft, SourceId::Maintenances, &input.facts.maintenances);
     let daemon_sets = required(&mut draft, SourceId::DaemonSets, &input.facts.daemon_sets);
     let fleet = Fleet::of(input.facts, input.settings);
-    let place = fleet.place(input.target);
+    let topology = fleet.topology(input.target);
     let mut count = 0;
     if let Some(all) = &all {
         // If Maintenances are unreadable, the draft already has an unknown. The remaining facts can still block.
         let runs = in_flight(&maintenances.unwrap_or_default());
         let mut unavailable = unavailable(input, all, &runs);
-        unavailable.retain(|name, _| place.counts(&fleet.place(name)));
+        unavailable.retain(|name, _| topology.counts(&fleet.topology(name)));
         count = unavailable.len();
         check_count(input, &mut draft, &fleet, all, &unavailable);
         wait_for_unsettled_runs(input, &mut draft, &runs);
@@ -98,7 +98,7 @@ fn check(input: &GateInput<'_>) -> Finding {
 
 /// The target's limit, with its pool if it has one.
 fn describe_limit(input: &GateInput<'_>, fleet: &Fleet<'_>) -> String {
-    match fleet.place(input.target).pool {
+    match fleet.topology(input.target).pool {
         Some(pool) => format!("{} in pool {}", fleet.describe_limit(pool), pool.name),
         None => input.settings.limits.max_unavailable.to_string(),
     }
@@ -107,7 +107,7 @@ fn describe_limit(input: &GateInput<'_>, fleet: &Fleet<'_>) -> String {
 /// The target's limit. A pool that loses a few nodes must not roll back the runs that started within its percentage.
 fn limit_of(input: &GateInput<'_>, fleet: &Fleet<'_>, unavailable: &BTreeMap<&str, Unavailable>) -> u32 {
     let is_run = |name: &&str| fleet.active().any(|run| run.node_name == *name);
-    match fleet.place(input.target).pool {
+    match fleet.topology(input.target).pool {
         Some(pool) if input.moment != Moment::Start && unavailable.keys().all(is_run) => {
             pool.max_unavailable.rounded_up(fleet.size(pool))
         }
@@ -125,12 +125,12 @@ fn wait_for_unsettled_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, runs: &
     for (node, run) in
         runs.iter().filter(|(node, run)| **node != input.target && unsettled.contains(&run.outcome.as_str()))
     {
-        let record = format!("Maintenance {}", run.metadata.name);
-        let message = format!("the cluster has not recovered from the maintenance of {node} ({record})");
+        let maintenance = format!("Maintenance {}", run.metadata.name);
+        let message = format!("the cluster has not recovered from the maintenance of {node} ({maintenance})");
         draft.block(
             Reason::TooManyUnavailable,
             message,
-            Evidence::new(record, "status.phase", run.phase.as_str(), "finished"),
+            Evidence::new(maintenance, "status.phase", run.phase.as_str(), "finished"),
         );
     }
 }
@@ -180,9 +180,9 @@ fn unavailable<'a>(
         if name == input.target || node.is_some_and(|node| node.is_ignored(input.settings)) {
             continue;
         }
-        let record = format!("Maintenance {}", run.metadata.name);
-        let evidence = Evidence::new(&record, "status.phase", run.phase.as_str(), "finished");
-        let why = format!("under maintenance ({record}, {})", run.phase);
+        let maintenance = format!("Maintenance {}", run.metadata.name);
+        let evidence = Evidence::new(&maintenance, "status.phase", run.phase.as_str(), "finished");
+        let why = format!("under maintenance ({maintenance}, {})", run.phase);
         mark_unavailable(&mut found, name, is_server, why, None, evidence);
     }
     found
@@ -281,8 +281,8 @@ fn check_lock(
             continue;
         }
         if let Some(uid) = owner_of(entry) {
-            let records: Vec<&Maintenance> = input.facts.maintenances.good().collect();
-            let message = super::kured::describe_other_maintenance(&object, entry, uid, &records);
+            let maintenances: Vec<&Maintenance> = input.facts.maintenances.valid().collect();
+            let message = super::kured::describe_other_maintenance(&object, entry, uid, &maintenances);
             let evidence = Evidence::new(&object, &field, holder, "free, or held by this run");
             draft.add(Status::Block, Reason::KuredLockHeldByMaint, message, entry.created, vec![evidence]);
             continue;

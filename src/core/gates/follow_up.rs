@@ -16,16 +16,20 @@ use crate::network::is_cilium;
 /// The namespaces and label selectors to list for a source. An empty string matches everything, and the result is empty
 /// if no gate needs the source. The target's pods, the nodes, DaemonSets and webhooks must be read first.
 pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(String, String)> {
-    let pods = || facts.target_pods.good();
+    let pods = || facts.target_pods.valid();
     let everything = || BTreeSet::from([(String::new(), String::new())]);
     let control_plane = || {
         let (namespace, labels) = MirrorPod::CONTROL_PLANE_SELECTION;
         BTreeSet::from([(namespace.to_owned(), labels.to_owned())])
     };
     let webhooks = || {
-        facts.validating_webhooks.good().chain(facts.mutating_webhooks.good()).flat_map(|webhook| &webhook.fail_closed)
+        facts
+            .validating_webhooks
+            .valid()
+            .chain(facts.mutating_webhooks.valid())
+            .flat_map(|webhook| &webhook.fail_closed)
     };
-    let lacking_pods = || facts.daemon_sets.good().filter(|set| set.lacks_pods());
+    let lacking_pods = || facts.daemon_sets.valid().filter(|set| set.lacks_pods());
     let needs_labels = |webhook: &FailClosedWebhook| webhook.affects_pods() && webhook.needs_namespace_labels();
     let selected = match source {
         SourceId::Namespaces if webhooks().any(needs_labels) => everything(),
@@ -34,7 +38,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
             lacking_pods().filter(|set| is_small || is_node_service(set)).map(pods_of).collect()
         }
         SourceId::CiliumConfig => {
-            let agents = facts.daemon_sets.good().filter(|set| is_cilium(set));
+            let agents = facts.daemon_sets.valid().filter(|set| is_cilium(set));
             agents.map(|set| (set.metadata.namespace.clone(), String::new())).collect()
         }
         SourceId::PersistentVolumes if lacking_pods().any(serves_volumes) => everything(),
@@ -49,7 +53,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
             .map(|webhook| (webhook.namespace.clone(), String::new()))
             .collect(),
         SourceId::LonghornBackingImages
-            if facts.longhorn_volumes.good().any(|volume| !volume.backing_image.is_empty()) =>
+            if facts.longhorn_volumes.valid().any(|volume| !volume.backing_image.is_empty()) =>
         {
             BTreeSet::from([(settings.longhorn.namespace.clone(), String::new())])
         }
@@ -65,7 +69,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
                 })
                 .collect()
         }
-        SourceId::CnpgOperators if facts.cnpg_clusters.good().next().is_some() => {
+        SourceId::CnpgOperators if facts.cnpg_clusters.valid().next().is_some() => {
             BTreeSet::from([(String::new(), "app.kubernetes.io/name=cloudnative-pg".to_owned())])
         }
         SourceId::ReplicaPods => crate::drain::guarded_namespaces(pods(), facts, settings)
@@ -76,12 +80,12 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         }
         SourceId::StaticPods | SourceId::WorkloadPods if is_small_cluster(facts, settings) => everything(),
         SourceId::StaticPods => control_plane(),
-        SourceId::ControlPlanePods if !facts.nodes.good().any(Node::has_voter_condition) => control_plane(),
+        SourceId::ControlPlanePods if !facts.nodes.valid().any(Node::has_voter_condition) => control_plane(),
         SourceId::WorkloadPods => {
             let on_target =
                 pods().filter(|pod| crate::gates::recovery::is_replaced(pod)).map(|pod| &pod.metadata.namespace);
             let recorded =
-                facts.maintenances.good().filter(|run| run.in_flight()).flat_map(|run| &run.workload_namespaces);
+                facts.maintenances.valid().filter(|run| run.in_flight()).flat_map(|run| &run.workload_namespaces);
             on_target.chain(recorded).map(|namespace| (namespace.clone(), String::new())).collect()
         }
         _ => BTreeSet::new(),
@@ -91,7 +95,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
 
 /// The pods on other nodes that the pods of the target depend on.
 fn related_pods(facts: &Facts, settings: &Settings) -> BTreeSet<(String, String)> {
-    let pods = || facts.target_pods.good();
+    let pods = || facts.target_pods.valid();
     let mut found: BTreeSet<_> = crate::gates::disruption_budgets::related_pods(facts).collect();
     for labels in &settings.workloads.identity_providers {
         let matching = pods().filter(|pod| labels.selector().matches(&pod.metadata.labels));
@@ -102,7 +106,7 @@ fn related_pods(facts: &Facts, settings: &Settings) -> BTreeSet<(String, String)
     found.extend(guarded.map(|namespace| (namespace.clone(), String::new())));
     let longhorn = &settings.longhorn.namespace;
     if pods().any(|pod| !pod.placement.claims.is_empty())
-        && facts.daemon_sets.good().any(|set| set.metadata.namespace == *longhorn)
+        && facts.daemon_sets.valid().any(|set| set.metadata.namespace == *longhorn)
     {
         found.insert((longhorn.clone(), format!("app={ATTACHER}")));
     }

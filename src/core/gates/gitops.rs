@@ -136,11 +136,11 @@ fn condition_suffix(condition: Option<&Condition>) -> String {
 /// Names the Flux objects that manage the Node and kured's DaemonSet. This only affects the message.
 fn owners(input: &GateInput<'_>) -> String {
     let mut parts = vec![String::new()];
-    let node = input.facts.nodes.good().find(|node| node.metadata.name == input.target);
+    let node = input.facts.nodes.valid().find(|node| node.metadata.name == input.target);
     if let Some(owner) = node.and_then(|node| owner_of(&node.metadata)) {
         parts.push(format!("{owner} manages Node {}", input.target));
     }
-    let daemon_sets: Vec<_> = input.facts.daemon_sets.good().collect();
+    let daemon_sets: Vec<_> = input.facts.daemon_sets.valid().collect();
     for installation in installations(&daemon_sets) {
         if let Some(owner) = owner_of(&installation.daemon_set.metadata) {
             parts.push(format!("{owner} manages {}", installation.object()));

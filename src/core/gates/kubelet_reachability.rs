@@ -25,7 +25,7 @@ use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, St
 use crate::facts::{Facts, Node, Observation};
 use crate::matrix::classify::DialFailure;
 use crate::matrix::diagnosis::{Context, Shape, diagnose};
-use crate::matrix::{self, ApiServer, Cell, CellVerdict, Matrix, Readiness};
+use crate::matrix::{self, ApiServer, Matrix, PathResult, PathVerdict, Readiness};
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::KubeletReachability,
@@ -51,36 +51,36 @@ struct ExpectedPath<'a> {
     server: &'a ApiServer,
     node: &'a Node,
     /// `None` if the sweep did not probe this path.
-    cell: Option<&'a Cell>,
+    path: Option<&'a PathResult>,
     /// The reason why a failure of this path only warns.
     exemption: Option<String>,
 }
 
 impl ExpectedPath<'_> {
-    fn verdict(&self) -> CellVerdict {
-        self.cell.map_or(CellVerdict::Unknown, |cell| cell.verdict)
+    fn verdict(&self) -> PathVerdict {
+        self.path.map_or(PathVerdict::Unknown, |path| path.verdict)
     }
 
     fn is_diagonal(&self) -> bool {
         self.server.node.as_deref() == Some(self.node.metadata.name.as_str())
-            || self.cell.is_some_and(|cell| cell.diagonal)
+            || self.path.is_some_and(|path| path.diagonal)
     }
 
     fn detail(&self) -> String {
-        let Some(cell) = self.cell else { return "not in the sweep".to_owned() };
-        let detail = &cell.detail;
-        if detail.is_empty() { cell.verdict.to_string() } else { format!("{}: {detail}", cell.verdict) }
+        let Some(path) = self.path else { return "not in the sweep".to_owned() };
+        let detail = &path.detail;
+        if detail.is_empty() { path.verdict.to_string() } else { format!("{}: {detail}", path.verdict) }
     }
 
-    fn observation(&self) -> Cow<'_, Cell> {
+    fn observation(&self) -> Cow<'_, PathResult> {
         let diagonal = self.is_diagonal();
-        match self.cell {
-            Some(cell) if cell.diagonal == diagonal => Cow::Borrowed(cell),
-            Some(cell) => Cow::Owned(Cell { diagonal, ..cell.clone() }),
+        match self.path {
+            Some(path) if path.diagonal == diagonal => Cow::Borrowed(path),
+            Some(path) => Cow::Owned(PathResult { diagonal, ..path.clone() }),
             None => {
                 let (server, node) = (self.server.name.clone(), self.node.metadata.name.clone());
                 let (verdict, detail) = (self.verdict(), self.detail());
-                Cow::Owned(Cell { server, node, diagonal, verdict, detail, milliseconds: 0 })
+                Cow::Owned(PathResult { server, node, diagonal, verdict, detail, milliseconds: 0 })
             }
         }
     }
@@ -110,7 +110,7 @@ fn started_healthy(input: &GateInput<'_>) -> bool {
 
 fn check_paths(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::KubeletReachability, input);
-    if matches!(input.facts.matrix, Observation::NotAsked) && may_be_a_dump(input) {
+    if matches!(input.facts.matrix, Observation::NotQueried) && may_be_a_dump(input) {
         return draft.not_applicable(Reason::NotAsked, "checking kubelet reachability requires a live cluster");
     }
     let matrix = required_value(&mut draft, SourceId::Matrix, &input.facts.matrix);
@@ -125,7 +125,7 @@ fn check_paths(input: &GateInput<'_>) -> Finding {
     mark_exemptions(input, &mut paths);
     report_broken(&mut draft, input, matrix, &paths);
     report_unknown(&mut draft, &paths);
-    let reachable = paths.iter().filter(|path| path.verdict() == CellVerdict::Green).count();
+    let reachable = paths.iter().filter(|path| path.verdict() == PathVerdict::Reachable).count();
     let without = if input.moment == Moment::Handover { format!(" (without {})", input.target) } else { String::new() };
     let passed = crate::text::count(reachable, "path");
     if is_limited_to_target(input, matrix) {
@@ -146,11 +146,12 @@ fn outliers<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
     let (Some(matrix), Some(servers)) = (facts.matrix.known(), facts.api_servers.known()) else {
         return BTreeSet::new();
     };
-    let paths = expected_paths(input, matrix, servers, &facts.nodes.good().collect::<Vec<_>>());
+    let paths = expected_paths(input, matrix, servers, &facts.nodes.valid().collect::<Vec<_>>());
     let limit = if input.settings.pools.is_empty() { input.settings.limits.max_unavailable } else { u32::MAX };
     let may_fail = usize::try_from(limit).unwrap_or(usize::MAX);
-    let mut failed: BTreeMap<(&str, CellVerdict), Vec<&str>> = BTreeMap::new();
-    for path in paths.iter().filter(|path| path.verdict() != CellVerdict::Green && !path.node.is_server(input.settings))
+    let mut failed: BTreeMap<(&str, PathVerdict), Vec<&str>> = BTreeMap::new();
+    for path in
+        paths.iter().filter(|path| path.verdict() != PathVerdict::Reachable && !path.node.is_server(input.settings))
     {
         failed.entry((&path.server.name, path.verdict())).or_default().push(&path.node.metadata.name);
     }
@@ -171,12 +172,12 @@ fn expected_paths<'a>(
     servers: &'a [ApiServer],
     all: &[&'a Node],
 ) -> Vec<ExpectedPath<'a>> {
-    let mut cells: BTreeMap<(&str, &str), &Cell> = BTreeMap::new();
-    for cell in &matrix.cells {
+    let mut results: BTreeMap<(&str, &str), &PathResult> = BTreeMap::new();
+    for result in &matrix.paths {
         // If a path was probed twice, keep the worse result.
-        let known = cells.entry((&cell.server, &cell.node)).or_insert(cell);
-        if known.verdict == CellVerdict::Green {
-            *known = cell;
+        let known = results.entry((&result.server, &result.node)).or_insert(result);
+        if known.verdict == PathVerdict::Reachable {
+            *known = result;
         }
     }
     let mut nodes = nodes::idle_others(input, all);
@@ -184,8 +185,8 @@ fn expected_paths<'a>(
     let mut paths = Vec::with_capacity(servers.len() * nodes.len());
     for server in servers {
         for node in &nodes {
-            let cell = cells.get(&(server.name.as_str(), node.metadata.name.as_str())).copied();
-            paths.push(ExpectedPath { server, node, cell, exemption: None });
+            let result = results.get(&(server.name.as_str(), node.metadata.name.as_str())).copied();
+            paths.push(ExpectedPath { server, node, path: result, exemption: None });
         }
     }
     if is_limited_to_target(input, matrix) {
@@ -199,10 +200,10 @@ fn expected_paths<'a>(
 
 /// The API servers outside the target that are known to be down or not ready.
 pub(crate) fn failed_servers<'a>(facts: &'a Facts, target: &str) -> Vec<&'a ApiServer> {
-    let Some(target) = facts.nodes.good().find(|node| node.metadata.name == target) else { return Vec::new() };
-    let cells = facts.matrix.known().into_iter().flat_map(|matrix| &matrix.cells);
+    let Some(target) = facts.nodes.valid().find(|node| node.metadata.name == target) else { return Vec::new() };
+    let paths = facts.matrix.known().into_iter().flat_map(|matrix| &matrix.paths);
     let down: BTreeSet<&str> =
-        cells.filter(|cell| cell.verdict == CellVerdict::ServerDown).map(|cell| cell.server.as_str()).collect();
+        paths.filter(|path| path.verdict == PathVerdict::ServerDown).map(|path| path.server.as_str()).collect();
     let has_failed = |server: &ApiServer| {
         matches!(server.readiness, Readiness::NotReady { .. } | Readiness::Unreachable { .. })
             || down.contains(server.name.as_str())
@@ -226,7 +227,7 @@ fn failed_end(path: &ExpectedPath<'_>, target: &str, away: &BTreeSet<&str>, serv
     } else if servers.iter().any(|server| server.name == path.server.name) {
         Some(format!("API server {} has failed", path.server.name))
     } else {
-        (node != target && path.verdict() == CellVerdict::Unhealthy)
+        (node != target && path.verdict() == PathVerdict::Unhealthy)
             .then(|| format!("the kubelet of {node} is unhealthy"))
     }
 }
@@ -240,7 +241,7 @@ fn mark_exemptions(input: &GateInput<'_>, paths: &mut [ExpectedPath<'_>]) {
         .filter(|name| *name != input.target)
         .collect();
     let worker = |path: &ExpectedPath<'_>| {
-        let failed = !matches!(path.verdict(), CellVerdict::Green | CellVerdict::ServerDown);
+        let failed = !matches!(path.verdict(), PathVerdict::Reachable | PathVerdict::ServerDown);
         failed && !path.node.is_server(input.settings) && path.node.metadata.name != input.target
     };
     let workers: BTreeSet<&str> =
@@ -250,8 +251,8 @@ fn mark_exemptions(input: &GateInput<'_>, paths: &mut [ExpectedPath<'_>]) {
     let back = matches!(input.moment, Moment::Verify | Moment::Settle);
     let servers = failed_servers(input.facts, input.target);
     let is_to_target = |path: &ExpectedPath<'_>| path.node.metadata.name == input.target;
-    let is_reached = paths.iter().any(|path| is_to_target(path) && path.verdict() == CellVerdict::Green);
-    for path in paths.iter_mut().filter(|path| path.verdict() != CellVerdict::Green) {
+    let is_reached = paths.iter().any(|path| is_to_target(path) && path.verdict() == PathVerdict::Reachable);
+    for path in paths.iter_mut().filter(|path| path.verdict() != PathVerdict::Reachable) {
         let applies = input.moment == Moment::Verify && (is_reached || !is_to_target(path));
         path.exemption = match applies.then(|| failed_end(path, input.target, &away, &servers)).flatten() {
             Some(what) => Some(format!("{what}, which blocks other runs but does not keep {} cordoned", input.target)),
@@ -281,7 +282,7 @@ fn add_problem(draft: &mut Draft<'_>, severity: Status, reason: Reason, message:
 /// Reports the paths that are known to be broken, using the wording of the diagnosis.
 fn report_broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, paths: &[ExpectedPath<'_>]) {
     let new = if started_healthy(input) { "; no path was broken when the run started" } else { "" };
-    let seen: Vec<Cow<'_, Cell>> = paths.iter().map(ExpectedPath::observation).collect();
+    let seen: Vec<Cow<'_, PathResult>> = paths.iter().map(ExpectedPath::observation).collect();
     let ready = paths.iter().map(|path| (path.node.metadata.name.as_str(), path.node.is_ready()));
     let context = Context { ready: ready.collect(), partial: matrix.around.is_some(), ..Context::default() };
     let by_name: BTreeMap<(&str, &str), &ExpectedPath<'_>> =
@@ -307,7 +308,7 @@ fn report_broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, 
 /// A certificate for other addresses indicates a changed address or a stale tunnel that ends at the API server's own
 /// kubelet (k3s#5852). It does not mean that the certificate expired.
 fn misrouted(paths: &[&ExpectedPath<'_>]) -> &'static str {
-    if paths.iter().filter_map(|path| path.cell).any(|cell| cell.fails_with(DialFailure::OtherKubelet)) {
+    if paths.iter().filter_map(|path| path.path).any(|result| result.fails_with(DialFailure::OtherKubelet)) {
         ", and a different kubelet responded (stale tunnel or changed address, not an expired certificate)"
     } else {
         ""
@@ -315,7 +316,7 @@ fn misrouted(paths: &[&ExpectedPath<'_>]) -> &'static str {
 }
 
 fn report_unknown(draft: &mut Draft<'_>, paths: &[ExpectedPath<'_>]) {
-    let open = || paths.iter().filter(|path| path.verdict() == CellVerdict::Unknown);
+    let open = || paths.iter().filter(|path| path.verdict() == PathVerdict::Unknown);
     // Report exempt paths separately, so that they are not hidden in a message about other paths.
     for exempt in [false, true] {
         let part: Vec<&ExpectedPath<'_>> = open().filter(|path| path.exemption.is_some() == exempt).collect();

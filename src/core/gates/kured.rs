@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 use super::support::baseline::was_failing;
 use super::support::reading::{document, installed, node_exists, required};
 use super::{Draft, GateInput, GateSpec, Options};
-use crate::api::names::ANNOTATION_ASKED;
+use crate::api::names::ANNOTATION_LAST_QUERY;
 use crate::api::{Action, Evidence, Finding, GateId, LastQuery, Moment, Policy, Reason, SourceId, Status, Trigger};
 use crate::facts::{DaemonSet, KuredPod, Maintenance, Observation};
 use crate::fleet;
@@ -208,8 +208,8 @@ fn check_locks(
     daemon_sets: &[&DaemonSet],
     maintenances: Option<&[&Maintenance]>,
 ) {
-    let places = match find_locks_in(daemon_sets) {
-        LockLocations::Found(places) => places,
+    let locations = match find_locks_in(daemon_sets) {
+        LockLocations::Found(locations) => locations,
         LockLocations::NotInstalled => return,
         LockLocations::Unreadable(why) => {
             let evidence = Evidence::new("kured's DaemonSets", "its lock", &why, "one location and one format");
@@ -217,47 +217,49 @@ fn check_locks(
             return draft.unknown(Reason::KuredSettingUnreadable, message, evidence);
         }
     };
-    for place in &places {
-        let (object, field) = (place.object(), format!("metadata.annotations[{}]", place.key));
-        if !place.format_matches() {
-            let seen = place.text.clone().unwrap_or_default();
+    for location in &locations {
+        let (object, field) = (location.object(), format!("metadata.annotations[{}]", location.key));
+        if !location.format_matches() {
+            let seen = location.text.clone().unwrap_or_default();
             let message = format!(
                 "kured's lock on {object} has the wrong format for --concurrency {}: kured {}",
-                place.concurrency,
-                if place.concurrency > 1 { "will overwrite it" } else { "can never acquire it" }
+                location.concurrency,
+                if location.concurrency > 1 { "will overwrite it" } else { "can never acquire it" }
             );
-            let wanted = if place.concurrency > 1 { "a list of locks" } else { "one lock" };
+            let wanted = if location.concurrency > 1 { "a list of locks" } else { "one lock" };
             draft.block(Reason::KuredLockFormat, message, Evidence::new(&object, &field, seen, wanted));
         }
-        for entry in entries(place.text.as_deref()) {
+        for entry in entries(location.text.as_deref()) {
             // A run beside this one releases its entries once its withdrawn grant is spent.
-            let is_beside = |uid: &str| place.concurrency > 1 && is_other_run(input, uid, fleet::is_active);
+            let is_beside = |uid: &str| location.concurrency > 1 && is_other_run(input, uid, fleet::is_active);
             if let Some(uid) = owner_of(&entry).filter(|uid| !is_own(input, uid) && !is_beside(uid)) {
                 let message = describe_holder(&object, &entry, uid, maintenances);
                 let evidence = Evidence::new(&object, &field, &entry.node_id, "free, or held by this run");
                 draft.add(Status::Block, Reason::KuredLockHeldByMaint, message, entry.created, vec![evidence]);
             }
         }
-        check_stale_holders(input, draft, place, &field);
-        check_flux_removal(draft, daemon_sets, place);
+        check_stale_holders(input, draft, location, &field);
+        check_flux_removal(draft, daemon_sets, location);
     }
 }
 
 /// Blocks if the lock is full and a holder no longer exists. That slot is never released, so the node would be drained
 /// for nothing. Gate `exclusive` handles holders that exist.
-fn check_stale_holders(input: &GateInput<'_>, draft: &mut Draft<'_>, place: &LockLocation, field: &str) {
-    if !matches!(input.facts.nodes, Observation::Known { .. }) || !place.format_matches() {
+fn check_stale_holders(input: &GateInput<'_>, draft: &mut Draft<'_>, location: &LockLocation, field: &str) {
+    if !matches!(input.facts.nodes, Observation::Known { .. }) || !location.format_matches() {
         return;
     }
-    let taken: Vec<Entry> = entries(place.text.as_deref())
+    let taken: Vec<Entry> = entries(location.text.as_deref())
         .into_iter()
         .filter(|entry| entry.node_id != input.target && !entry.is_expired(input.now))
         .filter(|entry| !input.run.is_some_and(|run| belongs_to_run(entry, input.target, &run.maintenance_uid)))
         .collect();
     let is_stale =
         |entry: &&Entry| !is_maint_entry(entry) && entry.node_id != MANUAL && !node_exists(input, &entry.node_id);
-    let Some(entry) = taken.iter().find(is_stale).filter(|_| taken.len() >= place.concurrency.max(1)) else { return };
-    let (object, holder) = (place.object(), &entry.node_id);
+    let Some(entry) = taken.iter().find(is_stale).filter(|_| taken.len() >= location.concurrency.max(1)) else {
+        return;
+    };
+    let (object, holder) = (location.object(), &entry.node_id);
     let message = format!(
         "kured on {} cannot acquire its lock on {object}: there is no free slot, and holder {holder} is not a \
          node; release it with `maint lock release --holder {holder}`",
@@ -267,16 +269,16 @@ fn check_stale_holders(input: &GateInput<'_>, draft: &mut Draft<'_>, place: &Loc
     draft.add(Status::Block, Reason::KuredLockHeld, message, entry.created, vec![evidence]);
 }
 
-fn check_flux_removal(draft: &mut Draft<'_>, daemon_sets: &[&DaemonSet], place: &LockLocation) {
-    let of = |set: &&&DaemonSet| set.metadata.namespace == place.namespace && set.metadata.name == place.name;
+fn check_flux_removal(draft: &mut Draft<'_>, daemon_sets: &[&DaemonSet], location: &LockLocation) {
+    let of = |set: &&&DaemonSet| set.metadata.namespace == location.namespace && set.metadata.name == location.name;
     let Some(daemon_set) = daemon_sets.iter().find(of) else { return };
-    if let Some((label, manager)) = flux_strips_lock(daemon_set, &place.key) {
-        let object = place.object();
+    if let Some((label, manager)) = flux_strips_lock(daemon_set, &location.key) {
+        let object = location.object();
         let message = format!(
             "Flux will remove kured's lock from {object} at its next reconciliation: `{manager}` set it, and \
              Flux manages the object ({label})"
         );
-        let field = format!("metadata.managedFields of {}", place.key);
+        let field = format!("metadata.managedFields of {}", location.key);
         draft.warn(Reason::KuredLockStripped, message, Evidence::new(object, field, manager, "maint or kured"));
     }
 }
@@ -292,7 +294,7 @@ fn is_own(input: &GateInput<'_>, uid: &str) -> bool {
 
 /// Whether runs may overlap and the Maintenance with this UID is in the given state.
 fn is_other_run(input: &GateInput<'_>, uid: &str, state: fn(&Maintenance) -> bool) -> bool {
-    input.settings.is_parallel() && input.facts.maintenances.good().any(|run| run.metadata.uid == uid && state(run))
+    input.settings.is_parallel() && input.facts.maintenances.valid().any(|run| run.metadata.uid == uid && state(run))
 }
 
 /// Like [`describe_other_maintenance`], but does not call a Maintenance deleted if the list could not be read.
@@ -310,11 +312,11 @@ pub(super) fn describe_other_maintenance(
     uid: &str,
     maintenances: &[&Maintenance],
 ) -> String {
-    match maintenances.iter().find(|record| record.metadata.uid == uid) {
-        Some(record) => format!(
+    match maintenances.iter().find(|maintenance| maintenance.metadata.uid == uid) {
+        Some(maintenance) => format!(
             "Maintenance {} (node {}, {}) holds kured's lock on {object} until it finishes and kured on {} has \
              queried maint again",
-            record.metadata.name, record.node_name, record.phase, record.node_name
+            maintenance.metadata.name, maintenance.node_name, maintenance.phase, maintenance.node_name
         ),
         None => format!(
             "a deleted Maintenance holds kured's lock on {object} ({}); release it with `maint lock release \
@@ -326,15 +328,16 @@ pub(super) fn describe_other_maintenance(
 
 /// Checks that kured requested the reboot, by a recorded query that its address or kured's metric confirmed.
 fn check_reboot_request(input: &GateInput<'_>, draft: &mut Draft<'_>, maintenances: Option<&[&Maintenance]>) {
-    let record = maintenances.unwrap_or_default().iter().find(|record| is_own(input, &record.metadata.uid));
-    if record.is_some_and(|record| record.request.cause.is_some()) {
+    let maintenance =
+        maintenances.unwrap_or_default().iter().find(|maintenance| is_own(input, &maintenance.metadata.uid));
+    if maintenance.is_some_and(|maintenance| maintenance.request.cause.is_some()) {
         // The request is not kured's, so it needs no query.
         return;
     }
-    let query = record.and_then(|record| {
-        let text = record.metadata.annotations.get(ANNOTATION_ASKED)?;
-        let object = format!("Maintenance {}", record.metadata.name);
-        document::<LastQuery>(draft, &object, &format!("metadata.annotations[{ANNOTATION_ASKED}]"), text)
+    let query = maintenance.and_then(|maintenance| {
+        let text = maintenance.metadata.annotations.get(ANNOTATION_LAST_QUERY)?;
+        let object = format!("Maintenance {}", maintenance.metadata.name);
+        document::<LastQuery>(draft, &object, &format!("metadata.annotations[{ANNOTATION_LAST_QUERY}]"), text)
     });
     let seen = match query {
         Some(query) if query.is_confirmed() => return,
@@ -345,7 +348,7 @@ fn check_reboot_request(input: &GateInput<'_>, draft: &mut Draft<'_>, maintenanc
         None => "no query from kured".to_owned(),
     };
     let message = format!("cannot confirm that kured requested a reboot of {}: {seen}", input.target);
-    let evidence = Evidence::new(format!("Node {}", input.target), ANNOTATION_ASKED, seen, "a query from kured");
+    let evidence = Evidence::new(format!("Node {}", input.target), ANNOTATION_LAST_QUERY, seen, "a query from kured");
     draft.block(Reason::KuredWishUnconfirmed, message, evidence);
 }
 

@@ -102,7 +102,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         Read::Known(volumes) => volumes,
         Read::Unreadable => return draft.finish(""),
         Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "the input contains no Longhorn volumes"),
-        Read::Absent if facts.longhorn_replicas.good().next().is_some() => {
+        Read::Absent if facts.longhorn_replicas.valid().next().is_some() => {
             let evidence = Evidence::new("longhorn-volumes", "read", "absent", "a list, because replicas exist");
             draft.unknown(
                 Reason::ObservationFailed,

@@ -130,21 +130,21 @@ fn uses_node_cidrs<'a>(
 /// address is in an agent's environment.
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let facts = input.facts;
-    let all: Vec<&Node> = facts.nodes.good().collect();
-    let pods: Vec<_> = facts.network_agent_pods.good().collect();
+    let all: Vec<&Node> = facts.nodes.valid().collect();
+    let pods: Vec<_> = facts.network_agent_pods.valid().collect();
     let checker = AgentChecker::new(input, &all, &pods);
     let mut problems = checker.taints();
     let mut values = BTreeSet::new();
-    for (plugin, daemon_set) in facts.daemon_sets.good().filter_map(|set| Some((plugin_of(set)?, set))) {
+    for (plugin, daemon_set) in facts.daemon_sets.valid().filter_map(|set| Some((plugin_of(set)?, set))) {
         problems.extend(checker.check_daemon_set(&mut Draft::new(GateId::NetworkAgent, input), plugin, daemon_set));
         values.extend(
             daemon_set.containers.iter().flat_map(|container| &container.env).filter_map(|(_, value)| value.as_ref()),
         );
     }
     if input.settings.network_agent.pod_cidrs_must_agree {
-        problems.extend(checker.pod_cidrs(&facts.cilium_nodes.good().collect::<Vec<_>>()));
-    } else if facts.cilium_config.good().any(|config| config.ipam.as_deref() == Some("kubernetes")) {
-        problems.extend(checker.foreign_pod_cidrs(&facts.cilium_nodes.good().collect::<Vec<_>>()));
+        problems.extend(checker.pod_cidrs(&facts.cilium_nodes.valid().collect::<Vec<_>>()));
+    } else if facts.cilium_config.valid().any(|config| config.ipam.as_deref() == Some("kubernetes")) {
+        problems.extend(checker.foreign_pod_cidrs(&facts.cilium_nodes.valid().collect::<Vec<_>>()));
     }
     let failing: BTreeSet<&str> = problems.iter().map(|problem| problem.node).collect();
     let is_outlier = |node: &&Node| {
@@ -152,5 +152,5 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
             || !node.is_ready()
             || node.internal_ips.iter().any(|ip| values.contains(ip))
     };
-    facts.nodes.good().filter(is_outlier).map(|node| node.metadata.name.as_str()).collect()
+    facts.nodes.valid().filter(is_outlier).map(|node| node.metadata.name.as_str()).collect()
 }

@@ -87,7 +87,7 @@ fn by_node(leases: Vec<&Lease>) -> BTreeMap<&str, &Lease> {
 fn unhealthy_nodes<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let leases =
         required(&mut Draft::new(GateId::NodesReady, input), SourceId::Leases, &input.facts.leases).map(by_node);
-    let unhealthy = input.facts.nodes.good().filter(|node| !problems(input, node, leases.as_ref()).is_empty());
+    let unhealthy = input.facts.nodes.valid().filter(|node| !problems(input, node, leases.as_ref()).is_empty());
     unhealthy.map(|node| node.metadata.name.as_str()).collect()
 }
 

@@ -128,13 +128,13 @@ fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, node: &str, pod: &str, p
 
 /// The workers whose finding may differ from the rest.
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
-    let failing = input.facts.static_pods.good().filter_map(|pod| pod.0.as_deref()).filter(|pod| !pod.is_ready());
-    let skipped = input.facts.nodes.good().filter(|node| is_skipped(input, node));
+    let failing = input.facts.static_pods.valid().filter_map(|pod| pod.0.as_deref()).filter(|pod| !pod.is_ready());
+    let skipped = input.facts.nodes.valid().filter(|node| is_skipped(input, node));
     failing.map(node_of).chain(skipped.map(|node| node.metadata.name.as_str())).collect()
 }
 
 /// The node's Ready static pods as `namespace/name`, to be stored in the Maintenance status.
 pub(crate) fn ready_static_pods(pods: &Listed<Pod>, node: &str) -> Vec<String> {
-    let ready = pods.good().filter(|pod| pod.mirror && pod.is_ready() && node_of(pod) == node);
+    let ready = pods.valid().filter(|pod| pod.mirror && pod.is_ready() && node_of(pod) == node);
     ready.map(|pod| pod.metadata.full_name()).collect()
 }

@@ -20,8 +20,8 @@ use super::{GateInput, GateSpec, RunContext};
 use crate::api::{Finding, Moment, SourceId, Status, Strategy, Trigger};
 use crate::config::{Mode, Scope, Settings, Weekday, Window, WindowDuration, Zone};
 use crate::facts::{Alert, Facts, ListSource, Listed, Observation, Source, SourceSpec};
-use crate::matrix::{ApiServer, Cell, CellVerdict, Matrix, Probe, Readiness};
-pub(crate) use crate::testing::{ago, good, known, node, node_lease, now};
+use crate::matrix::{ApiServer, Matrix, PathResult, PathVerdict, Probe, Readiness};
+pub(crate) use crate::testing::{ago, known, node, node_lease, now, valid};
 
 /// An owned gate input, so that a test can change any part of it.
 pub(crate) struct Case {
@@ -66,8 +66,8 @@ pub(crate) const NODES: [&str; 3] = ["worker1", "worker2", "worker3"];
 impl Default for Case {
     fn default() -> Self {
         let facts = Facts {
-            nodes: good(&NODES.map(node)),
-            leases: good(&NODES.map(|name| node_lease(name, 5))),
+            nodes: valid(&NODES.map(node)),
+            leases: valid(&NODES.map(|name| node_lease(name, 5))),
             ..Facts::default()
         };
         let settings = unattended(Settings::default());
@@ -364,11 +364,11 @@ pub(crate) fn api_servers(states: &[Readiness]) -> Observation<Vec<ApiServer>> {
 /// A matrix with nine reachable paths.
 pub(crate) fn healthy_matrix() -> Matrix {
     let paths = NODES.iter().flat_map(|server| NODES.iter().map(move |node| (*server, *node)));
-    let cells = paths.map(|(server, node)| Cell {
+    let results = paths.map(|(server, node)| PathResult {
         server: server.to_owned(),
         node: node.to_owned(),
         diagonal: server == node,
-        verdict: CellVerdict::Green,
+        verdict: PathVerdict::Reachable,
         detail: "404 without Audit-Id; healthz ok".to_owned(),
         milliseconds: 12,
     });
@@ -376,7 +376,7 @@ pub(crate) fn healthy_matrix() -> Matrix {
     Matrix {
         servers: names.clone(),
         nodes: names,
-        cells: cells.collect(),
+        paths: results.collect(),
         around: None,
         swept_at: now(),
         probe: Probe::NodeProxy,

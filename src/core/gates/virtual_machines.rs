@@ -147,7 +147,7 @@ impl<'a> EvictionChecker<'a> {
             let labeled = node.metadata.labels.get(LABEL_SCHEDULABLE).is_some_and(|value| value == "true");
             name != input.target && labeled && nodes.is_ready(name) && nodes.is_schedulable(name)
         };
-        let has_destination = facts.nodes.good().any(is_destination);
+        let has_destination = facts.nodes.valid().any(is_destination);
         Some(Self { input, migrations: migrations.items, default_strategy, has_destination })
     }
 

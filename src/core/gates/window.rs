@@ -49,7 +49,7 @@ pub(super) const GATE: GateSpec = GateSpec {
 
 /// The workers whose finding at moment `start` may differ from that of the other workers.
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
-    let runs = input.facts.maintenances.good();
+    let runs = input.facts.maintenances.valid();
     let mut attempts: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     let mut nodes = BTreeSet::new();
     for run in runs {
@@ -65,7 +65,7 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
         let fleet = Fleet::of(input.facts, input.settings);
         nodes.extend(fleet.soaking(pool, input.now).into_keys());
     }
-    nodes.extend(input.facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()));
+    nodes.extend(input.facts.maintenances.valid().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()));
     nodes.extend(nodes_that(input, |node| !node.is_ready()));
     nodes
 }
@@ -113,9 +113,9 @@ fn in_window<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) -> String {
         WindowState::Open(open) => {
             if input.moment == Moment::Start {
                 check_time_left(input, draft, &open);
-                check_earlier_runs(input, draft, &open.opening);
+                check_earlier_runs(input, draft, &open.occurrence);
             }
-            let (occurrence, zone) = (&open.opening, &open.opening.zone);
+            let (occurrence, zone) = (&open.occurrence, &open.occurrence.zone);
             format!(
                 "window {} has been open since {}; latest start {}, hard stop {}{}",
                 occurrence.window,
@@ -175,11 +175,11 @@ fn check_time_left(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open) {
     if input.now <= open.latest_start {
         return;
     }
-    let zone = &open.opening.zone;
+    let zone = &open.occurrence.zone;
     let (left, expected) = (open.ends_at.duration_since(input.now).as_secs(), input.settings.expected_duration_seconds);
     let message = format!(
         "window {} closes {}{}, in {}, but a run is expected to take {}; the latest start was {}",
-        open.opening.window,
+        open.occurrence.window,
         local_and_utc(open.ends_at, zone),
         for_blackout(input, open.ends_at),
         crate::text::duration(left),
@@ -197,14 +197,14 @@ fn check_time_left(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open) {
 
 /// Checks the earlier runs of this window occurrence: whether any failed, and how many nodes were started.
 fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, occurrence: &Occurrence) {
-    let Some(records) = installed(input, draft, SourceId::Maintenances, &input.facts.maintenances) else { return };
+    let Some(maintenances) = installed(input, draft, SourceId::Maintenances, &input.facts.maintenances) else { return };
     let id = occurrence.id();
     let runs: Vec<&Maintenance> =
-        records.into_iter().filter(|record| record.occurrence.as_deref() == Some(id.as_str())).collect();
+        maintenances.into_iter().filter(|maintenance| maintenance.occurrence.as_deref() == Some(id.as_str())).collect();
     check_failed_runs(input, draft, &id, &runs);
     check_repeated_runs(input, draft, &id, &runs);
     let fleet = Fleet::of(input.facts, input.settings);
-    let own_pool = fleet.place(input.target).pool;
+    let own_pool = fleet.topology(input.target).pool;
     let started = fleet.started(own_pool, &id);
     let is_reached = |limit: &u32| u32::try_from(started.len()).unwrap_or(u32::MAX) >= *limit;
     let Some(limit) = fleet.nodes_per_window(own_pool).filter(is_reached) else {
@@ -226,26 +226,27 @@ fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, occurren
 /// A failed or Held run blocks the rest of the window, even if it has resumed by itself. The same cause could affect
 /// the next node, so the user should investigate first. A node whose run was cancelled waits for the next window.
 fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, runs: &[&Maintenance]) {
-    for record in runs {
-        let object = format!("Maintenance {}", record.metadata.name);
-        let outcome = if record.outcome.is_empty() { String::new() } else { format!(" ({})", record.outcome) };
-        let stopped = match record.phase.get() {
-            Ok(Phase::Failed | Phase::Held) => Some(format!("{}{outcome}", record.phase)),
-            _ if record.held_at.is_some() => Some("Held earlier".to_owned()),
+    for maintenance in runs {
+        let object = format!("Maintenance {}", maintenance.metadata.name);
+        let outcome =
+            if maintenance.outcome.is_empty() { String::new() } else { format!(" ({})", maintenance.outcome) };
+        let stopped = match maintenance.phase.get() {
+            Ok(Phase::Failed | Phase::Held) => Some(format!("{}{outcome}", maintenance.phase)),
+            _ if maintenance.held_at.is_some() => Some("Held earlier".to_owned()),
             _ => None,
         };
         if let Some(what) = stopped {
             let message = format!(
                 "{} on {} was {what} in window {id}; no other run starts in this window",
-                object, record.node_name
+                object, maintenance.node_name
             );
             let evidence = Evidence::new(&object, "status.phase", what, "no failed or Held run in this window");
-            draft.add(Status::Block, Reason::WindowStopped, message, record.held_at, vec![evidence]);
-        } else if record.node_name == input.target && record.phase == Phase::Cancelled {
+            draft.add(Status::Block, Reason::WindowStopped, message, maintenance.held_at, vec![evidence]);
+        } else if maintenance.node_name == input.target && maintenance.phase == Phase::Cancelled {
             let message =
                 format!("{object} was cancelled in window {id}{outcome}; the next attempt is in the next window");
             let evidence =
-                Evidence::new(&object, "status.phase", record.phase.as_str(), "no earlier attempt in this window");
+                Evidence::new(&object, "status.phase", maintenance.phase.as_str(), "no earlier attempt in this window");
             draft.add(Status::Block, Reason::WindowTried, message, None, vec![evidence]);
         }
     }

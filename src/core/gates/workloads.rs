@@ -216,11 +216,11 @@ fn check_daemon_sets<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Find
 
 /// The DaemonSets with a Ready pod on the node, as sorted `namespace/name`, to be stored in the Maintenance status.
 pub fn daemon_sets_of(pods: &Listed<Pod>, node: &str) -> Vec<String> {
-    let good = pods.known().into_iter().flatten().filter_map(|item| match item {
-        Item::Good(pod) => Some(pod),
+    let valid = pods.known().into_iter().flatten().filter_map(|item| match item {
+        Item::Valid(pod) => Some(pod),
         Item::Malformed(_) => None,
     });
-    ready_daemon_sets(good, node).into_iter().take(MAX_DAEMON_SETS).collect()
+    ready_daemon_sets(valid, node).into_iter().take(MAX_DAEMON_SETS).collect()
 }
 
 fn ready_daemon_sets<'a>(pods: impl Iterator<Item = &'a Pod>, node: &str) -> BTreeSet<String> {

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::{DAY, HealthInput, Level, MINUTE, Problem, ProblemKind};
-use crate::api::record::{OutboxEntry, PendingDelivery};
+use crate::api::v1alpha1::{OutboxEntry, PendingDelivery};
 use crate::api::{NextStep, Verdict};
 use crate::monitor::{is_monitor_report, verdict_of};
 use crate::state::receivers::{ReceiverKeys, ReceiverState, TestResult};
@@ -38,9 +38,9 @@ fn unloadable(receivers: &[ReceiverState]) -> Option<Problem> {
 fn undelivered(input: &HealthInput<'_>, test: Option<&TestResult>) -> Vec<Problem> {
     // Each notification, and whether its subject is unresolved.
     let mut entries: Vec<(&OutboxEntry, bool)> = Vec::new();
-    for record in input.records {
-        let is_open = !record.phase().is_terminal();
-        entries.extend(record.status.iter().flat_map(|status| &status.outbox).map(|entry| (entry, is_open)));
+    for maintenance in input.maintenances {
+        let is_open = !maintenance.phase().is_terminal();
+        entries.extend(maintenance.status.iter().flat_map(|status| &status.outbox).map(|entry| (entry, is_open)));
     }
     for report in input.reports {
         let is_open = is_monitor_report(report) && verdict_of(report) != Some(Verdict::Clear);

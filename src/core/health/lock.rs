@@ -12,13 +12,13 @@ use crate::kured::{Holder, LockLocations, find_locks, inspect_lock};
 use crate::text::quoted;
 
 /// How serious it is that this holder has kured's lock.
-pub fn holder_level(holder: &Holder, records: &[&Maintenance], now: Timestamp) -> Level {
+pub fn holder_level(holder: &Holder, maintenances: &[&Maintenance], now: Timestamp) -> Level {
     let age = holder.created.map(|created| now.duration_since(created).as_secs());
     let is_in_a_run = |run: &&Maintenance| run.in_flight() && (holder.is_maint || run.node_name == holder.name);
     match age {
-        _ if holder.is_maint && holder.record.is_none() => Level::Broken,
+        _ if holder.is_maint && holder.maintenance.is_none() => Level::Broken,
         _ if holder.is_orphaned() && holder.ttl_seconds == 0 => Level::Broken,
-        _ if records.iter().any(is_in_a_run) => Level::Ok,
+        _ if maintenances.iter().any(is_in_a_run) => Level::Ok,
         Some(age) if age > DAY => Level::Broken,
         // kured keeps its lock after a run for `--lock-release-delay`.
         Some(age) if age <= HOUR && !holder.is_orphaned() && holder.name != MANUAL => Level::Ok,
@@ -29,31 +29,31 @@ pub fn holder_level(holder: &Holder, records: &[&Maintenance], now: Timestamp) -
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     let facts = input.facts;
     // Without the nodes and the runs, every holder would appear to be gone.
-    let (LockLocations::Found(places), Some(_), Some(_)) =
+    let (LockLocations::Found(locations), Some(_), Some(_)) =
         (find_locks(facts), facts.nodes.known(), facts.maintenances.known())
     else {
         return Vec::new();
     };
     let names: BTreeSet<&str> = facts.nodes.names().collect();
-    let records: Vec<&Maintenance> = facts.maintenances.good().collect();
+    let maintenances: Vec<&Maintenance> = facts.maintenances.valid().collect();
     let mut problems = Vec::new();
-    for place in &places {
-        let observed = inspect_lock(place, &names, &records, input.now);
-        let which = match places.len() {
+    for location in &locations {
+        let observed = inspect_lock(location, &names, &maintenances, input.now);
+        let which = match locations.len() {
             1 => String::new(),
-            _ => format!(" --daemon-set {}", quoted(&format!("{}/{}", place.namespace, place.name))),
+            _ => format!(" --daemon-set {}", quoted(&format!("{}/{}", location.namespace, location.name))),
         };
         let problem = |level, summary: String, next| {
             Problem::new(ProblemKind::LockStuck, level, summary, next).detail(&observed.consequence)
         };
-        if observed.parse_error.is_some() || !place.format_matches() {
+        if observed.parse_error.is_some() || !location.format_matches() {
             let command = format!("maint lock release --garbage --yes{which}");
             let next = NextStep::required("If no node is rebooting, remove it", command);
             problems.push(problem(Level::Broken, "STUCK: kured's lock is invalid".to_owned(), next));
             continue;
         }
         for holder in &observed.holders {
-            let level = holder_level(holder, &records, input.now);
+            let level = holder_level(holder, &maintenances, input.now);
             let release = format!("maint lock release --holder {}", quoted(&holder.name));
             let (gone, next) = if holder.is_orphaned() {
                 (", a deleted node", NextStep::required("To release it", format!("{release}{which}")))

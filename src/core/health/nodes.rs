@@ -15,10 +15,10 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
         return Vec::new();
     }
     let busy: Vec<&str> =
-        input.facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()).collect();
+        input.facts.maintenances.valid().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()).collect();
     let counts = |node: &&Node| !node.is_ignored(input.settings) && !busy.contains(&node.metadata.name.as_str());
     let (ready, down): (Vec<&Node>, Vec<&Node>) =
-        input.facts.nodes.good().filter(counts).partition(|node| node.is_ready());
+        input.facts.nodes.valid().filter(counts).partition(|node| node.is_ready());
     let entries = active_entries(input.facts, input.now);
     let entry_of = |node: &Node| entries.iter().flatten().find(|entry| entry.node_id == node.metadata.name);
     let (mut of_kured, down): (Vec<&Node>, Vec<&Node>) = down.into_iter().partition(|node| {
@@ -60,5 +60,5 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
 }
 
 pub(super) fn is_on_hold(input: &HealthInput<'_>, name: &str) -> bool {
-    input.facts.nodes.good().any(|node| node.metadata.name == name && node.hold(input.now).is_set())
+    input.facts.nodes.valid().any(|node| node.metadata.name == name && node.hold(input.now).is_set())
 }

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::{DAY, HealthInput, Level, Problem, ProblemKind};
-use crate::api::record::{FindingRecord, Maintenance, Regression};
+use crate::api::v1alpha1::{FindingStatus, Maintenance, Regression};
 use crate::api::{Finding, GateId, Moment, SourceId, Status};
 use crate::gates::{self, COMMON_REASONS, GateSpec, NO_NODE};
 use crate::notification::started_at;
@@ -20,22 +20,22 @@ use crate::post_check::{PostCheckInput, evaluate_at_settle};
 /// A regression that no later run has shown to be over.
 struct Open<'a> {
     regression: &'a Regression,
-    record: &'a Maintenance,
+    maintenance: &'a Maintenance,
     ended: Option<Timestamp>,
 }
 
 /// The latest regression of each object.
-fn open(records: &[Maintenance]) -> Vec<Open<'_>> {
-    let statuses = || records.iter().filter_map(|record| Some((record, record.status.as_ref()?)));
+fn open(maintenances: &[Maintenance]) -> Vec<Open<'_>> {
+    let statuses = || maintenances.iter().filter_map(|maintenance| Some((maintenance, maintenance.status.as_ref()?)));
     let mut all = Vec::new();
-    for (record, status) in statuses() {
+    for (maintenance, status) in statuses() {
         let ended = status.step_started_at.as_ref().and_then(crate::api::Time::instant);
-        all.extend(status.regressions.iter().map(|regression| Open { regression, record, ended }));
+        all.extend(status.regressions.iter().map(|regression| Open { regression, maintenance, ended }));
     }
     all.sort_by_key(|entry| std::cmp::Reverse(entry.ended));
     let mut seen = BTreeSet::new();
     all.retain(|&Open { regression, ended, .. }| {
-        let has_it = |finding: &FindingRecord| {
+        let has_it = |finding: &FindingStatus| {
             let names_it = finding.evidence.iter().any(|evidence| evidence.object == regression.object);
             finding.gate == regression.gate && (names_it || finding.evidence_left_out.is_some())
         };
@@ -53,8 +53,8 @@ fn gate_of(regression: &Regression) -> Option<&'static GateSpec> {
 }
 
 /// The further sources that show whether the problems that runs left behind still exist. Usually there are none.
-pub fn regression_sources(records: &[Maintenance]) -> BTreeSet<SourceId> {
-    let gates = open(records).into_iter().filter_map(|entry| gate_of(entry.regression));
+pub fn regression_sources(maintenances: &[Maintenance]) -> BTreeSet<SourceId> {
+    let gates = open(maintenances).into_iter().filter_map(|entry| gate_of(entry.regression));
     gates.flat_map(|gate| gate.reads_at(Moment::Settle)).collect()
 }
 
@@ -64,13 +64,13 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     let request = PostCheckInput { facts, settings, nodes: &[], is_dump: false, now };
     let mut findings = BTreeMap::new();
     let mut by_run: BTreeMap<&str, Problem> = BTreeMap::new();
-    for entry in open(input.records) {
+    for entry in open(input.maintenances) {
         let finding = gate_of(entry.regression).and_then(|gate| {
             findings.entry(gate.id).or_insert_with(|| evaluate_at_settle(&request, gate.id, NO_NODE)).as_ref()
         });
         let Some(current) = current(input, &entry, finding) else { continue };
-        let problem = by_run.entry(entry.record.name()).or_insert_with(|| {
-            let summary = format!("DEGRADED since the run of {}", entry.record.spec.node_name);
+        let problem = by_run.entry(entry.maintenance.name()).or_insert_with(|| {
+            let summary = format!("DEGRADED since the run of {}", entry.maintenance.spec.node_name);
             Problem::new(ProblemKind::RunLeftProblem, Level::Warning, summary, current.next_step()).since(entry.ended)
         });
         problem.details.push(current.to_string());

@@ -36,7 +36,7 @@ fn without_action(input: &HealthInput<'_>) -> Option<Problem> {
 
 fn spent(input: &HealthInput<'_>) -> Option<Problem> {
     // A reporter needs a moment after the boot, and the run lasts longer than that.
-    let settled = input.facts.nodes.good().filter(|node| node.owner().is_none());
+    let settled = input.facts.nodes.valid().filter(|node| node.owner().is_none());
     let found: Vec<(&str, String)> = settled
         .filter_map(|node| Some((node.metadata.name.as_str(), spent_triggers(node, input.settings).pop()?.name)))
         .collect();

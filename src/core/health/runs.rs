@@ -9,7 +9,7 @@ use jiff::Timestamp;
 
 use super::nodes::is_on_hold;
 use super::{DAY, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
-use crate::api::record::{FindingRecord, Maintenance, MaintenanceStatus};
+use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus};
 use crate::api::{NextStep, Phase, Time, Trigger};
 use crate::backlog::FirstRequests;
 use crate::fleet;
@@ -17,39 +17,40 @@ use crate::text::{count, list, quoted};
 
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     let mut by_node: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
-    for record in input.records {
-        by_node.entry(&record.spec.node_name).or_default().push(record);
+    for maintenance in input.maintenances {
+        by_node.entry(&maintenance.spec.node_name).or_default().push(maintenance);
     }
-    let mut problems: Vec<Problem> = input.records.iter().filter_map(unfinished).collect();
-    problems.extend(by_node.values().filter_map(|records| failed(input, records)));
+    let mut problems: Vec<Problem> = input.maintenances.iter().filter_map(unfinished).collect();
+    problems.extend(by_node.values().filter_map(|maintenances| failed(input, maintenances)));
     problems.extend(overdue(input));
     problems
 }
 
 /// When the current phase started.
-fn entered(record: &Maintenance) -> Option<Timestamp> {
-    record.status.as_ref()?.step_started_at.as_ref().and_then(Time::instant)
+fn entered(maintenance: &Maintenance) -> Option<Timestamp> {
+    maintenance.status.as_ref()?.step_started_at.as_ref().and_then(Time::instant)
 }
 
-fn of_run(kind: ProblemKind, level: Level, summary: String, record: &Maintenance) -> Problem {
-    let show = || NextStep::required("For details", format!("maint show {}", quoted(record.name())));
-    let next = record.next_steps().into_iter().next().unwrap_or_else(show);
-    let cause = record.status.as_ref().map_or_else(String::new, |MaintenanceStatus { outcome, message, .. }| {
-        let outcome = if outcome.is_empty() { String::new() } else { format!(" ({outcome})") };
-        format!("run {}{outcome}{}{message}", record.name(), if message.is_empty() { "" } else { ": " })
-    });
-    Problem::new(kind, level, summary, next).detail(cause).since(entered(record))
+fn of_run(kind: ProblemKind, level: Level, summary: String, maintenance: &Maintenance) -> Problem {
+    let show = || NextStep::required("For details", format!("maint show {}", quoted(maintenance.name())));
+    let next = maintenance.next_steps().into_iter().next().unwrap_or_else(show);
+    let cause =
+        maintenance.status.as_ref().map_or_else(String::new, |MaintenanceStatus { outcome, message, .. }| {
+            let outcome = if outcome.is_empty() { String::new() } else { format!(" ({outcome})") };
+            format!("run {}{outcome}{}{message}", maintenance.name(), if message.is_empty() { "" } else { ": " })
+        });
+    Problem::new(kind, level, summary, next).detail(cause).since(entered(maintenance))
 }
 
-fn unfinished(record: &Maintenance) -> Option<Problem> {
-    let node = &record.spec.node_name;
-    match record.phase() {
+fn unfinished(maintenance: &Maintenance) -> Option<Problem> {
+    let node = &maintenance.spec.node_name;
+    match maintenance.phase() {
         Phase::Held => {
             let summary = format!("HELD {node}: operator action required; no other run starts");
-            Some(of_run(ProblemKind::RunHeld, Level::Attention, summary, record))
+            Some(of_run(ProblemKind::RunHeld, Level::Attention, summary, maintenance))
         }
-        Phase::Returning if record.next_steps().iter().any(|step| step.required) => {
-            Some(of_run(ProblemKind::WaitsForUser, Level::Warning, format!("WAITING for you on {node}"), record))
+        Phase::Returning if maintenance.next_steps().iter().any(|step| step.required) => {
+            Some(of_run(ProblemKind::WaitsForUser, Level::Warning, format!("WAITING for you on {node}"), maintenance))
         }
         _ => None,
     }
@@ -57,42 +58,43 @@ fn unfinished(record: &Maintenance) -> Option<Problem> {
 
 /// The failure of a node's latest run, while it counts.
 fn failed(input: &HealthInput<'_>, of_node: &[&Maintenance]) -> Option<Problem> {
-    if of_node.iter().any(|record| record.phase().is_in_flight()) {
+    if of_node.iter().any(|maintenance| maintenance.phase().is_in_flight()) {
         return None;
     }
-    let ended = of_node.iter().filter(|record| matches!(record.phase(), Phase::Failed | Phase::Succeeded));
-    let latest = ended.max_by_key(|record| (entered(record), record.created()))?;
+    let ended = of_node.iter().filter(|maintenance| matches!(maintenance.phase(), Phase::Failed | Phase::Succeeded));
+    let latest = ended.max_by_key(|maintenance| (entered(maintenance), maintenance.created()))?;
     let name = &latest.spec.node_name;
     let boot_before = latest.status.as_ref()?.node.as_ref().map(|node| node.boot_id_before.as_str());
-    let has_rebooted = input.facts.nodes.good().any(|node| {
+    let has_rebooted = input.facts.nodes.valid().any(|node| {
         node.metadata.name == *name && !node.boot_id.is_empty() && boot_before.is_some_and(|boot| boot != node.boot_id)
     });
-    let still_waits = of_node.iter().any(|record| record.phase() == Phase::Pending);
+    let still_waits = of_node.iter().any(|maintenance| maintenance.phase() == Phase::Pending);
     let is_old = input.is_older(entered(latest).or_else(|| latest.created()), DAY) && !still_waits;
     (latest.phase() == Phase::Failed && !has_rebooted && !is_old).then(|| {
         of_run(ProblemKind::RunFailed, Level::Attention, format!("FAILED {name}: the node was not maintained"), latest)
     })
 }
 
-fn blockers(record: &Maintenance) -> impl Iterator<Item = &FindingRecord> {
-    record.status.iter().flat_map(|status| &status.findings).filter(|finding| finding.blocks())
+fn blockers(maintenance: &Maintenance) -> impl Iterator<Item = &FindingStatus> {
+    maintenance.status.iter().flat_map(|status| &status.findings).filter(|finding| finding.blocks())
 }
 
-fn nodes_of(records: &[&Maintenance]) -> String {
-    list(records.iter().map(|record| &record.spec.node_name), MAX_NAMES)
+fn nodes_of(maintenances: &[&Maintenance]) -> String {
+    list(maintenances.iter().map(|maintenance| &maintenance.spec.node_name), MAX_NAMES)
 }
 
 fn overdue(input: &HealthInput<'_>) -> Option<Problem> {
-    let (days, first) = (input.settings.monitor.overdue_days, FirstRequests::of(input.records));
-    let mut late: Vec<&Maintenance> = input.records.iter().filter(|record| record.phase() == Phase::Pending).collect();
-    late.retain(|record| {
-        let schedule = fleet::schedule_of(input.facts, input.settings, &record.spec.node_name);
-        record.spec.trigger == Trigger::Unattended
-            && first.since(record).is_some_and(|since| schedule.is_overdue(since, days, input.now))
+    let (days, first) = (input.settings.monitor.overdue_days, FirstRequests::of(input.maintenances));
+    let mut late: Vec<&Maintenance> =
+        input.maintenances.iter().filter(|maintenance| maintenance.phase() == Phase::Pending).collect();
+    late.retain(|maintenance| {
+        let schedule = fleet::schedule_of(input.facts, input.settings, &maintenance.spec.node_name);
+        maintenance.spec.trigger == Trigger::Unattended
+            && first.since(maintenance).is_some_and(|since| schedule.is_overdue(since, days, input.now))
     });
-    late.sort_by_cached_key(|record| first.since(record));
-    let (oldest, level) = match late.iter().find(|record| !is_on_hold(input, &record.spec.node_name)) {
-        Some(record) => (record, Level::Broken),
+    late.sort_by_cached_key(|maintenance| first.since(maintenance));
+    let (oldest, level) = match late.iter().find(|maintenance| !is_on_hold(input, &maintenance.spec.node_name)) {
+        Some(maintenance) => (maintenance, Level::Broken),
         None => (late.first()?, Level::Warning),
     };
     let summary = format!("OVERDUE {}: no reboot for more than {}", nodes_of(&late), count(days, "day"));
@@ -104,18 +106,18 @@ fn overdue(input: &HealthInput<'_>) -> Option<Problem> {
 /// Requests that a gate blocks until the user acts, grouped by reason.
 pub(super) fn blocked(input: &HealthInput<'_>) -> Vec<Problem> {
     let mut by_reason: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
-    for record in input.records.iter().filter(|record| record.phase() == Phase::Pending) {
-        if let Some(finding) = blockers(record).find(|finding| finding.needs_fix()) {
-            by_reason.entry(&finding.reason).or_default().push(record);
+    for maintenance in input.maintenances.iter().filter(|maintenance| maintenance.phase() == Phase::Pending) {
+        if let Some(finding) = blockers(maintenance).find(|finding| finding.needs_fix()) {
+            by_reason.entry(&finding.reason).or_default().push(maintenance);
         }
     }
-    let problem = |(reason, records): (&str, Vec<&Maintenance>)| {
+    let problem = |(reason, maintenances): (&str, Vec<&Maintenance>)| {
         let next =
             NextStep::required("It does not resolve by itself; see", format!("maint explain {}", quoted(reason)));
         Problem::new(
             ProblemKind::WaitsForUser,
             Level::Warning,
-            format!("BLOCKED {}: {reason}", nodes_of(&records)),
+            format!("BLOCKED {}: {reason}", nodes_of(&maintenances)),
             next,
         )
     };

@@ -13,7 +13,7 @@ const RECENT_EXIT_SECONDS: i64 = 10 * MINUTE;
 const START_SECONDS: i64 = 5 * MINUTE;
 
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
-    let mut problems: Vec<Problem> = input.facts.maintenance_reports.good().filter_map(failed_check).collect();
+    let mut problems: Vec<Problem> = input.facts.maintenance_reports.valid().filter_map(failed_check).collect();
     if let Ok(Restriction::Active(halt)) = input.facts.halt(input.settings, input.now) {
         let summary = format!("HALTED by {}: {}", halt.by, halt.reason);
         let next = NextStep::optional("To continue", "maint unhalt");
@@ -23,7 +23,7 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
         );
     }
     problems.extend(no_leader(input));
-    problems.extend(input.facts.own_pods.good().filter_map(|pod| unhealthy_replica(input, pod)));
+    problems.extend(input.facts.own_pods.valid().filter_map(|pod| unhealthy_replica(input, pod)));
     if let Observation::Failed { kind: FailureKind::Forbidden, .. } = input.facts.own_pods {
         let command = format!("kubectl -n {} auth can-i list pods", quoted(&input.settings.namespace));
         let next = NextStep::optional("Role maint-viewer grants it. To check", command);

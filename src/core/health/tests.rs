@@ -13,7 +13,7 @@ struct Cluster {
     config_maps: Vec<Value>,
     pods: Vec<Value>,
     lease: Option<Value>,
-    records: Vec<Value>,
+    maintenances: Vec<Value>,
     reports: Vec<Value>,
     settings: Settings,
     /// Changes the facts after they were built.
@@ -46,7 +46,7 @@ impl Cluster {
             config_maps: Vec::new(),
             pods: vec![replica],
             lease: Some(lease("maint-0", 3)),
-            records: Vec::new(),
+            maintenances: Vec::new(),
             reports: Vec::new(),
             settings: Settings::default(),
             edit: |_| {},
@@ -56,14 +56,14 @@ impl Cluster {
     /// Adds a run on worker2 that was created and entered its phase `age` seconds ago, and returns its status.
     fn run(&mut self, phase: &str, outcome: &str, age: i64) -> &mut Value {
         let boot = &self.nodes[1]["status"]["nodeInfo"]["bootID"];
-        let name = format!("run-{}", self.records.len());
-        self.records.push(json!({
+        let name = format!("run-{}", self.maintenances.len());
+        self.maintenances.push(json!({
             "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance",
             "metadata": {"name": name, "uid": name, "creationTimestamp": ago(age)},
             "spec": {"nodeName": "worker2", "scope": "reboot", "action": "kured", "trigger": "unattended", "bootID": boot},
             "status": {"phase": phase, "outcome": outcome, "stepStartedAt": ago(age), "node": {"bootIdBefore": boot}},
         }));
-        &mut self.records.last_mut().expect("a run")["status"]
+        &mut self.maintenances.last_mut().expect("a run")["status"]
     }
 
     fn runs(&mut self, runs: &[(&str, i64)]) {
@@ -73,10 +73,10 @@ impl Cluster {
     }
 
     /// Adds a run that was cancelled and a query after it, by their ages.
-    fn asks_after_run(&mut self, run: i64, query: i64, source: &str) {
+    fn queries_after_run(&mut self, run: i64, query: i64, source: &str) {
         self.runs(&[("Cancelled", run)]);
         let query = json!({"at": ago(query), "answer": "no", "source": source});
-        self.records[0]["metadata"]["annotations"] = json!({"maint.dev/asked": query.to_string()});
+        self.maintenances[0]["metadata"]["annotations"] = json!({"maint.dev/asked": query.to_string()});
     }
 
     fn request_blocked_by(&mut self, reason: &str, heals: &str, age: i64) {
@@ -161,22 +161,22 @@ impl Cluster {
             daemon_sets: known(std::slice::from_ref(&self.kured)),
             config_maps: known(&self.config_maps),
             own_pods: known(&self.pods),
-            maintenances: known(&self.records),
+            maintenances: known(&self.maintenances),
             maintenance_reports: known(&self.reports),
             ..Facts::default()
         };
         (self.edit)(&mut facts);
         let lease = match self.lease.as_ref().map(Lease::item) {
-            Some(Item::Good(value)) => Observation::Known { value, at: now() },
+            Some(Item::Valid(value)) => Observation::Known { value, at: now() },
             _ => Observation::Absent { at: now() },
         };
-        let records: Vec<Maintenance> = serde_json::from_value(json!(self.records)).expect("Maintenances");
+        let maintenances: Vec<Maintenance> = serde_json::from_value(json!(self.maintenances)).expect("Maintenances");
         let reports: Vec<MaintenanceReport> = serde_json::from_value(json!(self.reports)).expect("reports");
         let settings = &self.settings;
         assess(&HealthInput {
             facts: &facts,
             lease: &lease,
-            records: &records,
+            maintenances: &maintenances,
             reports: &reports,
             errors: &[],
             settings,
@@ -246,11 +246,11 @@ fn a_request_may_wait_but_not_for_ever() {
         ("observed", |c| c.request_blocked_by("ObserveMode", "no", 5), ""),
         ("blocked until the user acts", |c| c.request_blocked_by("HPAConflict", "no", 5), "warning waits-for-user: maint explain HPAConflict"),
         ("kured does not ask", |c| c.kured["spec"]["template"]["spec"]["containers"][0]["args"] = json!([]), "warning kured-not-gated: maint explain KuredNotGated"),
-        ("kured asked after a run", |c| c.asks_after_run(60, 30, "kured"), "warning request-held-back: maint reboot worker2"),
-        ("it asked only during the run", |c| c.asks_after_run(60, 60, "kured"), ""),
-        ("another client asked", |c| c.asks_after_run(60, 30, "elsewhere"), ""),
-        ("the backoff has ended", |c| c.asks_after_run(600, 30, "kured"), ""),
-        ("a go", |c| { c.runs(&[("Returning", 5)]); c.records[0]["spec"]["action"] = json!("external"); }, "warning waits-for-user: maint done run-0"),
+        ("kured asked after a run", |c| c.queries_after_run(60, 30, "kured"), "warning request-held-back: maint reboot worker2"),
+        ("it asked only during the run", |c| c.queries_after_run(60, 60, "kured"), ""),
+        ("another client asked", |c| c.queries_after_run(60, 30, "elsewhere"), ""),
+        ("the backoff has ended", |c| c.queries_after_run(600, 30, "kured"), ""),
+        ("a go", |c| { c.runs(&[("Returning", 5)]); c.maintenances[0]["spec"]["action"] = json!("external"); }, "warning waits-for-user: maint done run-0"),
     ]);
 }
 
@@ -326,9 +326,9 @@ fn an_undelivered_notification_counts_for_a_day() {
         ("critical", |c| c.notified("critical", HOUR, &[]), LOST),
         ("just queued", |c| c.notified("critical", 5, &[]), ""),
         ("last tried over a day ago", |c| c.notified("critical", DAY + 1, &[]), ""),
-        ("and its run goes on", |c| { c.notified("critical", DAY + 1, &[]); c.records[0]["status"]["phase"] = json!("Settling"); }, LOST),
+        ("and its run goes on", |c| { c.notified("critical", DAY + 1, &[]); c.maintenances[0]["status"]["phase"] = json!("Settling"); }, LOST),
         ("another receiver has it", |c| c.notified("critical", HOUR, &["pager"]), FAILING),
-        ("replaced by its reminder", |c| { c.notified("critical", HOUR, &[]); c.records[0]["status"]["outbox"][0]["pending"][0]["obsolete"] = json!(true); }, ""),
+        ("replaced by its reminder", |c| { c.notified("critical", HOUR, &[]); c.maintenances[0]["status"]["outbox"][0]["pending"][0]["obsolete"] = json!(true); }, ""),
         ("a later test passed", |c| { c.notified("info", HOUR, &[]); c.tested(5); }, ""),
         ("an earlier test passed", |c| { c.notified("info", HOUR, &[]); c.tested(DAY); }, FAILING),
         ("all receivers load", |c| c.loaded(&[None]), ""),
@@ -346,7 +346,7 @@ fn what_cannot_be_read_is_never_healthy() {
     check(&[
         ("nodes", |c| { c.lock("worker1", 5); c.edit = |facts| facts.nodes = failed(FailureKind::Timeout); }, UNKNOWN),
         ("runs", |c| { c.cordon("maint"); c.edit = |facts| facts.maintenances = failed(FailureKind::Timeout); }, UNKNOWN),
-        ("reports", |c| c.edit = |facts| facts.maintenance_reports = Observation::NotAsked, UNKNOWN),
+        ("reports", |c| c.edit = |facts| facts.maintenance_reports = Observation::NotQueried, UNKNOWN),
         ("the lock", |c| c.edit = |facts| facts.daemon_sets = failed(FailureKind::Forbidden), UNKNOWN),
         ("the halt", |c| c.halt("yes"), UNKNOWN),
         ("a node", |c| c.nodes[0]["status"] = json!(7), UNKNOWN),

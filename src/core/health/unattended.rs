@@ -2,7 +2,7 @@
 
 use super::nodes::is_on_hold;
 use super::{HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
-use crate::api::record::Maintenance;
+use crate::api::v1alpha1::Maintenance;
 use crate::api::{NextStep, Phase, approve_command};
 use crate::breaker::{self, Breaker};
 use crate::repeats::Repeats;
@@ -25,12 +25,13 @@ pub(super) fn open_breaker(input: &HealthInput<'_>) -> Option<Problem> {
 
 /// The requests that wait for the end of a hold or for an approval, and the nodes that repeat.
 pub(super) fn warnings(input: &HealthInput<'_>) -> Vec<Problem> {
-    let pending = || input.records.iter().filter(|record| record.phase() == Phase::Pending);
-    let node_of = |record: &Maintenance| record.spec.node_name.clone();
+    let pending = || input.maintenances.iter().filter(|maintenance| maintenance.phase() == Phase::Pending);
+    let node_of = |maintenance: &Maintenance| maintenance.spec.node_name.clone();
     let (on_hold, free): (Vec<&Maintenance>, Vec<&Maintenance>) =
-        pending().partition(|record| is_on_hold(input, &record.spec.node_name));
+        pending().partition(|maintenance| is_on_hold(input, &maintenance.spec.node_name));
     let on_hold: Vec<String> = on_hold.into_iter().map(node_of).collect();
-    let unapproved: Vec<String> = free.into_iter().filter(|record| record.awaits_approval()).map(node_of).collect();
+    let unapproved: Vec<String> =
+        free.into_iter().filter(|maintenance| maintenance.awaits_approval()).map(node_of).collect();
     let mut problems = Vec::new();
     if let Some(first) = on_hold.first() {
         let summary = format!("ON HOLD {}: the request does not start", list(&on_hold, MAX_NAMES));

@@ -11,7 +11,7 @@ pub(super) const NODE: &str = "NODE";
 
 /// The flags of each DaemonSet that runs kured.
 pub(super) fn all_flags(facts: &Facts) -> impl Iterator<Item = Flags> + '_ {
-    facts.daemon_sets.good().filter_map(kured_container).map(|container| Flags::of(container, Some(NODE)))
+    facts.daemon_sets.valid().filter_map(kured_container).map(|container| Flags::of(container, Some(NODE)))
 }
 
 /// Adds the window of the first kured that has one, or else an example.

@@ -30,7 +30,7 @@ pub struct Obstacle {
 /// Evaluates the gates for every node with these settings.
 pub fn obstacles(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Vec<Obstacle> {
     let Ok(scope) = Scope::find(settings, Scope::DEFAULT) else { return Vec::new() };
-    let nodes: Vec<String> = facts.nodes.good().map(|node| node.metadata.name.clone()).collect();
+    let nodes: Vec<String> = facts.nodes.valid().map(|node| node.metadata.name.clone()).collect();
     // A manual run has the same gates, except for the window and the mode.
     let evaluation = BatchEvaluation { settings, scope: &scope, moment: Moment::Start, trigger: Trigger::Manual, now };
     let findings = evaluation.findings(facts, &nodes);
@@ -94,7 +94,7 @@ fn scale_dns(facts: &Facts, settings: &Settings) -> Option<String> {
     let (label, value) = names::LABEL_DNS;
     let dns = facts
         .deployments
-        .good()
+        .valid()
         .find(|deployment| deployment.pod_labels.get(label).is_some_and(|found| found == value))?;
     let (metadata, replicas) = (&dns.metadata, settings.coredns.min_replicas);
     (dns.replicas < i64::from(replicas)).then(|| {
@@ -107,7 +107,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::gates::testing::{World, ago, good, now};
+    use crate::gates::testing::{World, ago, now, valid};
 
     #[test]
     fn a_post_check_is_an_obstacle_only_if_it_has_failed_or_does_not_end() {
@@ -118,7 +118,7 @@ mod tests {
         ];
         for (verdict, age, expected) in rows {
             let mut case = World::healthy().case();
-            case.facts.maintenance_reports = good(&[json!({
+            case.facts.maintenance_reports = valid(&[json!({
                 "metadata": {"name": "post-check-1", "creationTimestamp": ago(age)},
                 "spec": {"kind": "post-check"}, "status": {"verdict": verdict},
             })]);

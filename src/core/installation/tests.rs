@@ -11,7 +11,7 @@ use crate::testing::now;
 fn add<S: Source>(listed: &mut Listed<S>, object: &serde_json::Value) {
     let mut value: Vec<Item<S>> = listed.known().cloned().unwrap_or_default();
     value.push(S::item(object));
-    assert!(matches!(value.last(), Some(Item::Good(_))), "{object}");
+    assert!(matches!(value.last(), Some(Item::Valid(_))), "{object}");
     *listed = Observation::Known { value, at: now() };
 }
 

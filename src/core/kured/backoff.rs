@@ -3,8 +3,8 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::api::names::ANNOTATION_ASKED;
-use crate::api::record::Maintenance;
+use crate::api::names::ANNOTATION_LAST_QUERY;
+use crate::api::v1alpha1::Maintenance;
 use crate::api::{Document as _, LastQuery, Outcome, Time};
 use crate::config::Scope;
 use crate::facts::{self, Node};
@@ -25,22 +25,22 @@ pub struct Attempt<'a> {
     outcome: &'a str,
     created: Option<Timestamp>,
     ended: Option<Timestamp>,
-    asked: Option<&'a String>,
+    last_query: Option<&'a String>,
 }
 
 impl<'a> From<&'a Maintenance> for Attempt<'a> {
-    fn from(record: &'a Maintenance) -> Self {
-        let status = record.status.as_ref();
+    fn from(maintenance: &'a Maintenance) -> Self {
+        let status = maintenance.status.as_ref();
         let started_in = || Some(status?.node.as_ref()?.boot_id_before.as_str());
         Self {
-            name: record.name(),
-            boot_id: record.spec.boot_id.as_deref().or_else(started_in),
-            scope: &record.spec.scope,
+            name: maintenance.name(),
+            boot_id: maintenance.spec.boot_id.as_deref().or_else(started_in),
+            scope: &maintenance.spec.scope,
             reboots: status.is_some_and(|status| status.reboots),
             outcome: status.map_or("", |status| status.outcome.as_str()),
-            created: record.created(),
+            created: maintenance.created(),
             ended: status.and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant),
-            asked: record.metadata.annotations.as_ref().and_then(|all| all.get(ANNOTATION_ASKED)),
+            last_query: maintenance.metadata.annotations.as_ref().and_then(|all| all.get(ANNOTATION_LAST_QUERY)),
         }
     }
 }
@@ -57,7 +57,7 @@ impl<'a> From<&'a facts::Maintenance> for Attempt<'a> {
             outcome: &run.outcome,
             created: run.created,
             ended: run.step_started,
-            asked: run.metadata.annotations.get(ANNOTATION_ASKED),
+            last_query: run.metadata.annotations.get(ANNOTATION_LAST_QUERY),
         }
     }
 }
@@ -89,7 +89,7 @@ impl<'a> Backoff<'a> {
 
     /// When kured requested a reboot after the latest attempt had ended, if that is recorded.
     pub fn requested_at(&self) -> Option<Timestamp> {
-        let query = LastQuery::parse(self.last.asked?).ok().filter(LastQuery::is_confirmed)?;
+        let query = LastQuery::parse(self.last.last_query?).ok().filter(LastQuery::is_confirmed)?;
         (Some(query.at) > self.last.ended.or(self.last.created)).then_some(query.at)
     }
 }

@@ -31,7 +31,7 @@ crate::api::names! {
 pub fn gating(facts: &Facts, settings: &Settings, now: Timestamp) -> (Gating, BTreeSet<ConfigIssue>) {
     let mut is_unknown = matches!(find_locks(facts), LockLocations::Unreadable(_));
     let (mut is_installed, mut causes) = (false, BTreeSet::new());
-    for daemon_set in facts.daemon_sets.good().filter(|set| set.desired > 0) {
+    for daemon_set in facts.daemon_sets.valid().filter(|set| set.desired > 0) {
         let Some(container) = kured_container(daemon_set) else { continue };
         is_installed = true;
         is_unknown |= !daemon_set.is_rolled_out();

@@ -40,7 +40,7 @@ pub struct Holder {
     /// Whether maint wrote the entry.
     pub is_maint: bool,
     /// The name and phase of the owning Maintenance, if maint wrote the entry and the Maintenance exists.
-    pub record: Option<String>,
+    pub maintenance: Option<String>,
 }
 
 impl Holder {
@@ -49,12 +49,12 @@ impl Holder {
         !self.node_exists && !self.is_maint && self.name != MANUAL
     }
 
-    fn of(entry: &Entry, nodes: &BTreeSet<&str>, records: &[&Maintenance], now: Timestamp) -> Self {
-        let is_owner = |record: &&&Maintenance| match owner_of(entry) {
-            Some(owner) => record.metadata.uid == owner,
-            None => record.in_flight() && node_of(entry) == Some(record.node_name.as_str()),
+    fn of(entry: &Entry, nodes: &BTreeSet<&str>, maintenances: &[&Maintenance], now: Timestamp) -> Self {
+        let is_owner = |maintenance: &&&Maintenance| match owner_of(entry) {
+            Some(owner) => maintenance.metadata.uid == owner,
+            None => maintenance.in_flight() && node_of(entry) == Some(maintenance.node_name.as_str()),
         };
-        let record = records.iter().find(is_owner);
+        let maintenance = maintenances.iter().find(is_owner);
         Self {
             name: entry.node_id.clone(),
             node_exists: nodes.contains(entry.node_id.as_str()),
@@ -63,7 +63,8 @@ impl Holder {
             ttl_seconds: entry.ttl_ns.unwrap_or_default().max(0) / 1_000_000_000,
             unschedulable: entry.unschedulable,
             is_maint: is_maint_entry(entry),
-            record: record.map(|record| format!("{} ({})", record.metadata.name, record.phase)),
+            maintenance: maintenance
+                .map(|maintenance| format!("{} ({})", maintenance.metadata.name, maintenance.phase)),
         }
     }
 }
@@ -72,7 +73,7 @@ impl Holder {
 pub fn inspect_lock(
     location: &LockLocation,
     nodes: &BTreeSet<&str>,
-    records: &[&Maintenance],
+    maintenances: &[&Maintenance],
     now: Timestamp,
 ) -> ObservedLock {
     let lock = match location.text.as_deref().map(Lock::parse) {
@@ -84,7 +85,7 @@ pub fn inspect_lock(
         }
     };
     let holders: Vec<Holder> =
-        lock.iter().flat_map(|lock| &lock.entries).map(|entry| Holder::of(entry, nodes, records, now)).collect();
+        lock.iter().flat_map(|lock| &lock.entries).map(|entry| Holder::of(entry, nodes, maintenances, now)).collect();
     let consequence = consequence(location, lock.as_ref(), &holders);
     ObservedLock { format: lock.map(|lock| lock.format), parse_error: None, holders, consequence }
 }
@@ -113,9 +114,9 @@ fn consequence(location: &LockLocation, lock: Option<&Lock>, holders: &[Holder])
         Some(holder) if holder.expired => {
             format!("the lock has expired; the next kured that may reboot takes it from {}", holder.name)
         }
-        Some(holder) if holder.is_maint => match &holder.record {
-            Some(record) => {
-                let name = record.split(' ').next().unwrap_or(record);
+        Some(holder) if holder.is_maint => match &holder.maintenance {
+            Some(maintenance) => {
+                let name = maintenance.split(' ').next().unwrap_or(maintenance);
                 format!("all other nodes wait until the run ends and maint releases the lock; see: maint show {name}")
             }
             None => format!(

@@ -45,7 +45,7 @@ pub fn template_flags(facts: &Facts, pods: &[&Pod]) -> Option<Flags> {
         let owner = pod.controller.as_ref()?;
         let owns =
             |set: &&DaemonSet| set.metadata.namespace == pod.metadata.namespace && set.metadata.name == owner.name;
-        let container = facts.daemon_sets.good().filter(owns).find_map(kured_container)?;
+        let container = facts.daemon_sets.valid().filter(owns).find_map(kured_container)?;
         Some(Flags::of(container, pod.node_name.as_deref()))
     })
 }

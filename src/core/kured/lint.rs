@@ -190,7 +190,7 @@ pub fn is_gated(facts: &Facts, settings: &Settings) -> bool {
         url.is_ok_and(|url| validate_url(&url, NODE, settings).is_ok())
     };
     matches!(find_locks(facts), LockLocations::Found(_))
-        && facts.daemon_sets.good().filter_map(kured_container).all(queries_maint)
+        && facts.daemon_sets.valid().filter_map(kured_container).all(queries_maint)
 }
 
 /// Whether any kured may filter alerts by name, regardless of the pattern or of `--alert-filter-match-only`. Returns
@@ -202,7 +202,7 @@ pub fn filters_alerts(facts: &Facts) -> bool {
             || !flags.bool(Flag::AlertFilterMatchOnly).is_ok_and(|only| !only)
     };
     !matches!(facts.daemon_sets, Observation::Known { .. })
-        || facts.daemon_sets.good().filter_map(kured_container).any(filters)
+        || facts.daemon_sets.valid().filter_map(kured_container).any(filters)
 }
 
 fn check_gated(flags: &Flags, node: &str, settings: &Settings, issues: &mut Vec<ConfigIssue>) {

@@ -74,14 +74,16 @@ pub fn find_locks(facts: &Facts) -> LockLocations {
         Observation::Failed { detail, .. } => {
             return LockLocations::Unreadable(format!("cannot read DaemonSets: {detail}"));
         }
-        Observation::NotAsked => return LockLocations::Unreadable("DaemonSets were not read".to_owned()),
+        Observation::NotQueried => return LockLocations::Unreadable("DaemonSets were not read".to_owned()),
     };
     let mut daemon_sets = Vec::new();
     for item in items {
         match item {
-            Item::Good(daemon_set) => daemon_sets.push(daemon_set),
+            Item::Valid(daemon_set) => daemon_sets.push(daemon_set),
             // It may be kured's.
-            Item::Malformed(bad) => return LockLocations::Unreadable(format!("{} is malformed", bad.object)),
+            Item::Malformed(malformed) => {
+                return LockLocations::Unreadable(format!("{} is malformed", malformed.object));
+            }
         }
     }
     find_locks_in(&daemon_sets)
@@ -262,7 +264,7 @@ mod tests {
             ]}}},
             "status": {"desiredNumberScheduled": 3, "numberReady": 3},
         });
-        let Item::Good(found) = DaemonSet::item(&document) else { panic!("{document}") };
+        let Item::Valid(found) = DaemonSet::item(&document) else { panic!("{document}") };
         found
     }
 
@@ -290,7 +292,7 @@ mod tests {
                     "ownerReferences": [{"kind": kind, "name": owner, "controller": true}]},
                 "spec": {}, "status": {},
             });
-            let Item::Good(pod) = Pod::item(&document) else { panic!("{document}") };
+            let Item::Valid(pod) = Pod::item(&document) else { panic!("{document}") };
             assert_eq!(shared.is_taken_by(&pod), expected, "{row}");
         }
     }

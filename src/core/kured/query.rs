@@ -15,8 +15,8 @@ use super::backoff::Backoff;
 use super::lock::Lock;
 use super::response::QueryDecision;
 use super::{LockLocations, find_locks, hold};
-use crate::api::names::{ANNOTATION_ASKED, ANNOTATION_HOLD, CONTROL_CONFIG_MAP};
-use crate::api::record::{Maintenance, MaintenanceStatus};
+use crate::api::names::{ANNOTATION_HOLD, ANNOTATION_LAST_QUERY, CONTROL_CONFIG_MAP};
+use crate::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use crate::api::{Action, Document as _, LastQuery, Phase, Status, Time, Trigger};
 use crate::config::{Mode, Settings};
 use crate::facts::{Facts, Item, Listed, Node, Observation, Restriction, UnknownHalt};
@@ -38,7 +38,7 @@ pub struct KuredQuery<'a> {
     /// Must include `nodes` (at least this node, if it exists), `daemon_sets` and `config_maps`.
     pub facts: &'a Facts,
     /// All Maintenances of the node, including finished ones.
-    pub records: &'a [Maintenance],
+    pub maintenances: &'a [Maintenance],
     /// The settings.
     pub settings: &'a Settings,
     /// The current time.
@@ -62,9 +62,9 @@ pub fn node_of<'a>(facts: &'a Facts, name: &str) -> Result<Option<&'a Node>, Que
     let items = read(&facts.nodes, "the node")?;
     for item in items {
         match item {
-            Item::Good(node) if node.metadata.name == name => return Ok(Some(node)),
-            Item::Malformed(bad) if bad.object.is_named(name) => {
-                return Err(QueryDecision::error(bad.to_string()));
+            Item::Valid(node) if node.metadata.name == name => return Ok(Some(node)),
+            Item::Malformed(malformed) if malformed.object.is_named(name) => {
+                return Err(QueryDecision::error(malformed.to_string()));
             }
             _ => {}
         }
@@ -73,20 +73,20 @@ pub fn node_of<'a>(facts: &'a Facts, name: &str) -> Result<Option<&'a Node>, Que
 }
 
 /// The unfinished Maintenances.
-pub fn active(records: &[Maintenance]) -> impl Iterator<Item = &Maintenance> {
-    records.iter().filter(|record| !record.phase().is_terminal())
+pub fn active(maintenances: &[Maintenance]) -> impl Iterator<Item = &Maintenance> {
+    maintenances.iter().filter(|maintenance| !maintenance.phase().is_terminal())
 }
 
 /// The Maintenances that track kured's queries: unfinished ones, and finished ones with a withdrawn grant that kured
 /// may still act on. Only kured's next query ends that wait.
-pub fn tracking_queries(records: &[Maintenance]) -> impl Iterator<Item = &Maintenance> {
-    records.iter().filter(|record| tracks_queries(record))
+pub fn tracking_queries(maintenances: &[Maintenance]) -> impl Iterator<Item = &Maintenance> {
+    maintenances.iter().filter(|maintenance| tracks_queries(maintenance))
 }
 
 /// Whether a Maintenance tracks kured's queries. See [`tracking_queries`].
-pub fn tracks_queries(record: &Maintenance) -> bool {
-    let kured = record.status.as_ref().and_then(|status| status.kured.as_ref());
-    !record.phase().is_terminal() || kured.is_some_and(|kured| kured.closing.is_some())
+pub fn tracks_queries(maintenance: &Maintenance) -> bool {
+    let kured = maintenance.status.as_ref().and_then(|status| status.kured.as_ref());
+    !maintenance.phase().is_terminal() || kured.is_some_and(|kured| kured.closing.is_some())
 }
 
 fn evaluate(query: &KuredQuery<'_>) -> Result<(), QueryDecision> {
@@ -96,11 +96,11 @@ fn evaluate(query: &KuredQuery<'_>) -> Result<(), QueryDecision> {
     };
     check_halt(query)?;
     check_hold(query, node)?;
-    let mut active = active(query.records);
-    let record = match (active.next(), active.next()) {
+    let mut active = active(query.maintenances);
+    let maintenance = match (active.next(), active.next()) {
         (None, _) => {
             check_mode(query, None)?;
-            let when = Backoff::of(node, query.records, query.now).map_or_else(
+            let when = Backoff::of(node, query.maintenances, query.now).map_or_else(
                 || "yet".to_owned(),
                 |backoff| format!("before {}, because the last run did not reboot it", Time::from(backoff.until)),
             );
@@ -108,31 +108,34 @@ fn evaluate(query: &KuredQuery<'_>) -> Result<(), QueryDecision> {
         }
         (Some(only), None) => only,
         (Some(only), Some(other)) => {
-            let names = [only, other].map(|record| record.metadata.name.as_deref().unwrap_or_default());
+            let names = [only, other].map(|maintenance| maintenance.metadata.name.as_deref().unwrap_or_default());
             return Err(QueryDecision::deny(format!(
                 "{name} has two active Maintenances, {} and {}; cancel one",
                 names[0], names[1]
             )));
         }
     };
-    check_mode(query, Some(record))?;
-    check_canceled(record)?;
-    if record.spec.action != Action::Kured {
-        return Err(QueryDecision::deny(format!("{name} is under maintenance with action {}", record.spec.action)));
+    check_mode(query, Some(maintenance))?;
+    check_canceled(maintenance)?;
+    if maintenance.spec.action != Action::Kured {
+        return Err(QueryDecision::deny(format!(
+            "{name} is under maintenance with action {}",
+            maintenance.spec.action
+        )));
     }
-    let status = record.status.clone().unwrap_or_default();
-    if record.phase() != Phase::Acting {
-        return Err(deny_for_phase(name, record, &status));
+    let status = maintenance.status.clone().unwrap_or_default();
+    if maintenance.phase() != Phase::Acting {
+        return Err(deny_for_phase(name, maintenance, &status));
     }
-    check_grant(query, record, &status, node)?;
-    check_locks(query, record)
+    check_grant(query, maintenance, &status, node)?;
+    check_locks(query, maintenance)
 }
 
 fn read<'a, T>(listed: &'a Listed<T>, what: &str) -> Result<&'a [Item<T>], QueryDecision> {
     match listed {
         Observation::Known { value, .. } => Ok(value),
         Observation::Failed { detail, .. } => Err(QueryDecision::error(format!("cannot read {what}: {detail}"))),
-        Observation::Absent { .. } | Observation::NotAsked => {
+        Observation::Absent { .. } | Observation::NotQueried => {
             Err(QueryDecision::error(format!("cannot read {what}: the API server does not serve this kind")))
         }
     }
@@ -165,17 +168,19 @@ fn check_hold(query: &KuredQuery<'_>, node: &Node) -> Result<(), QueryDecision> 
 }
 
 /// The mode applies only to unattended runs.
-fn check_mode(query: &KuredQuery<'_>, record: Option<&Maintenance>) -> Result<(), QueryDecision> {
-    if record.is_some_and(|record| record.spec.trigger == Trigger::Manual) {
+fn check_mode(query: &KuredQuery<'_>, maintenance: Option<&Maintenance>) -> Result<(), QueryDecision> {
+    if maintenance.is_some_and(|maintenance| maintenance.spec.trigger == Trigger::Manual) {
         return Ok(());
     }
     match query.settings.mode {
         Mode::Auto => Ok(()),
         // Only the leader decides whether an approval is valid, and it starts no run without one.
-        Mode::Approve => record.filter(|record| record.awaits_approval()).map_or(Ok(()), |record| {
-            let name = record.metadata.name.as_deref().unwrap_or_default();
-            Err(QueryDecision::deny(format!("approve mode: {} is waiting for `maint approve {name}`", query.node)))
-        }),
+        Mode::Approve => {
+            maintenance.filter(|maintenance| maintenance.awaits_approval()).map_or(Ok(()), |maintenance| {
+                let name = maintenance.metadata.name.as_deref().unwrap_or_default();
+                Err(QueryDecision::deny(format!("approve mode: {} is waiting for `maint approve {name}`", query.node)))
+            })
+        }
         Mode::Observe => Err(QueryDecision::deny(format!(
             "observe mode: reboot request for {} received, but no run starts automatically",
             query.node
@@ -184,27 +189,27 @@ fn check_mode(query: &KuredQuery<'_>, record: Option<&Maintenance>) -> Result<()
 }
 
 /// Checks for a cancel, replacement or deletion, even if the leader has not handled it yet.
-fn check_canceled(record: &Maintenance) -> Result<(), QueryDecision> {
-    let node = &record.spec.node_name;
-    if record.phase().is_committed() {
+fn check_canceled(maintenance: &Maintenance) -> Result<(), QueryDecision> {
+    let node = &maintenance.spec.node_name;
+    if maintenance.phase().is_committed() {
         return Ok(());
     }
-    if let Some(cancel) = &record.spec.cancel {
+    if let Some(cancel) = &maintenance.spec.cancel {
         return Err(QueryDecision::deny(format!("{node}: cancelled by {}", cancel.by)));
     }
-    if let Some(newer) = &record.spec.superseded_by {
+    if let Some(newer) = &maintenance.spec.superseded_by {
         return Err(QueryDecision::deny(format!("{node}: superseded by {newer}")));
     }
-    if record.metadata.deletion_timestamp.is_some() {
+    if maintenance.metadata.deletion_timestamp.is_some() {
         return Err(QueryDecision::deny(format!("{node}: its Maintenance is being deleted")));
     }
     Ok(())
 }
 
 /// The denial for a run that is not in phase Acting.
-fn deny_for_phase(node: &str, record: &Maintenance, status: &MaintenanceStatus) -> QueryDecision {
-    let name = record.metadata.name.as_deref().unwrap_or_default();
-    let phase = record.phase();
+fn deny_for_phase(node: &str, maintenance: &Maintenance, status: &MaintenanceStatus) -> QueryDecision {
+    let name = maintenance.metadata.name.as_deref().unwrap_or_default();
+    let phase = maintenance.phase();
     let cause = blocking_finding(status)
         .or_else(|| Some(status.unlabeled_message().to_owned()).filter(|message| !message.is_empty()));
     match phase {
@@ -240,7 +245,7 @@ fn blocking_finding(status: &MaintenanceStatus) -> Option<String> {
 
 fn check_grant(
     query: &KuredQuery<'_>,
-    record: &Maintenance,
+    maintenance: &Maintenance,
     status: &MaintenanceStatus,
     node: &Node,
 ) -> Result<(), QueryDecision> {
@@ -250,12 +255,12 @@ fn check_grant(
         return Err(QueryDecision::deny(format!("{name}: its grant was withdrawn")));
     }
     let Some(intent) = &status.intent else {
-        let annotation = record.metadata.annotations.as_ref().and_then(|all| all.get(ANNOTATION_ASKED));
+        let annotation = maintenance.metadata.annotations.as_ref().and_then(|all| all.get(ANNOTATION_LAST_QUERY));
         let query_epoch =
             annotation.and_then(|text| LastQuery::parse(text).ok()).map_or(0, |annotation| annotation.epoch);
         return Err(QueryDecision::deny(match blocking_finding(status) {
             Some(why) => format!("{name} is drained and waiting: {why}"),
-            None if query_epoch < kured.ask_epoch => {
+            None if query_epoch < kured.query_epoch => {
                 format!("{name} is drained and waiting for kured's first query after the cordon")
             }
             None => format!("{name} is drained and waiting for a grant"),
@@ -281,7 +286,7 @@ fn check_grant(
     if intent.boot_id.is_empty() || intent.boot_id != node.boot_id {
         return Err(QueryDecision::deny(format!("{name} has rebooted since its grant was issued")));
     }
-    let uid = record.metadata.uid.as_deref().unwrap_or_default();
+    let uid = maintenance.metadata.uid.as_deref().unwrap_or_default();
     if status.node.as_ref().is_none_or(|known| known.uid != node.metadata.uid) {
         return Err(QueryDecision::deny(format!("{name} has been replaced since its run started")));
     }
@@ -293,7 +298,7 @@ fn check_grant(
 }
 
 /// Checks that neither the node nor maint holds any kured lock.
-fn check_locks(query: &KuredQuery<'_>, record: &Maintenance) -> Result<(), QueryDecision> {
+fn check_locks(query: &KuredQuery<'_>, maintenance: &Maintenance) -> Result<(), QueryDecision> {
     let name = query.node;
     let found = match find_locks(query.facts) {
         LockLocations::Found(found) => found,
@@ -313,7 +318,7 @@ fn check_locks(query: &KuredQuery<'_>, record: &Maintenance) -> Result<(), Query
                 )));
             }
             if hold::is_maint_entry(entry) {
-                let uid = record.metadata.uid.as_deref().unwrap_or_default();
+                let uid = maintenance.metadata.uid.as_deref().unwrap_or_default();
                 let of = if hold::belongs_to_run(entry, name, uid) { "" } else { " for another run" };
                 return Err(QueryDecision::deny(format!("maint holds kured's lock{of} ({})", entry.node_id)));
             }

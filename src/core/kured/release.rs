@@ -57,7 +57,7 @@ pub fn release(
     location: &LockLocation,
     request: ReleaseRequest<'_>,
     nodes: &BTreeSet<&str>,
-    records: &[&Maintenance],
+    maintenances: &[&Maintenance],
 ) -> Result<Change, ReleaseError> {
     let Some(before) = location.text.clone() else { return Err(ReleaseError::Free) };
     let lock = match (Lock::parse(&before), request) {
@@ -71,14 +71,14 @@ pub fn release(
         ReleaseRequest::Garbage => true,
     };
     for entry in lock.entries.iter().filter(|entry| is_removed(&entry.node_id)) {
-        let needs = |record: &&&Maintenance| {
-            let is_owner = belongs_to_run(entry, &record.node_name, &record.metadata.uid);
+        let needs = |maintenance: &&&Maintenance| {
+            let is_owner = belongs_to_run(entry, &maintenance.node_name, &maintenance.metadata.uid);
             // Removing kured's entry for a node with a run in flight would let another kured take the lock.
-            record.in_flight() && (is_owner || record.node_name == entry.node_id)
+            maintenance.in_flight() && (is_owner || maintenance.node_name == entry.node_id)
         };
-        if let Some(record) = records.iter().find(needs) {
-            let name = record.metadata.name.clone();
-            return Err(ReleaseError::InFlight(format!("{name} ({})", record.phase), name));
+        if let Some(maintenance) = maintenances.iter().find(needs) {
+            let name = maintenance.metadata.name.clone();
+            return Err(ReleaseError::InFlight(format!("{name} ({})", maintenance.phase), name));
         }
     }
     match request {
@@ -112,10 +112,10 @@ mod tests {
     use crate::facts::{Item, Source as _};
     use crate::kured::location::testing::lock_location;
 
-    fn record(phase: &str) -> Maintenance {
+    fn maintenance(phase: &str) -> Maintenance {
         let document = json!({"metadata": {"name": "worker2-1", "uid": "u-2"}, "spec": {"nodeName": "worker2"}, "status": {"phase": phase}});
-        let Item::Good(record) = Maintenance::item(&document) else { panic!("a record") };
-        record
+        let Item::Valid(maintenance) = Maintenance::item(&document) else { panic!("a record") };
+        maintenance
     }
 
     const ORPHANED: &str = r#"{"nodeID":"old","TTL":0}"#;
@@ -158,7 +158,7 @@ mod tests {
     #[test]
     fn refuses_unsafe_or_invalid_requests() {
         let nodes = BTreeSet::from(["worker1", "worker2"]);
-        let (draining, done) = (record("Draining"), record("Succeeded"));
+        let (draining, done) = (maintenance("Draining"), maintenance("Succeeded"));
         let rows: [(&str, Option<&str>, ReleaseRequest<'_>, &Maintenance, &str); 8] = [
             ("free", None, ReleaseRequest::Holder("a"), &done, "the lock is free"),
             ("an empty list", Some(r#"{"locks":[]}"#), ReleaseRequest::Holder("a"), &done, "the lock is free"),
@@ -193,8 +193,8 @@ mod tests {
                 "run worker2-1",
             ),
         ];
-        for (row, text, request, record, expected) in rows {
-            let error = release(&lock_location(text, 1), request, &nodes, &[record]).expect_err(row).to_string();
+        for (row, text, request, maintenance, expected) in rows {
+            let error = release(&lock_location(text, 1), request, &nodes, &[maintenance]).expect_err(row).to_string();
             assert!(error.starts_with(expected), "{row}: {error}");
         }
         assert!(

@@ -12,8 +12,8 @@ use jiff::{SignedDuration, Timestamp};
 use super::backoff::{Attempt, Backoff};
 use super::response::{GO, QueryDecision};
 use super::{Flag, LockLocations, find_locks, query, template_flags};
-use crate::api::names::{ANNOTATION_ASKED, ANNOTATION_KURED_IN_PROGRESS};
-use crate::api::record::{Maintenance, MaintenanceSpec};
+use crate::api::names::{ANNOTATION_KURED_IN_PROGRESS, ANNOTATION_LAST_QUERY};
+use crate::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use crate::api::{Action, Document as _, LastQuery, QueryOrigin, Time, Trigger};
 use crate::config::Scope;
 use crate::facts::{Facts, Item, Node, Observation, Pod};
@@ -41,14 +41,14 @@ pub fn kured_pods(facts: &Facts) -> Result<Vec<&Pod>, String> {
     let pods = match &facts.target_pods {
         Observation::Known { value, .. } => value,
         Observation::Failed { detail, .. } => return Err(format!("cannot read the node's pods: {detail}")),
-        Observation::Absent { .. } | Observation::NotAsked => return Err("the node's pods were not read".to_owned()),
+        Observation::Absent { .. } | Observation::NotQueried => return Err("the node's pods were not read".to_owned()),
     };
-    let good = pods.iter().filter_map(|item| match item {
-        Item::Good(pod) => Some(pod),
+    let valid = pods.iter().filter_map(|item| match item {
+        Item::Valid(pod) => Some(pod),
         // If this is kured's pod, the query stays unconfirmed until the pod can be decoded.
         Item::Malformed(_) => None,
     });
-    Ok(good.filter(|pod| locations.iter().any(|location| location.is_taken_by(pod))).collect())
+    Ok(valid.filter(|pod| locations.iter().any(|location| location.is_taken_by(pod))).collect())
 }
 
 /// Classifies a query by the peer address of its connection. Headers are never used.
@@ -75,35 +75,35 @@ pub fn metrics_address(facts: &Facts, pods: &[&Pod]) -> Option<SocketAddr> {
 
 /// Builds the Maintenance for kured's reboot request. Returns `None` if the node has an active Maintenance, its boot ID
 /// is unknown, or the backoff has not elapsed.
-pub fn maintenance_for_kured(node: &Node, records: &[Maintenance], now: Timestamp) -> Option<Maintenance> {
+pub fn maintenance_for_kured(node: &Node, maintenances: &[Maintenance], now: Timestamp) -> Option<Maintenance> {
     let since = node.metadata.annotations.get(ANNOTATION_KURED_IN_PROGRESS);
     let since = since.and_then(|text| text.parse::<Timestamp>().ok());
     let mut reason = "kured reports that a reboot is required".to_owned();
     if let Some(since) = since {
         let _ = write!(reason, " since {since}");
     }
-    new_maintenance(node, records, Action::Kured, REQUESTED_BY, &reason, now)
+    new_maintenance(node, maintenances, Action::Kured, REQUESTED_BY, &reason, now)
 }
 
 /// Builds the Maintenance for an unattended reboot request, given the requester and the reason. The name is
 /// deterministic, so if two replicas create it at once, one gets a conflict.
 pub fn new_maintenance(
     node: &Node,
-    records: &[Maintenance],
+    maintenances: &[Maintenance],
     action: Action,
     by: &str,
     why: &str,
     now: Timestamp,
 ) -> Option<Maintenance> {
-    if query::active(records).next().is_some() || records.iter().any(still_has_sentinel) {
+    if query::active(maintenances).next().is_some() || maintenances.iter().any(still_has_sentinel) {
         return None;
     }
     let boot = node.boot_id.as_str();
-    if Backoff::of(node, records, now).is_some() {
+    if Backoff::of(node, maintenances, now).is_some() {
         return None;
     }
-    let earlier = records.iter().filter(|record| Attempt::from(*record).boot_id == Some(boot)).count();
-    let name = maintenance_name(&node.metadata.name, boot, earlier, records)?;
+    let earlier = maintenances.iter().filter(|maintenance| Attempt::from(*maintenance).boot_id == Some(boot)).count();
+    let name = maintenance_name(&node.metadata.name, boot, earlier, maintenances)?;
     let spec = MaintenanceSpec {
         node_name: node.metadata.name.clone(),
         scope: Scope::DEFAULT.to_owned(),
@@ -119,9 +119,9 @@ pub fn new_maintenance(
 
 /// Whether a finished run is still removing its sentinel. kured's queries are then caused by maint, and a new run would
 /// rely on a file that is about to disappear.
-fn still_has_sentinel(record: &Maintenance) -> bool {
-    let sentinel = record.status.as_ref().and_then(|status| status.kured.as_ref()?.sentinel.as_ref());
-    let is_cleaning = record.metadata.finalizers.as_ref().is_some_and(|all| !all.is_empty());
+fn still_has_sentinel(maintenance: &Maintenance) -> bool {
+    let sentinel = maintenance.status.as_ref().and_then(|status| status.kured.as_ref()?.sentinel.as_ref());
+    let is_cleaning = maintenance.metadata.finalizers.as_ref().is_some_and(|all| !all.is_empty());
     is_cleaning && sentinel.is_some_and(|sentinel| sentinel.removed_at.is_empty())
 }
 
@@ -129,35 +129,36 @@ fn still_has_sentinel(record: &Maintenance) -> bool {
 /// written once per backoff, so that `maint status` and `maint plan` can show the request.
 pub fn held_back_query<'a>(
     node: &Node,
-    records: &'a [Maintenance],
+    maintenances: &'a [Maintenance],
     decision: &QueryDecision,
     source: QueryOrigin,
     reboot_required: bool,
     now: Timestamp,
 ) -> Option<(&'a Maintenance, LastQuery)> {
-    if query::tracking_queries(records).next().is_some() || records.iter().any(still_has_sentinel) {
+    if query::tracking_queries(maintenances).next().is_some() || maintenances.iter().any(still_has_sentinel) {
         return None;
     }
-    let backoff = Backoff::of(node, records, now).filter(|backoff| backoff.requested_at().is_none())?;
-    let record = records.iter().find(|record| record.name() == backoff.last.name)?;
-    Some((record, last_query(record, decision, source, reboot_required, now)))
+    let backoff = Backoff::of(node, maintenances, now).filter(|backoff| backoff.requested_at().is_none())?;
+    let maintenance = maintenances.iter().find(|maintenance| maintenance.name() == backoff.last.name)?;
+    Some((maintenance, last_query(maintenance, decision, source, reboot_required, now)))
 }
 
 fn last_query(
-    record: &Maintenance,
+    maintenance: &Maintenance,
     decision: &QueryDecision,
     source: QueryOrigin,
     reboot_required: bool,
     now: Timestamp,
 ) -> LastQuery {
-    let epoch = record.status.as_ref().and_then(|status| status.kured.as_ref()).map_or(0, |kured| kured.ask_epoch);
+    let epoch =
+        maintenance.status.as_ref().and_then(|status| status.kured.as_ref()).map_or(0, |kured| kured.query_epoch);
     let at = Time::from(now).instant().unwrap_or(now);
-    LastQuery { at, answer: decision.message(), epoch, source, reboot_required }
+    LastQuery { at, response: decision.message(), epoch, source, reboot_required }
 }
 
 /// Builds the DNS subdomain `<node>-<8 characters of the boot ID>-<n>`. `n` is the attempt number in this boot,
 /// incremented while the name is taken.
-fn maintenance_name(node: &str, boot: &str, attempts: usize, records: &[Maintenance]) -> Option<String> {
+fn maintenance_name(node: &str, boot: &str, attempts: usize, maintenances: &[Maintenance]) -> Option<String> {
     let characters = boot.chars().filter(char::is_ascii_alphanumeric).take(BOOT_ID_CHARS);
     let boot: String = characters.map(|character| character.to_ascii_lowercase()).collect();
     if boot.is_empty() {
@@ -165,30 +166,30 @@ fn maintenance_name(node: &str, boot: &str, attempts: usize, records: &[Maintena
     }
     let cut: String = node.chars().take(MAX_NODE_CHARS).collect();
     let node = cut.trim_end_matches(['-', '.']);
-    let taken = |name: &String| records.iter().any(|record| record.metadata.name.as_ref() == Some(name));
-    (attempts + 1..=attempts + 1 + records.len()).map(|n| format!("{node}-{boot}-{n}")).find(|name| !taken(name))
+    let taken = |name: &String| maintenances.iter().any(|maintenance| maintenance.metadata.name.as_ref() == Some(name));
+    (attempts + 1..=attempts + 1 + maintenances.len()).map(|n| format!("{node}-{boot}-{n}")).find(|name| !taken(name))
 }
 
 /// The `maint.dev/asked` annotation to write, or `None` if no write is due. It is written immediately for a newer
 /// epoch, for the first confirmed query and the first from kured itself in an epoch, and for a denial after an allow.
 /// Otherwise it is refreshed at most every ten minutes.
 pub fn query_annotation(
-    record: &Maintenance,
+    maintenance: &Maintenance,
     decision: &QueryDecision,
     source: QueryOrigin,
     reboot_required: bool,
     now: Timestamp,
 ) -> Option<LastQuery> {
-    if !query::tracks_queries(record) || record.spec.action != Action::Kured {
+    if !query::tracks_queries(maintenance) || maintenance.spec.action != Action::Kured {
         return None;
     }
-    let latest = last_query(record, decision, source, reboot_required, now);
+    let latest = last_query(maintenance, decision, source, reboot_required, now);
     let epoch = latest.epoch;
-    let written = record.metadata.annotations.as_ref().and_then(|all| all.get(ANNOTATION_ASKED));
+    let written = maintenance.metadata.annotations.as_ref().and_then(|all| all.get(ANNOTATION_LAST_QUERY));
     let Some(before) = written.and_then(|text| LastQuery::parse(text).ok()) else { return Some(latest) };
     let now_from_kured = before.source == QueryOrigin::Elsewhere && source == QueryOrigin::Kured;
     let now_confirmed = latest.is_confirmed() && !before.is_confirmed();
-    let now_denied = before.answer == GO && latest.answer != GO && source == before.source;
+    let now_denied = before.response == GO && latest.response != GO && source == before.source;
     let old = now.duration_since(before.at) >= REFRESH_INTERVAL && (source == before.source || now_from_kured);
     // Another replica may have written a newer epoch since this Maintenance was read.
     let due = epoch > before.epoch || (epoch == before.epoch && (now_from_kured || now_confirmed || now_denied || old));

@@ -105,18 +105,18 @@ mod tests {
     }
 
     fn interpret(status: u16, body: &str) -> Interpretation {
-        let Ok(answer) = serde_json::from_str::<Value>(body) else { return Interpretation::Noise };
+        let Ok(response) = serde_json::from_str::<Value>(body) else { return Interpretation::Noise };
         let text = |value: &Value| value.as_str().filter(|text| !text.is_empty()).map(str::to_owned);
         if !matches!(status, 200 | 307 | 400 | 422) {
             return Interpretation::Noise;
         }
-        if answer["status"] == "error" {
-            return text(&answer["error"]).map_or(Interpretation::Noise, Interpretation::Blocked);
+        if response["status"] == "error" {
+            return text(&response["error"]).map_or(Interpretation::Noise, Interpretation::Blocked);
         }
-        if answer["status"] != "success" || answer["data"]["resultType"] != "vector" {
+        if response["status"] != "success" || response["data"]["resultType"] != "vector" {
             return Interpretation::Noise;
         }
-        let Some(samples) = answer["data"]["result"].as_array() else { return Interpretation::Noise };
+        let Some(samples) = response["data"]["result"].as_array() else { return Interpretation::Noise };
         let Some(first) = samples.first() else { return Interpretation::Go };
         let is_safe = |sample: &Value| {
             let named = text(&sample["metric"]["alertname"]).is_some_and(|name| name.starts_with("maint: "));
@@ -182,23 +182,23 @@ mod tests {
         ];
         let now = Timestamp::from_second(1_796_000_400).expect("a time");
         for (row, why, expected) in rows {
-            for answer in [
+            for response in [
                 QueryDecision::deny(why),
                 QueryDecision::error(why),
                 QueryDecision::Deny(why.into()),
                 QueryDecision::Error(why.into()),
             ] {
                 for filtered in [false, true] {
-                    let reply = answer.reply(filtered, now);
+                    let reply = response.reply(filtered, now);
                     assert_eq!(
                         interpret(reply.status, &reply.body),
                         Interpretation::Blocked(expected.to_owned()),
-                        "{row} {answer:?}"
+                        "{row} {response:?}"
                     );
-                    let error = filtered || matches!(answer, QueryDecision::Error(_));
-                    assert_eq!(reply.status, if error { 422 } else { 200 }, "{row} {answer:?}");
+                    let error = filtered || matches!(response, QueryDecision::Error(_));
+                    assert_eq!(reply.status, if error { 422 } else { 200 }, "{row} {response:?}");
                 }
-                assert!(answer.message().chars().count() <= TEXT_LIMIT, "{row}");
+                assert!(response.message().chars().count() <= TEXT_LIMIT, "{row}");
             }
         }
         for filtered in [false, true] {

@@ -244,9 +244,9 @@ mod tests {
                 None,
             ),
         ];
-        for (row, args, now, opening, end) in rows {
+        for (row, args, now, occurrence, end) in rows {
             let window = window(args).expect(row);
-            assert_eq!(window.opens_at(at(now)), opening.map(at), "{row}");
+            assert_eq!(window.opens_at(at(now)), occurrence.map(at), "{row}");
             assert_eq!(window.closes_at(at(now)), end.map(at), "{row}");
         }
         // The default window never closes, because each day's interval ends where the next one starts.

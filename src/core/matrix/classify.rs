@@ -10,7 +10,7 @@
 
 use serde::Deserialize;
 
-use super::{CellVerdict, Readiness};
+use super::{PathVerdict, Readiness};
 
 /// The outcome of a request to an API server.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,7 +55,7 @@ pub struct Response {
 }
 
 /// A verdict and its description.
-pub type CellResult = (CellVerdict, String);
+pub type Classification = (PathVerdict, String);
 
 /// The remedy for a forbidden probe.
 const REQUIRED_PERMISSION: &str = "the probe needs permission to `get` `nodes/proxy`";
@@ -101,7 +101,7 @@ pub fn one_line(text: &str) -> String {
 }
 
 /// Classifies the result of the upgrade request for a URL that the kubelet does not serve.
-pub fn fresh_dial(result: &ProbeResult, server: &Readiness) -> CellResult {
+pub fn fresh_dial(result: &ProbeResult, server: &Readiness) -> Classification {
     let response = match result {
         ProbeResult::Response(response) => response,
         other => return without_response(other, server),
@@ -116,10 +116,10 @@ pub fn fresh_dial(result: &ProbeResult, server: &Readiness) -> CellResult {
         )),
         _ if response.audit_id => classify_server_response(response),
         404 if response.is_plain_text() => {
-            (CellVerdict::Green, "the kubelet responded over a fresh connection".to_owned())
+            (PathVerdict::Reachable, "the kubelet responded over a fresh connection".to_owned())
         }
         401 | 403 => (
-            CellVerdict::Unhealthy,
+            PathVerdict::Unhealthy,
             format!("the kubelet is reachable but rejects this API server ({})", response.summary()),
         ),
         _ => unknown(format!("the response is from neither the API server nor a kubelet ({})", response.summary())),
@@ -127,25 +127,25 @@ pub fn fresh_dial(result: &ProbeResult, server: &Readiness) -> CellResult {
 }
 
 /// Classifies the API server's own response to the upgrade request. The dial failed or was never attempted.
-fn classify_server_response(response: &Response) -> CellResult {
+fn classify_server_response(response: &Response) -> Classification {
     let summary = response.summary();
     match response.status {
         // The kubelet returned a status below 400. That is unexpected, but it still verifies a fresh connection.
         500 if response.text().contains("invalid upgrade response") => {
-            (CellVerdict::Green, format!("the kubelet responded over a fresh connection ({summary})"))
+            (PathVerdict::Reachable, format!("the kubelet responded over a fresh connection ({summary})"))
         }
         // The Node object is at fault, not the network, but the path is still broken.
         500 if response.text().contains("no preferred addresses found") => {
-            (CellVerdict::Broken, format!("the Node has no address that the API server can dial ({summary})"))
+            (PathVerdict::Broken, format!("the Node has no address that the API server can dial ({summary})"))
         }
         // k3s before 1.22 passes its tunnel's 502 through unchanged.
-        500 | 502 | 503 | 504 => (CellVerdict::Broken, explain_failure(response)),
+        500 | 502 | 503 | 504 => (PathVerdict::Broken, explain_failure(response)),
         _ => classify_rejection(response),
     }
 }
 
 /// Classifies a request that the API server rejected without dialing the kubelet.
-fn classify_rejection(response: &Response) -> CellResult {
+fn classify_rejection(response: &Response) -> Classification {
     let summary = response.summary();
     match response.status {
         404 if response.status_object().is_some_and(|status| status.reason == "NotFound") => {
@@ -161,7 +161,7 @@ fn classify_rejection(response: &Response) -> CellResult {
 }
 
 /// Classifies the result of the GET of the kubelet's `/healthz`.
-pub fn health(result: &ProbeResult, server: &Readiness) -> CellResult {
+pub fn health(result: &ProbeResult, server: &Readiness) -> Classification {
     let response = match result {
         ProbeResult::Response(response) => response,
         other => return without_response(other, server),
@@ -169,18 +169,18 @@ pub fn health(result: &ProbeResult, server: &Readiness) -> CellResult {
     let from_server = response.status_object().is_some();
     let summary = response.summary();
     match response.status {
-        200 if response.body.trim() == "ok" => (CellVerdict::Green, "healthz ok".to_owned()),
+        200 if response.body.trim() == "ok" => (PathVerdict::Reachable, "healthz ok".to_owned()),
         200..=299 => unknown(format!("healthz did not return ok ({summary})")),
         500 if !from_server && !failing_checks(&response.body).is_empty() => (
-            CellVerdict::Unhealthy,
+            PathVerdict::Unhealthy,
             format!("the kubelet is not healthy: {} failing", failing_checks(&response.body).join(", ")),
         ),
         401 | 403 if !from_server && response.is_plain_text() => {
-            (CellVerdict::Unhealthy, format!("the kubelet rejects this API server ({summary})"))
+            (PathVerdict::Unhealthy, format!("the kubelet rejects this API server ({summary})"))
         }
         // A transport failure reported by the API server. k3s before 1.22 passes its tunnel's text through.
-        500 | 502..=504 if from_server => (CellVerdict::Broken, explain_failure(response)),
-        502 | 503 if response.audit_id => (CellVerdict::Broken, explain_failure(response)),
+        500 | 502..=504 if from_server => (PathVerdict::Broken, explain_failure(response)),
+        502 | 503 if response.audit_id => (PathVerdict::Broken, explain_failure(response)),
         500 | 502..=504 => unknown(format!("the response is from neither the API server nor a kubelet ({summary})")),
         _ => classify_rejection(response),
     }
@@ -188,22 +188,22 @@ pub fn health(result: &ProbeResult, server: &Readiness) -> CellResult {
 
 /// Classifies the result of a pod log request. [`super::rate_limit`] ensures that no old connection is reused. The
 /// log's content is never shown.
-pub fn pod_log(result: &ProbeResult, server: &Readiness) -> CellResult {
+pub fn pod_log(result: &ProbeResult, server: &Readiness) -> Classification {
     let response = match result {
         ProbeResult::Response(response) => response,
         other => return without_response(other, server),
     };
     let (text, summary) = (response.text(), response.summary());
     match response.status {
-        200 if response.audit_id => (CellVerdict::Green, "the kubelet served a pod's log".to_owned()),
+        200 if response.audit_id => (PathVerdict::Reachable, "the kubelet served a pod's log".to_owned()),
         status @ 200..=299 => unknown(format!("the response is not a pod log from an API server (HTTP {status})")),
         _ if !response.audit_id => unknown(format!("the response is not from the API server ({summary})")),
         // Go's HTTP client prefixes a transport error with the request.
-        500 | 502..=504 if text.contains("Get \"https://") => (CellVerdict::Broken, explain_failure(response)),
+        500 | 502..=504 if text.contains("Get \"https://") => (PathVerdict::Broken, explain_failure(response)),
         500 if text.contains("no preferred addresses found") => classify_server_response(response),
         // The API server appends the requested resource to a kubelet's error.
         401 | 403 if text.contains("( pods/log ") => {
-            (CellVerdict::Unhealthy, format!("the kubelet rejects this API server ({summary})"))
+            (PathVerdict::Unhealthy, format!("the kubelet rejects this API server ({summary})"))
         }
         403 => unknown(format!(
             "forbidden: the probe needs permission to `get` `pods/log`; see deploy/pod-log ({summary})"
@@ -217,7 +217,7 @@ pub fn pod_log(result: &ProbeResult, server: &Readiness) -> CellResult {
 pub fn dial_failed(result: &ProbeResult) -> bool {
     const SIGNS: [&str; 5] = ["while dialing", "dial tcp", "dialing proxy", "failed to find Session", "TLS handshake"];
     let ProbeResult::Response(response) = result else { return false };
-    pod_log(result, &Readiness::Ready).0 == CellVerdict::Broken && SIGNS.iter().any(|sign| response.body.contains(sign))
+    pod_log(result, &Readiness::Ready).0 == PathVerdict::Broken && SIGNS.iter().any(|sign| response.body.contains(sign))
 }
 
 /// Extracts the failing checks from a verbose health response, which has lines such as `[-]etcd failed: reason
@@ -281,7 +281,7 @@ fn explain_failure(response: &Response) -> String {
 }
 
 /// Classifies a missing response. The path is at fault if the API server is ready. Otherwise the API server is.
-fn without_response(result: &ProbeResult, server: &Readiness) -> CellResult {
+fn without_response(result: &ProbeResult, server: &Readiness) -> Classification {
     let what = match result {
         // Callers handle responses, so this arm is only a fallback.
         ProbeResult::Response(response) => response.summary(),
@@ -289,22 +289,22 @@ fn without_response(result: &ProbeResult, server: &Readiness) -> CellResult {
         ProbeResult::NoConnection { detail } => one_line(detail),
         ProbeResult::Tls { detail } => {
             return (
-                CellVerdict::ServerDown,
+                PathVerdict::ServerDown,
                 format!("cannot verify the API server's certificate: {}", one_line(detail)),
             );
         }
         ProbeResult::NotSent { detail } => return unknown(format!("not probed: {}", one_line(detail))),
     };
     match server {
-        Readiness::Ready => (CellVerdict::Broken, format!("{what}, although the API server is ready")),
+        Readiness::Ready => (PathVerdict::Broken, format!("{what}, although the API server is ready")),
         Readiness::NotReady { failing } if failing.is_empty() => {
-            (CellVerdict::ServerDown, format!("{what}, and the API server is not ready"))
+            (PathVerdict::ServerDown, format!("{what}, and the API server is not ready"))
         }
         Readiness::NotReady { failing } => {
-            (CellVerdict::ServerDown, format!("{what}, and the API server is not ready ({})", failing.join(", ")))
+            (PathVerdict::ServerDown, format!("{what}, and the API server is not ready ({})", failing.join(", ")))
         }
         Readiness::Unreachable { detail } => {
-            (CellVerdict::ServerDown, format!("the API server does not respond: {}", one_line(detail)))
+            (PathVerdict::ServerDown, format!("the API server does not respond: {}", one_line(detail)))
         }
         Readiness::Unknown { detail } => {
             unknown(format!("{what}, and the API server's state is unknown ({})", one_line(detail)))
@@ -314,16 +314,16 @@ fn without_response(result: &ProbeResult, server: &Readiness) -> CellResult {
 
 /// Combines both results. The cell passes only if the fresh dial and the health check both pass. `health` is `None` if
 /// the dial failed.
-pub fn cell(dial: CellResult, health: Option<CellResult>) -> CellResult {
+pub fn path(dial: Classification, health: Option<Classification>) -> Classification {
     match (dial, health) {
-        ((CellVerdict::Green, _), Some((CellVerdict::Green, _))) => {
-            (CellVerdict::Green, "fresh dial ok, healthz ok".to_owned())
+        ((PathVerdict::Reachable, _), Some((PathVerdict::Reachable, _))) => {
+            (PathVerdict::Reachable, "fresh dial ok, healthz ok".to_owned())
         }
-        ((CellVerdict::Green, _), Some((verdict, detail))) => {
+        ((PathVerdict::Reachable, _), Some((verdict, detail))) => {
             (verdict, format!("fresh dial ok, but healthz: {detail}"))
         }
-        ((CellVerdict::Green, _), None) => unknown("fresh dial ok, but healthz was not probed"),
-        ((verdict, detail), Some((CellVerdict::Green, _))) => {
+        ((PathVerdict::Reachable, _), None) => unknown("fresh dial ok, but healthz was not probed"),
+        ((verdict, detail), Some((PathVerdict::Reachable, _))) => {
             (verdict, format!("{detail}; healthz still passes over an old connection"))
         }
         (dial, Some(health)) if severity(health.0) > severity(dial.0) => health,
@@ -332,18 +332,18 @@ pub fn cell(dial: CellResult, health: Option<CellResult>) -> CellResult {
 }
 
 /// Ranks verdicts. A confirmed failure outranks an unknown.
-const fn severity(verdict: CellVerdict) -> u8 {
+const fn severity(verdict: PathVerdict) -> u8 {
     match verdict {
-        CellVerdict::Green => 0,
-        CellVerdict::Unknown => 1,
-        CellVerdict::Unhealthy => 2,
-        CellVerdict::Broken => 3,
-        CellVerdict::ServerDown => 4,
+        PathVerdict::Reachable => 0,
+        PathVerdict::Unknown => 1,
+        PathVerdict::Unhealthy => 2,
+        PathVerdict::Broken => 3,
+        PathVerdict::ServerDown => 4,
     }
 }
 
-fn unknown(detail: impl Into<String>) -> CellResult {
-    (CellVerdict::Unknown, detail.into())
+fn unknown(detail: impl Into<String>) -> Classification {
+    (PathVerdict::Unknown, detail.into())
 }
 
 /// Classifies the result of `GET /readyz?verbose` at an API server's own address.

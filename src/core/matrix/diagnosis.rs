@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::classify::DialFailure;
 use super::history::PathHistory;
 use super::pattern::{self, Group, Pattern};
-use super::{Cell, CellVerdict};
+use super::{PathResult, PathVerdict};
 use crate::api::Reason;
 
 crate::api::names! {
@@ -111,8 +111,8 @@ const SHOWN: usize = 5;
 const NOT_BY_MAINT: &str = "maint does not fix this automatically";
 
 /// Diagnoses a sweep.
-pub fn diagnose<'a>(cells: impl IntoIterator<Item = &'a Cell>, context: &'a Context<'a>) -> Diagnosis {
-    let analyzer = Analyzer::new(cells.into_iter().collect(), context);
+pub fn diagnose<'a>(paths: impl IntoIterator<Item = &'a PathResult>, context: &'a Context<'a>) -> Diagnosis {
+    let analyzer = Analyzer::new(paths.into_iter().collect(), context);
     let mut problems = analyzer.servers_down();
     problems.extend(analyzer.broken());
     problems.extend(analyzer.unhealthy());
@@ -129,23 +129,23 @@ pub fn diagnose<'a>(cells: impl IntoIterator<Item = &'a Cell>, context: &'a Cont
 }
 
 struct Analyzer<'a> {
-    cells: Vec<&'a Cell>,
+    paths: Vec<&'a PathResult>,
     context: &'a Context<'a>,
     // Precomputed, because a large matrix may have thousands of groups.
-    columns: BTreeMap<&'a str, Vec<&'a Cell>>,
+    columns: BTreeMap<&'a str, Vec<&'a PathResult>>,
     passed: usize,
     unknown: usize,
 }
 
 impl<'a> Analyzer<'a> {
-    fn new(cells: Vec<&'a Cell>, context: &'a Context<'a>) -> Self {
-        let mut columns: BTreeMap<&str, Vec<&Cell>> = BTreeMap::new();
-        for cell in &cells {
-            columns.entry(&cell.node).or_default().push(cell);
+    fn new(paths: Vec<&'a PathResult>, context: &'a Context<'a>) -> Self {
+        let mut columns: BTreeMap<&str, Vec<&PathResult>> = BTreeMap::new();
+        for path in &paths {
+            columns.entry(&path.node).or_default().push(path);
         }
-        let count = |verdict| cells.iter().filter(|cell| cell.verdict == verdict).count();
-        let (passed, unknown) = (count(CellVerdict::Green), count(CellVerdict::Unknown));
-        Self { cells, context, columns, passed, unknown }
+        let count = |verdict| paths.iter().filter(|path| path.verdict == verdict).count();
+        let (passed, unknown) = (count(PathVerdict::Reachable), count(PathVerdict::Unknown));
+        Self { paths, context, columns, passed, unknown }
     }
 
     fn problem(
@@ -167,14 +167,14 @@ impl<'a> Analyzer<'a> {
     }
 
     fn servers_down(&self) -> Vec<Problem> {
-        let mut down: BTreeMap<&str, Vec<&Cell>> = BTreeMap::new();
-        for cell in self.cells.iter().filter(|cell| cell.verdict == CellVerdict::ServerDown) {
-            down.entry(&cell.server).or_default().push(cell);
+        let mut down: BTreeMap<&str, Vec<&PathResult>> = BTreeMap::new();
+        for path in self.paths.iter().filter(|path| path.verdict == PathVerdict::ServerDown) {
+            down.entry(&path.server).or_default().push(path);
         }
-        let of = |(server, row): (&str, Vec<&Cell>)| {
+        let of = |(server, row): (&str, Vec<&PathResult>)| {
             let what = format!("API server {server} does not respond, so no kubelet is reachable through it");
             let advice = format!("restore the API server; {NOT_BY_MAINT}");
-            let paths: Vec<(&str, &str)> = row.iter().map(|cell| cell.path()).collect();
+            let paths: Vec<(&str, &str)> = row.iter().map(|path| path.path()).collect();
             self.problem(Shape::ServerDown, Reason::APIServerUnreachable, what, advice, &paths)
         };
         down.into_iter().map(of).collect()
@@ -189,9 +189,9 @@ impl<'a> Analyzer<'a> {
                 Pattern::Row => Shape::Row,
                 Pattern::Everything => Shape::Everything,
             };
-            self.problem(shape, Reason::KubeletUnreachable, self.describe(group), advice, &group.cells)
+            self.problem(shape, Reason::KubeletUnreachable, self.describe(group), advice, &group.paths)
         };
-        pattern::groups(self.cells.iter().copied()).iter().map(of).collect()
+        pattern::groups(self.paths.iter().copied()).iter().map(of).collect()
     }
 
     /// Describes what is broken.
@@ -222,15 +222,15 @@ impl<'a> Analyzer<'a> {
     /// another API server must reach that kubelet.
     fn is_missing_session(&self, group: &Group<'_>) -> bool {
         let column = || group.node.and_then(|node| self.columns.get(node)).into_iter().flatten().copied();
-        let mut members = column().filter(|cell| group.cells.contains(&cell.path())).peekable();
+        let mut members = column().filter(|path| group.paths.contains(&path.path())).peekable();
         members.peek().is_some()
-            && members.all(|cell| cell.fails_with(DialFailure::NoTunnel))
-            && column().any(Cell::is_reached)
+            && members.all(|path| path.fails_with(DialFailure::NoTunnel))
+            && column().any(PathResult::is_reached)
     }
 
     /// A note on the paths outside a group, if none of them is broken.
     fn describe_other_paths(&self, group: &Group<'_>) -> &'static str {
-        let others = self.cells.len().saturating_sub(group.cells.len());
+        let others = self.paths.len().saturating_sub(group.paths.len());
         if others == 0 || group.pattern == Pattern::Everything {
             return "";
         }
@@ -277,8 +277,8 @@ impl<'a> Analyzer<'a> {
 
     fn unhealthy(&self) -> Vec<Problem> {
         let mut unhealthy: BTreeMap<&str, Vec<(&str, &str)>> = BTreeMap::new();
-        for cell in self.cells.iter().filter(|cell| cell.verdict == CellVerdict::Unhealthy) {
-            unhealthy.entry(&cell.node).or_default().push(cell.path());
+        for result in self.paths.iter().filter(|result| result.verdict == PathVerdict::Unhealthy) {
+            unhealthy.entry(&result.node).or_default().push(result.path());
         }
         let of = |(node, paths): (&str, Vec<(&str, &str)>)| {
             let through: Vec<&str> = paths.iter().map(|path| path.0).collect();
@@ -294,8 +294,12 @@ impl<'a> Analyzer<'a> {
 
     /// Reports paths that are reachable now but failed in an earlier sweep.
     fn flapping_or_healed(&self) -> Vec<Problem> {
-        let reachable: BTreeSet<(&str, &str)> =
-            self.cells.iter().filter(|cell| cell.verdict == CellVerdict::Green).map(|cell| cell.path()).collect();
+        let reachable: BTreeSet<(&str, &str)> = self
+            .paths
+            .iter()
+            .filter(|result| result.verdict == PathVerdict::Reachable)
+            .map(|result| result.path())
+            .collect();
         let of = |predicate: fn(&PathHistory) -> bool| -> Vec<(&str, &str)> {
             let histories =
                 self.context.histories.iter().filter(|(path, history)| reachable.contains(*path) && predicate(history));
@@ -329,19 +333,19 @@ impl<'a> Analyzer<'a> {
     }
 
     fn unknown(&self) -> Option<Problem> {
-        let unknown: Vec<&Cell> =
-            self.cells.iter().copied().filter(|cell| cell.verdict == CellVerdict::Unknown).collect();
+        let unknown: Vec<&PathResult> =
+            self.paths.iter().copied().filter(|path| path.verdict == PathVerdict::Unknown).collect();
         if unknown.is_empty() {
             return None;
         }
         let names: Vec<String> = unknown
             .iter()
-            .map(|cell| format!("API server {} to node {} ({})", cell.server, cell.node, cell.detail))
+            .map(|path| format!("API server {} to node {} ({})", path.server, path.node, path.detail))
             .collect();
         let shown = crate::text::list(names.iter(), SHOWN);
-        let what = format!("{} of {} paths could not be evaluated: {shown}", unknown.len(), self.cells.len());
+        let what = format!("{} of {} paths could not be evaluated: {shown}", unknown.len(), self.paths.len());
         let advice = "an unverified path does not count as reachable".to_owned();
-        let paths: Vec<(&str, &str)> = unknown.iter().map(|cell| cell.path()).collect();
+        let paths: Vec<(&str, &str)> = unknown.iter().map(|path| path.path()).collect();
         Some(self.problem(Shape::Unknown, Reason::KubeletPathUnknown, what, advice, &paths))
     }
 }

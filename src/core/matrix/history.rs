@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{CellVerdict, Matrix};
+use super::{Matrix, PathVerdict};
 
 /// The history of one path across sweeps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -35,11 +35,11 @@ impl PathHistory {
         !self.is_flapping() && self.failed > 0 && self.last_passed == Some(true)
     }
 
-    fn add(&mut self, verdict: CellVerdict) {
+    fn add(&mut self, verdict: PathVerdict) {
         let passed = match verdict {
-            CellVerdict::Green => true,
-            CellVerdict::Broken | CellVerdict::Unhealthy | CellVerdict::ServerDown => false,
-            CellVerdict::Unknown => return,
+            PathVerdict::Reachable => true,
+            PathVerdict::Broken | PathVerdict::Unhealthy | PathVerdict::ServerDown => false,
+            PathVerdict::Unknown => return,
         };
         self.evaluated += 1;
         self.failed += usize::from(!passed);
@@ -51,8 +51,8 @@ impl PathHistory {
 /// The history of each path, keyed by API server and node. `sweeps` must be in chronological order.
 pub fn path_histories<'a>(sweeps: impl IntoIterator<Item = &'a Matrix>) -> BTreeMap<(&'a str, &'a str), PathHistory> {
     let mut found: BTreeMap<(&str, &str), PathHistory> = BTreeMap::new();
-    for cell in sweeps.into_iter().flat_map(|matrix| &matrix.cells) {
-        found.entry((&cell.server, &cell.node)).or_default().add(cell.verdict);
+    for path in sweeps.into_iter().flat_map(|matrix| &matrix.paths) {
+        found.entry((&path.server, &path.node)).or_default().add(path.verdict);
     }
     found
 }

@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Cell;
+use super::PathResult;
 
 crate::api::names! {
     /// The shape of a group of broken cells, from smallest to largest.
@@ -38,33 +38,34 @@ pub struct Group<'a> {
     /// the diagonal.
     pub diagonal_broken: Option<bool>,
     /// The broken cells: API server, node.
-    pub cells: Vec<(&'a str, &'a str)>,
+    pub paths: Vec<(&'a str, &'a str)>,
 }
 
 /// Groups the broken cells, largest shape first. Every broken cell is in at least one group.
-pub fn groups<'a>(cells: impl IntoIterator<Item = &'a Cell>) -> Vec<Group<'a>> {
+pub fn groups<'a>(results: impl IntoIterator<Item = &'a PathResult>) -> Vec<Group<'a>> {
     // Only a conclusive dial says anything about its row or column.
-    let cells: &[&Cell] = &cells.into_iter().filter(|cell| cell.is_broken() || cell.is_reached()).collect::<Vec<_>>();
-    let broken: Vec<&Cell> = cells.iter().copied().filter(|cell| cell.is_broken()).collect();
+    let results: &[&PathResult] =
+        &results.into_iter().filter(|path| path.is_broken() || path.is_reached()).collect::<Vec<_>>();
+    let broken: Vec<&PathResult> = results.iter().copied().filter(|path| path.is_broken()).collect();
     if broken.is_empty() {
         return Vec::new();
     }
-    if is_everything(cells) {
-        let cells = broken.iter().map(|cell| cell.path()).collect();
+    if is_everything(results) {
+        let results = broken.iter().map(|path| path.path()).collect();
         let pattern = Pattern::Everything;
-        return vec![Group { pattern, server: None, node: None, diagonal_broken: None, cells }];
+        return vec![Group { pattern, server: None, node: None, diagonal_broken: None, paths: results }];
     }
-    let mut found = broken_lines(cells, Pattern::Row, |cell| cell.server.as_str());
-    found.extend(broken_lines(cells, Pattern::Column, |cell| cell.node.as_str()));
-    let covered: BTreeSet<(&str, &str)> = found.iter().flat_map(|group| group.cells.iter().copied()).collect();
-    let alone = broken.iter().filter(|cell| !covered.contains(&cell.path()));
+    let mut found = broken_lines(results, Pattern::Row, |path| path.server.as_str());
+    found.extend(broken_lines(results, Pattern::Column, |path| path.node.as_str()));
+    let covered: BTreeSet<(&str, &str)> = found.iter().flat_map(|group| group.paths.iter().copied()).collect();
+    let alone = broken.iter().filter(|path| !covered.contains(&path.path()));
     let paths: Vec<Group<'a>> = alone
-        .map(|cell| Group {
+        .map(|path| Group {
             pattern: Pattern::Pair,
-            server: Some(&cell.server),
-            node: Some(&cell.node),
-            diagonal_broken: cell.diagonal.then_some(true),
-            cells: vec![cell.path()],
+            server: Some(&path.server),
+            node: Some(&path.node),
+            diagonal_broken: path.diagonal.then_some(true),
+            paths: vec![path.path()],
         })
         .collect();
     found.extend(paths);
@@ -73,33 +74,33 @@ pub fn groups<'a>(cells: impl IntoIterator<Item = &'a Cell>) -> Vec<Group<'a>> {
 
 /// Whether all off-diagonal cells are broken, across at least two API servers and two nodes. Anything smaller is a row,
 /// a column or a single path.
-fn is_everything(cells: &[&Cell]) -> bool {
-    let off_diagonal = || cells.iter().filter(|cell| !cell.diagonal);
-    let servers: BTreeSet<&str> = off_diagonal().map(|cell| cell.server.as_str()).collect();
-    let nodes: BTreeSet<&str> = off_diagonal().map(|cell| cell.node.as_str()).collect();
-    servers.len() >= 2 && nodes.len() >= 2 && off_diagonal().all(|cell| cell.is_broken())
+fn is_everything(paths: &[&PathResult]) -> bool {
+    let off_diagonal = || paths.iter().filter(|path| !path.diagonal);
+    let servers: BTreeSet<&str> = off_diagonal().map(|path| path.server.as_str()).collect();
+    let nodes: BTreeSet<&str> = off_diagonal().map(|path| path.node.as_str()).collect();
+    servers.len() >= 2 && nodes.len() >= 2 && off_diagonal().all(|path| path.is_broken())
 }
 
 /// Finds fully broken rows or columns. A line needs at least two cells, and a column's broken diagonal counts as one.
-fn broken_lines<'a>(cells: &[&'a Cell], pattern: Pattern, key: fn(&Cell) -> &str) -> Vec<Group<'a>> {
-    let mut by_key: BTreeMap<&'a str, Vec<&'a Cell>> = BTreeMap::new();
-    for cell in cells {
-        by_key.entry(key(cell)).or_default().push(cell);
+fn broken_lines<'a>(paths: &[&'a PathResult], pattern: Pattern, key: fn(&PathResult) -> &str) -> Vec<Group<'a>> {
+    let mut by_key: BTreeMap<&'a str, Vec<&'a PathResult>> = BTreeMap::new();
+    for path in paths {
+        by_key.entry(key(path)).or_default().push(path);
     }
     let mut found = Vec::new();
     for (name, line) in by_key {
-        let off_diagonal = || line.iter().filter(|cell| !cell.diagonal);
-        let diagonal_broken = line.iter().find(|cell| cell.diagonal).map(|cell| cell.is_broken());
+        let off_diagonal = || line.iter().filter(|path| !path.diagonal);
+        let diagonal_broken = line.iter().find(|path| path.diagonal).map(|path| path.is_broken());
         let enough = match pattern {
             Pattern::Column => off_diagonal().count() + usize::from(diagonal_broken == Some(true)) >= 2,
             _ => off_diagonal().count() >= 2,
         };
-        if !enough || off_diagonal().next().is_none() || !off_diagonal().all(|cell| cell.is_broken()) {
+        if !enough || off_diagonal().next().is_none() || !off_diagonal().all(|path| path.is_broken()) {
             continue;
         }
-        let cells = line.iter().filter(|cell| cell.is_broken()).map(|cell| cell.path()).collect();
+        let paths = line.iter().filter(|path| path.is_broken()).map(|path| path.path()).collect();
         let (server, node) = if pattern == Pattern::Row { (Some(name), None) } else { (None, Some(name)) };
-        found.push(Group { pattern, server, node, diagonal_broken, cells });
+        found.push(Group { pattern, server, node, diagonal_broken, paths });
     }
     found
 }
@@ -107,17 +108,17 @@ fn broken_lines<'a>(cells: &[&'a Cell], pattern: Pattern, key: fn(&Cell) -> &str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::matrix::CellVerdict;
+    use crate::matrix::PathVerdict;
     use crate::matrix::testing::matrix;
 
     /// Each row uses `.` (reachable), `x` (broken) and a space (inconclusive). The diagonal is where the server and
     /// node names are equal.
     fn groups_of(rows: &[&str]) -> Vec<String> {
-        groups(&matrix(rows).cells)
+        groups(&matrix(rows).paths)
             .into_iter()
             .map(|group| {
                 let name = format!("{}{}", group.server.unwrap_or_default(), group.node.unwrap_or_default());
-                format!("{} {name} {}", group.pattern, group.cells.len()).replace("  ", " ")
+                format!("{} {name} {}", group.pattern, group.paths.len()).replace("  ", " ")
             })
             .collect()
     }
@@ -143,8 +144,8 @@ mod tests {
             ("only the diagonal", &["x..", "...", "..."], &["pair s1s1 1"]),
             ("one API server that is left", &[".xxx", "    ", "    "], &["row s1 3"]),
         ];
-        for (row, cells, expected) in rows {
-            assert_eq!(groups_of(cells), expected, "{row}");
+        for (row, paths, expected) in rows {
+            assert_eq!(groups_of(paths), expected, "{row}");
         }
     }
 
@@ -152,12 +153,13 @@ mod tests {
     fn every_broken_cell_is_in_a_group_and_no_other() {
         // All 512 ways to break a matrix of three servers.
         for bits in 0_u32..512 {
-            let mut cells = matrix(&["..."; 3]).cells;
-            for (_, cell) in cells.iter_mut().enumerate().filter(|(index, _)| bits >> index & 1 == 1) {
-                cell.verdict = CellVerdict::Broken;
+            let mut paths = matrix(&["..."; 3]).paths;
+            for (_, path) in paths.iter_mut().enumerate().filter(|(index, _)| bits >> index & 1 == 1) {
+                path.verdict = PathVerdict::Broken;
             }
-            let broken: BTreeSet<(&str, &str)> = cells.iter().filter(|cell| cell.is_broken()).map(Cell::path).collect();
-            let grouped: BTreeSet<(&str, &str)> = groups(&cells).into_iter().flat_map(|group| group.cells).collect();
+            let broken: BTreeSet<(&str, &str)> =
+                paths.iter().filter(|path| path.is_broken()).map(PathResult::path).collect();
+            let grouped: BTreeSet<(&str, &str)> = groups(&paths).into_iter().flat_map(|group| group.paths).collect();
             assert_eq!(grouped, broken, "{bits:09b}");
         }
     }

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::{Cell, CellVerdict, Matrix, Probe};
+use super::{Matrix, PathResult, PathVerdict, Probe};
 
 /// The API servers of test matrices. Each runs on the node with the same name.
 pub const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
@@ -12,28 +12,28 @@ pub const NODES: [&str; 5] = ["s1", "s2", "s3", "a4", "a5"];
 /// Rows are API servers and columns are nodes: `.` reachable, `x` broken with a tunnel error, `r` broken with another
 /// error, `u` unhealthy, `d` server down, `?` unknown, and a space for a cell that was not probed.
 pub fn matrix(rows: &[&str]) -> Matrix {
-    let mut cells = Vec::new();
+    let mut paths = Vec::new();
     for (server, row) in SERVERS.into_iter().zip(rows) {
         for (node, sign) in NODES.into_iter().zip(row.chars()) {
             let (verdict, detail) = match sign {
-                '.' => (CellVerdict::Green, "fresh dial ok, healthz ok"),
-                'x' => (CellVerdict::Broken, "no tunnel (HTTP 500: code 502: 502 Bad Gateway)"),
-                'r' => (CellVerdict::Broken, "the kubelet is not listening (HTTP 500: connection refused)"),
-                'u' => (CellVerdict::Unhealthy, "the kubelet is not healthy: syncloop failing"),
-                'd' => (CellVerdict::ServerDown, "the API server does not respond: connection refused"),
-                '?' => (CellVerdict::Unknown, "forbidden: the probe needs permission to `get` `nodes/proxy`"),
+                '.' => (PathVerdict::Reachable, "fresh dial ok, healthz ok"),
+                'x' => (PathVerdict::Broken, "no tunnel (HTTP 500: code 502: 502 Bad Gateway)"),
+                'r' => (PathVerdict::Broken, "the kubelet is not listening (HTTP 500: connection refused)"),
+                'u' => (PathVerdict::Unhealthy, "the kubelet is not healthy: syncloop failing"),
+                'd' => (PathVerdict::ServerDown, "the API server does not respond: connection refused"),
+                '?' => (PathVerdict::Unknown, "forbidden: the probe needs permission to `get` `nodes/proxy`"),
                 _ => continue,
             };
             let (server, node) = (server.to_owned(), node.to_owned());
             let diagonal = server == node;
-            cells.push(Cell { server, node, diagonal, verdict, detail: detail.to_owned(), milliseconds: 8 });
+            paths.push(PathResult { server, node, diagonal, verdict, detail: detail.to_owned(), milliseconds: 8 });
         }
     }
     let columns = rows.iter().map(|row| row.chars().count()).max().unwrap_or_default();
     Matrix {
         servers: SERVERS.iter().take(rows.len()).map(|&name| name.to_owned()).collect(),
         nodes: NODES.iter().take(columns).map(|&name| name.to_owned()).collect(),
-        cells,
+        paths,
         around: None,
         probe: Probe::NodeProxy,
         swept_at: "2026-11-30T01:00:00Z".parse::<Timestamp>().expect("a time"),

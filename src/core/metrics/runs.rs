@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::{MAX_LABELED_NODES, Metric, count, label};
-use crate::api::record::{FindingRecord, Maintenance, MaintenanceStatus};
+use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus};
 use crate::api::{GateId, Phase, Reason, Status, Time, Trigger};
 use crate::backlog::FirstRequests;
 use crate::config::Settings;
@@ -47,7 +47,7 @@ impl Runs {
     /// Records the pool of each node, whose windows determine when its reboot is overdue.
     pub fn set_pools(&mut self, facts: &Facts, settings: &Settings) {
         if facts.nodes.known().is_some() {
-            let nodes = facts.nodes.good();
+            let nodes = facts.nodes.valid();
             self.pools = nodes
                 .filter_map(|node| Some((node.metadata.name.clone(), settings.pool_of(node)?.name.clone())))
                 .collect();
@@ -55,16 +55,16 @@ impl Runs {
     }
 
     /// Records the stored Maintenances at the start of a term. Returns the phase durations of the finished ones.
-    pub fn restore(&mut self, records: &[Maintenance]) -> Vec<(Phase, i64)> {
-        let mut oldest_first: Vec<&Maintenance> = records.iter().collect();
-        oldest_first.sort_by_key(|record| &record.metadata.creation_timestamp);
-        oldest_first.into_iter().flat_map(|record| self.add(record)).collect()
+    pub fn restore(&mut self, maintenances: &[Maintenance]) -> Vec<(Phase, i64)> {
+        let mut oldest_first: Vec<&Maintenance> = maintenances.iter().collect();
+        oldest_first.sort_by_key(|maintenance| &maintenance.metadata.creation_timestamp);
+        oldest_first.into_iter().flat_map(|maintenance| self.add(maintenance)).collect()
     }
 
     /// Records a Maintenance that was read or written. Returns the seconds in each phase if it has just finished.
-    pub fn observe(&mut self, record: &Maintenance) -> Vec<(Phase, i64)> {
-        let is_counted = record.phase().is_terminal() && !self.unfinished.contains_key(record.name());
-        if is_counted { Vec::new() } else { self.add(record) }
+    pub fn observe(&mut self, maintenance: &Maintenance) -> Vec<(Phase, i64)> {
+        let is_counted = maintenance.phase().is_terminal() && !self.unfinished.contains_key(maintenance.name());
+        if is_counted { Vec::new() } else { self.add(maintenance) }
     }
 
     /// Forgets a deleted Maintenance.
@@ -72,12 +72,12 @@ impl Runs {
         self.unfinished.remove(name);
     }
 
-    fn add(&mut self, record: &Maintenance) -> Vec<(Phase, i64)> {
-        let (phase, node, empty) = (record.phase(), &record.spec.node_name, MaintenanceStatus::default());
-        let status = record.status.as_ref().unwrap_or(&empty);
+    fn add(&mut self, maintenance: &Maintenance) -> Vec<(Phase, i64)> {
+        let (phase, node, empty) = (maintenance.phase(), &maintenance.spec.node_name, MaintenanceStatus::default());
+        let status = maintenance.status.as_ref().unwrap_or(&empty);
         let entered = status.step_started_at.as_ref().and_then(Time::instant);
-        let before = self.unfinished.remove(record.name());
-        self.requested.add(record);
+        let before = self.unfinished.remove(maintenance.name());
+        self.requested.add(maintenance);
         if phase.is_terminal() {
             *self.results.entry(phase).or_default() += 1;
             self.evicted += status.drain.as_ref().map_or(0, |drain| drain.evicted);
@@ -86,19 +86,19 @@ impl Runs {
             }
             return phase_durations(status);
         }
-        let decision = record.status.as_ref().map(|status| decision_of(phase, status));
+        let decision = maintenance.status.as_ref().map(|status| decision_of(phase, status));
         if let Some(decision) = decision.filter(|_| before.is_none_or(|before| before.decision != decision)) {
             *self.decisions.entry(decision).or_default() += 1;
         }
-        let finding = |finding: &FindingRecord| {
+        let finding = |finding: &FindingStatus| {
             let since = finding.since.as_ref().or(status.blocked_since.as_ref()).and_then(Time::instant);
             Some((finding.gate.parse().ok()?, finding.status.parse().ok()?, since))
         };
         let findings = status.findings.iter().filter_map(finding).collect();
-        let is_waiting = phase == Phase::Pending && record.spec.trigger == Trigger::Unattended;
-        let waits_since = self.requested.since(record).filter(|_| is_waiting);
+        let is_waiting = phase == Phase::Pending && maintenance.spec.trigger == Trigger::Unattended;
+        let waits_since = self.requested.since(maintenance).filter(|_| is_waiting);
         let run = Unfinished { node: node.clone(), phase, waits_since, entered, decision, findings };
-        self.unfinished.insert(record.name().to_owned(), run);
+        self.unfinished.insert(maintenance.name().to_owned(), run);
         Vec::new()
     }
 

@@ -3,14 +3,14 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::api::record::Maintenance;
+use crate::api::v1alpha1::Maintenance;
 use crate::api::{Phase, SourceId};
 use crate::gates::testing::{World, ago, now};
-use crate::matrix::{Cell, Probe};
+use crate::matrix::{PathResult, Probe};
 
 const DAY: i64 = 86_400;
 
-fn record(name: &str, age: i64, status: Value) -> Maintenance {
+fn maintenance(name: &str, age: i64, status: Value) -> Maintenance {
     let node = name.split('-').next();
     let spec = json!({"nodeName": node, "scope": "reboot", "action": "kured", "trigger": "unattended", "bootID": "a"});
     let metadata = json!({"name": name, "creationTimestamp": ago(age)});
@@ -36,14 +36,14 @@ fn a_new_leader_exports_the_same_totals_and_backlog() {
     let drain = json!({"planned": 4, "evicted": 4, "left": 0});
     let succeeded = json!({"phase": "Succeeded", "stepStartedAt": ago(60), "timeline": timeline, "drain": drain});
     let stored = [
-        record("n1-2", DAY, waiting("longhorn-volumes", "block", "LonghornVolumeDegraded")),
-        record("n1-1", 8 * DAY, json!({"phase": "Failed"})),
-        record("n2-1", 99, succeeded),
+        maintenance("n1-2", DAY, waiting("longhorn-volumes", "block", "LonghornVolumeDegraded")),
+        maintenance("n1-1", 8 * DAY, json!({"phase": "Failed"})),
+        maintenance("n2-1", 99, succeeded),
     ];
     let (mut first, mut second, mut durations) = (Runs::default(), Runs::default(), Vec::new());
     for last in [&stored[1], &stored[0], &stored[2]] {
-        for record in [&Maintenance { status: None, ..last.clone() }, last, last] {
-            durations.extend(first.observe(record));
+        for maintenance in [&Maintenance { status: None, ..last.clone() }, last, last] {
+            durations.extend(first.observe(maintenance));
         }
     }
     assert_eq!(durations, [(Phase::Draining, 30)]);
@@ -92,9 +92,9 @@ fn each_change_of_a_decision_is_counted_once() {
     ];
     let mut runs = Runs::default();
     for (status, labels) in rows {
-        let record = record("n1-1", 0, status);
-        runs.observe(&record);
-        runs.observe(&record);
+        let maintenance = maintenance("n1-1", 0, status);
+        runs.observe(&maintenance);
+        runs.observe(&maintenance);
         assert_eq!(value(&runs.metrics(&Settings::default(), now()), "decisions", &labels), Some(1), "{labels:?}");
     }
 }
@@ -103,18 +103,18 @@ fn each_change_of_a_decision_is_counted_once() {
 fn node_labels_are_bounded() {
     for (size, paths) in [(50, Some(50)), (51, None)] {
         let nodes: Vec<String> = (0..size).map(|index| format!("n{index}")).collect();
-        let cell = |node: &String| Cell {
+        let path = |node: &String| PathResult {
             server: "s".to_owned(),
             node: node.clone(),
             diagonal: false,
-            verdict: CellVerdict::Green,
+            verdict: PathVerdict::Reachable,
             detail: String::new(),
             milliseconds: 1,
         };
         let mut runs = Runs::default();
-        runs.restore(&nodes.iter().map(|node| record(node, 0, Value::Null)).collect::<Vec<_>>());
-        let (servers, cells) = (vec!["s".to_owned()], nodes.iter().map(cell).collect());
-        let matrix = Matrix { servers, nodes, cells, around: None, probe: Probe::NodeProxy, swept_at: now() };
+        runs.restore(&nodes.iter().map(|node| maintenance(node, 0, Value::Null)).collect::<Vec<_>>());
+        let (servers, results) = (vec!["s".to_owned()], nodes.iter().map(path).collect());
+        let matrix = Matrix { servers, nodes, paths: results, around: None, probe: Probe::NodeProxy, swept_at: now() };
         let metrics = [of_matrix(&matrix), runs.metrics(&Settings::default(), now())].concat();
         assert_eq!(value(&metrics, "matrix_cell_up", &[]), paths);
         assert_eq!(value(&metrics, "matrix_cells", &[]), Some(size));
@@ -152,9 +152,13 @@ fn what_was_not_read_is_not_exported_as_healthy() {
 #[test]
 fn the_breaker_and_the_requests_that_need_the_user() {
     let failed = |age| json!({"phase": "Failed", "stepStartedAt": ago(age), "node": {}});
-    let records = [record("n1-1", 99, failed(90)), record("n1-2", 80, failed(70)), record("n1-3", 60, Value::Null)];
+    let maintenances = [
+        maintenance("n1-1", 99, failed(90)),
+        maintenance("n1-2", 80, failed(70)),
+        maintenance("n1-3", 60, Value::Null),
+    ];
     let mut world = World::healthy();
-    *world.of(SourceId::Maintenances) = records.iter().map(|record| json!(record)).collect();
+    *world.of(SourceId::Maintenances) = maintenances.iter().map(|maintenance| json!(maintenance)).collect();
     let names = ["breaker_open", "breaker_failed_runs", "approvals_waiting", "nodes_repeating"];
     for (limit, mode, expected) in
         [(0, Mode::Auto, [0, 0, 0, 1]), (3, Mode::Auto, [0, 2, 0, 1]), (2, Mode::Approve, [1, 2, 1, 1])]

@@ -85,5 +85,12 @@ pub(super) fn to_annotate(input: &Input<'_>) -> Vec<VerifiedBoot> {
             at,
         })
     };
-    input.facts.nodes.good().filter(|node| !is_verified(node)).filter_map(verified_boot).take(MAX_ANNOTATIONS).collect()
+    input
+        .facts
+        .nodes
+        .valid()
+        .filter(|node| !is_verified(node))
+        .filter_map(verified_boot)
+        .take(MAX_ANNOTATIONS)
+        .collect()
 }

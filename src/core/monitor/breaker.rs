@@ -41,7 +41,7 @@ fn opened(input: &Input<'_>, state: &Breaker) -> Update {
     let runs = state
         .failed_runs
         .iter()
-        .map(|run| format!("{run} on {}: maint show {}", local_time(run.at, input.settings), run.record));
+        .map(|run| format!("{run} on {}: maint show {}", local_time(run.at, input.settings), run.maintenance));
     blocks(input, update, Verdict::Blocked, state.cause(), warning("the circuit breaker is open").lines(runs))
 }
 

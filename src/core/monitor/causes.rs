@@ -9,7 +9,7 @@ use super::outages::Outages;
 use super::reboots::{self, KuredLocks, Reboot};
 use super::{Input, reports};
 use crate::api::names::ANNOTATION_PROVEN;
-use crate::api::{CheckRecord, Phase, ReportKind, after};
+use crate::api::{CheckStatus, Phase, ReportKind, after};
 use crate::facts::{Maintenance, Node};
 use crate::matrix::Readiness;
 use crate::plan::is_verified;
@@ -51,7 +51,7 @@ impl Causes<'_> {
     }
 
     /// Describes the causes, and the reboots outside maint that `check` has recorded. Empty if there are none.
-    pub(super) fn describe(&self, check: &CheckRecord) -> String {
+    pub(super) fn describe(&self, check: &CheckStatus) -> String {
         if self.every_node && self.new.is_empty() && check.rebooted_by_kured.is_empty() {
             return "every node booted".to_owned();
         }
@@ -88,7 +88,7 @@ pub(super) fn find<'a>(input: &Input<'a>, outages: &mut Outages, locks: &KuredLo
     let known =
         Boots::of(checks.filter_map(|report| report.status.as_ref()?.check.as_ref()).flat_map(|check| &check.boots));
     let (in_flight, succeeded) = (input.in_flight(), successes(input));
-    let counted = || input.facts.nodes.good().filter(|node| !node.is_ignored(input.settings));
+    let counted = || input.facts.nodes.valid().filter(|node| !node.is_ignored(input.settings));
     let (booted, new): (Vec<&Node>, Vec<&Node>) = counted()
         .filter(|node| !node.boot_id.is_empty() && !is_verified(node) && !known.has_boot(node))
         .filter(|node| {
@@ -111,7 +111,7 @@ pub(super) fn find<'a>(input: &Input<'a>, outages: &mut Outages, locks: &KuredLo
         }
     }
     let mut runs: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
-    for run in input.facts.maintenances.good() {
+    for run in input.facts.maintenances.valid() {
         runs.entry(&run.node_name).or_default().push(run);
     }
     let runs_of = |node: &Node| runs.get(node.metadata.name.as_str()).map_or(&[][..], Vec::as_slice);
@@ -123,7 +123,7 @@ pub(super) fn find<'a>(input: &Input<'a>, outages: &mut Outages, locks: &KuredLo
 
 /// When a run last succeeded, by node.
 fn successes<'a>(input: &Input<'a>) -> BTreeMap<&'a str, Timestamp> {
-    let runs = input.facts.maintenances.good().filter(|run| run.phase == Phase::Succeeded);
+    let runs = input.facts.maintenances.valid().filter(|run| run.phase == Phase::Succeeded);
     let mut ends: Vec<_> = runs.filter_map(|run| Some((run.node_name.as_str(), run.step_started?))).collect();
     ends.sort_unstable();
     ends.into_iter().collect()

@@ -62,7 +62,7 @@ pub(super) fn changes(input: &Input<'_>) -> Vec<ConditionChange> {
             && input.settings.monitor.is_enabled()
             && (run.in_flight() || (run.phase == Phase::Pending && may_start))
     };
-    let runs: Vec<&Maintenance> = input.facts.maintenances.good().filter(is_expected).collect();
+    let runs: Vec<&Maintenance> = input.facts.maintenances.valid().filter(is_expected).collect();
     let change = |node: &Node| {
         let (mut set, mut remove) = (Vec::new(), Vec::new());
         for kind in NodeCondition::ALL.iter().copied() {
@@ -82,7 +82,7 @@ pub(super) fn changes(input: &Input<'_>) -> Vec<ConditionChange> {
             at: input.now,
         })
     };
-    input.facts.nodes.good().filter_map(change).collect()
+    input.facts.nodes.valid().filter_map(change).collect()
 }
 
 fn applies(kind: NodeCondition, run: &Maintenance, node: &Node) -> bool {

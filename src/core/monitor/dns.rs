@@ -13,7 +13,7 @@ use crate::config::{Settings, Severity};
 use crate::facts::Observation;
 use crate::gates::{NO_NODE, spec_of};
 use crate::notification::Notification;
-use crate::plan::record_of;
+use crate::plan::maintenance_of;
 use crate::post_check::evaluate_at_settle;
 
 /// The gates, and the reasons that count as a fault of each.
@@ -79,7 +79,7 @@ impl DnsChecks {
     /// Checks DNS if that is due. Returns the result, and the update of the report.
     pub(super) fn step(&mut self, input: &Input<'_>) -> Option<(DnsHealth, Option<Update>)> {
         // The check may have become due while the facts were read.
-        let was_read = !matches!(input.facts.horizontal_pod_autoscalers, Observation::NotAsked);
+        let was_read = !matches!(input.facts.horizontal_pod_autoscalers, Observation::NotQueried);
         if !was_read || self.sources(input.settings, input.now).is_empty() {
             return None;
         }
@@ -101,7 +101,7 @@ impl DnsChecks {
 fn failed(input: &Input<'_>, faults: &[Finding]) -> Update {
     let mut update = reports::open_or_new(input, ReportKind::Dns);
     let mut check = update.1.check.take().unwrap_or_default();
-    let findings: Vec<_> = faults.iter().map(record_of).collect();
+    let findings: Vec<_> = faults.iter().map(maintenance_of).collect();
     let is_new = findings.iter().any(|finding| !check.told.contains(&finding.reason));
     let headline = match faults.first().map(|fault| fault.gate) {
         Some(GateId::CorednsHpa) => "the DNS autoscaler is inactive",

@@ -7,8 +7,8 @@ use super::boots::{Boots, MAX_BOOTS, digest};
 use super::causes::Causes;
 use super::reports::{self, Update, acceptance, is_failed};
 use super::{Input, reboots, sweep};
-use crate::api::record::{EvidenceRecord, FindingRecord, OutboxEntry, RemediationRecord};
-use crate::api::{CheckRecord, GateId, MessageKind, NextStep, Policy, ReportKind, SelfResolving, Time, Verdict, after};
+use crate::api::v1alpha1::{EvidenceStatus, FindingStatus, OutboxEntry, RemediationStatus};
+use crate::api::{CheckStatus, GateId, MessageKind, NextStep, Policy, ReportKind, SelfResolving, Time, Verdict, after};
 use crate::config::Severity;
 use crate::kured::{Gating, gating};
 use crate::notification::{self, Notification};
@@ -59,7 +59,7 @@ fn notify_acceptance(input: &Input<'_>, update: &mut Update) {
 
 /// Records the boots to verify. Only later polls are evaluated, so that all their observations are newer than those
 /// boots.
-fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Option<CheckRecord>) -> CheckRecord {
+fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Option<CheckStatus>) -> CheckStatus {
     let (report, status) = update;
     let mut check = before.unwrap_or_default();
     let was_routine = check.routine;
@@ -71,7 +71,7 @@ fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Op
     check.cause = cause.unwrap_or_else(|| "its report was created".to_owned());
     check.round += 1;
     let known = Boots::of(&check.boots);
-    let retained = input.facts.nodes.good().filter(|node| known.has_boot(node));
+    let retained = input.facts.nodes.valid().filter(|node| known.has_boot(node));
     let mut nodes: Vec<_> = causes.booted.iter().copied().chain(retained).chain(causes.new.iter().copied()).collect();
     nodes.truncate(MAX_BOOTS);
     check.boots = nodes.into_iter().map(digest).collect();
@@ -89,13 +89,13 @@ fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Op
     check
 }
 
-fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckRecord, healthy_since: Settling) -> Settling {
+fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckStatus, healthy_since: Settling) -> Settling {
     // Ignored nodes are not checked, so they must not be marked as verified.
     let ignored: Vec<String> =
-        input.facts.nodes.good().filter(|node| node.is_ignored(input.settings)).map(digest).collect();
+        input.facts.nodes.valid().filter(|node| node.is_ignored(input.settings)).map(digest).collect();
     check.boots.retain(|boot| !ignored.contains(boot));
     let found = run_checks(input, check);
-    let findings: Vec<FindingRecord> = found.lines.iter().map(to_finding_record).collect();
+    let findings: Vec<FindingStatus> = found.lines.iter().map(to_finding_status).collect();
     if !reports::same_findings(&check.findings, &findings) {
         check.findings.clone_from(&findings);
     }
@@ -128,21 +128,21 @@ fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckRecord, hea
 }
 
 /// The result, followed by the reboots outside maint.
-fn headline(result: &str, check: &CheckRecord) -> String {
+fn headline(result: &str, check: &CheckStatus) -> String {
     reboots::headline(check).map_or_else(|| result.to_owned(), |reboots| format!("{result}; {reboots}"))
 }
 
 /// Adds the remedy if kured rebooted a node and can do so again.
-fn advise_gating(notification: Notification, check: &CheckRecord, input: &Input<'_>) -> Notification {
+fn advise_gating(notification: Notification, check: &CheckStatus, input: &Input<'_>) -> Notification {
     if check.rebooted_by_kured.is_empty() || gating(input.facts, input.settings, input.now).0 != Gating::NotGated {
         return notification;
     }
     notification.next_step(NextStep::optional("kured does not ask maint before it reboots a node; see", "maint doctor"))
 }
 
-fn run_checks(input: &Input<'_>, check: &CheckRecord) -> PostCheck {
+fn run_checks(input: &Input<'_>, check: &CheckStatus) -> PostCheck {
     let (boots, mut settings) = (Boots::of(&check.boots), input.settings.clone());
-    let others = input.facts.nodes.good().filter(|node| !check.all_nodes && !boots.has_node(node));
+    let others = input.facts.nodes.valid().filter(|node| !check.all_nodes && !boots.has_node(node));
     settings.limits.ignore_nodes.extend(others.map(|node| node.metadata.name.clone()));
     if check.routine {
         // DaemonSets count pods across all nodes, so some are always starting while workers join.
@@ -154,11 +154,11 @@ fn run_checks(input: &Input<'_>, check: &CheckRecord) -> PostCheck {
 fn handle_failure(
     input: &Input<'_>,
     update: &mut Update,
-    check: &mut CheckRecord,
+    check: &mut CheckStatus,
     verdict: Verdict,
-    all: &[FindingRecord],
+    all: &[FindingStatus],
 ) {
-    let failures: Vec<&FindingRecord> = all.iter().filter(|finding| finding.blocks()).collect();
+    let failures: Vec<&FindingStatus> = all.iter().filter(|finding| finding.blocks()).collect();
     let worst = failures.first().map_or_else(String::new, |failure| format!("{} ({})", failure.gate, failure.reason));
     let was_failed = is_failed(&update.1);
     let is_late = check.deadline.as_ref().and_then(Time::instant).is_none_or(|deadline| input.now >= deadline);
@@ -187,17 +187,17 @@ fn handle_failure(
     reports::notify_failure(update, failed, is_new, input);
 }
 
-fn to_finding_record(line: &CheckEntry) -> FindingRecord {
+fn to_finding_status(line: &CheckEntry) -> FindingStatus {
     let left_out = line.evidence.len().saturating_sub(MAX_EVIDENCE) + line.evidence_left_out;
-    FindingRecord {
+    FindingStatus {
         gate: line.id.clone(),
         status: line.status.to_string(),
         reason: line.reason.to_string(),
         message: line.message.clone(),
         since: line.since.map(Time::from),
-        evidence: line.evidence.iter().take(MAX_EVIDENCE).map(EvidenceRecord::from).collect(),
+        evidence: line.evidence.iter().take(MAX_EVIDENCE).map(EvidenceStatus::from).collect(),
         evidence_left_out: i64::try_from(left_out).ok().filter(|count| *count > 0),
-        outlook: line.until.map(|until| RemediationRecord {
+        outlook: line.until.map(|until| RemediationStatus {
             needs: "the end of the wait".to_owned(),
             heals: SelfResolving::Yes.to_string(),
             wait_ends: Some(Time::from(until)),

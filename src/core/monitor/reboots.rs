@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use super::Input;
 use crate::api::names::ANNOTATION_PROVEN;
-use crate::api::{CheckRecord, Document as _, VerifiedBoot};
+use crate::api::{CheckStatus, Document as _, VerifiedBoot};
 use crate::facts::{Maintenance, Node};
 use crate::kured::active_entries;
 use crate::post_check::SHOWN;
@@ -62,7 +62,7 @@ pub(super) fn outside_maint<'a>(node: &'a Node, runs: &[&Maintenance], locks: &K
 }
 
 /// Adds reboots to those of the earlier rounds.
-pub(super) fn record(check: &mut CheckRecord, reboots: &[Reboot<'_>]) {
+pub(super) fn record(check: &mut CheckStatus, reboots: &[Reboot<'_>]) {
     let has = |names: &[String], node: &str| names.iter().any(|name| name == node);
     for &Reboot { node, by_kured } in reboots {
         if !has(&check.rebooted, node) && check.rebooted.len() < MAX_NAMES {
@@ -75,7 +75,7 @@ pub(super) fn record(check: &mut CheckRecord, reboots: &[Reboot<'_>]) {
 }
 
 /// `worker2 rebooted outside maint`, if any node did.
-pub(super) fn headline(check: &CheckRecord) -> Option<String> {
+pub(super) fn headline(check: &CheckStatus) -> Option<String> {
     let nodes = match check.rebooted.len() {
         0 => return None,
         MAX_NAMES.. => format!("at least {MAX_NAMES} nodes"),

@@ -3,8 +3,8 @@
 use jiff::Timestamp;
 
 use super::Input;
-use crate::api::record::{
-    FindingRecord, GIVE_UP_SECONDS, MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, OutboxEntry,
+use crate::api::v1alpha1::{
+    FindingStatus, GIVE_UP_SECONDS, MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, OutboxEntry,
 };
 use crate::api::{Acceptance, NextStep, ReportKind, Time, Verdict, after};
 use crate::notification::{self, Notification};
@@ -81,8 +81,8 @@ pub(super) fn stamp_status(status: MaintenanceReportStatus, input: &Input<'_>) -
 
 /// Whether two polls produced the same findings. Messages are ignored, because they contain ages and would cause a
 /// write on every poll.
-pub(super) fn same_findings(old: &[FindingRecord], new: &[FindingRecord]) -> bool {
-    fn key(finding: &FindingRecord) -> (&str, &str, &str, Vec<(&String, &String)>) {
+pub(super) fn same_findings(old: &[FindingStatus], new: &[FindingStatus]) -> bool {
+    fn key(finding: &FindingStatus) -> (&str, &str, &str, Vec<(&String, &String)>) {
         (
             &finding.gate,
             &finding.status,
@@ -100,9 +100,9 @@ pub(super) fn queue((report, status): &mut Update, new: Notification, input: &In
 }
 
 /// Adds the most severe failures and the command for the details.
-pub(super) fn with_failures(new: Notification, update: &Update, failures: &[&FindingRecord]) -> Notification {
+pub(super) fn with_failures(new: Notification, update: &Update, failures: &[&FindingStatus]) -> Notification {
     let name = update.0.metadata.name.as_deref().unwrap_or_default();
-    let line = |failure: &&FindingRecord| format!("{}: {}", failure.reason, failure.message);
+    let line = |failure: &&FindingStatus| format!("{}: {}", failure.reason, failure.message);
     new.lines(failures.iter().take(MAX_LINES).map(line))
         .lines((failures.len() > MAX_LINES).then(|| format!("and {} more", failures.len() - MAX_LINES)))
         .reason(failures.first().map(|failure| failure.reason.as_str()).unwrap_or_default())

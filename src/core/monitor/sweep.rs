@@ -10,13 +10,13 @@ use jiff::Timestamp;
 
 use super::Input;
 use super::reports::{self, Update};
-use crate::api::record::{EvidenceRecord, FindingRecord, MaintenanceReportStatus};
+use crate::api::v1alpha1::{EvidenceStatus, FindingStatus, MaintenanceReportStatus};
 use crate::api::{Finding, GateId, MessageKind, Policy, ReportKind, Status, Verdict, after};
 use crate::config::{Settings, Severity};
 use crate::facts::Observation;
 use crate::gates::NO_NODE;
 use crate::matrix::diagnosis::{Context, Problem, diagnose};
-use crate::matrix::{Cell, CellVerdict, Matrix};
+use crate::matrix::{Matrix, PathResult, PathVerdict};
 use crate::notification::Notification;
 use crate::post_check::{SHOWN, evaluate_at_settle};
 
@@ -61,13 +61,13 @@ impl Sweeps {
         input: &Input<'_>,
         post_check: Option<&MaintenanceReportStatus>,
     ) -> (Option<Update>, Option<Finding>) {
-        if self.due_in(input.settings, input.now) != Some(0) || matches!(input.facts.matrix, Observation::NotAsked) {
+        if self.due_in(input.settings, input.now) != Some(0) || matches!(input.facts.matrix, Observation::NotQueried) {
             return (None, None);
         }
         let slow = input.settings.monitor.sweep_seconds.max(input.node_count());
         let is_read = input.facts.nodes.known().is_some() && input.facts.maintenances.known().is_some();
         let Some(matrix) =
-            input.facts.matrix.known().filter(|all| is_read && !all.cells.is_empty() && !input.is_run_active())
+            input.facts.matrix.known().filter(|all| is_read && !all.paths.is_empty() && !input.is_run_active())
         else {
             *self = Self { last: Some((input.now, slow)), ..Self::default() };
             return (None, None);
@@ -84,9 +84,11 @@ impl Sweeps {
     }
 
     fn count(&mut self, input: &Input<'_>, matrix: &Matrix, check: Option<&MaintenanceReportStatus>) -> Option<Update> {
-        let (cells, needed) = (evaluated_cells(input, matrix), input.settings.run.sweeps);
-        self.broken =
-            extend_streaks(&self.broken, cells.iter().filter(|cell| is_failed(cell)).map(|cell| path_name(cell)));
+        let (paths, needed) = (evaluated_paths(input, matrix), input.settings.run.sweeps);
+        self.broken = extend_streaks(
+            &self.broken,
+            paths.iter().filter(|result| is_failed(result)).map(|result| path_name(result)),
+        );
         let open = reports::open(input.reports, ReportKind::Sweep);
         let (reported, unhealthy) =
             (reported_paths(open.and_then(|report| report.status.as_ref())), unhealthy_paths(input, matrix));
@@ -104,7 +106,7 @@ impl Sweeps {
         if left.is_empty() && new_paths.is_empty() {
             return open.map(|_| recovered_update(input, reported));
         }
-        Some(broken_update(input, &cells, left, &new_paths))
+        Some(broken_update(input, &paths, left, &new_paths))
     }
 }
 
@@ -120,24 +122,24 @@ fn reported_paths(status: Option<&MaintenanceReportStatus>) -> &[String] {
     status.and_then(|status| status.check.as_ref()).map_or(&[], |check| &check.told)
 }
 
-const fn is_failed(cell: &Cell) -> bool {
-    !matches!(cell.verdict, CellVerdict::Green | CellVerdict::Unknown)
+const fn is_failed(path: &PathResult) -> bool {
+    !matches!(path.verdict, PathVerdict::Reachable | PathVerdict::Unknown)
 }
 
 /// The paths that sweeps would report if their state does not change.
 pub(super) fn broken_paths(input: &Input<'_>) -> Vec<String> {
-    let cells = input.facts.matrix.known().into_iter().flat_map(|matrix| evaluated_cells(input, matrix));
-    cells.filter(|cell| is_failed(cell)).map(path_name).take(MAX_PATHS).collect()
+    let paths = input.facts.matrix.known().into_iter().flat_map(|matrix| evaluated_paths(input, matrix));
+    paths.filter(|path| is_failed(path)).map(path_name).take(MAX_PATHS).collect()
 }
 
 /// The paths that did not pass, except those to deleted or ignored nodes.
 fn unhealthy_paths(input: &Input<'_>, matrix: &Matrix) -> BTreeSet<String> {
-    let ignored = input.facts.nodes.good().filter(|node| node.is_ignored(input.settings));
+    let ignored = input.facts.nodes.valid().filter(|node| node.is_ignored(input.settings));
     let ignored: BTreeSet<&String> = ignored.map(|node| &node.metadata.name).collect();
     matrix
-        .cells
+        .paths
         .iter()
-        .filter(|cell| cell.verdict != CellVerdict::Green && !ignored.contains(&cell.node))
+        .filter(|path| path.verdict != PathVerdict::Reachable && !ignored.contains(&path.node))
         .map(path_name)
         .collect()
 }
@@ -146,26 +148,27 @@ fn format_paths(paths: &[String]) -> String {
     crate::text::list(paths.iter(), SHOWN)
 }
 
-fn path_name(cell: &Cell) -> String {
-    format!("{} -> {}", cell.server, cell.node)
+fn path_name(path: &PathResult) -> String {
+    format!("{} -> {}", path.server, path.node)
 }
 
 /// The cells whose API server and node are both expected to be healthy.
-fn evaluated_cells<'a>(input: &Input<'_>, matrix: &'a Matrix) -> Vec<&'a Cell> {
+fn evaluated_paths<'a>(input: &Input<'_>, matrix: &'a Matrix) -> Vec<&'a PathResult> {
     let mut left_out: BTreeSet<&str> = input.in_flight();
-    let all = input.facts.nodes.good();
+    let all = input.facts.nodes.valid();
     let excluded = all.filter(|node| !node.is_ready() || node.is_ignored(input.settings));
     left_out.extend(excluded.map(|node| node.metadata.name.as_str()));
-    let counts = |cell: &&Cell| !left_out.contains(cell.node.as_str()) && !left_out.contains(cell.server.as_str());
-    matrix.cells.iter().filter(counts).collect()
+    let counts =
+        |path: &&PathResult| !left_out.contains(path.node.as_str()) && !left_out.contains(path.server.as_str());
+    matrix.paths.iter().filter(counts).collect()
 }
 
-fn broken_update(input: &Input<'_>, cells: &[&Cell], left: Vec<String>, new_paths: &[String]) -> Update {
+fn broken_update(input: &Input<'_>, paths: &[&PathResult], left: Vec<String>, new_paths: &[String]) -> Update {
     let context =
-        Context { ready: cells.iter().map(|cell| (cell.node.as_str(), true)).collect(), ..Context::default() };
-    let problems = diagnose(cells.iter().copied(), &context).problems;
+        Context { ready: paths.iter().map(|path| (path.node.as_str(), true)).collect(), ..Context::default() };
+    let problems = diagnose(paths.iter().copied(), &context).problems;
     let problems = problems.iter().filter(|problem| problem.is_broken()).take(MAX_LISTED);
-    let findings: Vec<FindingRecord> = problems.map(|problem| finding_record(problem, cells)).collect();
+    let findings: Vec<FindingStatus> = problems.map(|problem| finding_status(problem, paths)).collect();
     let mut update = reports::open_or_new(input, ReportKind::Sweep);
     let mut check = update.1.check.take().unwrap_or_default();
     update.1.verdict = Verdict::Blocked.to_string();
@@ -197,17 +200,17 @@ fn recovered_update(input: &Input<'_>, reported: &[String]) -> Update {
     update
 }
 
-fn finding_record(problem: &Problem, cells: &[&Cell]) -> FindingRecord {
+fn finding_status(problem: &Problem, paths: &[&PathResult]) -> FindingStatus {
     let listed = problem.pairs.iter().take(MAX_LISTED);
     let listed =
-        listed.filter_map(|path| cells.iter().find(|cell| cell.server == path.server && cell.node == path.node));
-    let evidence = listed.map(|cell| EvidenceRecord {
-        object: format!("Node {}", cell.node),
-        field: format!("kubelet through API server {}", cell.server),
-        value: format!("{}: {}", cell.verdict, cell.detail),
-        wanted: CellVerdict::Green.to_string(),
+        listed.filter_map(|path| paths.iter().find(|result| result.server == path.server && result.node == path.node));
+    let evidence = listed.map(|result| EvidenceStatus {
+        object: format!("Node {}", result.node),
+        field: format!("kubelet through API server {}", result.server),
+        value: format!("{}: {}", result.verdict, result.detail),
+        wanted: PathVerdict::Reachable.to_string(),
     });
-    FindingRecord {
+    FindingStatus {
         gate: GateId::KubeletReachability.to_string(),
         status: Status::Block.to_string(),
         reason: problem.reason.to_string(),
@@ -216,6 +219,6 @@ fn finding_record(problem: &Problem, cells: &[&Cell]) -> FindingRecord {
         evidence_left_out: i64::try_from(problem.pairs.len().saturating_sub(MAX_LISTED))
             .ok()
             .filter(|count| *count > 0),
-        ..FindingRecord::default()
+        ..FindingStatus::default()
     }
 }

@@ -12,8 +12,8 @@ use super::*;
 use crate::api::{Acceptance, Moment, Status};
 use crate::facts::{FailureKind, Observation};
 use crate::gates::spec_of;
-use crate::gates::testing::{Case, NODES, World, ago, api_servers, good, node, node_lease, now};
-use crate::matrix::{CellVerdict, Readiness};
+use crate::gates::testing::{Case, NODES, World, ago, api_servers, node, node_lease, now, valid};
+use crate::matrix::{PathVerdict, Readiness};
 use crate::testing::make_worker;
 
 /// A leader with a fake API that accepts every write. The facts are always as of [`now`], and polls are one second
@@ -125,23 +125,23 @@ impl Leader {
         let mut report = serde_json::to_value(&self.reports[0]).expect("JSON");
         report["metadata"]["creationTimestamp"] = json!(ago(0));
         let mut case = self.world.case();
-        (case.moment, case.facts.maintenance_reports) = (Moment::Start, good(&[report]));
+        (case.moment, case.facts.maintenance_reports) = (Moment::Start, valid(&[report]));
         case.evaluate(spec_of(GateId::Control).expect("a gate")).status
     }
 }
 
 const HEALTHY: fn(&mut Case) = |_| {};
-const BROKEN_PATH: fn(&mut Case) = |case| cell(case, 1, CellVerdict::Broken);
-const UNKNOWN_PATH: fn(&mut Case) = |case| cell(case, 1, CellVerdict::Unknown);
+const BROKEN_PATH: fn(&mut Case) = |case| path(case, 1, PathVerdict::Broken);
+const UNKNOWN_PATH: fn(&mut Case) = |case| path(case, 1, PathVerdict::Unknown);
 const SERVER_DOWN: fn(&mut Case) = |case| {
     let away = Readiness::Unreachable { detail: "refused".into() };
     case.facts.api_servers = api_servers(&[Readiness::Ready, away, Readiness::Ready]);
 };
 
 /// Cell 1 is worker1 -> worker2.
-fn cell(case: &mut Case, index: usize, verdict: CellVerdict) {
+fn path(case: &mut Case, index: usize, verdict: PathVerdict) {
     if let Observation::Known { value, .. } = &mut case.facts.matrix {
-        value.cells[index].verdict = verdict;
+        value.paths[index].verdict = verdict;
     }
 }
 
@@ -280,7 +280,7 @@ fn path_is_reported_once_when_broken_and_once_when_recovered() {
 fn second_path_is_reported_and_a_down_node_recovers_none() {
     let mut leader = Leader::new();
     leader.poll_times(2, BROKEN_PATH);
-    let both: fn(&mut Case) = |case| (1..=2).for_each(|index| cell(case, index, CellVerdict::Broken));
+    let both: fn(&mut Case) = |case| (1..=2).for_each(|index| path(case, index, PathVerdict::Broken));
     leader.poll_times(4, both);
     assert_eq!(leader.notifications().len(), 2);
     leader.node("worker2")["status"]["conditions"] = json!([{"type": "Ready", "status": "Unknown"}]);
@@ -295,7 +295,7 @@ fn failed_post_check_suppresses_only_the_paths_it_reported() {
     leader.boots("worker2");
     leader.poll_times(8, BROKEN_PATH);
     assert_eq!(leader.notifications().len(), 1);
-    leader.poll_times(5, |case| cell(case, 2, CellVerdict::Broken));
+    leader.poll_times(5, |case| path(case, 2, PathVerdict::Broken));
     assert!(
         leader.notifications().iter().any(|text| text.contains("were Ready: worker1 -> worker3")),
         "{:?}",
@@ -336,9 +336,9 @@ fn oldest_clear_report_expires_after_its_notification() {
 
 #[test]
 fn repeated_probe_result_does_not_count_as_stable() {
-    fn by_log(case: &mut Case, asked: i64) {
+    fn by_log(case: &mut Case, requested: i64) {
         let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("known") };
-        (value.probe, value.swept_at) = (crate::matrix::Probe::PodLog, now() + SignedDuration::from_secs(asked));
+        (value.probe, value.swept_at) = (crate::matrix::Probe::PodLog, now() + SignedDuration::from_secs(requested));
     }
     let mut leader = Leader::new();
     leader.boots("worker2");
@@ -380,7 +380,7 @@ fn halt_and_unhalt_are_announced_once_across_leaders() {
             leader.set_control(&data);
             leader.poll_times(2, HEALTHY);
             leader.memory = MonitorState::default();
-            leader.poll_times(1, |case| case.facts.config_maps = Observation::NotAsked);
+            leader.poll_times(1, |case| case.facts.config_maps = Observation::NotQueried);
             leader.poll_times(1, HEALTHY);
             assert_eq!(leader.open().len(), open);
         }

@@ -7,7 +7,7 @@
 use jiff::Timestamp;
 
 use super::run::Run;
-use crate::api::record::{ApprovalRecord, OperatorCommand, WindowSpan};
+use crate::api::v1alpha1::{ApprovalStatus, OperatorCommand, WindowSpan};
 use crate::api::{Finding, GateId, MessageKind, Moment, NextStep, Reason, Status, Strategy, Time, Trigger};
 use crate::config::{Mode, Severity};
 use crate::drain::{DrainInput, DrainPlan, DrainView};
@@ -45,17 +45,17 @@ pub(super) fn update(run: &mut Run<'_>, node: &Node) -> Option<NextWindow> {
     let next = next_window(&schedule, run.input.now, is_used_up(run));
     let window = next.as_ref().map(|next| &next.occurrence);
     let id = window.map(Occurrence::id).unwrap_or_default();
-    let mut record = ApprovalRecord { window: window.map(span_of), ..before.clone() };
-    let command = run.input.record.spec.approved.as_ref();
+    let mut approval = ApprovalStatus { window: window.map(span_of), ..before.clone() };
+    let command = run.input.maintenance.spec.approved.as_ref();
     let is_new = command.is_some() && command != before.handled.as_ref();
     if let Some(command) = command.filter(|_| is_new) {
-        record.approved_for = if is_current(&schedule, command, run.input.now) { id.clone() } else { String::new() };
-        (record.handled, record.boot_id) = (Some(command.clone()), node.boot_id.clone());
+        approval.approved_for = if is_current(&schedule, command, run.input.now) { id.clone() } else { String::new() };
+        (approval.handled, approval.boot_id) = (Some(command.clone()), node.boot_id.clone());
     }
-    let has_window = window.is_some() && record.approved_for == id;
-    record.valid = command.is_some() && has_window && record.boot_id == node.boot_id;
-    let by = record.handled.as_ref().map(|handled| handled.by.clone()).unwrap_or_default();
-    if let Some(window) = window.filter(|_| record.valid) {
+    let has_window = window.is_some() && approval.approved_for == id;
+    approval.valid = command.is_some() && has_window && approval.boot_id == node.boot_id;
+    let by = approval.handled.as_ref().map(|handled| handled.by.clone()).unwrap_or_default();
+    if let Some(window) = window.filter(|_| approval.valid) {
         if is_new || !before.valid {
             run.note(format!("approved by {by} for window {id}"));
             resolve(run, "is approved", format!("{by} approved it for {}", describe(window)));
@@ -66,13 +66,13 @@ pub(super) fn update(run: &mut Run<'_>, node: &Node) -> Option<NextWindow> {
         let why = match command {
             None => "was removed".to_owned(),
             Some(_) if has_window => "lapsed, because the node rebooted".to_owned(),
-            Some(_) => format!("lapsed, because the run did not start in window {}", record.approved_for),
+            Some(_) => format!("lapsed, because the run did not start in window {}", approval.approved_for),
         };
         run.note(format!("the approval by {by} {why}"));
-        record.notified_for.clear();
+        approval.notified_for.clear();
     }
-    let is_valid = record.valid;
-    run.status.approval = Some(record);
+    let is_valid = approval.valid;
+    run.status.approval = Some(approval);
     next.filter(|_| !is_valid)
 }
 
@@ -88,7 +88,7 @@ fn is_used_up(run: &Run<'_>) -> bool {
 fn next_window(schedule: &Schedule<'_>, at: Timestamp, is_used_up: bool) -> Option<NextWindow> {
     let follows_open = match schedule.state(at) {
         WindowState::Open(open) if at <= open.latest_start && !is_used_up => {
-            return Some(NextWindow { occurrence: open.opening, follows_open: false });
+            return Some(NextWindow { occurrence: open.occurrence, follows_open: false });
         }
         WindowState::Open(_) => true,
         WindowState::Closed(_) => false,
@@ -104,7 +104,7 @@ fn is_current(schedule: &Schedule<'_>, command: &OperatorCommand, now: Timestamp
 }
 
 fn span_of(window: &Occurrence) -> WindowSpan {
-    WindowSpan { opening: window.id(), starts_at: Time::from(window.starts_at), ends_at: Time::from(window.ends_at) }
+    WindowSpan { occurrence: window.id(), starts_at: Time::from(window.starts_at), ends_at: Time::from(window.ends_at) }
 }
 
 fn describe(window: &Occurrence) -> String {
@@ -126,15 +126,15 @@ fn resolve(run: &mut Run<'_>, verdict: &str, line: String) {
 
 /// Asks for an approval, once per window. The first time is when the request appears. After a window that the request
 /// could not use, maint waits for the day, unless the next window opens before.
-pub(super) fn ask(run: &mut Run<'_>, next: &NextWindow, findings: &[Finding]) {
+pub(super) fn request(run: &mut Run<'_>, next: &NextWindow, findings: &[Finding]) {
     let (window, now, id) = (&next.occurrence, run.input.now, next.occurrence.id());
-    let Some(record) = run.status.approval.as_ref().filter(|record| record.notified_for != id) else { return };
+    let Some(approval) = run.status.approval.as_ref().filter(|approval| approval.notified_for != id) else { return };
     let blocks = |reason: Reason| findings.iter().any(|finding| finding.blocks() && finding.reason == reason);
     // A halt, a hold or the breaker hides this reason, and an approval would not help then.
     if !blocks(Reason::ApprovalRequired) || blocks(Reason::KuredWishUnconfirmed) {
         return;
     }
-    let is_first = record.notified_for.is_empty() && record.handled.is_none() && !next.follows_open;
+    let is_first = approval.notified_for.is_empty() && approval.handled.is_none() && !next.follows_open;
     let local = now.to_zoned(window.zone.rules().clone());
     let morning = local.date().at(DAYTIME.start, 0, 0, 0);
     let morning = if local.hour() < DAYTIME.start { Ok(morning) } else { morning.tomorrow() };
@@ -142,7 +142,7 @@ pub(super) fn ask(run: &mut Run<'_>, next: &NextWindow, findings: &[Finding]) {
     if !is_first && !DAYTIME.contains(&local.hour()) && morning.is_ok_and(|morning| morning < opens) {
         return;
     }
-    let (spec, node) = (&run.input.record.spec, run.node_name());
+    let (spec, node) = (&run.input.maintenance.spec, run.node_name());
     let by = if spec.requested_by.is_empty() { String::new() } else { format!(" by {}", spec.requested_by) };
     let reason = if spec.reason.is_empty() { String::new() } else { format!(": {}", spec.reason) };
     let request = Notification::new(MessageKind::Approval, Severity::Warning, format!("{node} needs your approval"))

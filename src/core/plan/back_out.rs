@@ -90,7 +90,7 @@ fn rollback_cause(run: &Run<'_>) -> String {
 /// Whether a halt pauses the rollback. Updates the status message.
 fn is_paused_by_halt(run: &mut Run<'_>) -> bool {
     let why = rollback_cause(run);
-    let paused = !run.halt().is_free() && run.input.record.spec.cancel.is_none();
+    let paused = !run.halt().is_free() && run.input.maintenance.spec.cancel.is_none();
     run.status.message = if paused { format!("{HALTED}{why}") } else { why };
     paused
 }

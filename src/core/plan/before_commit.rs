@@ -5,7 +5,7 @@ use super::drain::{self, DrainState};
 use super::run::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
 use super::storage::{self, Recheck};
 use super::{Effect, closing, failure, grant, hooks, kured_commit, preflight};
-use crate::api::record::Intent;
+use crate::api::v1alpha1::Intent;
 use crate::api::{
     Action, Finding, GateId, Lenient, Moment, Outcome, Owner, Phase, Reason, Status, Strategy, Time, after,
 };
@@ -202,7 +202,7 @@ fn hand_over(run: &mut Run<'_>, node: &Node) {
             run.status.offered_at = Some(Time::from(now));
             let boot = if run.status.reboots { format!(" on boot {}", node.boot_id) } else { String::new() };
             run.note(format!("gates passed: the action may start{boot}"));
-            if external && !run.input.record.spec.command_waits {
+            if external && !run.input.maintenance.spec.command_waits {
                 // The operator may act at any time after this notification.
                 commit(run, "the operator was notified to proceed");
                 return run.notify_go();
@@ -259,7 +259,7 @@ fn check_preconditions<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) ->
         run.back_out(Outcome::RecordDeleted, Phase::Cancelled, "the Maintenance was deleted");
         return None;
     }
-    if let Some(command) = &run.input.record.spec.cancel {
+    if let Some(command) = &run.input.maintenance.spec.cancel {
         let why = format!("cancelled by {}", command.by);
         run.back_out(Outcome::Cancelled, Phase::Cancelled, why);
         return None;
@@ -423,8 +423,8 @@ fn wait_while_blocked(run: &mut Run<'_>, why: &str) {
 /// Records the node's return.
 pub(super) fn record_return(run: &mut Run<'_>, node: &Node) {
     run.status.returned_at = Some(Time::from(run.input.now));
-    if let Some(record) = &mut run.status.node {
-        record.boot_id_after.clone_from(&node.boot_id);
-        record.kernel_after.clone_from(&node.kernel_version);
+    if let Some(stored) = &mut run.status.node {
+        stored.boot_id_after.clone_from(&node.boot_id);
+        stored.kernel_after.clone_from(&node.kernel_version);
     }
 }

@@ -8,7 +8,7 @@
 use super::Effect;
 use super::back_out::LATE_CREATE_SECONDS;
 use super::run::{FAST_POLL_SECONDS, Run};
-use crate::api::record::{CanaryRecord, CanaryResult};
+use crate::api::v1alpha1::{CanaryResult, CanaryStatus};
 use crate::api::{Phase, Reason, Time, after, names};
 use crate::config::Severity;
 use crate::facts::{CanaryPod, Item, Node, Pod, PodPhase, Source};
@@ -42,19 +42,19 @@ fn find<'a>(run: &Run<'a>) -> CanaryPodState<'a> {
     };
     let name = pod_name(run);
     let found = pods.iter().find_map(|item| match item {
-        Item::Good(pod) if pod.metadata.name == name => {
+        Item::Valid(pod) if pod.metadata.name == name => {
             let latest = pod.metadata.annotations.get(names::ANNOTATION_CANARY) == Some(&mark(run));
             Some(if latest { CanaryPodState::Latest(pod) } else { CanaryPodState::Earlier(pod) })
         }
-        Item::Malformed(bad) if bad.object.is_named(&name) => Some(CanaryPodState::Unreadable),
+        Item::Malformed(malformed) if malformed.object.is_named(&name) => Some(CanaryPodState::Unreadable),
         _ => None,
     });
     found.unwrap_or(CanaryPodState::Missing)
 }
 
 /// The attempt that is valid for the node's current boot.
-fn current_attempt<'r>(run: &'r Run<'_>, node: &Node) -> Option<&'r CanaryRecord> {
-    let aborted = |canary: &CanaryRecord| canary.ended_at.is_some() && canary.reason.is_empty();
+fn current_attempt<'r>(run: &'r Run<'_>, node: &Node) -> Option<&'r CanaryStatus> {
+    let aborted = |canary: &CanaryStatus| canary.ended_at.is_some() && canary.reason.is_empty();
     run.status.canary.as_ref().filter(|canary| canary.boot_id == node.boot_id && !canary.resumed && !aborted(canary))
 }
 
@@ -87,7 +87,7 @@ pub(super) fn has_passed(run: &mut Run<'_>, node: &Node) -> bool {
 /// On the only node, DNS starts after the reboot too. The canary waits for it until the phase's deadline.
 fn waits_for_dns(run: &Run<'_>) -> bool {
     let facts = run.input.facts;
-    crate::drain::is_only_node(facts) && !facts.dns_pods.good().any(Pod::is_ready) && !run.is_past_deadline()
+    crate::drain::is_only_node(facts) && !facts.dns_pods.valid().any(Pod::is_ready) && !run.is_past_deadline()
 }
 
 fn start_attempt(run: &mut Run<'_>, node: &Node) {
@@ -95,7 +95,7 @@ fn start_attempt(run: &mut Run<'_>, node: &Node) {
     let deadline = Time::from(after(run.input.now, run.input.settings.canary.timeout_seconds));
     let (boot_id, message) = (node.boot_id.clone(), format!("canary started, deadline {deadline}"));
     run.note(&message);
-    run.status.canary = Some(CanaryRecord { attempt, boot_id, deadline, message, ..CanaryRecord::default() });
+    run.status.canary = Some(CanaryStatus { attempt, boot_id, deadline, message, ..CanaryStatus::default() });
 }
 
 /// Ends the running attempt if its pod has finished, it has timed out, or the run has left Verifying.
@@ -114,14 +114,14 @@ pub(super) fn evaluate(run: &mut Run<'_>) {
                 (Reason::CanaryFailed.as_str(), format!("canary failed: {summary}"), result)
             }
         }
-        _ if run.input.record.phase() != Phase::Verifying => ("", "canary aborted".to_owned(), None),
+        _ if run.input.maintenance.phase() != Phase::Verifying => ("", "canary aborted".to_owned(), None),
         found if late => (Reason::CanaryTimedOut.as_str(), format!("canary timed out: {}", timeout_cause(found)), None),
         _ => return,
     };
     let message = crate::text::shorten(&message.split_whitespace().collect::<Vec<_>>().join(" "), MAX_MESSAGE);
     run.note(&message);
     let ended_at = Some(Time::from(run.input.now));
-    run.status.canary = Some(CanaryRecord { ended_at, reason: reason.to_owned(), message, result, ..canary });
+    run.status.canary = Some(CanaryStatus { ended_at, reason: reason.to_owned(), message, result, ..canary });
 }
 
 fn describe_pod(pod: &CanaryPod) -> String {
@@ -171,7 +171,7 @@ fn delete(run: &mut Run<'_>) -> bool {
 
 /// Runs last in a step, so that a failed deletion does not block other effects.
 pub(super) fn clean_up(run: &mut Run<'_>) {
-    let phase = run.input.record.phase();
+    let phase = run.input.maintenance.phase();
     // A step that enters a phase does nothing else.
     if run.status.canary.is_some() && phase.is_in_flight() && run.status.phase == phase && run.halt().is_free() {
         delete(run);

@@ -8,7 +8,7 @@ use super::grant::process_id;
 use super::lock::{LOCK_HINT, Released};
 use super::notify::SLOW_CLOSING;
 use super::run::{FAST_POLL_SECONDS, Run};
-use crate::api::record::WithdrawnGrant;
+use crate::api::v1alpha1::WithdrawnGrant;
 use crate::api::{MessageKind, Phase, QueryOrigin, Time, after};
 use crate::config::Severity;
 use crate::facts::Node;
@@ -94,7 +94,7 @@ impl Run<'_> {
     pub(super) fn start_closing(&mut self, used: bool) {
         self.raise_epoch();
         let kured = self.kured_mut();
-        let (epoch, pod) = (kured.ask_epoch, kured.pod.clone());
+        let (epoch, pod) = (kured.query_epoch, kured.pod.clone());
         kured.closing = Some(WithdrawnGrant { taken_at: None, epoch, pod, used });
         self.note("kured's grant was withdrawn");
     }

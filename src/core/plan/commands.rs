@@ -4,7 +4,7 @@
 //! unreadable halt. An unreadable halt or hold never counts as absent.
 
 use super::run::Run;
-use crate::api::record::OperatorCommand;
+use crate::api::v1alpha1::OperatorCommand;
 use crate::api::{Action, Phase};
 use crate::facts::{ConfigMap, Node, Restriction as Stored, Source, UnknownHalt};
 use crate::mutant;
@@ -66,22 +66,22 @@ impl Run<'_> {
 
     /// A `resume` that is not acknowledged yet.
     pub(super) fn new_resume(&self) -> Option<OperatorCommand> {
-        let command = self.input.record.spec.resume.as_ref();
+        let command = self.input.maintenance.spec.resume.as_ref();
         command.filter(|command| self.status.heard_resume.as_ref() != Some(command)).cloned()
     }
 
     /// A `cancel` that is not acknowledged yet. Before commit, any cancel applies.
     pub(super) fn new_cancel(&self) -> Option<OperatorCommand> {
-        let command = self.input.record.spec.cancel.as_ref();
+        let command = self.input.maintenance.spec.cancel.as_ref();
         command.filter(|command| self.status.heard_cancel.as_ref() != Some(command)).cloned()
     }
 
     pub(super) fn acknowledge_resume(&mut self) {
-        self.status.heard_resume.clone_from(&self.input.record.spec.resume);
+        self.status.heard_resume.clone_from(&self.input.maintenance.spec.resume);
     }
 
     pub(super) fn acknowledge_cancel(&mut self) {
-        self.status.heard_cancel.clone_from(&self.input.record.spec.cancel);
+        self.status.heard_cancel.clone_from(&self.input.maintenance.spec.cancel);
     }
 
     /// Acknowledges commands that do not apply in this phase, so that they cannot take effect hours later.
@@ -104,7 +104,7 @@ impl Run<'_> {
         match (phase, command.accept) {
             // The Held phase handles it.
             (Phase::Held, true) => return,
-            (Phase::Returning, true) if super::can_abort(self.input.record) => return,
+            (Phase::Returning, true) if super::can_abort(self.input.maintenance) => return,
             (Phase::Held, false) => self.warn(format!(
                 "{} cancelled the run while it was held: the node is left unchanged until `maint cancel {} \
                  --accept`",
@@ -121,7 +121,7 @@ impl Run<'_> {
 
     /// Notifies an operator who received the GO that the run was cancelled. They may not have acted yet.
     fn notify_operator_of_cancel(&mut self, phase: Phase, by: &str) {
-        let by_operator = matches!(self.action(), Ok(Action::External)) && !self.input.record.spec.command_waits;
+        let by_operator = matches!(self.action(), Ok(Action::External)) && !self.input.maintenance.spec.command_waits;
         if by_operator && phase == Phase::Returning {
             self.notify_go_cancelled(by);
         }
@@ -130,7 +130,7 @@ impl Run<'_> {
     /// The error for a claim or `done` that precedes the first intent. Each can be set only once, so the run cannot
     /// continue.
     pub(super) fn early_command_error(&self) -> Option<String> {
-        let spec = &self.input.record.spec;
+        let spec = &self.input.maintenance.spec;
         if self.status.offered_at.is_some() || !matches!(self.action(), Ok(Action::External)) {
             return None;
         }
@@ -141,7 +141,7 @@ impl Run<'_> {
 
     /// Whether the offered action was claimed or reported as done.
     pub(super) fn was_claimed(&self) -> bool {
-        let spec = &self.input.record.spec;
+        let spec = &self.input.maintenance.spec;
         self.status.offered_at.is_some() && (spec.claimed.is_some() || spec.action_done.is_some())
     }
 }

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use crate::api::record::{ConditionRecord, MaintenanceStatus};
+use crate::api::v1alpha1::{ConditionStatus, MaintenanceStatus};
 use crate::api::{GateId, Outcome, Phase, Strategy, Time};
 
 /// Sets every condition that maint owns. A transition time changes only with the condition's status.
@@ -34,7 +34,7 @@ pub(super) fn update(status: &mut MaintenanceStatus, now: Timestamp) {
                 condition.message.clone_from(&status.message);
                 condition.observed_generation = status.observed_generation;
             }
-            None => status.conditions.push(ConditionRecord {
+            None => status.conditions.push(ConditionStatus {
                 kind: kind.to_owned(),
                 status: value.to_owned(),
                 reason: reason.clone(),
@@ -89,7 +89,7 @@ fn reachable(phase: Phase, status: &MaintenanceStatus) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::record::{FindingRecord, NodeRecord};
+    use crate::api::v1alpha1::{FindingStatus, NodeStatus};
 
     fn status(phase: &str, outcome: &str) -> MaintenanceStatus {
         MaintenanceStatus {
@@ -106,13 +106,13 @@ mod tests {
 
     fn back(phase: &str, outcome: &str) -> MaintenanceStatus {
         let node =
-            NodeRecord { boot_id_before: "boot-1".into(), boot_id_after: "boot-2".into(), ..NodeRecord::default() };
+            NodeStatus { boot_id_before: "boot-1".into(), boot_id_after: "boot-2".into(), ..NodeStatus::default() };
         MaintenanceStatus { node: Some(node), ..committed(phase, outcome) }
     }
 
     fn broken(phase: &str, outcome: &str) -> MaintenanceStatus {
         let finding =
-            FindingRecord { gate: "kubelet-reachability".into(), status: "block".into(), ..FindingRecord::default() };
+            FindingStatus { gate: "kubelet-reachability".into(), status: "block".into(), ..FindingStatus::default() };
         MaintenanceStatus { findings: vec![finding], ..back(phase, outcome) }
     }
 
@@ -136,7 +136,7 @@ mod tests {
         ];
         for (row, mut status, expected) in rows {
             update(&mut status, Timestamp::UNIX_EPOCH);
-            let letter = |condition: &ConditionRecord| {
+            let letter = |condition: &ConditionStatus| {
                 if condition.status == "Unknown" { "?" } else { &condition.status[..1] }.to_owned()
             };
             let actual: Vec<String> = status.conditions.iter().map(letter).collect();

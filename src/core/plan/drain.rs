@@ -7,13 +7,13 @@ use jiff::Timestamp;
 
 use super::Effect;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
-use crate::api::record::{DrainRecord, PodWait, RemainingPod};
+use crate::api::v1alpha1::{DrainStatus, PodWait, RemainingPod};
 use crate::api::{Outcome, Phase, Policy, Time, after};
 use crate::drain::{
     DeadEnd, DrainInput, DrainPlan, DrainStep, DrainTriggers, DrainView, Eviction, PodEntry, Refusal, WaitReason,
     WaitingPod, Warning, WarningKind, cutoff, next_step,
 };
-use crate::facts::Maintenance as Record;
+use crate::facts::Maintenance as Summary;
 
 /// Maximum number of remaining pods that the status lists.
 const MAX_WAITING: usize = 20;
@@ -56,7 +56,7 @@ fn view<'a>(run: &Run<'a>) -> Result<DrainView<'a>, String> {
 /// step.
 fn preceding_drain(run: &Run<'_>) -> Option<String> {
     let started = run.status.step_started_at.as_ref().and_then(Time::instant);
-    earliest_drain(started, run.uid(), run.input.facts.maintenances.good(), run.input.now)
+    earliest_drain(started, run.uid(), run.input.facts.maintenances.valid(), run.input.now)
 }
 
 /// Orders drains by start time, then by uid. Status times have a resolution of one second, so neither of two drains is
@@ -64,14 +64,15 @@ fn preceding_drain(run: &Run<'_>) -> Option<String> {
 fn earliest_drain<'r>(
     started: Option<Timestamp>,
     uid: &str,
-    records: impl Iterator<Item = &'r Record>,
+    maintenances: impl Iterator<Item = &'r Summary>,
     now: Timestamp,
 ) -> Option<String> {
     let started = started.unwrap_or(now);
     let young = now < after(started, VISIBILITY_SECONDS);
     // A drain without a start time counts as first.
     let key = |at: Option<Timestamp>, uid: &'r str| (at.unwrap_or(Timestamp::MIN), uid);
-    let others = records.filter(|maintenance| maintenance.phase == Phase::Draining && maintenance.metadata.uid != uid);
+    let others =
+        maintenances.filter(|maintenance| maintenance.phase == Phase::Draining && maintenance.metadata.uid != uid);
     let first = others.min_by_key(|run| key(run.step_started, &run.metadata.uid))?;
     let before = key(first.step_started, &first.metadata.uid) < (started, uid);
     (young || before).then(|| first.node_name.clone())
@@ -80,7 +81,7 @@ fn earliest_drain<'r>(
 /// Evaluates the node's pods, updates the counts in the status and selects the next evictions.
 pub(super) fn evaluate(run: &mut Run<'_>) -> DrainState {
     let Ok(view) = view(run) else { return DrainState::Unknown };
-    let found = next_step(&view, run.input.answers, run.input.now);
+    let found = next_step(&view, run.input.responses, run.input.now);
     if run.status.drain.is_none() {
         note_plan(run, &view);
     }
@@ -120,7 +121,7 @@ fn confirmed_dead_end(run: &mut Run<'_>, found: &[DeadEnd]) -> Option<String> {
     let (input, now) = (run.input, run.input.now);
     let first = found.iter().find(|pod| {
         crate::gates::spec_of(pod.gate).is_some_and(|gate| gate.policy(input.settings) == Policy::Require)
-            && !input.record.spec.overrides.iter().any(|overridden| overridden.gate == pod.gate.as_str())
+            && !input.maintenance.spec.overrides.iter().any(|overridden| overridden.gate == pod.gate.as_str())
     });
     let drain = run.status.drain.as_mut()?;
     let since = drain.impossible_since.as_ref().and_then(Time::instant).unwrap_or(now);
@@ -134,7 +135,7 @@ pub(super) fn update_final_counts(run: &mut Run<'_>) {
         return;
     }
     if let Ok(view) = view(run) {
-        store_progress(run, &next_step(&view, run.input.answers, run.input.now));
+        store_progress(run, &next_step(&view, run.input.responses, run.input.now));
     }
 }
 
@@ -215,7 +216,7 @@ fn count(number: usize) -> i64 {
 
 fn store_progress(run: &mut Run<'_>, found: &DrainStep) {
     let left = count(found.waiting.len());
-    let mut drain = run.status.drain.take().unwrap_or_else(|| DrainRecord { planned: left, ..DrainRecord::default() });
+    let mut drain = run.status.drain.take().unwrap_or_else(|| DrainStatus { planned: left, ..DrainStatus::default() });
     drain.left = left;
     drain.evicted = drain.evicted.max(drain.planned - left + count(found.terminating));
     list_pods(&mut drain, &found.waiting, run.input.now);
@@ -223,7 +224,7 @@ fn store_progress(run: &mut Run<'_>, found: &DrainStep) {
 }
 
 /// Lists the remaining pods. They change only with their lines, so that a CRD that drops them causes no further writes.
-fn list_pods(drain: &mut DrainRecord, waiting: &[WaitingPod], now: Timestamp) {
+fn list_pods(drain: &mut DrainStatus, waiting: &[WaitingPod], now: Timestamp) {
     let before: Vec<_> = drain.remaining().collect();
     let describe = |pod: &WaitingPod| describe(pod, &before, now);
     let (pods, lines): (Vec<_>, Vec<_>) = waiting.iter().take(MAX_WAITING).map(describe).unzip();
@@ -286,38 +287,38 @@ mod tests {
     #[test]
     fn earlier_drain_takes_precedence() {
         let at = |second: i64| Timestamp::from_second(1_796_000_000 + second).expect("a time");
-        let record = |uid: &str, node: &str, phase: &str, started: Option<i64>| {
+        let maintenance = |uid: &str, node: &str, phase: &str, started: Option<i64>| {
             let document = serde_json::json!({"metadata": {"name": uid, "uid": uid}, "spec": {"nodeName": node},
                 "status": {"phase": phase, "stepStartedAt": started.map(|second| at(second).to_string())}});
-            match <Record as crate::facts::Source>::item(&document) {
-                crate::facts::Item::Good(found) => found,
-                crate::facts::Item::Malformed(bad) => panic!("{bad}"),
+            match <Summary as crate::facts::Source>::item(&document) {
+                crate::facts::Item::Valid(found) => found,
+                crate::facts::Item::Malformed(malformed) => panic!("{malformed}"),
             }
         };
-        let own = || record("m", "n1", "Draining", Some(10));
+        let own = || maintenance("m", "n1", "Draining", Some(10));
         let rows = [
             ("alone", vec![own()], 60, None),
-            ("before", vec![own(), record("z", "n2", "Draining", Some(9))], 60, Some("n2")),
-            ("after", vec![own(), record("a", "n2", "Draining", Some(11))], 60, None),
+            ("before", vec![own(), maintenance("z", "n2", "Draining", Some(9))], 60, Some("n2")),
+            ("after", vec![own(), maintenance("a", "n2", "Draining", Some(11))], 60, None),
             (
                 "after, but possibly not yet observed",
-                vec![own(), record("a", "n2", "Draining", Some(11))],
+                vec![own(), maintenance("a", "n2", "Draining", Some(11))],
                 12,
                 Some("n2"),
             ),
-            ("in the same second, by uid", vec![own(), record("a", "n2", "Draining", Some(10))], 13, Some("n2")),
-            ("in the same second, this run first", vec![own(), record("z", "n2", "Draining", Some(10))], 13, None),
-            ("no start time", vec![own(), record("z", "n2", "Draining", None)], 60, Some("n2")),
-            ("in another phase", vec![own(), record("a", "n2", "Returning", Some(1))], 12, None),
+            ("in the same second, by uid", vec![own(), maintenance("a", "n2", "Draining", Some(10))], 13, Some("n2")),
+            ("in the same second, this run first", vec![own(), maintenance("z", "n2", "Draining", Some(10))], 13, None),
+            ("no start time", vec![own(), maintenance("z", "n2", "Draining", None)], 60, Some("n2")),
+            ("in another phase", vec![own(), maintenance("a", "n2", "Returning", Some(1))], 12, None),
             (
                 "the first of several",
-                vec![record("a", "n2", "Draining", Some(9)), record("b", "n3", "Draining", Some(8)), own()],
+                vec![maintenance("a", "n2", "Draining", Some(9)), maintenance("b", "n3", "Draining", Some(8)), own()],
                 60,
                 Some("n3"),
             ),
         ];
-        for (row, records, now, expected) in rows {
-            let found = earliest_drain(Some(at(10)), "m", records.iter(), at(now));
+        for (row, maintenances, now, expected) in rows {
+            let found = earliest_drain(Some(at(10)), "m", maintenances.iter(), at(now));
             assert_eq!(found.as_deref(), expected, "{row}");
         }
     }
@@ -421,7 +422,7 @@ mod tests {
         ];
         for (row, waiting, before, expected) in rows {
             let mut drain =
-                DrainRecord { waiting: before.into_iter().map(str::to_owned).collect(), ..Default::default() };
+                DrainStatus { waiting: before.into_iter().map(str::to_owned).collect(), ..Default::default() };
             list_pods(&mut drain, &[waiting], at(now));
             assert_eq!(drain.waiting, [expected], "{row}");
         }
@@ -447,10 +448,10 @@ mod tests {
         ];
         for (why, state) in rows {
             let waiting = [WaitingPod { namespace: "shop".into(), name: "web-0".into(), uid: "u".into(), why }];
-            let mut written = DrainRecord::default();
+            let mut written = DrainStatus::default();
             list_pods(&mut written, &waiting, now);
             assert_eq!(written.pods[0].state, state, "{written:?}");
-            let pruned = DrainRecord { pods: Vec::new(), ..written.clone() };
+            let pruned = DrainStatus { pods: Vec::new(), ..written.clone() };
             assert!(pruned.remaining().eq(written.remaining()), "{written:?}");
             for stored in [written, pruned] {
                 let mut next = stored.clone();

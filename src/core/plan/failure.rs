@@ -2,7 +2,7 @@
 
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run};
 use super::{Effect, kured_commit};
-use crate::api::record::{ActionFailure, Maintenance};
+use crate::api::v1alpha1::{ActionFailure, Maintenance};
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::config::Severity;
 use crate::facts::{Cause, Diagnosis, Node, Pod, PodPhase};
@@ -82,7 +82,7 @@ fn reported(run: &Run<'_>) -> Option<ActionFailure> {
         (Action::Pod, ActionPod::Found(pod)) => of_pod(run, pod),
         (Action::Pod, _) => None,
         (Action::External, _) => {
-            let spec = &run.input.record.spec;
+            let spec = &run.input.maintenance.spec;
             let done = spec.action_done.as_ref().filter(|done| done.failed)?;
             let reason = if spec.command_waits { "" } else { "ReportedByOperator" }.to_owned();
             Some(ActionFailure { exit_code: done.exit_code, reason, ..ActionFailure::default() })
@@ -153,15 +153,15 @@ fn report_kured(run: &mut Run<'_>, failure: &ActionFailure) {
 }
 
 /// Whether `maint cancel --accept` ends a run that still waits for its reboot.
-pub fn can_abort(record: &Maintenance) -> bool {
-    let has_failed = record.status.as_ref().is_some_and(|status| status.action_failure.is_some());
-    has_failed && record.phase() == Phase::Returning && record.spec.action != Action::Kured
+pub fn can_abort(maintenance: &Maintenance) -> bool {
+    let has_failed = maintenance.status.as_ref().is_some_and(|status| status.action_failure.is_some());
+    has_failed && maintenance.phase() == Phase::Returning && maintenance.spec.action != Action::Kured
 }
 
 /// Whether `maint resume` runs the action again. Only a reboot is repeated: the boot ID shows that it had no effect.
-pub fn can_retry(record: &Maintenance) -> bool {
-    matches!(record.spec.action.get(), Ok(Action::Pod | Action::Kured))
-        && record.status.as_ref().is_some_and(|status| {
+pub fn can_retry(maintenance: &Maintenance) -> bool {
+    matches!(maintenance.spec.action.get(), Ok(Action::Pod | Action::Kured))
+        && maintenance.status.as_ref().is_some_and(|status| {
             let has_failed = status.action_failure.is_some() && status.outcome == Outcome::ActionFailed.as_str();
             status.reboots && (has_failed || status.outcome == Outcome::NodeDidNotReboot.as_str())
         })

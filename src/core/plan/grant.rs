@@ -8,7 +8,7 @@
 use super::closing::{can_grant_again, ensure_lock_released};
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use super::sentinel;
-use crate::api::record::{Intent, KuredRecord, WithdrawnGrant};
+use crate::api::v1alpha1::{Intent, KuredStatus, WithdrawnGrant};
 use crate::api::{Action, Document, LastQuery, Time, Trigger, after, names};
 use crate::facts::{Item, Node, Pod};
 use crate::kured::{Flags, LockLocation, LockLocations, template_flags};
@@ -27,10 +27,10 @@ impl<'a> Run<'a> {
 
     /// Whether the request came from kured's query. Any other run needs a sentinel, unless the node has one.
     pub(super) fn is_kured_request(&self) -> bool {
-        self.trigger() == Trigger::Unattended && self.input.record.spec.own_cause().is_none()
+        self.trigger() == Trigger::Unattended && self.input.maintenance.spec.own_cause().is_none()
     }
 
-    pub(super) fn kured_mut(&mut self) -> &mut KuredRecord {
+    pub(super) fn kured_mut(&mut self) -> &mut KuredStatus {
         self.status.kured.get_or_insert_default()
     }
 
@@ -40,27 +40,27 @@ impl<'a> Run<'a> {
 
     /// The last recorded query from kured. An unparsable one is ignored.
     pub(super) fn last_query(&self) -> Option<LastQuery> {
-        let annotations = self.input.record.metadata.annotations.as_ref()?;
-        LastQuery::parse(annotations.get(names::ANNOTATION_ASKED)?).ok()
+        let annotations = self.input.maintenance.metadata.annotations.as_ref()?;
+        LastQuery::parse(annotations.get(names::ANNOTATION_LAST_QUERY)?).ok()
     }
 
     /// Starts a new epoch, so that only later queries count.
     pub(super) fn raise_epoch(&mut self) {
         if self.uses_kured() {
             let kured = self.kured_mut();
-            kured.ask_epoch = kured.ask_epoch.saturating_add(1);
+            kured.query_epoch = kured.query_epoch.saturating_add(1);
         }
     }
 
     /// kured's pods on the node, or `None` if they could not be read.
     pub(super) fn kured_pods(&self) -> Option<Vec<&'a Pod>> {
-        let LockLocations::Found(places) = self.locks() else { return None };
+        let LockLocations::Found(locations) = self.locks() else { return None };
         let items = self.current(&self.input.facts.target_pods, Pod::ON_TARGET.max_age_seconds)?;
         let mut found = Vec::new();
         for item in items {
             match item {
-                Item::Good(pod) if places.iter().any(|place| place.is_taken_by(pod)) => found.push(pod),
-                Item::Good(_) => {}
+                Item::Valid(pod) if locations.iter().any(|location| location.is_taken_by(pod)) => found.push(pod),
+                Item::Valid(_) => {}
                 // The malformed pod may be kured's.
                 Item::Malformed(_) => return None,
             }
@@ -86,11 +86,11 @@ impl<'a> Run<'a> {
     }
 
     /// The kured installation for the node: the one with a pod on it, otherwise the first.
-    pub(super) fn kured_place(&self) -> Option<LockLocation> {
-        let LockLocations::Found(places) = self.locks() else { return None };
+    pub(super) fn kured_location(&self) -> Option<LockLocation> {
+        let LockLocations::Found(locations) = self.locks() else { return None };
         let pods = self.kured_pods().unwrap_or_default();
-        let here = places.iter().find(|place| pods.iter().any(|pod| place.is_taken_by(pod)));
-        here.or_else(|| places.first()).cloned()
+        let here = locations.iter().find(|location| pods.iter().any(|pod| location.is_taken_by(pod)));
+        here.or_else(|| locations.first()).cloned()
     }
 }
 
@@ -100,17 +100,17 @@ pub(super) fn process_id(pod: &Pod) -> String {
 
 /// Acting with all gates passing: creates the sentinel, waits for kured's query, then gives and renews the grant.
 pub(super) fn hand_over(run: &mut Run<'_>, node: &Node) {
-    let Some(place) = run.kured_place() else {
+    let Some(location) = run.kured_location() else {
         // The gates have just checked this. Without a kured installation, no grant is possible.
         run.status.set_wait("cannot determine where kured runs");
         run.withdraw();
         return run.requeue_in(FAST_POLL_SECONDS);
     };
-    run.kured_mut().period_seconds = place.period_seconds;
+    run.kured_mut().period_seconds = location.period_seconds;
     if !can_grant_again(run, node) {
         return;
     }
-    let epoch = run.status.kured.as_ref().map_or(0, |kured| kured.ask_epoch);
+    let epoch = run.status.kured.as_ref().map_or(0, |kured| kured.query_epoch);
     let queried = run.last_query().is_some_and(|query| query.epoch >= epoch);
     // Epoch 0 was never raised, so no query can be known to have followed the cordon.
     let awaits_query = epoch == 0 || (!queried && run.status.intent.is_none());
@@ -122,18 +122,18 @@ pub(super) fn hand_over(run: &mut Run<'_>, node: &Node) {
         if sentinel::ensure_created(run, node) {
             run.status.message = format!(
                 "waiting for kured's query; kured queries every {} while its node needs a reboot",
-                crate::text::duration(place.period_seconds)
+                crate::text::duration(location.period_seconds)
             );
             run.requeue_in(POLL_SECONDS);
         }
         return;
     }
     if ensure_lock_released(run) {
-        grant(run, node, &place);
+        grant(run, node, &location);
     }
 }
 
-fn grant(run: &mut Run<'_>, node: &Node, place: &LockLocation) {
+fn grant(run: &mut Run<'_>, node: &Node, location: &LockLocation) {
     let now = run.input.now;
     let seconds = run.settings().go_seconds.clamp(1, GRANT_SECONDS);
     let before = run.status.intent.take().filter(|intent| intent.boot_id == node.boot_id);
@@ -151,7 +151,7 @@ fn grant(run: &mut Run<'_>, node: &Node, place: &LockLocation) {
     });
     run.status.message = format!(
         "granted: kured reboots the node at its next check, within {}",
-        crate::text::duration(place.period_seconds)
+        crate::text::duration(location.period_seconds)
     );
     run.requeue_in((seconds / 3).clamp(1, POLL_SECONDS));
 }
@@ -173,15 +173,15 @@ pub(super) fn timeout_message(run: &Run<'_>, limit: i64) -> String {
 
 /// Pending: why the reboot is no longer requested, if so.
 pub(super) fn withdrawal_reason(run: &mut Run<'_>, node: &Node) -> Option<String> {
-    let requested_on = run.input.record.spec.boot_id.as_ref();
+    let requested_on = run.input.maintenance.spec.boot_id.as_ref();
     if let Some(boot) = requested_on.filter(|boot| !boot.is_empty() && **boot != node.boot_id) {
         return Some(format!("the node rebooted after the request (boot {boot} then, {} now)", node.boot_id));
     }
     if !run.uses_kured() || !run.is_kured_request() {
-        return requests::withdrawn(&run.input.record.spec, node, run.input.settings, run.input.now);
+        return requests::withdrawn(&run.input.maintenance.spec, node, run.input.settings, run.input.now);
     }
     let now = run.input.now;
-    let new_leader = run.input.record.status.as_ref().is_none_or(|status| status.term != run.input.term);
+    let new_leader = run.input.maintenance.status.as_ref().is_none_or(|status| status.term != run.input.term);
     let kured = run.kured_mut();
     if new_leader || kured.listening_since.is_none() {
         // Earlier queries may have gone unrecorded.
@@ -189,19 +189,19 @@ pub(super) fn withdrawal_reason(run: &mut Run<'_>, node: &Node) -> Option<String
     }
     let listening = kured.listening_since.as_ref().and_then(Time::instant)?;
     let query = run.last_query()?;
-    let place = run.kured_place()?;
+    let location = run.kured_location()?;
     let ready = run.kured_pods()?.iter().any(|pod| pod.is_ready());
-    let silent = now >= after(query.at.max(listening), silence_limit(&place));
+    let silent = now >= after(query.at.max(listening), silence_limit(&location));
     // kured does not query outside its own window, so silence counts only if that window is known to be always open.
-    (ready && place.always_open && silent).then(|| {
-        let period = crate::text::duration(place.period_seconds);
+    (ready && location.always_open && silent).then(|| {
+        let period = crate::text::duration(location.period_seconds);
         format!("kured has not queried maint since {}, although it checks every {period}", Time::from(query.at))
     })
 }
 
 /// The seconds without a query after which kured no longer wants the reboot.
-fn silence_limit(place: &LockLocation) -> i64 {
-    SILENCE_SECONDS.max(place.period_seconds.saturating_mul(SILENCE_PERIODS))
+fn silence_limit(location: &LockLocation) -> i64 {
+    SILENCE_SECONDS.max(location.period_seconds.saturating_mul(SILENCE_PERIODS))
 }
 
 /// Whether kured already wants the reboot without a sentinel from maint, as far as is known.
@@ -210,8 +210,8 @@ pub(super) fn is_requested_by_kured(run: &Run<'_>, node: Option<&Node>) -> bool 
         node.is_some_and(|node| node.metadata.annotations.contains_key(names::ANNOTATION_KURED_IN_PROGRESS));
     // A request of maint's own can wait for days, and it stays when the node's sentinel is removed.
     let is_stale = |query: &LastQuery| {
-        run.input.record.spec.own_cause().is_some()
-            && run.kured_place().is_none_or(|place| run.input.now >= after(query.at, silence_limit(&place)))
+        run.input.maintenance.spec.own_cause().is_some()
+            && run.kured_location().is_none_or(|location| run.input.now >= after(query.at, silence_limit(&location)))
     };
     annotated || run.last_query().is_some_and(|query| query.is_confirmed() && !is_stale(&query))
 }

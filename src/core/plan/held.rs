@@ -68,7 +68,7 @@ pub(super) fn step(run: &mut Run<'_>) {
 /// records that permanently.
 fn resume(run: &mut Run<'_>, node: &Node, by: &str, accept: bool, unsettled: bool) {
     let is_same_boot = !node.boot_id.is_empty() && node.boot_id == run.boot_id_before();
-    if !accept && failure::can_retry(run.input.record) && node.is_ready() && is_same_boot {
+    if !accept && failure::can_retry(run.input.maintenance) && node.is_ready() && is_same_boot {
         return failure::retry(run, by);
     }
     if !accept && let Some(why) = nothing_to_verify(run, node) {

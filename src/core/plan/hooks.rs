@@ -10,7 +10,7 @@ mod load_balancers;
 
 use super::held;
 use super::run::{FAST_POLL_SECONDS, Run, Target};
-use crate::api::record::{HeldFrom, HookRecord, HookStage, HookState, HookStepRecord, MaintenanceStatus};
+use crate::api::v1alpha1::{HeldFrom, HookStage, HookState, HookStatus, HookStepStatus, MaintenanceStatus};
 use crate::api::{Outcome, Phase};
 use crate::config::{Hook, HookStep, Severity};
 use crate::facts::Node;
@@ -25,9 +25,9 @@ pub(super) fn prepare(run: &mut Run<'_>, node: &Node) -> bool {
         return false;
     }
     if run.status.hooks.is_empty() {
-        let scope = &run.input.record.spec.scope;
+        let scope = &run.input.maintenance.spec.scope;
         let selected = run.input.settings.hooks.iter().filter(|hook| hook.applies(scope, &node.metadata.labels));
-        run.status.hooks = selected.map(new_record).collect();
+        run.status.hooks = selected.map(new_status).collect();
     }
     mutant!(SkipsPreHooks => return true);
     for index in 0..run.status.hooks.len() {
@@ -47,10 +47,10 @@ pub(super) fn prepare(run: &mut Run<'_>, node: &Node) -> bool {
     true
 }
 
-fn new_record(hook: &Hook) -> HookRecord {
-    let waiting = |_: &HookStep| HookStepRecord { state: HookState::Waiting.into(), ..HookStepRecord::default() };
+fn new_status(hook: &Hook) -> HookStatus {
+    let waiting = |_: &HookStep| HookStepStatus { state: HookState::Waiting.into(), ..HookStepStatus::default() };
     let (pre, post) = (hook.pre.as_ref().map(waiting), hook.post.as_ref().map(waiting));
-    HookRecord { name: hook.name.clone(), started: false, pre, post }
+    HookStatus { name: hook.name.clone(), started: false, pre, post }
 }
 
 /// Whether every pre step has passed and no post step has started. kured can commit a run during its rollback and then
@@ -65,21 +65,21 @@ pub(super) fn are_in_effect(status: &MaintenanceStatus) -> bool {
 
 /// Whether the next step must read the Jobs and pods of hooks.
 pub(super) fn has_active_job(status: &MaintenanceStatus) -> bool {
-    status.hooks.iter().flat_map(HookRecord::steps).any(|(_, step)| step.is_active() && !step.job.is_empty())
+    status.hooks.iter().flat_map(HookStatus::steps).any(|(_, step)| step.is_active() && !step.job.is_empty())
 }
 
 /// The hooks whose post step is due and has not started.
 pub(super) fn outstanding(status: &MaintenanceStatus) -> Vec<&str> {
-    let is_due = |hook: &&HookRecord| hook.started && post_state(hook) == Some(HookState::Waiting);
+    let is_due = |hook: &&HookStatus| hook.started && post_state(hook) == Some(HookState::Waiting);
     status.hooks.iter().filter(is_due).map(|hook| hook.name.as_str()).collect()
 }
 
-fn post_state(hook: &HookRecord) -> Option<HookState> {
-    hook.post.as_ref().map(HookStepRecord::state)
+fn post_state(hook: &HookStatus) -> Option<HookState> {
+    hook.post.as_ref().map(HookStepStatus::state)
 }
 
 /// The step of a hook that the end of the run waits for.
-fn unfinished_step(run: &Run<'_>, hook: &HookRecord) -> Option<HookStage> {
+fn unfinished_step(run: &Run<'_>, hook: &HookStatus) -> Option<HookStage> {
     let is_pre_active = hook.pre.as_ref().is_some_and(|pre| pre.is_active() && !attempt::cannot_stop(run, pre));
     match post_state(hook) {
         _ if !hook.started => None,
@@ -93,11 +93,11 @@ fn unfinished_step(run: &Run<'_>, hook: &HookRecord) -> Option<HookStage> {
 /// Whether the run may not end yet. `node` is `None` if the node is gone.
 pub(super) fn must_revert(run: &Run<'_>, node: Option<&Node>) -> bool {
     mutant!(SkipsPostHooks if run.status.phase == Phase::BackingOut => return false);
-    let is_open = |hook: &HookRecord| unfinished_step(run, hook).is_some() || has_failed(hook);
+    let is_open = |hook: &HookStatus| unfinished_step(run, hook).is_some() || has_failed(hook);
     node.is_some_and(load_balancers::is_excluded_by_maint) || run.status.hooks.iter().any(is_open)
 }
 
-fn has_failed(hook: &HookRecord) -> bool {
+fn has_failed(hook: &HookStatus) -> bool {
     post_state(hook) == Some(HookState::Failed)
 }
 
@@ -115,7 +115,7 @@ pub(super) fn revert(run: &mut Run<'_>, node: Option<&Node>) {
 }
 
 fn hold(run: &mut Run<'_>) {
-    let describe = |hook: &HookRecord| Some(format!("post-hook {} failed: {}", hook.name, hook.post.as_ref()?.message));
+    let describe = |hook: &HookStatus| Some(format!("post-hook {} failed: {}", hook.name, hook.post.as_ref()?.message));
     let failed = run.status.hooks.iter().rev().filter(|hook| has_failed(hook));
     let mut clauses: Vec<String> = failed.filter_map(describe).collect();
     let from = HeldFrom { phase: run.status.phase.clone(), outcome: run.status.outcome.clone() };

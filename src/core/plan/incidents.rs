@@ -5,7 +5,7 @@ use jiff::Timestamp;
 
 use super::persist::finding_of;
 use super::run::Run;
-use crate::api::record::{Incident, IncidentKind, Maintenance, MaintenanceStatus, OutboxEntry};
+use crate::api::v1alpha1::{Incident, IncidentKind, Maintenance, MaintenanceStatus, OutboxEntry};
 use crate::api::{MessageKind, NextStep, Phase, Time};
 use crate::config::Severity;
 use crate::drain::is_only_node;
@@ -69,7 +69,7 @@ fn record_outage(run: &mut Run<'_>, Outage { kind, from, until }: Outage) {
         ended_at: Some(Time::from(until)),
     });
     // Time that was not observed does not count as healthy.
-    run.status.green_since = None;
+    run.status.healthy_since = None;
     let is_predicted = expects_outage(&run.status);
     if (is_predicted || is_only_node(run.input.facts)) && began_with_action(&run.status, from) {
         return run.note(format!("as expected, {text}"));
@@ -84,7 +84,7 @@ fn record_outage(run: &mut Run<'_>, Outage { kind, from, until }: Outage) {
 
 fn record_nodes(run: &mut Run<'_>) {
     let mut failed = Vec::new();
-    for node in run.input.facts.nodes.good() {
+    for node in run.input.facts.nodes.valid() {
         let (name, now) = (&node.metadata.name, run.input.now);
         if let Some(known) =
             run.status.incidents.iter_mut().find(|incident| incident.node == *name && !is_of_server(incident))
@@ -120,7 +120,7 @@ pub(super) fn record_servers(run: &mut Run<'_>) {
     let facts = run.input.facts;
     for server in failed_servers(facts, run.node_name()) {
         let is_node_down =
-            facts.nodes.good().any(|node| server.node.as_ref() == Some(&node.metadata.name) && node.is_down());
+            facts.nodes.valid().any(|node| server.node.as_ref() == Some(&node.metadata.name) && node.is_down());
         let known: Vec<&Incident> = run.status.incidents.iter().filter(|incident| is_of_server(incident)).collect();
         if is_node_down || known.len() >= MAX_INCIDENTS || known.iter().any(|incident| incident.node == server.name) {
             continue;
@@ -193,10 +193,10 @@ fn notify_recovery(run: &mut Run<'_>, kind: IncidentKind, state: &str) {
 
 /// The notification for a leader that loses the API during this run. It cannot be queued in the status, so it is sent
 /// directly. `None` if the outage was expected.
-pub fn api_lost(record: &Maintenance, since: Timestamp, now: Timestamp) -> Option<OutboxEntry> {
-    record.status.as_ref().filter(|status| !expects_outage(status))?;
-    let id = format!("{}/api-lost-{}/{}", record.metadata.uid.as_ref()?, since.as_second(), MessageKind::Incident);
-    let headline = format!("{}: maint lost the Kubernetes API during the run", record.spec.node_name);
+pub fn api_lost(maintenance: &Maintenance, since: Timestamp, now: Timestamp) -> Option<OutboxEntry> {
+    maintenance.status.as_ref().filter(|status| !expects_outage(status))?;
+    let id = format!("{}/api-lost-{}/{}", maintenance.metadata.uid.as_ref()?, since.as_second(), MessageKind::Incident);
+    let headline = format!("{}: maint lost the Kubernetes API during the run", maintenance.spec.node_name);
     let lost = Notification::new(MessageKind::Incident, Severity::Critical, headline)
         .line(format!("no API server has responded to the leader since {}", Time::from(since)))
         .line("the run continues when a replica reaches the API again")

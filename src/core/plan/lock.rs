@@ -58,15 +58,15 @@ impl Run<'_> {
             LockLocations::Found(found) => found,
         };
         let mut unknown = None;
-        for place in &found {
-            match hold::read(place) {
+        for location in &found {
+            match hold::read(location) {
                 Ok(lock) => {
                     let mut entries = lock.iter().flat_map(|lock| &lock.entries);
                     if let Some(entry) = entries.find(|entry| entry.node_id == self.node_name()) {
                         return LockNamesTarget::Yes(entry.created.map(|at| at.to_string()).unwrap_or_default());
                     }
                 }
-                Err(error) => unknown = Some(format!("kured's lock on {} {error}", place.object())),
+                Err(error) => unknown = Some(format!("kured's lock on {} {error}", location.object())),
             }
         }
         unknown.map_or(LockNamesTarget::No, LockNamesTarget::Unknown)
@@ -83,16 +83,16 @@ impl Run<'_> {
                 lock_hold.blocker = Some(why);
             }
             LockLocations::Found(found) => {
-                for place in &found {
-                    match hold::take(place, self.node_name(), self.uid(), self.input.now) {
+                for location in &found {
+                    match hold::take(location, self.node_name(), self.uid(), self.input.now) {
                         Ok(None) => {}
                         Ok(Some(text)) => {
                             lock_hold.held = false;
-                            lock_hold.take.push(change(place, Some(text), LockChange::Take));
+                            lock_hold.take.push(change(location, Some(text), LockChange::Take));
                         }
                         Err(why) => {
                             lock_hold.held = false;
-                            lock_hold.blocker = Some(format!("{why} on {}", place.object()));
+                            lock_hold.blocker = Some(format!("{why} on {}", location.object()));
                         }
                     }
                 }
@@ -147,7 +147,7 @@ impl Run<'_> {
     /// that kured leaves the uncordon to maint. Both only preserve the current state, so they neither block the run nor
     /// wait for a halt.
     pub(super) fn keep_lock(&mut self, node: &Node) {
-        let phase = self.input.record.phase();
+        let phase = self.input.maintenance.phase();
         // After a phase change, leave this to the next step, which follows immediately.
         if !phase.is_committed() || self.status.phase != phase {
             return;
@@ -171,9 +171,9 @@ impl Run<'_> {
             return;
         }
         let LockLocations::Found(found) = self.locks() else { return };
-        for place in &found {
-            if let Ok(Some(text)) = hold::keep_cordon(place, self.node_name()) {
-                self.emit(change(place, Some(text), LockChange::KeepCordon));
+        for location in &found {
+            if let Ok(Some(text)) = hold::keep_cordon(location, self.node_name()) {
+                self.emit(change(location, Some(text), LockChange::KeepCordon));
                 self.requeue_in(FAST_POLL_SECONDS);
             }
         }
@@ -188,14 +188,14 @@ impl Run<'_> {
             LockLocations::Found(found) => found,
         };
         let mut released = Released::Nothing;
-        for place in &found {
-            match hold::release(place, self.node_name(), self.uid()) {
+        for location in &found {
+            match hold::release(location, self.node_name(), self.uid()) {
                 Ok((false, _)) => {}
                 Ok((true, after)) => {
-                    self.emit(change(place, after, LockChange::Release));
+                    self.emit(change(location, after, LockChange::Release));
                     released = Released::Requested;
                 }
-                Err(error) => return Err(format!("kured's lock on {} {error} ({LOCK_HINT})", place.object())),
+                Err(error) => return Err(format!("kured's lock on {} {error} ({LOCK_HINT})", location.object())),
             }
         }
         Ok(released)
@@ -271,12 +271,12 @@ pub(super) enum Released {
     Requested,
 }
 
-fn change(place: &LockLocation, after: Option<String>, why: LockChange) -> Effect {
+fn change(location: &LockLocation, after: Option<String>, why: LockChange) -> Effect {
     Effect::SetLock(SetLock {
-        namespace: place.namespace.clone(),
-        name: place.name.clone(),
-        key: place.key.clone(),
-        before: place.text.clone(),
+        namespace: location.namespace.clone(),
+        name: location.name.clone(),
+        key: location.key.clone(),
+        before: location.text.clone(),
         after,
         why,
     })

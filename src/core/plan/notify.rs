@@ -1,7 +1,7 @@
 //! The notifications about the start, the go, the hold and the end of a run, and their reminders.
 
 use super::run::{Run, Target};
-use crate::api::record::OutboxEntry;
+use crate::api::v1alpha1::OutboxEntry;
 use crate::api::{MessageKind, NextStep, Outcome, Phase, Reason, Strategy, Time, Trigger, next_steps};
 use crate::config::Severity;
 use crate::mutant;
@@ -38,7 +38,7 @@ impl Run<'_> {
     }
 
     fn next_step(&self) -> Option<NextStep> {
-        next_steps(self.name(), &self.input.record.spec, &self.status).into_iter().next()
+        next_steps(self.name(), &self.input.maintenance.spec, &self.status).into_iter().next()
     }
 
     /// The gate reason that is the outcome, or else that of the worst blocking finding.
@@ -59,7 +59,7 @@ impl Run<'_> {
     }
 
     pub(super) fn notify_started(&mut self) {
-        let (spec, node) = (&self.input.record.spec, self.node_name());
+        let (spec, node) = (&self.input.maintenance.spec, self.node_name());
         let by = if spec.requested_by.is_empty() { String::new() } else { format!(" by {}", spec.requested_by) };
         let reason = spec.reason.trim_end_matches('.');
         let reason = if reason.is_empty() { String::new() } else { format!(": {reason}") };
@@ -92,7 +92,7 @@ impl Run<'_> {
 
     /// Tells the user to perform the action. The run is committed, and the instruction lasts until its deadline.
     pub(super) fn notify_go(&mut self) {
-        let (spec, node) = (&self.input.record.spec, self.node_name());
+        let (spec, node) = (&self.input.maintenance.spec, self.node_name());
         let action = match (spec.scope.as_str(), self.status.reboots) {
             ("reboot", true) => "reboot it".to_owned(),
             ("power-off", true) => "power it off".to_owned(),
@@ -255,7 +255,7 @@ impl Run<'_> {
 
     /// Whether a go still applies: the run waits for the action, and nothing shows that it was performed or withdrawn.
     fn awaits_action(&self) -> bool {
-        let spec = &self.input.record.spec;
+        let spec = &self.input.maintenance.spec;
         let has_rebooted = matches!(self.target(), Target::Found(node) if self.has_new_boot(node));
         self.status.phase == Phase::Returning
             && spec.action_done.is_none()

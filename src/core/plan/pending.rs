@@ -2,11 +2,11 @@
 
 use jiff::Timestamp;
 
-use super::persist::records_of;
+use super::persist::statuses_of;
 use super::placement::{self, LeaderPosition};
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
 use super::{Effect, StepInput, approval, grant, kured_commit, sentinel, stability, waited};
-use crate::api::record::{Limits, MatrixRecord, NodeRecord, WindowRecord};
+use crate::api::v1alpha1::{Limits, MatrixStatus, NodeStatus, WindowStatus};
 use crate::api::{
     Action, Finding, Lenient, Moment, Outcome, Phase, Reason, Strategy, Time, Trigger, UnknownName, after,
 };
@@ -33,12 +33,12 @@ pub(super) fn step(run: &mut Run<'_>) {
         run.end(Phase::Cancelled, Outcome::RecordDeleted.as_str(), "the Maintenance was deleted before it started");
         return;
     }
-    if let Some(command) = &run.input.record.spec.cancel {
+    if let Some(command) = &run.input.maintenance.spec.cancel {
         let why = format!("cancelled by {} before it started", command.by);
         run.end(Phase::Cancelled, Outcome::Cancelled.as_str(), why);
         return;
     }
-    if let Some(newer) = &run.input.record.spec.superseded_by {
+    if let Some(newer) = &run.input.maintenance.spec.superseded_by {
         let why = format!("superseded by {newer}");
         run.end(Phase::Cancelled, Outcome::Superseded.as_str(), why);
         return;
@@ -46,7 +46,7 @@ pub(super) fn step(run: &mut Run<'_>) {
     if let Some(why) = run.early_command_error() {
         return run.end(Phase::Failed, Outcome::ActionNotStarted.as_str(), why);
     }
-    let scope = match (Scope::find(run.input.settings, &run.input.record.spec.scope), run.action()) {
+    let scope = match (Scope::find(run.input.settings, &run.input.maintenance.spec.scope), run.action()) {
         (Ok(scope), Ok(action)) => match validate_action(run, action, &scope) {
             Ok(()) => scope,
             Err(why) => return run.end(Phase::Failed, Outcome::ActionNotStarted.as_str(), why),
@@ -80,7 +80,7 @@ pub(super) fn step(run: &mut Run<'_>) {
     let unapproved = approval::update(run, node);
     let findings = run.findings(Moment::Start);
     if let Some(window) = &unapproved {
-        approval::ask(run, window, &findings);
+        approval::request(run, window, &findings);
     }
     let changed = run.store_findings(&findings);
     stability::observe(run, &findings);
@@ -118,7 +118,7 @@ pub(super) fn step(run: &mut Run<'_>) {
 }
 
 fn wait_while_blocked(run: &mut Run<'_>, why: &str) {
-    run.status.green_since = None;
+    run.status.healthy_since = None;
     run.status.blocked_since.get_or_insert_with(|| Time::from(run.input.now));
     wait_or_time_out(run, why);
 }
@@ -157,7 +157,7 @@ fn unknown_members(run: &Run<'_>) -> Option<String> {
 fn waits_in_queue(run: &mut Run<'_>) -> bool {
     let now = Time::from(run.input.now);
     if run.input.settings.is_parallel() {
-        run.status.green_since.get_or_insert_with(|| now.clone());
+        run.status.healthy_since.get_or_insert_with(|| now.clone());
     }
     let blocked_since = run.status.blocked_since.take();
     let Some(Wait { why, is_long }) = queue_wait(run) else { return false };
@@ -182,11 +182,11 @@ pub(super) fn queue_wait(run: &Run<'_>) -> Option<Wait> {
     if let Some(Item::Malformed(malformed)) = items.iter().find(|item| matches!(item, Item::Malformed(_))) {
         return Some(Wait::short(format!("{} is malformed and may be ahead in the queue", malformed.object)));
     }
-    let Some(own) = facts.maintenances.good().find(|listed| listed.metadata.name == run.name()) else {
+    let Some(own) = facts.maintenances.valid().find(|listed| listed.metadata.name == run.name()) else {
         return Some(Wait::short("this Maintenance is not listed by the API yet"));
     };
     let queue = Queue::new(facts, settings, placement.map(|leader| leader.node.as_str()), now);
-    queue.wait(own, run.status.green_since.as_ref().and_then(Time::instant))
+    queue.wait(own, run.status.healthy_since.as_ref().and_then(Time::instant))
 }
 
 /// The leader's pod is on the target. Hands over to another replica once no other run is in flight.
@@ -230,7 +230,7 @@ fn validate_action(run: &Run<'_>, action: Action, scope: &Scope) -> Result<(), S
 /// Copies the strategy and timeouts into the status, so that configuration changes do not affect this run.
 fn freeze(run: &mut Run<'_>, scope: &Scope) -> Result<(), UnknownName> {
     let settings = run.settings();
-    let chosen = run.input.record.spec.strategy.as_ref().map(Lenient::get).transpose()?;
+    let chosen = run.input.maintenance.spec.strategy.as_ref().map(Lenient::get).transpose()?;
     // The operator may upgrade the scope's strategy to a drain, but never downgrade it.
     let strategy = if chosen == Some(Strategy::Drain) { Strategy::Drain } else { scope.strategy };
     run.status.strategy = strategy.into();
@@ -260,7 +260,7 @@ fn wait_or_time_out(run: &mut Run<'_>, why: &str) {
 }
 
 fn start_timeout(run: &Run<'_>) -> i64 {
-    run.input.record.spec.start_timeout_seconds.unwrap_or(run.settings().start_timeout_seconds)
+    run.input.maintenance.spec.start_timeout_seconds.unwrap_or(run.settings().start_timeout_seconds)
 }
 
 /// Whether a manual request has waited for its start timeout. An unparsable start time counts as timed out.
@@ -271,12 +271,14 @@ pub(super) fn has_timed_out(run: &Run<'_>) -> bool {
 }
 
 /// The window in which an unattended run starts. `None` for a manual run or an overridden window.
-fn start_window(run: &Run<'_>) -> Option<WindowRecord> {
+fn start_window(run: &Run<'_>) -> Option<WindowStatus> {
     if run.trigger() == Trigger::Manual {
         return None;
     }
     match windows_now(run) {
-        WindowState::Open(open) => Some(WindowRecord { opening: open.opening.id(), ends_at: Time::from(open.ends_at) }),
+        WindowState::Open(open) => {
+            Some(WindowStatus { occurrence: open.occurrence.id(), ends_at: Time::from(open.ends_at) })
+        }
         WindowState::Closed(_) => None,
     }
 }
@@ -303,7 +305,7 @@ fn schedule_by_window(run: &mut Run<'_>, why: &str) {
 fn start(run: &mut Run<'_>, node: &Node, findings: &[Finding]) {
     let (facts, settings, name) = (run.input.facts, run.input.settings, run.node_name());
     let members = settings.is_parallel().then(|| Quorums::around(facts, settings, name).members(name).clone());
-    run.status.node = Some(NodeRecord {
+    run.status.node = Some(NodeStatus {
         uid: node.metadata.uid.clone(),
         boot_id_before: node.boot_id.clone(),
         addresses_before: node.addresses(),
@@ -313,24 +315,24 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[Finding]) {
         daemon_sets: gates::daemon_sets_of(&run.input.facts.target_pods, run.node_name()),
         static_pods: gates::ready_static_pods(&run.input.facts.target_pods, run.node_name()),
         members: members.unwrap_or_default(),
-        ..NodeRecord::default()
+        ..NodeStatus::default()
     });
     run.status.window = start_window(run);
     run.status.waited = None;
     run.status.storage_wait = None;
-    run.status.baseline = records_of(findings);
+    run.status.baseline = statuses_of(findings);
     run.store_overridden();
     if let Some((before, broken)) = run.matrix_line() {
-        run.status.matrix = Some(MatrixRecord { before, broken, ..MatrixRecord::default() });
+        run.status.matrix = Some(MatrixStatus { before, broken, ..MatrixStatus::default() });
     }
-    for gate_override in &run.input.record.spec.overrides {
+    for gate_override in &run.input.maintenance.spec.overrides {
         run.warn(format!("gate {} overridden by {}: {}", gate_override.gate, gate_override.by, gate_override.reason));
     }
     let why = format!(
         "gates passed; strategy {}, scope {}, action {}",
         run.strategy(),
-        run.input.record.spec.scope,
-        run.input.record.spec.action
+        run.input.maintenance.spec.scope,
+        run.input.maintenance.spec.action
     );
     run.enter(Phase::Cordoning, why);
     run.notify_started();

@@ -3,10 +3,10 @@
 use std::borrow::Cow;
 
 use super::run::Run;
-use crate::api::record::{DnsRecord, EvidenceRecord, FindingRecord, RemediationRecord};
+use crate::api::v1alpha1::{DnsStatus, EvidenceStatus, FindingStatus, RemediationStatus};
 use crate::api::{Evidence, Finding, Moment, Remediation, Status, Time};
 use crate::gates::parallel::busy_nodes;
-use crate::matrix::CellVerdict;
+use crate::matrix::PathVerdict;
 
 /// Maximum number of failed paths in the status.
 const MAX_PATHS: usize = 8;
@@ -14,15 +14,15 @@ const MAX_PATHS: usize = 8;
 impl Run<'_> {
     /// Stores the DNS statistics while the run is in flight. They are part of its result.
     pub(super) fn store_dns(&mut self) {
-        if let Some(dns) = self.input.dns.filter(|_| self.input.record.phase().is_in_flight()) {
+        if let Some(dns) = self.input.dns.filter(|_| self.input.maintenance.phase().is_in_flight()) {
             self.status.dns = Some(dns.clone());
         }
     }
 
     /// Avoids a write when only the DNS timers advanced. They are written with the next other change.
     pub(super) fn skip_idle_dns_write(&mut self) {
-        let Some(written) = &self.input.record.status else { return };
-        let counters = |dns: &DnsRecord| (dns.changes, dns.min_ready);
+        let Some(written) = &self.input.maintenance.status else { return };
+        let counters = |dns: &DnsStatus| (dns.changes, dns.min_ready);
         let counted = std::mem::replace(&mut self.status.dns, written.dns.clone());
         if self.status != *written || counted.as_ref().map(counters) != written.dns.as_ref().map(counters) {
             self.status.dns = counted;
@@ -36,61 +36,61 @@ impl Run<'_> {
             busy_nodes(input).into_iter().map(str::to_owned).collect::<Vec<_>>()
         });
         if other_runs.iter().any(|node| node != self.node_name()) {
-            matrix.to_mut().cells.retain(|cell| cell.node == self.node_name() || !other_runs.contains(&cell.node));
+            matrix.to_mut().paths.retain(|path| path.node == self.node_name() || !other_runs.contains(&path.node));
         }
         let broken = matrix
-            .cells
+            .paths
             .iter()
-            .filter(|cell| cell.verdict != CellVerdict::Green)
+            .filter(|path| path.verdict != PathVerdict::Reachable)
             .take(MAX_PATHS)
-            .map(|cell| format!("{} -> {}: {} ({})", cell.server, cell.node, cell.verdict, cell.detail))
+            .map(|path| format!("{} -> {}: {} ({})", path.server, path.node, path.verdict, path.detail))
             .collect();
         Some((matrix.summary(), broken))
     }
 }
 
 /// A finding as the status stores it.
-pub fn record_of(finding: &Finding) -> FindingRecord {
-    FindingRecord {
+pub fn maintenance_of(finding: &Finding) -> FindingStatus {
+    FindingStatus {
         gate: finding.gate.as_str().to_owned(),
         status: finding.status.as_str().to_owned(),
         reason: finding.reason.as_str().to_owned(),
         message: finding.message.clone(),
         since: finding.since.map(Time::from),
         evidence_left_out: i64::try_from(finding.evidence_left_out).ok().filter(|count| *count > 0),
-        outlook: finding.outlook.as_ref().map(|outlook| RemediationRecord {
+        outlook: finding.outlook.as_ref().map(|outlook| RemediationStatus {
             needs: outlook.needs.clone(),
             heals: outlook.heals.as_str().to_owned(),
             wait_ends: outlook.wait_ends.map(Time::from),
         }),
-        evidence: finding.evidence.iter().map(EvidenceRecord::from).collect(),
+        evidence: finding.evidence.iter().map(EvidenceStatus::from).collect(),
     }
 }
 
 /// Parses a persisted finding. Returns `None` if it has a value that this version does not know.
-pub(crate) fn finding_of(record: &FindingRecord) -> Option<Finding> {
+pub(crate) fn finding_of(entry: &FindingStatus) -> Option<Finding> {
     Some(Finding {
-        gate: record.gate.parse().ok()?,
-        status: record.status.parse().ok()?,
-        reason: record.reason.parse().ok()?,
-        message: record.message.clone(),
-        evidence: record.evidence.iter().map(Evidence::from).collect(),
-        evidence_left_out: record.evidence_left_out.and_then(|count| count.try_into().ok()).unwrap_or(0),
-        outlook: record.outlook.as_ref().and_then(|stored| {
+        gate: entry.gate.parse().ok()?,
+        status: entry.status.parse().ok()?,
+        reason: entry.reason.parse().ok()?,
+        message: entry.message.clone(),
+        evidence: entry.evidence.iter().map(Evidence::from).collect(),
+        evidence_left_out: entry.evidence_left_out.and_then(|count| count.try_into().ok()).unwrap_or(0),
+        outlook: entry.outlook.as_ref().and_then(|stored| {
             let wait_ends = stored.wait_ends.as_ref().and_then(Time::instant);
             Some(Remediation { needs: stored.needs.clone(), heals: stored.heals.parse().ok()?, wait_ends })
         }),
         observed_at: None,
         parts: Vec::new(),
-        since: record.since.as_ref().and_then(Time::instant),
+        since: entry.since.as_ref().and_then(Time::instant),
     })
 }
 
 /// The findings that did not pass, in their persisted form.
-pub(super) fn records_of(findings: &[Finding]) -> Vec<FindingRecord> {
+pub(super) fn statuses_of(findings: &[Finding]) -> Vec<FindingStatus> {
     findings
         .iter()
         .filter(|finding| !matches!(finding.status, Status::Pass | Status::NotApplicable))
-        .map(record_of)
+        .map(maintenance_of)
         .collect()
 }

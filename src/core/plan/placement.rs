@@ -8,8 +8,8 @@ use jiff::Timestamp;
 
 use super::run::Run;
 use crate::api::Phase;
-use crate::api::record::Maintenance;
-use crate::facts::{Item, Maintenance as Record, Pod, Source};
+use crate::api::v1alpha1::Maintenance;
+use crate::facts::{Item, Maintenance as Summary, Pod, Source};
 use crate::mutant;
 
 /// Where the leader's pod runs.
@@ -50,8 +50,8 @@ impl Run<'_> {
         let namespace = &self.input.settings.namespace;
         let elsewhere = |pod: &Pod| pod.node_name.as_ref().is_some_and(|node| *node != placement.node);
         let mut others = pods.iter().filter_map(|item| match item {
-            Item::Good(pod) if pod.is_own(namespace) && pod.is_ready() && elsewhere(pod) => pod.node_name.as_deref(),
-            Item::Good(_) | Item::Malformed(_) => None,
+            Item::Valid(pod) if pod.is_own(namespace) && pod.is_ready() && elsewhere(pod) => pod.node_name.as_deref(),
+            Item::Valid(_) | Item::Malformed(_) => None,
         });
         match others.next() {
             Some(_) if self.input.now < placement.hand_over_from => LeaderPosition::Stuck,
@@ -66,13 +66,13 @@ impl Run<'_> {
 
     /// Whether a replica on `node` is known to take a released Lease.
     fn would_lead(&self, node: &str) -> bool {
-        let records = self.current(&self.input.facts.maintenances, Record::SPEC.max_age_seconds);
-        records.is_some_and(|records| {
-            records.iter().all(|item| match item {
-                Item::Good(record) => {
+        let maintenances = self.current(&self.input.facts.maintenances, Summary::SPEC.max_age_seconds);
+        maintenances.is_some_and(|maintenances| {
+            maintenances.iter().all(|item| match item {
+                Item::Valid(maintenance) => {
                     // A phase that this version does not know counts as in flight.
-                    let phase = record.phase.get().unwrap_or(Phase::Held);
-                    record.node_name != node || !prevents_leading(phase, record.blocked)
+                    let phase = maintenance.phase.get().unwrap_or(Phase::Held);
+                    maintenance.node_name != node || !prevents_leading(phase, maintenance.blocked)
                 }
                 Item::Malformed(_) => false,
             })
@@ -88,10 +88,12 @@ impl Run<'_> {
 
 /// Whether another run is in flight, or may be. A Held run does not count, because it can stay for days.
 pub(super) fn others_in_flight(run: &Run<'_>) -> bool {
-    let records = run.current(&run.input.facts.maintenances, Record::SPEC.max_age_seconds);
-    records.is_none_or(|records| {
-        records.iter().any(|item| match item {
-            Item::Good(record) => record.in_flight() && record.phase != Phase::Held && record.metadata.uid != run.uid(),
+    let maintenances = run.current(&run.input.facts.maintenances, Summary::SPEC.max_age_seconds);
+    maintenances.is_none_or(|maintenances| {
+        maintenances.iter().any(|item| match item {
+            Item::Valid(maintenance) => {
+                maintenance.in_flight() && maintenance.phase != Phase::Held && maintenance.metadata.uid != run.uid()
+            }
             Item::Malformed(_) => true,
         })
     })
@@ -100,10 +102,10 @@ pub(super) fn others_in_flight(run: &Run<'_>) -> bool {
 /// Whether a replica on `node` declines a released Lease because a run on that node is in flight or could start. A
 /// blocked request does not count: two such replicas would pass the Lease back and forth, and neither node would be
 /// maintained.
-pub fn declines_lease(records: &[Maintenance], node: &str) -> bool {
-    records.iter().any(|record| {
-        let blocked = record.status.as_ref().is_some_and(|status| status.blocked_since.is_some());
-        record.spec.node_name == node && prevents_leading(record.phase(), blocked)
+pub fn declines_lease(maintenances: &[Maintenance], node: &str) -> bool {
+    maintenances.iter().any(|maintenance| {
+        let blocked = maintenance.status.as_ref().is_some_and(|status| status.blocked_since.is_some());
+        maintenance.spec.node_name == node && prevents_leading(maintenance.phase(), blocked)
     })
 }
 

@@ -7,7 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::required::{RequiredFacts, moment_of, required_facts};
 use super::run::{POLL_SECONDS, Run};
-use crate::api::record::{Maintenance, MaintenanceStatus};
+use crate::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use crate::api::{Action, Moment, Phase, SourceId, Time, after};
 use crate::config::{RunSettings, Settings};
 use crate::facts::{Facts, spec_of};
@@ -62,8 +62,8 @@ pub struct ReadPolicy {
 
 impl ReadPolicy {
     /// The limits for the next step of a run.
-    pub fn of(record: &Maintenance, settings: &Settings, now: Timestamp) -> Self {
-        let (phase, status) = (record.phase(), record.status.as_ref());
+    pub fn of(maintenance: &Maintenance, settings: &Settings, now: Timestamp) -> Self {
+        let (phase, status) = (maintenance.phase(), maintenance.status.as_ref());
         let stage = match moment_of(phase) {
             _ if phase == Phase::Returning => Stage::Returning,
             Some(Moment::Start | Moment::Cordoned) => Stage::Preparing,
@@ -102,20 +102,20 @@ impl ReadPolicy {
 /// While every gate passes: when the next sweep counts, or the cluster has settled.
 fn soak_due(status: &MaintenanceStatus, settings: &RunSettings) -> Option<Timestamp> {
     let (since, seconds) = match status.phase.get().ok()? {
-        Phase::Verifying if status.green_sweeps < settings.sweeps => {
+        Phase::Verifying if status.healthy_sweeps < settings.sweeps => {
             (&status.last_sweep, settings.sweep_interval_seconds)
         }
-        Phase::Settling => (&status.green_since, settings.settle_for_seconds),
+        Phase::Settling => (&status.healthy_since, settings.settle_for_seconds),
         _ => return None,
     };
     Some(after(since.as_ref()?.instant()?, seconds))
 }
 
 /// The facts that show a commit by kured's lock, if kured has a grant. They are a small part of the hand-over's facts.
-pub fn commit_facts(record: &Maintenance, settings: &Settings) -> Option<RequiredFacts> {
-    let is_granted = record.phase() == Phase::Acting && record.spec.action == Action::Kured;
-    let status = record.status.as_ref().filter(|status| is_granted && status.intent.is_some())?;
-    let mut returning = record.clone();
+pub fn commit_facts(maintenance: &Maintenance, settings: &Settings) -> Option<RequiredFacts> {
+    let is_granted = maintenance.phase() == Phase::Acting && maintenance.spec.action == Action::Kured;
+    let status = maintenance.status.as_ref().filter(|status| is_granted && status.intent.is_some())?;
+    let mut returning = maintenance.clone();
     returning.status = Some(MaintenanceStatus { phase: Phase::Returning.into(), ..status.clone() });
     Some(required_facts(&returning, settings, None))
 }
@@ -123,7 +123,7 @@ pub fn commit_facts(record: &Maintenance, settings: &Settings) -> Option<Require
 /// Whether the node is still cordoned and on the boot that the action is meant for. The gate check before an action can
 /// take seconds, so the Node is read once more after it.
 pub fn is_ready_for_action(facts: &Facts, name: &str, boot_id: &str) -> bool {
-    facts.nodes.good().any(|node| node.metadata.name == name && node.boot_id == boot_id && node.unschedulable)
+    facts.nodes.valid().any(|node| node.metadata.name == name && node.boot_id == boot_id && node.unschedulable)
 }
 
 impl Run<'_> {

@@ -3,7 +3,7 @@
 use super::persist::finding_of;
 use super::run::Run;
 use super::storage;
-use crate::api::record::Regression;
+use crate::api::v1alpha1::Regression;
 use crate::api::{Finding, Moment, SelfResolving};
 use crate::gates;
 use crate::notification::started_at;
@@ -14,7 +14,7 @@ const MAX_STORED: usize = 20;
 const MAX_WARNED: usize = 5;
 
 /// Stores the regressions of a run that is ending, and warns about them. Returns the end of the run's message.
-pub(super) fn record(run: &mut Run<'_>) -> String {
+pub(super) fn maintenance(run: &mut Run<'_>) -> String {
     let mut found = find(run);
     for regression in found.iter().take(MAX_WARNED) {
         run.warn(format!("new since the start of the run: {regression}"));

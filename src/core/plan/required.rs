@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::api::record::Maintenance;
+use crate::api::v1alpha1::Maintenance;
 use crate::api::{Action, Moment, Outcome, Phase, SourceId};
 use crate::config::Settings;
 use crate::drain::DrainTriggers;
@@ -32,7 +32,7 @@ pub(super) const fn moment_of(phase: Phase) -> Option<Moment> {
 /// The sources of a partial refresh before the next evictions. It covers the pods, their budgets, StatefulSets that are
 /// evicted one pod at a time, the halt, and the target node, which may have been uncordoned. Other facts may be a few
 /// seconds old.
-pub fn required_drain_facts(record: &Maintenance, awaits: &DrainTriggers) -> RequiredFacts {
+pub fn required_drain_facts(maintenance: &Maintenance, awaits: &DrainTriggers) -> RequiredFacts {
     let mut sources =
         BTreeSet::from([SourceId::Nodes, SourceId::TargetPods, SourceId::PodDisruptionBudgets, SourceId::ConfigMaps]);
     if awaits.stateful_sets {
@@ -41,12 +41,12 @@ pub fn required_drain_facts(record: &Maintenance, awaits: &DrainTriggers) -> Req
     if awaits.last_replica {
         sources.insert(SourceId::ReplicaPods);
     }
-    RequiredFacts { sources, node: record.spec.node_name.clone() }
+    RequiredFacts { sources, node: maintenance.spec.node_name.clone() }
 }
 
 /// The sources to read before calling [`super::step`]. `awaits` comes from the previous step.
-pub fn required_facts(record: &Maintenance, settings: &Settings, awaits: Option<&DrainTriggers>) -> RequiredFacts {
-    let phase = record.phase();
+pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Option<&DrainTriggers>) -> RequiredFacts {
+    let phase = maintenance.phase();
     // No gate is evaluated while the node is down.
     let moment = moment_of(phase).filter(|_| phase != Phase::Returning);
     let mut sources = moment.map_or_else(BTreeSet::new, |moment| gates::sources_of(moment, settings));
@@ -57,7 +57,7 @@ pub fn required_facts(record: &Maintenance, settings: &Settings, awaits: Option<
         sources.insert(SourceId::OwnPods);
         sources.extend(crate::fleet::READS.into_iter().filter(|_| settings.is_parallel()));
     }
-    let kured = record.status.as_ref().and_then(|status| status.kured.as_ref());
+    let kured = maintenance.status.as_ref().and_then(|status| status.kured.as_ref());
     if phase.is_terminal() {
         sources.insert(SourceId::ActionPods);
         if kured.is_some() {
@@ -87,7 +87,7 @@ pub fn required_facts(record: &Maintenance, settings: &Settings, awaits: Option<
             // The last Ready replica of a workload stays until another one is Ready.
             sources.extend([SourceId::ReplicaSets, SourceId::ReplicaPods]);
         }
-        if record.status.as_ref().is_none_or(|status| status.drain.is_none()) {
+        if maintenance.status.as_ref().is_none_or(|status| status.drain.is_none()) {
             // Needed once, to report the workloads that will have no replica.
             sources.insert(SourceId::ReplicaSets);
         } else if awaits.is_none_or(|awaits| awaits.storage) {
@@ -95,28 +95,28 @@ pub fn required_facts(record: &Maintenance, settings: &Settings, awaits: Option<
             sources.extend(super::storage::sources(settings));
         }
     }
-    if phase == Phase::BackingOut && record.status.as_ref().is_some_and(|status| status.drain.is_some()) {
+    if phase == Phase::BackingOut && maintenance.status.as_ref().is_some_and(|status| status.drain.is_some()) {
         // The result names the volumes that lost a replica during the drain.
         sources.extend(super::storage::gate(settings).into_iter().flat_map(|gate| gate.reads_at(Moment::Settle)));
     }
-    let had_canary = record.status.as_ref().is_some_and(|status| status.canary.is_some());
+    let had_canary = maintenance.status.as_ref().is_some_and(|status| status.canary.is_some());
     if had_canary || (settings.canary.enabled && phase == Phase::Verifying) {
         sources.insert(SourceId::CanaryPods);
     }
-    if record.status.as_ref().is_some_and(super::hooks::has_active_job) {
+    if maintenance.status.as_ref().is_some_and(super::hooks::has_active_job) {
         sources.extend([SourceId::HookJobs, SourceId::HookPods]);
     }
-    let by_kured = record.spec.action == Action::Kured;
+    let by_kured = maintenance.spec.action == Action::Kured;
     let closing = kured.is_some_and(|kured| kured.closing.is_some());
     if closing || (by_kured && matches!(phase, Phase::Pending | Phase::Returning | Phase::BackingOut)) {
         // Shows whether kured was restarted, which invalidates its grant.
         sources.insert(SourceId::TargetPods);
     }
-    let unsettled = record.status.as_ref().is_some_and(|status| status.outcome == Outcome::NotSettled.as_str());
+    let unsettled = maintenance.status.as_ref().is_some_and(|status| status.outcome == Outcome::NotSettled.as_str());
     if phase == Phase::Held && unsettled {
         sources.extend(gates::sources_of(Moment::Settle, settings));
     }
-    let checks_recovery = record.status.as_ref().is_some_and(|status| {
+    let checks_recovery = maintenance.status.as_ref().is_some_and(|status| {
         let stays_cordoned = status.node.as_ref().is_some_and(|node| node.was_unschedulable);
         let is_due = phase == Phase::Settling
             || unsettled
@@ -130,13 +130,13 @@ pub fn required_facts(record: &Maintenance, settings: &Settings, awaits: Option<
         // The notification about a broken path counts the volumes that cannot rebuild.
         sources.insert(SourceId::LonghornVolumes);
     }
-    RequiredFacts { sources, node: record.spec.node_name.clone() }
+    RequiredFacts { sources, node: maintenance.spec.node_name.clone() }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::record::{MaintenanceSpec, MaintenanceStatus};
+    use crate::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
 
     #[test]
     fn replacements_are_read_only_while_awaited() {
@@ -167,9 +167,9 @@ mod tests {
             ("after it", Phase::Acting, None, false),
         ];
         for (row, phase, awaits, read) in rows {
-            let mut record = Maintenance::new("a", MaintenanceSpec::default());
-            record.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
-            let required = required_facts(&record, &settings, awaits.as_ref());
+            let mut maintenance = Maintenance::new("a", MaintenanceSpec::default());
+            maintenance.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
+            let required = required_facts(&maintenance, &settings, awaits.as_ref());
             assert_eq!(required.sources.contains(&SourceId::UnscheduledPods), read, "{row}");
         }
     }

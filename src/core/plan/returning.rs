@@ -61,7 +61,7 @@ fn timeout_outcome(run: &Run<'_>, node: &Node) -> (Outcome, String) {
 
 fn has_succeeded(run: &Run<'_>) -> bool {
     match run.action() {
-        Ok(Action::External) => run.input.record.spec.action_done.as_ref().is_some_and(|done| !done.failed),
+        Ok(Action::External) => run.input.maintenance.spec.action_done.as_ref().is_some_and(|done| !done.failed),
         Ok(Action::Pod) => matches!(run.action_pod(), ActionPod::Found(pod) if pod.phase == PodPhase::Succeeded),
         Ok(Action::Kured) | Err(_) => false,
     }

@@ -2,10 +2,10 @@
 
 use jiff::Timestamp;
 
-use super::persist::{finding_of, record_of};
+use super::persist::{finding_of, maintenance_of};
 use super::placement::LeaderPosition;
 use super::{Effect, FINALIZER, Step, StepInput, conditions, ownership};
-use crate::api::record::{FindingRecord, MaintenanceStatus};
+use crate::api::v1alpha1::{FindingStatus, MaintenanceStatus};
 use crate::api::{Action, Finding, GateId, Moment, Outcome, Phase, Reason, Status, Strategy, Time, Trigger, after};
 use crate::config::{RunSettings, Scope};
 use crate::drain::DrainTriggers;
@@ -30,7 +30,7 @@ pub(super) struct Run<'a> {
     pub(super) hand_over: bool,
     evaluated: Option<(Moment, Vec<Finding>)>,
     /// The overridden findings of the last evaluation, with their original status.
-    overridden: Vec<FindingRecord>,
+    overridden: Vec<FindingStatus>,
 }
 
 /// The state of the target node.
@@ -56,7 +56,7 @@ pub(super) enum ActionPod<'a> {
 
 impl<'a> Run<'a> {
     pub(super) fn new(input: &'a StepInput<'a>) -> Self {
-        let status = input.record.status.clone().unwrap_or_default();
+        let status = input.maintenance.status.clone().unwrap_or_default();
         Self {
             input,
             status,
@@ -90,15 +90,15 @@ impl<'a> Run<'a> {
     // --- the Maintenance ---
 
     pub(super) fn uid(&self) -> &str {
-        self.input.record.metadata.uid.as_deref().unwrap_or_default()
+        self.input.maintenance.metadata.uid.as_deref().unwrap_or_default()
     }
 
     pub(super) fn name(&self) -> &str {
-        self.input.record.metadata.name.as_deref().unwrap_or_default()
+        self.input.maintenance.metadata.name.as_deref().unwrap_or_default()
     }
 
     pub(super) fn node_name(&self) -> &'a str {
-        &self.input.record.spec.node_name
+        &self.input.maintenance.spec.node_name
     }
 
     pub(super) fn settings(&self) -> &'a RunSettings {
@@ -106,21 +106,21 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn action(&self) -> Result<Action, crate::api::UnknownName> {
-        self.input.record.spec.action.get()
+        self.input.maintenance.spec.action.get()
     }
 
     pub(super) fn trigger(&self) -> Trigger {
         // Any trigger that is not clearly manual gets the restrictions of an unattended run.
-        self.input.record.spec.trigger.get().unwrap_or(Trigger::Unattended)
+        self.input.maintenance.spec.trigger.get().unwrap_or(Trigger::Unattended)
     }
 
     pub(super) fn is_deleted(&self) -> bool {
-        self.input.record.metadata.deletion_timestamp.is_some()
+        self.input.maintenance.metadata.deletion_timestamp.is_some()
     }
 
     pub(super) fn has_finalizer(&self) -> bool {
         self.input
-            .record
+            .maintenance
             .metadata
             .finalizers
             .as_ref()
@@ -133,7 +133,11 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn scope(&self) -> Scope {
-        Scope { name: self.input.record.spec.scope.clone(), strategy: self.strategy(), reboots: self.status.reboots }
+        Scope {
+            name: self.input.maintenance.spec.scope.clone(),
+            strategy: self.strategy(),
+            reboots: self.status.reboots,
+        }
     }
 
     pub(super) fn boot_id_before(&self) -> &str {
@@ -167,14 +171,14 @@ impl<'a> Run<'a> {
         let expected_uid = self.status.node.as_ref().map(|node| node.uid.as_str()).filter(|uid| !uid.is_empty());
         for item in value {
             match item {
-                Item::Good(node) if node.metadata.name == self.node_name() => {
+                Item::Valid(node) if node.metadata.name == self.node_name() => {
                     return match expected_uid {
                         Some(uid) if uid != node.metadata.uid => Target::Gone,
                         _ => Target::Found(node),
                     };
                 }
                 // The target itself is malformed.
-                Item::Malformed(bad) if bad.object.is_named(self.node_name()) => return Target::Unknown,
+                Item::Malformed(malformed) if malformed.object.is_named(self.node_name()) => return Target::Unknown,
                 _ => {}
             }
         }
@@ -207,8 +211,8 @@ impl<'a> Run<'a> {
         let pods = self.current(&self.input.facts.action_pods, Pod::ACTIONS.max_age_seconds);
         let Some(pods) = pods else { return ActionPod::Unreadable };
         let found = pods.iter().find_map(|item| match item {
-            Item::Good(pod) if pod.metadata.name == name => Some(ActionPod::Found(pod)),
-            Item::Malformed(bad) if bad.object.is_named(name) => Some(ActionPod::Unreadable),
+            Item::Valid(pod) if pod.metadata.name == name => Some(ActionPod::Found(pod)),
+            Item::Malformed(malformed) if malformed.object.is_named(name) => Some(ActionPod::Unreadable),
             _ => None,
         });
         found.unwrap_or(ActionPod::Missing)
@@ -221,7 +225,7 @@ impl<'a> Run<'a> {
     /// Evaluates the gates of a moment. Findings that are overridden, or no worse than at the start, become warnings.
     pub(super) fn findings(&mut self, moment: Moment) -> Vec<Finding> {
         let mut findings = self.with_gate_input(moment, gates::evaluate);
-        if self.input.record.phase() == Phase::Cordoning {
+        if self.input.maintenance.phase() == Phase::Cordoning {
             // Gate `target` requires the cordon that this phase is about to write. The phase has its own checks.
             findings.retain(|finding| finding.gate != GateId::Target);
         }
@@ -230,7 +234,7 @@ impl<'a> Run<'a> {
         self.overridden.clear();
         for finding in &mut findings {
             if finding.blocks() && self.is_overridden(moment, finding) {
-                self.overridden.push(record_of(finding));
+                self.overridden.push(maintenance_of(finding));
                 finding.status = Status::Warn;
             }
         }
@@ -277,7 +281,7 @@ impl<'a> Run<'a> {
                 .status
                 .window
                 .as_ref()
-                .map(|window| HardStop { occurrence: window.opening.clone(), at: window.ends_at.instant() }),
+                .map(|window| HardStop { occurrence: window.occurrence.clone(), at: window.ends_at.instant() }),
             leader_on_target: self.input.placement.map(|_| self.leader_position() == LeaderPosition::Stuck),
             is_approved: self.status.approval.as_ref().is_some_and(|approval| approval.valid),
         }
@@ -294,14 +298,14 @@ impl<'a> Run<'a> {
                 _ => true,
             };
         mutant!(OverridesAll => let may = true);
-        may && self.input.record.spec.overrides.iter().any(|overridden| overridden.gate == finding.gate.as_str())
+        may && self.input.maintenance.spec.overrides.iter().any(|overridden| overridden.gate == finding.gate.as_str())
     }
 
     /// Adds the overridden findings to the baseline for verify and settle. They keep their original status, because a
     /// warning in the baseline would not excuse a block.
     pub(super) fn store_overridden(&mut self) {
         for overridden in std::mem::take(&mut self.overridden) {
-            let same = |known: &FindingRecord| (&known.gate, &known.reason) == (&overridden.gate, &overridden.reason);
+            let same = |known: &FindingStatus| (&known.gate, &known.reason) == (&overridden.gate, &overridden.reason);
             self.status.baseline.retain(|known| !(same(known) && known.status == Status::Warn.as_str()));
             if !self.status.baseline.iter().any(same) {
                 self.status.baseline.push(overridden);

@@ -7,7 +7,7 @@
 use super::grant::is_requested_by_kured;
 use super::run::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use super::{Effect, failure, preflight};
-use crate::api::record::Sentinel;
+use crate::api::v1alpha1::Sentinel;
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, Trigger, after};
 use crate::config::Severity;
 use crate::facts::{DaemonSet, Node, Pod, PodPhase};
@@ -40,7 +40,7 @@ impl<'a> Run<'a> {
     }
 
     fn node_by_name(&self) -> Option<&'a Node> {
-        self.input.facts.nodes.good().find(|node| node.metadata.name == self.node_name())
+        self.input.facts.nodes.valid().find(|node| node.metadata.name == self.node_name())
     }
 
     fn mark(&self) -> String {
@@ -68,7 +68,7 @@ pub(super) fn host_path(run: &Run<'_>) -> Result<String, String> {
             pods.iter().filter(|pod| pod.metadata.namespace == set.metadata.namespace).flat_map(|pod| &pod.controller);
         owners.any(|owner| owner.name == set.metadata.name)
     };
-    let kureds = run.input.facts.daemon_sets.good().filter_map(|set| Some((set, kured_container(set)?)));
+    let kureds = run.input.facts.daemon_sets.valid().filter_map(|set| Some((set, kured_container(set)?)));
     let (set, container) = kureds.min_by_key(|(set, _)| !runs_here(set)).ok_or("no DaemonSet runs kured")?;
     sentinel_of(container).map_err(|why| format!("{why} (DaemonSet {})", set.metadata.full_name()))
 }
@@ -121,7 +121,7 @@ pub(super) fn ensure_created(run: &mut Run<'_>, node: &Node) -> bool {
         };
         run.note(format!("creating kured's sentinel {path} on the node"));
         run.kured_mut().sentinel =
-            Some(Sentinel { path, asked_at: Time::from(run.input.now), removed_at: Time::default() });
+            Some(Sentinel { path, requested_at: Time::from(run.input.now), removed_at: Time::default() });
         run.requeue_in(0);
         return false;
     };

@@ -65,7 +65,7 @@ pub(super) fn settling(run: &mut Run<'_>) {
         // The gates of Settling include those of Verifying, so restarting this phase is enough.
         run.warn("the node rebooted again while the cluster was settling");
         record_return(run, node);
-        run.status.green_since = None;
+        run.status.healthy_since = None;
         run.status.accepted_by.clear();
     }
     // The gates of this phase may wait for what only a post-hook undoes.
@@ -80,7 +80,7 @@ pub(super) fn settling(run: &mut Run<'_>) {
     run.store_findings(&findings);
     super::verify::note_matrix(run);
     if let Some(worst) = findings.iter().find(|finding| finding.blocks() && finding.gate != GateId::Control) {
-        run.status.green_since = None;
+        run.status.healthy_since = None;
         if progressed {
             let limit = run.status.limits.as_ref().map_or(0, |limits| limits.settle_seconds);
             run.status.deadline = Some(Time::from(after(run.input.now, limit)));
@@ -91,8 +91,8 @@ pub(super) fn settling(run: &mut Run<'_>) {
         }
         return run.requeue_in(POLL_SECONDS);
     }
-    let since = run.status.green_since.as_ref().and_then(Time::instant).unwrap_or(run.input.now);
-    run.status.green_since = Some(Time::from(since));
+    let since = run.status.healthy_since.as_ref().and_then(Time::instant).unwrap_or(run.input.now);
+    run.status.healthy_since = Some(Time::from(since));
     if run.input.now < after(since, run.settings().settle_for_seconds) {
         return run.requeue_in_soak();
     }
@@ -119,7 +119,7 @@ fn note_progress(run: &mut Run<'_>, findings: &[Finding]) -> bool {
     let gates = blocking().filter(|finding| !is_storage(finding)).count();
     let broken: usize =
         blocking().filter(is_storage).map(|finding| finding.evidence.len() + finding.evidence_left_out).sum();
-    let engines = run.input.facts.longhorn_engines.good();
+    let engines = run.input.facts.longhorn_engines.valid();
     let rebuilt: i64 = engines
         .flat_map(|engine| &engine.rebuilds)
         .filter(|progress| progress.is_rebuilding)

@@ -6,7 +6,7 @@
 use jiff::Timestamp;
 
 use super::run::Run;
-use crate::api::record::StorageWait;
+use crate::api::v1alpha1::StorageWait;
 use crate::api::{Finding, GateId, Outcome, Phase, Status, Time, after};
 use crate::facts::Maintenance;
 
@@ -33,7 +33,7 @@ fn has_settled_since(run: &Run<'_>, blocked_at: &Time) -> bool {
     let is_settled = |maintenance: &&Maintenance| {
         maintenance.phase == Phase::Succeeded && maintenance.outcome != Outcome::AcceptedUnproven.as_str()
     };
-    let mut ends = run.input.facts.maintenances.good().filter(is_settled).filter_map(Maintenance::ended);
+    let mut ends = run.input.facts.maintenances.valid().filter(is_settled).filter_map(Maintenance::ended);
     blocked_at.instant().is_some_and(|blocked_at| ends.any(|end| end > blocked_at))
 }
 

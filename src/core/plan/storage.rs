@@ -33,13 +33,14 @@ pub(super) fn sources(settings: &Settings) -> impl Iterator<Item = SourceId> {
 /// Removes the instance managers from `next` if the volumes cannot tolerate losing the node's replicas.
 pub(super) fn recheck(run: &Run<'_>, next: &mut Vec<Eviction>) -> Recheck {
     let facts = run.input.facts;
-    let managers: Vec<_> = facts.target_pods.good().filter(|pod| gates::is_instance_manager(pod)).collect();
+    let managers: Vec<_> = facts.target_pods.valid().filter(|pod| gates::is_instance_manager(pod)).collect();
     let is_manager = |eviction: &Eviction| managers.iter().any(|pod| pod.metadata.uid == eviction.uid);
-    let overridden = run.input.record.spec.overrides.iter().any(|entry| entry.gate == GateId::LonghornVolumes.as_str());
+    let overridden =
+        run.input.maintenance.spec.overrides.iter().any(|entry| entry.gate == GateId::LonghornVolumes.as_str());
     let Some(gate) = gate(run.input.settings).filter(|_| !overridden && next.iter().any(is_manager)) else {
         return Recheck::Proceed;
     };
-    if matches!(facts.longhorn_volumes, Observation::NotAsked) {
+    if matches!(facts.longhorn_volumes, Observation::NotQueried) {
         return Recheck::NeedsFacts;
     }
     let finding = run.with_gate_input(Moment::Handover, |input| gate.evaluate(input));
@@ -51,7 +52,8 @@ pub(super) fn recheck(run: &Run<'_>, next: &mut Vec<Eviction>) -> Recheck {
 /// Adds a blocking finding to those of this step and stores them.
 pub(super) fn report(run: &mut Run<'_>, findings: &mut Vec<Finding>, finding: Finding) {
     // Start from the stored findings again, so that this one keeps its start time.
-    run.status.findings = run.input.record.status.as_ref().map(|status| status.findings.clone()).unwrap_or_default();
+    run.status.findings =
+        run.input.maintenance.status.as_ref().map(|status| status.findings.clone()).unwrap_or_default();
     findings.push(finding);
     run.store_findings(findings);
 }

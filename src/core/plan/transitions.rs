@@ -1,10 +1,10 @@
 //! The operations that steps share: phase transitions, deadlines, the timeline, warnings and notifications.
 
 use super::Effect;
-use super::persist::record_of;
+use super::persist::maintenance_of;
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run, Target};
 use super::{canary, lock, preflight, regressions, sentinel};
-use crate::api::record::{FindingRecord, TimelineEntry};
+use crate::api::v1alpha1::{FindingStatus, TimelineEntry};
 use crate::api::{Evidence, Finding, Outcome, Phase, Status, Time, Trigger, after};
 use crate::config::Severity;
 use crate::mutant;
@@ -28,7 +28,7 @@ impl Run<'_> {
         let mut not_passed: Vec<&Finding> =
             findings.iter().filter(|finding| !matches!(finding.status, Status::Pass | Status::NotApplicable)).collect();
         not_passed.sort_by_key(|finding| std::cmp::Reverse(finding.status));
-        let fresh: Vec<FindingRecord> =
+        let fresh: Vec<FindingStatus> =
             not_passed.into_iter().take(MAX_FINDINGS).map(|finding| self.with_since(finding)).collect();
         // Ages in messages change on every poll, so compare everything but the text to avoid needless writes.
         let same = fresh.len() == self.status.findings.len()
@@ -42,7 +42,7 @@ impl Run<'_> {
                         .eq(old.evidence.iter().map(|evidence| &evidence.object))
             });
         // Progress is worth a write for a run that a user may be following, but not for each request in the queue.
-        let is_followed = self.input.record.phase() != Phase::Pending || self.trigger() == Trigger::Manual;
+        let is_followed = self.input.maintenance.phase() != Phase::Pending || self.trigger() == Trigger::Manual;
         let has_advanced = fresh
             .iter()
             .zip(&self.status.findings)
@@ -55,10 +55,10 @@ impl Run<'_> {
 
     /// Converts a finding for the status. A blocking finding without a start time gets the time at which the status
     /// first listed it, which survives restarts.
-    fn with_since(&self, finding: &Finding) -> FindingRecord {
-        let mut new = record_of(finding);
+    fn with_since(&self, finding: &Finding) -> FindingStatus {
+        let mut new = maintenance_of(finding);
         if new.since.is_none() && finding.blocks() {
-            let is_same = |old: &&FindingRecord| {
+            let is_same = |old: &&FindingStatus| {
                 let named = |first: &Evidence| old.evidence.iter().any(|evidence| evidence.object == first.object);
                 (&old.gate, &old.reason) == (&new.gate, &new.reason) && finding.evidence.first().is_none_or(named)
             };
@@ -84,8 +84,8 @@ impl Run<'_> {
             // The timeline still shows why the run was Held.
             self.status.outcome.clear();
         }
-        self.status.green_since = None;
-        self.status.green_sweeps = 0;
+        self.status.healthy_since = None;
+        self.status.healthy_sweeps = 0;
         self.status.last_sweep = None;
         self.status.findings.clear();
         self.status.message.clone_from(&why);
@@ -116,7 +116,7 @@ impl Run<'_> {
     /// Whether the current deadline has passed. A missing or unparsable deadline counts as passed.
     pub(super) fn is_past_deadline(&self) -> bool {
         match &self.status.deadline {
-            None => self.timeout_of(self.input.record.phase()).is_some(),
+            None => self.timeout_of(self.input.maintenance.phase()).is_some(),
             Some(text) => text.instant().is_none_or(|deadline| self.input.now >= deadline),
         }
     }
@@ -175,7 +175,7 @@ impl Run<'_> {
     /// Ends the run and queues the final notification.
     pub(super) fn end(&mut self, phase: Phase, outcome: &str, why: impl Into<String>) {
         let why = why.into();
-        let new_problems = regressions::record(self);
+        let new_problems = regressions::maintenance(self);
         let findings = std::mem::take(&mut self.status.findings);
         outcome.clone_into(&mut self.status.outcome);
         self.enter(phase, why.as_str());

@@ -3,7 +3,7 @@
 use super::before_commit::record_return;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use super::{Effect, canary, held, incidents, settle};
-use crate::api::record::MatrixRecord;
+use crate::api::v1alpha1::MatrixStatus;
 use crate::api::{Finding, GateId, Moment, Outcome, Owner, Phase, Reason, Strategy, Time, after};
 use crate::config::Severity;
 use crate::drain::is_only_node;
@@ -39,7 +39,7 @@ pub(super) fn step(run: &mut Run<'_>) {
     let passes = all_pass(&findings);
     mutant!(TimeOutPasses => let passes = passes || run.is_past_deadline());
     if !passes {
-        run.status.green_sweeps = 0;
+        run.status.healthy_sweeps = 0;
         run.status.last_sweep = None;
         if run.is_past_deadline() {
             hold_for_failed_gate(run, &findings);
@@ -97,7 +97,7 @@ pub(super) fn update_owner_term(run: &mut Run<'_>, node: &Node) -> bool {
 pub(super) fn note_matrix(run: &mut Run<'_>) {
     if let Some((after, broken)) = run.matrix_line() {
         let before = run.status.matrix.as_ref().map(|matrix| matrix.before.clone()).unwrap_or_default();
-        run.status.matrix = Some(MatrixRecord { before, after, broken });
+        run.status.matrix = Some(MatrixStatus { before, after, broken });
     }
 }
 
@@ -125,11 +125,11 @@ fn hold_for_failed_gate(run: &mut Run<'_>, findings: &[Finding]) {
 /// Describes the volumes that wait for the uncordon. Longhorn does not rebuild on a cordoned node.
 fn blocked_rebuilds(run: &Run<'_>) -> String {
     match &run.input.facts.longhorn_volumes {
-        Observation::Absent { .. } | Observation::NotAsked => String::new(),
+        Observation::Absent { .. } | Observation::NotQueried => String::new(),
         Observation::Failed { .. } => "; it is unknown how many volumes cannot rebuild meanwhile".to_owned(),
         Observation::Known { value, .. } => {
             let waits = value.iter().filter(|item| match item {
-                Item::Good(volume) => {
+                Item::Valid(volume) => {
                     matches!(volume.robustness.known(), Some(Robustness::Degraded | Robustness::Faulted))
                 }
                 Item::Malformed(_) => true,
@@ -146,7 +146,7 @@ fn blocked_rebuilds(run: &Run<'_>) -> String {
 /// Counts a passed sweep. Continues after enough consecutive ones that are far enough apart.
 fn count_passed_sweep(run: &mut Run<'_>, node: &Node) {
     let needed = run.settings().sweeps;
-    if run.status.green_sweeps < needed {
+    if run.status.healthy_sweeps < needed {
         let matrix = run.input.facts.matrix.known();
         let swept = matrix.map_or(run.input.now, |matrix| matrix.swept_at);
         let last = run.status.last_sweep.as_ref().and_then(Time::instant);
@@ -154,14 +154,14 @@ fn count_passed_sweep(run: &mut Run<'_>, node: &Node) {
         let since = run.status.returned_at.as_ref().and_then(Time::instant).is_none_or(|returned| swept >= returned);
         let counts = last.is_none_or(|last| swept >= after(last, run.settings().sweep_interval_seconds));
         if since && counts {
-            run.status.green_sweeps += 1;
+            run.status.healthy_sweeps += 1;
             // Probe `pod-log` repeats results at a different interval for each path, so no result known now may count
             // again. Round up, because status times are truncated to seconds.
             let repeats = matrix.is_some_and(|matrix| matrix.probe == Probe::PodLog);
             run.status.last_sweep = Some(Time::from(if repeats { after(run.input.now, 1) } else { swept }));
         }
     }
-    if run.status.green_sweeps < needed {
+    if run.status.healthy_sweeps < needed {
         return run.requeue_in_soak();
     }
     incidents::record_servers(run);

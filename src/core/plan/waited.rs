@@ -2,17 +2,17 @@
 //! longer show that, and the window's report needs it.
 
 use super::run::Run;
-use crate::api::record::{FindingRecord, WaitRecord};
+use crate::api::v1alpha1::{FindingStatus, WaitStatus};
 use crate::api::{GateId, Reason, SelfResolving, Status, Time};
 use crate::windows::Open;
 
 /// Stores the main blocking finding, or else `why`. The last cause before the latest start is the one that stays.
 pub(super) fn record(run: &mut Run<'_>, open: &Open, why: &str) {
-    let opening = open.opening.id();
-    let known = run.status.waited.as_ref().filter(|known| known.opening == opening);
+    let occurrence = open.occurrence.id();
+    let known = run.status.waited.as_ref().filter(|known| known.occurrence == occurrence);
     // In mode `observe`, a request that only the mode blocked would have started at that moment.
     let is_final =
-        |known: &WaitRecord| run.input.now > open.latest_start || known.reason == Reason::ObserveMode.as_str();
+        |known: &WaitStatus| run.input.now > open.latest_start || known.reason == Reason::ObserveMode.as_str();
     if known.is_some_and(is_final) {
         return;
     }
@@ -20,7 +20,7 @@ pub(super) fn record(run: &mut Run<'_>, open: &Open, why: &str) {
     let is_stale = run.status.findings.iter().any(|finding| finding.reason == Reason::OutsideWindow.as_str());
     let cause =
         run.status.findings.iter().filter(|finding| finding.blocks() && !is_stale).min_by_key(|finding| rank(finding));
-    let mut new = WaitRecord { opening, ends_at: Time::from(open.ends_at), ..WaitRecord::default() };
+    let mut new = WaitStatus { occurrence, ends_at: Time::from(open.ends_at), ..WaitStatus::default() };
     match cause {
         Some(finding) => {
             (new.gate, new.reason, new.message) =
@@ -33,13 +33,13 @@ pub(super) fn record(run: &mut Run<'_>, open: &Open, why: &str) {
     run.status.waited = Some(new);
 }
 
-fn needs_action(finding: &FindingRecord) -> bool {
+fn needs_action(finding: &FindingStatus) -> bool {
     !matches!(finding.reason.parse(), Ok(Reason::ObserveMode | Reason::ApprovalRequired))
         && finding.outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::No.as_str())
 }
 
 /// Orders causes before their consequences. A held node, for example, also fails the checks of paths and volumes.
-fn rank(finding: &FindingRecord) -> u8 {
+fn rank(finding: &FindingStatus) -> u8 {
     match (finding.gate.parse(), finding.reason.parse()) {
         (_, Ok(Reason::ObserveMode)) => 7,
         _ if finding.status != Status::Block.as_str() => 6,

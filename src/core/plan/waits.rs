@@ -8,17 +8,17 @@ use jiff::Timestamp;
 
 use super::run::Run;
 use super::{StepInput, pending};
-use crate::api::record::Maintenance;
+use crate::api::v1alpha1::Maintenance;
 use crate::api::{Finding, GateId, Moment, Phase, Reason, SourceId, Status};
 use crate::facts::Item;
 use crate::gates::{self, GateSpec};
 
 /// The gates that decide whose turn it is, as opposed to whether a node is fit to go down.
-const TURN_GATES: [GateId; 3] = [GateId::Control, GateId::Exclusive, GateId::Window];
+const QUEUE_GATES: [GateId; 3] = [GateId::Control, GateId::Exclusive, GateId::Window];
 
 /// Why it is not a request's turn.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TurnWait {
+pub struct QueueWait {
     /// The reasons of the blocking [`TURN_GATES`].
     reasons: Vec<Reason>,
     /// The runs in flight, and whether each is held.
@@ -34,7 +34,7 @@ pub struct TurnWait {
     pub timed_out: bool,
 }
 
-impl TurnWait {
+impl QueueWait {
     /// Whether a status that was written during `other` still describes this wait.
     pub fn has_causes_of(&self, other: &Self) -> bool {
         (&self.reasons, &self.runs, &self.queue) == (&other.reasons, &other.runs, &other.queue)
@@ -47,30 +47,31 @@ impl TurnWait {
 }
 
 /// The sources of [`turn_wait`]. They are the same for every request.
-pub fn turn_sources() -> BTreeSet<SourceId> {
-    TURN_GATES.into_iter().filter_map(gates::spec_of).flat_map(|gate| gate.reads_at(Moment::Start)).collect()
+pub fn queue_sources() -> BTreeSet<SourceId> {
+    QUEUE_GATES.into_iter().filter_map(gates::spec_of).flat_map(|gate| gate.reads_at(Moment::Start)).collect()
 }
 
 /// The sources that decide whether runs may overlap. Each start ends the use of their earlier reads.
 pub fn overlap_sources() -> BTreeSet<SourceId> {
-    turn_sources().into_iter().chain(crate::fleet::READS).collect()
+    queue_sources().into_iter().chain(crate::fleet::READS).collect()
 }
 
 /// Why a pending request cannot start whatever its other gates say: too many nodes are unavailable, or another request
 /// is ahead. `None` if it may be its turn.
-pub fn turn_wait(input: &StepInput<'_>) -> Option<TurnWait> {
+pub fn queue_wait(input: &StepInput<'_>) -> Option<QueueWait> {
     let run = Run::new(input);
-    let records = input.facts.maintenances.known()?;
+    let maintenances = input.facts.maintenances.known()?;
     let block = |id| gates::spec_of(id).and_then(|gate| blocking(&run, gate, Moment::Start));
     let exclusive = block(GateId::Exclusive);
     let queue = if exclusive.is_some() { None } else { Some(pending::queue_wait(&run)?.why) };
     let blocks_queue = exclusive.is_some() && run.status.blocked_since.is_none();
-    let others = TURN_GATES.into_iter().filter(|id| *id != GateId::Exclusive).filter_map(block);
+    let others = QUEUE_GATES.into_iter().filter(|id| *id != GateId::Exclusive).filter_map(block);
     let findings: Vec<Finding> = exclusive.into_iter().chain(others).collect();
     let ends = findings.iter().filter_map(|finding| finding.outlook.as_ref()?.wait_ends);
-    let in_flight = input.facts.maintenances.good().filter(|maintenance| maintenance.in_flight());
-    let requests = records.iter().filter(|item| matches!(item, Item::Good(request) if request.phase == Phase::Pending));
-    Some(TurnWait {
+    let in_flight = input.facts.maintenances.valid().filter(|maintenance| maintenance.in_flight());
+    let requests =
+        maintenances.iter().filter(|item| matches!(item, Item::Valid(request) if request.phase == Phase::Pending));
+    Some(QueueWait {
         reasons: findings.iter().map(|finding| finding.reason).collect(),
         runs: in_flight.map(|run| (run.metadata.name.clone(), run.phase == Phase::Held)).collect(),
         queue,
@@ -82,21 +83,23 @@ pub fn turn_wait(input: &StepInput<'_>) -> Option<TurnWait> {
 }
 
 /// The sources of [`is_still_blocked`], if gates that need no sweep blocked the last step of a verification.
-pub fn blocker_sources(record: &Maintenance) -> Option<BTreeSet<SourceId>> {
-    let sources: BTreeSet<SourceId> = blockers(record).iter().flat_map(|gate| gate.reads_at(Moment::Verify)).collect();
+pub fn blocker_sources(maintenance: &Maintenance) -> Option<BTreeSet<SourceId>> {
+    let sources: BTreeSet<SourceId> =
+        blockers(maintenance).iter().flat_map(|gate| gate.reads_at(Moment::Verify)).collect();
     (!sources.is_empty()).then_some(sources)
 }
 
 /// Whether one of those gates still blocks, and the verification has time left.
 pub fn is_still_blocked(input: &StepInput<'_>) -> bool {
     let run = Run::new(input);
-    !run.is_past_deadline() && blockers(input.record).iter().any(|gate| blocking(&run, gate, Moment::Verify).is_some())
+    !run.is_past_deadline()
+        && blockers(input.maintenance).iter().any(|gate| blocking(&run, gate, Moment::Verify).is_some())
 }
 
 /// The blocking gates of Verifying that are cheapest to evaluate. Gate `control` does not fail a verification.
-fn blockers(record: &Maintenance) -> Vec<&'static GateSpec> {
+fn blockers(maintenance: &Maintenance) -> Vec<&'static GateSpec> {
     let findings =
-        record.status.iter().filter(|status| status.phase == Phase::Verifying).flat_map(|status| &status.findings);
+        maintenance.status.iter().filter(|status| status.phase == Phase::Verifying).flat_map(|status| &status.findings);
     let reads = |gate: &GateSpec, source| gate.reads_at(Moment::Verify).any(|read| read == source);
     let (with_probes, without): (Vec<_>, Vec<_>) = findings
         .filter(|finding| finding.status == Status::Block.as_str())

@@ -60,7 +60,7 @@ pub(super) fn daemon_sets<'a>(
     let severity = if policy == Some(Policy::Require) { Status::Block } else { Status::Warn };
     // Each ignored node that is not Ready excuses one missing pod per DaemonSet. The counts allow no finer check.
     let is_away = |node: &&Node| !node.is_ready() && node.is_ignored(input.settings);
-    let excused = i64::try_from(request.facts.nodes.good().filter(is_away).count()).unwrap_or(0);
+    let excused = i64::try_from(request.facts.nodes.valid().filter(is_away).count()).unwrap_or(0);
     for set in &all {
         let is_unrelated = set.lacks_pods() && set.metadata.namespace != input.settings.longhorn.namespace;
         let old = if is_unrelated { old_failures::count(request.facts, set, request.now) } else { 0 };

@@ -19,7 +19,7 @@ enum CordonOwner<'a> {
     /// A run that has ended.
     Ended(&'a Maintenance),
     /// A run whose Maintenance no longer exists.
-    NoRecord(String),
+    NoMaintenance(String),
     /// A run that cannot be identified.
     Unknown,
     /// Another field manager, or `None` if `managedFields` names none.
@@ -33,29 +33,29 @@ pub(super) fn cordons<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, i
     if cordoned.is_empty() {
         return format!("0 of {} cordoned", crate::text::count(checked.len(), "node")).into();
     }
-    let records = records(draft, request);
+    let maintenances = maintenances(draft, request);
     for node in &cordoned {
-        check_node(draft, request, node, records.as_deref());
+        check_node(draft, request, node, maintenances.as_deref());
     }
     let names: Vec<&str> = cordoned.iter().map(|node| node.metadata.name.as_str()).collect();
     format!("cordoned: {}", crate::text::list(&names, SHOWN)).into()
 }
 
 /// The Maintenances, if they were read. Without the CRD, the list is empty.
-fn records<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>) -> Option<Vec<&'a Maintenance>> {
-    if request.is_dump && matches!(request.facts.maintenances, Observation::NotAsked) {
+fn maintenances<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>) -> Option<Vec<&'a Maintenance>> {
+    if request.is_dump && matches!(request.facts.maintenances, Observation::NotQueried) {
         return None;
     }
     match draft.read(SourceId::Maintenances, &request.facts.maintenances) {
-        Read::Known(records) => Some(records),
+        Read::Known(maintenances) => Some(maintenances),
         Read::Absent => Some(Vec::new()),
         Read::Unreadable | Read::NotQueried => None,
     }
 }
 
-fn check_node(draft: &mut Draft<'_>, request: &PostCheckInput<'_>, node: &Node, records: Option<&[&Maintenance]>) {
+fn check_node(draft: &mut Draft<'_>, request: &PostCheckInput<'_>, node: &Node, maintenances: Option<&[&Maintenance]>) {
     let name = &node.metadata.name;
-    let cordoned_by = cordon_owner(draft, node, records);
+    let cordoned_by = cordon_owner(draft, node, maintenances);
     let by = match &cordoned_by {
         CordonOwner::Other(Some(manager)) => format!("cordoned by {manager}"),
         CordonOwner::Other(None) if node.unschedulable => {
@@ -66,7 +66,9 @@ fn check_node(draft: &mut Draft<'_>, request: &PostCheckInput<'_>, node: &Node, 
         CordonOwner::Ended(run) => {
             format!("still cordoned by maint run {}, which has ended ({})", run.metadata.name, run.phase)
         }
-        CordonOwner::NoRecord(uid) => format!("cordoned by maint for a Maintenance that no longer exists (uid {uid})"),
+        CordonOwner::NoMaintenance(uid) => {
+            format!("cordoned by maint for a Maintenance that no longer exists (uid {uid})")
+        }
         CordonOwner::Unknown => "cordoned by maint for an unknown run".to_owned(),
     };
     let evidence = Evidence::new(format!("Node {name}"), "spec.unschedulable", &by, "not cordoned, or on hold");
@@ -98,16 +100,20 @@ fn check_node(draft: &mut Draft<'_>, request: &PostCheckInput<'_>, node: &Node, 
 }
 
 /// maint owns a cordon if the owner annotation exists and `managedFields` names maint's field manager.
-fn cordon_owner<'a>(draft: &mut Draft<'_>, node: &'a Node, records: Option<&[&'a Maintenance]>) -> CordonOwner<'a> {
+fn cordon_owner<'a>(
+    draft: &mut Draft<'_>,
+    node: &'a Node,
+    maintenances: Option<&[&'a Maintenance]>,
+) -> CordonOwner<'a> {
     let manager = node.unschedulable_manager.as_deref();
     let text = node.metadata.annotations.get(ANNOTATION_OWNER);
     let (Some(text), true) = (text, manager == Some(FIELD_MANAGER)) else { return CordonOwner::Other(manager) };
     let field = format!("metadata.annotations[{ANNOTATION_OWNER}]");
     let owner = document::<Owner>(draft, &format!("Node {}", node.metadata.name), &field, text);
-    let (Some(owner), Some(records)) = (owner, records) else { return CordonOwner::Unknown };
-    match records.iter().find(|record| record.metadata.uid == owner.maintenance) {
-        Some(record) if record.in_flight() => CordonOwner::Run(record),
-        Some(record) => CordonOwner::Ended(record),
-        None => CordonOwner::NoRecord(owner.maintenance),
+    let (Some(owner), Some(maintenances)) = (owner, maintenances) else { return CordonOwner::Unknown };
+    match maintenances.iter().find(|maintenance| maintenance.metadata.uid == owner.maintenance) {
+        Some(maintenance) if maintenance.in_flight() => CordonOwner::Run(maintenance),
+        Some(maintenance) => CordonOwner::Ended(maintenance),
+        None => CordonOwner::NoMaintenance(owner.maintenance),
     }
 }

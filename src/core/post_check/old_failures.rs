@@ -15,9 +15,9 @@ const OLD_RESTARTS: i64 = 100;
 
 /// How many pods of a DaemonSet are failing for a reason other than the last boot of their node.
 pub(super) fn count(facts: &Facts, set: &DaemonSet, now: Timestamp) -> i64 {
-    let pods = set.pods_by_node(facts.daemon_pods.good());
+    let pods = set.pods_by_node(facts.daemon_pods.valid());
     let is_old = |node: &&Node| pods.get(node.metadata.name.as_str()).is_some_and(|pod| is_old(pod, node, now));
-    i64::try_from(facts.nodes.good().filter(is_old).count()).unwrap_or(0)
+    i64::try_from(facts.nodes.valid().filter(is_old).count()).unwrap_or(0)
 }
 
 fn is_old(pod: &Pod, node: &Node, now: Timestamp) -> bool {

@@ -8,7 +8,7 @@ use super::*;
 use crate::api::Policy;
 use crate::facts::FailureKind;
 use crate::gates::testing::{Case, NODES, World, ago, now};
-use crate::matrix::{CellVerdict, Readiness};
+use crate::matrix::{PathVerdict, Readiness};
 
 fn daemon_set(name: &str, ready: i64, desired: i64, generations: (i64, i64)) -> Value {
     json!({
@@ -124,9 +124,9 @@ fn each_fault_is_reported_by_its_check() {
             NOTHING,
             |c| {
                 let Observation::Known { value, .. } = &mut c.facts.matrix else { panic!("known") };
-                let cell = value.cells.iter_mut().find(|cell| cell.server == "worker1" && cell.node == "worker2");
-                let cell = cell.expect("a cell");
-                (cell.verdict, cell.detail) = (CellVerdict::Broken, "no tunnel (code 502: 502 Bad Gateway)".to_owned());
+                let path = value.paths.iter_mut().find(|path| path.server == "worker1" && path.node == "worker2");
+                let path = path.expect("a cell");
+                (path.verdict, path.detail) = (PathVerdict::Broken, "no tunnel (code 502: 502 Bad Gateway)".to_owned());
             },
             "kubelet-reachability",
             Block,
@@ -344,7 +344,7 @@ fn unselected_workers_are_skipped() {
     value.pop();
     let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("known") };
     value.servers.pop();
-    value.cells.retain(|cell| cell.server != "worker3");
+    value.paths.retain(|path| path.server != "worker3");
     let named = |names: &[&str]| -> Vec<String> { names.iter().map(|&name| name.to_owned()).collect() };
     let all = check(&case, &[], false);
     assert_eq!((line(&all, "nodes-ready").status, line(&all, "cordons").status), (Status::Block, Status::Block));
@@ -357,7 +357,7 @@ fn unselected_workers_are_skipped() {
     assert!(
         line(&missing, "nodes").message.contains("node worker9 not found; existing nodes: worker1, worker2, worker3")
     );
-    case.facts.daemon_sets = crate::gates::testing::good(&[daemon_set("agent", 2, 3, (1, 1))]);
+    case.facts.daemon_sets = crate::gates::testing::valid(&[daemon_set("agent", 2, 3, (1, 1))]);
     (case.settings.limits.ignore_nodes, case.settings.limits.max_unavailable) = (named(&["worker3"]), 5);
     assert_eq!(line(&check(&case, &[], false), "daemon-sets").status, Status::Warn, "its missing pod is excused");
     assert_eq!(
@@ -370,7 +370,7 @@ fn unselected_workers_are_skipped() {
 #[test]
 fn dump_skips_checks_that_need_a_live_cluster() {
     let mut case = world().case();
-    (case.facts.api_servers, case.facts.matrix) = (Observation::NotAsked, Observation::NotAsked);
+    (case.facts.api_servers, case.facts.matrix) = (Observation::NotQueried, Observation::NotQueried);
     let dump = check(&case, &[], true);
     assert_eq!(dump.verdict, Verdict::Clear, "{dump:?}");
     assert_eq!(dump.skipped, [SourceId::ApiServers, SourceId::Matrix]);

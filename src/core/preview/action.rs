@@ -81,7 +81,7 @@ impl Reboot<'_> {
 
     /// The sentinel pod. Node pools may have different DaemonSets, so one usable sentinel suffices here.
     fn sentinel(&self) -> Result<Preflight, String> {
-        let paths = self.facts.daemon_sets.good().filter_map(|set| {
+        let paths = self.facts.daemon_sets.valid().filter_map(|set| {
             let path = sentinel_of(kured_container(set)?);
             Some(path.map_err(|why| format!("{why} (DaemonSet {})", set.metadata.full_name())))
         });

@@ -55,10 +55,11 @@ pub fn nodes<T>(
     names: &[String],
     mut convert: impl FnMut(Preview) -> T,
 ) -> Result<Vec<T>, UnknownName> {
-    let active: Vec<Maintenance> = facts.maintenances.good().filter(|record| is_active(record)).cloned().collect();
+    let active: Vec<Maintenance> =
+        facts.maintenances.valid().filter(|maintenance| is_active(maintenance)).cloned().collect();
     let mut by_node: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
-    for record in &active {
-        by_node.entry(&record.node_name).or_default().push(record);
+    for maintenance in &active {
+        by_node.entry(&maintenance.node_name).or_default().push(maintenance);
     }
     let active_on = |name: &str| by_node.get(name).map_or(&[][..], Vec::as_slice);
     let mut groups: Vec<Group> = Vec::new();

@@ -42,7 +42,7 @@ fn shift_facts(facts: &Facts, by: SignedDuration) -> Facts {
     let mut leases = shift_observation(&facts.leases, by);
     if let Observation::Known { value, .. } = &mut leases {
         for item in value {
-            if let Item::Good(Lease { renew_time: Some(renewed), .. }) = item {
+            if let Item::Valid(Lease { renew_time: Some(renewed), .. }) = item {
                 *renewed = renewed.saturating_add(by).unwrap_or(*renewed);
             }
         }
@@ -60,7 +60,7 @@ fn shift_facts(facts: &Facts, by: SignedDuration) -> Facts {
 fn shift_observation<T: Clone>(listed: &Listed<T>, by: SignedDuration) -> Listed<T> {
     let mut listed = listed.clone();
     match &mut listed {
-        Observation::NotAsked => {}
+        Observation::NotQueried => {}
         Observation::Known { at, .. } | Observation::Absent { at } | Observation::Failed { at, .. } => {
             *at = at.saturating_add(by).unwrap_or(*at);
         }

@@ -3,7 +3,7 @@
 use super::Step;
 use crate::api::Phase;
 use crate::api::names::LABEL_EXCLUDED;
-use crate::api::record::HookStage;
+use crate::api::v1alpha1::HookStage;
 use crate::config::{Hook, Settings};
 use crate::facts::Node;
 use crate::text::{count, duration};
@@ -59,7 +59,7 @@ mod tests {
         let settings = Settings::parse(text, "f").expect("settings");
         let mut document = testing::node("worker2");
         document["metadata"]["labels"]["disk"] = json!("ssd");
-        let Item::Good(node) = Node::item(&document) else { panic!("a node") };
+        let Item::Valid(node) = Node::item(&document) else { panic!("a node") };
         let plain = |phase: Phase| Step { phase, what: phase.to_string(), limit_seconds: None, late: None };
         let mut steps = [Phase::Cordoning, Phase::Draining, Phase::Settling].map(plain).to_vec();
         insert(&mut steps, &settings, &node, "reboot");

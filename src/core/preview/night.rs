@@ -89,7 +89,8 @@ pub struct Night {
 #[serde(rename_all = "camelCase")]
 pub struct NightWindow {
     /// The window name and date.
-    pub opening: String,
+    #[serde(rename = "opening")]
+    pub occurrence: String,
     /// When it opens.
     pub starts_at: Timestamp,
     /// The latest start of a run.
@@ -114,7 +115,8 @@ pub struct NightRun {
     /// Counts from 1. Each run overlaps with an earlier run of its group, and with no run of another group.
     pub group: usize,
     /// The window occurrence; `None` for a manual run.
-    pub opening: Option<String>,
+    #[serde(rename = "opening")]
+    pub occurrence: Option<String>,
     /// Whether it starts without an operator.
     pub by_itself: bool,
     /// The expected start.

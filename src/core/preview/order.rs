@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use super::{Input, records};
+use super::{Input, maintenances};
 use crate::api::names::ANNOTATION_KURED_IN_PROGRESS;
 use crate::api::{Lenient, Phase, Trigger};
 use crate::facts::{Item, Maintenance};
@@ -20,7 +20,7 @@ pub struct Candidate {
     /// A description of the request, if there is one.
     pub request: Option<String>,
     /// The name of the Maintenance, if it exists.
-    pub record: Option<String>,
+    pub maintenance: Option<String>,
     /// When the request was created.
     pub since: Option<Timestamp>,
     /// A manual request, which is not queued.
@@ -34,14 +34,19 @@ pub struct InFlight {
     /// The node.
     pub node: String,
     /// The name of the Maintenance.
-    pub record: String,
+    #[serde(rename = "record")]
+    pub maintenance: String,
     /// Its phase.
     pub phase: Lenient<Phase>,
 }
 
 impl InFlight {
-    pub(super) fn of(record: &Maintenance) -> Self {
-        Self { node: record.node_name.clone(), record: record.metadata.name.clone(), phase: record.phase.clone() }
+    pub(super) fn of(maintenance: &Maintenance) -> Self {
+        Self {
+            node: maintenance.node_name.clone(),
+            maintenance: maintenance.metadata.name.clone(),
+            phase: maintenance.phase.clone(),
+        }
     }
 }
 
@@ -60,18 +65,24 @@ pub struct Candidates {
 
 /// The nodes in the order in which they would be maintained. `all` names every node.
 pub fn candidates(input: &Input<'_>, all: &[String]) -> Candidates {
-    let (waiting, in_flight, unknown) = match records(&input.facts.maintenances, input.now) {
+    let (waiting, in_flight, unknown) = match maintenances(&input.facts.maintenances, input.now) {
         Err(why) => (Vec::new(), Vec::new(), Some(why)),
         Ok(items) => {
-            let good = || {
+            let valid = || {
                 items
                     .iter()
-                    .filter_map(|item| if let Item::Good(maintenance) = item { Some(maintenance) } else { None })
+                    .filter_map(|item| if let Item::Valid(maintenance) = item { Some(maintenance) } else { None })
             };
-            let bad = items.iter().find_map(|item| if let Item::Malformed(bad) = item { Some(bad) } else { None });
-            let waiting = good().filter(|request| request.phase == Phase::Pending).collect();
-            let in_flight = good().filter(|request| request.in_flight()).map(InFlight::of).collect();
-            (waiting, in_flight, bad.map(|bad| format!("{} is malformed and may be ahead in the queue", bad.object)))
+            let malformed = items
+                .iter()
+                .find_map(|item| if let Item::Malformed(malformed) = item { Some(malformed) } else { None });
+            let waiting = valid().filter(|request| request.phase == Phase::Pending).collect();
+            let in_flight = valid().filter(|request| request.in_flight()).map(InFlight::of).collect();
+            (
+                waiting,
+                in_flight,
+                malformed.map(|malformed| format!("{} is malformed and may be ahead in the queue", malformed.object)),
+            )
         }
     };
     let mut nodes: Vec<Candidate> = waiting.into_iter().map(from_maintenance).collect();
@@ -86,14 +97,14 @@ pub fn candidates(input: &Input<'_>, all: &[String]) -> Candidates {
     Candidates { nodes, requested, unknown, in_flight }
 }
 
-fn from_maintenance(record: &Maintenance) -> Candidate {
-    let by = record.request.description.as_ref().map(|by| format!(", by {by}")).unwrap_or_default();
+fn from_maintenance(maintenance: &Maintenance) -> Candidate {
+    let by = maintenance.request.description.as_ref().map(|by| format!(", by {by}")).unwrap_or_default();
     Candidate {
-        node: record.node_name.clone(),
-        request: Some(format!("{}, {}{by}", record.metadata.name, record.trigger)),
-        record: Some(record.metadata.name.clone()),
-        since: record.created,
-        manual: record.trigger == Trigger::Manual,
+        node: maintenance.node_name.clone(),
+        request: Some(format!("{}, {}{by}", maintenance.metadata.name, maintenance.trigger)),
+        maintenance: Some(maintenance.metadata.name.clone()),
+        since: maintenance.created,
+        manual: maintenance.trigger == Trigger::Manual,
     }
 }
 
@@ -115,16 +126,16 @@ fn from_annotations(input: &Input<'_>, known: &[Candidate], in_flight: &[InFligh
         };
         (!known.contains(&node.metadata.name)).then(|| Candidate { request: Some(by), ..without_request(name) })
     };
-    input.facts.nodes.good().filter_map(request).collect()
+    input.facts.nodes.valid().filter_map(request).collect()
 }
 
 fn without_request(name: &str) -> Candidate {
-    Candidate { node: name.to_owned(), request: None, record: None, since: None, manual: false }
+    Candidate { node: name.to_owned(), request: None, maintenance: None, since: None, manual: false }
 }
 
 /// A request without a Maintenance counts as created now.
 fn request_of(candidate: &Candidate, now: Timestamp) -> Request<'_> {
-    let Candidate { node, record, since, manual, .. } = candidate;
-    let created = if record.is_some() { *since } else { Some(now) };
-    Request { node, name: record.as_ref().unwrap_or(node), created, is_manual: *manual }
+    let Candidate { node, maintenance, since, manual, .. } = candidate;
+    let created = if maintenance.is_some() { *since } else { Some(now) };
+    Request { node, name: maintenance.as_ref().unwrap_or(node), created, is_manual: *manual }
 }

@@ -30,7 +30,8 @@ pub struct StartTime {
     /// Whether it starts without an operator. False in mode `observe`, and without a needed approval.
     pub by_itself: bool,
     /// The window occurrence in which it starts: window name and date.
-    pub opening: Option<String>,
+    #[serde(rename = "opening")]
+    pub occurrence: Option<String>,
     /// The earliest start.
     pub at: Option<Timestamp>,
     /// The latest start in that window occurrence.
@@ -44,7 +45,7 @@ pub struct StartTime {
 
 impl StartTime {
     fn of(when: Begin, message: String) -> Self {
-        Self { when, by_itself: true, opening: None, at: None, latest_start: None, message, why_never: None }
+        Self { when, by_itself: true, occurrence: None, at: None, latest_start: None, message, why_never: None }
     }
 
     fn never(why: String) -> Self {
@@ -98,30 +99,30 @@ fn in_windows(settings: &Settings, pool: Option<&Pool>, at: Timestamp, blocked: 
         WindowState::Closed(_) => None,
     };
     if let Some(open) = open.as_ref().filter(|open| !blocked && at <= open.latest_start) {
-        let zone = &open.opening.zone;
+        let zone = &open.occurrence.zone;
         let message = format!(
             "when the gates pass: window {} is open, latest start {}",
-            open.opening.window,
+            open.occurrence.window,
             local_and_utc(open.latest_start, zone)
         );
         return StartTime {
-            opening: Some(open.opening.id()),
+            occurrence: Some(open.occurrence.id()),
             at: Some(at),
             latest_start: Some(open.latest_start),
             ..StartTime::of(Begin::Now, message)
         };
     }
     match schedule.next_start(at) {
-        Some((opening, latest)) => {
+        Some((occurrence, latest)) => {
             let message = format!(
                 "not before {}, when window {} opens; latest start {}",
-                local_and_utc(opening.starts_at, &opening.zone),
-                opening.window,
-                local_and_utc(latest, &opening.zone)
+                local_and_utc(occurrence.starts_at, &occurrence.zone),
+                occurrence.window,
+                local_and_utc(latest, &occurrence.zone)
             );
             StartTime {
-                opening: Some(opening.id()),
-                at: Some(opening.starts_at),
+                occurrence: Some(occurrence.id()),
+                at: Some(occurrence.starts_at),
                 latest_start: Some(latest),
                 ..StartTime::of(Begin::Window, message)
             }

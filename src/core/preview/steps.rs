@@ -82,7 +82,7 @@ pub(super) fn steps(
             "on timeout without progress, hold the run and notify",
         ),
     ];
-    if let Some(target) = input.facts.nodes.good().find(|other| other.metadata.name == node) {
+    if let Some(target) = input.facts.nodes.valid().find(|other| other.metadata.name == node) {
         super::hooks::insert(&mut steps, settings, target, &input.scope.name);
     }
     steps

@@ -39,7 +39,7 @@ fn budget(desired: i64, healthy: i64, expected: i64) -> Value {
     })
 }
 
-fn record(node: &str, trigger: &str, phase: &str, created: &str) -> Value {
+fn maintenance(node: &str, trigger: &str, phase: &str, created: &str) -> Value {
     json!({
         "metadata": {"name": format!("{node}-{}", created.replace(':', "")), "uid": format!("uid-{node}"),
             "creationTimestamp": format!("2026-11-30T{created}Z")},
@@ -74,7 +74,7 @@ fn unblocked_node_starts_now_with_all_steps() {
     let preview = preview_of(&settings(NIGHT), |_| {});
     assert_eq!((preview.verdict, blocking_reasons(&preview)), (Verdict::Clear, vec![]));
     assert_eq!((preview.begins.when, preview.begins.by_itself), (Begin::Now, true));
-    assert_eq!(preview.begins.opening.as_deref(), Some("night-2026-11-30"));
+    assert_eq!(preview.begins.occurrence.as_deref(), Some("night-2026-11-30"));
     assert_eq!(preview.acts.action, Some(Action::Kured));
     let phases: Vec<Phase> = preview.steps.iter().map(|step| step.phase).collect();
     let expected = [
@@ -119,7 +119,7 @@ fn each_outcome_has_its_verdict_and_its_reason() {
         (
             "already in flight",
             preview_of(&settings, |world| {
-                world.of(SourceId::Maintenances).push(record("worker2", "manual", "Draining", "01:00:00"));
+                world.of(SourceId::Maintenances).push(maintenance("worker2", "manual", "Draining", "01:00:00"));
             }),
             Verdict::Blocked,
             vec![],
@@ -280,7 +280,7 @@ fn start_time_for_each_trigger_and_mode() {
 #[test]
 fn pending_maintenance_sets_action_and_strategy() {
     let settings = settings(NIGHT);
-    let mut request = record("worker2", "manual", "Pending", "01:00:00");
+    let mut request = maintenance("worker2", "manual", "Pending", "01:00:00");
     request["spec"]["scope"] = json!("service-restart");
     request["spec"]["strategy"] = json!("drain");
     let case = world(|world| world.of(SourceId::Maintenances).push(request)).case();
@@ -328,13 +328,13 @@ fn kured_gate_is_skipped_for_other_actions() {
 fn candidates_are_in_queue_order() {
     let settings = settings(NIGHT);
     let all: Vec<String> = ["worker1", "worker2", "worker3"].map(str::to_owned).to_vec();
-    let names = |records: Vec<Value>, leader: Option<&str>| {
-        let case = world(|world| world.of(SourceId::Maintenances).extend(records)).case();
+    let names = |maintenances: Vec<Value>, leader: Option<&str>| {
+        let case = world(|world| world.of(SourceId::Maintenances).extend(maintenances)).case();
         let found = candidates(&Input { leader, ..input(&case, &settings) }, &all);
         let names: Vec<String> = found.nodes.iter().map(|node| node.node.clone()).collect();
         (found.requested, names.join(" "), found.in_flight.len())
     };
-    let request = |node: &str, trigger: &str, created: &str| record(node, trigger, "Pending", created);
+    let request = |node: &str, trigger: &str, created: &str| maintenance(node, trigger, "Pending", created);
     let three = || {
         vec![
             request("worker1", "unattended", "01:02:00"),
@@ -356,16 +356,16 @@ fn candidates_are_in_queue_order() {
         (
             "runs in flight or ended are not requests",
             vec![
-                record("worker1", "unattended", "Draining", "01:00:00"),
-                record("worker2", "unattended", "Succeeded", "01:00:00"),
+                maintenance("worker1", "unattended", "Draining", "01:00:00"),
+                maintenance("worker2", "unattended", "Succeeded", "01:00:00"),
                 request("worker3", "unattended", "01:03:00"),
             ],
             None,
             (true, "worker3", 1),
         ),
     ];
-    for (row, records, leader, (requested, expected, in_flight)) in rows {
-        assert_eq!(names(records, leader), (requested, expected.to_owned(), in_flight), "{row}");
+    for (row, maintenances, leader, (requested, expected, in_flight)) in rows {
+        assert_eq!(names(maintenances, leader), (requested, expected.to_owned(), in_flight), "{row}");
     }
 }
 
@@ -374,7 +374,7 @@ fn request_without_a_maintenance_is_the_newest() {
     let settings = settings(NIGHT);
     let case = world(|world| {
         world.named(SourceId::Nodes, "worker1")["metadata"]["annotations"] = json!({"maint.dev/reboot-requested": "x"});
-        world.of(SourceId::Maintenances).push(record("worker3", "unattended", "Pending", "00:59:00"));
+        world.of(SourceId::Maintenances).push(maintenance("worker3", "unattended", "Pending", "00:59:00"));
     })
     .case();
     let found = candidates(&input(&case, &settings), &[]);
@@ -386,13 +386,13 @@ fn request_without_a_maintenance_is_the_newest() {
 fn unreadable_maintenances_make_the_order_unknown() {
     let settings = settings(NIGHT);
     let all = ["worker1".to_owned()];
-    let mut odd = record("worker2", "unattended", "Pending", "01:00:00");
+    let mut odd = maintenance("worker2", "unattended", "Pending", "01:00:00");
     odd["spec"]["nodeName"] = json!(7);
     let case = world(|world| world.of(SourceId::Maintenances).push(odd)).case();
     let found = candidates(&input(&case, &settings), &all);
     assert!(found.unknown.is_some_and(|why| why.contains("is malformed")));
     let mut case = world(|_| {}).case();
-    case.facts.maintenances = Observation::NotAsked;
+    case.facts.maintenances = Observation::NotQueried;
     let found = candidates(&input(&case, &settings), &all);
     assert_eq!(found.unknown.as_deref(), Some("the Maintenances were not read"));
     case.facts.maintenances = Observation::Absent { at: now() };
@@ -410,10 +410,12 @@ fn all_nodes_get_the_previews_that_they_would_get_alone() {
             world.of(SourceId::Nodes).push(worker);
         }
         world.of(SourceId::PodDisruptionBudgets).push(budget(1, 1, 1));
-        let mut restart = record("w1", "unattended", "Pending", "00:58:00");
+        let mut restart = maintenance("w1", "unattended", "Pending", "00:58:00");
         restart["spec"]["scope"] = json!("service-restart");
-        let runs =
-            [record("worker3", "manual", "Pending", "00:59:00"), record("worker1", "manual", "Draining", "00:50:00")];
+        let runs = [
+            maintenance("worker3", "manual", "Pending", "00:59:00"),
+            maintenance("worker1", "manual", "Draining", "00:50:00"),
+        ];
         world.of(SourceId::Maintenances).extend(runs.into_iter().chain([restart]));
     });
     let names = ["w4", "worker3", "w1", "worker2", "w2", "worker1", "w3"].map(str::to_owned);
@@ -436,7 +438,9 @@ fn with_pools_a_worker_precedes_the_older_request_of_a_server() {
         worker["status"]["conditions"].as_array_mut().expect("a list").pop();
         world.of(SourceId::Nodes).push(worker);
         let requests = [("worker1", "00:10:00"), ("w1", "00:20:00")];
-        world.of(SourceId::Maintenances).extend(requests.map(|(node, at)| record(node, "unattended", "Pending", at)));
+        world
+            .of(SourceId::Maintenances)
+            .extend(requests.map(|(node, at)| maintenance(node, "unattended", "Pending", at)));
     })
     .case();
     for (pools, first) in [("", "worker1"), ("pools = [{ name = 'all' }]", "w1")] {
@@ -449,7 +453,7 @@ fn with_pools_a_worker_precedes_the_older_request_of_a_server() {
 fn a_request_that_is_held_back_starts_when_kured_is_told() {
     let settings = settings(NIGHT);
     let case = world(|world| {
-        let mut failed = record("worker2", "manual", "Failed", "00:55:00");
+        let mut failed = maintenance("worker2", "manual", "Failed", "00:55:00");
         failed["status"] = json!({"phase": "Failed", "stepStartedAt": "2026-11-30T00:57:00Z",
             "node": {"bootIdBefore": "boot-worker2"}});
         let query = json!({"at": "2026-11-30T00:58:00Z", "answer": "no", "source": "kured"});

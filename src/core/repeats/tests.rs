@@ -3,13 +3,13 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::gates::testing::{NODES, ago, good, node, now};
+use crate::gates::testing::{NODES, ago, node, now, valid};
 
 /// The phase of a record, and how many hours ago it was created and entered that phase. `Manual` is a manual run that
 /// succeeded, and `Withdrawn` is a request that never started.
 type Row = (&'static str, i64, i64);
 
-fn record(node: &str, &(phase, created, entered): &Row) -> Value {
+fn maintenance(node: &str, &(phase, created, entered): &Row) -> Value {
     let (phase, trigger, has_started) = match phase {
         "Manual" => ("Succeeded", "manual", true),
         "Withdrawn" => ("Cancelled", "unattended", false),
@@ -24,8 +24,8 @@ fn record(node: &str, &(phase, created, entered): &Row) -> Value {
 }
 
 fn facts(by_node: [&[Row]; 3]) -> Facts {
-    let of_node = NODES.iter().zip(by_node).flat_map(|(name, rows)| rows.iter().map(|row| record(name, row)));
-    Facts { nodes: good(&NODES.map(node)), maintenances: good(&of_node.collect::<Vec<_>>()), ..Facts::default() }
+    let of_node = NODES.iter().zip(by_node).flat_map(|(name, rows)| rows.iter().map(|row| maintenance(name, row)));
+    Facts { nodes: valid(&NODES.map(node)), maintenances: valid(&of_node.collect::<Vec<_>>()), ..Facts::default() }
 }
 
 const FAILS: &[Row] = &[("Failed", 60, 48), ("Failed", 47, 24), ("Pending", 23, 23)];
@@ -49,8 +49,8 @@ fn a_node_repeats_after_two_runs_in_vain() {
             failing,
         ),
     ];
-    for (name, records, expected) in rows {
-        let facts = facts([records, &[], &[]]);
+    for (name, maintenances, expected) in rows {
+        let facts = facts([maintenances, &[], &[]]);
         let repeats = Repeats::of(&facts, now());
         assert_eq!(repeats.describe("worker1").as_deref(), expected, "{name}");
         assert_eq!(repeats.rank("worker1") > repeats.rank("worker2"), expected.is_some(), "{name}");
@@ -69,9 +69,9 @@ fn nodes_that_repeat_take_turns() {
 #[test]
 fn a_node_that_repeats_does_not_starve_either() {
     let others: &[Row] = &[("Succeeded", 22, 20), ("Succeeded", 19, 18), ("Succeeded", 17, 16)];
-    for (turns, goes_last) in [(2, true), (3, false)] {
-        let facts = facts([FAILS, &others[..turns], &[]]);
-        assert_eq!(Repeats::of(&facts, now()).rank("worker1") > Rank::default(), goes_last, "{turns}");
+    for (starts, goes_last) in [(2, true), (3, false)] {
+        let facts = facts([FAILS, &others[..starts], &[]]);
+        assert_eq!(Repeats::of(&facts, now()).rank("worker1") > Rank::default(), goes_last, "{starts}");
     }
 }
 

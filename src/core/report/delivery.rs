@@ -15,7 +15,7 @@ mod tests;
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::api::record::{GIVE_UP_SECONDS, OutboxEntry, PendingDelivery};
+use crate::api::v1alpha1::{GIVE_UP_SECONDS, OutboxEntry, PendingDelivery};
 use crate::api::{MessageKind, Time};
 use crate::config::Severity;
 

@@ -1,7 +1,7 @@
 //! Derives the progress of a drain from the status, for following a run.
 
 use crate::api::Phase;
-use crate::api::record::{FindingRecord, Maintenance, PodWait, RemainingPod};
+use crate::api::v1alpha1::{FindingStatus, Maintenance, PodWait, RemainingPod};
 use crate::text::sanitize;
 
 /// The progress of a drain.
@@ -22,11 +22,11 @@ pub(super) type Key = (i64, Option<String>, Option<String>);
 
 impl Progress {
     /// The progress of a run in Draining.
-    pub(super) fn of(record: &Maintenance) -> Option<Self> {
-        let status = record.status.as_ref()?;
-        let drain = status.drain.as_ref().filter(|_| record.phase() == Phase::Draining)?;
+    pub(super) fn of(maintenance: &Maintenance) -> Option<Self> {
+        let status = maintenance.status.as_ref()?;
+        let drain = status.drain.as_ref().filter(|_| maintenance.phase() == Phase::Draining)?;
         // No eviction is sent while a gate blocks, so the last responses are out of date.
-        let is_evicting = !status.findings.iter().any(FindingRecord::blocks);
+        let is_evicting = !status.findings.iter().any(FindingStatus::blocks);
         let is_blocked =
             |pod: &RemainingPod| is_evicting && !matches!(pod.state.get(), Ok(PodWait::Wave | PodWait::Leaving));
         let mut held = drain.remaining().filter(|(pod, _)| is_blocked(pod));
@@ -67,13 +67,14 @@ impl Progress {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::record::DrainRecord;
-    use crate::report::testing::record;
+    use crate::api::v1alpha1::DrainStatus;
+    use crate::report::testing::maintenance;
 
     fn progress(planned: i64, left: i64, waiting: &[&str]) -> Progress {
         let waiting = waiting.iter().map(|line| (*line).to_owned()).collect();
-        let run =
-            record("Draining", |s| s.drain = Some(DrainRecord { planned, left, waiting, ..DrainRecord::default() }));
+        let run = maintenance("Draining", |s| {
+            s.drain = Some(DrainStatus { planned, left, waiting, ..DrainStatus::default() })
+        });
         Progress::of(&run).expect("it drains")
     }
 
@@ -115,8 +116,8 @@ mod tests {
 
     #[test]
     fn other_phases_have_no_progress() {
-        let run = record("Acting", |s| s.drain = Some(DrainRecord { planned: 2, ..DrainRecord::default() }));
+        let run = maintenance("Acting", |s| s.drain = Some(DrainStatus { planned: 2, ..DrainStatus::default() }));
         assert_eq!(Progress::of(&run), None);
-        assert_eq!(Progress::of(&record("Draining", |_| {})), None);
+        assert_eq!(Progress::of(&maintenance("Draining", |_| {})), None);
     }
 }

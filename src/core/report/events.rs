@@ -10,7 +10,7 @@
 use jiff::Timestamp;
 
 use super::findings;
-use crate::api::record::{FindingRecord, Maintenance, MaintenanceReport, MaintenanceStatus};
+use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceReport, MaintenanceStatus};
 use crate::api::{Phase, Reason, ReportKind, Status, Time, Verdict, names};
 use crate::monitor::verdict_of;
 use crate::state::UnreadableKey;
@@ -127,11 +127,11 @@ struct EventContent {
 }
 
 /// The Events for a status change.
-pub fn changes(record: &Maintenance, old: Option<&MaintenanceStatus>, new: &MaintenanceStatus) -> Vec<EventNote> {
+pub fn changes(maintenance: &Maintenance, old: Option<&MaintenanceStatus>, new: &MaintenanceStatus) -> Vec<EventNote> {
     let old_phase = old.map_or("", |status| status.phase.as_str());
     let mut content = Vec::new();
     if old_phase != new.phase.as_str() {
-        content.extend(entered(record, new));
+        content.extend(entered(maintenance, new));
     }
     let (was, is) = (old.and_then(halted), halted(new));
     match (was, is) {
@@ -141,12 +141,13 @@ pub fn changes(record: &Maintenance, old: Option<&MaintenanceStatus>, new: &Main
         }
         _ => {}
     }
-    for_run_and_node(record, new, content)
+    for_run_and_node(maintenance, new, content)
 }
 
 /// The Events for the gates that block a run before commit, each with its own reason.
-pub fn blocking(record: &Maintenance, status: &MaintenanceStatus, now: Timestamp) -> Vec<EventNote> {
-    let before_commit = matches!(record.phase(), Phase::Pending | Phase::Cordoning | Phase::Draining | Phase::Acting);
+pub fn blocking(maintenance: &Maintenance, status: &MaintenanceStatus, now: Timestamp) -> Vec<EventNote> {
+    let before_commit =
+        matches!(maintenance.phase(), Phase::Pending | Phase::Cordoning | Phase::Draining | Phase::Acting);
     let Some(since) = status.blocked_since.as_ref().and_then(Time::instant).filter(|_| before_commit) else {
         return Vec::new();
     };
@@ -158,21 +159,21 @@ pub fn blocking(record: &Maintenance, status: &MaintenanceStatus, now: Timestamp
         note: format!(
             "gate {} blocks the maintenance of {}: {}",
             finding.gate,
-            record.spec.node_name,
+            maintenance.spec.node_name,
             describe_finding(finding)
         ),
         key: format!("{} {} {}", finding.gate, status.phase, Time::from(since)),
         at: since,
         count,
     });
-    for_run_and_node(record, status, content.collect())
+    for_run_and_node(maintenance, status, content.collect())
 }
 
 /// A finding in one line. The evidence comes last, because a long note is truncated.
-fn describe_finding(finding: &FindingRecord) -> String {
+fn describe_finding(finding: &FindingStatus) -> String {
     let since = finding.since.as_ref().map_or_else(String::new, |since| format!(", since {since}"));
     let mut parts = vec![format!("{}{since}", finding.message)];
-    if let Some(report) = findings::from_record(finding) {
+    if let Some(report) = findings::from_status(finding) {
         parts.extend(findings::remedy_lines(&report));
         parts.extend(findings::evidence_lines(&report.evidence, report.evidence_left_out, 1));
     }
@@ -236,7 +237,7 @@ fn phase_of_status(status: &MaintenanceStatus) -> Option<Phase> {
 }
 
 /// The Event for entering a phase.
-fn entered(record: &Maintenance, status: &MaintenanceStatus) -> Option<EventContent> {
+fn entered(maintenance: &Maintenance, status: &MaintenanceStatus) -> Option<EventContent> {
     let phase = phase_of_status(status)?;
     let (reason, warning) = match phase {
         Phase::Pending => (EventReason::Wished, false),
@@ -253,9 +254,11 @@ fn entered(record: &Maintenance, status: &MaintenanceStatus) -> Option<EventCont
         Phase::Failed => (EventReason::BackedOut, true),
         Phase::Cancelled => (EventReason::BackedOut, false),
     };
-    let spec = &record.spec;
+    let spec = &maintenance.spec;
     let why = match phase {
-        Phase::Pending => format!("{} with action {}, requested by {}", spec.scope, spec.action, requester(record)),
+        Phase::Pending => {
+            format!("{} with action {}, requested by {}", spec.scope, spec.action, requester(maintenance))
+        }
         _ if status.outcome.is_empty() => status.message.clone(),
         _ => format!("{}: {}", status.outcome, status.message),
     };
@@ -271,8 +274,12 @@ fn entered(record: &Maintenance, status: &MaintenanceStatus) -> Option<EventCont
     })
 }
 
-fn requester(record: &Maintenance) -> &str {
-    if record.spec.requested_by.is_empty() { record.spec.trigger.as_str() } else { &record.spec.requested_by }
+fn requester(maintenance: &Maintenance) -> &str {
+    if maintenance.spec.requested_by.is_empty() {
+        maintenance.spec.trigger.as_str()
+    } else {
+        &maintenance.spec.requested_by
+    }
 }
 
 /// The start time and message of a halt that affects a run in flight. Before commit they are in the status, and after
@@ -300,21 +307,25 @@ fn halt(reason: EventReason, since: Timestamp, note: String, status: &Maintenanc
     }
 }
 
-fn for_run_and_node(record: &Maintenance, status: &MaintenanceStatus, content: Vec<EventContent>) -> Vec<EventNote> {
+fn for_run_and_node(
+    maintenance: &Maintenance,
+    status: &MaintenanceStatus,
+    content: Vec<EventContent>,
+) -> Vec<EventNote> {
     let uid = status.node.as_ref().map(|node| node.uid.clone()).filter(|uid| !uid.is_empty());
     let node = Subject {
         api_version: "v1",
         kind: "Node",
-        name: record.spec.node_name.clone(),
+        name: maintenance.spec.node_name.clone(),
         namespace: String::new(),
-        uid: uid.unwrap_or_else(|| record.spec.node_name.clone()),
+        uid: uid.unwrap_or_else(|| maintenance.spec.node_name.clone()),
     };
     let run = Subject {
         api_version: "maint.dev/v1alpha1",
         kind: "Maintenance",
-        name: record.metadata.name.clone().unwrap_or_default(),
+        name: maintenance.metadata.name.clone().unwrap_or_default(),
         namespace: String::new(),
-        uid: record.metadata.uid.clone().unwrap_or_default(),
+        uid: maintenance.metadata.uid.clone().unwrap_or_default(),
     };
     content
         .iter()

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::api::record::FindingRecord;
+use crate::api::v1alpha1::FindingStatus;
 use crate::api::{Evidence, Finding, GateId, Reason, Remediation, Status};
 use crate::gates::replace_node_name;
 use crate::plan::finding_of;
@@ -53,8 +53,8 @@ impl From<Finding> for FindingReport {
 
 /// Converts a stored finding to the format of `check`. Returns `None` if it contains a value that this version does not
 /// know.
-pub fn from_record(record: &FindingRecord) -> Option<FindingReport> {
-    finding_of(record).map(FindingReport::from)
+pub fn from_status(stored: &FindingStatus) -> Option<FindingReport> {
+    finding_of(stored).map(FindingReport::from)
 }
 
 /// Formats evidence, worst first, as at most `max` lines plus one that counts the rest. Entries that differ only by

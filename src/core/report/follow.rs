@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use super::draining::{Key, Progress};
 use super::kured;
 use super::waiting::{self, PrintedWaits};
-use crate::api::record::{Maintenance, TimelineEntry};
+use crate::api::v1alpha1::{Maintenance, TimelineEntry};
 use crate::api::{Action, Phase, Time};
 use crate::config::RunSettings;
 use crate::text::{duration, sanitize};
@@ -48,8 +48,8 @@ impl Follow {
     }
 
     /// Follows a run from its current state. Elapsed times are measured from `started_at`.
-    pub fn from_here(record: &Maintenance, started_at: Timestamp) -> Self {
-        let last = record.status.as_ref().and_then(|status| status.timeline.last()).cloned();
+    pub fn from_here(maintenance: &Maintenance, started_at: Timestamp) -> Self {
+        let last = maintenance.status.as_ref().and_then(|status| status.timeline.last()).cloned();
         Self { last, ..Self::from_start(started_at) }
     }
 
@@ -60,8 +60,8 @@ impl Follow {
     }
 
     /// The lines since the last call, such as `+1m23s Draining: cordoned; evicting pods`.
-    pub fn new_lines(&mut self, record: &Maintenance, now: Timestamp) -> Vec<String> {
-        let entries = self.new_entries(record, now).into_iter();
+    pub fn new_lines(&mut self, maintenance: &Maintenance, now: Timestamp) -> Vec<String> {
+        let entries = self.new_entries(maintenance, now).into_iter();
         entries
             .map(|FollowLine { at, text, .. }| {
                 at.map_or_else(|| text.clone(), |at| format!("{} {text}", self.elapsed(at)))
@@ -70,8 +70,8 @@ impl Follow {
     }
 
     /// The same lines as [`Self::new_lines`], with each time, if any, separate from the text.
-    pub fn new_entries(&mut self, record: &Maintenance, now: Timestamp) -> Vec<FollowLine> {
-        let Some(status) = &record.status else { return Vec::new() };
+    pub fn new_entries(&mut self, maintenance: &Maintenance, now: Timestamp) -> Vec<FollowLine> {
+        let Some(status) = &maintenance.status else { return Vec::new() };
         let mut lines: Vec<FollowLine> = self
             .after_last(&status.timeline)
             .iter()
@@ -83,15 +83,15 @@ impl Follow {
         if let Some(last) = status.timeline.last() {
             self.last = Some(last.clone());
         }
-        let phase = record.phase();
+        let phase = maintenance.phase();
         let current = |text: String| FollowLine { at: Some(now), phase: Some(phase), text: format!("{phase}: {text}") };
-        let of_kured = kured::waits_for(record);
+        let of_kured = kured::waits_for(maintenance);
         let key = of_kured.as_ref().map(|wait| wait.key);
         if let Some(wait) = of_kured.filter(|_| key != self.kured) {
             lines.push(current(wait.describe(now)));
         }
         self.kured = key;
-        if let Some(progress) = Progress::of(record)
+        if let Some(progress) = Progress::of(maintenance)
             && progress.key() != self.drain
         {
             let blockers = progress.blockers();
@@ -99,11 +99,11 @@ impl Follow {
             lines.push(current(format!("{}{blockers}", progress.count())));
             self.drain = progress.key();
         }
-        let waits = waiting::waits(record, self.settings.as_ref());
+        let waits = waiting::waits(maintenance, self.settings.as_ref());
         lines.extend(self.waits.due(phase, waits, now).into_iter().map(current));
-        if waits_for_done(record) && !self.go_printed {
+        if waits_for_done(maintenance) && !self.go_printed {
             // Print the GO directly, so that it does not depend on notification delivery.
-            let (node, name) = (&record.spec.node_name, record.metadata.name.as_deref().unwrap_or_default());
+            let (node, name) = (&maintenance.spec.node_name, maintenance.metadata.name.as_deref().unwrap_or_default());
             let text = sanitize(&format!("GO: perform the maintenance on {node} now, then run: maint done {name}"));
             lines.push(FollowLine { at: None, phase: None, text });
             self.go_printed = true;
@@ -112,27 +112,27 @@ impl Follow {
     }
 
     /// The live status line for a terminal: elapsed time, phase, and the deadline or what the run waits for.
-    pub fn live(&self, record: &Maintenance, now: Timestamp) -> String {
+    pub fn live(&self, maintenance: &Maintenance, now: Timestamp) -> String {
         let elapsed = self.elapsed(now);
-        let Some(status) = &record.status else {
+        let Some(status) = &maintenance.status else {
             return format!("{elapsed} waiting for a leader to pick up the request");
         };
-        let phase = record.phase();
+        let phase = maintenance.phase();
         let mut line = format!("{elapsed} {phase}");
-        let progress = Progress::of(record);
+        let progress = Progress::of(maintenance);
         if let Some(progress) = &progress {
             line = format!("{line}, {}", progress.count());
         }
-        if let Some(wait) = kured::waits_for(record) {
+        if let Some(wait) = kured::waits_for(maintenance) {
             line = format!("{line}: {}", wait.describe(now));
-        } else if let Some(wait) = waiting::waits(record, self.settings.as_ref()).first() {
+        } else if let Some(wait) = waiting::waits(maintenance, self.settings.as_ref()).first() {
             line = format!("{line}: {}", wait.text);
         } else if phase == Phase::Pending && status.storage_wait.is_some() {
             line.push_str(": waiting for Longhorn to stay healthy");
         } else if phase == Phase::Pending {
             line.push_str(": evaluating the gates");
         }
-        if waits_for_done(record) {
+        if waits_for_done(maintenance) {
             line.push_str(", waiting for you to perform the maintenance and run `maint done`");
         }
         if status.halted_since.is_some() {
@@ -171,9 +171,9 @@ impl Follow {
 }
 
 /// Whether the run waits for the user to confirm an external action with `maint done`.
-pub fn waits_for_done(record: &Maintenance) -> bool {
-    let spec = &record.spec;
-    record.phase() == Phase::Returning
+pub fn waits_for_done(maintenance: &Maintenance) -> bool {
+    let spec = &maintenance.spec;
+    maintenance.phase() == Phase::Returning
         && spec.action == Action::External
         && !spec.command_waits
         && spec.action_done.is_none()
@@ -182,30 +182,30 @@ pub fn waits_for_done(record: &Maintenance) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::record::FindingRecord;
-    use crate::report::testing::{at, record};
+    use crate::api::v1alpha1::FindingStatus;
+    use crate::report::testing::{at, maintenance};
 
     fn entry(at: &str, phase: &str, message: &str) -> TimelineEntry {
         TimelineEntry { at: at.into(), phase: phase.into(), message: message.into() }
     }
 
-    fn finding(reason: &str, message: &str) -> FindingRecord {
-        FindingRecord {
+    fn finding(reason: &str, message: &str) -> FindingStatus {
+        FindingStatus {
             gate: "longhorn-volumes".into(),
             status: "block".into(),
             reason: reason.into(),
             message: message.into(),
-            ..FindingRecord::default()
+            ..FindingStatus::default()
         }
     }
 
     #[test]
     fn each_entry_is_printed_once_with_its_time() {
         let mut follow = Follow::from_start(at("01:00:00"));
-        let mut run = record("Pending", |_| {});
+        let mut run = maintenance("Pending", |_| {});
         run.status = None;
         assert!(follow.new_lines(&run, at("01:00:01")).is_empty(), "no leader yet");
-        run = record("Draining", |status| {
+        run = maintenance("Draining", |status| {
             status.timeline = vec![
                 entry("2026-11-30T01:00:00Z", "Pending", "requested"),
                 entry("2026-11-30T01:01:23Z", "Draining", "cordoned; evicting pods"),
@@ -218,7 +218,7 @@ mod tests {
 
     #[test]
     fn truncated_timeline_continues_after_the_last_entry() {
-        let mut run = record("Settling", |status| {
+        let mut run = maintenance("Settling", |status| {
             status.timeline =
                 vec![entry("2026-11-30T01:00:00Z", "Pending", "a"), entry("2026-11-30T01:05:00Z", "x", "b")];
         });
@@ -233,7 +233,8 @@ mod tests {
     #[test]
     fn wait_reason_is_printed_only_when_it_changes() {
         let mut follow = Follow::from_start(at("01:00:00"));
-        let mut run = record("Pending", |status| status.findings = vec![finding("LonghornVolumeRebuilding", "for 1s")]);
+        let mut run =
+            maintenance("Pending", |status| status.findings = vec![finding("LonghornVolumeRebuilding", "for 1s")]);
         let entries = follow.new_lines(&run, at("01:00:10"));
         assert_eq!(entries, ["+10s Pending: waiting for longhorn-volumes (LonghornVolumeRebuilding): for 1s"]);
         run.status.as_mut().expect("a status").findings = vec![finding("LonghornVolumeRebuilding", "for 2s")];
@@ -247,8 +248,8 @@ mod tests {
         let mut follow = Follow::from_start(at("01:00:00"));
         let mut new_lines = |left: i64, waiting: &[&str], time: &str| {
             let waiting = waiting.iter().map(|line| (*line).to_owned()).collect();
-            let run = record("Draining", |s| {
-                s.drain = Some(crate::api::record::DrainRecord { planned: 8, left, waiting, ..Default::default() });
+            let run = maintenance("Draining", |s| {
+                s.drain = Some(crate::api::v1alpha1::DrainStatus { planned: 8, left, waiting, ..Default::default() });
             });
             follow.new_lines(&run, at(time))
         };
@@ -261,10 +262,10 @@ mod tests {
         assert_eq!(new_lines(6, &[ending, blocked], "01:00:20"), [expected]);
         assert!(new_lines(5, &[blocked], "01:00:21").is_empty(), "the same pod is blocked");
         assert_eq!(new_lines(0, &[], "01:00:40"), ["+40s Draining: 8 of 8 pods evicted"]);
-        let run = record("Draining", |s| {
+        let run = maintenance("Draining", |s| {
             s.deadline = Some("2026-11-30T01:30:00Z".into());
             let waiting = vec![blocked.into()];
-            s.drain = Some(crate::api::record::DrainRecord { planned: 12, left: 3, waiting, ..Default::default() });
+            s.drain = Some(crate::api::v1alpha1::DrainStatus { planned: 12, left: 3, waiting, ..Default::default() });
         });
         let expected = format!("+1m Draining, 9 of 12 pods evicted, 29m left: {blocked}");
         assert_eq!(follow.live(&run, at("01:01:00")), expected);
@@ -273,7 +274,7 @@ mod tests {
     #[test]
     fn go_is_printed_once() {
         let mut follow = Follow::from_start(at("01:00:00"));
-        let mut run = record("Acting", |_| {});
+        let mut run = maintenance("Acting", |_| {});
         run.spec.action = "external".into();
         assert!(follow.new_lines(&run, at("01:00:01")).is_empty(), "no go yet");
         run.status.as_mut().expect("a status").phase = "Returning".into();
@@ -289,34 +290,34 @@ mod tests {
     #[test]
     fn the_live_line_at_each_phase() {
         let follow = Follow::from_start(at("01:00:00"));
-        let mut none = record("Pending", |_| {});
+        let mut none = maintenance("Pending", |_| {});
         none.status = None;
         let mut warned = finding("X", "y");
         warned.status = "warn".into();
         let rows = vec![
             ("no leader", none, "+1m waiting for a leader to pick up the request"),
-            ("not blocked", record("Pending", |s| s.findings = vec![warned]), "+1m Pending: evaluating the gates"),
+            ("not blocked", maintenance("Pending", |s| s.findings = vec![warned]), "+1m Pending: evaluating the gates"),
             (
                 "blocked",
-                record("Pending", |s| s.findings = vec![finding("LonghornVolumeFaulted", "v\u{1b}[2J")]),
+                maintenance("Pending", |s| s.findings = vec![finding("LonghornVolumeFaulted", "v\u{1b}[2J")]),
                 "+1m Pending: waiting for longhorn-volumes (LonghornVolumeFaulted): v\\u{1b}[2J",
             ),
             (
                 "draining",
-                record("Draining", |s| {
+                maintenance("Draining", |s| {
                     s.deadline = Some("2026-11-30T01:30:00Z".into());
-                    s.drain = Some(crate::api::record::DrainRecord { planned: 12, left: 3, ..Default::default() });
+                    s.drain = Some(crate::api::v1alpha1::DrainStatus { planned: 12, left: 3, ..Default::default() });
                 }),
                 "+1m Draining, 9 of 12 pods evicted, 29m left",
             ),
             (
                 "late",
-                record("Returning", |s| s.deadline = Some("2026-11-30T01:00:30Z".into())),
+                maintenance("Returning", |s| s.deadline = Some("2026-11-30T01:00:30Z".into())),
                 "+1m Returning, deadline 01:00:30Z (passed)",
             ),
             (
                 "halted",
-                record("Acting", |s| s.halted_since = Some("2026-11-30T01:00:30Z".into())),
+                maintenance("Acting", |s| s.halted_since = Some("2026-11-30T01:00:30Z".into())),
                 "+1m Acting, halted until `maint unhalt`",
             ),
         ];

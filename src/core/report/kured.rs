@@ -2,7 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::api::record::{FindingRecord, KuredRecord, Maintenance, MaintenanceStatus};
+use crate::api::v1alpha1::{FindingStatus, KuredStatus, Maintenance, MaintenanceStatus};
 use crate::api::{Action, Phase};
 use crate::text::{duration, sanitize};
 
@@ -31,28 +31,28 @@ impl Wait {
 }
 
 /// Whether kured performs the reboot.
-pub fn uses_kured(record: &Maintenance) -> bool {
-    record.spec.action == Action::Kured
+pub fn uses_kured(maintenance: &Maintenance) -> bool {
+    maintenance.spec.action == Action::Kured
 }
 
 /// The status and its kured section, if both exist.
-pub fn kured_status(record: &Maintenance) -> Option<(&MaintenanceStatus, &KuredRecord)> {
-    let status = record.status.as_ref()?;
+pub fn kured_status(maintenance: &Maintenance) -> Option<(&MaintenanceStatus, &KuredStatus)> {
+    let status = maintenance.status.as_ref()?;
     Some((status, status.kured.as_ref()?))
 }
 
 /// What the run currently waits for from kured, if anything.
-pub fn waits_for(record: &Maintenance) -> Option<Wait> {
-    let (status, kured) = kured_status(record)?;
-    let phase = record.phase();
+pub fn waits_for(maintenance: &Maintenance) -> Option<Wait> {
+    let (status, kured) = kured_status(maintenance)?;
+    let phase = maintenance.phase();
     let period = SignedDuration::from_secs(kured.period_seconds);
     let within = |from: Option<Timestamp>| {
         from.filter(|_| kured.period_seconds > 0).and_then(|from| from.checked_add(period).ok())
     };
     let wait = |key, text: String, until| Some(Wait { key, text, until });
-    let blocked = status.findings.iter().any(FindingRecord::blocks);
+    let blocked = status.findings.iter().any(FindingStatus::blocks);
     match phase {
-        Phase::Acting if uses_kured(record) => {
+        Phase::Acting if uses_kured(maintenance) => {
             if kured.closing.is_some() {
                 return wait("closing", status.message.clone(), None);
             }
@@ -63,7 +63,7 @@ pub fn waits_for(record: &Maintenance) -> Option<Wait> {
             if blocked {
                 return None;
             }
-            let put_on = kured.sentinel.as_ref().and_then(|sentinel| sentinel.asked_at.instant());
+            let put_on = kured.sentinel.as_ref().and_then(|sentinel| sentinel.requested_at.instant());
             let from = put_on.or_else(|| status.step_started_at.as_ref()?.instant());
             wait("question", "waiting for kured's query".to_owned(), within(from))
         }

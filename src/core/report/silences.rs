@@ -5,7 +5,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::delivery::Origin;
-use crate::api::record::Maintenance;
+use crate::api::v1alpha1::Maintenance;
 use crate::api::{Phase, Time, after};
 use crate::config::Settings;
 
@@ -43,22 +43,22 @@ pub enum Change {
 }
 
 /// Whether the run's node is silenced. A held run needs the user, who must see its alerts.
-pub fn is_wanted(record: &Maintenance, now: Timestamp) -> bool {
-    let started = record.status.as_ref().and_then(crate::notification::started_at);
-    record.phase().is_in_flight()
-        && record.phase() != Phase::Held
+pub fn is_wanted(maintenance: &Maintenance, now: Timestamp) -> bool {
+    let started = maintenance.status.as_ref().and_then(crate::notification::started_at);
+    maintenance.phase().is_in_flight()
+        && maintenance.phase() != Phase::Held
         && started.is_some_and(|at| now < after(at, MAX_SECONDS))
 }
 
 /// The requests that silence `node` for the run, or lift the run's silences if it is `None`.
 pub fn changes(
-    record: &str,
+    maintenance: &str,
     node: Option<&str>,
     existing: &[Silence],
     settings: &Settings,
     now: Timestamp,
 ) -> Vec<Change> {
-    let prefix = format!("{}: maint show {record} ", Origin::of(settings).cluster);
+    let prefix = format!("{}: maint show {maintenance} ", Origin::of(settings).cluster);
     let is_of_run = |silence: &&Silence| silence.created_by == AUTHOR && silence.comment.starts_with(&prefix);
     let mut own: Vec<&Silence> =
         existing.iter().filter(is_of_run).filter(|silence| silence.status.state != "expired").collect();
@@ -107,7 +107,7 @@ pub fn is_silenced_by_user(alert: &Value, silences: &[Silence]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::record::{MaintenanceSpec, MaintenanceStatus};
+    use crate::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
 
     fn now() -> Timestamp {
         "2026-11-30T05:00:00Z".parse().expect("a time")
@@ -135,9 +135,10 @@ mod tests {
                 {"at": format!("2026-11-30T{started}:00Z"), "phase": "Cordoning", "message": ""},
             ]);
             let timeline = serde_json::from_value(timeline).expect("a timeline");
-            let mut record = Maintenance::new("a", MaintenanceSpec::default());
-            record.status = Some(MaintenanceStatus { phase: phase.into(), timeline, ..MaintenanceStatus::default() });
-            assert_eq!(is_wanted(&record, now()), expected, "{phase} since {started}");
+            let mut maintenance = Maintenance::new("a", MaintenanceSpec::default());
+            maintenance.status =
+                Some(MaintenanceStatus { phase: phase.into(), timeline, ..MaintenanceStatus::default() });
+            assert_eq!(is_wanted(&maintenance, now()), expected, "{phase} since {started}");
         }
     }
 

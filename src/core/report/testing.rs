@@ -4,7 +4,7 @@
 
 use jiff::Timestamp;
 
-use maint_core::api::record::{DnsEvent, DnsRecord, Maintenance, MaintenanceSpec, MaintenanceStatus};
+use maint_core::api::v1alpha1::{DnsEvent, DnsStatus, Maintenance, MaintenanceSpec, MaintenanceStatus};
 
 /// Returns a time on the date that all these tests use.
 pub(super) fn at(time: &str) -> Timestamp {
@@ -12,7 +12,7 @@ pub(super) fn at(time: &str) -> Timestamp {
 }
 
 /// Builds the Maintenance `worker2-x7k2m`, in `phase` since 01:20:00, and applies `with` to its status.
-pub(super) fn record(phase: &str, with: impl FnOnce(&mut MaintenanceStatus)) -> Maintenance {
+pub(super) fn maintenance(phase: &str, with: impl FnOnce(&mut MaintenanceStatus)) -> Maintenance {
     let spec = MaintenanceSpec {
         node_name: "worker2".into(),
         scope: "reboot".into(),
@@ -22,9 +22,10 @@ pub(super) fn record(phase: &str, with: impl FnOnce(&mut MaintenanceStatus)) -> 
         reason: "kernel update".into(),
         ..MaintenanceSpec::default()
     };
-    let mut record = Maintenance::new("worker2-x7k2m", spec);
-    record.metadata.uid = Some("u-1".into());
-    record.metadata.creation_timestamp = Some(k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(at("01:00:00")));
+    let mut maintenance = Maintenance::new("worker2-x7k2m", spec);
+    maintenance.metadata.uid = Some("u-1".into());
+    maintenance.metadata.creation_timestamp =
+        Some(k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(at("01:00:00")));
     let mut status = MaintenanceStatus {
         phase: phase.into(),
         strategy: "drain".into(),
@@ -33,15 +34,15 @@ pub(super) fn record(phase: &str, with: impl FnOnce(&mut MaintenanceStatus)) -> 
         ..MaintenanceStatus::default()
     };
     with(&mut status);
-    record.status = Some(status);
-    record
+    maintenance.status = Some(status);
+    maintenance
 }
 
 /// A DNS record in which the only endpoint was down for a few seconds.
-pub(super) fn dns_outage() -> DnsRecord {
+pub(super) fn dns_outage() -> DnsStatus {
     let at = |second: u8| format!("2026-11-30T01:10:{second:02}Z");
     let events = [(0, Some(1)), (10, Some(0)), (14, None), (20, Some(1))];
-    DnsRecord {
+    DnsStatus {
         min_ready: Some(0),
         last_ready: Some(1),
         changes: 2,

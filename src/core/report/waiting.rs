@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::api::Phase;
-use crate::api::record::{FindingRecord, Maintenance, MaintenanceStatus};
+use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus};
 use crate::config::RunSettings;
 use crate::text::{duration, sanitize};
 
@@ -32,8 +32,8 @@ enum Subject {
 }
 
 /// What the gates make a run wait for: the worst finding, and before it one that shows progress, if there is one.
-pub(super) fn waits(record: &Maintenance, settings: Option<&RunSettings>) -> Vec<Wait> {
-    let (Some(status), phase) = (&record.status, record.phase()) else { return Vec::new() };
+pub(super) fn waits(maintenance: &Maintenance, settings: Option<&RunSettings>) -> Vec<Wait> {
+    let (Some(status), phase) = (&maintenance.status, maintenance.phase()) else { return Vec::new() };
     let waits_for_gates = matches!(
         phase,
         Phase::Pending | Phase::Cordoning | Phase::Draining | Phase::Acting | Phase::Verifying | Phase::Settling
@@ -47,8 +47,8 @@ pub(super) fn waits(record: &Maintenance, settings: Option<&RunSettings>) -> Vec
     advancing.into_iter().chain([worst]).map(of_finding).collect()
 }
 
-fn of_finding(finding: &FindingRecord) -> Wait {
-    let FindingRecord { gate, reason, message, .. } = finding;
+fn of_finding(finding: &FindingStatus) -> Wait {
+    let FindingStatus { gate, reason, message, .. } = finding;
     Wait {
         subject: Subject::Finding { gate: gate.clone(), reason: reason.clone() },
         text: sanitize(&format!("waiting for {gate} ({reason}): {message}")),
@@ -59,11 +59,11 @@ fn of_finding(finding: &FindingRecord) -> Wait {
 /// The wait of Verifying or Settling while all gates pass. Its length is known only with the settings.
 fn stability(phase: Phase, status: &MaintenanceStatus, settings: Option<&RunSettings>) -> Option<Wait> {
     let text = match phase {
-        Phase::Verifying if status.green_sweeps > 0 => {
+        Phase::Verifying if status.healthy_sweeps > 0 => {
             let needed = settings.map(|run| format!(" of {}", run.sweeps)).unwrap_or_default();
-            format!("all gates passed in sweep {}{needed}", status.green_sweeps)
+            format!("all gates passed in sweep {}{needed}", status.healthy_sweeps)
         }
-        Phase::Settling if status.green_since.is_some() => {
+        Phase::Settling if status.healthy_since.is_some() => {
             let period = settings.map_or_else(|| "a while".to_owned(), |run| duration(run.settle_for_seconds));
             format!("all gates pass and must keep passing for {period}")
         }
@@ -115,22 +115,22 @@ impl PrintedWaits {
 mod tests {
     use super::*;
     use crate::api::after;
-    use crate::api::record::DrainRecord;
+    use crate::api::v1alpha1::DrainStatus;
     use crate::config::Settings;
     use crate::report::Follow;
-    use crate::report::testing::{at, record};
+    use crate::report::testing::{at, maintenance};
 
     const REBUILDING: &str = "LonghornVolumeRebuilding";
 
     fn blocked(phase: &str, findings: &[(&str, &str)]) -> Maintenance {
-        let finding = |(reason, message): &(&str, &str)| FindingRecord {
+        let finding = |(reason, message): &(&str, &str)| FindingStatus {
             gate: "g".into(),
             status: "block".into(),
             reason: (*reason).into(),
             message: (*message).into(),
-            ..FindingRecord::default()
+            ..FindingStatus::default()
         };
-        record(phase, |status| status.findings = findings.iter().map(finding).collect())
+        maintenance(phase, |status| status.findings = findings.iter().map(finding).collect())
     }
 
     /// The lines of a run that is read once per second for this long.
@@ -168,11 +168,11 @@ mod tests {
 
     #[test]
     fn passing_gates_are_a_wait_too() {
-        let verifying = |second: i64| record("Verifying", |status| status.green_sweeps = second / 30);
+        let verifying = |second: i64| maintenance("Verifying", |status| status.healthy_sweeps = second / 30);
         let sweeps =
             ["+30s Verifying: all gates passed in sweep 1 of 3", "+1m Verifying: all gates passed in sweep 2 of 3"];
         assert_eq!(lines(90, verifying), sweeps);
-        let settling = record("Settling", |status| status.green_since = Some("2026-11-30T01:00:00Z".into()));
+        let settling = maintenance("Settling", |status| status.healthy_since = Some("2026-11-30T01:00:00Z".into()));
         assert_eq!(lines(60, |_| settling.clone()), ["+0s Settling: all gates pass and must keep passing for 1m"]);
         let without_settings = Follow::from_start(at("01:00:00")).live(&settling, at("01:00:05"));
         assert_eq!(without_settings, "+5s Settling: all gates pass and must keep passing for a while");
@@ -183,7 +183,7 @@ mod tests {
         let mut run = blocked("Draining", &[(REBUILDING, "at 5%")]);
         let waiting = vec!["longhorn-system/im is blocked by budget im, since 2026-11-30T01:00:00Z".to_owned()];
         run.status.as_mut().expect("a status").drain =
-            Some(DrainRecord { planned: 4, left: 1, waiting, ..DrainRecord::default() });
+            Some(DrainStatus { planned: 4, left: 1, waiting, ..DrainStatus::default() });
         let rebuild = format!("waiting for g ({REBUILDING}): at 5%");
         assert_eq!(
             lines(2, |_| run.clone()),

@@ -10,7 +10,7 @@ mod summary;
 
 use jiff::Timestamp;
 
-use crate::api::record::{Maintenance, MaintenanceReport, MaintenanceReportStatus, ReportedRun, WindowSpan};
+use crate::api::v1alpha1::{Maintenance, MaintenanceReport, MaintenanceReportStatus, ReportedRun, WindowSpan};
 use crate::api::{Outcome, Phase, Time, Trigger};
 use crate::config::{Mode, Settings};
 use crate::mutant;
@@ -45,7 +45,7 @@ pub struct WindowInput<'a> {
     /// The settings.
     pub settings: &'a Settings,
     /// All Maintenances, in any order.
-    pub records: &'a [Maintenance],
+    pub maintenances: &'a [Maintenance],
     /// The leader's term.
     pub term: i64,
     /// The current time.
@@ -83,7 +83,7 @@ impl NodeResult {
 /// A run of the window, and its Maintenance.
 struct WindowRun<'a> {
     reported: ReportedRun,
-    record: &'a Maintenance,
+    maintenance: &'a Maintenance,
 }
 
 /// What happened in a window.
@@ -117,9 +117,9 @@ impl<'a> Results<'a> {
 /// Whether the report can be created: no run that started in the window is still in progress. Held runs do not count,
 /// because they can stay held for days.
 pub fn is_ready_to_report(input: &WindowInput<'_>) -> bool {
-    !input.records.iter().any(|record| {
-        let phase = record.phase();
-        phase.is_in_flight() && phase != Phase::Held && belongs_to(input.span, record)
+    !input.maintenances.iter().any(|maintenance| {
+        let phase = maintenance.phase();
+        phase.is_in_flight() && phase != Phase::Held && belongs_to(input.span, maintenance)
     })
 }
 
@@ -147,36 +147,39 @@ pub fn window_report(input: &WindowInput<'_>, report: &MaintenanceReport) -> Mai
 }
 
 /// When the run started, or when an unattended request failed before it could.
-fn attempted_at(record: &Maintenance) -> Option<Timestamp> {
-    let status = record.status.as_ref()?;
-    let has_failed = record.phase() == Phase::Failed && record.spec.trigger == Trigger::Unattended;
+fn attempted_at(maintenance: &Maintenance) -> Option<Timestamp> {
+    let status = maintenance.status.as_ref()?;
+    let has_failed = maintenance.phase() == Phase::Failed && maintenance.spec.trigger == Trigger::Unattended;
     started_at(status).or_else(|| status.step_started_at.as_ref().filter(|_| has_failed)?.instant())
 }
 
-fn belongs_to(span: &WindowSpan, record: &Maintenance) -> bool {
-    match (span.starts_at.instant(), attempted_at(record), span.ends_at.instant()) {
+fn belongs_to(span: &WindowSpan, maintenance: &Maintenance) -> bool {
+    match (span.starts_at.instant(), attempted_at(maintenance), span.ends_at.instant()) {
         (Some(from), Some(at), Some(to)) => from <= at && at < to,
         _ => false,
     }
 }
 
 fn runs<'a>(input: &WindowInput<'a>) -> Vec<WindowRun<'a>> {
-    let mut records: Vec<&Maintenance> =
-        input.records.iter().filter(|record| record.phase() == Phase::Held || belongs_to(input.span, record)).collect();
-    records.sort_by_cached_key(|record| (attempted_at(record), record.metadata.name.clone()));
-    records.into_iter().map(|record| WindowRun { reported: run(input, record), record }).collect()
+    let mut maintenances: Vec<&Maintenance> = input
+        .maintenances
+        .iter()
+        .filter(|maintenance| maintenance.phase() == Phase::Held || belongs_to(input.span, maintenance))
+        .collect();
+    maintenances.sort_by_cached_key(|maintenance| (attempted_at(maintenance), maintenance.metadata.name.clone()));
+    maintenances.into_iter().map(|maintenance| WindowRun { reported: run(input, maintenance), maintenance }).collect()
 }
 
-fn run(input: &WindowInput<'_>, record: &Maintenance) -> ReportedRun {
-    let status = record.status.clone().unwrap_or_default();
-    let phase = record.phase();
+fn run(input: &WindowInput<'_>, maintenance: &Maintenance) -> ReportedRun {
+    let status = maintenance.status.clone().unwrap_or_default();
+    let phase = maintenance.phase();
     // A terminal phase is entered only once, so its start is the end of the run.
     let until =
         status.step_started_at.as_ref().and_then(Time::instant).filter(|_| phase.is_terminal()).unwrap_or(input.now);
     ReportedRun {
-        record: record.metadata.name.clone().unwrap_or_default(),
-        node: record.spec.node_name.clone(),
-        request: record.spec.own_request(),
+        maintenance: maintenance.metadata.name.clone().unwrap_or_default(),
+        node: maintenance.spec.node_name.clone(),
+        request: maintenance.spec.own_request(),
         phase: phase.into(),
         seconds: started_at(&status).map_or(0, |started| until.duration_since(started).as_secs().max(0)),
         was_held: phase != Phase::Held && crate::notification::earlier_hold(&status).is_some(),
@@ -188,7 +191,7 @@ fn run(input: &WindowInput<'_>, record: &Maintenance) -> ReportedRun {
 
 /// Returns the name of the report for an occurrence. It is deterministic, so that each occurrence has only one report.
 pub fn window_report_name(span: &WindowSpan) -> String {
-    format!("window-{}", span.opening)
+    format!("window-{}", span.occurrence)
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::api::names::{ANNOTATION_PROVEN, ANNOTATION_REBOOT_REQUESTED, ANNOTATION_TRIGGERS};
 use crate::facts::{FailureKind, Observation};
-use crate::gates::testing::{ago, good, known, node, now};
+use crate::gates::testing::{ago, known, node, now, valid};
 use crate::testing::settings;
 
 const DAY: i64 = 86_400;
@@ -13,15 +13,15 @@ const BOOT: &str = "boot-worker2";
 const TRIGGERS: &str = "[requests]\nmax_uptime = '30d'\nconditions = ['KernelDeadlock']\nlabels = ['reboot', 'a/b=c']";
 
 fn facts(node: &Value, runs: &[Value]) -> Facts {
-    Facts { nodes: good(std::slice::from_ref(node)), maintenances: known(runs), ..Facts::default() }
+    Facts { nodes: valid(std::slice::from_ref(node)), maintenances: known(runs), ..Facts::default() }
 }
 
 fn requests(node: &Value, runs: &[Value]) -> Vec<MaintenanceSpec> {
-    let records: Vec<Maintenance> =
+    let stored: Vec<Maintenance> =
         runs.iter().map(|run| serde_json::from_value(run.clone()).expect("a Maintenance")).collect();
     let facts = facts(node, runs);
-    let created = maintenances(&due(&facts, &settings(TRIGGERS), now()), &records, Some(Action::Pod), now());
-    created.into_iter().map(|record| record.spec).collect()
+    let created = maintenances(&due(&facts, &settings(TRIGGERS), now()), &stored, Some(Action::Pod), now());
+    created.into_iter().map(|maintenance| maintenance.spec).collect()
 }
 
 fn annotate(node: &mut Value, key: &str, value: &str) {
@@ -194,7 +194,7 @@ fn a_node_has_one_active_request() {
 #[test]
 fn a_trigger_gets_an_action_that_can_reboot() {
     let kured = |url: &str| {
-        good(&[json!({
+        valid(&[json!({
             "metadata": {"name": "kured", "namespace": "kube-system"},
             "spec": {"template": {"spec": {"containers": [{
                 "name": "kured", "image": "kured:1.14.2", "args": [format!("--prometheus-url={url}")],
@@ -214,8 +214,8 @@ fn a_trigger_gets_an_action_that_can_reboot() {
         (other(), format!("{pod}{sentinel}"), "pod"),
         (other(), format!("{pod}{sentinel}requests.action = 'kured'"), "[requests] action is `kured`, but"),
         (other(), sentinel.to_owned(), "kured does not query maint"),
-        (good(&[]), pod.to_owned(), "pod"),
-        (good(&[]), String::new(), "kured is not installed"),
+        (valid(&[]), pod.to_owned(), "pod"),
+        (valid(&[]), String::new(), "kured is not installed"),
         (unreadable, pod.to_owned(), "cannot read DaemonSets"),
     ];
     for (daemon_sets, text, expected) in rows {
@@ -237,9 +237,9 @@ fn a_roll_takes_workers_first_and_the_leaders_node_last() {
     documents[2]["status"]["conditions"] = json!([{"type": "EtcdIsVoter", "status": "True"}]);
     let mut settings = Settings::default();
     settings.control_plane.etcd_members = vec!["e".to_owned()];
-    let listed = good::<Node>(&documents);
+    let listed = valid::<Node>(&documents);
     for (leader, expected) in [(None, "bdface"), (Some("a"), "bdfcea"), (Some("b"), "dfaceb")] {
-        let mut nodes: Vec<&Node> = listed.good().collect();
+        let mut nodes: Vec<&Node> = listed.valid().collect();
         sort_for_roll(&mut nodes, &settings, leader);
         assert_eq!(nodes.iter().map(|node| node.metadata.name.as_str()).collect::<String>(), expected);
     }

@@ -74,7 +74,7 @@ pub fn marks_to_write(facts: &Facts, settings: &Settings) -> Vec<TriggerMarks> {
             value,
         })
     };
-    facts.nodes.good().filter(|node| !node.boot_id.is_empty()).filter_map(change).collect()
+    facts.nodes.valid().filter(|node| !node.boot_id.is_empty()).filter_map(change).collect()
 }
 
 /// The boot ID by trigger name, or `None` if the annotation is unreadable.

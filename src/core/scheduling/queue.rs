@@ -108,14 +108,14 @@ impl<'a> Queue<'a> {
 
     /// The unattended requests that are not blocked, or whose status still shows a run that has just ended, in order.
     pub fn queued(&self) -> Vec<&'a Maintenance> {
-        let mut ended = self.facts.maintenances.good().filter_map(Maintenance::ended);
+        let mut ended = self.facts.maintenances.valid().filter_map(Maintenance::ended);
         let just_ended = ended.any(|at| self.now < after(at, STALE_BLOCK_SECONDS));
         let queued = self.unattended().filter(|request| !request.blocked || (just_ended && waited_for_run(request)));
         self.order(queued.map(|request| (Request::from(request), request)))
     }
 
     fn unattended(&self) -> impl Iterator<Item = &'a Maintenance> {
-        let pending = self.facts.maintenances.good().filter(|request| request.phase == Phase::Pending);
+        let pending = self.facts.maintenances.valid().filter(|request| request.phase == Phase::Pending);
         pending.filter(|request| request.trigger == Trigger::Unattended)
     }
 
@@ -137,11 +137,11 @@ impl<'a> Queue<'a> {
 
     /// How many requests like that of this node can start.
     pub fn free_slots(&self, node: &str, usage: Usage<'_>) -> usize {
-        let place = self.fleet.place(node);
+        let topology = self.fleet.topology(node);
         let (started, canary) = usage.window.unzip();
-        let per_window = self.fleet.nodes_per_window(place.pool).and_then(|limit| usize::try_from(limit).ok());
+        let per_window = self.fleet.nodes_per_window(topology.pool).and_then(|limit| usize::try_from(limit).ok());
         let limits = [
-            (place.is_server || self.leader == Some(node)).then_some(1),
+            (topology.is_server || self.leader == Some(node)).then_some(1),
             self.concurrency.map(|limit| limit.saturating_sub(usage.running)),
             per_window.zip(started).map(|(limit, started)| limit.saturating_sub(started)),
             match canary {

@@ -51,8 +51,8 @@ pub fn reduced(spec: &SourceSpec, object: &Value) -> Value {
 /// Keeps kured's locks and flags, and what identifies network agents and the CSI plugins of these volumes.
 pub(super) fn daemon_sets(all: &mut [Value], volumes: &[Value]) {
     let decoded: Vec<Item<DaemonSet>> = all.iter().map(DaemonSet::item).collect();
-    let good = decoded.iter().filter_map(|item| if let Item::Good(set) = item { Some(set) } else { None });
-    let (locks, _) = kured::lock_annotations(&good.collect::<Vec<_>>());
+    let valid = decoded.iter().filter_map(|item| if let Item::Valid(set) = item { Some(set) } else { None });
+    let (locks, _) = kured::lock_annotations(&valid.collect::<Vec<_>>());
     let locks: BTreeSet<String> = locks.into_iter().map(|(_, key)| key).collect();
     let drivers: BTreeSet<&str> =
         volumes.iter().filter_map(|volume| volume.pointer("/spec/csi/driver")?.as_str()).collect();

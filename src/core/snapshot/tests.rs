@@ -102,7 +102,7 @@ fn a_taint_of_an_older_snapshot_matches_any_value() {
         "spec": {"taints": [{"key": "tier", "effect": "NoSchedule"}]}});
     let pod =
         json!({"metadata": {"name": "web"}, "status": {}, "spec": {"tolerations": [{"key": "tier", "value": "a"}]}});
-    let Item::Good(pod) = Pod::item(&pod) else { panic!("a malformed pod") };
+    let Item::Valid(pod) = Pod::item(&pod) else { panic!("a malformed pod") };
     let at = Timestamp::UNIX_EPOCH;
     let current = json!(Snapshot::new(Facts::default(), &[], &Settings::default(), None, at));
     let mut older = current.clone();

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::names;
 use crate::config::Settings;
-use crate::matrix::{CellVerdict, Matrix};
+use crate::matrix::{Matrix, PathVerdict};
 use crate::text::shorten;
 
 /// The most rows, columns and described failures.
@@ -31,7 +31,7 @@ pub struct Grid {
     /// The columns.
     pub servers: Vec<String>,
     /// Each node's verdicts by column; `None` for a path that was not probed.
-    pub nodes: BTreeMap<String, Vec<Option<CellVerdict>>>,
+    pub nodes: BTreeMap<String, Vec<Option<PathVerdict>>>,
     /// The number of omitted nodes.
     pub nodes_left_out: usize,
     /// The number of omitted API servers.
@@ -43,22 +43,22 @@ pub struct Grid {
 impl Grid {
     /// Reduces a sweep. Returns `None` if it probed nothing.
     pub fn of(matrix: &Matrix) -> Option<Self> {
-        let failed = || matrix.cells.iter().filter(|cell| cell.verdict != CellVerdict::Green);
-        let servers = failed_first(&matrix.servers, &failed().map(|cell| &cell.server).collect(), MAX_SERVERS);
-        let nodes = failed_first(&matrix.nodes, &failed().map(|cell| &cell.node).collect(), MAX_NODES);
+        let failed = || matrix.paths.iter().filter(|path| path.verdict != PathVerdict::Reachable);
+        let servers = failed_first(&matrix.servers, &failed().map(|path| &path.server).collect(), MAX_SERVERS);
+        let nodes = failed_first(&matrix.nodes, &failed().map(|path| &path.node).collect(), MAX_NODES);
         let mut nodes: BTreeMap<_, _> = nodes.into_iter().map(|node| (node, vec![None; servers.len()])).collect();
-        for cell in &matrix.cells {
-            let column = servers.iter().position(|server| *server == cell.server);
-            if let Some(verdict) = nodes.get_mut(&cell.node).zip(column).and_then(|(row, at)| row.get_mut(at)) {
-                *verdict = Some(cell.verdict);
+        for path in &matrix.paths {
+            let column = servers.iter().position(|server| *server == path.server);
+            if let Some(verdict) = nodes.get_mut(&path.node).zip(column).and_then(|(row, at)| row.get_mut(at)) {
+                *verdict = Some(path.verdict);
             }
         }
-        let failures = failed().map(|cell| format!("{} -> {}: {}", cell.server, cell.node, cell.detail));
-        (!matrix.cells.is_empty()).then(|| Self {
+        let failures = failed().map(|path| format!("{} -> {}: {}", path.server, path.node, path.detail));
+        (!matrix.paths.is_empty()).then(|| Self {
             at: Timestamp::from_second(matrix.swept_at.as_second()).unwrap_or(matrix.swept_at),
-            paths: matrix.cells.len(),
-            reachable: matrix.cells.len() - failed().count(),
-            unknown: failed().filter(|cell| cell.verdict == CellVerdict::Unknown).count(),
+            paths: matrix.paths.len(),
+            reachable: matrix.paths.len() - failed().count(),
+            unknown: failed().filter(|path| path.verdict == PathVerdict::Unknown).count(),
             nodes_left_out: matrix.nodes.len() - nodes.len(),
             servers_left_out: matrix.servers.len() - servers.len(),
             servers,
@@ -95,22 +95,22 @@ fn failed_first(names: &[String], failed: &BTreeSet<&String>, limit: usize) -> V
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::matrix::{Cell, Probe};
+    use crate::matrix::{PathResult, Probe};
     use crate::state::{Decision, ObservedState, publish};
 
     fn sweep(nodes: usize, broken: &str, second: i64) -> Grid {
         let nodes: Vec<String> = (0..nodes).map(|number| format!("n{number}")).collect();
-        let cell = |node: &String| Cell {
+        let path = |node: &String| PathResult {
             server: "s".to_owned(),
             node: node.clone(),
             diagonal: false,
-            verdict: if node == broken { CellVerdict::Broken } else { CellVerdict::Green },
+            verdict: if node == broken { PathVerdict::Broken } else { PathVerdict::Reachable },
             detail: format!("attempt {second}"),
             milliseconds: 1,
         };
         let matrix = Matrix {
             servers: vec!["s".to_owned()],
-            cells: nodes.iter().map(cell).collect(),
+            paths: nodes.iter().map(path).collect(),
             nodes,
             around: None,
             swept_at: Timestamp::from_second(second).expect("a time"),
@@ -123,7 +123,7 @@ mod tests {
     fn a_large_sweep_keeps_its_failures() {
         let grid = sweep(5_000, "n4999", 0);
         assert_eq!((grid.reachable, grid.nodes.len(), grid.nodes_left_out), (4_999, MAX_NODES, 4_980));
-        assert_eq!(grid.nodes["n4999"], [Some(CellVerdict::Broken)]);
+        assert_eq!(grid.nodes["n4999"], [Some(PathVerdict::Broken)]);
         assert_eq!(grid.failures, ["s -> n4999: attempt 0"]);
     }
 

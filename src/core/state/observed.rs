@@ -9,7 +9,7 @@ use super::{Grid, HealthyMatrix, QueryResults};
 use crate::api::{Finding, GateId, Moment, Reason, Status, names};
 use crate::config::Settings;
 use crate::facts::{Facts, Item, Node, Observation};
-use crate::matrix::{CellVerdict, Matrix, Readiness};
+use crate::matrix::{Matrix, PathVerdict, Readiness};
 
 /// The observations to persist.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -120,7 +120,7 @@ impl ObservedServers {
         let mut nodes: Vec<&Node> = Vec::new();
         for item in value {
             match item {
-                Item::Good(node) => nodes.push(node),
+                Item::Valid(node) => nodes.push(node),
                 // The malformed node exists, but its addresses are unknown.
                 Item::Malformed(_) => return Some(Self { ready: ready_servers(facts), ..Self::default() }),
             }
@@ -156,7 +156,7 @@ fn complete_servers(nodes: &[&Node], facts: &Facts, settings: &Settings) -> Opti
     facts.endpoint_slices.known()?;
     let listed: BTreeSet<&str> = facts
         .endpoint_slices
-        .good()
+        .valid()
         .filter(|slice| {
             slice.metadata.namespace == "default"
                 && slice.metadata.labels.get(names::LABEL_SERVICE_NAME).is_some_and(|service| service == "kubernetes")
@@ -182,8 +182,8 @@ fn complete_servers(nodes: &[&Node], facts: &Facts, settings: &Settings) -> Opti
 /// Returns the summary of a sweep that covered every path and found all reachable.
 fn healthy_matrix(matrix: &Matrix) -> Option<HealthyMatrix> {
     let pairs = matrix.servers.len() * matrix.nodes.len();
-    let complete = pairs > 0 && matrix.cells.len() == pairs;
-    let all = matrix.cells.iter().all(|cell| cell.verdict == CellVerdict::Green);
+    let complete = pairs > 0 && matrix.paths.len() == pairs;
+    let all = matrix.paths.iter().all(|path| path.verdict == PathVerdict::Reachable);
     let at = Timestamp::from_second(matrix.swept_at.as_second()).unwrap_or(matrix.swept_at);
     let (servers, nodes) = (matrix.servers.len(), matrix.nodes.len());
     (complete && all).then(|| HealthyMatrix { at, servers, nodes, line: matrix.summary() })

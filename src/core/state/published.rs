@@ -121,13 +121,13 @@ fn redact_url(text: &str) -> Option<String> {
     if !["http", "https"].iter().any(|known| scheme.eq_ignore_ascii_case(known)) {
         return None;
     }
-    let (place, query) = rest.split_once('?').map_or((rest, None), |(place, query)| (place, Some(query)));
-    let place = place.rsplit_once('@').map_or(place, |(_, host)| host);
+    let (location, query) = rest.split_once('?').map_or((rest, None), |(location, query)| (location, Some(query)));
+    let location = location.rsplit_once('@').map_or(location, |(_, host)| host);
     Some(match query {
-        None => format!("{scheme}://{place}"),
+        None => format!("{scheme}://{location}"),
         // The placeholder makes a custom gate depend on the node.
-        Some(query) if query.contains("$node") => format!("{scheme}://{place}?{REDACTED}&$node"),
-        Some(_) => format!("{scheme}://{place}?{REDACTED}"),
+        Some(query) if query.contains("$node") => format!("{scheme}://{location}?{REDACTED}&$node"),
+        Some(_) => format!("{scheme}://{location}?{REDACTED}"),
     })
 }
 

@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::document::to_json;
-use crate::api::record::EvidenceRecord;
+use crate::api::v1alpha1::EvidenceStatus;
 use crate::api::{GateId, Moment, Policy, Reason, SourceId, names};
 use crate::config::Settings;
 use crate::config::custom::CustomGate;
@@ -42,7 +42,7 @@ struct QueryResult {
 #[serde(rename_all = "camelCase")]
 enum Outcome {
     Alerts(BTreeSet<(BTreeMap<String, String>, Option<Timestamp>)>),
-    Problems(Vec<(Reason, EvidenceRecord)>),
+    Problems(Vec<(Reason, EvidenceStatus)>),
     Failed(FailureKind, String),
 }
 
@@ -142,7 +142,7 @@ impl QueryResult {
         let (at, mut outcome) = match observed {
             Observation::Known { value, at } => (at, outcome(value)),
             Observation::Failed { kind, detail, at } => (at, Outcome::Failed(*kind, detail.clone())),
-            Observation::NotAsked | Observation::Absent { .. } => return None,
+            Observation::NotQueried | Observation::Absent { .. } => return None,
         };
         if to_json(&outcome).len() > MAX_RESULT_BYTES {
             outcome = Outcome::Failed(FailureKind::Partial, "the leader's result is too large to publish".to_owned());
@@ -156,7 +156,7 @@ type Failure = (FailureKind, String);
 impl Outcome {
     fn into_alerts(self) -> Result<Vec<Item<Alert>>, Failure> {
         let Self::Alerts(alerts) = self else { return Err(unknown("has published a result of another kind")) };
-        Ok(alerts.into_iter().map(|(labels, since)| Item::Good(Alert { labels, since })).collect())
+        Ok(alerts.into_iter().map(|(labels, since)| Item::Valid(Alert { labels, since })).collect())
     }
 
     fn into_problems(self) -> Result<CustomResult, Failure> {
@@ -181,7 +181,7 @@ fn alerts(items: &[Item<Alert>]) -> Outcome {
     let mut stored = BTreeSet::new();
     for item in items {
         match item {
-            Item::Good(Alert { labels, since }) => {
+            Item::Valid(Alert { labels, since }) => {
                 let mut labels = labels.clone();
                 labels.retain(|key, _| ALERT_LABELS.contains(&key.as_str()));
                 stored.insert((labels, *since));
@@ -218,7 +218,7 @@ mod tests {
     fn observed(settings: &Settings, names: &[String], seconds: i64) -> QueryResults {
         let alert = |name: &String| {
             let labels = [("alertname".to_owned(), name.clone()), ("token".to_owned(), "hunter2".to_owned())].into();
-            Item::Good(Alert { labels, since: None })
+            Item::Valid(Alert { labels, since: None })
         };
         let at = time(seconds);
         let problem = (Reason::CustomGateFalse, Evidence::new("ups", "status", "503", "200"));
@@ -250,7 +250,7 @@ mod tests {
             assert!(!text.contains("hunter2"), "{text}");
             let results = QueryResults::read(&[(names::STATE_QUERIES_KEY.to_owned(), text)].into());
             let mut facts = Facts::default();
-            facts.custom.insert((settings.custom[0].id, target.to_owned()), Observation::NotAsked);
+            facts.custom.insert((settings.custom[0].id, target.to_owned()), Observation::NotQueried);
             results.apply(&mut facts, &settings, time(age));
             let findings = evaluate(&GateInput {
                 facts: &facts,

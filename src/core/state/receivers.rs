@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::api::record::{Content, OutboxEntry};
+use crate::api::v1alpha1::{Content, OutboxEntry};
 use crate::api::{MessageKind, Time, names};
 use crate::config::{Settings, Severity};
 use crate::facts::Facts;

@@ -6,7 +6,7 @@ use super::*;
 use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status};
 use crate::facts::{Facts, Item, ListSource, Listed, Malformed, Observation, Source, SourceSpec};
 use crate::gates::testing::{World, api_servers, healthy_matrix, now};
-use crate::matrix::{ApiServer, CellVerdict, Readiness};
+use crate::matrix::{ApiServer, PathVerdict, Readiness};
 
 type Data = BTreeMap<String, String>;
 
@@ -35,13 +35,13 @@ fn healthy() -> (World, Facts) {
 }
 
 fn addresses(facts: &Facts) -> Vec<String> {
-    facts.nodes.good().map(|node| node.internal_ips[0].clone()).collect()
+    facts.nodes.valid().map(|node| node.internal_ips[0].clone()).collect()
 }
 
 fn facts(world: &World) -> Facts {
     let mut facts = Facts::default();
     facts.fill(&mut FromWorld(world));
-    let servers = facts.nodes.good().map(|node| ApiServer {
+    let servers = facts.nodes.valid().map(|node| ApiServer {
         name: node.metadata.name.clone(),
         node: Some(node.metadata.name.clone()),
         address: format!("{}:6443", node.internal_ips[0]),
@@ -75,8 +75,8 @@ fn writes_healthy_state_once() {
     let first = decide(&Data::new(), &observe(&facts), 3, now());
     assert_eq!(servers_of(&first.data).expect("servers"), ["worker1", "worker2", "worker3"]);
     assert_eq!(first.data["term"], "3");
-    let green: Value = serde_json::from_str(&first.data["last-green-matrix"]).expect("JSON");
-    assert_eq!((&green["servers"], &green["nodes"], &green["line"]), (&json!(3), &json!(3), &json!("9/9")));
+    let stored: Value = serde_json::from_str(&first.data["last-green-matrix"]).expect("JSON");
+    assert_eq!((&stored["servers"], &stored["nodes"], &stored["line"]), (&json!(3), &json!(3), &json!("9/9")));
     assert!(!first.data.contains_key("since") && first.unreadable.is_empty());
 
     let mut old: Data = first.data.iter().map(|(key, text)| ((*key).to_owned(), text.clone())).collect();
@@ -145,13 +145,13 @@ fn removes_a_server_only_when_its_node_is_deleted() {
         let (mut world, mut facts) = healthy();
         // Use the addresses from the fixture, so that the edit is the only change.
         let known: Data = {
-            let good: BTreeMap<String, String> = facts
+            let valid: BTreeMap<String, String> = facts
                 .nodes
-                .good()
+                .valid()
                 .map(|node| (node.metadata.name.clone(), format!("{}:6443", node.internal_ips[0])))
                 .collect();
-            assert_eq!(good.len(), parse_api_servers(known).expect("readable").len());
-            data(&[("api-servers", &serde_json::to_string(&good).expect("JSON")), ("term", "1")])
+            assert_eq!(valid.len(), parse_api_servers(known).expect("readable").len());
+            data(&[("api-servers", &serde_json::to_string(&valid).expect("JSON")), ("term", "1")])
         };
         edit(&mut world, &mut facts);
         let decision = decide(&known, &ObservedState { matrix: None, ..observe(&facts) }, 1, now());
@@ -176,14 +176,14 @@ fn replaces_an_unreadable_key_only_with_verified_data() {
         // This is what the observer reports for an unreadable key.
         facts.api_servers =
             Observation::Failed { kind: crate::facts::FailureKind::Partial, detail: "odd".into(), at: now() };
-        facts.matrix = Observation::NotAsked;
+        facts.matrix = Observation::NotQueried;
     };
     let unlisted: Edit = |facts| {
         facts.endpoint_slices = Observation::Known { value: Vec::new(), at: now() };
     };
     let unlabelled: Edit = |facts| {
         if let Observation::Known { value, .. } = &mut facts.nodes
-            && let Some(Item::Good(node)) = value.first_mut()
+            && let Some(Item::Valid(node)) = value.first_mut()
         {
             node.metadata.labels = crate::selector::Labels::default();
         }
@@ -215,13 +215,13 @@ fn replaces_an_unreadable_key_only_with_verified_data() {
 fn records_only_complete_healthy_sweeps() {
     let rows: [(&str, fn(&mut crate::matrix::Matrix), bool); 4] = [
         ("complete and healthy", |_| {}, true),
-        ("one path is broken", |matrix| matrix.cells[0].verdict = CellVerdict::Broken, false),
-        ("one path was not checked", |matrix| drop(matrix.cells.pop()), false),
+        ("one path is broken", |matrix| matrix.paths[0].verdict = PathVerdict::Broken, false),
+        ("one path was not checked", |matrix| drop(matrix.paths.pop()), false),
         (
             "no servers",
             |matrix| {
                 matrix.servers.clear();
-                matrix.cells.clear();
+                matrix.paths.clear();
             },
             false,
         ),
@@ -237,12 +237,12 @@ fn records_only_complete_healthy_sweeps() {
 
 #[test]
 fn refreshes_the_time_of_an_unchanged_matrix_periodically() {
-    let green =
+    let stored =
         |seconds: i64, line: &str| HealthyMatrix { at: later(seconds), servers: 3, nodes: 3, line: line.into() };
-    let old = data(&[("last-green-matrix", &document::to_json(&green(0, "9/9"))), ("term", "1")]);
+    let old = data(&[("last-green-matrix", &document::to_json(&stored(0, "9/9"))), ("term", "1")]);
     let rows = [(10, "9/9", false), (599, "9/9", false), (600, "9/9", true), (10, "12/12", true)];
     for (seconds, line, expected) in rows {
-        let observed = ObservedState { matrix: Some(green(seconds, line)), ..ObservedState::default() };
+        let observed = ObservedState { matrix: Some(stored(seconds, line)), ..ObservedState::default() };
         let written = decide(&old, &observed, 1, later(seconds)).data.contains_key("last-green-matrix");
         assert_eq!(written, expected, "{seconds} {line}");
     }

@@ -24,7 +24,7 @@ pub enum WindowState {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Open {
     /// The open occurrence that started first.
-    pub opening: Occurrence,
+    pub occurrence: Occurrence,
     /// The start of the uninterrupted open period. The search goes back 8 days.
     pub since: Timestamp,
     /// The hard stop, which is the end of the uninterrupted open period. The search goes ahead 8 days.
@@ -47,19 +47,19 @@ impl Schedule<'_> {
     pub fn state(&self, now: Timestamp) -> WindowState {
         let ahead = self.occurrences(now, days_after(now, MAX_PERIOD_DAYS));
         // The list is sorted by start time and has no past occurrences, so the first one opened first.
-        let Some(opening) = ahead.first().filter(|opening| opening.contains(now)) else {
+        let Some(occurrence) = ahead.first().filter(|occurrence| occurrence.contains(now)) else {
             return WindowState::Closed(Closed { last: self.last_ended(now), next: self.upcoming(now).next() });
         };
         let ends_at = ahead
             .iter()
-            .fold(opening.ends_at, |end, next| if next.starts_at <= end { end.max(next.ends_at) } else { end });
+            .fold(occurrence.ends_at, |end, next| if next.starts_at <= end { end.max(next.ends_at) } else { end });
         let mut back = self.occurrences(days_after(now, -MAX_PERIOD_DAYS), now);
-        back.sort_by_key(|opening| std::cmp::Reverse(opening.ends_at));
-        let since = back.iter().fold(opening.starts_at, |since, earlier| {
+        back.sort_by_key(|occurrence| std::cmp::Reverse(occurrence.ends_at));
+        let since = back.iter().fold(occurrence.starts_at, |since, earlier| {
             if earlier.ends_at >= since { since.min(earlier.starts_at) } else { since }
         });
         let latest_start = ends_at.saturating_sub(self.expected).unwrap_or(ends_at);
-        WindowState::Open(Open { opening: opening.clone(), since, ends_at, latest_start })
+        WindowState::Open(Open { occurrence: occurrence.clone(), since, ends_at, latest_start })
     }
 
     /// The latest time at which a run may start in the open period of an occurrence. `None` if too little time is left

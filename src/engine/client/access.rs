@@ -70,10 +70,10 @@ impl Access {
     /// Fails if there is no kubeconfig, the context does not exist, or certificate verification is disabled.
     pub async fn load(options: &AccessOptions) -> Result<Self, ClientError> {
         let kubeconfig = match &options.kubeconfig {
-            Some(path) => Some(Kubeconfig::read_from(path).map_err(bad_kubeconfig)?),
+            Some(path) => Some(Kubeconfig::read_from(path).map_err(invalid_kubeconfig)?),
             // A missing file named by the user is an error even in a pod, because the pod may run in a different
             // cluster.
-            None => match Kubeconfig::from_env().map_err(bad_kubeconfig)? {
+            None => match Kubeconfig::from_env().map_err(invalid_kubeconfig)? {
                 Some(kubeconfig) => Some(kubeconfig),
                 None => from_home(options)?,
             },
@@ -264,20 +264,20 @@ fn address_of(server: &str) -> String {
 
 /// Converts `host:port` to `https://host:port` and rejects any other form.
 fn server_url(address: &str) -> Result<http::Uri, ClientError> {
-    let bad = |detail: &str| ClientError::BadAddress { address: one_line(address), detail: detail.to_owned() };
-    let authority: http::uri::Authority = address.parse().map_err(|_| bad("expected host:port"))?;
+    let invalid = |detail: &str| ClientError::InvalidAddress { address: one_line(address), detail: detail.to_owned() };
+    let authority: http::uri::Authority = address.parse().map_err(|_| invalid("expected host:port"))?;
     if address.contains('@') {
-        return Err(bad("credentials are not allowed"));
+        return Err(invalid("credentials are not allowed"));
     }
     if authority.port().is_none() {
-        return Err(bad("the port is missing"));
+        return Err(invalid("the port is missing"));
     }
     http::Uri::builder()
         .scheme("https")
         .authority(authority)
         .path_and_query("/")
         .build()
-        .map_err(|_| bad("expected host:port"))
+        .map_err(|_| invalid("expected host:port"))
 }
 
 fn map_build_error(client: kube::Result<kube::Client>, config: &Config) -> Result<kube::Client, ClientError> {
@@ -292,7 +292,7 @@ fn from_home(options: &AccessOptions) -> Result<Option<Kubeconfig>, ClientError>
     match Kubeconfig::read() {
         Ok(kubeconfig) => Ok(Some(kubeconfig)),
         Err(error) if is_missing(&error) && options.context.is_none() => Ok(None),
-        Err(error) => Err(bad_kubeconfig(error)),
+        Err(error) => Err(invalid_kubeconfig(error)),
     }
 }
 
@@ -305,9 +305,9 @@ fn is_missing(error: &KubeconfigError) -> bool {
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "fits map_err")]
-fn bad_kubeconfig(error: KubeconfigError) -> ClientError {
+fn invalid_kubeconfig(error: KubeconfigError) -> ClientError {
     let detail = one_line(&error.to_string());
-    if is_missing(&error) { ClientError::NoKubeconfig { detail } } else { ClientError::BadKubeconfig { detail } }
+    if is_missing(&error) { ClientError::NoKubeconfig { detail } } else { ClientError::InvalidKubeconfig { detail } }
 }
 
 fn proxy_of(kubeconfig: &Kubeconfig, context: Option<&str>) -> Result<Proxy, ClientError> {
@@ -316,7 +316,7 @@ fn proxy_of(kubeconfig: &Kubeconfig, context: Option<&str>) -> Result<Proxy, Cli
     let cluster = kubeconfig.clusters.iter().find(|cluster| Some(&cluster.name) == name);
     let configured = cluster.and_then(|cluster| cluster.cluster.as_ref()?.proxy_url.as_deref());
     Proxy::new(configured, |name| std::env::var(name).ok())
-        .map_err(|error| bad_kubeconfig(KubeconfigError::ParseProxyUrl(error)))
+        .map_err(|error| invalid_kubeconfig(KubeconfigError::ParseProxyUrl(error)))
 }
 
 async fn from_kubeconfig(kubeconfig: Kubeconfig, context: Option<&str>) -> Result<Config, ClientError> {
@@ -325,7 +325,7 @@ async fn from_kubeconfig(kubeconfig: Kubeconfig, context: Option<&str>) -> Resul
     Config::from_custom_kubeconfig(kubeconfig, &options).await.map_err(|error| match error {
         KubeconfigError::LoadContext(context) => ClientError::UnknownContext { context, known },
         KubeconfigError::CurrentContextNotSet => ClientError::NoContext { known },
-        error => bad_kubeconfig(error),
+        error => invalid_kubeconfig(error),
     })
 }
 

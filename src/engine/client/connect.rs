@@ -88,7 +88,7 @@ pub(super) async fn check(server: &str, client: &kube::Client, clock: &Clock) ->
         Exchange::Failed(failure) if failure.class == FailureClass::Credentials => {
             Err(ClientError::Credentials { detail: failure.detail })
         }
-        exchange => match exchange.into_answer() {
+        exchange => match exchange.into_result() {
             // Only a 401 means that no request will work. A hardened cluster may forbid /version and allow the rest.
             ProbeResult::Response(response) if response.status == 401 => {
                 Err(ClientError::Forbidden { server, detail: format!("HTTP 401: {}", one_line(&response.body)) })

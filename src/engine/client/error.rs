@@ -11,7 +11,7 @@ pub enum ClientError {
     },
     /// The kubeconfig is invalid.
     #[error("invalid kubeconfig: {detail}")]
-    BadKubeconfig {
+    InvalidKubeconfig {
         /// What is wrong.
         detail: String,
     },
@@ -43,7 +43,7 @@ pub enum ClientError {
     },
     /// An address is not in the form `host:port`.
     #[error("invalid API server address `{address}`: {detail}")]
-    BadAddress {
+    InvalidAddress {
         /// The address as given.
         address: String,
         /// What is wrong.
@@ -98,11 +98,11 @@ impl ClientError {
     pub const fn category(&self) -> &'static str {
         match self {
             Self::NoKubeconfig { .. } => "no-kubeconfig",
-            Self::BadKubeconfig { .. } => "bad-kubeconfig",
+            Self::InvalidKubeconfig { .. } => "bad-kubeconfig",
             Self::UnknownContext { .. } | Self::NoContext { .. } => "bad-context",
             Self::Insecure { .. } => "insecure",
             Self::Credentials { .. } => "credentials",
-            Self::BadAddress { .. } => "bad-address",
+            Self::InvalidAddress { .. } => "bad-address",
             Self::Build { .. } => "build",
             Self::Unreachable { .. } => "unreachable",
             Self::Tls { .. } => "tls",
@@ -118,7 +118,7 @@ impl ClientError {
                  files instead of a cluster: maint check --from PATH"
                     .to_owned()
             }
-            Self::BadKubeconfig { .. } => "inspect it with kubectl config view".to_owned(),
+            Self::InvalidKubeconfig { .. } => "inspect it with kubectl config view".to_owned(),
             Self::UnknownContext { .. } | Self::NoContext { .. } => {
                 "select a context with --context, or run kubectl config use-context NAME".to_owned()
             }
@@ -128,7 +128,7 @@ impl ClientError {
                     .to_owned()
             }
             Self::Credentials { .. } => "test the same credentials with kubectl auth whoami".to_owned(),
-            Self::BadAddress { .. } => "use host:port in --server and [control_plane] api_servers".to_owned(),
+            Self::InvalidAddress { .. } => "use host:port in --server and [control_plane] api_servers".to_owned(),
             Self::Build { .. } => "check proxy-url, the certificates and the keys in the kubeconfig".to_owned(),
             Self::Unreachable { .. } => {
                 "check that the server is running and reachable: kubectl get --raw /version; to use another API \

@@ -39,7 +39,7 @@ pub enum Exchange {
 
 impl Exchange {
     /// Converts the result to the form that `maint_core` classifies.
-    pub fn into_answer(self) -> ProbeResult {
+    pub fn into_result(self) -> ProbeResult {
         match self {
             Self::Complete { head, body, .. } => ProbeResult::Response(Response {
                 status: head.status.as_u16(),

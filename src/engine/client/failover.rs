@@ -100,9 +100,9 @@ impl Service<Request<Body>> for Failover {
 mod tests {
     use super::*;
 
-    fn endpoint(name: &'static str, answers: bool) -> kube::Client {
+    fn endpoint(name: &'static str, responds: bool) -> kube::Client {
         let service = tower::service_fn(move |_: Request<Body>| async move {
-            if answers {
+            if responds {
                 Response::builder().header("way", name).body(Body::empty()).map_err(BoxError::from)
             } else {
                 Err(BoxError::from("refused"))

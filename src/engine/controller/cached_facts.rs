@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::drain::DrainTriggers;
 use maint_core::facts::Facts;
 use maint_core::plan::Step;
@@ -35,23 +35,23 @@ impl CachedFacts {
     pub(super) fn of(
         facts: Facts,
         reused: Option<Instant>,
-        record: &Maintenance,
+        maintenance: &Maintenance,
         step: &Step,
         clock: &Clock,
     ) -> Option<Self> {
         let awaits = step.awaits.clone()?;
         let refresh_at = clock.now().saturating_add(FULL_REFRESH_INTERVAL).unwrap_or(Timestamp::MAX);
         let at = reused.unwrap_or_else(|| clock.instant());
-        Some(Self { facts, at, refresh_at, awaits, generation: record.metadata.generation })
+        Some(Self { facts, at, refresh_at, awaits, generation: maintenance.metadata.generation })
     }
 
     /// Whether the cache is recent enough and the Maintenance is unchanged.
-    pub(super) fn is_usable(&self, record: &Maintenance, now: Instant) -> bool {
-        now.duration_since(self.at) < MAX_AGE && self.matches_generation(record)
+    pub(super) fn is_usable(&self, maintenance: &Maintenance, now: Instant) -> bool {
+        now.duration_since(self.at) < MAX_AGE && self.matches_generation(maintenance)
     }
 
     /// Whether the generation is unchanged. A cancel or a deletion increments it.
-    pub(super) fn matches_generation(&self, record: &Maintenance) -> bool {
-        self.generation == record.metadata.generation
+    pub(super) fn matches_generation(&self, maintenance: &Maintenance) -> bool {
+        self.generation == maintenance.metadata.generation
     }
 }

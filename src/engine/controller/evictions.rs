@@ -59,7 +59,7 @@ struct State {
     /// The time of the last failed eviction, by pod UID.
     refused: BTreeMap<String, Instant>,
     /// The responses so far, and the requests that are still open.
-    answers: EvictionHistory,
+    responses: EvictionHistory,
 }
 
 /// The dependencies for sending evictions.
@@ -108,15 +108,15 @@ impl Evictions {
     }
 
     /// Returns the responses so far, and the requests that are still open.
-    pub(super) fn answers(&self) -> EvictionHistory {
-        self.lock().answers.clone()
+    pub(super) fn responses(&self) -> EvictionHistory {
+        self.lock().responses.clone()
     }
 
     /// Clears the responses, which do not apply to the pods of another phase.
     pub(super) fn forget(&self) {
         let mut state = self.lock();
         if state.in_flight.is_empty() {
-            state.answers = EvictionHistory::default();
+            state.responses = EvictionHistory::default();
         }
     }
 
@@ -159,22 +159,22 @@ impl Evictions {
             !state.in_flight.contains_key(&eviction.uid)
                 && !state.in_flight.values().any(|lane| *lane == eviction.queue)
         };
-        let place = state.queue.iter().position(free)?;
-        let eviction = state.queue.remove(place)?;
+        let position = state.queue.iter().position(free)?;
+        let eviction = state.queue.remove(position)?;
         state.in_flight.insert(eviction.uid.clone(), eviction.queue.clone());
-        state.answers.sent(&eviction);
+        state.responses.sent(&eviction);
         Some(eviction)
     }
 
     /// Processes one eviction, from the final check of its pod to the response.
     async fn process<F: Fenced>(&self, context: &SendContext<'_, F>, eviction: Eviction) {
-        let answer = match context.pods.state_of(&eviction.uid) {
+        let response = match context.pods.state_of(&eviction.uid) {
             WatchedPodState::Gone => Some(EvictionResponse::Gone),
             WatchedPodState::Terminating => Some(EvictionResponse::Accepted),
             WatchedPodState::Present => self.send_one(context, &eviction, PodPresence::Present).await,
             WatchedPodState::Unknown => self.send_one(context, &eviction, PodPresence::Unknown).await,
         };
-        self.complete(context, eviction, answer);
+        self.complete(context, eviction, response);
     }
 
     /// Sends an eviction. If the watch shows the result, a lost response does not delay the drain.
@@ -192,36 +192,36 @@ impl Evictions {
         tokio::select! {
             biased;
             // An error means that the Lease was lost and nothing was sent, so there is nothing to record.
-            answer = fenced.evict(guard, pods.node(), eviction, presence) => answer.ok(),
+            response = fenced.evict(guard, pods.node(), eviction, presence) => response.ok(),
             () = shown => Some(if pods.state_of(&eviction.uid) == WatchedPodState::Gone { EvictionResponse::Gone } else { EvictionResponse::Accepted }),
         }
     }
 
-    fn complete<F>(&self, context: &SendContext<'_, F>, eviction: Eviction, answer: Option<EvictionResponse>) {
+    fn complete<F>(&self, context: &SendContext<'_, F>, eviction: Eviction, reply: Option<EvictionResponse>) {
         let mut state = self.lock();
         state.in_flight.remove(&eviction.uid);
-        let (uid, response) = (eviction.uid.clone(), answer.clone());
-        match answer {
+        let (uid, response) = (eviction.uid.clone(), reply.clone());
+        match reply {
             None => {
-                state.answers.not_sent(&eviction);
+                state.responses.not_sent(&eviction);
                 state.queue.clear();
             }
-            Some(answer) => {
-                if answer.ends_queue() {
+            Some(reply) => {
+                if reply.ends_queue() {
                     state.queue.retain(|queued| queued.queue != eviction.queue);
                     state.refused.insert(eviction.uid.clone(), context.clock.instant());
                 }
-                if affects_all_pods(&answer) {
+                if affects_all_pods(&reply) {
                     state.queue.clear();
                 }
-                if let EvictionResponse::Throttled { retry_after_seconds } = &answer {
+                if let EvictionResponse::Throttled { retry_after_seconds } = &reply {
                     let requested = retry_after_seconds.and_then(|seconds| u64::try_from(seconds).ok());
                     let pause = requested
                         .map_or(THROTTLE_PAUSE.0, Duration::from_secs)
                         .clamp(THROTTLE_PAUSE.0, THROTTLE_PAUSE.1);
                     state.not_before = Some(context.clock.instant() + pause);
                 }
-                state.answers.record(EvictionResult { eviction, response: answer, at: context.clock.now() });
+                state.responses.record(EvictionResult { eviction, response: reply, at: context.clock.now() });
             }
         }
         let idle = state.queue.is_empty() && state.in_flight.is_empty();
@@ -243,9 +243,9 @@ async fn wait_for_any<F: Future<Output = ()>>(in_flight: &mut Vec<Pin<Box<F>>>) 
 }
 
 /// Whether a response concerns maint or the API server instead of the pod, so that other evictions would fail too.
-const fn affects_all_pods(answer: &EvictionResponse) -> bool {
+const fn affects_all_pods(response: &EvictionResponse) -> bool {
     matches!(
-        answer,
+        response,
         EvictionResponse::Throttled { .. } | EvictionResponse::Forbidden { .. } | EvictionResponse::Invalid { .. }
     )
 }

@@ -6,7 +6,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::{HookHttp, SecretSource, Settings};
 use maint_core::plan::{HookAttempt, HookResponse};
 use reqwest::header::CONTENT_TYPE;
@@ -46,18 +46,19 @@ impl HookCalls {
     }
 
     /// Requests the call of an attempt, unless it is already requested. It replaces an earlier call.
-    pub(super) fn submit(&self, settings: &Settings, record: &Maintenance, attempt: &HookAttempt) {
+    pub(super) fn submit(&self, settings: &Settings, maintenance: &Maintenance, attempt: &HookAttempt) {
         let step = settings.hook(&attempt.hook).and_then(|hook| hook.step(attempt.stage));
         let Some(http) = step.and_then(|step| step.http.clone()) else { return };
         if self.call.borrow().as_ref().is_some_and(|call| call.attempt.id == attempt.id) {
             return;
         }
-        let key = format!("{}/{}/{}", record.metadata.uid.as_deref().unwrap_or_default(), attempt.hook, attempt.stage);
+        let key =
+            format!("{}/{}/{}", maintenance.metadata.uid.as_deref().unwrap_or_default(), attempt.hook, attempt.stage);
         let body = json!({
             "type": format!("maint.hook.{}", attempt.stage),
             "data": {
-                "id": key, "cluster": settings.cluster_name, "record": record.metadata.name,
-                "node": record.spec.node_name, "scope": record.spec.scope, "hook": attempt.hook, "step": attempt.stage,
+                "id": key, "cluster": settings.cluster_name, "record": maintenance.metadata.name,
+                "node": maintenance.spec.node_name, "scope": maintenance.spec.scope, "hook": attempt.hook, "step": attempt.stage,
                 "result": attempt.result,
             },
         });

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use maint_core::api::record::MaintenanceReport;
+use maint_core::api::v1alpha1::MaintenanceReport;
 use maint_core::facts::Maintenance;
 use maint_core::monitor::ConditionChange;
 

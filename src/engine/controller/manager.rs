@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use maint_core::api::names;
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
 use maint_core::plan::{self, LeaderPlacement};
 use tokio::sync::{Notify, mpsc};
@@ -15,13 +15,13 @@ use tracing::Instrument as _;
 use super::dns::DnsWatch;
 use super::evictions::Evictions;
 use super::hook_calls::HookCalls;
+use super::maintenances::MaintenanceStore;
 use super::outbox::{Dispatcher, Outbox};
 use super::pods::PodWatch;
 use super::recorder::{Recorder, Sinks};
-use super::records::Records;
 use super::run_reads::RunReads;
+use super::run_state::SharedRunState;
 use super::triggers::RequeueTriggers;
-use super::turns::Turns;
 use super::watch::{WatchEvent, WatchTarget, Watches, watch};
 use super::{Ports, Reconciler, ReconcilerEnd};
 use crate::execute::Fenced;
@@ -81,16 +81,16 @@ impl<O, F, R> Controller<O, F, R>
 where
     O: Observe + 'static,
     F: Fenced + 'static,
-    R: Records + 'static,
+    R: MaintenanceStore + 'static,
 {
     /// Runs until the Lease is lost or shutdown is requested. All reconcilers have stopped when it returns.
     pub async fn run(self) -> ControllerEnd {
         let lost = self.guard.child_token();
         let stopping = self.env.tasks.stopping();
-        let (turns, finished_signal) = (Arc::new(Turns::default()), Arc::new(Notify::new()));
+        let (run_state, finished_signal) = (Arc::new(SharedRunState::default()), Arc::new(Notify::new()));
         let mut running: BTreeMap<String, RunningReconciler> = BTreeMap::new();
         let (changed, mut changes) = mpsc::channel::<String>(256);
-        let watching = [self.watch_records(changed), self.watch_locks(Arc::clone(&turns))];
+        let watching = [self.watch_maintenances(changed), self.watch_locks(Arc::clone(&run_state))];
         let (mut include_finished, mut is_first) = (true, true);
         let mut next_list = self.env.clock.instant();
         let ended = loop {
@@ -103,15 +103,15 @@ where
                 biased;
                 () = lost.cancelled() => break ControllerEnd::LeaseLost,
                 () = stopping.cancelled() => break ControllerEnd::Stopped,
-                listed = self.ports.records.list(include_finished) => listed,
+                listed = self.ports.maintenances.list(include_finished) => listed,
             };
             let wait = match listed {
-                Ok(records) => {
+                Ok(maintenances) => {
                     include_finished = false;
                     if std::mem::take(&mut is_first) {
-                        self.sinks.metrics.update_runs(|runs| runs.restore(&records));
+                        self.sinks.metrics.update_runs(|runs| runs.restore(&maintenances));
                     }
-                    self.start_reconcilers(&records, &mut running, &turns, &finished_signal);
+                    self.start_reconcilers(&maintenances, &mut running, &run_state, &finished_signal);
                     RESYNC_INTERVAL
                 }
                 Err(error) => {
@@ -122,7 +122,7 @@ where
             if let Some(ended) = reap(&mut running).await {
                 break ended;
             }
-            turns.prune(self.env.clock.instant());
+            run_state.prune(self.env.clock.instant());
             tokio::select! {
                 biased;
                 () = lost.cancelled() => break ControllerEnd::LeaseLost,
@@ -149,23 +149,23 @@ where
 
     fn start_reconcilers(
         &self,
-        records: &[Maintenance],
+        maintenances: &[Maintenance],
         running: &mut BTreeMap<String, RunningReconciler>,
-        turns: &Arc<Turns>,
+        run_state: &Arc<SharedRunState>,
         finished_signal: &Arc<Notify>,
     ) {
-        for record in records {
-            let Some(name) = record.metadata.name.clone() else { continue };
+        for maintenance in maintenances {
+            let Some(name) = maintenance.metadata.name.clone() else { continue };
             if running.contains_key(&name) {
                 continue;
             }
-            if is_complete(record) {
-                if !self.dispatcher.is_settled(record) {
-                    self.dispatcher.delivery.adopt(&name, &record.spec.node_name);
+            if is_complete(maintenance) {
+                if !self.dispatcher.is_settled(maintenance) {
+                    self.dispatcher.delivery.adopt(&name, &maintenance.spec.node_name);
                 }
                 continue;
             }
-            turns.on_request();
+            run_state.on_request();
             let (wake, evictions) = (Arc::new(Notify::new()), Evictions::default());
             let reconciler = Reconciler {
                 name: name.clone(),
@@ -174,8 +174,8 @@ where
                 clock: self.env.clock.clone(),
                 settings: Arc::clone(&self.settings),
                 wake: Arc::clone(&wake),
-                turns: Arc::clone(turns),
-                seen: turns.changes(),
+                run_state: Arc::clone(run_state),
+                seen: run_state.changes(),
                 reads: RunReads::default(),
                 is_pending: false,
                 waiting: None,
@@ -184,7 +184,7 @@ where
                 placement: self.placement.clone(),
                 recorder: Recorder::new(self.sinks.clone()),
                 evictions: evictions.clone(),
-                pods: PodWatch::new(self.watches.clone(), record.spec.node_name.clone()),
+                pods: PodWatch::new(self.watches.clone(), maintenance.spec.node_name.clone()),
                 dns: DnsWatch::new(self.watches.clone(), self.settings.coredns.namespace.clone()),
                 triggers: RequeueTriggers::default(),
                 cached: None,
@@ -192,31 +192,31 @@ where
                 rejection: None,
                 hook_calls: HookCalls::new(Arc::clone(&wake)),
             };
-            let (turns, finished_signal) = (Arc::clone(turns), Arc::clone(finished_signal));
-            let (node, term) = (&record.spec.node_name, self.guard.term().0);
+            let (run_state, finished_signal) = (Arc::clone(run_state), Arc::clone(finished_signal));
+            let (node, term) = (&maintenance.spec.node_name, self.guard.term().0);
             let span = tracing::info_span!(parent: None, "run", maintenance = name, node, term);
             let handle = self.env.tasks.spawn(async move {
                 let end = reconciler.run().instrument(span).await;
-                turns.on_end();
+                run_state.on_end();
                 // Wake the manager, so that it removes this task or restarts it.
                 finished_signal.notify_one();
                 end
             });
-            let watching = self.watch_node(&record.spec.node_name, Arc::clone(&wake), evictions);
+            let watching = self.watch_node(&maintenance.spec.node_name, Arc::clone(&wake), evictions);
             running.insert(name, RunningReconciler { wake, handle, node_watch: watching });
         }
     }
 
-    fn watch_records(&self, changed: mpsc::Sender<String>) -> Option<JoinHandle<Option<()>>> {
+    fn watch_maintenances(&self, changed: mpsc::Sender<String>) -> Option<JoinHandle<Option<()>>> {
         let watches = self.watches.clone()?;
         let clock = self.env.clock.clone();
         Some(self.env.tasks.spawn(async move {
             let mut known = BTreeMap::new();
-            watch(&*watches, &clock, &WatchTarget::Records, |record| {
+            watch(&*watches, &clock, &WatchTarget::Maintenances, |maintenance| {
                 // Ignore the reconciler's own status writes. Each would cause a full refresh, which could write again
                 // and loop forever. The annotation for kured's query does count, because another replica may write it.
-                let WatchEvent { name, revision: asked, mut annotations, .. } = record;
-                let seen = (asked, annotations.remove(names::ANNOTATION_ASKED));
+                let WatchEvent { name, revision: requested, mut annotations, .. } = maintenance;
+                let seen = (requested, annotations.remove(names::ANNOTATION_LAST_QUERY));
                 // A full queue means that the manager is already awake. The next watch reports the name again.
                 if known.get(&name) != Some(&seen) && changed.try_send(name.clone()).is_ok() {
                     known.insert(name, seen);
@@ -228,7 +228,7 @@ where
 
     /// Wakes all reconcilers when any DaemonSet annotation changes, because the key of kured's lock is configurable.
     /// The sooner a lock is observed, the sooner `go` is withdrawn.
-    fn watch_locks(&self, turns: Arc<Turns>) -> Option<JoinHandle<Option<()>>> {
+    fn watch_locks(&self, run_state: Arc<SharedRunState>) -> Option<JoinHandle<Option<()>>> {
         let watches = self.watches.clone()?;
         let clock = self.env.clock.clone();
         Some(self.env.tasks.spawn(async move {
@@ -237,7 +237,7 @@ where
                 let WatchEvent { name, annotations, .. } = set;
                 // The first event for a DaemonSet is not a change. The reconcilers read the initial state themselves.
                 if known.get(&name).is_some_and(|before| *before != annotations) {
-                    turns.on_lock_change();
+                    run_state.on_lock_change();
                 }
                 known.insert(name, annotations);
             })
@@ -252,9 +252,9 @@ where
         Some(self.env.tasks.spawn(async move {
             let mut known = None;
             watch(&*watches, &clock, &node, |changed| {
-                let WatchEvent { uid, gone, revision: asked, annotations, node, .. } = changed;
+                let WatchEvent { uid, gone, revision: requested, annotations, node, .. } = changed;
                 let cordoned = node.unschedulable && !gone;
-                let seen = Some((uid, gone, asked, annotations, node));
+                let seen = Some((uid, gone, requested, annotations, node));
                 if known != seen {
                     // The first event is not a change. The reconciler reads the initial state itself.
                     let is_first = std::mem::replace(&mut known, seen).is_none();
@@ -284,9 +284,9 @@ async fn wake_until_unknown(changes: &mut mpsc::Receiver<String>, running: &BTre
 }
 
 /// Whether the run has finished and is cleaned up.
-fn is_complete(record: &Maintenance) -> bool {
-    record.phase().is_terminal()
-        && !record.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == plan::FINALIZER)
+fn is_complete(maintenance: &Maintenance) -> bool {
+    maintenance.phase().is_terminal()
+        && !maintenance.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == plan::FINALIZER)
 }
 
 /// Waits for the next tick, or forever if there are no ticks.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use maint_core::api::record::{MaintenanceReport, MaintenanceReportStatus};
+use maint_core::api::v1alpha1::{MaintenanceReport, MaintenanceReportStatus};
 use maint_core::api::{Moment, names};
 use maint_core::config::Settings;
 use maint_core::monitor::{self, Input, MonitorState, VerifiedBoot};
@@ -14,8 +14,8 @@ use maint_core::{breaker, metrics, retention};
 use tokio::sync::Notify;
 
 use super::housekeeping::Housekeeping;
+use super::maintenances::MaintenanceStore;
 use super::reboot_requests::RebootRequests;
-use super::records::Records;
 use super::report_outboxes::ReportOutboxes;
 use super::watch::{WatchTarget, Watches, watch};
 use super::{Ports, ReportContext, Sinks};
@@ -48,7 +48,7 @@ pub struct Monitor<O, F, R> {
     pub sinks: Sinks,
 }
 
-impl<O: Observe, F: Fenced, R: Records + RebootRequests> Monitor<O, F, R> {
+impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, R> {
     /// Runs until it is dropped.
     pub async fn run(self) {
         let servers_changed = Notify::new();
@@ -155,7 +155,7 @@ impl<O: Observe, F: Fenced, R: Records + RebootRequests> Monitor<O, F, R> {
             self.reports(outboxes).await?;
         }
         let has_conflict = housekeeping.set_conditions(&self.context, &step.conditions).await;
-        housekeeping.requests.update(&self.ports.records, &self.context, &facts, settings).await;
+        housekeeping.requests.update(&self.ports.maintenances, &self.context, &facts, settings).await;
         let mut expired = retention::expired_reports(&reports, settings, now);
         expired.extend(&step.expired);
         // A run that the breaker has not stored must stay.

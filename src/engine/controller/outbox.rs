@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use jiff::Timestamp;
 use maint_core::api::Phase;
-use maint_core::api::record::{Maintenance, OutboxEntry};
+use maint_core::api::v1alpha1::{Maintenance, OutboxEntry};
 use maint_core::config::Settings;
 use maint_core::mutant;
 use maint_core::plan;
@@ -43,8 +43,8 @@ impl Dispatcher {
 
     /// Notifies of an API outage for each run in flight, and waits for the delivery. The caller sets a limit.
     pub async fn notify_api_lost(self: &Arc<Self>, since: Timestamp, now: Timestamp) {
-        let records = std::mem::take(&mut *self.in_flight.lock().unwrap_or_else(PoisonError::into_inner));
-        for (name, record) in records {
+        let maintenances = std::mem::take(&mut *self.in_flight.lock().unwrap_or_else(PoisonError::into_inner));
+        for (name, record) in maintenances {
             let Some(entry) = plan::api_lost(&record, since, now) else { continue };
             let (wake, mut entries) = (Arc::new(Notify::new()), [entry]);
             let outbox = Outbox::new(Arc::clone(self), name, Arc::clone(&wake));
@@ -66,7 +66,7 @@ impl Dispatcher {
 /// The notifications of one object, owned by its writer.
 pub struct Outbox {
     dispatcher: Arc<Dispatcher>,
-    record: String,
+    maintenance: String,
     /// Whether the node was last reported as silenced.
     silenced: Option<bool>,
 }
@@ -75,16 +75,16 @@ impl Outbox {
     /// Creates the outbox for an object. `wake` is notified when a result arrives.
     pub fn new(dispatcher: Arc<Dispatcher>, record: String, wake: Arc<Notify>) -> Self {
         dispatcher.delivery.attach(&record, wake);
-        Self { dispatcher, record, silenced: None }
+        Self { dispatcher, maintenance: record, silenced: None }
     }
 
     /// Submits a Maintenance as it is stored, or `None` if it was deleted.
     pub fn track(&mut self, record: Option<&Maintenance>, now: Timestamp) {
         let mut in_flight = self.dispatcher.in_flight.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(record) = record.filter(|record| record.phase().is_in_flight()) {
-            in_flight.entry(self.record.clone()).or_insert_with(|| record.clone());
+            in_flight.entry(self.maintenance.clone()).or_insert_with(|| record.clone());
         } else {
-            in_flight.remove(&self.record);
+            in_flight.remove(&self.maintenance);
         }
         drop(in_flight);
         let node =
@@ -93,7 +93,7 @@ impl Outbox {
             && record.is_none_or(|record| record.phase() != Phase::Pending)
             && self.silenced.replace(node.is_some()) != Some(node.is_some())
         {
-            silences.set(&self.record, node, now);
+            silences.set(&self.maintenance, node, now);
         }
         let owner = record.map(|record| OutboxOwner {
             node: Some(record.spec.node_name.clone()),
@@ -105,13 +105,13 @@ impl Outbox {
 
     /// Adds the delivery results to entries that are about to be written. Returns whether they lacked any.
     pub fn mark(&self, entries: &mut [OutboxEntry]) -> bool {
-        self.dispatcher.delivery.mark(&self.record, entries)
+        self.dispatcher.delivery.mark(&self.maintenance, entries)
     }
 
     /// Submits the entries as they are stored.
     pub fn offer(&self, owner: OutboxOwner, entries: &[OutboxEntry]) {
         mutant!(SendsNothing => return);
-        self.dispatcher.delivery.offer(&self.record, owner, entries);
+        self.dispatcher.delivery.offer(&self.maintenance, owner, entries);
     }
 
     /// See [`Dispatcher::is_settled`].
@@ -122,6 +122,6 @@ impl Outbox {
 
 impl Drop for Outbox {
     fn drop(&mut self) {
-        self.dispatcher.delivery.detach(&self.record);
+        self.dispatcher.delivery.detach(&self.maintenance);
     }
 }

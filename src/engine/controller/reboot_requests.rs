@@ -5,12 +5,12 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
 use maint_core::facts::Facts;
 use maint_core::requests;
 
-use super::records::{KubeRecords, Records};
+use super::maintenances::{KubeMaintenances, MaintenanceStore};
 use super::{Ports, ReportContext};
 use crate::execute::WriteError;
 use crate::ports::{Observe, Wanted};
@@ -28,17 +28,17 @@ pub trait RebootRequests: Send + Sync {
     ///
     /// # Errors
     /// See [`WriteError`].
-    fn create_request(&self, record: &Maintenance) -> impl Future<Output = Result<bool, WriteError>> + Send;
+    fn create_request(&self, maintenance: &Maintenance) -> impl Future<Output = Result<bool, WriteError>> + Send;
 }
 
-impl RebootRequests for KubeRecords {
-    async fn create_request(&self, record: &Maintenance) -> Result<bool, WriteError> {
-        self.requests().create_pending(record).await
+impl RebootRequests for KubeMaintenances {
+    async fn create_request(&self, maintenance: &Maintenance) -> Result<bool, WriteError> {
+        self.requests().create_pending(maintenance).await
     }
 }
 
 /// Polls for requests until it is dropped. It runs only while the monitor is disabled.
-pub async fn poll_requests<O: Observe, F, R: Records + RebootRequests>(
+pub async fn poll_requests<O: Observe, F, R: MaintenanceStore + RebootRequests>(
     ports: Arc<Ports<O, F, R>>,
     context: ReportContext,
     settings: Arc<Settings>,
@@ -47,8 +47,8 @@ pub async fn poll_requests<O: Observe, F, R: Records + RebootRequests>(
     let wanted = Wanted { sources: requests::SOURCES.iter().copied().collect(), target: None, all_paths: false };
     loop {
         let facts = ports.observe.observe(&wanted).await;
-        creator.update(&ports.records, &context, &facts, &settings).await;
-        let seconds = facts.nodes.good().count().clamp(POLL_SECONDS.0, POLL_SECONDS.1);
+        creator.update(&ports.maintenances, &context, &facts, &settings).await;
+        let seconds = facts.nodes.valid().count().clamp(POLL_SECONDS.0, POLL_SECONDS.1);
         drop(facts);
         context.clock.sleep(Duration::from_secs(u64::try_from(seconds).unwrap_or(600))).await;
     }
@@ -62,15 +62,15 @@ pub(super) struct RequestCreator {
 
 impl RequestCreator {
     /// Handles one poll. `facts` cover [`requests::SOURCES`]. The next poll retries what fails.
-    pub(super) async fn update<R: Records + RebootRequests>(
+    pub(super) async fn update<R: MaintenanceStore + RebootRequests>(
         &mut self,
-        records: &R,
+        maintenances: &R,
         context: &ReportContext,
         facts: &Facts,
         settings: &Settings,
     ) {
         let (unmarked, mark_error) = write_marks(context, facts, settings).await;
-        let problem = create(records, context, facts, settings, &unmarked).await.err().or(mark_error);
+        let problem = create(maintenances, context, facts, settings, &unmarked).await.err().or(mark_error);
         if let Some(why) = problem.as_ref().filter(|_| problem != self.last_problem) {
             tracing::warn!(why, "cannot request a reboot for a node's trigger");
         }
@@ -99,8 +99,8 @@ async fn write_marks(
     (unmarked, last_error)
 }
 
-async fn create<R: Records + RebootRequests>(
-    records: &R,
+async fn create<R: MaintenanceStore + RebootRequests>(
+    maintenances: &R,
     context: &ReportContext,
     facts: &Facts,
     settings: &Settings,
@@ -114,12 +114,14 @@ async fn create<R: Records + RebootRequests>(
     let needs_action = due.iter().any(requests::Due::is_trigger);
     due.retain(|request| action.is_ok() || !request.is_trigger());
     if !due.is_empty() {
-        let all = records.list(true).await.map_err(|error| error.to_string())?;
+        let all = maintenances.list(true).await.map_err(|error| error.to_string())?;
         let until = clock.instant() + TIME_LIMIT;
-        for record in requests::maintenances(&due, &all, action.as_ref().ok().copied(), clock.now()) {
-            if clock.instant() < until && records.create_request(&record).await.map_err(|error| error.to_string())? {
-                let (node, by) = (&record.spec.node_name, &record.spec.requested_by);
-                tracing::info!(node, record = record.name(), by, "created a reboot request");
+        for maintenance in requests::maintenances(&due, &all, action.as_ref().ok().copied(), clock.now()) {
+            if clock.instant() < until
+                && maintenances.create_request(&maintenance).await.map_err(|error| error.to_string())?
+            {
+                let (node, by) = (&maintenance.spec.node_name, &maintenance.spec.requested_by);
+                tracing::info!(node, record = maintenance.name(), by, "created a reboot request");
             }
         }
     }

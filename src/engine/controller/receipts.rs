@@ -4,9 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use maint_core::api::record::OutboxEntry;
+use maint_core::api::v1alpha1::OutboxEntry;
 
-use super::{Ports, Records};
+use super::{MaintenanceStore, Ports};
 use crate::execute::{Fenced, Reports, WriteError};
 use crate::leader::LeaseGuard;
 use crate::notify::{Delivery, OutboxOwner};
@@ -33,7 +33,7 @@ pub struct Receipts<O, F, R> {
     pub delivery: Delivery,
 }
 
-impl<O, F: Fenced, R: Records> Receipts<O, F, R> {
+impl<O, F: Fenced, R: MaintenanceStore> Receipts<O, F, R> {
     /// Runs until it is dropped.
     pub async fn run(&self) {
         loop {
@@ -73,11 +73,11 @@ impl<O, F: Fenced, R: Records> Receipts<O, F, R> {
     /// Returns the stored outbox, or `None` if the Maintenance is gone or belongs to a newer leader.
     async fn write_run(&self, name: &str) -> Result<Option<Vec<OutboxEntry>>, WriteError> {
         let term = self.guard.term().0;
-        let Some(record) = self.ports.records.get(name).await? else { return Ok(None) };
-        let Some(mut status) = record.status.clone().filter(|status| status.term <= term) else { return Ok(None) };
+        let Some(maintenance) = self.ports.maintenances.get(name).await? else { return Ok(None) };
+        let Some(mut status) = maintenance.status.clone().filter(|status| status.term <= term) else { return Ok(None) };
         if self.delivery.mark(name, &mut status.outbox) {
             status.term = term;
-            self.ports.fenced.write_status(&self.guard, &record, &status).await?;
+            self.ports.fenced.write_status(&self.guard, &maintenance, &status).await?;
         }
         Ok(Some(status.outbox))
     }

@@ -113,7 +113,7 @@ impl<O: Observe, F: Fenced, R> ReceiverChecks<O, F, R> {
 
     async fn version_in_this_term(&self) -> Option<String> {
         let facts = self.read().await;
-        let map = facts.config_maps.good().find(|map| map.metadata.name == names::STATE_CONFIG_MAP)?;
+        let map = facts.config_maps.valid().find(|map| map.metadata.name == names::STATE_CONFIG_MAP)?;
         let is_current = state::term_of(&facts, &self.settings) == Some(self.guard.term().0);
         is_current.then(|| map.metadata.resource_version.clone())
     }

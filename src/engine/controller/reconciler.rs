@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 use jiff::SignedDuration;
-use maint_core::api::record::{Maintenance, MaintenanceStatus};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use maint_core::api::{Phase, SourceId};
 use maint_core::config::Settings;
 use maint_core::drain::{DrainTriggers, Eviction, EvictionQueue};
@@ -18,13 +18,13 @@ use super::cached_facts::CachedFacts;
 use super::dns::DnsWatch;
 use super::evictions::{Evictions, MAX_GATE_AGE, SendContext};
 use super::hook_calls::HookCalls;
+use super::maintenances::MaintenanceStore;
 use super::outbox::Outbox;
 use super::pods::PodWatch;
 use super::recorder::Recorder;
-use super::records::Records;
 use super::run_reads::RunReads;
+use super::run_state::{Changes, SharedRunState};
 use super::triggers::{Refresh, RequeueTriggers};
-use super::turns::{Changes, Turns};
 use super::waiting::{Check, Permit, Waiting};
 use super::write_pace::WritePace;
 use crate::execute::{Fenced, WriteError};
@@ -45,7 +45,7 @@ pub struct Ports<O, F, R> {
     /// Performs fenced writes.
     pub fenced: F,
     /// Reads Maintenances.
-    pub records: R,
+    pub maintenances: R,
 }
 
 /// Why a reconciler stopped.
@@ -78,7 +78,7 @@ pub struct Reconciler<O, F, R> {
     /// Notified when the Maintenance, its node or an operator command changes.
     pub wake: Arc<Notify>,
     /// What the reconcilers share.
-    pub(super) turns: Arc<Turns>,
+    pub(super) run_state: Arc<SharedRunState>,
     /// The changes of other runs that the last reconcile knew.
     pub(super) seen: Changes,
     /// Which shared reads the next step accepts.
@@ -127,14 +127,14 @@ fn retries() -> impl Iterator<Item = Duration> {
 /// Whether a step only evicts pods and updates drain counters, so that it may run before the status is written. Every
 /// other effect waits until its reason is persisted. Evictions also wait for the initial pod count, which a new leader
 /// could not recover.
-fn is_progress_only(record: &Maintenance, step: &Step) -> bool {
+fn is_progress_only(maintenance: &Maintenance, step: &Step) -> bool {
     let same = |old: &MaintenanceStatus| {
         (&old.phase, old.term) == (&step.status.phase, step.status.term)
             && old.phase == Phase::Draining
             && old.drain.is_some()
     };
     let evicts = step.effects.iter().all(|effect| matches!(effect, Effect::Evict(_)));
-    step.awaits.is_some() && evicts && !step.hand_over && !step.done && record.status.as_ref().is_some_and(same)
+    step.awaits.is_some() && evicts && !step.hand_over && !step.done && maintenance.status.as_ref().is_some_and(same)
 }
 
 /// Whether a step evicts a pod based on the status of its StatefulSet.
@@ -166,7 +166,7 @@ impl Requeue {
     }
 }
 
-impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
+impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
     /// Runs until the run finishes, the Maintenance is deleted or the Lease is lost. Evictions are sent concurrently
     /// and never outlive the loop.
     pub async fn run(mut self) -> ReconcilerEnd {
@@ -232,7 +232,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
 
     async fn reconcile(&mut self, refresh: Refresh, pace: &mut WritePace) -> Requeue {
         self.triggers.start_reconcile();
-        self.seen = self.turns.changes();
+        self.seen = self.run_state.changes();
         let mut permit = self.permit.take();
         if let Some(waiting) = self.waiting.take().filter(|_| refresh == Refresh::Partial) {
             match Box::pin(self.check(waiting)).await {
@@ -243,8 +243,8 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
             }
         }
         self.evictions.start_refresh();
-        let record = match self.ports.records.get(&self.name).await {
-            Ok(Some(record)) => record,
+        let maintenance = match self.ports.maintenances.get(&self.name).await {
+            Ok(Some(maintenance)) => maintenance,
             Ok(None) => {
                 self.recorder.record_read(&self.name, None);
                 self.outbox.track(None, self.clock.now());
@@ -255,14 +255,14 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
                 return Requeue::Failed;
             }
         };
-        self.recorder.record_read(&self.name, Some(&record));
+        self.recorder.record_read(&self.name, Some(&maintenance));
         let term = self.guard.term().0;
-        if record.status.as_ref().is_some_and(|status| status.term > term) {
+        if maintenance.status.as_ref().is_some_and(|status| status.term > term) {
             return Requeue::End(ReconcilerEnd::Superseded);
         }
-        self.is_pending = record.phase() == Phase::Pending;
+        self.is_pending = maintenance.phase() == Phase::Pending;
         if self.is_pending && permit.is_none() {
-            let granted = Box::pin(self.admit(&record)).await;
+            let granted = Box::pin(self.admit(&maintenance)).await;
             if granted.was_delayed {
                 // Start again, so that one step also covers the changes during the wait.
                 self.permit = Some(granted);
@@ -271,12 +271,12 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
             permit = Some(granted);
         }
         let may_start = permit.as_ref().is_some_and(|permit| permit.may_start);
-        if !self.cached.as_ref().is_some_and(|cached| cached.matches_generation(&record)) {
+        if !self.cached.as_ref().is_some_and(|cached| cached.matches_generation(&maintenance)) {
             // The Maintenance changed since the gates were evaluated, or they did not pass. Cancel the unsent
             // evictions.
             self.evictions.submit(&[], self.clock.instant(), &self.clock);
         }
-        let step = Box::pin(self.decide(refresh, &record)).await;
+        let step = Box::pin(self.decide(refresh, &maintenance)).await;
         if self.reads.is_outdated(self.clock.now()) {
             return Requeue::WaitUntil(self.clock.now());
         }
@@ -292,23 +292,23 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
             // The node can reboot during the drain. No eviction may take effect after the status says so.
             self.evictions.wait_until_idle().await;
         }
-        let progress_only = is_progress_only(&record, &step);
+        let progress_only = is_progress_only(&maintenance, &step);
         if progress_only {
-            self.apply_effects(&record, &step).await;
-            if let Some(at) = self.deferred_write_time(&record, &step, pace) {
+            self.apply_effects(&maintenance, &step).await;
+            if let Some(at) = self.deferred_write_time(&maintenance, &step, pace) {
                 return Requeue::WaitUntil(at.min(step.wake_at));
             }
         }
-        let old = record.status.clone();
-        let record = match self.write(record, step.status.clone(), may_start, pace).await {
-            Ok(record) => record,
+        let old = maintenance.status.clone();
+        let maintenance = match self.write(maintenance, step.status.clone(), may_start, pace).await {
+            Ok(maintenance) => maintenance,
             Err(requeue) => return requeue,
         };
-        self.recorder.record_status(old.as_ref(), &record, self.clock.now());
+        self.recorder.record_status(old.as_ref(), &maintenance, self.clock.now());
         if step.hand_over {
             return Requeue::End(ReconcilerEnd::HandOver);
         }
-        if !progress_only && let Some(requeue) = self.apply_effects(&record, &step).await {
+        if !progress_only && let Some(requeue) = self.apply_effects(&maintenance, &step).await {
             return requeue;
         }
         if step.done {
@@ -319,40 +319,40 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
             self.permit = permit.filter(|permit| permit.is_next);
         } else {
             let interval = Duration::try_from(step.wake_at.duration_since(self.clock.now())).unwrap_or_default();
-            self.waiting = Waiting::after(record, &step, permit, self.clock.instant(), interval);
+            self.waiting = Waiting::after(maintenance, &step, permit, self.clock.instant(), interval);
         }
         Requeue::WaitUntil(step.wake_at)
     }
 
     /// Reads the Maintenance and the Node again. The final gate check can be slow and may write no status, so no 409
     /// would reveal a cancel, an uncordon or a reboot during it.
-    async fn may_act(&self, record: &Maintenance, node: &str, boot_id: &str) -> bool {
+    async fn may_act(&self, maintenance: &Maintenance, node: &str, boot_id: &str) -> bool {
         let target = wanted(RequiredFacts { sources: [SourceId::Nodes].into(), node: node.to_owned() });
         let (read, facts) =
-            tokio::join!(self.ports.records.get(&self.name), self.ports.observe.observe_around(&target));
-        matches!(read, Ok(Some(now)) if now.metadata.resource_version == record.metadata.resource_version)
+            tokio::join!(self.ports.maintenances.get(&self.name), self.ports.observe.observe_around(&target));
+        matches!(read, Ok(Some(now)) if now.metadata.resource_version == maintenance.metadata.resource_version)
             && plan::is_ready_for_action(&facts, node, boot_id)
     }
 
     /// Whether a deleted Maintenance has undelivered notifications, which removing the finalizer would lose.
-    fn would_lose_notifications(&self, record: &Maintenance) -> bool {
-        record.metadata.deletion_timestamp.is_some() && !self.outbox.is_settled(record)
+    fn would_lose_notifications(&self, maintenance: &Maintenance) -> bool {
+        maintenance.metadata.deletion_timestamp.is_some() && !self.outbox.is_settled(maintenance)
     }
 
     /// Returns when to write changed drain counters if the last write was less than a second ago.
-    fn deferred_write_time(&self, record: &Maintenance, step: &Step, pace: &WritePace) -> Option<jiff::Timestamp> {
+    fn deferred_write_time(&self, maintenance: &Maintenance, step: &Step, pace: &WritePace) -> Option<jiff::Timestamp> {
         let left = Some(pace.progress_delay(self.clock.instant())).filter(|left| !left.is_zero())?;
         let left = SignedDuration::try_from(left).ok()?;
-        let other = record.status.as_ref() != Some(&step.status);
+        let other = maintenance.status.as_ref() != Some(&step.status);
         other.then(|| self.clock.now().saturating_add(left).unwrap_or(jiff::Timestamp::MAX))
     }
 
     /// Applies the effects of a step. Evictions are only submitted. Every other effect waits until no eviction is in
     /// flight.
-    async fn apply_effects(&mut self, record: &Maintenance, step: &Step) -> Option<Requeue> {
-        let drains = matches!(record.phase(), Phase::Cordoning | Phase::Draining | Phase::Acting);
+    async fn apply_effects(&mut self, maintenance: &Maintenance, step: &Step) -> Option<Requeue> {
+        let drains = matches!(maintenance.phase(), Phase::Cordoning | Phase::Draining | Phase::Acting);
         self.pods.set_enabled(drains);
-        self.dns.set_enabled(record.phase().is_in_flight());
+        self.dns.set_enabled(maintenance.phase().is_in_flight());
         if !drains {
             self.evictions.forget();
         }
@@ -364,7 +364,7 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         self.evictions.submit(evictions.unwrap_or_default(), until, &self.clock);
         self.triggers.wait_for(step.awaits.as_ref());
         for effect in &step.effects {
-            if *effect == Effect::RemoveFinalizer && self.would_lose_notifications(record) {
+            if *effect == Effect::RemoveFinalizer && self.would_lose_notifications(maintenance) {
                 // A completed delivery wakes the reconciler earlier.
                 return Some(Requeue::Retry);
             }
@@ -373,19 +373,19 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
             }
             self.evictions.wait_until_idle().await;
             if let Effect::CallHook(attempt) = effect {
-                self.hook_calls.submit(&self.settings, record, attempt);
+                self.hook_calls.submit(&self.settings, maintenance, attempt);
                 continue;
             }
             if let Effect::CreateActionPod { node, boot_id, .. } = effect
-                && !self.may_act(record, node, boot_id).await
+                && !self.may_act(maintenance, node, boot_id).await
             {
                 return Some(Requeue::Retry);
             }
             if let Effect::CreatePreflightPod { name, .. } = effect {
                 self.triggers.wait_for_pod(name);
             }
-            let result = self.ports.fenced.perform(&self.guard, record, effect).await;
-            self.reads.on_effect(effect, &self.turns);
+            let result = self.ports.fenced.perform(&self.guard, maintenance, effect).await;
+            self.reads.on_effect(effect, &self.run_state);
             if let Some(pod) = effect.created_pod() {
                 self.count_rejection(pod, result.as_ref().err());
             }
@@ -408,47 +408,47 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
     }
 
     /// Decides the next step, using a partial refresh where possible.
-    async fn decide(&mut self, refresh: Refresh, record: &Maintenance) -> Step {
+    async fn decide(&mut self, refresh: Refresh, maintenance: &Maintenance) -> Step {
         if refresh == Refresh::Partial
-            && let Some(step) = self.decide_from_cache(record).await
+            && let Some(step) = self.decide_from_cache(maintenance).await
         {
             return step;
         }
-        let (turns, clock, term) = (Arc::clone(&self.turns), self.clock.clone(), self.guard.term().0);
-        let policy = ReadPolicy::of(record, &self.settings, clock.now());
-        let sharing = self.reads.start(&turns, &clock, record, policy, &self.settings.run).await;
-        if let Some(required) = plan::commit_facts(record, &self.settings) {
+        let (run_state, clock, term) = (Arc::clone(&self.run_state), self.clock.clone(), self.guard.term().0);
+        let policy = ReadPolicy::of(maintenance, &self.settings, clock.now());
+        let sharing = self.reads.start(&run_state, &clock, maintenance, policy, &self.settings.run).await;
+        if let Some(required) = plan::commit_facts(maintenance, &self.settings) {
             // After kured has taken its lock, the gates decide nothing and their probes can hang.
             let facts = self.ports.observe.observe_shared(&wanted(required), &sharing).await;
-            let step = self.step(record, &facts);
+            let step = self.step(maintenance, &facts);
             if step.status.phase == Phase::Returning {
                 return step;
             }
         }
-        let mut required = plan::required_facts(record, &self.settings, self.awaits.as_ref());
+        let mut required = plan::required_facts(maintenance, &self.settings, self.awaits.as_ref());
         if self.placement.as_ref().is_none_or(|placement| placement.node != required.node) {
             // Only a leader on the target looks for another replica.
             required.sources.remove(&SourceId::OwnPods);
         }
         let facts = self.ports.observe.observe_shared(&wanted(required), &sharing).await;
         self.reads.on_facts(&facts, &self.name);
-        self.dns.tally().on_refresh(record, term, &facts, &self.settings, clock.now());
-        let step = self.step(record, &facts);
+        self.dns.tally().on_refresh(maintenance, term, &facts, &self.settings, clock.now());
+        let step = self.step(maintenance, &facts);
         self.recorder.record_observation(&facts, &step, &self.settings, clock.now());
-        self.cached = CachedFacts::of(facts, sharing.oldest_read(), record, &step, &clock);
+        self.cached = CachedFacts::of(facts, sharing.oldest_read(), maintenance, &step, &clock);
         step
     }
 
     /// Selects the next pods from a partial refresh, shortly after a full refresh whose gates passed. If the step would
     /// do more than that, it cancels the unsent evictions and returns `None` to request a full refresh.
-    async fn decide_from_cache(&mut self, record: &Maintenance) -> Option<Step> {
-        let mut cached = self.cached.take().filter(|cached| cached.is_usable(record, self.clock.instant()))?;
-        let wanted = wanted(plan::required_drain_facts(record, &cached.awaits));
-        cached.facts.overlay(self.ports.observe.observe_around(&wanted).await, &record.spec.node_name);
-        let mut step = self.step(record, &cached.facts);
+    async fn decide_from_cache(&mut self, maintenance: &Maintenance) -> Option<Step> {
+        let mut cached = self.cached.take().filter(|cached| cached.is_usable(maintenance, self.clock.instant()))?;
+        let wanted = wanted(plan::required_drain_facts(maintenance, &cached.awaits));
+        cached.facts.overlay(self.ports.observe.observe_around(&wanted).await, &maintenance.spec.node_name);
+        let mut step = self.step(maintenance, &cached.facts);
         match &step.awaits {
             Some(awaits)
-                if is_progress_only(record, &step)
+                if is_progress_only(maintenance, &step)
                     && (cached.awaits.stateful_sets || !depends_on_stateful_set(&step)) =>
             {
                 step.wake_at = step.wake_at.min(cached.refresh_at);
@@ -463,23 +463,23 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
         }
     }
 
-    fn step(&mut self, record: &Maintenance, facts: &Facts) -> Step {
-        let mut step = self.with_input(record, facts, plan::step);
+    fn step(&mut self, maintenance: &Maintenance, facts: &Facts) -> Step {
+        let mut step = self.with_input(maintenance, facts, plan::step);
         self.outbox.mark(&mut step.status.outbox);
         self.awaits.clone_from(&step.awaits);
         step
     }
 
     /// Calls a function of the plan with this run's input.
-    pub(super) fn with_input<T>(&self, record: &Maintenance, facts: &Facts, call: fn(&StepInput<'_>) -> T) -> T {
-        let answers = self.evictions.answers();
+    pub(super) fn with_input<T>(&self, maintenance: &Maintenance, facts: &Facts, call: fn(&StepInput<'_>) -> T) -> T {
+        let responses = self.evictions.responses();
         let dns = self.dns.tally().record();
         call(&StepInput {
-            record,
+            maintenance,
             facts,
             settings: &self.settings,
             term: self.guard.term().0,
-            answers: &answers,
+            responses: &responses,
             placement: self.placement.as_ref(),
             watched: self.pods.is_watching(),
             dns: dns.as_ref(),
@@ -493,24 +493,24 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
     /// Writes the status if it changed, at a limited rate, and submits new notifications.
     async fn write(
         &mut self,
-        record: Maintenance,
+        maintenance: Maintenance,
         status: MaintenanceStatus,
         may_start: bool,
         pace: &mut WritePace,
     ) -> Result<Maintenance, Requeue> {
-        let unchanged = record.status.as_ref() == Some(&status);
+        let unchanged = maintenance.status.as_ref() == Some(&status);
         mutant!(WritesAllTheTime => let unchanged = false);
         if unchanged {
-            self.outbox.track(Some(&record), self.clock.now());
-            return Ok(record);
+            self.outbox.track(Some(&maintenance), self.clock.now());
+            return Ok(maintenance);
         }
         mutant!(WritesAllTheTime => *pace = WritePace::default());
         let delay = pace.delay(self.clock.instant());
         if !delay.is_zero() {
             self.clock.sleep(delay).await;
         }
-        let result = self.ports.fenced.write_status(&self.guard, &record, &status).await;
-        self.turns.on_write(&record, &status, may_start);
+        let result = self.ports.fenced.write_status(&self.guard, &maintenance, &status).await;
+        self.run_state.on_write(&maintenance, &status, may_start);
         match result {
             Ok(written) => {
                 pace.record(self.clock.instant());

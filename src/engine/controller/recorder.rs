@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use maint_core::api::Phase;
-use maint_core::api::record::{FindingRecord, Maintenance, MaintenanceStatus};
+use maint_core::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus};
 use maint_core::config::Settings;
 use maint_core::facts::Facts;
 use maint_core::plan::Step;
@@ -57,9 +57,9 @@ impl Recorder {
     }
 
     /// Records a Maintenance as it was read, or that it is gone.
-    pub(super) fn record_read(&self, name: &str, record: Option<&Maintenance>) {
-        self.sinks.metrics.update_runs(|runs| match record {
-            Some(record) => runs.observe(record),
+    pub(super) fn record_read(&self, name: &str, maintenance: Option<&Maintenance>) {
+        self.sinks.metrics.update_runs(|runs| match maintenance {
+            Some(maintenance) => runs.observe(maintenance),
             None => {
                 runs.remove(name);
                 Vec::new()
@@ -68,17 +68,17 @@ impl Recorder {
     }
 
     /// Logs and counts a status change from `old` to the status of `record`, and posts its Events.
-    pub(super) fn record_status(&mut self, old: Option<&MaintenanceStatus>, record: &Maintenance, now: Timestamp) {
-        let Some(status) = &record.status else { return };
-        self.sinks.metrics.update_runs(|runs| runs.observe(record));
+    pub(super) fn record_status(&mut self, old: Option<&MaintenanceStatus>, maintenance: &Maintenance, now: Timestamp) {
+        let Some(status) = &maintenance.status else { return };
+        self.sinks.metrics.update_runs(|runs| runs.observe(maintenance));
         log_changes(old, status);
-        if old.is_none_or(|old| old.phase != status.phase) && concerns_monitor(record.phase()) {
+        if old.is_none_or(|old| old.phase != status.phase) && concerns_monitor(maintenance.phase()) {
             self.sinks.run_changed.notify_one();
         }
-        for note in events::changes(record, old, status) {
+        for note in events::changes(maintenance, old, status) {
             self.sinks.events.offer(note);
         }
-        let standing = events::blocking(record, status, now);
+        let standing = events::blocking(maintenance, status, now);
         let previous = std::mem::take(&mut self.posted_counts);
         for note in standing {
             let count = note.count;
@@ -99,11 +99,11 @@ const fn concerns_monitor(phase: Phase) -> bool {
 
 /// Logs the gates that started or stopped blocking, and the new entries of the timeline.
 fn log_changes(old: Option<&MaintenanceStatus>, new: &MaintenanceStatus) {
-    fn blocking(status: &MaintenanceStatus) -> Vec<&FindingRecord> {
+    fn blocking(status: &MaintenanceStatus) -> Vec<&FindingStatus> {
         status.findings.iter().filter(|finding| finding.blocks()).collect()
     }
     let (before, after) = (old.map(blocking).unwrap_or_default(), blocking(new));
-    for FindingRecord { gate, status, reason, message, .. } in &after {
+    for FindingStatus { gate, status, reason, message, .. } in &after {
         if !before.iter().any(|known| (&known.gate, &known.reason) == (gate, reason)) {
             tracing::info!(gate, status, reason, detail = message, "gate blocks");
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use maint_core::api::Verdict;
-use maint_core::api::record::{MaintenanceReport, OutboxEntry};
+use maint_core::api::v1alpha1::{MaintenanceReport, OutboxEntry};
 use maint_core::monitor::{is_monitor_report, verdict_of};
 use tokio::sync::Notify;
 

@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use maint_core::api::SourceId;
-use maint_core::api::record::{MaintenanceReport, WindowSpan};
+use maint_core::api::v1alpha1::{MaintenanceReport, WindowSpan};
 use maint_core::config::Settings;
 use maint_core::report::schedule;
 use maint_core::report::{WindowInput, window_report, window_report_name};
 use maint_core::state;
 
 use super::Ports;
+use super::maintenances::MaintenanceStore;
 use super::outbox::Dispatcher;
-use super::records::Records;
 use super::report_outboxes::ReportOutboxes;
 use crate::execute::{Reports, WriteError};
 use crate::leader::LeaseGuard;
@@ -57,7 +57,7 @@ struct Coverage {
     excluded: BTreeSet<String>,
 }
 
-impl<O: Observe, F, R: Records> Reporter<O, F, R> {
+impl<O: Observe, F, R: MaintenanceStore> Reporter<O, F, R> {
     /// Polls until it is dropped.
     pub async fn run(self) {
         let mut outboxes = ReportOutboxes::default();
@@ -87,19 +87,19 @@ impl<O: Observe, F, R: Records> Reporter<O, F, R> {
         let find = |span: &WindowSpan| {
             known.iter().find(|report| report.metadata.name.as_deref() == Some(&window_report_name(span)))
         };
-        spans.retain(|span| !find(span).is_some_and(is_complete) && !coverage.excluded.contains(&span.opening));
+        spans.retain(|span| !find(span).is_some_and(is_complete) && !coverage.excluded.contains(&span.occurrence));
         if !spans.is_empty() {
             if !coverage.is_complete && spans.iter().any(|span| span.ends_at.instant() < Some(coverage.since)) {
                 self.read_coverage(coverage).await;
             }
-            let records = self.ports.records.list(true).await?;
+            let maintenances = self.ports.maintenances.list(true).await?;
             for span in &spans {
                 let (term, now) = (self.context.guard.term().0, self.context.clock.now());
-                let input = WindowInput { span, settings: &self.settings, records: &records, term, now };
+                let input = WindowInput { span, settings: &self.settings, maintenances: &maintenances, term, now };
                 if find(span).is_some() || schedule::was_covered(&input, coverage.since) {
                     self.create_report(&input, find(span), outboxes).await?;
                 } else if coverage.is_complete {
-                    coverage.excluded.insert(span.opening.clone());
+                    coverage.excluded.insert(span.occurrence.clone());
                 }
             }
         }

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Phase, SourceId};
 use maint_core::config::RunSettings;
 use maint_core::facts::Facts;
 use maint_core::plan::{Effect, ReadPolicy};
 
-use super::turns::Turns;
+use super::run_state::SharedRunState;
 use crate::observe::{Freshness, Mark, Sharing};
 use crate::runtime::Clock;
 
@@ -39,27 +39,27 @@ impl RunReads {
     /// Starts a step. If it needs new reads while other runs are in flight, it waits for their next round.
     pub(super) async fn start<'a>(
         &mut self,
-        turns: &'a Turns,
+        run_state: &'a SharedRunState,
         clock: &'a Clock,
-        record: &Maintenance,
+        maintenance: &Maintenance,
         policy: ReadPolicy,
         settings: &RunSettings,
     ) -> Sharing<'a> {
-        let (slack, is_pending) = (self.slack(settings), record.phase() == Phase::Pending);
+        let (slack, is_pending) = (self.slack(settings), maintenance.phase() == Phase::Pending);
         if policy.needs_new_reads(self.policy.as_ref()) && !is_pending {
-            self.since = turns.reads.mark();
+            self.since = run_state.reads.mark();
             if !slack.is_zero() {
-                turns.reads.gather(clock, slack).await;
+                run_state.reads.gather(clock, slack).await;
             }
         }
         let (since, max_age) = if is_pending {
-            (turns.changes().ended, START_AGE)
+            (run_state.changes().ended, START_AGE)
         } else {
             (self.since, MAX_RUN_AGE.min(SINGLE_RUN_AGE + 2 * slack))
         };
         let freshness = Freshness { since, max_age, fresh: policy.fresh.clone(), lasting: policy.lasting };
         self.policy = Some(policy);
-        Sharing::new(&turns.reads, clock, freshness)
+        Sharing::new(&run_state.reads, clock, freshness)
     }
 
     /// How long a step may wait to share new reads with other runs.
@@ -72,7 +72,7 @@ impl RunReads {
     /// Counts the other runs in flight.
     pub(super) fn on_facts(&mut self, facts: &Facts, name: &str) {
         if facts.maintenances.known().is_some() {
-            let others = facts.maintenances.good().filter(|run| run.in_flight() && run.metadata.name != name);
+            let others = facts.maintenances.valid().filter(|run| run.in_flight() && run.metadata.name != name);
             self.others = u32::try_from(others.count()).unwrap_or(u32::MAX);
         }
     }
@@ -83,12 +83,12 @@ impl RunReads {
     }
 
     /// Ends the use of the reads that an effect has outdated. Every step reads its own Node and Maintenance.
-    pub(super) fn on_effect(&mut self, effect: &Effect, turns: &Turns) {
+    pub(super) fn on_effect(&mut self, effect: &Effect, run_state: &SharedRunState) {
         match effect {
             Effect::AddFinalizer | Effect::Cordon { .. } | Effect::MarkVerified { .. } => {}
             // Other runs count the cordons.
-            Effect::Uncordon { .. } => turns.reads.invalidate(SourceId::Nodes),
-            Effect::SetLock(_) => turns.reads.invalidate(SourceId::DaemonSets),
+            Effect::Uncordon { .. } => run_state.reads.invalidate(SourceId::Nodes),
+            Effect::SetLock(_) => run_state.reads.invalidate(SourceId::DaemonSets),
             _ => self.forget(),
         }
     }

@@ -15,7 +15,7 @@ use maint_core::report::events;
 use maint_core::state::{self, Decision, ObservedState, QueryResults, UnreadableKey};
 use tokio::sync::Notify;
 
-use super::{Ports, Records, Sinks};
+use super::{MaintenanceStore, Ports, Sinks};
 use crate::execute::{Fenced, StateWrite, WriteError};
 use crate::leader::LeaseGuard;
 use crate::ports::{Observe, Wanted};
@@ -95,7 +95,7 @@ enum Flow {
     Stop,
 }
 
-impl<O: Observe, F: Fenced, R: Records> StateWriter<O, F, R> {
+impl<O: Observe, F: Fenced, R: MaintenanceStore> StateWriter<O, F, R> {
     /// Runs until the lease is lost, or another leader has written the ConfigMap.
     pub async fn run(self) {
         let lost = self.guard.child_token();
@@ -204,7 +204,7 @@ impl<O: Observe, F: Fenced, R: Records> StateWriter<O, F, R> {
         };
         for item in maps {
             match item {
-                Item::Good(ConfigMap { metadata, data }) if metadata.name == names::STATE_CONFIG_MAP => {
+                Item::Valid(ConfigMap { metadata, data }) if metadata.name == names::STATE_CONFIG_MAP => {
                     let resource_version = Some(metadata.resource_version);
                     return Some(StoredState { resource_version, uid: metadata.uid, data });
                 }

@@ -145,8 +145,8 @@ impl RequeueTriggers {
 
     /// Handles the response to an eviction, or `None` if it was not sent. `idle` means that no other eviction is
     /// pending or in flight.
-    pub(super) fn on_response(&self, uid: &str, answer: Option<&EvictionResponse>, idle: bool) {
-        match answer {
+    pub(super) fn on_response(&self, uid: &str, response: Option<&EvictionResponse>, idle: bool) {
+        match response {
             Some(EvictionResponse::Accepted) => {}
             Some(EvictionResponse::Gone) => self.on_pod_deleted(uid),
             _ => return self.trigger(),
@@ -304,10 +304,10 @@ mod tests {
             ("refused", &DrainTriggers::default(), Some(refused), false, true),
             ("not sent", &DrainTriggers::default(), None, false, true),
         ];
-        for (row, awaits, answer, idle, expected) in rows {
+        for (row, awaits, response, idle, expected) in rows {
             let triggers = RequeueTriggers::default();
             triggers.wait_for(Some(awaits));
-            triggers.on_response("a", answer.as_ref(), idle);
+            triggers.on_response("a", response.as_ref(), idle);
             assert_eq!(pending_refresh(&triggers), expected.then_some(Refresh::Partial), "{row}");
         }
     }

@@ -4,17 +4,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Phase, SourceId, Trigger};
 use maint_core::mutant;
-use maint_core::plan::{self, ReadPolicy, Step, TurnWait};
+use maint_core::plan::{self, QueueWait, ReadPolicy, Step};
 use tokio::sync::OwnedMutexGuard;
 
 use super::Reconciler;
-use super::records::Records;
+use super::maintenances::MaintenanceStore;
 use super::run_reads::START_AGE;
+use super::run_state::{Changes, SNAPSHOT_AGE, Snapshot};
 use super::triggers::Refresh;
-use super::turns::{Changes, SNAPSHOT_AGE, Snapshot};
 use crate::execute::Fenced;
 use crate::observe::{Freshness, Sharing};
 use crate::ports::{Observe, Wanted};
@@ -23,7 +23,7 @@ use crate::runtime::Instant;
 /// The interval between checks of a blocking gate, and the longest time between full steps meanwhile.
 const GATE_POLL: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(15));
 /// The interval between checks of a request that the end of a run will wake.
-const TURN_POLL: Duration = Duration::from_secs(60);
+const QUEUE_POLL: Duration = Duration::from_secs(60);
 /// A step that polls at least this often expects a change that wakes no request.
 const QUICK_POLL: Duration = Duration::from_secs(10);
 /// How long the causes of a wait must have differed before the status is updated. One run often follows another.
@@ -34,14 +34,14 @@ const STATUS_INTERVAL: (Duration, Duration) = (Duration::from_secs(10), Duration
 /// A run between full steps.
 pub(super) struct Waiting {
     /// The Maintenance after its last full step.
-    record: Maintenance,
+    maintenance: Maintenance,
     evaluated_at: Instant,
     cause: Cause,
 }
 
 enum Cause {
     /// It is not the request's turn. `interval` is the poll interval that its last step asked for.
-    Turn { wait: TurnWait, interval: Duration, outdated_since: Option<Instant> },
+    Queue { wait: QueueWait, interval: Duration, outdated_since: Option<Instant> },
     /// Gates that read these sources block the verification.
     Gate(BTreeSet<SourceId>),
 }
@@ -65,17 +65,17 @@ pub(super) struct Permit {
     pub(super) is_next: bool,
     /// Whether the request waited for this permit, so that what it read before is outdated.
     pub(super) was_delayed: bool,
-    wait: Option<TurnWait>,
+    wait: Option<QueueWait>,
 }
 
 impl Permit {
-    fn to_start(guard: OwnedMutexGuard<Option<Snapshot>>, wait: Option<TurnWait>, is_next: bool) -> Self {
+    fn to_start(guard: OwnedMutexGuard<Option<Snapshot>>, wait: Option<QueueWait>, is_next: bool) -> Self {
         let start = Some(guard);
         mutant!(StartsOnOneView => let start = start.filter(|_| false));
         Self { _start: start, _background: None, may_start: true, is_next, was_delayed: false, wait }
     }
 
-    const fn to_update(guard: OwnedMutexGuard<()>, wait: Option<TurnWait>) -> Self {
+    const fn to_update(guard: OwnedMutexGuard<()>, wait: Option<QueueWait>) -> Self {
         Self { _start: None, _background: Some(guard), may_start: false, is_next: false, was_delayed: false, wait }
     }
 }
@@ -83,7 +83,7 @@ impl Permit {
 impl Waiting {
     /// What a run waits for after a step, if a check can replace its next steps. `interval` is the time to the next.
     pub(super) fn after(
-        record: Maintenance,
+        maintenance: Maintenance,
         step: &Step,
         permit: Option<Permit>,
         now: Instant,
@@ -92,69 +92,70 @@ impl Waiting {
         if !step.effects.is_empty() || interval.is_zero() {
             return None;
         }
-        let cause = match record.phase() {
-            Phase::Pending => Cause::Turn { wait: permit?.wait?, interval, outdated_since: None },
-            _ => Cause::Gate(plan::blocker_sources(&record)?),
+        let cause = match maintenance.phase() {
+            Phase::Pending => Cause::Queue { wait: permit?.wait?, interval, outdated_since: None },
+            _ => Cause::Gate(plan::blocker_sources(&maintenance)?),
         };
-        Some(Self { record, evaluated_at: now, cause })
+        Some(Self { maintenance, evaluated_at: now, cause })
     }
 }
 
-impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
+impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
     /// Waits until another run or kured's lock changes in a way that concerns this run.
     pub(super) async fn others_changed(&self) -> Refresh {
         let seen = self.seen;
-        if self.waiting.as_ref().is_some_and(|waiting| matches!(waiting.cause, Cause::Turn { .. })) {
-            self.turns.wait_for(move |now: &Changes| now.any != seen.any).await;
+        if self.waiting.as_ref().is_some_and(|waiting| matches!(waiting.cause, Cause::Queue { .. })) {
+            self.run_state.wait_for(move |now: &Changes| now.any != seen.any).await;
             return Refresh::Partial;
         }
         let is_pending = self.is_pending;
-        self.turns
+        self.run_state
             .wait_for(move |now: &Changes| now.locks != seen.locks || (is_pending && now.ended != seen.ended))
             .await;
         Refresh::Full
     }
 
     /// Waits for the permission to evaluate a pending request. Only one with a finalizer can start.
-    pub(super) async fn admit(&mut self, record: &Maintenance) -> Permit {
-        let has_finalizer = record.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == plan::FINALIZER);
+    pub(super) async fn admit(&mut self, maintenance: &Maintenance) -> Permit {
+        let has_finalizer =
+            maintenance.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == plan::FINALIZER);
         let mut was_delayed = false;
         loop {
-            let (start, wait) = self.check_turn(record, START_AGE).await;
+            let (start, wait) = self.check_queue(maintenance, START_AGE).await;
             if wait.is_none() || has_finalizer {
                 // A request that had to wait for its turn has seen the others.
-                let is_next = was_delayed || record.spec.trigger == Trigger::Manual;
+                let is_next = was_delayed || maintenance.spec.trigger == Trigger::Manual;
                 return Permit { was_delayed, ..Permit::to_start(start, wait, is_next) };
             }
             drop(start);
-            if let Ok(guard) = Arc::clone(&self.turns.background).try_lock_owned() {
+            if let Ok(guard) = Arc::clone(&self.run_state.background).try_lock_owned() {
                 return Permit { was_delayed, ..Permit::to_update(guard, wait) };
             }
             was_delayed = true;
             let seen = self.seen.any;
             tokio::select! {
                 biased;
-                guard = Arc::clone(&self.turns.background).lock_owned() => {
+                guard = Arc::clone(&self.run_state.background).lock_owned() => {
                     return Permit { was_delayed, ..Permit::to_update(guard, wait) };
                 }
-                () = self.turns.wait_for(move |now: &Changes| now.any != seen) => {}
+                () = self.run_state.wait_for(move |now: &Changes| now.any != seen) => {}
             }
         }
     }
 
     /// Checks whether the run must keep waiting.
     pub(super) async fn check(&mut self, mut waiting: Waiting) -> Check {
-        let Waiting { record, evaluated_at, cause } = &mut waiting;
+        let Waiting { maintenance, evaluated_at, cause } = &mut waiting;
         let sleep = match cause {
             Cause::Gate(sources) => {
                 let is_due = self.clock.instant().duration_since(*evaluated_at) >= GATE_POLL.1;
-                if is_due || !self.is_still_blocked(record, sources.clone()).await {
+                if is_due || !self.is_still_blocked(maintenance, sources.clone()).await {
                     return Check::Evaluate(None);
                 }
                 GATE_POLL.0
             }
-            Cause::Turn { wait: before, interval, outdated_since } => {
-                let (start, wait) = self.check_turn(record, SNAPSHOT_AGE).await;
+            Cause::Queue { wait: before, interval, outdated_since } => {
+                let (start, wait) = self.check_queue(maintenance, SNAPSHOT_AGE).await;
                 let Some(wait) = wait else { return Check::Evaluate(Some(Permit::to_start(start, None, true))) };
                 let now = self.clock.instant();
                 *outdated_since = (!wait.has_causes_of(before)).then(|| outdated_since.unwrap_or(now));
@@ -163,59 +164,59 @@ impl<O: Observe, F: Fenced, R: Records> Reconciler<O, F, R> {
                     return Check::Evaluate(None);
                 }
                 let ends_in = wait.ends_at.map(|at| at.duration_since(self.clock.now()).unsigned_abs());
-                left.min(turn_poll(&wait, *interval)).min(ends_in.unwrap_or(Duration::MAX))
+                left.min(queue_poll(&wait, *interval)).min(ends_in.unwrap_or(Duration::MAX))
             }
         };
         self.waiting = Some(waiting);
         Check::Sleep(sleep)
     }
 
-    async fn is_still_blocked(&mut self, record: &Maintenance, sources: BTreeSet<SourceId>) -> bool {
-        let policy = ReadPolicy::of(record, &self.settings, self.clock.now());
-        let sharing = self.reads.start(&self.turns, &self.clock, record, policy, &self.settings.run).await;
-        let wanted = Wanted { sources, target: Some(record.spec.node_name.clone()), all_paths: false };
+    async fn is_still_blocked(&mut self, maintenance: &Maintenance, sources: BTreeSet<SourceId>) -> bool {
+        let policy = ReadPolicy::of(maintenance, &self.settings, self.clock.now());
+        let sharing = self.reads.start(&self.run_state, &self.clock, maintenance, policy, &self.settings.run).await;
+        let wanted = Wanted { sources, target: Some(maintenance.spec.node_name.clone()), all_paths: false };
         let facts = Box::pin(self.ports.observe.observe_shared(&wanted, &sharing)).await;
-        self.with_input(record, &facts, plan::is_still_blocked)
+        self.with_input(maintenance, &facts, plan::is_still_blocked)
     }
 
     /// Takes the start lock and checks whether it is the request's turn, on facts that all requests share.
-    async fn check_turn(
+    async fn check_queue(
         &mut self,
-        record: &Maintenance,
+        maintenance: &Maintenance,
         max_age: Duration,
-    ) -> (OwnedMutexGuard<Option<Snapshot>>, Option<TurnWait>) {
-        let mut start = Arc::clone(&self.turns.start).lock_owned().await;
-        self.seen = self.turns.changes();
+    ) -> (OwnedMutexGuard<Option<Snapshot>>, Option<QueueWait>) {
+        let mut start = Arc::clone(&self.run_state.start).lock_owned().await;
+        self.seen = self.run_state.changes();
         let (version, at) = (self.seen.any, self.clock.instant());
         let known = start.take().filter(|known| known.version == version && at.duration_since(known.at) <= max_age);
         let snapshot = if let Some(known) = known {
             known
         } else {
             let freshness = Freshness { since: self.seen.ended, max_age, ..Freshness::default() };
-            let sharing = Sharing::new(&self.turns.reads, &self.clock, freshness);
-            let wanted = Wanted { sources: plan::turn_sources(), target: None, all_paths: false };
+            let sharing = Sharing::new(&self.run_state.reads, &self.clock, freshness);
+            let wanted = Wanted { sources: plan::queue_sources(), target: None, all_paths: false };
             Snapshot { version, at, facts: Box::pin(self.ports.observe.observe_shared(&wanted, &sharing)).await }
         };
-        let wait = self.with_input(record, &snapshot.facts, plan::turn_wait);
+        let wait = self.with_input(maintenance, &snapshot.facts, plan::queue_wait);
         *start = Some(snapshot);
         (start, wait)
     }
 }
 
 /// When a waiting request needs a full step to update its status. All requests together need about one in 10 seconds.
-fn status_due(wait: &TurnWait, evaluated_at: Instant, interval: Duration, outdated_since: Option<Instant>) -> Instant {
+fn status_due(wait: &QueueWait, evaluated_at: Instant, interval: Duration, outdated_since: Option<Instant>) -> Instant {
     // A long interval ends when the next window opens.
-    let latest = evaluated_at + if interval > TURN_POLL { interval } else { STATUS_INTERVAL.1 };
+    let latest = evaluated_at + if interval > QUEUE_POLL { interval } else { STATUS_INTERVAL.1 };
     let others = if wait.blocks_queue { 0 } else { wait.requests.saturating_sub(1) };
     let earliest = evaluated_at + STATUS_INTERVAL.0.saturating_mul(others);
     outdated_since.map_or(latest, |since| (since + STATUS_DELAY).max(earliest).min(latest))
 }
 
 /// The time until the next check if nothing wakes the request. Many requests share their reads, and check more often.
-fn turn_poll(wait: &TurnWait, interval: Duration) -> Duration {
-    if interval > TURN_POLL {
+fn queue_poll(wait: &QueueWait, interval: Duration) -> Duration {
+    if interval > QUEUE_POLL {
         return interval;
     }
-    let own = if wait.is_behind_run() && interval > QUICK_POLL { TURN_POLL } else { interval };
-    own.min(2 * TURN_POLL / wait.requests.max(1)).max(SNAPSHOT_AGE)
+    let own = if wait.is_behind_run() && interval > QUICK_POLL { QUEUE_POLL } else { interval };
+    own.min(2 * QUEUE_POLL / wait.requests.max(1)).max(SNAPSHOT_AGE)
 }

@@ -13,7 +13,7 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::api::WatchParams;
 use kube::client::Body;
 use kube::core::Request;
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::facts::{EndpointSlice, Item, Source};
 use serde_json::Value;
 
@@ -22,7 +22,7 @@ use crate::runtime::Clock;
 
 /// The server ends a watch after this time. Restarting it also detects dead connections.
 const SERVER_LIMIT: Duration = Duration::from_secs(40);
-/// The server ends the watch of [`RecordChanges`] after this time.
+/// The server ends the watch of [`MaintenanceChanges`] after this time.
 const RECORD_LIMIT: Duration = Duration::from_secs(3600);
 /// A connection that is silent for this long is considered dead.
 pub(super) const SILENCE_LIMIT: Duration = Duration::from_secs(45);
@@ -70,7 +70,7 @@ pub struct NodeState {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WatchTarget {
     /// All Maintenances.
-    Records,
+    Maintenances,
     /// The EndpointSlice in which API servers list themselves.
     ApiServers,
     /// The node of this name.
@@ -136,8 +136,8 @@ async fn watch_once(
     watched: &WatchTarget,
     changed: &mut (impl FnMut(WatchEvent) + Send),
 ) -> Result<(), String> {
-    let opening = watches.open(watched, SERVER_LIMIT);
-    let mut changes = clock.timeout(SILENCE_LIMIT, opening).await.map_err(|elapsed| elapsed.to_string())??;
+    let occurrence = watches.open(watched, SERVER_LIMIT);
+    let mut changes = clock.timeout(SILENCE_LIMIT, occurrence).await.map_err(|elapsed| elapsed.to_string())??;
     while let Some(change) =
         clock.timeout(SILENCE_LIMIT, changes.next()).await.map_err(|elapsed| elapsed.to_string())?
     {
@@ -156,11 +156,11 @@ impl KubeWatches {
     }
 
     /// Reports changes of one Maintenance, for a client that also polls it.
-    pub fn changes_of(&self, name: &str) -> RecordChanges {
-        let opening = self.request(&api::all::<Maintenance>(), Some(format!("metadata.name={name}")), RECORD_LIMIT);
-        let events = stream::once(opening).try_flatten();
+    pub fn changes_of(&self, name: &str) -> MaintenanceChanges {
+        let occurrence = self.request(&api::all::<Maintenance>(), Some(format!("metadata.name={name}")), RECORD_LIMIT);
+        let events = stream::once(occurrence).try_flatten();
         let changes = events.take_while(|event| std::future::ready(event.is_ok())).map(drop);
-        RecordChanges(Box::pin(changes.chain(stream::pending())))
+        MaintenanceChanges(Box::pin(changes.chain(stream::pending())))
     }
 
     fn request(
@@ -187,9 +187,9 @@ impl KubeWatches {
 }
 
 /// The changes of one Maintenance. The watch is not restarted, so there are none after it has failed or ended.
-pub struct RecordChanges(Pin<Box<dyn Stream<Item = ()> + Send>>);
+pub struct MaintenanceChanges(Pin<Box<dyn Stream<Item = ()> + Send>>);
 
-impl RecordChanges {
+impl MaintenanceChanges {
     /// Waits for the next change. No change is lost if the future is dropped.
     pub async fn changed(&mut self) {
         self.0.next().await;
@@ -200,7 +200,7 @@ impl Watches for KubeWatches {
     fn open(&self, watched: &WatchTarget, limit: Duration) -> BoxFuture<'static, Result<WatchEvents, String>> {
         let slices_in = |namespace: &str| api::of_source(&EndpointSlice::SPEC, Some(namespace));
         let (objects, field_selector) = match watched {
-            WatchTarget::Records => (api::all::<Maintenance>(), None),
+            WatchTarget::Maintenances => (api::all::<Maintenance>(), None),
             WatchTarget::ApiServers => (slices_in("default"), Some("metadata.name=kubernetes".to_owned())),
             WatchTarget::Node(name) => (api::all::<Node>(), Some(format!("metadata.name={name}"))),
             WatchTarget::PodsOn(node) => (api::all::<Pod>(), Some(format!("spec.nodeName={node}"))),

@@ -38,24 +38,24 @@ impl<C: Calls> KubeFenced<C> {
         presence: PodPresence,
     ) -> Result<EvictionResponse, WriteError> {
         if presence == PodPresence::Unknown
-            && let Some(answer) = self.precheck(node, eviction).await
+            && let Some(response) = self.precheck(node, eviction).await
         {
-            return Ok(answer);
+            return Ok(response);
         }
         check_lease(&self.calls, guard)?;
         let Eviction { namespace, name, .. } = eviction;
         let reply = async { self.calls.exchange(request(eviction)?, EVICTION_LIMIT).await }.await;
-        let answer = match &reply {
+        let response = match &reply {
             Ok(reply) => classify_eviction(reply),
             Err(error) => EvictionResponse::Transient { message: error.to_string() },
         };
-        match &answer {
+        match &response {
             EvictionResponse::Accepted | EvictionResponse::Gone => {
-                tracing::info!(namespace, pod = name, answer = answer.category(), "evicted the pod");
+                tracing::info!(namespace, pod = name, answer = response.category(), "evicted the pod");
             }
             other => tracing::info!(namespace, pod = name, answer = other.category(), ?other, "eviction failed"),
         }
-        Ok(answer)
+        Ok(response)
     }
 
     /// Reads the pod. Returns a result if there is nothing to evict or the read failed, and `None` to proceed.

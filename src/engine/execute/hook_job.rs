@@ -1,7 +1,7 @@
 //! The Job of a hook. What it runs comes from the service's configuration, and the run only adds variables.
 
 use maint_core::api::names;
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
 use maint_core::plan::HookAttempt;
 use serde_json::{Value, json};
@@ -18,14 +18,14 @@ fn literal(text: &str) -> String {
 
 /// Builds the Job, if the step is configured as one. It has no owner, because deleting the Maintenance must not stop a
 /// post-hook.
-pub(super) fn manifest(settings: &Settings, record: &Maintenance, attempt: &HookAttempt) -> Option<Value> {
+pub(super) fn manifest(settings: &Settings, maintenance: &Maintenance, attempt: &HookAttempt) -> Option<Value> {
     let hook = settings.hook(&attempt.hook)?;
     let job = hook.step(attempt.stage)?.job.as_ref()?;
-    let node = record.spec.node_name.as_str();
+    let node = maintenance.spec.node_name.as_str();
     let own = [
         ("MAINT_NODE", node),
-        ("MAINT_RUN", record.metadata.name.as_deref().unwrap_or_default()),
-        ("MAINT_SCOPE", record.spec.scope.as_str()),
+        ("MAINT_RUN", maintenance.metadata.name.as_deref().unwrap_or_default()),
+        ("MAINT_SCOPE", maintenance.spec.scope.as_str()),
         ("MAINT_HOOK", hook.name.as_str()),
         ("MAINT_STEP", attempt.stage.as_str()),
         ("MAINT_RESULT", attempt.result),
@@ -44,7 +44,7 @@ pub(super) fn manifest(settings: &Settings, record: &Maintenance, attempt: &Hook
         "app.kubernetes.io/managed-by": "maint",
         "maint.dev/hook": hook.name,
         "maint.dev/hook-step": attempt.stage,
-        "maint.dev/maintenance": record.metadata.uid,
+        "maint.dev/maintenance": maintenance.metadata.uid,
     });
     // The target is schedulable again when a post-hook starts, but it may be unverified or about to go down.
     let elsewhere = json!({"matchFields": [{"key": "metadata.name", "operator": "NotIn", "values": [node]}]});
@@ -77,7 +77,7 @@ pub(super) fn manifest(settings: &Settings, record: &Maintenance, attempt: &Hook
 #[cfg(test)]
 mod tests {
     use k8s_openapi::api::batch::v1::Job;
-    use maint_core::api::record::{HookStage, MaintenanceSpec};
+    use maint_core::api::v1alpha1::{HookStage, MaintenanceSpec};
 
     use super::*;
 
@@ -88,11 +88,11 @@ mod tests {
             mount_secrets.conf = '/etc/ceph'";
         let settings = Settings::parse(text, "f").expect("settings");
         let spec = MaintenanceSpec { node_name: "n1".into(), reason: "untrusted".into(), ..MaintenanceSpec::default() };
-        let mut record = Maintenance::new("n1-a", spec);
-        record.metadata.uid = Some("u".into());
+        let mut maintenance = Maintenance::new("n1-a", spec);
+        maintenance.metadata.uid = Some("u".into());
         let (id, deadline) = ("ceph-post-1".to_owned(), jiff::Timestamp::UNIX_EPOCH);
         let post = HookAttempt { hook: "ceph".into(), stage: HookStage::Post, id, result: "verified", deadline };
-        let built = manifest(&settings, &record, &post).expect("a Job");
+        let built = manifest(&settings, &maintenance, &post).expect("a Job");
         assert!(!built.to_string().contains("untrusted"));
         // The typed Job drops every key that the API does not have.
         let job = json!(serde_json::from_value::<Job>(built).expect("a valid Job"));
@@ -108,7 +108,7 @@ mod tests {
         assert_eq!(pod["automountServiceAccountToken"], false);
         assert_eq!((&job["spec"]["backoffLimit"], &job["spec"]["activeDeadlineSeconds"]), (&json!(0), &json!(330)));
 
-        assert_eq!(manifest(&settings, &record, &HookAttempt { stage: HookStage::Pre, ..post.clone() }), None);
-        assert_eq!(manifest(&settings, &record, &HookAttempt { hook: "other".into(), ..post }), None);
+        assert_eq!(manifest(&settings, &maintenance, &HookAttempt { stage: HookStage::Pre, ..post.clone() }), None);
+        assert_eq!(manifest(&settings, &maintenance, &HookAttempt { hook: "other".into(), ..post }), None);
     }
 }

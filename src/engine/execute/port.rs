@@ -2,7 +2,7 @@
 
 use std::future::Future;
 
-use maint_core::api::record::{Maintenance, MaintenanceStatus};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use maint_core::drain::{Eviction, EvictionResponse};
 use maint_core::plan::Effect;
 
@@ -18,7 +18,7 @@ pub trait Fenced: Send + Sync {
     fn write_status(
         &self,
         guard: &LeaseGuard,
-        record: &Maintenance,
+        maintenance: &Maintenance,
         status: &MaintenanceStatus,
     ) -> impl Future<Output = Result<Maintenance, WriteError>> + Send;
 
@@ -51,7 +51,7 @@ pub trait Fenced: Send + Sync {
     fn perform(
         &self,
         guard: &LeaseGuard,
-        record: &Maintenance,
+        maintenance: &Maintenance,
         effect: &Effect,
     ) -> impl Future<Output = Result<(), WriteError>> + Send;
 }

@@ -42,12 +42,12 @@ mod tests {
     #[test]
     fn differs_from_the_action_pod_only_in_its_program() {
         let rows = [("", "/args/1", "check-command"), ("busybox@sha256:00", "/command/2", FIND_COMMAND)];
-        for (image, place, expected) in rows {
+        for (image, location, expected) in rows {
             let mut settings = Settings::default();
             settings.action.pod.image = image.into();
             let mut preflight = json!(manifest(&settings, &Preflight::ActionPod, "a", "worker2"));
             let mut action = json!(action_pod::manifest(&settings, action_pod::RUN, "a", "worker2", ""));
-            let pointer = format!("/spec/containers/0{place}");
+            let pointer = format!("/spec/containers/0{location}");
             assert_eq!(preflight.pointer_mut(&pointer).unwrap().take(), expected);
             assert_ne!(action.pointer_mut(&pointer).unwrap().take(), expected);
             assert_eq!(preflight["spec"], action["spec"]);

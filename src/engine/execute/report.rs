@@ -5,7 +5,7 @@ use k8s_openapi::api::core::v1::Node;
 use kube::api::{ListParams, Patch};
 use kube::core::Request;
 use maint_core::api::names::FIELD_MANAGER;
-use maint_core::api::record::{Maintenance, MaintenanceReport, MaintenanceReportStatus};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, MaintenanceReportStatus};
 use maint_core::facts::Metadata;
 use maint_core::monitor::{ConditionChange, VerifiedBoot};
 use maint_core::requests::TriggerMarks;

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use maint_core::api::record::MaintenanceSpec;
+use maint_core::api::v1alpha1::MaintenanceSpec;
 use maint_core::plan::{LockChange, SetLock};
 
 use super::*;

@@ -226,10 +226,10 @@ impl<S: LeaseStore> Elector<S> {
         tokio::select! {
             biased;
             () = at(valid_until) => Some(EventKind::Wake),
-            answer = next_response(&mut self.in_flight) => {
+            response = next_response(&mut self.in_flight) => {
                 self.in_flight = None;
-                self.availability.send_modify(|known| known.observe(&answer, &self.limits, clock.now()));
-                Some(EventKind::Response(answer))
+                self.availability.send_modify(|known| known.observe(&response, &self.limits, clock.now()));
+                Some(EventKind::Response(response))
             }
             command = receiver.recv() => command.map(|command| self.handle_command(command)),
             () = at(self.wake), if self.in_flight.is_none() => {
@@ -307,15 +307,15 @@ impl<S: LeaseStore> Elector<S> {
                     Request::Update(record, version) => store.update(record, version).await,
                 }
             };
-            let answer = clock
+            let response = clock
                 .timeout(limit, attempt)
                 .await
                 .unwrap_or_else(|elapsed| LeaseResponse::Failed(elapsed.to_string()));
-            if let LeaseResponse::Failed(why) = &answer {
+            if let LeaseResponse::Failed(why) = &response {
                 tracing::warn!(%why, "failed to read or write the Lease");
                 store.fail_over();
             }
-            answer
+            response
         }));
     }
 

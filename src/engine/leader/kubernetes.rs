@@ -210,13 +210,13 @@ mod tests {
     type Log = Arc<Mutex<Vec<String>>>;
 
     /// A fake endpoint that gives the same response to every request and logs the requests.
-    fn endpoint(name: &'static str, status: u16, answer: Value, log: &Log) -> ClientSource {
+    fn endpoint(name: &'static str, status: u16, response: Value, log: &Log) -> ClientSource {
         let log = Arc::clone(log);
         Box::new(move || {
-            let (log, answer) = (Arc::clone(&log), answer.clone());
+            let (log, response) = (Arc::clone(&log), response.clone());
             log.lock().expect("lock").push(format!("{name} connects"));
             let service = tower::service_fn(move |request: Request<Body>| {
-                let (log, answer) = (Arc::clone(&log), answer.clone());
+                let (log, response) = (Arc::clone(&log), response.clone());
                 async move {
                     let (parts, body) = request.into_parts();
                     let body = body.collect().await.map_err(|error| error.to_string())?.to_bytes();
@@ -224,7 +224,7 @@ mod tests {
                     log.lock().expect("lock").push(line.trim().to_owned());
                     Response::builder()
                         .status(status)
-                        .body(Body::from(answer.to_string().into_bytes()))
+                        .body(Body::from(response.to_string().into_bytes()))
                         .map_err(|e| e.to_string())
                 }
             });
@@ -288,8 +288,8 @@ mod tests {
             ("overloaded", 'u', 429, status(429, "TooManyRequests"), None),
             ("no version in the response", 'g', 200, json!({"metadata": {"name": "maint"}}), None),
         ];
-        for (name, call, code, answer, expected) in rows {
-            let store = KubernetesLease::new("maint", vec![endpoint("one", code, answer, &Log::default())]);
+        for (name, call, code, response, expected) in rows {
+            let store = KubernetesLease::new("maint", vec![endpoint("one", code, response, &Log::default())]);
             let found = match call {
                 'g' => store.get().await,
                 'c' => store.create(record.clone()).await,
@@ -337,8 +337,8 @@ mod tests {
             vec![endpoint("one", 503, status(503, "Down"), &log), broken, endpoint("three", 200, lease(), &log)],
         );
         for expected in [false, false, true, true] {
-            let answer = store.get().await;
-            assert_eq!(matches!(answer, LeaseResponse::Lease(_)), expected, "{answer:?}");
+            let response = store.get().await;
+            assert_eq!(matches!(response, LeaseResponse::Lease(_)), expected, "{response:?}");
             if !expected {
                 store.fail_over();
             }

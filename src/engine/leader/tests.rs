@@ -65,14 +65,14 @@ impl FakeStore {
             Some(Fault::Refused) => return LeaseResponse::Failed("503".to_owned()),
             Some(Fault::LostResponse | Fault::Slow(_)) | None => {}
         }
-        let answer = apply(&mut self.api.lock().expect("lock"));
+        let response = apply(&mut self.api.lock().expect("lock"));
         match fault {
             Some(Fault::LostResponse) => std::future::pending().await,
             Some(Fault::Slow(seconds)) => {
                 self.clock.sleep(Duration::from_secs(seconds)).await;
-                answer
+                response
             }
-            _ => answer,
+            _ => response,
         }
     }
 }

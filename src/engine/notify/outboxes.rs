@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use maint_core::api::record::OutboxEntry;
+use maint_core::api::v1alpha1::OutboxEntry;
 use maint_core::config::Severity;
 use maint_core::metrics::{Metric, label};
 use maint_core::mutant;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use jiff::{SignedDuration, Timestamp};
-use maint_core::api::record::OutboxEntry;
+use maint_core::api::v1alpha1::OutboxEntry;
 use maint_core::config::{ReceiverKind, Severity};
 use maint_core::report::delivery::{self, Attempt, Next, Subscription};
 use tokio::sync::watch;

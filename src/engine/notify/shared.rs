@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use maint_core::api::record::OutboxEntry;
+use maint_core::api::v1alpha1::OutboxEntry;
 use tokio::sync::Notify;
 
 /// The object that contains an outbox.

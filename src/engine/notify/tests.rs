@@ -11,7 +11,7 @@ use axum::Router;
 use axum::body::Bytes;
 use http::{HeaderMap, Method, StatusCode, Uri};
 use jiff::Timestamp;
-use maint_core::api::record::{Content, OutboxEntry};
+use maint_core::api::v1alpha1::{Content, OutboxEntry};
 use maint_core::config::Settings;
 use maint_core::report::delivery::{Attempt, mark};
 use serde_json::{Value, json};

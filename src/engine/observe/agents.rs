@@ -28,7 +28,7 @@ pub(super) async fn read<S: Source>(
         // Two selectors may match the same pod.
         let mut seen = BTreeSet::new();
         value.retain(|item: &Item<S>| match item {
-            Item::Good(pod) => seen.insert((metadata(pod).namespace.clone(), metadata(pod).name.clone())),
+            Item::Valid(pod) => seen.insert((metadata(pod).namespace.clone(), metadata(pod).name.clone())),
             Item::Malformed(_) => true,
         });
     }

@@ -22,7 +22,7 @@ pub(super) async fn read(
     auth: &HttpAuth,
     silences_api: Option<String>,
 ) -> Listed<Alert> {
-    let Some((server, url)) = endpoint else { return Observation::NotAsked };
+    let Some((server, url)) = endpoint else { return Observation::NotQueried };
     let at = clock.now();
     let failed = |kind, why: String| {
         let detail = format!("cannot query {server}: {why}");
@@ -66,7 +66,7 @@ mod tests {
         async fn get(&self, url: &str) -> Result<(u16, Vec<u8>), String> {
             self.1.lock().expect("not poisoned").push(url.to_owned());
             match &self.0 {
-                Some(answer) => answer.clone(),
+                Some(response) => response.clone(),
                 None => std::future::pending().await,
             }
         }
@@ -86,11 +86,11 @@ mod tests {
             ("refuses", alertmanager.clone(), Some(Err("refused".to_owned())), vec![in_a], "transport"),
             ("hangs", alertmanager, None, vec![in_a], "timeout"),
         ];
-        for (row, alerts, answer, urls, expected) in rows {
+        for (row, alerts, response, urls, expected) in rows {
             let (env, _owner) = env();
-            let script = Script(answer, Mutex::default());
+            let script = Script(response, Mutex::default());
             let got = match read(&script, &env.clock, alerts.endpoint(), &alerts.auth, None).await {
-                Observation::NotAsked => "not asked".to_owned(),
+                Observation::NotQueried => "not asked".to_owned(),
                 Observation::Known { value, .. } => format!("known {}", value.len()),
                 Observation::Failed { kind, .. } => kind.to_string(),
                 Observation::Absent { .. } => "absent".to_owned(),
@@ -126,6 +126,6 @@ mod tests {
         let mut alerts = Alerts { alertmanager: "http://a".to_owned(), ..Alerts::default() };
         alerts.silences.enabled = true;
         let found = read(&Silenced, &env.clock, alerts.endpoint(), &alerts.auth, alerts.silences_api()).await;
-        assert_eq!(found.good().map(Alert::name).collect::<Vec<_>>(), ["Own"]);
+        assert_eq!(found.valid().map(Alert::name).collect::<Vec<_>>(), ["Own"]);
     }
 }

@@ -43,7 +43,7 @@ pub async fn check_servers<S: Servers>(
 /// Checks a server again, if it has a client.
 pub(crate) async fn recheck_server<C: Probes>(clock: &Clock, checked: &ServerClient<C>) -> Readiness {
     match &checked.client {
-        Some(client) => classify::readiness(&client.probe(clock, ProbeRequest::Readyz).await.answer),
+        Some(client) => classify::readiness(&client.probe(clock, ProbeRequest::Readyz).await.result),
         None => checked.server.readiness.clone(),
     }
 }
@@ -77,18 +77,18 @@ async fn check_address<S: Servers>(servers: &S, clock: &Clock, address: &str) ->
         Ok(client) => client,
         Err(error) => return (no_client(&error), None),
     };
-    let ProbeReply { answer, wrong_name } = first.probe(clock, ProbeRequest::Readyz).await;
+    let ProbeReply { result, wrong_name } = first.probe(clock, ProbeRequest::Readyz).await;
     if !wrong_name {
-        return (classify::readiness(&answer), Some(first));
+        return (classify::readiness(&result), Some(first));
     }
     let second = match servers.client(address, Some(FALLBACK_SERVER_NAME)) {
         Ok(client) => client,
         Err(error) => return (no_client(&error), None),
     };
-    let named = second.probe(clock, ProbeRequest::Readyz).await.answer;
+    let named = second.probe(clock, ProbeRequest::Readyz).await.result;
     match named {
         // The first error is more useful, because it lists the names in the certificate.
-        ProbeResult::Tls { .. } => (classify::readiness(&answer), Some(first)),
+        ProbeResult::Tls { .. } => (classify::readiness(&result), Some(first)),
         named => (classify::readiness(&named), Some(second)),
     }
 }

@@ -29,8 +29,8 @@ pub fn queries<'a>(
         let about: Vec<&str> = match target {
             _ if !gate.is_per_node() => vec![""],
             Some(node) => vec![node],
-            None if nodes.good().count() > MAX_NODES => Vec::new(),
-            None => nodes.good().map(|node| node.metadata.name.as_str()).collect(),
+            None if nodes.valid().count() > MAX_NODES => Vec::new(),
+            None => nodes.valid().map(|node| node.metadata.name.as_str()).collect(),
         };
         all.extend(about.into_iter().filter_map(|node| Some((*gate, node.to_owned(), gate.check_for(node)?))));
     }
@@ -41,7 +41,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
     /// Runs the queries of the requested custom gates.
     pub(super) async fn custom(&self, wanted: &Wanted) -> CustomResults {
         let gates = custom::gates_for(&self.settings, &wanted.sources);
-        let mut nodes = Observation::NotAsked;
+        let mut nodes = Observation::NotQueried;
         if wanted.target.is_none() && gates.iter().any(|gate| gate.is_per_node()) {
             let row = list::ListRequest { spec: &Node::SPEC, filter: list::NodeFilter::default() };
             nodes = list::read(&self.reader, &self.clock, &self.settings, row).await;
@@ -58,8 +58,8 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
 
     async fn run_query(&self, gate_query: CustomCheck, limit: Duration) -> Observation<CustomResult> {
         let at = self.clock.now();
-        let answer = match gate_query {
-            CustomCheck::Http(_) | CustomCheck::PromQl(_) if self.results.is_some() => return Observation::NotAsked,
+        let result = match gate_query {
+            CustomCheck::Http(_) | CustomCheck::PromQl(_) if self.results.is_some() => return Observation::NotQueried,
             CustomCheck::Http(probe) => self
                 .get(&probe.url, &HttpAuth::default(), limit)
                 .await
@@ -75,7 +75,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
                 Err(failure) => Err(failure),
             },
         };
-        answer.map_or_else(
+        result.map_or_else(
             |(kind, detail)| Observation::Failed { kind, detail, at },
             |value| Observation::Known { value, at },
         )

@@ -45,7 +45,7 @@ pub fn expected(facts: &Facts, settings: &Settings) -> Result<Vec<ExpectedServer
     let nodes = match &facts.nodes {
         Observation::Known { value, .. } => value,
         Observation::Failed { kind, detail, .. } => return Err((*kind, format!("cannot read nodes: {detail}"))),
-        Observation::Absent { .. } | Observation::NotAsked => {
+        Observation::Absent { .. } | Observation::NotQueried => {
             return Err((FailureKind::Server, "nodes were not read".to_owned()));
         }
     };
@@ -83,9 +83,9 @@ struct ServerSet<'a> {
 }
 
 impl ServerSet<'_> {
-    fn good_nodes(&self) -> impl Iterator<Item = &Node> {
+    fn valid_nodes(&self) -> impl Iterator<Item = &Node> {
         self.nodes.iter().filter_map(|item| match item {
-            Item::Good(node) => Some(node),
+            Item::Valid(node) => Some(node),
             Item::Malformed(_) => None,
         })
     }
@@ -105,8 +105,8 @@ impl ServerSet<'_> {
         let host = host.trim_start_matches('[').trim_end_matches(']');
         let is_in = |ips: &[String]| ips.iter().any(|ip| ip == host || ip == address);
         // k3s advertises `--node-external-ip`. Nodes behind one NAT may share it, so prefer a control-plane node.
-        let external = self.good_nodes().filter(|node| is_in(&node.external_ips));
-        self.good_nodes()
+        let external = self.valid_nodes().filter(|node| is_in(&node.external_ips));
+        self.valid_nodes()
             .find(|node| is_in(&node.internal_ips))
             .or_else(|| external.min_by_key(|node| !node.is_control_plane()))
             .map(|node| node.metadata.name.clone())
@@ -114,7 +114,7 @@ impl ServerSet<'_> {
 
     fn add_settings(&mut self) {
         for (name, address) in &self.settings.control_plane.api_servers {
-            let named = self.good_nodes().any(|node| node.metadata.name == *name).then(|| name.clone());
+            let named = self.valid_nodes().any(|node| node.metadata.name == *name).then(|| name.clone());
             let node = named.or_else(|| self.node_of(address));
             self.servers.push(ExpectedServer {
                 name: name.clone(),
@@ -128,8 +128,8 @@ impl ServerSet<'_> {
     fn add_labelled(&mut self) {
         for item in self.nodes {
             let server = match item {
-                Item::Good(node) if !node.is_control_plane() => continue,
-                Item::Good(node) => ExpectedServer {
+                Item::Valid(node) if !node.is_control_plane() => continue,
+                Item::Valid(node) => ExpectedServer {
                     name: node.metadata.name.clone(),
                     node: Some(node.metadata.name.clone()),
                     address: node.internal_ips.first().map(|ip| self.at_port(ip)),
@@ -153,13 +153,13 @@ impl ServerSet<'_> {
             Observation::Failed { kind, detail, .. } => {
                 return Err((*kind, format!("cannot read the last known good API servers: {detail}")));
             }
-            Observation::Absent { .. } | Observation::NotAsked => return Ok(()),
+            Observation::Absent { .. } | Observation::NotQueried => return Ok(()),
         };
         let name = names::STATE_CONFIG_MAP;
         let at = format!("ConfigMap {}/{name}", self.settings.namespace);
         for item in items {
             let map = match item {
-                Item::Good(map) if map.metadata.name == name => map,
+                Item::Valid(map) if map.metadata.name == name => map,
                 Item::Malformed(malformed) if malformed.object.is_named(name) => {
                     return Err((FailureKind::Partial, malformed.to_string()));
                 }
@@ -180,7 +180,7 @@ impl ServerSet<'_> {
     }
 
     fn add_slices(&mut self, facts: &Facts) {
-        let slices = facts.endpoint_slices.good().filter(|slice| {
+        let slices = facts.endpoint_slices.valid().filter(|slice| {
             slice.metadata.namespace == "default"
                 && slice.metadata.labels.get(names::LABEL_SERVICE_NAME).is_some_and(|service| service == "kubernetes")
         });

@@ -32,8 +32,8 @@ pub async fn traces(reader: &impl Reader, clock: &Clock, likely: &[&str]) -> Tra
     let mut traces = Traces { states, leases, deployments };
     if matches!(traces.states, Observation::Failed { kind: FailureKind::Forbidden, .. }) {
         let mut namespaces: BTreeSet<&str> = likely.iter().copied().collect();
-        namespaces.extend(traces.deployments.good().map(|deployment| deployment.metadata.namespace.as_str()));
-        namespaces.extend(traces.leases.good().map(|lease| lease.metadata.namespace.as_str()));
+        namespaces.extend(traces.deployments.valid().map(|deployment| deployment.metadata.namespace.as_str()));
+        namespaces.extend(traces.leases.valid().map(|lease| lease.metadata.namespace.as_str()));
         let reads = namespaces.into_iter().map(|name| list::<ConfigMap>(reader, clock, Some(name), None, Some(&state)));
         let lists = join_all(reads).await;
         let value: Vec<_> = lists.iter().filter_map(Observation::known).flatten().cloned().collect();
@@ -49,7 +49,7 @@ pub async fn traces(reader: &impl Reader, clock: &Clock, likely: &[&str]) -> Tra
 pub async fn api_server_ips(reader: &impl Reader, clock: &Clock) -> Vec<String> {
     let label = format!("{}=kubernetes", names::LABEL_SERVICE_NAME);
     let slices: Listed<EndpointSlice> = list(reader, clock, Some("default"), Some(&label), None).await;
-    slices.good().flat_map(|slice| &slice.endpoints).flat_map(|endpoint| &endpoint.addresses).cloned().collect()
+    slices.valid().flat_map(|slice| &slice.endpoints).flat_map(|endpoint| &endpoint.addresses).cloned().collect()
 }
 
 async fn list<S: Source>(

@@ -93,7 +93,7 @@ async fn read_parts<S: Source>(
                 let within = namespace.or(everywhere).map(|name| format!(" in {name}")).unwrap_or_default();
                 // A failure in a later namespace is partial even if the earlier ones were empty.
                 let read_before = (pages > 0 || index > 0).then_some(items.len());
-                Failure { error, place: format!("listing {}{within}", spec.resource), read_before }
+                Failure { error, location: format!("listing {}{within}", spec.resource), read_before }
             })?;
         }
         items.shrink_to_fit();
@@ -120,23 +120,23 @@ struct Selectors<'a> {
 struct Failure {
     error: ReadError,
     /// The operation that failed, for the error message.
-    place: String,
+    location: String,
     /// The number of objects read before the failure.
     read_before: Option<usize>,
 }
 
 impl Failure {
     fn observation<T>(self, at: Timestamp) -> Observation<T> {
-        let Self { error, place, read_before } = self;
+        let Self { error, location, read_before } = self;
         match (error.kind(), read_before) {
             (None, None) => Observation::Absent { at },
             (kind, Some(count)) => {
                 let kind_text = kind.map_or("absent", FailureKind::as_str);
                 let read = maint_core::text::count(count, "object");
-                let detail = format!("{place}: {kind_text} after {read}: {error}");
+                let detail = format!("{location}: {kind_text} after {read}: {error}");
                 Observation::Failed { kind: FailureKind::Partial, detail, at }
             }
-            (Some(kind), None) => Observation::Failed { kind, detail: format!("{place}: {error}"), at },
+            (Some(kind), None) => Observation::Failed { kind, detail: format!("{location}: {error}"), at },
         }
     }
 }

@@ -154,7 +154,7 @@ impl<'a> Sharing<'a> {
         read: impl Future<Output = T>,
         has_failed: fn(&T) -> bool,
     ) -> T {
-        let asked_at = self.clock.instant();
+        let requested_at = self.clock.instant();
         let (slot, floor) = {
             let mut state = self.reads.state();
             let floor = state.floors.get(&source).copied().unwrap_or_default();
@@ -163,7 +163,7 @@ impl<'a> Sharing<'a> {
         let mut newest = slot.lock().await;
         if let Some(known) = &*newest
             && known.mark > floor
-            && self.accepts(source, known, asked_at.duration_since(known.started))
+            && self.accepts(source, known, requested_at.duration_since(known.started))
             && let Some(value) = known.value.downcast_ref::<T>()
         {
             if known.mark < self.step {

@@ -16,7 +16,7 @@ impl<R: Reader, S, F> Observer<R, S, F> {
         let listed = list::read_selected::<Json>(&Reducing(&self.reader), &self.clock, &plan.spec, &selected).await;
         // An item that is not even JSON becomes an object that no source can decode.
         let json = |item: &Item<Json>| match item {
-            Item::Good(json) => json.0.clone(),
+            Item::Valid(json) => json.0.clone(),
             Item::Malformed(_) => reduced(&plan.spec, &Value::Null).to_string(),
         };
         let objects: Observation<Vec<String>> = listed.map(|items| items.iter().map(json).collect());
@@ -36,7 +36,7 @@ impl Source for Json {
     }
 
     fn item(value: &Value) -> Item<Self> {
-        Item::Good(Self(value.to_string()))
+        Item::Valid(Self(value.to_string()))
     }
 }
 
@@ -47,7 +47,7 @@ impl<R: Reader> Reader for Reducing<'_, R> {
     async fn list_page<S: Source>(&self, request: &PageRequest<'_>) -> Result<Page<S>, ReadError> {
         let Page { items, continue_token } = self.0.list_page::<Json>(request).await?;
         let reduce = |item: Item<Json>| match item {
-            Item::Good(json) => S::item(&reduced(request.spec, &serde_json::from_str(&json.0).unwrap_or_default())),
+            Item::Valid(json) => S::item(&reduced(request.spec, &serde_json::from_str(&json.0).unwrap_or_default())),
             Item::Malformed(malformed) => Item::Malformed(malformed),
         };
         Ok(Page { items: items.into_iter().map(reduce).collect(), continue_token })

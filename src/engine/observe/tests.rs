@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Mutex;
 
 use maint_core::facts::{FailureKind, Item, Lease, Node, longhorn};
-use maint_core::matrix::{CellVerdict, Readiness};
+use maint_core::matrix::{PathVerdict, Readiness};
 use serde_json::{Value, json};
 
 use super::*;
@@ -111,7 +111,7 @@ async fn nodes_of(script: Script) -> (Listed<Node>, Script) {
 }
 
 fn names(listed: &Listed<Node>) -> Vec<&str> {
-    listed.good().map(|node| node.metadata.name.as_str()).collect()
+    listed.valid().map(|node| node.metadata.name.as_str()).collect()
 }
 
 fn failed<T: std::fmt::Debug>(observation: &Observation<T>) -> (FailureKind, &str) {
@@ -218,7 +218,7 @@ async fn reads_only_wanted_sources_and_isolates_failures() {
     assert_eq!(failed::<Vec<Item<longhorn::Volume>>>(&facts.longhorn_volumes).0, FailureKind::Timeout);
     assert_eq!(facts.longhorn_settings.known().map(Vec::len), Some(1));
     assert_eq!(facts.longhorn_settings.at(), Some(started), "the instant before the first request");
-    assert!(matches!(facts.nodes, Observation::NotAsked) && matches!(facts.matrix, Observation::NotAsked));
+    assert!(matches!(facts.nodes, Observation::NotQueried) && matches!(facts.matrix, Observation::NotQueried));
     assert_eq!(observer.reader.request_count("nodes"), 0);
 }
 
@@ -266,11 +266,11 @@ async fn probes_each_api_server_at_its_own_address() {
     assert!(matches!(&found[1].readiness, Readiness::Unreachable { detail } if detail.contains("refused")));
 
     let matrix = facts.matrix.known().expect("swept");
-    assert_eq!((matrix.servers.len(), matrix.nodes.len(), matrix.cells.len()), (2, 3, 6));
-    let verdict = |server, node| matrix.cell(server, node).map(|cell| cell.verdict);
-    assert_eq!(verdict("s1", "w1"), Some(CellVerdict::Green));
-    assert_eq!(verdict("s2", "w1"), Some(CellVerdict::ServerDown));
-    assert!(matrix.cell("s1", "s1").is_some_and(|cell| cell.diagonal));
+    assert_eq!((matrix.servers.len(), matrix.nodes.len(), matrix.paths.len()), (2, 3, 6));
+    let verdict = |server, node| matrix.path(server, node).map(|path| path.verdict);
+    assert_eq!(verdict("s1", "w1"), Some(PathVerdict::Reachable));
+    assert_eq!(verdict("s2", "w1"), Some(PathVerdict::ServerDown));
+    assert!(matrix.path("s1", "s1").is_some_and(|path| path.diagonal));
     assert_eq!(fakes.count("10.0.0.2:6443 /api"), 0, "no kubelet is probed through an unreachable server");
     assert_eq!(observer.reader.request_count("nodes"), 1, "a quick sweep leaves the nodes fresh");
 }
@@ -321,7 +321,7 @@ async fn kureds_pods_are_listed_where_its_daemon_sets_are() {
     let (env, _owner) = env();
     let observer = observer(script, FakeServers::default(), env.clock.clone());
     let facts = observer.observe(&wanted(&[SourceId::KuredPods])).await;
-    let names: Vec<&str> = facts.kured_pods.good().map(|pod| pod.metadata.name.as_str()).collect();
+    let names: Vec<&str> = facts.kured_pods.valid().map(|pod| pod.metadata.name.as_str()).collect();
     assert_eq!(names, ["a", "b"], "a pod that matches two selectors is listed once");
     assert!(facts.kured_pods.known().is_some_and(|all| all.len() > 2), "malformed pods are kept");
     assert_eq!(observer.reader.request_count("pods other"), 0);
@@ -387,7 +387,7 @@ async fn network_agents_are_listed_where_their_daemon_sets_are() {
         match wanted_pods {
             Ok(names) => {
                 let mut found: Vec<&str> =
-                    facts.network_agent_pods.good().map(|pod| pod.metadata.name.as_str()).collect();
+                    facts.network_agent_pods.valid().map(|pod| pod.metadata.name.as_str()).collect();
                 found.sort_unstable();
                 assert_eq!(found, names, "{row}");
             }

@@ -33,7 +33,7 @@ impl ProbeRequest<'_> {
 impl From<Exchange> for ProbeReply {
     fn from(exchange: Exchange) -> Self {
         let wrong_name = matches!(&exchange, Exchange::Failed(failure) if failure.class == FailureClass::TlsName);
-        Self { answer: exchange.into_answer(), wrong_name }
+        Self { result: exchange.into_result(), wrong_name }
     }
 }
 
@@ -81,7 +81,7 @@ async fn pod_log(client: &kube::Client, clock: &Clock, log: Log<'_>) -> ProbeRep
 /// Returns a `NotSent` result if `name` is not safe to use in a URL path.
 fn reject_invalid_name(name: &str) -> Option<ProbeReply> {
     let detail = (!is_valid_name(name)).then(|| format!("`{}` is not a valid object name", name.escape_debug()))?;
-    Some(ProbeReply { answer: ProbeResult::NotSent { detail }, wrong_name: false })
+    Some(ProbeReply { result: ProbeResult::NotSent { detail }, wrong_name: false })
 }
 
 async fn get_via_proxy(

@@ -1,7 +1,7 @@
 //! The raw result of probing one cell, before it is classified.
 
 use jiff::Timestamp;
-use maint_core::matrix::Cell;
+use maint_core::matrix::PathResult;
 use maint_core::matrix::classify::ProbeResult;
 
 pub(super) enum Outcome {
@@ -10,9 +10,9 @@ pub(super) enum Outcome {
     /// The `pod-log` response.
     Log(ProbeResult),
     /// The rate-limited `pod-log` probe repeats an earlier response, or explains why there is none yet.
-    RateLimited { answer: ProbeResult, probed_at: Option<Timestamp> },
+    RateLimited { result: ProbeResult, probed_at: Option<Timestamp> },
     /// The cell is in backoff after a timeout and keeps its last verdict.
-    Backoff(Cell),
+    Backoff(PathResult),
 }
 
 impl Outcome {
@@ -20,7 +20,7 @@ impl Outcome {
     fn last_response(&self) -> Option<&ProbeResult> {
         match self {
             Self::Proxy { dial, health } => health.as_ref().or(Some(dial)),
-            Self::Log(answer) => Some(answer),
+            Self::Log(result) => Some(result),
             Self::RateLimited { .. } | Self::Backoff(_) => None,
         }
     }

@@ -11,11 +11,11 @@ use maint_core::facts::Observation;
 use maint_core::facts::log_pod::{Log, Logs};
 use maint_core::matrix::classify::{self, ProbeResult};
 use maint_core::matrix::rate_limit::{CachedResult, MIN_PERIOD_SECONDS, PathKey, ProbeDecision, RateLimiter};
-use maint_core::matrix::{Cell, CellVerdict, Matrix, Probe, Readiness, time_allowance};
+use maint_core::matrix::{Matrix, PathResult, PathVerdict, Probe, Readiness, time_allowance};
 use tokio::sync::Notify;
 
-use super::cells::select_cells;
 use super::outcome::Outcome;
+use super::paths::select_paths;
 use crate::observe::{ServerClient, recheck_server};
 use crate::ports::{ProbeRequest, Probes};
 use crate::runtime::{Clock, Instant};
@@ -28,7 +28,7 @@ const CONCURRENT_PROBES: usize = 12;
 const ROW_GRACE: Duration = Duration::from_secs(20);
 /// How many seconds a sweep waits for a cell that another sweep is probing. Every run and every request sweeps on its
 /// own, and a working path responds within this time.
-const CELL_WAIT_SECONDS: u64 = 5;
+const PATH_WAIT_SECONDS: u64 = 5;
 /// The backoff in seconds after a cell's first timeout. It doubles with each further timeout.
 const INITIAL_BACKOFF_SECONDS: u64 = 15;
 const MAX_BACKOFF_SECONDS: u64 = 240;
@@ -75,11 +75,11 @@ struct PathBackoff {
     until: Instant,
     duration: Duration,
     /// The verdict of the probe that timed out.
-    cell: Cell,
+    path: PathResult,
 }
 
 /// A cell's outcome and latency. It is classified once the server's final readiness is known.
-struct ProbedCell {
+struct ProbedPath {
     column: usize,
     milliseconds: u64,
     outcome: Outcome,
@@ -131,24 +131,24 @@ impl Prober {
         locked(&self.rate_limiter).prune(self.age());
         let server_nodes: Vec<Option<&str>> = servers.iter().map(|server| server.server.node.as_deref()).collect();
         let columns: Vec<&str> = nodes.iter().map(String::as_str).collect();
-        let pairs = select_cells(&server_nodes, &columns, target, full_limit);
+        let pairs = select_paths(&server_nodes, &columns, target, full_limit);
         let rows = servers.iter().enumerate().map(|(row, server)| {
             let of_row: Vec<usize> = pairs.iter().filter(|pair| pair.0 == row).map(|pair| pair.1).collect();
             let now = self.clock.instant();
             let end = now + ROW_GRACE + time_allowance(of_row.len());
             self.probe_row(Row { server, logs, end, last_response: Mutex::new(now) }, nodes, of_row)
         });
-        let mut cells = Vec::with_capacity(pairs.len());
+        let mut paths = Vec::with_capacity(pairs.len());
         let mut swept_at = at;
-        for (cell, probed_at) in join_all(rows).await.into_iter().flatten() {
-            swept_at = swept_at.min(probed_at.filter(|_| cell.verdict == CellVerdict::Green).unwrap_or(at));
-            cells.push(cell);
+        for (path, probed_at) in join_all(rows).await.into_iter().flatten() {
+            swept_at = swept_at.min(probed_at.filter(|_| path.verdict == PathVerdict::Reachable).unwrap_or(at));
+            paths.push(path);
         }
         let matrix = Matrix {
             servers: servers.iter().map(|server| server.server.name.clone()).collect(),
             nodes: nodes.to_vec(),
-            around: target.filter(|_| cells.len() < servers.len() * nodes.len()).map(str::to_owned),
-            cells,
+            around: target.filter(|_| paths.len() < servers.len() * nodes.len()).map(str::to_owned),
+            paths,
             swept_at,
             probe: if logs.is_some() { Probe::PodLog } else { Probe::NodeProxy },
         };
@@ -161,10 +161,10 @@ impl Prober {
         row: Row<'_, C>,
         nodes: &[String],
         columns: Vec<usize>,
-    ) -> Vec<(Cell, Option<Timestamp>)> {
+    ) -> Vec<(PathResult, Option<Timestamp>)> {
         let server = row.server;
-        let mut probed: Vec<ProbedCell> = stream::iter(columns)
-            .map(|column| self.probe_cell(column, &row, nodes.get(column).map_or("", String::as_str)))
+        let mut probed: Vec<ProbedPath> = stream::iter(columns)
+            .map(|column| self.probe_path(column, &row, nodes.get(column).map_or("", String::as_str)))
             .buffer_unordered(CONCURRENT_PROBES)
             .collect()
             .await;
@@ -180,15 +180,15 @@ impl Prober {
         if readiness != Readiness::Ready {
             locked(&self.rate_limiter).invalidate(&server.server.name);
         }
-        probed.into_iter().map(|probed| self.classify_cell(probed, server, &readiness, nodes)).collect()
+        probed.into_iter().map(|probed| self.classify_path(probed, server, &readiness, nodes)).collect()
     }
 
-    async fn probe_cell<C: Probes>(&self, column: usize, row: &Row<'_, C>, node: &str) -> ProbedCell {
+    async fn probe_path<C: Probes>(&self, column: usize, row: &Row<'_, C>, node: &str) -> ProbedPath {
         let mut started = self.clock.instant();
         let outcome = self.outcome(row, node, &mut started).await;
         let elapsed = self.clock.instant().duration_since(started);
         let milliseconds = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX);
-        ProbedCell { column, milliseconds, outcome }
+        ProbedPath { column, milliseconds, outcome }
     }
 
     /// Resets `started` once the cell is acquired, so that the latency excludes the wait.
@@ -216,7 +216,7 @@ impl Prober {
         let pair = (server.server.name.clone(), node.to_owned());
         let _flight = match self.acquire(&pair, until).await {
             Ok(flight) => flight,
-            Err(Some(cell)) => return Outcome::Backoff(cell),
+            Err(Some(path)) => return Outcome::Backoff(path),
             Err(None) => return not_sent("an earlier probe of this path is still in progress"),
         };
         *started = self.clock.instant();
@@ -234,62 +234,62 @@ impl Prober {
         let request = ProbeRequest::PodLog(&pair.1, log);
         let turn = locked(&self.rate_limiter).decide(pair, log.boot_id, self.age(), request.timeout());
         match turn {
-            ProbeDecision::Reuse(kept) => Outcome::RateLimited { answer: kept.result, probed_at: Some(kept.probed_at) },
+            ProbeDecision::Reuse(kept) => Outcome::RateLimited { result: kept.result, probed_at: Some(kept.probed_at) },
             ProbeDecision::Wait(_) => {
                 // No countdown here: this text is stored in the status, so every change would cause a write.
                 let detail = "waiting for idle connections to close".to_owned();
-                Outcome::RateLimited { answer: ProbeResult::NotSent { detail }, probed_at: None }
+                Outcome::RateLimited { result: ProbeResult::NotSent { detail }, probed_at: None }
             }
             ProbeDecision::Probe => {
                 let probed_at = self.clock.now();
-                let answer = client.probe(&self.clock, request).await.answer;
-                let kept = CachedResult { result: answer.clone(), probed_at, boot_id: log.boot_id.to_owned() };
+                let result = client.probe(&self.clock, request).await.result;
+                let kept = CachedResult { result: result.clone(), probed_at, boot_id: log.boot_id.to_owned() };
                 locked(&self.rate_limiter).record(pair, kept, self.age());
-                Outcome::Log(answer)
+                Outcome::Log(result)
             }
         }
     }
 
     async fn probe_by_proxy(&self, client: &impl Probes, node: &str) -> Outcome {
-        let dial = client.probe(&self.clock, ProbeRequest::FreshDial(node)).await.answer;
+        let dial = client.probe(&self.clock, ProbeRequest::FreshDial(node)).await.result;
         // The server's readiness does not affect the verdict of a successful dial.
-        let reachable = classify::fresh_dial(&dial, &Readiness::Ready).0 == CellVerdict::Green;
+        let reachable = classify::fresh_dial(&dial, &Readiness::Ready).0 == PathVerdict::Reachable;
         let health =
-            if reachable { Some(client.probe(&self.clock, ProbeRequest::Healthz(node)).await.answer) } else { None };
+            if reachable { Some(client.probe(&self.clock, ProbeRequest::Healthz(node)).await.result) } else { None };
         Outcome::Proxy { dial, health }
     }
 
-    fn classify_cell<C>(
+    fn classify_path<C>(
         &self,
-        probed: ProbedCell,
+        probed: ProbedPath,
         server: &ServerClient<C>,
         readiness: &Readiness,
         nodes: &[String],
-    ) -> (Cell, Option<Timestamp>) {
-        let ProbedCell { column, milliseconds, outcome } = probed;
+    ) -> (PathResult, Option<Timestamp>) {
+        let ProbedPath { column, milliseconds, outcome } = probed;
         let (verdict, detail) = match &outcome {
-            Outcome::Backoff(cell) => return (cell.clone(), None),
-            Outcome::Log(answer) | Outcome::RateLimited { answer, .. } => classify::pod_log(answer, readiness),
+            Outcome::Backoff(path) => return (path.clone(), None),
+            Outcome::Log(result) | Outcome::RateLimited { result, .. } => classify::pod_log(result, readiness),
             Outcome::Proxy { dial, health } => {
                 let health = health.as_ref().map(|health| classify::health(health, readiness));
-                classify::cell(classify::fresh_dial(dial, readiness), health)
+                classify::path(classify::fresh_dial(dial, readiness), health)
             }
         };
         let node = nodes.get(column).cloned().unwrap_or_default();
         let diagonal = server.server.node.as_ref() == Some(&node);
-        let cell = Cell { server: server.server.name.clone(), node, diagonal, verdict, detail, milliseconds };
+        let path = PathResult { server: server.server.name.clone(), node, diagonal, verdict, detail, milliseconds };
         if let Outcome::RateLimited { probed_at, .. } = outcome {
             let when = probed_at.map(|at| format!(", probed at {}", at.strftime("%H:%M:%SZ"))).unwrap_or_default();
-            return (Cell { detail: format!("{}{when}", cell.detail), ..cell }, probed_at);
+            return (PathResult { detail: format!("{}{when}", path.detail), ..path }, probed_at);
         }
-        self.update_backoff(&cell, outcome.timed_out());
-        (cell, None)
+        self.update_backoff(&path, outcome.timed_out());
+        (path, None)
     }
 
     /// Acquires the path once no other sweep is probing it. The wait is short, because a path that hangs does so for
     /// both sweeps.
-    async fn acquire(&self, pair: &PathKey, until: Instant) -> Result<ProbeGuard<'_>, Option<Cell>> {
-        let last = until.min(self.clock.instant() + Duration::from_secs(CELL_WAIT_SECONDS));
+    async fn acquire(&self, pair: &PathKey, until: Instant) -> Result<ProbeGuard<'_>, Option<PathResult>> {
+        let last = until.min(self.clock.instant() + Duration::from_secs(PATH_WAIT_SECONDS));
         loop {
             let mut probe_ended = std::pin::pin!(self.probe_ended.notified());
             // Register first, so that no notification is missed.
@@ -305,7 +305,7 @@ impl Prober {
     }
 
     /// Marks a path as being probed. Fails with `None` if it already is, or with its last cell if it is in backoff.
-    fn try_acquire(&self, pair: &PathKey) -> Result<ProbeGuard<'_>, Option<Cell>> {
+    fn try_acquire(&self, pair: &PathKey) -> Result<ProbeGuard<'_>, Option<PathResult>> {
         let mut pairs = self.paths();
         let state = pairs.entry(pair.clone()).or_insert(PathState { in_flight: false, backoff: None });
         if state.in_flight {
@@ -314,17 +314,17 @@ impl Prober {
         let now = self.clock.instant();
         if let Some(backoff) = state.backoff.as_ref().filter(|backoff| backoff.until > now) {
             let seconds = backoff.until.duration_since(now).as_secs().max(1);
-            let mut cell = backoff.cell.clone();
-            cell.detail = format!("{}; next probe in {}", cell.detail, maint_core::text::duration(seconds));
-            return Err(Some(cell));
+            let mut path = backoff.path.clone();
+            path.detail = format!("{}; next probe in {}", path.detail, maint_core::text::duration(seconds));
+            return Err(Some(path));
         }
         state.in_flight = true;
         Ok(ProbeGuard { prober: self, pair: pair.clone() })
     }
 
     /// Extends the path's backoff after a timeout, and clears it otherwise.
-    fn update_backoff(&self, cell: &Cell, timed_out: bool) {
-        let pair = (cell.server.clone(), cell.node.clone());
+    fn update_backoff(&self, path: &PathResult, timed_out: bool) {
+        let pair = (path.server.clone(), path.node.clone());
         let mut pairs = self.paths();
         let in_flight = pairs.get(&pair).is_some_and(|state| state.in_flight);
         let before = pairs.remove(&pair).and_then(|state| state.backoff);
@@ -332,7 +332,7 @@ impl Prober {
             let first = Duration::from_secs(INITIAL_BACKOFF_SECONDS);
             let longest = Duration::from_secs(MAX_BACKOFF_SECONDS);
             let duration = before.map_or(first, |before| before.duration.saturating_mul(2).min(longest));
-            PathBackoff { until: self.clock.instant() + duration, duration, cell: cell.clone() }
+            PathBackoff { until: self.clock.instant() + duration, duration, path: path.clone() }
         });
         if in_flight || backoff.is_some() {
             pairs.insert(pair, PathState { in_flight, backoff });

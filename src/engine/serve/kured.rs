@@ -16,8 +16,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use maint_core::api::names::ANNOTATION_ASKED;
-use maint_core::api::record::Maintenance;
+use maint_core::api::names::ANNOTATION_LAST_QUERY;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Phase, QueryOrigin};
 use maint_core::config::Settings;
 use maint_core::facts::Observation;
@@ -32,7 +32,7 @@ use tokio::sync::Semaphore;
 use crate::runtime::{Env, Instant};
 
 pub use crate::client::{Fetch, HttpFetch};
-pub use port::{ApiQueryPort, NodeRecords, QueryPort, QuerySnapshot};
+pub use port::{ApiQueryPort, NodeMaintenances, QueryPort, QuerySnapshot};
 pub use routes::{Peer, routes};
 
 use cache::{Admission, QueryCache};
@@ -78,8 +78,8 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
 
     /// Responds within [`BUDGET`] to a query about `node` that came from the address `from`.
     pub async fn respond(self: &Arc<Self>, node: &str, from: Option<IpAddr>) -> Reply {
-        let answer = self.decide(node, from).await;
-        answer.reply(self.filtered.load(Ordering::Relaxed), self.env.clock.now())
+        let response = self.decide(node, from).await;
+        response.reply(self.filtered.load(Ordering::Relaxed), self.env.clock.now())
     }
 
     /// The last response for each node, for `/status`.
@@ -97,8 +97,8 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
             return QueryDecision::deny(format!("too many concurrent queries to check {node}"));
         };
         let started = self.env.clock.instant();
-        if let Admission::Cached(answer) = self.cache().admit(node, address.as_deref(), started) {
-            return answer;
+        if let Admission::Cached(response) = self.cache().admit(node, address.as_deref(), started) {
+            return response;
         }
         if let Ok(Some(refusal)) = self.env.clock.timeout(BUDGET, self.repeat_refusal(node, started)).await {
             return refusal;
@@ -107,30 +107,30 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         // Boxed, because a future with four concurrent lists is large.
         let evaluated = self.env.clock.timeout(left, Box::pin(self.evaluate(node))).await;
         let at = self.env.clock.now();
-        let Ok((answer, view)) = evaluated else {
-            let answer = QueryDecision::deny(format!("the API server did not respond in time for {node}"));
-            self.cache().store(node, &answer, None, at, started);
-            return answer;
+        let Ok((response, view)) = evaluated else {
+            let response = QueryDecision::deny(format!("the API server did not respond in time for {node}"));
+            self.cache().store(node, &response, None, at, started);
+            return response;
         };
         let existing = query::node_of(&view.facts, node).ok().map(|found| found.is_some());
-        self.cache().store(node, &answer, existing, at, started);
-        if let Some(version) = self.pending_version(&view.records, &answer) {
+        self.cache().store(node, &response, existing, at, started);
+        if let Some(version) = self.pending_version(&view.maintenances, &response) {
             self.cache().set_pending(node, version.to_owned(), started);
         }
-        if answer == QueryDecision::Allow {
+        if response == QueryDecision::Allow {
             tracing::info!(node, address, "allowed kured to reboot");
         } else {
-            tracing::debug!(node, address, answer = answer.message(), "refused kured's reboot");
+            tracing::debug!(node, address, answer = response.message(), "refused kured's reboot");
         }
-        self.spawn_write(node.to_owned(), address, answer.clone(), view);
-        answer
+        self.spawn_write(node.to_owned(), address, response.clone(), view);
+        response
     }
 
     /// Repeats a recent refusal after one read instead of four, if the node's request is still pending and unchanged.
     async fn repeat_refusal(&self, node: &str, now: Instant) -> Option<QueryDecision> {
         let (refusal, version) = self.cache().pending_refusal(node, now)?;
-        let records = self.port.records(node).await;
-        if self.pending_version(&records, &refusal)? != version {
+        let maintenances = self.port.maintenances(node).await;
+        if self.pending_version(&maintenances, &refusal)? != version {
             return None;
         }
         self.cache().repeat(node, self.env.clock.now());
@@ -138,14 +138,14 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
     }
 
     /// The resourceVersion of the node's only open Maintenance, if it is pending and no query needs to be recorded.
-    fn pending_version<'a>(&self, records: &'a NodeRecords, answer: &QueryDecision) -> Option<&'a str> {
-        let mut open = query::tracking_queries(records.as_ref().ok()?);
-        let record = open.next().filter(|record| record.phase() == Phase::Pending)?;
+    fn pending_version<'a>(&self, maintenances: &'a NodeMaintenances, response: &QueryDecision) -> Option<&'a str> {
+        let mut open = query::tracking_queries(maintenances.as_ref().ok()?);
+        let maintenance = open.next().filter(|maintenance| maintenance.phase() == Phase::Pending)?;
         let now = self.env.clock.now();
-        let is_recorded = |source| request::query_annotation(record, answer, source, true, now).is_none();
+        let is_recorded = |source| request::query_annotation(maintenance, response, source, true, now).is_none();
         let is_settled =
             open.next().is_none() && is_recorded(QueryOrigin::Kured) && is_recorded(QueryOrigin::Elsewhere);
-        record.metadata.resource_version.as_deref().filter(|_| is_settled)
+        maintenance.metadata.resource_version.as_deref().filter(|_| is_settled)
     }
 
     /// Reads the cluster and decides.
@@ -154,18 +154,18 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         if matches!(view.facts.daemon_sets, Observation::Known { .. }) {
             self.filtered.store(filters_alerts(&view.facts), Ordering::Relaxed);
         }
-        let records = match &view.records {
-            Ok(records) => records,
+        let maintenances = match &view.maintenances {
+            Ok(maintenances) => maintenances,
             Err(why) => return (QueryDecision::error(why), view),
         };
-        let answer = query::decide(&KuredQuery {
+        let response = query::decide(&KuredQuery {
             node,
             facts: &view.facts,
-            records,
+            maintenances,
             settings: &self.settings,
             now: self.env.clock.now(),
         });
-        (answer, view)
+        (response, view)
     }
 
     /// Records the query in the background. If too many writes are in progress, the next query records it instead.
@@ -173,7 +173,7 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         self: &Arc<Self>,
         node: String,
         address: Option<String>,
-        answer: QueryDecision,
+        response: QueryDecision,
         view: QuerySnapshot,
     ) {
         let Ok(permit) = Arc::clone(&self.write_permits).try_acquire_owned() else { return };
@@ -184,7 +184,7 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         let clock = self.env.clock.clone();
         drop(self.env.tasks.spawn(async move {
             let _permit = permit;
-            let written = this.write(&node, address.as_deref(), &answer, view);
+            let written = this.write(&node, address.as_deref(), &response, view);
             match clock.timeout(WRITE_TIMEOUT, written).await {
                 Ok(Ok(())) => {}
                 Ok(Err(why)) => tracing::info!(node, why, "cannot record kured's query"),
@@ -198,16 +198,18 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         &self,
         node: &str,
         address: Option<&str>,
-        answer: &QueryDecision,
+        response: &QueryDecision,
         view: QuerySnapshot,
     ) -> Result<(), String> {
-        let QuerySnapshot { mut facts, records } = view;
-        let records = records?;
+        let QuerySnapshot { mut facts, maintenances } = view;
+        let maintenances = maintenances?;
         let now = self.env.clock.now();
-        let is_planned = query::active(&records).next().is_some();
-        let listening: Vec<&Maintenance> = query::tracking_queries(&records).collect();
+        let is_planned = query::active(&maintenances).next().is_some();
+        let listening: Vec<&Maintenance> = query::tracking_queries(&maintenances).collect();
         let has_update = |source| {
-            listening.iter().any(|record| request::query_annotation(record, answer, source, true, now).is_some())
+            listening
+                .iter()
+                .any(|maintenance| request::query_annotation(maintenance, response, source, true, now).is_some())
         };
         if is_planned && !has_update(QueryOrigin::Kured) && !has_update(QueryOrigin::Elsewhere) {
             return Ok(());
@@ -222,26 +224,29 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         let required = source == QueryOrigin::Elsewhere
             && (!is_planned || has_update(source))
             && self.is_reboot_required(node, request::metrics_address(&facts, &pods)).await;
-        let query_for = |record: &Maintenance| request::query_annotation(record, answer, source, required, now);
-        for record in &listening {
-            if let Some(query) = query_for(record) {
-                self.port.record_query(record, &query).await.map_err(|error| error.to_string())?;
+        let query_for =
+            |maintenance: &Maintenance| request::query_annotation(maintenance, response, source, required, now);
+        for maintenance in &listening {
+            if let Some(query) = query_for(maintenance) {
+                self.port.record_query(maintenance, &query).await.map_err(|error| error.to_string())?;
             }
         }
         mutant!(IgnoresRequests => return Ok(()));
         if !request::is_confirmed(&pods, source, required) {
             return Ok(());
         }
-        if let Some((record, query)) = request::held_back_query(target, &records, answer, source, required, now) {
-            return self.port.record_query(record, &query).await.map_err(|error| error.to_string());
+        if let Some((maintenance, query)) =
+            request::held_back_query(target, &maintenances, response, source, required, now)
+        {
+            return self.port.record_query(maintenance, &query).await.map_err(|error| error.to_string());
         }
-        let Some(mut record) = request::maintenance_for_kured(target, &records, now) else { return Ok(()) };
+        let Some(mut maintenance) = request::maintenance_for_kured(target, &maintenances, now) else { return Ok(()) };
         // With the query in it, gate `kured` can confirm the request before kured's next period.
-        let query = query_for(&record).and_then(|query| serde_json::to_string(&query).ok());
-        record.metadata.annotations = query.map(|text| [(ANNOTATION_ASKED.to_owned(), text)].into());
-        let created = self.port.create_pending(&record).await.map_err(|error| error.to_string())?;
+        let query = query_for(&maintenance).and_then(|query| serde_json::to_string(&query).ok());
+        maintenance.metadata.annotations = query.map(|text| [(ANNOTATION_LAST_QUERY.to_owned(), text)].into());
+        let created = self.port.create_pending(&maintenance).await.map_err(|error| error.to_string())?;
         if created {
-            let name = record.metadata.name.as_deref().unwrap_or_default();
+            let name = maintenance.metadata.name.as_deref().unwrap_or_default();
             tracing::info!(node, record = name, "created a reboot request from kured's query");
         }
         Ok(())

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use maint_core::api::SourceId;
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
 use maint_core::election::InvalidTiming;
 
@@ -13,7 +13,7 @@ use super::{
     ApiQueryPort, Health, HttpFetch, QueryHandler, Replica, ReplicaEnd, health_routes, listen, own_image, routes, ticks,
 };
 use crate::client::{Access, AccessOptions, ClientError, Failover, api};
-use crate::controller::{KubeRecords, KubeWatches, Ports};
+use crate::controller::{KubeMaintenances, KubeWatches, Ports};
 use crate::execute::{KubeCalls, KubeFenced, KubeReports};
 use crate::leader::{ClientSource, KubernetesLease};
 use crate::notify::{EventPoster, receivers};
@@ -119,7 +119,7 @@ pub async fn serve(
                 clock.clone(),
             ),
             fenced: KubeFenced::with_calls(calls.clone(), Settings::clone(&settings)),
-            records: KubeRecords(calls.clone()),
+            maintenances: KubeMaintenances(calls.clone()),
         }),
         lease: KubernetesLease::new(settings.namespace.clone(), sources).with_metrics(health.metrics()),
         reports: Some(Arc::new(KubeReports::with_calls(calls.clone()))),
@@ -128,7 +128,7 @@ pub async fn serve(
             requests: Requests::with_calls(calls, clock.clone(), settings.namespace.clone()),
             instance: options.pod.clone(),
         })),
-        ticks: Some(ticks::at_openings(&env, Arc::clone(&settings))),
+        ticks: Some(ticks::at_window_starts(&env, Arc::clone(&settings))),
         receivers: receivers(&settings),
         pod: options.pod.clone(),
         node: options.node.clone(),

@@ -17,7 +17,7 @@ use tracing::Instrument as _;
 
 use super::Health;
 use crate::controller::{
-    Controller, ControllerEnd, Dispatcher, Monitor, Ports, RebootRequests, Receipts, ReceiverChecks, Records,
+    Controller, ControllerEnd, Dispatcher, MaintenanceStore, Monitor, Ports, RebootRequests, Receipts, ReceiverChecks,
     ReportContext, Reporter, Sinks, StateWriter, Watches,
 };
 use crate::execute::{Fenced, Reports};
@@ -85,7 +85,7 @@ impl<O, F, R, L, P> Replica<O, F, R, L, P>
 where
     O: Observe + 'static,
     F: Fenced + 'static,
-    R: Records + RebootRequests + 'static,
+    R: MaintenanceStore + RebootRequests + 'static,
     L: LeaseStore,
     P: NotificationSender,
 {
@@ -174,7 +174,7 @@ impl<O, F, R> LeaderContext<O, F, R>
 where
     O: Observe + 'static,
     F: Fenced + 'static,
-    R: Records + RebootRequests + 'static,
+    R: MaintenanceStore + RebootRequests + 'static,
 {
     /// Runs the leader's tasks. When this returns, no task that depends on the lease is still running.
     async fn lead(&self, guard: &LeaseGuard, placement: Option<LeaderPlacement>) -> ControllerEnd {
@@ -306,7 +306,7 @@ async fn hand_over(env: &Env, candidacy: &Candidacy) -> bool {
 
 /// Leaves a released Lease to other replicas while a run on this replica's node is active. Keeps the previous state if
 /// the Maintenances cannot be read.
-async fn update_abstention<O, F, R: Records>(
+async fn update_abstention<O, F, R: MaintenanceStore>(
     ports: &Ports<O, F, R>,
     candidacy: &Candidacy,
     node: Option<&str>,
@@ -320,18 +320,24 @@ async fn update_abstention<O, F, R: Records>(
 }
 
 /// Whether a run on this replica's node is active, or `None` if the Maintenances cannot be read.
-async fn declines_lease<O, F, R: Records>(ports: &Ports<O, F, R>, node: Option<&str>) -> Option<bool> {
+async fn declines_lease<O, F, R: MaintenanceStore>(ports: &Ports<O, F, R>, node: Option<&str>) -> Option<bool> {
     let Some(node) = node else { return Some(false) };
-    Some(plan::declines_lease(&ports.records.list(false).await.ok()?, node))
+    Some(plan::declines_lease(&ports.maintenances.list(false).await.ok()?, node))
 }
 
 /// Passes the highest stored term to the election, because a deleted Lease would restart at a low term. If the terms
 /// cannot be read, each Maintenance's fence still rejects a leader with a lower term.
-async fn restore_term<O: Observe, F, R: Records>(ports: &Ports<O, F, R>, settings: &Settings, candidacy: &Candidacy) {
+async fn restore_term<O: Observe, F, R: MaintenanceStore>(
+    ports: &Ports<O, F, R>,
+    settings: &Settings,
+    candidacy: &Candidacy,
+) {
     let expected = Wanted { sources: BTreeSet::from([SourceId::ConfigMaps]), target: None, all_paths: false };
     let persisted = state::term_of(&ports.observe.observe(&expected).await, settings);
-    let in_records = match ports.records.list(true).await {
-        Ok(records) => records.iter().filter_map(|record| record.status.as_ref()).map(|status| status.term).max(),
+    let in_records = match ports.maintenances.list(true).await {
+        Ok(maintenances) => {
+            maintenances.iter().filter_map(|maintenance| maintenance.status.as_ref()).map(|status| status.term).max()
+        }
         Err(error) => {
             tracing::warn!(%error, "cannot read the terms of the Maintenances");
             None

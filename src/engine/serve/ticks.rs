@@ -21,7 +21,7 @@ const CHANNEL_SIZE: usize = 16;
 const MISSED_AFTER: Duration = Duration::from_secs(60);
 
 /// Notifies the result at each opening until shutdown. For production only, because it follows the real clock.
-pub(super) fn at_openings(env: &Env, settings: Arc<Settings>) -> Arc<Notify> {
+pub(super) fn at_window_starts(env: &Env, settings: Arc<Settings>) -> Arc<Notify> {
     at_times(env, move |now| settings.schedule().upcoming(now).next().map(|next| next.starts_at))
 }
 

@@ -53,9 +53,9 @@ pub fn respond(store: &mut Store, request: &Request, view: &ServerView) -> Serve
         Ok(Dispatched::Success(code, details)) => ServerResponse::success(code, details),
         Ok(Dispatched::List(kind, listing)) => ServerResponse::bytes(200, list_bytes(&kind, &listing)),
         Ok(Dispatched::Watch(watch)) => {
-            let mut answer = ServerResponse::bytes(200, Vec::new());
-            answer.payload = Payload::Watch(watch);
-            answer
+            let mut response = ServerResponse::bytes(200, Vec::new());
+            response.payload = Payload::Watch(watch);
+            response
         }
         Err(refused) => ServerResponse::from(refused.error).after(refused.delay),
     }

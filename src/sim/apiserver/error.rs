@@ -107,8 +107,8 @@ impl StatusError {
     }
 
     /// 410 for a compacted revision.
-    pub fn expired(asked: u64, oldest: u64) -> Self {
-        Self::new(410, "Expired", format!("too old resource version: {asked} ({oldest})"))
+    pub fn expired(requested: u64, oldest: u64) -> Self {
+        Self::new(410, "Expired", format!("too old resource version: {requested} ({oldest})"))
     }
 
     /// 403 for a create in a terminating namespace (`NamespaceLifecycle`).

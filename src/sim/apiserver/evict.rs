@@ -56,9 +56,9 @@ impl Store {
         }
         let options = DeleteOptions::of(eviction.get("deleteOptions"));
         let dry_run = options.dry_run || context.dry_run;
-        let asked = EvictionReview { namespace, name, dry_run };
+        let review = EvictionReview { namespace, name, dry_run };
         let pod = self.object(&ObjectKey::pod(namespace, name)).cloned();
-        self.webhooks.review(&asked, pod.as_deref())?;
+        self.webhooks.review(&review, pod.as_deref())?;
         let pod = self.get(&kind, namespace, name, None)?;
         if ignores_budgets(&pod) {
             let checked = options.check(&kind, &pod);

@@ -93,10 +93,10 @@ pub struct Inner {
 impl Inner {
     /// Counts a fault in the cluster, by a user or in maint's processes, if any Maintenance is unfinished.
     pub(crate) fn count_fault(&mut self, kind: FaultKind) {
-        let over = |record: &serde_json::Value| {
-            matches!(object::text(record, "/status/phase"), "Succeeded" | "Failed" | "Cancelled")
+        let over = |maintenance: &serde_json::Value| {
+            matches!(object::text(maintenance, "/status/phase"), "Succeeded" | "Failed" | "Cancelled")
         };
-        if self.store.all("maint.dev", "maintenances").any(|record| !over(record)) {
+        if self.store.all("maint.dev", "maintenances").any(|maintenance| !over(maintenance)) {
             self.faults.count_fault(kind);
         }
     }
@@ -204,12 +204,12 @@ impl Inner {
         act: impl FnOnce(&mut Self) -> (u16, T),
     ) -> T {
         let before = self.store.revision();
-        let (code, answer) = act(self);
+        let (code, response) = act(self);
         let mut step = Step::of(request, client, at);
         step.code = code;
         step.changes = self.store.changes_after(before).unwrap_or_default();
         self.trace.push(step);
-        answer
+        response
     }
 
     /// Runs the checks that precede the store: authorization and storage initialization.
@@ -283,12 +283,12 @@ impl Inner {
         let internal = addresses
             .and_then(|list| list.iter().find(|entry| object::text(entry, "/type") == "InternalIP"))
             .map_or("", |entry| object::text(entry, "/address"));
-        let cell = if self.kubelets_down.contains(node) {
+        let path = if self.kubelets_down.contains(node) {
             KubeletPath::Cut
         } else {
             self.paths.get(&(server, node.to_owned())).copied().unwrap_or_default()
         };
-        proxy::respond(cell, tail, upgrade, internal)
+        proxy::respond(path, tail, upgrade, internal)
     }
 }
 
@@ -300,13 +300,13 @@ fn forbidden(user: &str, request: &Request) -> StatusError {
     let qualified = if group.is_empty() { resource.clone() } else { format!("{resource}.{group}") };
     let subject = if name.is_empty() { qualified } else { format!("{qualified} \"{name}\"") };
     let what = if subresource.is_empty() { resource.clone() } else { format!("{resource}/{subresource}") };
-    let place = if namespace.is_empty() {
+    let key = if namespace.is_empty() {
         "at the cluster scope".to_owned()
     } else {
         format!("in the namespace \"{namespace}\"")
     };
     let message = format!(
-        "{subject} is forbidden: User \"{user}\" cannot {} resource \"{what}\" in API group \"{group}\" {place}",
+        "{subject} is forbidden: User \"{user}\" cannot {} resource \"{what}\" in API group \"{group}\" {key}",
         request.verb()
     );
     let mut refusal = StatusError::new(403, "Forbidden", message);

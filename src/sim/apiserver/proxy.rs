@@ -27,8 +27,8 @@ pub enum KubeletPath {
 const HANG_SECONDS: u64 = 44;
 
 /// Responds to `GET nodes/N/proxy/TAIL` for an existing node. `address` is the kubelet's address.
-pub fn respond(cell: KubeletPath, tail: &str, upgrade: bool, address: &str) -> ServerResponse {
-    if upgrade { fresh(cell, tail, address) } else { pooled(cell, tail, address) }
+pub fn respond(path: KubeletPath, tail: &str, upgrade: bool, address: &str) -> ServerResponse {
+    if upgrade { fresh(path, tail, address) } else { pooled(path, tail, address) }
 }
 
 fn dial_error(address: &str) -> String {
@@ -36,9 +36,9 @@ fn dial_error(address: &str) -> String {
 }
 
 /// An upgrade request, which always dials a new connection.
-fn fresh(cell: KubeletPath, tail: &str, address: &str) -> ServerResponse {
-    match cell {
-        KubeletPath::Healthy | KubeletPath::Unhealthy if tail == "healthz" && cell == KubeletPath::Healthy => {
+fn fresh(path: KubeletPath, tail: &str, address: &str) -> ServerResponse {
+    match path {
+        KubeletPath::Healthy | KubeletPath::Unhealthy if tail == "healthz" && path == KubeletPath::Healthy => {
             plain_status(500, "", "invalid upgrade response: status code 200")
         }
         KubeletPath::Healthy | KubeletPath::Unhealthy => {
@@ -56,8 +56,8 @@ fn fresh(cell: KubeletPath, tail: &str, address: &str) -> ServerResponse {
 const UNHEALTHY: &str = "[+]ping ok\n[+]log ok\n[-]syncloop failed: reason withheld\nhealthz check failed\n";
 
 /// A plain GET, which reuses a pooled connection if there is one.
-fn pooled(cell: KubeletPath, tail: &str, address: &str) -> ServerResponse {
-    match cell {
+fn pooled(path: KubeletPath, tail: &str, address: &str) -> ServerResponse {
+    match path {
         KubeletPath::Healthy | KubeletPath::PooledOnly if tail == "healthz" => ServerResponse::text(200, "ok"),
         KubeletPath::Unhealthy if tail == "healthz" => ServerResponse::text(500, UNHEALTHY),
         KubeletPath::Healthy | KubeletPath::PooledOnly | KubeletPath::Unhealthy => {
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn responses_match_a_real_cluster() {
-        for (cell, tail, upgrade, code, audit_id, delay) in [
+        for (path, tail, upgrade, code, audit_id, delay) in [
             (KubeletPath::Healthy, "healthz", false, 200, true, Some(0)),
             (KubeletPath::Healthy, "healthz", true, 500, true, Some(0)),
             (KubeletPath::Healthy, "maint-probe", true, 404, false, Some(0)),
@@ -101,8 +101,8 @@ mod tests {
             (KubeletPath::Hang, "healthz", false, 503, true, Some(44)),
             (KubeletPath::Hang, "maint-probe", true, 500, true, None),
         ] {
-            let found = respond(cell, tail, upgrade, "10.0.0.1");
-            let row = format!("{cell:?} {tail} upgrade {upgrade}");
+            let found = respond(path, tail, upgrade, "10.0.0.1");
+            let row = format!("{path:?} {tail} upgrade {upgrade}");
             assert_eq!((found.code, found.delay.map(|delay| delay.as_secs())), (code, delay), "{row}");
             assert_eq!(found.audit_id, audit_id, "{row}");
         }

@@ -46,8 +46,8 @@ impl Store {
         let (at, start) = match &options.token {
             None => (options.at, None),
             Some(token) => {
-                let (revision, place) = parse_token(token)?;
-                (Some(revision), Some(place))
+                let (revision, position) = parse_token(token)?;
+                (Some(revision), Some(position))
             }
         };
         let revision = at.unwrap_or(self.revision);
@@ -62,20 +62,20 @@ impl Store {
             past = self.objects_at(kind, revision)?;
             &past
         };
-        let wanted = |(place, object): &(&(String, String), &Arc<Value>)| {
-            (namespace.is_empty() || place.0 == namespace)
-                && start.as_ref().is_none_or(|start| *place > start)
+        let wanted = |(position, object): &(&(String, String), &Arc<Value>)| {
+            (namespace.is_empty() || position.0 == namespace)
+                && start.as_ref().is_none_or(|start| *position > start)
                 && options.labels.matches(object)
                 && options.fields.matches(object)
         };
         let mut items = Vec::new();
         let (mut last, mut remaining) = (None, 0usize);
-        for (place, object) in objects.iter().filter(wanted) {
+        for (position, object) in objects.iter().filter(wanted) {
             if options.limit > 0 && items.len() == options.limit {
                 remaining += 1;
                 continue;
             }
-            last = Some(place);
+            last = Some(position);
             items.push(Arc::clone(object));
         }
         let token = last.filter(|_| remaining > 0).map(|(ns, name)| format!("{revision}_{ns}_{name}"));
@@ -92,10 +92,10 @@ impl Store {
         let mut objects = self.objects.get(&resource).cloned().unwrap_or_default();
         for change in self.history.range(self.first_after(revision)..).rev() {
             if change.key.resource == resource {
-                let place = (change.key.namespace.clone(), change.key.name.clone());
+                let position = (change.key.namespace.clone(), change.key.name.clone());
                 match &change.before {
-                    Some(before) => objects.insert(place, Arc::clone(before)),
-                    None => objects.remove(&place),
+                    Some(before) => objects.insert(position, Arc::clone(before)),
+                    None => objects.remove(&position),
                 };
             }
         }
@@ -107,10 +107,10 @@ impl Store {
     /// # Errors
     /// 404; 410 for a compacted revision.
     pub fn get(&self, kind: &Kind, namespace: &str, name: &str, at: Option<u64>) -> Result<Arc<Value>, StatusError> {
-        let place = (namespace.to_owned(), name.to_owned());
+        let position = (namespace.to_owned(), name.to_owned());
         let found = match at {
-            Some(revision) if revision < self.revision => self.objects_at(kind, revision)?.get(&place).cloned(),
-            _ => self.objects.get(&kind.stored_as()).and_then(|objects| objects.get(&place)).cloned(),
+            Some(revision) if revision < self.revision => self.objects_at(kind, revision)?.get(&position).cloned(),
+            _ => self.objects.get(&kind.stored_as()).and_then(|objects| objects.get(&position)).cloned(),
         };
         found.ok_or_else(|| StatusError::not_found(kind, name))
     }

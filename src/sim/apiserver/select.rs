@@ -101,16 +101,16 @@ fn split_outside_parentheses(text: &str) -> Vec<&str> {
 }
 
 fn requirement(part: &str) -> Result<Requirement, StatusError> {
-    let bad = || StatusError::bad_request(format!("unable to parse requirement: {part}"));
+    let invalid = || StatusError::bad_request(format!("unable to parse requirement: {part}"));
     let values = |text: &str| -> Option<Vec<String>> {
         let inner = text.trim().strip_prefix('(')?.strip_suffix(')')?;
         Some(inner.split(',').map(|value| value.trim().to_owned()).collect())
     };
     if let Some((key, rest)) = part.split_once(" notin ") {
-        return Ok(Requirement::NotIn(key.trim().to_owned(), values(rest).ok_or_else(bad)?));
+        return Ok(Requirement::NotIn(key.trim().to_owned(), values(rest).ok_or_else(invalid)?));
     }
     if let Some((key, rest)) = part.split_once(" in ") {
-        return Ok(Requirement::In(key.trim().to_owned(), values(rest).ok_or_else(bad)?));
+        return Ok(Requirement::In(key.trim().to_owned(), values(rest).ok_or_else(invalid)?));
     }
     if let Some((key, value)) = part.split_once("!=") {
         return Ok(Requirement::NotIn(key.trim().to_owned(), vec![value.trim().to_owned()]));
@@ -121,7 +121,7 @@ fn requirement(part: &str) -> Result<Requirement, StatusError> {
     if let Some(key) = part.strip_prefix('!') {
         return Ok(Requirement::Absent(key.trim().to_owned()));
     }
-    if part.contains(char::is_whitespace) { Err(bad()) } else { Ok(Requirement::Exists(part.to_owned())) }
+    if part.contains(char::is_whitespace) { Err(invalid()) } else { Ok(Requirement::Exists(part.to_owned())) }
 }
 
 /// A field selector.

@@ -495,8 +495,8 @@ async fn serves_requests_over_a_socket() {
 #[tokio::test(start_paused = true)]
 async fn new_crd_returns_429_until_storage_is_initialized() {
     let cluster = cluster();
-    let records = super::Resource::new("maint.dev", "maintenances");
-    cluster.lock().initializing.insert((0, records.clone()));
+    let maintenances = super::Resource::new("maint.dev", "maintenances");
+    cluster.lock().initializing.insert((0, maintenances.clone()));
     let path = "/apis/maint.dev/v1alpha1/maintenances";
     let (code, _, text) = send(&cluster.client(0, "test"), "GET", path, false).await;
     assert!(

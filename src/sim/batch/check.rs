@@ -36,8 +36,8 @@ impl FailedCheck {
 pub fn end_state_failures(result: &SimulationResult) -> Vec<&'static str> {
     let end = &result.end;
     let finished = matches!(end.phase.as_str(), "Succeeded" | "Failed" | "Cancelled");
-    let notified = result.record().and_then(|record| record.status).is_some_and(|status| {
-        !status.outbox.is_empty() && status.outbox.iter().all(maint_core::api::record::OutboxEntry::is_handled)
+    let notified = result.maintenance().and_then(|maintenance| maintenance.status).is_some_and(|status| {
+        !status.outbox.is_empty() && status.outbox.iter().all(maint_core::api::v1alpha1::OutboxEntry::is_handled)
     });
     // Storage may need longer to recover than the simulation lasts. The deadline catches a run that never ends.
     let heals = end.phase == "Settling" && deadline(result) > result.history.steps.last().map(|step| step.at);
@@ -56,7 +56,7 @@ pub fn end_state_failures(result: &SimulationResult) -> Vec<&'static str> {
 }
 
 fn deadline(result: &SimulationResult) -> Option<Timestamp> {
-    result.record()?.status.as_ref()?.deadline.as_ref()?.instant()
+    result.maintenance()?.status.as_ref()?.deadline.as_ref()?.instant()
 }
 
 /// The UIDs of pods with more than 12 eviction requests within ten seconds, which indicates a hot loop.
@@ -78,7 +78,7 @@ pub fn kured_end_state_failures(result: &KuredResult) -> Vec<String> {
     }
     for node in NODES {
         let rebooted = result.end.boots.get(node).is_some_and(|boots| *boots > 0);
-        let why = result.end.records.iter().rfind(|record| record.spec.node_name == node).map(Run::of);
+        let why = result.end.maintenances.iter().rfind(|maintenance| maintenance.spec.node_name == node).map(Run::of);
         let reason = why.as_ref().is_some_and(|run| match run.phase.as_str() {
             "Succeeded" => rebooted,
             "Pending" => !run.message.is_empty(),

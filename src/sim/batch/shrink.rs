@@ -20,20 +20,20 @@ pub struct Shrunk {
 ///
 /// # Errors
 /// See [`simulate`].
-pub fn shrink(transport: Transport, bad: &Outcome) -> std::io::Result<Shrunk> {
-    if bad.case.family == Family::Year {
-        return Ok(Shrunk { outcome: bad.clone(), simulations: 0 });
+pub fn shrink(transport: Transport, failed: &Outcome) -> std::io::Result<Shrunk> {
+    if failed.case.family == Family::Year {
+        return Ok(Shrunk { outcome: failed.clone(), simulations: 0 });
     }
-    shrink_by(bad, |case| simulate(transport, case, true))
+    shrink_by(failed, |case| simulate(transport, case, true))
 }
 
 /// Shrinks with the given simulation function.
 pub(super) fn shrink_by(
-    bad: &Outcome,
+    failed: &Outcome,
     mut simulate: impl FnMut(&SimulationCase) -> std::io::Result<Outcome>,
 ) -> std::io::Result<Shrunk> {
-    let rule = bad.failures.first().map(|failure| failure.rule.clone());
-    let (mut least, mut simulations) = (bad.clone(), 0);
+    let rule = failed.failures.first().map(|failure| failure.rule.clone());
+    let (mut least, mut simulations) = (failed.clone(), 0);
     for _ in 0..ROUNDS {
         let kinds = least.case.kinds.clone();
         for kind in &kinds {

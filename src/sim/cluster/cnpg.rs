@@ -23,16 +23,16 @@ pub fn reconcile(state: &State, store: &Store, key: &ObjectKey, now: Timestamp) 
     }
     let mut ready: Vec<&Value> = Vec::new();
     for number in 1..=desired {
-        let place = ObjectKey::pod(&key.namespace, &format!("{}-{number}", key.name));
-        let role = if place.name == primary { "primary" } else { "replica" };
-        let Some(pod) = store.object(&place) else {
-            writes.push(Write::Create(instance(cluster, &place.name, role)));
+        let location = ObjectKey::pod(&key.namespace, &format!("{}-{number}", key.name));
+        let role = if location.name == primary { "primary" } else { "replica" };
+        let Some(pod) = store.object(&location) else {
+            writes.push(Write::Create(instance(cluster, &location.name, role)));
             continue;
         };
         if label(pod, ROLE) != Some(role) {
             let mut new = Value::clone(pod);
             new["metadata"]["labels"][ROLE] = json!(role);
-            writes.push(Write::Put(place, new));
+            writes.push(Write::Put(location, new));
         }
         if object::is_true(pod, "Ready") && !object::is_deleting(pod) {
             ready.push(pod);

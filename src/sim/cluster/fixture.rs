@@ -102,7 +102,7 @@ pub const LONGHORN_NAMESPACE: &str = "longhorn-system";
 /// A Longhorn node with one disk, its running instance manager with these engines, and the instance manager's budget.
 pub fn longhorn_node(name: &str, engines: &[&str], now: Timestamp) -> [Value; 3] {
     let since = crate::apiserver::object::seconds(now);
-    let good =
+    let valid =
         |kind: &str| json!({"type": kind, "status": "True", "reason": "", "message": "", "lastTransitionTime": since});
     let manager = format!("instance-manager-{name}");
     let engines: serde_json::Map<String, Value> =
@@ -112,8 +112,8 @@ pub fn longhorn_node(name: &str, engines: &[&str], now: Timestamp) -> [Value; 3]
             "metadata": {"name": name, "namespace": LONGHORN_NAMESPACE},
             "spec": {"name": name, "allowScheduling": true, "evictionRequested": false, "disks": {"default": {
                 "path": "/var/lib/longhorn/", "allowScheduling": true, "evictionRequested": false}}},
-            "status": {"autoEvicting": false, "conditions": [good("Ready"), good("Schedulable")], "diskStatus": {"default": {
-                "diskUUID": format!("disk-{name}"), "conditions": [good("Ready"), good("Schedulable")]}}}}),
+            "status": {"autoEvicting": false, "conditions": [valid("Ready"), valid("Schedulable")], "diskStatus": {"default": {
+                "diskUUID": format!("disk-{name}"), "conditions": [valid("Ready"), valid("Schedulable")]}}}}),
         json!({"apiVersion": "longhorn.io/v1beta2", "kind": "InstanceManager",
             "metadata": {"name": manager, "namespace": LONGHORN_NAMESPACE},
             "spec": {"nodeID": name, "type": "aio", "dataEngine": "v1"},

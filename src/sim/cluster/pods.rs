@@ -52,7 +52,7 @@ fn satisfies_anti_affinity(pod: &Value, node: &str, placed: &[(&Value, &str)]) -
     let terms = pod.at("/spec/affinity/podAntiAffinity/requiredDuringSchedulingIgnoredDuringExecution");
     let terms = terms.and_then(Value::as_array).into_iter().flatten();
     terms.filter_map(|term| Labels::of_object(term.get("labelSelector"))).all(|selector| {
-        let mut here = placed.iter().filter(|(_, place)| *place == node);
+        let mut here = placed.iter().filter(|(_, host)| *host == node);
         !here.any(|(other, _)| object::namespace(other) == object::namespace(pod) && selector.matches(other))
     })
 }

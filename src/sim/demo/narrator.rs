@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use maint_core::api::Phase;
-use maint_core::api::record::{Maintenance, MaintenanceReport, OutboxEntry};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, OutboxEntry};
 use maint_core::report::{Follow, FollowLine};
 use serde_json::Value;
 
@@ -134,7 +134,7 @@ impl Narrator {
         for change in &step.changes {
             let Some(after) = &change.after else { continue };
             match change.key.resource.resource.as_str() {
-                "maintenances" => lines.extend(self.record(after, step.at)),
+                "maintenances" => lines.extend(self.maintenance(after, step.at)),
                 "maintenancereports" => lines.extend(self.report(after, step.at)),
                 _ => {}
             }
@@ -142,17 +142,17 @@ impl Narrator {
         lines
     }
 
-    fn record(&mut self, object: &Value, at: Timestamp) -> Vec<Line> {
-        let Ok(record) = serde_json::from_value::<Maintenance>(object.clone()) else { return Vec::new() };
-        let name = record.metadata.name.clone().unwrap_or_default();
-        let node = record.spec.node_name.clone();
-        let phase = record.phase();
+    fn maintenance(&mut self, object: &Value, at: Timestamp) -> Vec<Line> {
+        let Ok(maintenance) = serde_json::from_value::<Maintenance>(object.clone()) else { return Vec::new() };
+        let name = maintenance.metadata.name.clone().unwrap_or_default();
+        let node = maintenance.spec.node_name.clone();
+        let phase = maintenance.phase();
         let run = self.runs.entry(name).or_insert_with(|| Run {
             follow: Follow::from_start(at),
-            latest: record.clone(),
+            latest: maintenance.clone(),
             printed: BTreeSet::new(),
         });
-        let mut new_lines = run.follow.new_entries(&record, at);
+        let mut new_lines = run.follow.new_entries(&maintenance, at);
         // A closed window affects all nodes, so report it only once.
         new_lines.retain(|FollowLine { text, .. }| {
             let closed = WINDOW_REASONS.iter().any(|reason| text.contains(reason));
@@ -160,7 +160,7 @@ impl Narrator {
         });
         let of_run = |new: &FollowLine| Line { phase: new.phase, ..line(at, LineSource::Maint, &node, &new.text) };
         let mut lines: Vec<Line> = new_lines.iter().map(of_run).collect();
-        run.latest = record;
+        run.latest = maintenance;
         let outbox = run.latest.status.as_ref().map(|status| status.outbox.clone()).unwrap_or_default();
         if !self.explained.contains(&phase)
             && let Some((_, why)) = PHASE_EXPLANATIONS.iter().find(|(of, _)| *of == phase)
@@ -246,7 +246,7 @@ fn message(entry: &str) -> String {
 mod tests {
     use std::sync::Arc;
 
-    use maint_core::api::record::{MaintenanceSpec, MaintenanceStatus, TimelineEntry};
+    use maint_core::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus, TimelineEntry};
 
     use super::*;
     use crate::apiserver::{Change, ObjectKey};
@@ -265,7 +265,7 @@ mod tests {
 
     fn run(phase: &str, delivered: &[&str]) -> Value {
         let spec = MaintenanceSpec { node_name: "n1".into(), ..MaintenanceSpec::default() };
-        let mut record = Maintenance::new("n1-1", spec);
+        let mut maintenance = Maintenance::new("n1-1", spec);
         let entry = TimelineEntry { at: at().into(), phase: phase.into(), message: "so it is".into() };
         let notification = OutboxEntry {
             id: "1".into(),
@@ -275,9 +275,9 @@ mod tests {
             ..OutboxEntry::default()
         };
         let (timeline, outbox) = (vec![entry], vec![notification]);
-        record.status =
+        maintenance.status =
             Some(MaintenanceStatus { phase: phase.into(), timeline, outbox, ..MaintenanceStatus::default() });
-        serde_json::to_value(record).expect("JSON")
+        serde_json::to_value(maintenance).expect("JSON")
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use maint_core::api::record::{Maintenance, MaintenanceSpec};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use maint_core::api::{Time, Trigger, Unhalt};
 use maint_core::config::{Mode, Settings, Window};
 use maint_engine::execute::WriteError;
@@ -253,9 +253,9 @@ const OPERATOR_DELAY: Duration = Duration::from_secs(150);
 /// The phase of a node's run, or an empty string if it has none.
 fn phase(sim: &KuredSimulation, node: &str) -> String {
     let inner = sim.base.cluster.lock();
-    let mut records = inner.store.all("maint.dev", "maintenances");
-    let found = records.find(|record| object::text(record, "/spec/nodeName") == node);
-    found.map_or_else(String::new, |record| object::text(record, "/status/phase").to_owned())
+    let mut maintenances = inner.store.all("maint.dev", "maintenances");
+    let found = maintenances.find(|maintenance| object::text(maintenance, "/spec/nodeName") == node);
+    found.map_or_else(String::new, |maintenance| object::text(maintenance, "/status/phase").to_owned())
 }
 
 async fn until(sim: &KuredSimulation, condition: impl Fn(&KuredSimulation) -> bool) {
@@ -336,7 +336,7 @@ fn operator_client(sim: &KuredSimulation) -> Requests {
 
 /// Requests a reboot as `maint reboot` does. The new Maintenance supersedes the node's pending reboot request.
 async fn reboot(sim: &KuredSimulation, node: &str) {
-    let pending = sim.record(node).and_then(|record| record.metadata.name);
+    let pending = sim.maintenance(node).and_then(|maintenance| maintenance.metadata.name);
     let spec = MaintenanceSpec {
         node_name: node.to_owned(),
         scope: "reboot".to_owned(),
@@ -348,10 +348,10 @@ async fn reboot(sim: &KuredSimulation, node: &str) {
         ..MaintenanceSpec::default()
     };
     let name = format!("{node}-person");
-    let record = Maintenance::new(&name, spec);
+    let maintenance = Maintenance::new(&name, spec);
     let requests = operator_client(sim);
     // A response may be lost. A conflict means that an earlier attempt created the Maintenance.
-    while !matches!(requests.create(&record).await, Ok(_) | Err(WriteError::Conflict(_))) {
+    while !matches!(requests.create(&maintenance).await, Ok(_) | Err(WriteError::Conflict(_))) {
         sleep(POLL_INTERVAL).await;
     }
     while let Some(pending) = &pending

@@ -43,7 +43,7 @@ fn text(lines: &[Line]) -> String {
 #[test]
 fn every_scenario_has_the_expected_result_and_output() {
     let scenarios = DEMO_SCENARIOS.iter().rev().take(crate::sample::or_full(2, DEMO_SCENARIOS.len()));
-    let bad = crate::sample::map_in_parallel(scenarios, |scenario| {
+    let failures = crate::sample::map_in_parallel(scenarios, |scenario| {
         let (outcome, lines) = run_demo(scenario, start_time(), Pace::Unlimited);
         let (name, lasted) = (scenario.name, outcome.at.duration_since(start_time()));
         println!("{name}: {} virtual seconds, {} lines", lasted.as_secs(), lines.len());
@@ -52,8 +52,8 @@ fn every_scenario_has_the_expected_result_and_output() {
             format!("{name} {lasted:?}: {found:#?}\n{:#?}\n{}\n{}", result.violations, text(&lines), result.details())
         })
     });
-    let bad: Vec<String> = bad.into_iter().flatten().collect();
-    assert!(bad.is_empty(), "{}", bad.join("\n\n"));
+    let failures: Vec<String> = failures.into_iter().flatten().collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
 /// To print a scenario: `MAINT_DEMO=night cargo test -p maint-sim same_at_every_speed -- --nocapture`.

@@ -220,7 +220,7 @@ impl Kured {
             (event, State::Drain(drain)) => self.on_drain(*drain, event),
             (Event::Woken(id), state) if id == self.awaited => self.on_woken(state),
             (Event::Api(id, reply), state) if id == self.awaited => self.on_reply(state, reply.result()),
-            (Event::Queried(id, response), State::Query) if id == self.awaited => self.on_answer(&response),
+            (Event::Queried(id, response), State::Query) if id == self.awaited => self.on_response(&response),
             (Event::Sentinel(id, required), state) if id == self.awaited => self.on_sentinel(&state, required),
             (Event::Rebooted(id, result), State::Reboot) if id == self.awaited => self.on_rebooted(result),
             _ => {}

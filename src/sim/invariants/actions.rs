@@ -13,10 +13,10 @@ use crate::trace::Step;
 
 /// Explains why the stored findings block a run. The status stores only findings that did not pass: `baseline` from the
 /// start and `findings` from the latest check.
-fn blocking_finding(record: &Value, field: &str) -> Option<String> {
-    let list = record.at(&format!("/status/{field}")).and_then(Value::as_array)?;
-    let bad = list.iter().find(|finding| object::text(finding, "/status") != "warn")?;
-    Some(format!("gate {} was {}", object::text(bad, "/gate"), object::text(bad, "/status")))
+fn blocking_finding(maintenance: &Value, field: &str) -> Option<String> {
+    let list = maintenance.at(&format!("/status/{field}")).and_then(Value::as_array)?;
+    let blocking = list.iter().find(|finding| object::text(finding, "/status") != "warn")?;
+    Some(format!("gate {} was {}", object::text(blocking, "/gate"), object::text(blocking, "/status")))
 }
 
 /// `unknown-never-passes`: a run starts and acts only on passing findings. An unknown or unrecognized status does not
@@ -27,25 +27,25 @@ pub fn unknown_never_passes(rules: &Rules, history: &History) -> Vec<Violation> 
         if !rules.is_by_maint(step) {
             return;
         }
-        let mut bad = |node: &str, why: String| {
+        let mut blocking = |node: &str, why: String| {
             let what = format!("node {node}: the run continued although {why}");
             found.push(Violation { invariant: "unknown-never-passes", step: step.number, what });
         };
         for change in changes(step, "maint.dev", "maintenances") {
             let Some(after) = &change.after else { continue };
-            let before = change.before.as_ref().map_or("Pending", |record| views::phase(record));
+            let before = change.before.as_ref().map_or("Pending", |maintenance| views::phase(maintenance));
             let started = before == "Pending" && in_flight(after);
             if let Some(why) = blocking_finding(after, "baseline").filter(|_| started) {
-                bad(object::text(after, "/spec/nodeName"), why);
+                blocking(object::text(after, "/spec/nodeName"), why);
             }
         }
         for act in actions(objects, step) {
-            let why = match views::record_of(objects, &act.node) {
-                Some(record) => blocking_finding(record, "findings"),
+            let why = match views::maintenance_of(objects, &act.node) {
+                Some(maintenance) => blocking_finding(maintenance, "findings"),
                 None => Some("it has no Maintenance in flight".to_owned()),
             };
             if let Some(why) = why {
-                bad(&act.node, why);
+                blocking(&act.node, why);
             }
         }
     });
@@ -71,18 +71,18 @@ pub fn intent_before_action(rules: &Rules, history: &History) -> Vec<Violation> 
 }
 
 fn missing_intent(objects: &Objects, step: &Step, node: &str) -> Option<String> {
-    let Some(record) = views::record_of(objects, node) else {
+    let Some(maintenance) = views::maintenance_of(objects, node) else {
         return Some("it has no Maintenance in flight".to_owned());
     };
-    let intent = object::text(record, "/status/intent/bootId");
+    let intent = object::text(maintenance, "/status/intent/bootId");
     if intent.is_empty() {
         return Some("no intent was persisted".to_owned());
     }
-    match object::time(record, "/status/intent/at") {
+    match object::time(maintenance, "/status/intent/at") {
         Some(at) if at <= step.at => {}
         _ => return Some("the intent's timestamp is missing or in the future".to_owned()),
     }
-    let queued = record.at("/status/outbox").and_then(Value::as_array).is_some_and(|outbox| !outbox.is_empty());
+    let queued = maintenance.at("/status/outbox").and_then(Value::as_array).is_some_and(|outbox| !outbox.is_empty());
     (!queued).then(|| "no notification was queued".to_owned())
 }
 
@@ -102,23 +102,23 @@ pub fn no_second_reboot(rules: &Rules, history: &History) -> Vec<Violation> {
         }
         for act in actions(objects, step) {
             let current = views::node(objects, &act.node).map_or("", views::boot_id);
-            let intent =
-                views::record_of(objects, &act.node).map_or("", |record| object::text(record, "/status/intent/bootId"));
+            let intent = views::maintenance_of(objects, &act.node)
+                .map_or("", |maintenance| object::text(maintenance, "/status/intent/bootId"));
             let is_first = acted_on.insert((act.node.clone(), intent.to_owned()));
             let just_booted =
                 booted_at.get(&act.node).is_some_and(|at| step.sent.duration_since(*at) <= MAX_NODE_STATE_AGE);
             if is_first && just_booted && !intent.is_empty() && act.expected.as_deref() == Some(intent) {
                 continue;
             }
-            let mut bad = |why: String| {
+            let mut blocking = |why: String| {
                 let what = format!("node {}: {why}", act.node);
                 found.push(Violation { invariant: "no-second-reboot", step: step.number, what });
             };
             if act.expected.as_ref().is_some_and(|expected| expected != current) {
-                bad("the action expects a boot ID that the node does not have".to_owned());
+                blocking("the action expects a boot ID that the node does not have".to_owned());
             }
             if !intent.is_empty() && intent != current {
-                bad(format!("the action ran again after a reboot (intent {intent}, current boot {current})"));
+                blocking(format!("the action ran again after a reboot (intent {intent}, current boot {current})"));
             }
         }
     });
@@ -151,8 +151,9 @@ fn equal_except_metadata(before: &Value, after: &Value) -> bool {
 }
 
 /// Whether a finished run is still closing kured's grant.
-fn is_closing(record: &Value) -> bool {
-    object::has_finalizers(record) && record.at("/status/kured/closing").is_some_and(|closing| !closing.is_null())
+fn is_closing(maintenance: &Value) -> bool {
+    object::has_finalizers(maintenance)
+        && maintenance.at("/status/kured/closing").is_some_and(|closing| !closing.is_null())
 }
 
 /// Explains why a lock that maint wrote is invalid.
@@ -166,10 +167,11 @@ fn lock_error(objects: &Objects, lock: &Value) -> Option<String> {
     }
     let lives = if node.starts_with("maint") {
         let owner = object::text(lock, "/maint/maintenance");
-        let is_its = |record: &Value| owner.is_empty() || object::uid(record) == owner;
-        views::records(objects).any(|record| is_its(record) && (in_flight(record) || is_closing(record)))
+        let is_its = |maintenance: &Value| owner.is_empty() || object::uid(maintenance) == owner;
+        views::maintenances(objects)
+            .any(|maintenance| is_its(maintenance) && (in_flight(maintenance) || is_closing(maintenance)))
     } else {
-        views::record_of(objects, node).is_some()
+        views::maintenance_of(objects, node).is_some()
     };
     (!lives).then(|| format!("{node} has no run in flight"))
 }
@@ -187,7 +189,7 @@ pub fn kured_lock_is_respected(rules: &Rules, history: &History) -> Vec<Violatio
             if object::annotation(before, KURED_LOCK) == object::annotation(after, KURED_LOCK) {
                 continue;
             }
-            let mut bad =
+            let mut blocking =
                 |what: String| found.push(Violation { invariant: "kured-lock-respected", step: step.number, what });
             let (old, new) = (locks(before), locks(after));
             let field = holders(after);
@@ -195,7 +197,7 @@ pub fn kured_lock_is_respected(rules: &Rules, history: &History) -> Vec<Violatio
                 let node = object::text(lock, "/nodeID");
                 // maint may correct a lock's metadata, but must not remove the lock.
                 if !field.iter().any(|holder| holder == node) || node.is_empty() {
-                    bad(format!("the valid lock of `{node}` was overwritten"));
+                    blocking(format!("the valid lock of `{node}` was overwritten"));
                 }
             }
             for lock in new.iter().filter(|lock| !old.contains(lock)) {
@@ -205,7 +207,7 @@ pub fn kured_lock_is_respected(rules: &Rules, history: &History) -> Vec<Violatio
                     .iter()
                     .any(|before| object::text(before, "/nodeID") == node && equal_except_metadata(before, lock));
                 if let Some(why) = lock_error(objects, lock).filter(|_| !theirs) {
-                    bad(format!("lock {lock}: {why}"));
+                    blocking(format!("lock {lock}: {why}"));
                 }
             }
         }

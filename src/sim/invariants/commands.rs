@@ -39,7 +39,7 @@ pub fn halt_respected(rules: &Rules, history: &History) -> Vec<Violation> {
 fn effects(objects: &Objects, step: &Step) -> Vec<String> {
     let mut found = Vec::new();
     for change in changes(step, "maint.dev", "maintenances") {
-        let node = change.after.as_ref().map_or("", |record| object::text(record, "/spec/nodeName"));
+        let node = change.after.as_ref().map_or("", |maintenance| object::text(maintenance, "/spec/nodeName"));
         if starts_run(change) {
             found.push(format!("a run on {node} started"));
         }
@@ -52,10 +52,10 @@ fn effects(objects: &Objects, step: &Step) -> Vec<String> {
         found.push(format!("pod {}/{} was evicted", step.namespace, step.name));
     }
     let cancelled = |node: &str| {
-        let of_it = |record: &&Value| object::text(record, "/spec/nodeName") == node;
-        views::records(objects)
+        let of_it = |maintenance: &&Value| object::text(maintenance, "/spec/nodeName") == node;
+        views::maintenances(objects)
             .filter(of_it)
-            .any(|record| record.at("/spec/cancel").is_some_and(|cancel| !cancel.is_null()))
+            .any(|maintenance| maintenance.at("/spec/cancel").is_some_and(|cancel| !cancel.is_null()))
     };
     // Conditions report on a run, as its status does, and continue during a halt.
     let nodes = changes(step, "", "nodes")
@@ -87,7 +87,7 @@ fn sets_only_own_conditions(change: &Change) -> bool {
 /// `overrides-limited`: no override bypasses a halt, a hold, the limit on unavailable nodes, or etcd quorum.
 pub fn overrides_have_limits(rules: &Rules, history: &History) -> Vec<Violation> {
     let has_overrides = |change: &&Arc<Change>| {
-        let overrides = change.after.as_ref().and_then(|record| record.at("/spec/overrides")?.as_array());
+        let overrides = change.after.as_ref().and_then(|maintenance| maintenance.at("/spec/overrides")?.as_array());
         change.key.resource.resource == "maintenances" && overrides.is_some_and(|all| !all.is_empty())
     };
     // Most simulations have no overrides.
@@ -99,14 +99,14 @@ pub fn overrides_have_limits(rules: &Rules, history: &History) -> Vec<Violation>
         history,
         CheckAt::StartAndHandover,
         ("overrides-limited", false),
-        |rules, objects, record, node| {
-            let overrides = record.at("/spec/overrides").and_then(Value::as_array);
+        |rules, objects, maintenance, node| {
+            let overrides = maintenance.at("/spec/overrides").and_then(Value::as_array);
             if overrides.is_none_or(Vec::is_empty) {
                 return Vec::new();
             }
-            let mut found = control(rules, objects, record, node);
-            found.extend(exclusive(rules, objects, record, node));
-            found.extend(quorum(rules, objects, record, node));
+            let mut found = control(rules, objects, maintenance, node);
+            found.extend(exclusive(rules, objects, maintenance, node));
+            found.extend(quorum(rules, objects, maintenance, node));
             found
         },
     )

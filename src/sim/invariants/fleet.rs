@@ -46,7 +46,7 @@ pub(super) fn is_at_limit<'a>(
 struct Start<'a> {
     rules: &'a Rules,
     objects: &'a Objects,
-    record: &'a Value,
+    maintenance: &'a Value,
     node: &'a str,
     at: Timestamp,
 }
@@ -58,29 +58,29 @@ impl<'a> Start<'a> {
 
     /// The Maintenances of the other nodes.
     fn others(&self) -> impl Iterator<Item = &'a Value> {
-        views::records(self.objects).filter(|record| node_of(record) != self.node)
+        views::maintenances(self.objects).filter(|maintenance| node_of(maintenance) != self.node)
     }
 
     /// The other nodes whose run is in flight and not Held.
     fn active(&self) -> impl Iterator<Item = &'a str> {
-        self.others().filter(|record| in_flight(record) && phase(record) != "Held").map(node_of)
+        self.others().filter(|maintenance| in_flight(maintenance) && phase(maintenance) != "Held").map(node_of)
     }
 
     /// The runs of the same pool that started in the same window occurrence.
     fn earlier(&self) -> impl Iterator<Item = &'a Value> {
-        let opening = object::text(self.record, "/status/window/opening");
-        self.others().filter(move |record| {
-            !opening.is_empty()
-                && object::text(record, "/status/window/opening") == opening
-                && pool_of(self.rules, self.objects, node_of(record)) == self.pool()
+        let occurrence = object::text(self.maintenance, "/status/window/opening");
+        self.others().filter(move |maintenance| {
+            !occurrence.is_empty()
+                && object::text(maintenance, "/status/window/opening") == occurrence
+                && pool_of(self.rules, self.objects, node_of(maintenance)) == self.pool()
         })
     }
 
     /// Whether a run succeeded less than the pool's soak ago.
-    fn is_soaking(&self, record: &Value) -> bool {
+    fn is_soaking(&self, maintenance: &Value) -> bool {
         let soak = SignedDuration::from_secs(self.pool().map_or(0, |pool| pool.soak_seconds));
-        let ended = object::time(record, "/status/stepStartedAt");
-        phase(record) == "Succeeded" && ended.is_some_and(|ended| self.at < ended + soak)
+        let ended = object::time(maintenance, "/status/stepStartedAt");
+        phase(maintenance) == "Succeeded" && ended.is_some_and(|ended| self.at < ended + soak)
     }
 }
 
@@ -96,9 +96,9 @@ fn check_starts(
         return found;
     }
     history.replay(|objects, step| {
-        for record in views::started(step) {
-            let node = node_of(record);
-            let why = objection(&Start { rules, objects, record, node, at: step.at });
+        for maintenance in views::started(step) {
+            let node = node_of(maintenance);
+            let why = objection(&Start { rules, objects, maintenance, node, at: step.at });
             let what = why.map(|why| format!("a run on {node} started although {why}"));
             found.extend(what.map(|what| Violation { invariant, step: step.number, what }));
         }
@@ -121,8 +121,9 @@ pub fn one_zone_at_a_time(rules: &Rules, history: &History) -> Vec<Violation> {
 pub fn canary_first(rules: &Rules, history: &History) -> Vec<Violation> {
     check_starts(rules, history, "canary-first", |start| {
         start.pool().filter(|pool| pool.canary)?;
-        let canary = start.earlier().find(|record| phase(record) != "Cancelled")?;
-        let has_passed = start.earlier().any(|record| phase(record) == "Succeeded" && !start.is_soaking(record));
+        let canary = start.earlier().find(|maintenance| phase(maintenance) != "Cancelled")?;
+        let has_passed =
+            start.earlier().any(|maintenance| phase(maintenance) == "Succeeded" && !start.is_soaking(maintenance));
         (!has_passed).then(|| format!("the canary {} had not passed", node_of(canary)))
     })
 }
@@ -131,7 +132,7 @@ pub fn canary_first(rules: &Rules, history: &History) -> Vec<Violation> {
 /// share of the pool's limit while it soaks.
 pub fn pace_limited(rules: &Rules, history: &History) -> Vec<Violation> {
     check_starts(rules, history, "pace-limited", |start| {
-        if is_manual(start.record) || views::overrides_gate(start.record, "window") {
+        if is_manual(start.maintenance) || views::overrides_gate(start.maintenance, "window") {
             return None;
         }
         let per_window = start.pool().map_or(Some(start.rules.max_nodes_per_window), |pool| pool.max_nodes_per_window);
@@ -140,8 +141,8 @@ pub fn pace_limited(rules: &Rules, history: &History) -> Vec<Violation> {
             return Some(format!("{started:?} had filled the window"));
         }
         start.pool()?;
-        let is_soaking = |record: &Value| {
-            start.is_soaking(record) && pool_of(start.rules, start.objects, node_of(record)) == start.pool()
+        let is_soaking = |maintenance: &Value| {
+            start.is_soaking(maintenance) && pool_of(start.rules, start.objects, node_of(maintenance)) == start.pool()
         };
         let busy: BTreeSet<&str> =
             start.others().filter(|run| in_flight(run) || is_soaking(run)).map(node_of).collect();

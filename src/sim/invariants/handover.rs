@@ -20,7 +20,7 @@ pub(super) const MAX_LATENCY: SignedDuration = SignedDuration::from_secs(45);
 /// A moment of a run, with its node, its Maintenance at that time, and the step.
 struct Moment<'a> {
     node: String,
-    record: &'a Value,
+    maintenance: &'a Value,
     at: Timestamp,
     step: u64,
 }
@@ -37,23 +37,23 @@ pub(super) enum CheckAt {
 
 /// The moments at which runs start, offer their action, or act.
 fn moments<'a>(rules: &Rules, history: &'a History, looked: CheckAt) -> Vec<Moment<'a>> {
-    let mut records: BTreeMap<&str, &Value> = BTreeMap::new();
+    let mut maintenances: BTreeMap<&str, &Value> = BTreeMap::new();
     let at_start = matches!(looked, CheckAt::Start | CheckAt::StartAndHandover);
     let at_handover = matches!(looked, CheckAt::Handover | CheckAt::StartAndHandover);
     let mut found = Vec::new();
     for step in &history.steps {
         for change in changes(step, "maint.dev", "maintenances") {
-            let Some(record) = change.after.as_deref() else { continue };
-            let node = object::text(record, "/spec/nodeName");
+            let Some(maintenance) = change.after.as_deref() else { continue };
+            let node = object::text(maintenance, "/spec/nodeName");
             // A check that applies at the start does not apply to each renewal of the grant.
             let renews = looked == CheckAt::StartAndHandover
                 && change.before.as_ref().is_some_and(|before| views::is_offered(before));
             let applies = (at_handover && offers(change) && !renews) || (at_start && starts_run(change));
             if applies && rules.is_by_maint(step) {
-                found.push(Moment { node: node.to_owned(), record, at: step.at, step: step.number });
+                found.push(Moment { node: node.to_owned(), maintenance, at: step.at, step: step.number });
             }
-            if views::in_flight(record) {
-                records.insert(node, record);
+            if views::in_flight(maintenance) {
+                maintenances.insert(node, maintenance);
             }
         }
         let nodes = changes(step, "", "pods").filter_map(|change| match looked {
@@ -61,8 +61,8 @@ fn moments<'a>(rules: &Rules, history: &'a History, looked: CheckAt) -> Vec<Mome
             _ => acted_on(change).filter(|_| at_handover),
         });
         for node in nodes.filter(|_| rules.is_by_maint(step)) {
-            if let Some(record) = records.get(node) {
-                found.push(Moment { node: node.to_owned(), record, at: step.at, step: step.number });
+            if let Some(maintenance) = maintenances.get(node) {
+                found.push(Moment { node: node.to_owned(), maintenance, at: step.at, step: step.number });
             }
         }
     }
@@ -104,7 +104,8 @@ pub(super) fn missed_blockers(
             if persistent.as_ref().is_some_and(BTreeMap::is_empty) {
                 continue;
             }
-            let now: BTreeMap<_, _> = find_blockers(rules, objects, moment.record, &moment.node).into_iter().collect();
+            let now: BTreeMap<_, _> =
+                find_blockers(rules, objects, moment.maintenance, &moment.node).into_iter().collect();
             *persistent = Some(match persistent.take() {
                 None => now,
                 Some(before) => now.into_iter().filter(|(gate, _)| before.contains_key(gate)).collect(),
@@ -114,7 +115,7 @@ pub(super) fn missed_blockers(
     let mut found = Vec::new();
     for (moment, persistent) in all.iter().zip(persistent) {
         for (gate, why) in persistent.unwrap_or_default() {
-            if !(overridable && views::overrides_gate(moment.record, gate)) {
+            if !(overridable && views::overrides_gate(moment.maintenance, gate)) {
                 let what = format!("node {}: gate {gate} cannot have passed because {why}", moment.node);
                 found.push(Violation { invariant, step: moment.step, what });
             }
@@ -136,14 +137,14 @@ pub fn gates_pass_at_handover(rules: &Rules, history: &History) -> Vec<Violation
         history,
         CheckAt::Handover,
         ("gates-pass-at-handover", true),
-        |rules, objects, record, node| {
-            let mut found = control(rules, objects, record, node);
-            found.extend(target(objects, record, node).map(|why| ("target", why)));
-            found.extend(exclusive(rules, objects, record, node));
-            found.extend(super::recovery::stopped_loop(objects, record).map(|why| ("replacements", why)));
+        |rules, objects, maintenance, node| {
+            let mut found = control(rules, objects, maintenance, node);
+            found.extend(target(objects, maintenance, node).map(|why| ("target", why)));
+            found.extend(exclusive(rules, objects, maintenance, node));
+            found.extend(super::recovery::stopped_loop(objects, maintenance).map(|why| ("replacements", why)));
             found.extend(dns(objects, node).map(|why| ("coredns-replicas", why)));
-            found.extend(drains.remaining_pod(objects, record, node).map(|why| ("disruption-budgets", why)));
-            found.extend(drains.broken_budget(objects, record, node).map(|why| ("workloads", why)));
+            found.extend(drains.remaining_pod(objects, maintenance, node).map(|why| ("disruption-budgets", why)));
+            found.extend(drains.broken_budget(objects, maintenance, node).map(|why| ("workloads", why)));
             found
         },
     )
@@ -173,21 +174,21 @@ pub(super) fn control(_: &Rules, objects: &Objects, _: &Value, node: &str) -> Ve
 }
 
 /// Checks that the node is cordoned and has the owner annotation of its run.
-fn target(objects: &Objects, record: &Value, name: &str) -> Option<String> {
+fn target(objects: &Objects, maintenance: &Value, name: &str) -> Option<String> {
     let Some(node) = views::node(objects, name) else { return Some("the node does not exist".to_owned()) };
     if !is_cordoned(node) {
         return Some("the node is not cordoned".to_owned());
     }
-    let ours = views::owner(node).is_some_and(|(uid, _)| uid == object::uid(record));
+    let ours = views::owner(node).is_some_and(|(uid, _)| uid == object::uid(maintenance));
     (!ours).then(|| "the node lacks the owner annotation of its run".to_owned())
 }
 
 /// Checks that the unavailable nodes are below the limit and that no other node holds kured's lock.
-pub(super) fn exclusive(rules: &Rules, objects: &Objects, record: &Value, node: &str) -> Vec<(&'static str, String)> {
+pub(super) fn exclusive(rules: &Rules, objects: &Objects, stored: &Value, node: &str) -> Vec<(&'static str, String)> {
     let mut unavailable: BTreeSet<&str> =
         others(rules, objects, node).filter(|(_, other)| views::is_unavailable(other)).map(|(name, _)| name).collect();
-    let active = views::records(objects)
-        .filter(|maintenance| views::in_flight(maintenance) && object::uid(maintenance) != object::uid(record));
+    let active = views::maintenances(objects)
+        .filter(|maintenance| views::in_flight(maintenance) && object::uid(maintenance) != object::uid(stored));
     unavailable.extend(active.map(|run| object::text(run, "/spec/nodeName")).filter(|name| *name != node));
     let mut found = Vec::new();
     if super::fleet::is_at_limit(rules, objects, node, unavailable.iter().copied()) {
@@ -202,7 +203,7 @@ pub(super) fn exclusive(rules: &Rules, objects: &Objects, record: &Value, node: 
 }
 
 fn has_run_in_flight(objects: &Objects, node: &str) -> bool {
-    views::record_of(objects, node).is_some()
+    views::maintenance_of(objects, node).is_some()
 }
 
 pub(super) fn is_only_node(objects: &Objects) -> bool {
@@ -215,13 +216,13 @@ fn dns(objects: &Objects, node: &str) -> Option<String> {
     let slices: Vec<&Value> =
         views::all(objects, "discovery.k8s.io", "endpointslices").map(|(_, slice)| slice).filter(of_dns).collect();
     let endpoints = slices.iter().filter_map(|slice| slice.at("/endpoints")?.as_array()).flatten();
-    let answers = |endpoint: &&Value| {
+    let responds = |endpoint: &&Value| {
         let is = |pointer: &str| endpoint.at(pointer).and_then(Value::as_bool);
         is("/conditions/ready") != Some(false)
             && is("/conditions/terminating") != Some(true)
             && object::text(endpoint, "/nodeName") != node
     };
-    let none = !is_only_node(objects) && !slices.is_empty() && endpoints.filter(answers).count() == 0;
+    let none = !is_only_node(objects) && !slices.is_empty() && endpoints.filter(responds).count() == 0;
     none.then(|| "no other node has a ready DNS endpoint".to_owned())
 }
 

@@ -9,22 +9,22 @@ use crate::apiserver::object;
 use crate::cluster::jobs::has_ended;
 
 /// The objects of one step of a run's hook.
-fn of_step<'a>(objects: &'a Objects, resource: &'a str, record: &Value, hook: &str, step: &str) -> Vec<&'a Value> {
+fn of_step<'a>(objects: &'a Objects, resource: &'a str, maintenance: &Value, hook: &str, step: &str) -> Vec<&'a Value> {
     let group = if resource == "jobs" { "batch" } else { "" };
     let labels =
-        [("maint.dev/maintenance", object::uid(record)), ("maint.dev/hook", hook), ("maint.dev/hook-step", step)];
+        [("maint.dev/maintenance", object::uid(maintenance)), ("maint.dev/hook", hook), ("maint.dev/hook-step", step)];
     let all = views::all(objects, group, resource).map(|(_, found)| found);
     all.filter(|found| labels.iter().all(|(key, value)| label(found, key) == Some(*value))).collect()
 }
 
-fn has_completed(objects: &Objects, record: &Value, hook: &Value, step: &str) -> bool {
-    of_step(objects, "jobs", record, object::text(hook, "/name"), step)
+fn has_completed(objects: &Objects, maintenance: &Value, hook: &Value, step: &str) -> bool {
+    of_step(objects, "jobs", maintenance, object::text(hook, "/name"), step)
         .iter()
         .any(|job| object::is_true(job, "Complete"))
 }
 
-fn hooks(record: &Value) -> impl Iterator<Item = &Value> {
-    record["status"]["hooks"].as_array().into_iter().flatten()
+fn hooks(maintenance: &Value) -> impl Iterator<Item = &Value> {
+    maintenance["status"]["hooks"].as_array().into_iter().flatten()
 }
 
 /// `pre-hooks-first`: maint evicts no pod and offers or starts no action unless the Job of every pre-hook is complete.
@@ -40,9 +40,9 @@ pub fn pre_hooks_first(rules: &Rules, history: &History) -> Vec<Violation> {
         let touched = evicted.chain(offered.filter_map(|change| change.after.as_deref()));
         let nodes = touched.map(|run| object::text(run, "/spec/nodeName"));
         for node in nodes.chain(changes(step, "", "pods").filter_map(acted_on)) {
-            let Some(record) = views::record_of(objects, node) else { continue };
-            for hook in hooks(record).filter(|hook| !hook["pre"].is_null()) {
-                if !has_completed(objects, record, hook, "pre") {
+            let Some(maintenance) = views::maintenance_of(objects, node) else { continue };
+            for hook in hooks(maintenance).filter(|hook| !hook["pre"].is_null()) {
+                if !has_completed(objects, maintenance, hook, "pre") {
                     let what = format!("node {node} was maintained before pre-hook {} had passed", hook["name"]);
                     found.push(Violation { invariant: "pre-hooks-first", step: step.number, what });
                 }
@@ -62,7 +62,8 @@ pub fn post_hooks_follow(rules: &Rules, history: &History) -> Vec<Violation> {
         if !rules.is_by_maint(step) {
             return;
         }
-        let mut bad = |what: String| found.push(Violation { invariant: "post-hooks-follow", step: step.number, what });
+        let mut report =
+            |what: String| found.push(Violation { invariant: "post-hooks-follow", step: step.number, what });
         let created =
             changes(step, "batch", "jobs").filter(|change| change.before.is_none() && change.key.namespace == HOOKS);
         for job in created.filter_map(|change| change.after.as_deref()) {
@@ -70,10 +71,11 @@ pub fn post_hooks_follow(rules: &Rules, history: &History) -> Vec<Violation> {
                 ["maint.dev/maintenance", "maint.dev/hook"].map(|key| label(job, key).unwrap_or_default());
             if label(job, "maint.dev/hook-step") == Some("pre") {
                 started.push((uid.to_owned(), hook.to_owned()));
-            } else if let Some(record) = views::records(objects).find(|record| object::uid(record) == uid)
-                && !of_step(objects, "pods", record, hook, "pre").into_iter().all(has_ended)
+            } else if let Some(maintenance) =
+                views::maintenances(objects).find(|maintenance| object::uid(maintenance) == uid)
+                && !of_step(objects, "pods", maintenance, hook, "pre").into_iter().all(has_ended)
             {
-                bad(format!("post-hook {hook} started while its pre-hook had a pod"));
+                report(format!("post-hook {hook} started while its pre-hook had a pod"));
             }
         }
         for change in changes(step, "maint.dev", "maintenances") {
@@ -83,12 +85,12 @@ pub fn post_hooks_follow(rules: &Rules, history: &History) -> Vec<Violation> {
             }
             let node = object::text(after, "/spec/nodeName");
             if views::node(objects, node).is_some_and(|node| object::annotation(node, ANNOTATION_EXCLUDED).is_some()) {
-                bad(format!("the run ended, and {node} is still excluded from load balancers"));
+                report(format!("the run ended, and {node} is still excluded from load balancers"));
             }
             for hook in hooks(after).filter(|hook| !hook["post"].is_null() && hook["post"]["state"] != "Accepted") {
                 let key = (object::uid(after).to_owned(), object::text(hook, "/name").to_owned());
                 if started.contains(&key) && !has_completed(objects, after, hook, "post") {
-                    bad(format!("the run on {node} ended before post-hook {} had passed", key.1));
+                    report(format!("the run on {node} ended before post-hook {} had passed", key.1));
                 }
             }
         }

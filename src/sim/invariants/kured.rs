@@ -38,11 +38,11 @@ const MAX_GRANT: SignedDuration = SignedDuration::from_secs(30);
 
 /// Explains why a grant or its renewal is invalid. `cordoned` is the time at which maint cordoned the node.
 fn grant_error(change: &Change, cordoned: Option<&Timestamp>, now: Timestamp) -> Option<String> {
-    let record = change.after.as_ref().filter(|run| object::text(run, "/spec/action") == "kured")?;
+    let maintenance = change.after.as_ref().filter(|run| object::text(run, "/spec/action") == "kured")?;
     if !views::offers(change) {
         return None;
     }
-    let until = object::time(record, "/status/intent/validUntil");
+    let until = object::time(maintenance, "/status/intent/validUntil");
     if until.is_none_or(|until| until > now + MAX_GRANT) {
         return Some(format!("a grant is valid until {until:?}, more than {}s ahead", MAX_GRANT.as_secs()));
     }
@@ -52,10 +52,10 @@ fn grant_error(change: &Change, cordoned: Option<&Timestamp>, now: Timestamp) ->
         return None;
     }
     // kured reads the cordon before it queries, so only a later query shows that it has seen the cordon.
-    let asked: Option<Value> =
-        object::annotation(record, "maint.dev/asked").and_then(|text| serde_json::from_str(text).ok());
-    let at = asked.as_ref().and_then(|asked| object::time(asked, "/at"));
-    let refused = asked.as_ref().is_some_and(|asked| object::text(asked, "/answer") != "go");
+    let last_query: Option<Value> =
+        object::annotation(maintenance, "maint.dev/asked").and_then(|text| serde_json::from_str(text).ok());
+    let at = last_query.as_ref().and_then(|last_query| object::time(last_query, "/at"));
+    let refused = last_query.as_ref().is_some_and(|last_query| object::text(last_query, "/answer") != "go");
     let Some(cordoned) = cordoned else { return Some("granted although maint had not cordoned the node".to_owned()) };
     let since = cordoned.as_second();
     let saw_cordon = refused && at.is_some_and(|at| at.as_second() >= since);
@@ -85,32 +85,32 @@ pub fn kured_acts_on_grant(rules: &Rules, history: &History) -> Vec<Violation> {
             }
         }
         for change in changes(step, "maint.dev", "maintenances") {
-            let Some(record) = &change.after else { continue };
-            let since = cordoned.get(object::text(record, "/spec/nodeName"));
+            let Some(maintenance) = &change.after else { continue };
+            let since = cordoned.get(object::text(maintenance, "/spec/nodeName"));
             if let Some(why) = grant_error(change, since, step.at).filter(|_| rules.is_by_maint(step)) {
                 let what = format!("{}: {why}", change.key.name);
                 found.push(Violation { invariant: "kured-lock-respected", step: step.number, what });
             }
-            let boot = object::text(record, "/status/intent/bootId");
+            let boot = object::text(maintenance, "/status/intent/bootId");
             if !boot.is_empty() {
-                granted.insert((object::text(record, "/spec/nodeName").to_owned(), boot.to_owned()));
+                granted.insert((object::text(maintenance, "/spec/nodeName").to_owned(), boot.to_owned()));
             }
         }
-        let mut bad =
+        let mut report =
             |what: String| found.push(Violation { invariant: "kured-lock-respected", step: step.number, what });
         if let Some(node) = acquired_by(step) {
             let boot = views::node(objects, node).map_or("", boot_id);
             if !granted.contains(&(node.to_owned(), boot.to_owned())) {
-                bad(format!("kured on {node} took its lock although boot {boot} was never granted"));
+                report(format!("kured on {node} took its lock although boot {boot} was never granted"));
             } else if let Some(why) = no_longer_granted(objects, node).filter(|_| !tampered) {
-                bad(format!("kured on {node} took its lock although {why}"));
+                report(format!("kured on {node} took its lock although {why}"));
             }
         }
         for change in changes(step, "", "nodes") {
             let (Some(before), Some(after)) = (&change.before, &change.after) else { continue };
             let (old, name) = (boot_id(before), &change.key.name);
             if old != boot_id(after) && !granted.contains(&(name.clone(), old.to_owned())) {
-                bad(format!("node {name} rebooted although boot {old} was never granted"));
+                report(format!("node {name} rebooted although boot {old} was never granted"));
             }
         }
     });
@@ -119,14 +119,16 @@ pub fn kured_acts_on_grant(rules: &Rules, history: &History) -> Vec<Violation> {
 
 /// Explains why a grant is no longer valid: its run has finished or no longer owns the node.
 fn no_longer_granted(objects: &Objects, node: &str) -> Option<String> {
-    let Some(record) = views::record_of(objects, node) else { return Some("the node has no run in flight".to_owned()) };
-    let phase = views::phase(record);
+    let Some(maintenance) = views::maintenance_of(objects, node) else {
+        return Some("the node has no run in flight".to_owned());
+    };
+    let phase = views::phase(maintenance);
     if !matches!(phase, "Acting" | "BackingOut" | "Returning") {
         return Some(format!("its run is {phase}"));
     }
     let node = views::node(objects, node)?;
     // Check the owner instead of the cordon, because kured uncordons after a failed drain and retries.
-    let ours = views::owner(node).is_some_and(|(uid, _)| uid == object::uid(record));
+    let ours = views::owner(node).is_some_and(|(uid, _)| uid == object::uid(maintenance));
     (!ours).then(|| "the node lacks the owner annotation of its run".to_owned())
 }
 

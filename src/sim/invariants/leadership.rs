@@ -61,23 +61,23 @@ pub fn only_the_leader_writes(rules: &Rules, history: &History) -> Vec<Violation
             return;
         }
         let Some(act) = fenced(step) else { return };
-        let mut bad = |why: String| {
+        let mut report = |why: String| {
             let what = format!("{}: {act} {why}", step.client);
             found.push(Violation { invariant: "only-leader-writes", step: step.number, what });
         };
-        let Some(lease) = lease(objects) else { return bad("without a lease".to_owned()) };
+        let Some(lease) = lease(objects) else { return report("without a lease".to_owned()) };
         let holder = object::text(lease, "/spec/holderIdentity");
         // A process identifies itself by its pod name and a unique suffix.
         if holder != step.client && !holder.starts_with(&format!("{}_", step.client)) {
-            return bad(format!("while {holder} held the lease"));
+            return report(format!("while {holder} held the lease"));
         }
         if expiry(lease).is_none_or(|end| step.at >= end) {
-            return bad("after its lease had expired".to_owned());
+            return report("after its lease had expired".to_owned());
         }
         let term = lease.at("/spec/leaseTransitions").and_then(Value::as_i64).unwrap_or(0);
         for written in terms(step) {
             if written != term {
-                bad(format!("with term {written} during term {term}"));
+                report(format!("with term {written} during term {term}"));
             }
         }
     });
@@ -103,14 +103,14 @@ pub fn leader_exists(_: &Rules, history: &History) -> Vec<Violation> {
 
 /// The terms that a step writes to Maintenances and to changed owner annotations.
 fn terms(step: &Step) -> Vec<i64> {
-    let records = changes(step, "maint.dev", "maintenances")
+    let maintenances = changes(step, "maint.dev", "maintenances")
         .filter_map(|change| change.after.as_ref()?.at("/status/term")?.as_i64());
     let owners = changes(step, "", "nodes").filter_map(|change| {
         let after = views::owner(change.after.as_ref()?)?;
         let before = change.before.as_ref().and_then(|node| views::owner(node));
         (before.as_ref() != Some(&after)).then_some(after.1)
     });
-    records.chain(owners).collect()
+    maintenances.chain(owners).collect()
 }
 
 /// `no-self-drain`: a replica never evicts from or acts on its own node. A replica's pod has the same name as its
@@ -124,7 +124,7 @@ pub fn no_self_drain(rules: &Rules, history: &History) -> Vec<Violation> {
         let own_node =
             views::all(objects, "", "pods").find(|(key, _)| key.namespace == "maint" && key.name == step.client);
         let own_node = own_node.map_or("", |(_, pod)| object::text(pod, "/spec/nodeName"));
-        let mut bad = |what: String| {
+        let mut report = |what: String| {
             if !own_node.is_empty() {
                 found.push(Violation { invariant: "no-self-drain", step: step.number, what });
             }
@@ -132,10 +132,10 @@ pub fn no_self_drain(rules: &Rules, history: &History) -> Vec<Violation> {
         let evicted = objects.get(&ObjectKey::pod(&step.namespace, &step.name));
         let from = evicted.map_or("", |pod| object::text(pod, "/spec/nodeName"));
         if views::is_eviction(step) && !step.changes.is_empty() && from == own_node {
-            bad(format!("{} evicted {}/{} from its own node {own_node}", step.client, step.namespace, step.name));
+            report(format!("{} evicted {}/{} from its own node {own_node}", step.client, step.namespace, step.name));
         }
         for act in views::actions(objects, step).into_iter().filter(|act| act.node == own_node) {
-            bad(format!("{} acted on its own node {}", step.client, act.node));
+            report(format!("{} acted on its own node {}", step.client, act.node));
         }
     });
     found

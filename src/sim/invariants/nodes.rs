@@ -36,8 +36,8 @@ impl UnavailableNodes {
 
 /// The nodes that have a run in flight.
 fn under_maintenance(objects: &Objects) -> BTreeSet<String> {
-    let active = views::records(objects).filter(|record| in_flight(record));
-    active.map(|record| object::text(record, "/spec/nodeName").to_owned()).collect()
+    let active = views::maintenances(objects).filter(|maintenance| in_flight(maintenance));
+    active.map(|maintenance| object::text(maintenance, "/spec/nodeName").to_owned()).collect()
 }
 
 /// `max-unavailable`: maint starts a run, cordons, grants or reboots only while the other unavailable nodes are below
@@ -89,12 +89,15 @@ fn cordoned(step: &Step) -> impl Iterator<Item = String> {
 
 /// The nodes whose grant a step issues or extends.
 fn granted(rules: &Rules, step: &Step) -> impl Iterator<Item = String> {
-    let until = |record: &Option<Arc<Value>>| {
-        record.as_ref().map(|record| object::text(record, "/status/intent/validUntil").to_owned()).unwrap_or_default()
+    let until = |maintenance: &Option<Arc<Value>>| {
+        maintenance
+            .as_ref()
+            .map(|maintenance| object::text(maintenance, "/status/intent/validUntil").to_owned())
+            .unwrap_or_default()
     };
-    let records = changes(step, "maint.dev", "maintenances").filter(|_| rules.kured_queries);
-    let granted =
-        records.filter(move |change| !until(&change.after).is_empty() && until(&change.after) != until(&change.before));
+    let maintenances = changes(step, "maint.dev", "maintenances").filter(|_| rules.kured_queries);
+    let granted = maintenances
+        .filter(move |change| !until(&change.after).is_empty() && until(&change.after) != until(&change.before));
     granted.filter_map(|change| Some(object::text(change.after.as_ref()?, "/spec/nodeName").to_owned()))
 }
 
@@ -112,7 +115,7 @@ pub fn own_cordon_only(rules: &Rules, history: &History) -> Vec<Violation> {
         }
         for change in changes(step, "", "nodes") {
             let (Some(before), Some(after)) = (&change.before, &change.after) else { continue };
-            let mut bad = |what: String| {
+            let mut report = |what: String| {
                 let what = format!("node {}: {what}", change.key.name);
                 found.push(Violation { invariant: "own-cordon-only", step: step.number, what });
             };
@@ -120,17 +123,17 @@ pub fn own_cordon_only(rules: &Rules, history: &History) -> Vec<Violation> {
                 && !is_cordoned(after)
                 && let Some(why) = foreign_cordon(objects, before)
             {
-                bad(format!("uncordoned although {why}"));
+                report(format!("uncordoned although {why}"));
             }
             let (old, new) = (annotations(before), annotations(after));
             for key in old.keys().chain(new.keys()).collect::<BTreeSet<_>>() {
                 let foreign = !key.starts_with("maint.dev/") || key == HOLD;
                 if foreign && old.get(key) != new.get(key) {
-                    bad(format!("annotation {key} was changed although maint does not own it"));
+                    report(format!("annotation {key} was changed although maint does not own it"));
                 }
             }
             if before.at("/spec/taints") != after.at("/spec/taints") {
-                bad("its taints were changed".to_owned());
+                report("its taints were changed".to_owned());
             }
         }
     });
@@ -142,10 +145,10 @@ fn foreign_cordon(objects: &Objects, node: &Value) -> Option<String> {
     if object::annotation(node, HOLD).is_some() {
         return Some("it is on hold".to_owned());
     }
-    let Some(record) = views::records(objects).find(|record| object::uid(record) == uid) else {
+    let Some(maintenance) = views::maintenances(objects).find(|maintenance| object::uid(maintenance) == uid) else {
         return Some(format!("its owner {uid} is not a Maintenance"));
     };
-    if record.at("/status/node/wasUnschedulable").and_then(Value::as_bool) == Some(true) {
+    if maintenance.at("/status/node/wasUnschedulable").and_then(Value::as_bool) == Some(true) {
         return Some("it was cordoned before".to_owned());
     }
     let entries = node.at("/metadata/managedFields").and_then(Value::as_array);

@@ -125,20 +125,22 @@ pub fn safe_evictions(rules: &Rules, history: &History) -> Vec<Violation> {
             lost_at.extend(lost(step).map(|name| (name.to_owned(), step.at)));
             return;
         }
-        let mut bad = |why: String| {
+        let mut report = |why: String| {
             let what = format!("pod {}/{}: {why}", step.namespace, step.name);
             found.push(Violation { invariant: "safe-evictions", step: step.number, what });
         };
         if let Some(why) = eviction_bypass(step) {
-            return bad(why);
+            return report(why);
         }
         if !is_eviction(step) {
             return;
         }
-        let Some(uid) = views::evicted_uid(step) else { return bad("evicted without a UID precondition".to_owned()) };
+        let Some(uid) = views::evicted_uid(step) else {
+            return report("evicted without a UID precondition".to_owned());
+        };
         let grace = step.body.as_ref().and_then(|body| body.at("/deleteOptions/gracePeriodSeconds")?.as_i64());
         if grace.is_some_and(|grace| grace <= 0) {
-            return bad("evicted without a grace period".to_owned());
+            return report("evicted without a grace period".to_owned());
         }
         // A rejected eviction affects no pod.
         let taken = step.changes.iter().any(|change| change.key.resource.resource == "pods");
@@ -147,7 +149,7 @@ pub fn safe_evictions(rules: &Rules, history: &History) -> Vec<Violation> {
         if let Some(why) =
             pod(objects, step).filter(|_| taken).and_then(|pod| eviction_error(objects, pod, &uid, just_lost))
         {
-            bad(why);
+            report(why);
         }
     });
     found
@@ -160,11 +162,11 @@ pub fn cordon_only_evicts_nothing(rules: &Rules, history: &History) -> Vec<Viola
         if !rules.is_by_maint(step) || !is_eviction(step) {
             return;
         }
-        let mut bad = |node: &str, strategy: &str| {
+        let mut report = |node: &str, strategy: &str| {
             let what = format!("pod {}/{} of node {node} was evicted under `{strategy}`", step.namespace, step.name);
             found.push(Violation { invariant: "cordon-only-no-evictions", step: step.number, what });
         };
-        let strategy = |record: &Value| object::text(record, "/status/strategy").to_owned();
+        let strategy = |maintenance: &Value| object::text(maintenance, "/status/strategy").to_owned();
         match pod(objects, step) {
             Some(pod) => {
                 let node = object::text(pod, "/spec/nodeName");
@@ -172,15 +174,15 @@ pub fn cordon_only_evicts_nothing(rules: &Rules, history: &History) -> Vec<Viola
                 if views::evicted_uid(step).is_some_and(|uid| uid != object::uid(pod)) {
                     return;
                 }
-                let strategy = views::record_of(objects, node).map_or_else(String::new, strategy);
+                let strategy = views::maintenance_of(objects, node).map_or_else(String::new, strategy);
                 if strategy != "drain" {
-                    bad(node, &strategy);
+                    report(node, &strategy);
                 }
             }
             // The pod is gone, so some run must have the `drain` strategy.
             None => {
-                if !views::records(objects).any(|record| strategy(record) == "drain") {
-                    bad("", "no run that drains");
+                if !views::maintenances(objects).any(|maintenance| strategy(maintenance) == "drain") {
+                    report("", "no run that drains");
                 }
             }
         }
@@ -200,26 +202,26 @@ pub fn no_repair_after_return(rules: &Rules, history: &History) -> Vec<Violation
         if !rules.is_by_maint(step) {
             return;
         }
-        let mut bad =
+        let mut report =
             |what: String| found.push(Violation { invariant: "no-repair-after-return", step: step.number, what });
         for change in step.changes.iter().filter(|change| change.key.resource.group == "apps") {
             if spec(change.before.as_deref()) != spec(change.after.as_deref()) {
-                bad(format!("{} {} was changed", change.key.resource.resource, change.key.name));
+                report(format!("{} {} was changed", change.key.resource.resource, change.key.name));
             }
         }
         let returned = |node: &str| {
-            views::record_of(objects, node).is_some_and(|record| {
-                matches!(views::phase(record), "Returning" | "Verifying" | "Uncordoning" | "Settling" | "Held")
+            views::maintenance_of(objects, node).is_some_and(|maintenance| {
+                matches!(views::phase(maintenance), "Returning" | "Verifying" | "Uncordoning" | "Settling" | "Held")
             })
         };
         for change in changes(step, "", "pods").filter(|change| change.key.namespace != ACTION_NAMESPACE) {
             let node = change.before.as_ref().map_or("", |pod| object::text(pod, "/spec/nodeName"));
             if returned(node) {
-                bad(format!("pod {} on node {node} was changed after the node returned", change.key.name));
+                report(format!("pod {} on node {node} was changed after the node returned", change.key.name));
             }
         }
         for act in views::actions(objects, step).into_iter().filter(|act| returned(&act.node)) {
-            bad(format!("node {} was rebooted again after its return", act.node));
+            report(format!("node {} was rebooted again after its return", act.node));
         }
     });
     found

@@ -22,12 +22,12 @@ const STUCK_LIMIT: SignedDuration = SignedDuration::from_secs(601);
 /// `recoverable-at-start`: a drain starts only if its pods can terminate, their replacements can start, and Longhorn
 /// can rebuild the node's replicas.
 pub fn recoverable_at_start(rules: &Rules, history: &History) -> Vec<Violation> {
-    missed_blockers(rules, history, CheckAt::Start, ("recoverable-at-start", true), |_, objects, record, node| {
-        if !drains(record) {
+    missed_blockers(rules, history, CheckAt::Start, ("recoverable-at-start", true), |_, objects, maintenance, node| {
+        if !drains(maintenance) {
             return Vec::new();
         }
         let needs_services = || has_movable_pod(objects, node).then_some(());
-        let replacements = stopped_loop(objects, record)
+        let replacements = stopped_loop(objects, maintenance)
             .or_else(|| needs_services().and(dead_webhook(objects)))
             .or_else(|| needs_services().and(broken_node_service(objects, node)));
         let found = [
@@ -39,8 +39,8 @@ pub fn recoverable_at_start(rules: &Rules, history: &History) -> Vec<Violation> 
     })
 }
 
-fn drains(record: &Value) -> bool {
-    object::text(record, "/status/strategy") == "drain"
+fn drains(maintenance: &Value) -> bool {
+    object::text(maintenance, "/status/strategy") == "drain"
 }
 
 fn leases(objects: &Objects) -> impl Iterator<Item = (&ObjectKey, Timestamp)> {
@@ -54,8 +54,8 @@ fn clock(objects: &Objects) -> Option<Timestamp> {
 }
 
 /// Checks that the scheduler and the controller manager renew their Leases, if the run drains.
-pub(super) fn stopped_loop(objects: &Objects, record: &Value) -> Option<String> {
-    let now = clock(objects).filter(|_| drains(record))?;
+pub(super) fn stopped_loop(objects: &Objects, maintenance: &Value) -> Option<String> {
+    let now = clock(objects).filter(|_| drains(maintenance))?;
     let (key, _) = leases(objects).find(|(key, renewed)| {
         matches!(key.name.as_str(), "kube-scheduler" | "kube-controller-manager")
             && now.duration_since(*renewed) > LEASE_LIMIT

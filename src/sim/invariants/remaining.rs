@@ -31,42 +31,45 @@ impl Drains {
     pub(super) fn of(history: &History) -> Self {
         let mut drains = BTreeMap::new();
         history.replay(|objects, step| {
-            let records = changes(step, "maint.dev", "maintenances").filter_map(|change| change.after.as_deref());
-            for record in records.filter(|record| matches!(views::phase(record), "Draining" | "Acting")) {
-                let pods = evictable(objects, object::text(record, "/spec/nodeName"));
+            let maintenances = changes(step, "maint.dev", "maintenances").filter_map(|change| change.after.as_deref());
+            for maintenance in
+                maintenances.filter(|maintenance| matches!(views::phase(maintenance), "Draining" | "Acting"))
+            {
+                let pods = evictable(objects, object::text(maintenance, "/spec/nodeName"));
                 let uids = || pods.map(|pod| object::uid(pod).to_owned()).collect::<BTreeSet<_>>();
-                drains.entry(object::uid(record).to_owned()).or_insert_with(uids);
+                drains.entry(object::uid(maintenance).to_owned()).or_insert_with(uids);
             }
         });
         Self(drains)
     }
 
     /// Whether the pod has an owner and came to the node after the drain began.
-    fn has_returned(&self, record: &Value, pod: &Value) -> bool {
+    fn has_returned(&self, maintenance: &Value, pod: &Value) -> bool {
         pod.at("/metadata/ownerReferences/0").is_some()
-            && self.0.get(object::uid(record)).is_some_and(|listed| !listed.contains(object::uid(pod)))
+            && self.0.get(object::uid(maintenance)).is_some_and(|listed| !listed.contains(object::uid(pod)))
     }
 
     /// Checks that no evictable pod is left, other than those that have returned, and maint and DNS on the only node.
-    pub(super) fn remaining_pod(&self, objects: &Objects, record: &Value, node: &str) -> Option<String> {
-        if object::text(record, "/status/strategy") != "drain" {
+    pub(super) fn remaining_pod(&self, objects: &Objects, maintenance: &Value, node: &str) -> Option<String> {
+        if object::text(maintenance, "/status/strategy") != "drain" {
             return None;
         }
         let is_needed = |pod: &Value| {
             (object::namespace(pod) == "maint" || views::label(pod, "k8s-app") == Some("kube-dns"))
                 && is_only_node(objects)
         };
-        let pod = evictable(objects, node).find(|pod| !self.has_returned(record, pod) && !is_needed(pod))?;
+        let pod = evictable(objects, node).find(|pod| !self.has_returned(maintenance, pod) && !is_needed(pod))?;
         Some(format!("pod {}/{} is still on the node", object::namespace(pod), object::name(pod)))
     }
 
     /// Checks that each budget allows the loss of its Ready pods that have returned.
-    pub(super) fn broken_budget(&self, objects: &Objects, record: &Value, node: &str) -> Option<String> {
-        if object::text(record, "/status/strategy") != "drain" {
+    pub(super) fn broken_budget(&self, objects: &Objects, maintenance: &Value, node: &str) -> Option<String> {
+        if object::text(maintenance, "/status/strategy") != "drain" {
             return None;
         }
-        let is_lost =
-            |pod: &&Value| self.has_returned(record, pod) && object::is_true(pod, "Ready") && !object::is_deleting(pod);
+        let is_lost = |pod: &&Value| {
+            self.has_returned(maintenance, pod) && object::is_true(pod, "Ready") && !object::is_deleting(pod)
+        };
         let lost: Vec<&Value> = evictable(objects, node).filter(is_lost).collect();
         views::all(objects, "policy", "poddisruptionbudgets").find_map(|(key, budget)| {
             let labels = Labels::of_object(budget.at("/spec/selector"))?;

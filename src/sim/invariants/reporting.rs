@@ -115,7 +115,7 @@ fn rewritten(before: &Value, after: &Value) -> Option<String> {
 /// The notifications of all Maintenances and reports, each with the name of its object.
 fn notifications(objects: &Objects) -> impl Iterator<Item = (&str, &Value)> {
     let reports = views::all(objects, "maint.dev", "maintenancereports").map(|(_, report)| report);
-    let all = views::records(objects).chain(reports);
+    let all = views::maintenances(objects).chain(reports);
     all.flat_map(|object| list(object, "/status/outbox").iter().map(move |entry| (object::name(object), entry)))
 }
 

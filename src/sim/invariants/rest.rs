@@ -18,7 +18,7 @@ const REBOOT_IN_PROGRESS: &str = "weave.works/kured-reboot-in-progress";
 pub fn no_leftover_cordon(_: &Rules, history: &History) -> Vec<Violation> {
     let objects = history.last();
     let left = views::all(&objects, "", "nodes").filter(|(key, node)| {
-        let held = object::annotation(node, HOLD).is_some() || views::record_of(&objects, &key.name).is_some();
+        let held = object::annotation(node, HOLD).is_some() || views::maintenance_of(&objects, &key.name).is_some();
         views::is_cordoned(node)
             && object::is_true(node, "Ready")
             && !held
@@ -31,23 +31,26 @@ pub fn no_leftover_cordon(_: &Rules, history: &History) -> Vec<Violation> {
 }
 
 fn is_left_to_user(objects: &Objects, name: &str, node: &Value) -> bool {
-    let of_it = |record: &&Value| object::text(record, "/spec/nodeName") == name;
-    let was = |record: &Value| record.at("/status/node/wasUnschedulable").and_then(Value::as_bool) == Some(true);
-    let says = |record: &Value| {
-        let warnings = record.at("/status/warnings").and_then(Value::as_array).into_iter().flatten();
-        object::text(record, "/status/outcome") == "NodeOnHold"
-            || was(record)
+    let of_it = |maintenance: &&Value| object::text(maintenance, "/spec/nodeName") == name;
+    let was =
+        |maintenance: &Value| maintenance.at("/status/node/wasUnschedulable").and_then(Value::as_bool) == Some(true);
+    let says = |maintenance: &Value| {
+        let warnings = maintenance.at("/status/warnings").and_then(Value::as_array).into_iter().flatten();
+        object::text(maintenance, "/status/outcome") == "NodeOnHold"
+            || was(maintenance)
             || warnings
                 .filter_map(Value::as_str)
                 .any(|warning| warning.contains("stays cordoned because it is on hold"))
     };
-    views::owner(node).is_none() && views::records(objects).filter(of_it).any(says)
+    views::owner(node).is_none() && views::maintenances(objects).filter(of_it).any(says)
 }
 
 /// `no-leftover-lock`: at the end, every entry of maint in kured's lock belongs to a run in flight.
 pub fn no_leftover_lock(_: &Rules, history: &History) -> Vec<Violation> {
     let objects = history.last();
-    let is_active = |uid: &str| views::records(&objects).any(|record| object::uid(record) == uid && in_flight(record));
+    let is_active = |uid: &str| {
+        views::maintenances(&objects).any(|maintenance| object::uid(maintenance) == uid && in_flight(maintenance))
+    };
     let entries = views::all(&objects, "apps", "daemonsets").flat_map(|(_, set)| locks(set));
     let left = entries.filter(|entry| {
         let owner = object::text(entry, "/maint/maintenance");
@@ -60,16 +63,16 @@ pub fn no_leftover_lock(_: &Rules, history: &History) -> Vec<Violation> {
 
 /// Whether a finished Maintenance is retained because kured's lock is unreadable, and reports that. Only a user can
 /// resolve this.
-fn is_retained_for_unreadable_lock(objects: &Objects, record: &Value) -> bool {
+fn is_retained_for_unreadable_lock(objects: &Objects, maintenance: &Value) -> bool {
     let unreadable = |set: &Value| object::annotation(set, views::KURED_LOCK).is_some_and(views::is_garbage);
-    object::text(record, "/status/message").contains(views::LOCK_NOT_KNOWN)
+    object::text(maintenance, "/status/message").contains(views::LOCK_NOT_KNOWN)
         && views::all(objects, "apps", "daemonsets").any(|(_, set)| unreadable(set))
 }
 
 /// Whether the outbox has a `held` notification for the current hold.
-fn has_held_notification(record: &Value) -> bool {
-    let held = object::time(record, "/status/heldAt");
-    let outbox = record.at("/status/outbox").and_then(Value::as_array).into_iter().flatten();
+fn has_held_notification(maintenance: &Value) -> bool {
+    let held = object::time(maintenance, "/status/heldAt");
+    let outbox = maintenance.at("/status/outbox").and_then(Value::as_array).into_iter().flatten();
     outbox.filter(|entry| object::text(entry, "/kind") == "held").any(|entry| object::time(entry, "/createdAt") >= held)
 }
 
@@ -77,34 +80,37 @@ fn has_held_notification(record: &Value) -> bool {
 /// with a reason.
 pub fn runs_finish(_: &Rules, history: &History) -> Vec<Violation> {
     let objects = history.last();
-    let left = views::records(&objects).filter_map(|record| {
-        let outbox = record.at("/status/outbox").and_then(Value::as_array);
+    let left = views::maintenances(&objects).filter_map(|maintenance| {
+        let outbox = maintenance.at("/status/outbox").and_then(Value::as_array);
         let notified = outbox.is_some_and(|all| !all.is_empty() && all.iter().all(views::is_notified));
-        let why = match phase(record) {
-            "Succeeded" | "Failed" | "Cancelled" if is_retained_for_unreadable_lock(&objects, record) => return None,
-            "Succeeded" | "Failed" | "Cancelled" if object::has_finalizers(record) => {
+        let why = match phase(maintenance) {
+            "Succeeded" | "Failed" | "Cancelled" if is_retained_for_unreadable_lock(&objects, maintenance) => {
+                return None;
+            }
+            "Succeeded" | "Failed" | "Cancelled" if object::has_finalizers(maintenance) => {
                 "has finished but still has its finalizer"
             }
             "Succeeded" | "Failed" | "Cancelled" => return None,
-            "Held" if notified && has_held_notification(record) => return None,
+            "Held" if notified && has_held_notification(maintenance) => return None,
             "Held" => "is held, but no notification was delivered",
-            "Pending" if !object::text(record, "/status/message").is_empty() => return None,
+            "Pending" if !object::text(maintenance, "/status/message").is_empty() => return None,
             "Pending" => "is waiting without a reason",
             // Storage may need longer to recover than a simulation lasts. The deadline catches a run that never
             // settles.
-            "Settling" if object::time(record, "/status/deadline") > history.steps.last().map(|step| step.at) => {
+            "Settling" if object::time(maintenance, "/status/deadline") > history.steps.last().map(|step| step.at) => {
                 return None;
             }
             _ => "is still in progress",
         };
-        Some(format!("Maintenance {} ({}) {why}", object::name(record), phase(record)))
+        Some(format!("Maintenance {} ({}) {why}", object::name(maintenance), phase(maintenance)))
     });
     left.map(|what| history.at_end("runs-finish", what)).collect()
 }
 
 /// Whether a Maintenance explains why its node was not rebooted.
-fn explains_no_reboot(record: &Value) -> bool {
-    phase(record) != "Succeeded" && (phase(record) != "Pending" || !object::text(record, "/status/message").is_empty())
+fn explains_no_reboot(maintenance: &Value) -> bool {
+    phase(maintenance) != "Succeeded"
+        && (phase(maintenance) != "Pending" || !object::text(maintenance, "/status/message").is_empty())
 }
 
 /// `requests-handled`: at the end, every node that kured requested has rebooted or has a Maintenance that explains why
@@ -128,8 +134,8 @@ pub fn requests_handled(rules: &Rules, history: &History) -> Vec<Violation> {
     }
     let objects = history.last();
     let says = |node: &String| {
-        views::records(&objects)
-            .any(|record| object::text(record, "/spec/nodeName") == node && explains_no_reboot(record))
+        views::maintenances(&objects)
+            .any(|maintenance| object::text(maintenance, "/spec/nodeName") == node && explains_no_reboot(maintenance))
     };
     let unhandled = requested.into_iter().filter(|node| !says(node));
     unhandled

@@ -34,7 +34,7 @@ struct ScriptedController {
 }
 
 const NODE: &str = "/api/v1/nodes/n1";
-const RECORD: &str = "/apis/maint.dev/v1alpha1/maintenances/n1-a";
+const MAINTENANCE: &str = "/apis/maint.dev/v1alpha1/maintenances/n1-a";
 
 impl ScriptedController {
     async fn request(&self, method: &str, path: &str, body: Option<Value>) -> (u16, Value) {
@@ -54,7 +54,7 @@ impl ScriptedController {
     async fn status(&self, status: Value) {
         let mut status = status;
         status["term"] = json!(self.term);
-        self.request("PATCH", &format!("{RECORD}/status"), Some(json!({"status": status}))).await;
+        self.request("PATCH", &format!("{MAINTENANCE}/status"), Some(json!({"status": status}))).await;
     }
 
     /// Takes or renews the lease.
@@ -69,7 +69,7 @@ impl ScriptedController {
 
     async fn cordon(&self) {
         self.status(json!({"phase": "Cordoning", "strategy": "drain", "baseline": []})).await;
-        let owner = json!({"maintenance": object::uid(&self.get(RECORD).await), "term": self.term}).to_string();
+        let owner = json!({"maintenance": object::uid(&self.get(MAINTENANCE).await), "term": self.term}).to_string();
         let patch = json!({"metadata": {"annotations": {"maint.dev/owner": owner}}, "spec": {"unschedulable": true}});
         self.request("PATCH", &format!("{NODE}?fieldManager=maint"), Some(patch)).await;
     }
@@ -144,11 +144,11 @@ impl ScriptedController {
     async fn run(&self) {
         loop {
             self.lead().await;
-            let (record, node) = (self.get(RECORD).await, self.get(NODE).await);
-            let intent = object::text(&record, "/status/intent/bootId").to_owned();
+            let (maintenance, node) = (self.get(MAINTENANCE).await, self.get(NODE).await);
+            let intent = object::text(&maintenance, "/status/intent/bootId").to_owned();
             let current = object::text(&node, "/status/nodeInfo/bootID").to_owned();
             let cordoned = node.pointer("/spec/unschedulable") == Some(&json!(true));
-            match object::text(&record, "/status/phase") {
+            match object::text(&maintenance, "/status/phase") {
                 "" => self.cordon().await,
                 "Cordoning" if !cordoned => self.cordon().await,
                 "Cordoning" => {
@@ -183,9 +183,9 @@ async fn simulate(mistake: Mistake, fault: Option<(u64, Fault)>) -> Outcome {
     let (world, initial, stop) = {
         let mut inner = cluster.lock();
         fixture::three_servers(&mut inner, 1, clock.now());
-        let record = json!({"apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance", "metadata": {"name": "n1-a"},
+        let maintenance = json!({"apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance", "metadata": {"name": "n1-a"},
             "spec": {"nodeName": "n1", "trigger": "manual"}});
-        inner.store.seed(record, clock.now()).expect("a known kind");
+        inner.store.seed(maintenance, clock.now()).expect("a known kind");
         if let Some((k, fault)) = fault {
             inner.faults.on_write("maint-1", k, fault);
         }

@@ -180,7 +180,7 @@ impl HistoryBuilder {
     /// Changes the spec of a node's Maintenance as a user.
     pub fn spec(&mut self, node: &str, change: impl FnOnce(&mut Value)) {
         let key = ObjectKey::new("maint.dev", "maintenances", "", &format!("{node}-a"));
-        self.change("person", &key, |record| change(&mut record["spec"]));
+        self.change("person", &key, |maintenance| change(&mut maintenance["spec"]));
     }
 
     /// Changes an object.
@@ -246,9 +246,9 @@ impl HistoryBuilder {
     pub fn record(&mut self, node: &str, change: impl FnOnce(&mut Value)) {
         let client = self.client.clone();
         let key = ObjectKey::new("maint.dev", "maintenances", "", &format!("{node}-a"));
-        self.change(&client, &key, |record| {
-            object::map(record, "status");
-            change(&mut record["status"]);
+        self.change(&client, &key, |maintenance| {
+            object::map(maintenance, "status");
+            change(&mut maintenance["status"]);
         });
     }
 
@@ -302,18 +302,20 @@ impl HistoryBuilder {
     }
 
     /// Records kured's query and the response.
-    pub fn query(&mut self, node: &str, answer: &str) {
-        let asked =
-            json!({"at": object::seconds(self.now), "answer": answer, "epoch": 1, "source": "kured"}).to_string();
+    pub fn query(&mut self, node: &str, response: &str) {
+        let last_query =
+            json!({"at": object::seconds(self.now), "answer": response, "epoch": 1, "source": "kured"}).to_string();
         let key = ObjectKey::new("maint.dev", "maintenances", "", &format!("{node}-a"));
-        self.change("maint-1", &key, |record| object::annotate(record, "maint.dev/asked", &asked));
+        self.change("maint-1", &key, |maintenance| object::annotate(maintenance, "maint.dev/asked", &last_query));
     }
 
     /// Adds maint's finalizer to a node's Maintenance.
     pub fn finalize(&mut self, node: &str) {
         let client = self.client.clone();
         let key = ObjectKey::new("maint.dev", "maintenances", "", &format!("{node}-a"));
-        self.change(&client, &key, |record| object::set_meta(record, "finalizers", json!(["maint.dev/in-flight"])));
+        self.change(&client, &key, |maintenance| {
+            object::set_meta(maintenance, "finalizers", json!(["maint.dev/in-flight"]))
+        });
     }
 
     /// Removes the Maintenances of the other nodes.

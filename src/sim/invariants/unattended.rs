@@ -11,7 +11,7 @@ use crate::trace::Step;
 
 /// The unattended runs that a step starts.
 fn started(step: &Step) -> impl Iterator<Item = &Value> {
-    views::started(step).filter(|record| !is_manual(record))
+    views::started(step).filter(|maintenance| !is_manual(maintenance))
 }
 
 /// `blackout-respected`: during a blackout, no unattended run starts, offers its action or acts.
@@ -25,10 +25,12 @@ pub fn blackout_respected(rules: &Rules, history: &History) -> Vec<Violation> {
             return;
         }
         let offered = changes(step, "maint.dev", "maintenances").filter(|change| offers(change));
-        let acting = changes(step, "", "pods").filter_map(acted_on).filter_map(|node| views::record_of(objects, node));
+        let acting =
+            changes(step, "", "pods").filter_map(acted_on).filter_map(|node| views::maintenance_of(objects, node));
         let runs = views::started(step).chain(offered.filter_map(|change| change.after.as_deref())).chain(acting);
-        for record in runs.filter(|record| !is_manual(record) && !overrides_gate(record, "window")) {
-            let what = format!("the run on {} went ahead during a blackout", node_of(record));
+        for maintenance in runs.filter(|maintenance| !is_manual(maintenance) && !overrides_gate(maintenance, "window"))
+        {
+            let what = format!("the run on {} went ahead during a blackout", node_of(maintenance));
             found.push(Violation { invariant: "blackout-respected", step: step.number, what });
         }
     });
@@ -54,8 +56,8 @@ impl Breaker {
 
     /// Applies a step.
     pub fn observe(&mut self, step: &Step) {
-        let has_failed = |record: &Value| {
-            matches!(phase(record), "Failed" | "Held") || !object::text(record, "/status/heldAt").is_empty()
+        let has_failed = |maintenance: &Value| {
+            matches!(phase(maintenance), "Failed" | "Held") || !object::text(maintenance, "/status/heldAt").is_empty()
         };
         for change in changes(step, "maint.dev", "maintenances") {
             let (Some(before), Some(after)) = (&change.before, &change.after) else { continue };
@@ -86,10 +88,13 @@ pub fn breaker_respected(rules: &Rules, history: &History) -> Vec<Violation> {
     let (mut found, mut breaker) = (Vec::new(), rules.breaker);
     for step in &history.steps {
         if let Some(opened) = breaker.opened.filter(|opened| step.at >= *opened + rules.notice) {
-            found.extend(started(step).map(|record| Violation {
+            found.extend(started(step).map(|maintenance| Violation {
                 invariant: "breaker-respected",
                 step: step.number,
-                what: format!("a run on {} started although the breaker has been open since {opened}", node_of(record)),
+                what: format!(
+                    "a run on {} started although the breaker has been open since {opened}",
+                    node_of(maintenance)
+                ),
             }));
         }
         breaker.observe(step);
@@ -105,15 +110,15 @@ pub fn approval_respected(rules: &Rules, history: &History) -> Vec<Violation> {
         return found;
     }
     history.replay(|objects, step| {
-        for record in started(step) {
-            let (node, requested) = (node_of(record), object::text(record, "/spec/bootID"));
+        for maintenance in started(step) {
+            let (node, requested) = (node_of(maintenance), object::text(maintenance, "/spec/bootID"));
             let has_rebooted = !requested.is_empty() && views::node(objects, node).map(boot_id) != Some(requested);
             let has_lapsed = |at| {
                 rules
                     .occurrences_of(objects, node)
                     .any(|occurrence| at <= occurrence.starts && occurrence.ends <= step.at)
             };
-            let why = match object::time(record, "/spec/approved/at") {
+            let why = match object::time(maintenance, "/spec/approved/at") {
                 None => "without an approval",
                 Some(_) if has_rebooted => "with the approval of an earlier boot",
                 Some(at) if has_lapsed(at) => "with the approval of an earlier window",

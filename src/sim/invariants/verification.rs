@@ -34,8 +34,8 @@ pub fn timeout_never_passes(rules: &Rules, history: &History) -> Vec<Violation> 
     found
 }
 
-fn is_set(record: &Value, pointer: &str) -> bool {
-    !object::text(record, pointer).is_empty()
+fn is_set(maintenance: &Value, pointer: &str) -> bool {
+    !object::text(maintenance, pointer).is_empty()
 }
 
 /// Whether the other node of a broken path (`n1 -> n2: broken`) has been Ready for [`READY_GRACE`]. A path to an
@@ -51,9 +51,9 @@ fn peers_are_ready(objects: &Objects, path: &str, name: &str, now: Timestamp) ->
 
 /// Whether a broken path is explained by another node's unhealthy kubelet, or by another API server whose failure the
 /// run has reported. Neither keeps the target cordoned.
-fn has_failed_elsewhere(record: &Value, path: &str, name: &str) -> bool {
+fn has_failed_elsewhere(maintenance: &Value, path: &str, name: &str) -> bool {
     let Some((server, rest)) = path.split_once(" -> ") else { return false };
-    let mut incidents = record.at("/status/incidents").and_then(Value::as_array).into_iter().flatten();
+    let mut incidents = maintenance.at("/status/incidents").and_then(Value::as_array).into_iter().flatten();
     let is_reported = incidents.any(|incident| {
         object::text(incident, "/kind") == "APIServerNotReady" && object::text(incident, "/node") == server
     });

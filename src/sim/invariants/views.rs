@@ -66,19 +66,19 @@ pub fn owner(node: &Value) -> Option<(String, i64)> {
     Some((value.get("maintenance")?.as_str()?.to_owned(), value.get("term")?.as_i64()?))
 }
 
-pub fn phase(record: &Value) -> &str {
-    match object::text(record, "/status/phase") {
+pub fn phase(maintenance: &Value) -> &str {
+    match object::text(maintenance, "/status/phase") {
         "" => "Pending",
         phase => phase,
     }
 }
 
-pub fn in_flight(record: &Value) -> bool {
-    !matches!(phase(record), "Pending" | "Succeeded" | "Failed" | "Cancelled")
+pub fn in_flight(maintenance: &Value) -> bool {
+    !matches!(phase(maintenance), "Pending" | "Succeeded" | "Failed" | "Cancelled")
 }
 
-pub fn records(objects: &Objects) -> impl Iterator<Item = &Value> {
-    all(objects, "maint.dev", "maintenances").map(|(_, record)| record)
+pub fn maintenances(objects: &Objects) -> impl Iterator<Item = &Value> {
+    all(objects, "maint.dev", "maintenances").map(|(_, maintenance)| maintenance)
 }
 
 /// The node of a Maintenance or a pod.
@@ -87,8 +87,9 @@ pub fn node_of(object: &Value) -> &str {
 }
 
 /// The node's Maintenance in flight.
-pub fn record_of<'a>(objects: &'a Objects, node: &str) -> Option<&'a Value> {
-    records(objects).find(|record| in_flight(record) && object::text(record, "/spec/nodeName") == node)
+pub fn maintenance_of<'a>(objects: &'a Objects, node: &str) -> Option<&'a Value> {
+    maintenances(objects)
+        .find(|maintenance| in_flight(maintenance) && object::text(maintenance, "/spec/nodeName") == node)
 }
 
 /// The changes of a step to one resource.
@@ -170,8 +171,8 @@ pub fn holders(daemon_set: &Value) -> Vec<String> {
 
 /// Whether a change to a Maintenance starts its run.
 pub fn starts_run(change: &Change) -> bool {
-    let before = change.before.as_ref().map_or("Pending", |record| phase(record));
-    before == "Pending" && change.after.as_ref().is_some_and(|record| in_flight(record))
+    let before = change.before.as_ref().map_or("Pending", |maintenance| phase(maintenance));
+    before == "Pending" && change.after.as_ref().is_some_and(|maintenance| in_flight(maintenance))
 }
 
 /// The Maintenances whose run a step starts, as it wrote them.
@@ -182,26 +183,29 @@ pub fn started(step: &Step) -> impl Iterator<Item = &Value> {
 
 /// Whether a change to a Maintenance offers its action or extends the offer.
 pub fn offers(change: &Change) -> bool {
-    let until = |record: &Option<Arc<Value>>| {
-        record.as_ref().map(|record| object::text(record, "/status/intent/validUntil").to_owned()).unwrap_or_default()
+    let until = |maintenance: &Option<Arc<Value>>| {
+        maintenance
+            .as_ref()
+            .map(|maintenance| object::text(maintenance, "/status/intent/validUntil").to_owned())
+            .unwrap_or_default()
     };
     let after = until(&change.after);
     !after.is_empty() && after != until(&change.before)
 }
 
 /// Whether the action of a Maintenance is offered.
-pub fn is_offered(record: &Value) -> bool {
-    !object::text(record, "/status/intent/validUntil").is_empty()
+pub fn is_offered(maintenance: &Value) -> bool {
+    !object::text(maintenance, "/status/intent/validUntil").is_empty()
 }
 
 /// Whether a user requested the Maintenance.
-pub fn is_manual(record: &Value) -> bool {
-    object::text(record, "/spec/trigger") == "manual"
+pub fn is_manual(maintenance: &Value) -> bool {
+    object::text(maintenance, "/spec/trigger") == "manual"
 }
 
 /// Whether a user overrode a gate.
-pub fn overrides_gate(record: &Value, gate: &str) -> bool {
-    let all = record.at("/spec/overrides").and_then(Value::as_array);
+pub fn overrides_gate(maintenance: &Value, gate: &str) -> bool {
+    let all = maintenance.at("/spec/overrides").and_then(Value::as_array);
     all.into_iter().flatten().any(|entry| object::text(entry, "/gate") == gate)
 }
 

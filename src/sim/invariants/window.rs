@@ -21,48 +21,48 @@ pub fn only_inside_a_window(rules: &Rules, history: &History) -> Vec<Violation> 
         if !rules.is_by_maint(step) {
             return;
         }
-        let mut bad = |node: &str, what: &str| {
+        let mut report = |node: &str, what: &str| {
             let what = format!("node {node}: {what}");
             found.push(Violation { invariant: "inside-window", step: step.number, what });
         };
         let late = |stop: &Timestamp| step.at >= *stop + rules.notice;
         for change in changes(step, "maint.dev", "maintenances") {
-            let Some(record) = change.after.as_ref().filter(|run| !is_manual(run) && !overrides_gate(run, "window"))
+            let Some(stored) = change.after.as_ref().filter(|run| !is_manual(run) && !overrides_gate(run, "window"))
             else {
                 continue;
             };
-            let node = object::text(record, "/spec/nodeName");
+            let node = object::text(stored, "/spec/nodeName");
             if starts_run(change) {
                 let open = rules
                     .occurrences_of(objects, node)
                     .filter(|occurrence| occurrence.starts <= step.at && step.at < occurrence.ends);
                 match open.map(|occurrence| occurrence.ends).max() {
-                    None => bad(node, "the run started while no window was open"),
+                    None => report(node, "the run started while no window was open"),
                     Some(ends) => {
                         if step.at + rules.expected > ends + rules.notice {
-                            bad(node, "the run started too late to finish before the window closes");
+                            report(node, "the run started too late to finish before the window closes");
                         }
-                        stops.insert(object::uid(record).to_owned(), ends);
+                        stops.insert(object::uid(stored).to_owned(), ends);
                     }
                 }
             }
-            if offers(change) && stops.get(object::uid(record)).is_some_and(late) {
-                bad(node, "the action was offered after the hard stop");
+            if offers(change) && stops.get(object::uid(stored)).is_some_and(late) {
+                report(node, "the action was offered after the hard stop");
             }
         }
         let stopped = |node: &str| {
-            views::record_of(objects, node)
+            views::maintenance_of(objects, node)
                 .and_then(|maintenance| stops.get(object::uid(maintenance)))
                 .is_some_and(late)
         };
         for node in changes(step, "", "pods").filter_map(acted_on).filter(|node| stopped(node)) {
-            bad(node, "the action ran after the hard stop");
+            report(node, "the action ran after the hard stop");
         }
         if is_eviction(step) && step.code != 0 {
             let pod = objects.get(&ObjectKey::pod(&step.namespace, &step.name));
             let node = pod.map_or("", |pod| object::text(pod, "/spec/nodeName"));
             if stopped(node) {
-                bad(node, "a pod was evicted after the hard stop");
+                report(node, "a pod was evicted after the hard stop");
             }
         }
     });
@@ -80,7 +80,7 @@ pub fn every_window_is_reported(rules: &Rules, history: &History) -> Vec<Violati
         objects.get(&key).is_some_and(|report| !object::text(report, "/status/verdict").is_empty())
     };
     // A report waits for runs in flight.
-    let has_active_run = views::records(&objects).any(views::in_flight);
+    let has_active_run = views::maintenances(&objects).any(views::in_flight);
     let over = rules.occurrences.iter().filter(|occurrence| {
         occurrence.ends >= began && occurrence.ends + REPORT_DEADLINE <= end.at && !has_active_run
     });

@@ -42,11 +42,11 @@ impl<'a> RunHistory<'a> {
     }
 
     fn was_in(&self, wanted: &str, from: Timestamp) -> bool {
-        self.since(from).flatten().any(|record| phase(record) == wanted)
+        self.since(from).flatten().any(|maintenance| phase(maintenance) == wanted)
     }
 
     fn is_of(&self, node: &str) -> bool {
-        self.ever(|record| object::text(record, "/spec/nodeName") == node)
+        self.ever(|maintenance| object::text(maintenance, "/spec/nodeName") == node)
     }
 }
 
@@ -73,19 +73,19 @@ impl<'a> Truth<'a> {
         self.verified.extend(mark.map(|mark| (name, object::text(&mark, "/bootID").to_owned())));
     }
 
-    fn observe_record(&mut self, at: Timestamp, before: Option<&'a Value>, after: Option<&'a Value>) {
-        let Some(record) = after.or(before) else { return };
-        let succeeds = phase(record) == "Succeeded" && before.is_none_or(|before| phase(before) != "Succeeded");
-        let is_verified = succeeds && self.has_verified_boot(record);
-        let run = self.runs.entry(object::uid(record)).or_default();
+    fn observe_maintenance(&mut self, at: Timestamp, before: Option<&'a Value>, after: Option<&'a Value>) {
+        let Some(maintenance) = after.or(before) else { return };
+        let succeeds = phase(maintenance) == "Succeeded" && before.is_none_or(|before| phase(before) != "Succeeded");
+        let is_verified = succeeds && self.has_verified_boot(maintenance);
+        let run = self.runs.entry(object::uid(maintenance)).or_default();
         run.is_verified |= is_verified;
         run.versions.push((at, after));
     }
 
-    fn has_verified_boot(&self, record: &'a Value) -> bool {
+    fn has_verified_boot(&self, maintenance: &'a Value) -> bool {
         let (node, before) =
-            (object::text(record, "/spec/nodeName"), object::text(record, "/status/node/bootIdBefore"));
-        let reboots = record.at("/status/reboots").and_then(Value::as_bool) == Some(true);
+            (object::text(maintenance, "/spec/nodeName"), object::text(maintenance, "/status/node/bootIdBefore"));
+        let reboots = maintenance.at("/status/reboots").and_then(Value::as_bool) == Some(true);
         let boots = self.boots.get(node).into_iter().flatten().skip_while(|boot| **boot != before);
         boots.skip(usize::from(reboots)).any(|boot| self.verified.contains(&(node, (*boot).to_owned())))
     }
@@ -93,7 +93,10 @@ impl<'a> Truth<'a> {
     /// The Maintenances that had this name. A deleted one can be created again.
     fn named(&self, entry: &Value) -> Vec<&RunHistory<'a>> {
         let (name, node) = (object::text(entry, "/record"), object::text(entry, "/node"));
-        self.runs.values().filter(|run| run.ever(|record| object::name(record) == name) && run.is_of(node)).collect()
+        self.runs
+            .values()
+            .filter(|run| run.ever(|maintenance| object::name(maintenance) == name) && run.is_of(node))
+            .collect()
     }
 }
 
@@ -110,13 +113,14 @@ pub fn report_is_true(rules: &Rules, history: &History) -> Vec<Violation> {
     };
     let (mut truth, mut found) = (Truth::default(), Vec::new());
     views::all(&history.initial, "", "nodes").for_each(|(_, node)| truth.observe_node(node));
-    views::records(&history.initial).for_each(|record| truth.observe_record(first.at, None, Some(record)));
+    views::maintenances(&history.initial)
+        .for_each(|maintenance| truth.observe_maintenance(first.at, None, Some(maintenance)));
     for step in &history.steps[..=last] {
         for node in changes(step, "", "nodes").filter_map(|change| change.after.as_deref()) {
             truth.observe_node(node);
         }
         for change in changes(step, "maint.dev", "maintenances") {
-            truth.observe_record(step.at, change.before.as_deref(), change.after.as_deref());
+            truth.observe_maintenance(step.at, change.before.as_deref(), change.after.as_deref());
         }
         let reports = changes(step, "maint.dev", "maintenancereports");
         let new = reports.filter(|change| !change.before.as_deref().is_some_and(is_complete));
@@ -149,9 +153,9 @@ fn list<'a>(object: &'a Value, pointer: &str) -> &'a [Value] {
     object.at(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-fn blocking_reasons(record: &Value) -> impl Iterator<Item = &str> {
+fn blocking_reasons(maintenance: &Value) -> impl Iterator<Item = &str> {
     let blocks = |finding: &&Value| matches!(object::text(finding, "/status"), "block" | "unknown");
-    list(record, "/status/findings").iter().filter(blocks).map(|finding| object::text(finding, "/reason"))
+    list(maintenance, "/status/findings").iter().filter(blocks).map(|finding| object::text(finding, "/reason"))
 }
 
 /// One report and the facts to check it against.
@@ -188,21 +192,21 @@ impl Claims<'_> {
     fn omissions(&self) -> Vec<String> {
         let Occurrence { starts, ends, .. } = *self.window;
         let omitted = |run: &RunHistory<'_>| {
-            let record = run.versions.last()?.1?;
+            let maintenance = run.versions.last()?.1?;
             let always =
                 |wanted: &str| run.since(ends).all(|version| version.is_some_and(|version| phase(version) == wanted));
             // A manual run can be decided before the window opens and written after.
-            let from = if is_manual(record) { starts + MAX_LAG } else { starts };
+            let from = if is_manual(maintenance) { starts + MAX_LAG } else { starts };
             let started = run.first_time(in_flight).is_some_and(|at| (from..ends).contains(&at));
             let existed = run.versions.first()?.0 < ends;
-            let is_unattended = object::text(record, "/spec/trigger") == "unattended";
-            let may_start = is_unattended && (self.covers)(views::node_of(record));
+            let is_unattended = object::text(maintenance, "/spec/trigger") == "unattended";
+            let may_start = is_unattended && (self.covers)(views::node_of(maintenance));
             let pointer = match () {
                 () if started || (existed && always("Held")) => "/status/runs",
                 () if existed && may_start && always("Pending") => "/status/skipped",
                 () => return None,
             };
-            let name = object::name(record);
+            let name = object::name(maintenance);
             let is_listed = list(self.report, pointer).iter().any(|entry| object::text(entry, "/record") == name);
             (!is_listed).then(|| format!("{pointer} omits {name}"))
         };
@@ -212,13 +216,15 @@ impl Claims<'_> {
     fn is_run_true(&self, entry: &Value, run: &RunHistory<'_>) -> bool {
         let Occurrence { starts, ends, .. } = *self.window;
         let (claimed, outcome) = (object::text(entry, "/phase"), object::text(entry, "/outcome"));
-        let matches = |record: &Value| phase(record) == claimed && object::text(record, "/status/outcome") == outcome;
-        let left_pending = run.first_time(|record| phase(record) != "Pending");
+        let matches = |maintenance: &Value| {
+            phase(maintenance) == claimed && object::text(maintenance, "/status/outcome") == outcome
+        };
+        let left_pending = run.first_time(|maintenance| phase(maintenance) != "Pending");
         let belongs = claimed == "Held" || left_pending.is_some_and(|at| (starts..ends + MAX_LAG).contains(&at));
         let seconds = SignedDuration::from_secs(entry.at("/seconds").and_then(Value::as_i64).unwrap_or(0));
         let took = left_pending.zip(run.first_time(matches)).map(|(from, to)| to.duration_since(from));
         let is_finished = matches!(claimed, "Succeeded" | "Failed" | "Cancelled");
-        let was_held = run.ever(|record| phase(record) == "Held");
+        let was_held = run.ever(|maintenance| phase(maintenance) == "Held");
         belongs
             && run.since(ends).flatten().any(matches)
             && (!is_finished || took.is_some_and(|took| (took - seconds).abs() <= MAX_LAG))
@@ -235,16 +241,21 @@ impl Claims<'_> {
             }
             _ => None,
         });
-        let was_blocked_in_time = in_time.into_iter().any(|record| blocking_reasons(record).next().is_some());
+        let was_blocked_in_time = in_time.into_iter().any(|maintenance| blocking_reasons(maintenance).next().is_some());
         match object::text(entry, "/reason") {
             "OutsideWindow" => false,
             "WindowTooShort" if was_blocked_in_time => false,
-            "WindowStopped" => {
-                self.truth.runs.values().any(|other| other.ever(|record| matches!(phase(record), "Held" | "Failed")))
-            }
+            "WindowStopped" => self
+                .truth
+                .runs
+                .values()
+                .any(|other| other.ever(|maintenance| matches!(phase(maintenance), "Held" | "Failed"))),
             // No gate blocked it at last. A request that was blocked in time cannot count as not evaluated.
             "" => !(was_blocked_in_time && object::text(entry, "/message").contains("did not evaluate")),
-            reason => run.since(starts).flatten().any(|record| blocking_reasons(record).any(|other| other == reason)),
+            reason => run
+                .since(starts)
+                .flatten()
+                .any(|maintenance| blocking_reasons(maintenance).any(|other| other == reason)),
         }
     }
 
@@ -286,8 +297,10 @@ impl Claims<'_> {
 
     fn is_label_true(&self, label: &str, run: &RunHistory<'_>) -> bool {
         let Occurrence { starts, ends, .. } = *self.window;
-        let accepts = |record: &Value| {
-            ["/spec/resume/accept", "/spec/cancel/accept"].iter().any(|at| record.at(at) == Some(&Value::Bool(true)))
+        let accepts = |maintenance: &Value| {
+            ["/spec/resume/accept", "/spec/cancel/accept"]
+                .iter()
+                .any(|at| maintenance.at(at) == Some(&Value::Bool(true)))
         };
         match label {
             VERIFIED => run.is_verified && run.first_time(in_flight) >= Some(starts),
@@ -298,7 +311,7 @@ impl Claims<'_> {
             "in progress" => run.since(ends).flatten().any(in_flight),
             "waiting" => run.was_in("Pending", ends),
             "would have started" => {
-                run.since(starts).flatten().any(|record| blocking_reasons(record).eq(["ObserveMode"]))
+                run.since(starts).flatten().any(|maintenance| blocking_reasons(maintenance).eq(["ObserveMode"]))
             }
             _ => false,
         }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use maint_core::api::record::{Maintenance, MaintenanceSpec, Override};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, Override};
 use maint_engine::request::Field;
 use serde_json::json;
 
@@ -15,7 +15,7 @@ use crate::cluster::{LEARNER_ANNOTATION, STUCK_ANNOTATION, fixture};
 use crate::faults::Fault;
 use crate::scenarios::kured;
 use crate::scenarios::scenario::{SUCCESS, add_blocked_database, unblock_pod, window};
-use crate::scenarios::{Person, RECORD, Scenario, Simulation, TARGET};
+use crate::scenarios::{MAINTENANCE, Person, Scenario, Simulation, TARGET};
 
 /// Long enough for every replica to notice a change, and short enough for a simulation.
 const OBSERVATION_TIME: Duration = Duration::from_secs(150);
@@ -147,8 +147,10 @@ pub(super) const KURED: &[kured::Scenario] = &[
 
 /// A user holds kured's lock for a minute, just when maint wants it to withdraw the grant.
 async fn foreign_lock_after_grant(sim: &kured::KuredSimulation) {
-    sim.until(|sim| sim.record("n1").and_then(|record| record.status).is_some_and(|status| status.intent.is_some()))
-        .await;
+    sim.until(|sim| {
+        sim.maintenance("n1").and_then(|maintenance| maintenance.status).is_some_and(|status| status.intent.is_some())
+    })
+    .await;
     sim.write_lock("other-client", Some(r#"{"nodeID":"manual"}"#));
     sleep(Duration::from_secs(60)).await;
     sim.write_lock("other-client", None);
@@ -157,7 +159,7 @@ async fn foreign_lock_after_grant(sim: &kured::KuredSimulation) {
 /// kured gets a `go` response, but its lock write takes 45s. A user cancels in the meantime.
 async fn cancelled_under_way(sim: &kured::KuredSimulation) {
     let granted = |sim: &kured::KuredSimulation| {
-        sim.record("n1").and_then(|record| record.status).is_some_and(|status| status.intent.is_some())
+        sim.maintenance("n1").and_then(|maintenance| maintenance.status).is_some_and(|status| status.intent.is_some())
     };
     // Its first write is the annotation, the second one is the lock.
     sim.base.cluster.lock().faults.on_write("kured-n1", 2, Fault::Delay(Duration::from_secs(45)));
@@ -238,7 +240,7 @@ async fn request_with_overrides(sim: &Simulation) {
         overrides: overrides.into(),
         ..MaintenanceSpec::default()
     };
-    person.create(&Maintenance::new(RECORD, spec)).await;
+    person.create(&Maintenance::new(MAINTENANCE, spec)).await;
     sleep(OBSERVATION_TIME).await;
     person.send(Field::Cancel).await;
     uncordon(sim, "n3");
@@ -250,8 +252,8 @@ async fn two_at_once(sim: &Simulation) {
     person.request("reboot", "pod", false).await;
     person.request_reboot("n2-night", "n2").await;
     let over = |sim: &Simulation| {
-        let record = sim.object(&ObjectKey::new("maint.dev", "maintenances", "", "n2-night"));
-        record.is_some_and(|maintenance| {
+        let run = sim.object(&ObjectKey::new("maint.dev", "maintenances", "", "n2-night"));
+        run.is_some_and(|maintenance| {
             matches!(object::text(&maintenance, "/status/phase"), "Succeeded" | "Failed" | "Cancelled")
         })
     };

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use maint_core::api::record::{Maintenance, MaintenanceStatus};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use serde_json::Value;
 
-use super::kured::record_key;
-use super::{RECORD, Simulation, SimulationResult, TARGET};
+use super::kured::maintenance_key;
+use super::{MAINTENANCE, Simulation, SimulationResult, TARGET};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, object};
 use crate::invariants::History;
@@ -52,8 +52,8 @@ fn annotations(node: &Value) -> BTreeSet<String> {
 impl FinalState {
     /// Reads the final state from the cluster.
     pub(super) fn of(sim: &Simulation, history: &History) -> Self {
-        let (record, inner) = (sim.record(), sim.cluster.lock());
-        let status = record.as_ref().and_then(|record| record.status.clone()).unwrap_or_default();
+        let (maintenance, inner) = (sim.maintenance(), sim.cluster.lock());
+        let status = maintenance.as_ref().and_then(|maintenance| maintenance.status.clone()).unwrap_or_default();
         let node = inner.store.object(&ObjectKey::node(TARGET)).map(|node| Value::clone(node)).unwrap_or_default();
         let proven: Option<Value> =
             object::annotation(&node, "maint.dev/proven").and_then(|text| serde_json::from_str(text).ok());
@@ -66,9 +66,9 @@ impl FinalState {
                 .iter()
                 .map(|finding| format!("{} {} {}", finding.gate, finding.status, finding.reason))
                 .collect(),
-            finalizer: record
+            finalizer: maintenance
                 .as_ref()
-                .and_then(|record| record.metadata.finalizers.as_ref())
+                .and_then(|maintenance| maintenance.metadata.finalizers.as_ref())
                 .is_some_and(|all| !all.is_empty()),
             unschedulable: is_cordoned(&node),
             annotations: annotations(&node),
@@ -91,8 +91,8 @@ impl FinalState {
 
 impl SimulationResult {
     /// The final state of the Maintenance. `None` if it was deleted.
-    pub fn record(&self) -> Option<Maintenance> {
-        let key = record_key(RECORD);
+    pub fn maintenance(&self) -> Option<Maintenance> {
+        let key = maintenance_key(MAINTENANCE);
         let written = self.history.steps.iter().flat_map(|step| &step.changes).rfind(|change| change.key == key)?;
         serde_json::from_value(Value::clone(written.after.as_ref()?)).ok()
     }
@@ -104,7 +104,7 @@ impl SimulationResult {
 
     /// The timeline, the final status and the injected events, as text.
     pub fn details(&self) -> String {
-        let status = self.record().and_then(|record| record.status).unwrap_or_default();
+        let status = self.maintenance().and_then(|maintenance| maintenance.status).unwrap_or_default();
         let mut lines: Vec<String> = timeline_lines(&status).collect();
         lines.push(format!("{} {} {}", status.phase, status.outcome, status.message));
         lines.extend(finding_lines(&status));

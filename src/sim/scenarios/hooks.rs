@@ -7,7 +7,7 @@ use maint_engine::request::Field;
 use serde_json::json;
 
 use super::scenario::{SUCCESS, Scenario};
-use super::{Person, RECORD, Simulation};
+use super::{MAINTENANCE, Person, Simulation};
 use crate::apiserver::http::Inner;
 
 const PASSES: Scenario = Scenario {
@@ -64,5 +64,5 @@ async fn request(sim: &Simulation) {
 async fn accept_when_held(sim: &Simulation) {
     request(sim).await;
     sim.until_phase(&["Held"]).await;
-    Person::new(sim, "person").send_to(RECORD, Field::Resume, true).await;
+    Person::new(sim, "person").send_to(MAINTENANCE, Field::Resume, true).await;
 }

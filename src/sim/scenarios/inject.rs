@@ -148,9 +148,9 @@ fn freeze_cache(sim: &Simulation, server: usize, frozen: bool) {
     inner.store.wake_all();
 }
 
-async fn break_path(sim: &Simulation, (server, node): (usize, &str), cell: KubeletPath, duration: Duration) {
+async fn break_path(sim: &Simulation, (server, node): (usize, &str), result: KubeletPath, duration: Duration) {
     let path = (server, node.to_owned());
-    sim.with(|_, inner, _| inner.paths.insert(path.clone(), cell));
+    sim.with(|_, inner, _| inner.paths.insert(path.clone(), result));
     sleep(duration).await;
     sim.with(|_, inner, _| inner.paths.remove(&path));
 }

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use maint_core::api::record::{Maintenance, MaintenanceReport};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport};
 use serde_json::Value;
 
 #[cfg(test)]
@@ -101,24 +101,24 @@ impl KuredSimulation {
     }
 
     /// All Maintenances, in order of creation.
-    pub fn records(&self) -> Vec<Maintenance> {
+    pub fn maintenances(&self) -> Vec<Maintenance> {
         self.records_where(|_| true)
     }
 
     fn records_where(&self, is_wanted: impl Fn(&Value) -> bool) -> Vec<Maintenance> {
         let inner = self.base.cluster.lock();
         let wanted = inner.store.all("maint.dev", "maintenances").filter(|object| is_wanted(object));
-        let mut found: Vec<_> = wanted.filter_map(|object| self.base.decoded.record(object).ok()).collect();
+        let mut found: Vec<_> = wanted.filter_map(|object| self.base.decoded.maintenance(object).ok()).collect();
         drop(inner);
-        let place = |maintenance: &Maintenance| {
+        let key = |maintenance: &Maintenance| {
             (maintenance.metadata.creation_timestamp.clone(), maintenance.metadata.name.clone())
         };
-        found.sort_by_key(place);
+        found.sort_by_key(key);
         found
     }
 
     /// The newest Maintenance of a node.
-    pub fn record(&self, node: &str) -> Option<Maintenance> {
+    pub fn maintenance(&self, node: &str) -> Option<Maintenance> {
         self.records_where(|object| object["spec"]["nodeName"] == node).pop()
     }
 
@@ -177,6 +177,6 @@ pub async fn simulate_random(transport: Transport, chaos: &Chaos) -> KuredResult
 }
 
 /// The key of a Maintenance.
-pub fn record_key(name: &str) -> ObjectKey {
+pub fn maintenance_key(name: &str) -> ObjectKey {
     ObjectKey::new("maint.dev", "maintenances", "", name)
 }

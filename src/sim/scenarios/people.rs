@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kube::api::Patch;
-use maint_core::api::record::{Maintenance, MaintenanceSpec, OperatorCommand};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, OperatorCommand};
 use maint_core::api::{Time, Trigger};
 use maint_core::facts::{Node, Source as _};
 use maint_engine::client::api;
@@ -12,9 +12,9 @@ use maint_engine::request::{Field, Requests};
 use maint_engine::runtime::Clock;
 use serde_json::{Value, json};
 
-use super::kured::record_key;
+use super::kured::maintenance_key;
 use super::transport::TransportCalls;
-use super::{RECORD, Simulation, TARGET};
+use super::{MAINTENANCE, Simulation, TARGET};
 use crate::apiserver::ObjectKey;
 use crate::apiserver::object::At as _;
 use crate::clock::sleep;
@@ -43,17 +43,17 @@ impl<'a> Person<'a> {
 
     /// Creates a manual request for the target.
     pub async fn request(&self, scope: &str, action: &str, command_waits: bool) {
-        self.create_request((RECORD, TARGET), Trigger::Manual, scope, action, command_waits).await;
+        self.create_request((MAINTENANCE, TARGET), Trigger::Manual, scope, action, command_waits).await;
     }
 
     /// Requests a reboot of any node with the pod action.
-    pub async fn request_reboot(&self, record: &str, node: &str) {
-        self.create_request((record, node), Trigger::Manual, "reboot", "pod", false).await;
+    pub async fn request_reboot(&self, maintenance: &str, node: &str) {
+        self.create_request((maintenance, node), Trigger::Manual, "reboot", "pod", false).await;
     }
 
     /// Creates an unattended request for the target.
     pub async fn request_unattended(&self, scope: &str, action: &str) {
-        self.create_request((RECORD, TARGET), Trigger::Unattended, scope, action, false).await;
+        self.create_request((MAINTENANCE, TARGET), Trigger::Unattended, scope, action, false).await;
     }
 
     pub(super) async fn create_request(
@@ -79,9 +79,9 @@ impl<'a> Person<'a> {
     }
 
     /// Creates a Maintenance unless one with that name exists.
-    pub(crate) async fn create(&self, record: &Maintenance) {
+    pub(crate) async fn create(&self, maintenance: &Maintenance) {
         loop {
-            match self.requests.create(record).await {
+            match self.requests.create(maintenance).await {
                 Ok(_) | Err(WriteError::Conflict(_)) => return,
                 Err(_) => sleep(Duration::from_secs(1)).await,
             }
@@ -90,14 +90,14 @@ impl<'a> Person<'a> {
 
     /// Writes an operator command to the target's Maintenance, retrying until it succeeds.
     pub async fn send(&self, field: Field) {
-        self.send_to(RECORD, field, false).await;
+        self.send_to(MAINTENANCE, field, false).await;
     }
 
     /// Writes an operator command to any Maintenance, optionally with `--accept`. Retries while the Maintenance exists.
-    pub async fn send_to(&self, record: &str, field: Field, accept: bool) {
+    pub async fn send_to(&self, maintenance: &str, field: Field, accept: bool) {
         let command = OperatorCommand { accept, ..self.command() };
-        while self.requests.send_command(record, field, &command, None).await.is_err()
-            && self.sim.object(&record_key(record)).is_some()
+        while self.requests.send_command(maintenance, field, &command, None).await.is_err()
+            && self.sim.object(&maintenance_key(maintenance)).is_some()
         {
             sleep(Duration::from_secs(1)).await;
         }
@@ -175,22 +175,22 @@ impl<'a> Person<'a> {
     pub async fn claim(&self) -> bool {
         loop {
             sleep(Duration::from_millis(700)).await;
-            let Some(record) = self.sim.record() else { return false };
-            if record.phase().is_terminal() {
+            let Some(maintenance) = self.sim.maintenance() else { return false };
+            if maintenance.phase().is_terminal() {
                 return false;
             }
             let now = self.sim.cluster.clock().now();
-            let valid = record
+            let valid = maintenance
                 .status
                 .as_ref()
                 .and_then(|status| status.intent.as_ref())
                 .is_some_and(|intent| intent.valid_until.instant().is_some_and(|until| now < until));
-            if !valid || record.spec.claimed.is_some() {
+            if !valid || maintenance.spec.claimed.is_some() {
                 continue;
             }
-            let version = record.metadata.resource_version.as_deref();
+            let version = maintenance.metadata.resource_version.as_deref();
             // Retry on a conflict.
-            if self.requests.send_command(RECORD, Field::Claimed, &self.command(), version).await.is_ok() {
+            if self.requests.send_command(MAINTENANCE, Field::Claimed, &self.command(), version).await.is_ok() {
                 return true;
             }
         }

@@ -204,14 +204,14 @@ impl QueryEndpoint for QueryService {
                 self.count("hung");
                 return QueryResponse::Closed;
             }
-            Some(ResponseFault::Fixed(answer)) => {
+            Some(ResponseFault::Fixed(response)) => {
                 self.cluster.lock().count_fault(FaultKind::NoAnswer);
                 self.count("troubled");
-                return answer;
+                return response;
             }
         }
-        let answer = self.forward(node, self.address(node)).await;
-        if evaluate(&answer, "", &AlertFilter::default()) == Verdict::Go {
+        let response = self.forward(node, self.address(node)).await;
+        if evaluate(&response, "", &AlertFilter::default()) == Verdict::Go {
             self.count("go");
             let armed = self.state().armed.remove(node);
             if let Some(fault) = armed {
@@ -223,6 +223,6 @@ impl QueryEndpoint for QueryService {
                 faults.on_write(&client, next, fault);
             }
         }
-        answer
+        response
     }
 }

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use jiff::Timestamp;
-use maint_core::api::record::OutboxEntry;
+use maint_core::api::v1alpha1::OutboxEntry;
 use maint_core::config::ReceiverKind;
 use maint_core::election::InvalidTiming;
 use maint_core::report::delivery::{Attempt, message_to_edit};
 use maint_core::text::{FNV_OFFSET, fnv1a};
-use maint_engine::controller::{RebootRequests, Records};
+use maint_engine::controller::{MaintenanceStore, RebootRequests};
 use maint_engine::execute::Fenced;
 use maint_engine::leader::LeaseStore;
 use maint_engine::notify::{Notification, NotificationSender, redacted};
@@ -166,7 +166,7 @@ fn run<O, F, R, L>(
 where
     O: Observe + 'static,
     F: Fenced + 'static,
-    R: Records + RebootRequests + 'static,
+    R: MaintenanceStore + RebootRequests + 'static,
     L: LeaseStore,
 {
     let replica = Replica {

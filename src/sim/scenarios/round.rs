@@ -79,20 +79,22 @@ async fn let_replicas_thaw(sim: &Simulation) {
 }
 
 /// All Maintenances.
-pub(super) fn records(sim: &Simulation) -> Vec<Arc<Value>> {
+pub(super) fn maintenances(sim: &Simulation) -> Vec<Arc<Value>> {
     sim.cluster.lock().store.all("maint.dev", "maintenances").cloned().collect()
 }
 
-pub(super) fn is_active(record: &Value) -> bool {
-    in_flight(record) || phase(record) == "Pending"
+pub(super) fn is_active(maintenance: &Value) -> bool {
+    in_flight(maintenance) || phase(maintenance) == "Pending"
 }
 
-pub(super) fn node_of(record: &Value) -> &str {
-    object::text(record, "/spec/nodeName")
+pub(super) fn node_of(maintenance: &Value) -> &str {
+    object::text(maintenance, "/spec/nodeName")
 }
 
 /// The first requested node that has no successful run.
-fn next_requested(shape: &Shape, records: &[Arc<Value>]) -> Option<&'static str> {
-    let done = |node: &str| records.iter().any(|record| node_of(record) == node && phase(record) == "Succeeded");
+fn next_requested(shape: &Shape, maintenances: &[Arc<Value>]) -> Option<&'static str> {
+    let done = |node: &str| {
+        maintenances.iter().any(|maintenance| node_of(maintenance) == node && phase(maintenance) == "Succeeded")
+    };
     shape.requested.iter().copied().find(|node| !done(node))
 }

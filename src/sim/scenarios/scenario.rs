@@ -5,14 +5,14 @@ use std::pin::{Pin, pin};
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::{Mode, Settings};
 use maint_engine::request::Field;
 use serde_json::{Value, json};
 
-use super::kured::record_key;
+use super::kured::maintenance_key;
 use super::{
-    FinalState, Person, Plan, RECORD, Setup, Simulation, SimulationResult, TARGET, Transport, defaults, inject,
+    FinalState, MAINTENANCE, Person, Plan, Setup, Simulation, SimulationResult, TARGET, Transport, defaults, inject,
 };
 use crate::apiserver::http::Inner;
 use crate::apiserver::object;
@@ -95,14 +95,14 @@ pub async fn simulate(transport: Transport, scenario: &Scenario, plan: &Plan) ->
 
 impl Simulation {
     /// The target's Maintenance, if it exists.
-    pub fn record(&self) -> Option<Maintenance> {
-        self.decoded.record(&self.object(&record_key(RECORD))?).ok()
+    pub fn maintenance(&self) -> Option<Maintenance> {
+        self.decoded.maintenance(&self.object(&maintenance_key(MAINTENANCE))?).ok()
     }
 
     /// The phase of the Maintenance: Pending if it has no status, and empty if it does not exist.
     pub fn phase(&self) -> String {
-        let found = self.object(&record_key(RECORD));
-        found.map_or_else(String::new, |record| match object::text(&record, "/status/phase") {
+        let found = self.object(&maintenance_key(MAINTENANCE));
+        found.map_or_else(String::new, |maintenance| match object::text(&maintenance, "/status/phase") {
             "" => "Pending".to_owned(),
             phase => phase.to_owned(),
         })
@@ -128,8 +128,8 @@ impl Simulation {
     /// Whether the run has finished, its notifications are delivered, its finalizer is removed, and the pods that it
     /// deleted have terminated.
     pub fn is_at_rest(&self) -> bool {
-        let Some(record) = self.object(&record_key(RECORD)) else { return false };
-        let list = |pointer: &str| record.at(pointer).and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
+        let Some(maintenance) = self.object(&maintenance_key(MAINTENANCE)) else { return false };
+        let list = |pointer: &str| maintenance.at(pointer).and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
         let outbox = list("/status/outbox");
         let notified = !outbox.is_empty() && outbox.iter().all(crate::invariants::views::is_notified);
         let is_terminating = |pod: &Value| {
@@ -341,7 +341,7 @@ fn only_blocked_pod_remains(sim: &Simulation) -> bool {
 
 /// Whether the run has committed, so that the user may act.
 fn is_committed(sim: &Simulation) -> bool {
-    sim.object(&record_key(RECORD)).is_some_and(|record| record.at("/status/committedAt").is_some())
+    sim.object(&maintenance_key(MAINTENANCE)).is_some_and(|maintenance| maintenance.at("/status/committedAt").is_some())
 }
 
 async fn cordon_only(sim: &Simulation) {

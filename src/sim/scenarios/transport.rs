@@ -7,7 +7,7 @@ use maint_core::config::Settings;
 use maint_core::facts::Source;
 use maint_engine::client::api::ApiRequest;
 use maint_engine::client::{ClientError, Failover};
-use maint_engine::controller::{KubeRecords, KubeWatches, Ports, Watches};
+use maint_engine::controller::{KubeMaintenances, KubeWatches, Ports, Watches};
 use maint_engine::execute::{Calls, KubeCalls, KubeFenced, KubeReports, Reply, Reports, WriteError};
 use maint_engine::leader::{ClientSource, KubernetesLease};
 use maint_engine::notify::{EventPoster, EventSink};
@@ -19,7 +19,7 @@ use maint_engine::runtime::Clock;
 use super::Simulation;
 use crate::apiserver::http::Cluster;
 use crate::fakes::alertmanager::Alertmanager;
-use crate::typed::{ApiEndpoints, TypedCalls, TypedLease, TypedReader, TypedRecords, TypedServers, TypedWatches};
+use crate::typed::{ApiEndpoints, TypedCalls, TypedLease, TypedMaintenances, TypedReader, TypedServers, TypedWatches};
 
 /// The transport between maint and the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,7 +61,7 @@ pub(super) fn api(
     name: &'static str,
     order: Vec<usize>,
     clock: &Clock,
-) -> Connection<Observer<KubeReader, SimServers, Alertmanager>, KubeFenced, KubeRecords, KubernetesLease> {
+) -> Connection<Observer<KubeReader, SimServers, Alertmanager>, KubeFenced, KubeMaintenances, KubernetesLease> {
     let (cluster, settings) = (&sim.cluster, &sim.current_settings());
     let call = sim.failover(name, &order);
     let servers = SimServers { cluster: Arc::clone(cluster), client: name };
@@ -72,7 +72,7 @@ pub(super) fn api(
             observe: Observer::new(reader, servers, Arc::clone(settings), clock.clone())
                 .with_fetch(Alertmanager(Arc::clone(cluster))),
             fenced: KubeFenced::new(call.clone(), clock.clone(), Settings::clone(settings)),
-            records: KubeRecords::new(call.clone(), clock.clone()),
+            maintenances: KubeMaintenances::new(call.clone(), clock.clone()),
         },
         lease: KubernetesLease::new(settings.namespace.clone(), endpoints),
         watches: Arc::new(KubeWatches::new(call.clone())),
@@ -97,7 +97,8 @@ pub(super) fn typed(
     name: &'static str,
     order: Vec<usize>,
     clock: &Clock,
-) -> Connection<Observer<TypedReader, TypedServers, Alertmanager>, KubeFenced<TypedCalls>, TypedRecords, TypedLease> {
+) -> Connection<Observer<TypedReader, TypedServers, Alertmanager>, KubeFenced<TypedCalls>, TypedMaintenances, TypedLease>
+{
     let (cluster, settings, decoded) = (&sim.cluster, &sim.current_settings(), &sim.decoded);
     let endpoints = ApiEndpoints::new(Arc::clone(cluster), name, order.clone(), clock.clone());
     let servers = TypedServers::new(Arc::clone(cluster), name);
@@ -107,7 +108,7 @@ pub(super) fn typed(
             observe: Observer::new(reader, servers, Arc::clone(settings), clock.clone())
                 .with_fetch(Alertmanager(Arc::clone(cluster))),
             fenced: KubeFenced::with_calls(TypedCalls::new(endpoints.clone()), Settings::clone(settings)),
-            records: TypedRecords::new(endpoints.clone(), Arc::clone(decoded)),
+            maintenances: TypedMaintenances::new(endpoints.clone(), Arc::clone(decoded)),
         },
         lease: TypedLease::new(Arc::clone(cluster), name, order, &settings.namespace),
         watches: Arc::new(TypedWatches::new(endpoints.clone())),

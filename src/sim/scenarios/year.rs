@@ -201,7 +201,8 @@ impl Year {
     /// Injects the plan's faults while a run is in flight.
     async fn inject_faults(&mut self) {
         let (sim, now) = (Arc::clone(&self.sim), self.now());
-        let has_run = sim.cluster.lock().store.all("maint.dev", "maintenances").any(|record| in_flight(record));
+        let has_run =
+            sim.cluster.lock().store.all("maint.dev", "maintenances").any(|maintenance| in_flight(maintenance));
         sim.cluster.lock().faults.on_requests(if has_run { sim.plan.chances.clone() } else { Chances::default() });
         if !has_run {
             return;
@@ -272,7 +273,7 @@ impl Year {
         self.check_progress(&piece.history, since, !is_blocked && !is_unapproved);
         let objects = self.sim.cluster.lock().store.snapshot();
         self.check_growth(&piece.history, &objects);
-        self.result.add(piece, &round::records(&self.sim));
+        self.result.add(piece, &round::maintenances(&self.sim));
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use maint_core::api::SourceId;
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::facts::{Item, Source};
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -26,7 +26,7 @@ pub struct Decoded(Mutex<Inner>);
 #[derive(Debug, Default)]
 struct Inner {
     lists: BTreeMap<ListKey, Box<dyn Any + Send>>,
-    records: BTreeMap<String, (Arc<Value>, Maintenance)>,
+    maintenances: BTreeMap<String, (Arc<Value>, Maintenance)>,
     decoded: u64,
 }
 
@@ -72,18 +72,18 @@ impl Decoded {
     }
 
     /// Decodes a Maintenance.
-    pub(crate) fn record(&self, object: &Arc<Value>) -> Result<Maintenance, serde_json::Error> {
+    pub(crate) fn maintenance(&self, object: &Arc<Value>) -> Result<Maintenance, serde_json::Error> {
         let name = crate::apiserver::object::name(object);
         self.with(|inner| {
-            if let Some((old, record)) = inner.records.get(name)
+            if let Some((old, maintenance)) = inner.maintenances.get(name)
                 && Arc::ptr_eq(old, object)
             {
-                return Ok(record.clone());
+                return Ok(maintenance.clone());
             }
             inner.decoded += 1;
-            let record = Maintenance::deserialize(&**object)?;
-            inner.records.insert(name.to_owned(), (Arc::clone(object), record.clone()));
-            Ok(record)
+            let maintenance = Maintenance::deserialize(&**object)?;
+            inner.maintenances.insert(name.to_owned(), (Arc::clone(object), maintenance.clone()));
+            Ok(maintenance)
         })
     }
 }

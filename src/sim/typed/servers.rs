@@ -58,7 +58,7 @@ impl Probes for TypedServer {
             Ok(Err(error)) => ProbeResult::NoConnection { detail: error },
             Err(_) => ProbeResult::TimedOut { seconds: limit.as_secs() },
         };
-        ProbeReply { answer: response, wrong_name: false }
+        ProbeReply { result: response, wrong_name: false }
     }
 }
 

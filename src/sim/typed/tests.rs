@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use http::Method;
 use maint_core::api::SourceId;
-use maint_core::api::record::{Maintenance, MaintenanceSpec};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, Node, Source as _};
 use maint_engine::client::api::{self, ApiRequest};
 use maint_engine::client::{ClientError, Failover};
-use maint_engine::controller::{KubeRecords, KubeWatches, RebootRequests as _, Records as _, WatchTarget, Watches};
+use maint_engine::controller::{
+    KubeMaintenances, KubeWatches, MaintenanceStore as _, RebootRequests as _, WatchTarget, Watches,
+};
 use maint_engine::execute::{Calls, KubeCalls, WriteError};
 use maint_engine::observe::{KubeReader, Observer};
 use maint_engine::ports::{Observe as _, PageRequest, Reader as _, Servers, Wanted};
@@ -24,7 +26,7 @@ use crate::cluster::fixture;
 use crate::faults::Fault;
 use crate::trace::Step;
 
-const RECORDS: &str = "/apis/maint.dev/v1alpha1/maintenances";
+const MAINTENANCES: &str = "/apis/maint.dev/v1alpha1/maintenances";
 const REPORTS: &str = "/apis/maint.dev/v1alpha1/maintenancereports";
 const JSON: &str = "application/json";
 const MERGE: &str = "application/merge-patch+json";
@@ -137,8 +139,8 @@ async fn finds_kured_and_maint_pods_by_label() {
     seed_kured_and_maint_pods(&mut cluster.lock());
     let (typed, real) = Box::pin(observed(&cluster, &clock)).await;
     assert_eq!(text(&typed), text(&real));
-    let kured: Vec<&str> = typed.kured_pods.good().map(|pod| pod.metadata.name.as_str()).collect();
-    let own: Vec<&str> = typed.own_pods.good().map(|pod| pod.metadata.name.as_str()).collect();
+    let kured: Vec<&str> = typed.kured_pods.valid().map(|pod| pod.metadata.name.as_str()).collect();
+    let own: Vec<&str> = typed.own_pods.valid().map(|pod| pod.metadata.name.as_str()).collect();
     assert_eq!((kured, own), (vec!["kured-a", "kured-b"], vec!["maint-a"]), "{typed:#?}");
 }
 
@@ -149,18 +151,18 @@ async fn reads_match_the_real_client() {
     let (cluster, clock) = cluster();
     let calls = KubeCalls::new(client(&cluster), clock.clone());
     for (name, kind) in [("a", "Maintenance"), ("b", "Maintenance"), ("c", "MaintenanceReport")] {
-        let path = if kind == "Maintenance" { RECORDS } else { REPORTS };
+        let path = if kind == "Maintenance" { MAINTENANCES } else { REPORTS };
         let object = json!({"apiVersion": "maint.dev/v1alpha1", "kind": kind, "metadata": {"name": name},
             "spec": {"nodeName": "n1", "kind": "window"}});
         calls.call(request_of(&(Method::POST, path.to_owned(), JSON, object))).await.expect("created");
     }
     let paths = [
-        RECORDS.to_owned(),
-        format!("{RECORDS}?limit=1"),
-        format!("{RECORDS}?fieldSelector=spec.nodeName%3Dn2"),
-        format!("{RECORDS}?fieldSelector=spec.nothing%3Dn2"),
-        format!("{RECORDS}/a"),
-        format!("{RECORDS}/z"),
+        MAINTENANCES.to_owned(),
+        format!("{MAINTENANCES}?limit=1"),
+        format!("{MAINTENANCES}?fieldSelector=spec.nodeName%3Dn2"),
+        format!("{MAINTENANCES}?fieldSelector=spec.nothing%3Dn2"),
+        format!("{MAINTENANCES}/a"),
+        format!("{MAINTENANCES}/z"),
         format!("{REPORTS}?limit=100"),
         "/api/v1/nodes?limit=2".to_owned(),
         "/apis/x.io/v1/things".to_owned(),
@@ -181,17 +183,17 @@ async fn reads_match_the_real_client() {
 #[tokio::test(start_paused = true)]
 async fn reboot_request_is_created_once() {
     let (cluster, clock) = cluster();
-    let typed = TypedRecords::new(endpoints(&cluster, &clock), Arc::default());
-    let real = KubeRecords::new(client(&cluster), clock);
-    let record = |name: &str| {
+    let typed = TypedMaintenances::new(endpoints(&cluster, &clock), Arc::default());
+    let real = KubeMaintenances::new(client(&cluster), clock);
+    let maintenance = |name: &str| {
         let spec = MaintenanceSpec { node_name: "n1".to_owned(), ..MaintenanceSpec::default() };
         Maintenance::new(name, spec)
     };
     for (row, created, expected) in [
-        ("new", real.create_request(&record("a")).await, true),
-        ("the same, typed", typed.create_request(&record("a")).await, false),
-        ("new, typed", typed.create_request(&record("b")).await, true),
-        ("the same", real.create_request(&record("b")).await, false),
+        ("new", real.create_request(&maintenance("a")).await, true),
+        ("the same, typed", typed.create_request(&maintenance("a")).await, false),
+        ("new, typed", typed.create_request(&maintenance("b")).await, true),
+        ("the same", real.create_request(&maintenance("b")).await, false),
     ] {
         assert_eq!(created, Ok(expected), "{row}");
     }
@@ -282,9 +284,9 @@ fn all_writes() -> Vec<(&'static str, Write)> {
         json!({"metadata": {"resourceVersion": version, "annotations": {"maint.dev/owner": "{}"}},
             "spec": {"unschedulable": true}})
     };
-    let record = json!({"apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance", "metadata": {"name": "a"},
+    let maintenance = json!({"apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance", "metadata": {"name": "a"},
         "spec": {"nodeName": "n1"}});
-    let mut unnamed = record.clone();
+    let mut unnamed = maintenance.clone();
     unnamed["metadata"] = json!({});
     let lock = |name: &str| format!("/apis/apps/v1/namespaces/kube-system/daemonsets/{name}?fieldManager=maint");
     let set = |before: Option<&str>, change: Value| {
@@ -302,9 +304,9 @@ fn all_writes() -> Vec<(&'static str, Write)> {
         ("a cordon", (Method::PATCH, node("n1"), MERGE, cordon(None))),
         ("a stale cordon", (Method::PATCH, node("n1"), MERGE, cordon(Some("1")))),
         ("no such node", (Method::PATCH, node("n9"), MERGE, cordon(None))),
-        ("a record", (Method::POST, RECORDS.to_owned(), JSON, record.clone())),
-        ("without a name", (Method::POST, RECORDS.to_owned(), JSON, unnamed)),
-        ("a status of nothing", (Method::PUT, format!("{RECORDS}/a/status"), JSON, record)),
+        ("a record", (Method::POST, MAINTENANCES.to_owned(), JSON, maintenance.clone())),
+        ("without a name", (Method::POST, MAINTENANCES.to_owned(), JSON, unnamed)),
+        ("a status of nothing", (Method::PUT, format!("{MAINTENANCES}/a/status"), JSON, maintenance)),
         ("a lock", (Method::PATCH, lock("agent"), JSON_PATCH, set(Some("a"), json!({"op": "add", "value": "b"})))),
         ("a free lock", (Method::PATCH, lock("open"), JSON_PATCH, set(None, json!({"op": "add", "value": "b"})))),
         ("a released lock", (Method::PATCH, lock("agent"), JSON_PATCH, set(Some("a"), json!({"op": "remove"})))),
@@ -389,7 +391,7 @@ async fn watches_match_the_real_client() {
     let watches: [Box<dyn Watches>; 2] =
         [Box::new(KubeWatches::new(client(&cluster))), Box::new(TypedWatches::new(endpoints(&cluster, &clock)))];
     let agent = ObjectKey::new("apps", "daemonsets", "kube-system", "agent");
-    for watched in [WatchTarget::Node("n2".to_owned()), WatchTarget::Records, WatchTarget::DaemonSets] {
+    for watched in [WatchTarget::Node("n2".to_owned()), WatchTarget::Maintenances, WatchTarget::DaemonSets] {
         let mut received = Vec::new();
         for watch in &watches {
             let changes = watch.open(&watched, Duration::from_secs(40)).await.expect("it opens");
@@ -405,9 +407,9 @@ async fn watches_match_the_real_client() {
             received.push(all);
         }
         assert_eq!(received[1], received[0], "{watched:?}");
-        assert_eq!(received[0].is_empty(), watched == WatchTarget::Records, "{watched:?}");
+        assert_eq!(received[0].is_empty(), watched == WatchTarget::Maintenances, "{watched:?}");
     }
-    let cut = watches[1].open(&WatchTarget::Records, Duration::from_secs(40)).await.expect("it opens");
+    let cut = watches[1].open(&WatchTarget::Maintenances, Duration::from_secs(40)).await.expect("it opens");
     cluster.drop_watches(0);
     let all: Vec<_> = cut.collect().await;
     assert!(matches!(all.as_slice(), [Err(_)]), "{all:?}");

@@ -29,10 +29,10 @@ impl TypedWatches {
 
 impl Watches for TypedWatches {
     fn open(&self, watched: &WatchTarget, limit: Duration) -> BoxFuture<'static, Result<WatchEvents, String>> {
-        let (endpoints, opening) = (self.0.clone(), OpenWatch { watched: watched.clone(), limit });
+        let (endpoints, occurrence) = (self.0.clone(), OpenWatch { watched: watched.clone(), limit });
         Box::pin(async move {
             let opened =
-                endpoints.send_with(&opening, |server, response| response.map(|opened| (server, opened))).await?;
+                endpoints.send_with(&occurrence, |server, response| response.map(|opened| (server, opened))).await?;
             let (server, (request, stream)) = opened.map_err(|refusal| format!("HTTP {}", refusal.code()))?;
             let changes: WatchEvents =
                 Box::pin(Typed(WatchStream::new(Arc::clone(&endpoints.cluster), server, stream, request)));
@@ -73,7 +73,7 @@ struct OpenWatch {
 impl OpenWatch {
     const fn resource(&self) -> (&'static str, &'static str, &'static str) {
         match self.watched {
-            WatchTarget::Records => ("maint.dev", "v1alpha1", "maintenances"),
+            WatchTarget::Maintenances => ("maint.dev", "v1alpha1", "maintenances"),
             WatchTarget::ApiServers => ("discovery.k8s.io", "v1", "endpointslices"),
             WatchTarget::Node(_) => ("", "v1", "nodes"),
             WatchTarget::PodsOn(_) => ("", "v1", "pods"),
@@ -87,7 +87,7 @@ impl OpenWatch {
         let (group, version, resource) = self.resource();
         let kind = inner.store.kinds().find(group, version, resource).cloned().ok_or(StatusError::UnknownPath)?;
         let fields = match &self.watched {
-            WatchTarget::Records | WatchTarget::DaemonSets | WatchTarget::Budgets | WatchTarget::SlicesIn(_) => {
+            WatchTarget::Maintenances | WatchTarget::DaemonSets | WatchTarget::Budgets | WatchTarget::SlicesIn(_) => {
                 String::new()
             }
             WatchTarget::PodsOn(node) => format!("spec.nodeName={node}"),

@@ -183,17 +183,17 @@ fn ensure_no_unused_permission(log: &Log) -> Result<()> {
         let RuleTarget::Resource { resource, names, .. } = grant.target else { continue };
         for verb in grant.verbs {
             let used = log.0.iter().any(|entry| {
-                let place = match grant.scope {
+                let location = match grant.scope {
                     RbacScope::Cluster => true,
                     RbacScope::Namespace(namespace) => entry.namespace == namespace,
                 };
                 // The audit log has no object name for a create.
                 let named = names.is_empty() || entry.name.is_empty() || names.contains(&entry.name.as_str());
-                entry.verb == *verb && entry.resource == resource && place && named
+                entry.verb == *verb && entry.resource == resource && location && named
             });
             let known = UNUSED.iter().any(|(known, of, namespace, _)| {
                 let here = match grant.scope {
-                    RbacScope::Namespace(place) => namespace.is_empty() || *namespace == place,
+                    RbacScope::Namespace(location) => namespace.is_empty() || *namespace == location,
                     RbacScope::Cluster => namespace.is_empty(),
                 };
                 known == verb && *of == resource && here
@@ -253,14 +253,14 @@ async fn user_with_role(cluster: &Cluster, role: &str) -> Result<PathBuf> {
     let metadata = json!({ "name": role, "labels": { CASE_LABEL: "true" } });
     let account = json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata });
     client.ensure("/api/v1/namespaces/default/serviceaccounts", &account).await?;
-    for (kind, place) in [("ClusterRole", String::new()), ("Role", format!("namespaces/{NAMESPACE}/"))] {
+    for (kind, location) in [("ClusterRole", String::new()), ("Role", format!("namespaces/{NAMESPACE}/"))] {
         let binding = json!({
             "apiVersion": "rbac.authorization.k8s.io/v1", "kind": format!("{kind}Binding"),
             "metadata": { "name": format!("case-{role}"), "labels": { CASE_LABEL: "true" } },
             "roleRef": { "apiGroup": "rbac.authorization.k8s.io", "kind": kind, "name": role },
             "subjects": [{ "kind": "ServiceAccount", "name": role, "namespace": "default" }],
         });
-        client.ensure(&format!("{RBAC}/{place}{}bindings", kind.to_lowercase()), &binding).await?;
+        client.ensure(&format!("{RBAC}/{location}{}bindings", kind.to_lowercase()), &binding).await?;
     }
     cluster.kubeconfig_for("default", role).await
 }

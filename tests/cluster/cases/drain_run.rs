@@ -41,55 +41,59 @@ impl Drain {
     /// Waits until only this pod is left and the status message for it contains all `fragments`.
     pub async fn wait_only_left(&self, pod: &str, fragments: &[&str]) -> Result<Value> {
         let begins = format!("{NAMESPACE}/{pod} ");
-        self.wait_for(&format!("only {pod} left"), |record| {
+        self.wait_for(&format!("only {pod} left"), |maintenance| {
             let details = |line: &str| line.starts_with(&begins) && fragments.iter().all(|word| line.contains(word));
-            record["status"]["drain"]["left"] == 1 && waiting(record).all(details)
+            maintenance["status"]["drain"]["left"] == 1 && waiting(maintenance).all(details)
         })
         .await
     }
 
     /// Waits for a condition on the Maintenance during the drain. A timeout error includes its status.
     pub async fn wait_for(&self, what: &str, expected: impl Fn(&Value) -> bool) -> Result<Value> {
-        let over = |record: &Value| {
-            !matches!(record["status"]["phase"].as_str(), None | Some("" | "Pending" | "Cordoning" | "Draining"))
+        let over = |maintenance: &Value| {
+            !matches!(maintenance["status"]["phase"].as_str(), None | Some("" | "Pending" | "Cordoning" | "Draining"))
         };
         wait::until(RUN, what, || async {
-            let record = self.maint.get_run(RUN_NAME).await?;
-            if expected(&record) || over(&record) {
-                return Ok(Some((expected(&record), record)));
+            let maintenance = self.maint.get_run(RUN_NAME).await?;
+            if expected(&maintenance) || over(&maintenance) {
+                return Ok(Some((expected(&maintenance), maintenance)));
             }
-            Err(anyhow!("{} {}", record["status"]["drain"], describe_run(&record)))
+            Err(anyhow!("{} {}", maintenance["status"]["drain"], describe_run(&maintenance)))
         })
         .await
-        .and_then(|(found, record)| {
-            ensure!(found, "the drain ended before {what}: {}", describe_run(&record));
-            Ok(record)
+        .and_then(|(found, maintenance)| {
+            ensure!(found, "the drain ended before {what}: {}", describe_run(&maintenance));
+            Ok(maintenance)
         })
     }
 
     /// Waits for the drain to complete, cancels the run, and checks that the node is restored.
     pub async fn ensure_drained(&self) -> Result<()> {
-        let record = self.maint.wait_phase(RUN_NAME, "Acting", RUN).await?;
-        ensure!(record["status"]["drain"]["left"].as_i64().unwrap_or(0) == 0, "{}", record["status"]["drain"]);
+        let maintenance = self.maint.wait_phase(RUN_NAME, "Acting", RUN).await?;
+        ensure!(
+            maintenance["status"]["drain"]["left"].as_i64().unwrap_or(0) == 0,
+            "{}",
+            maintenance["status"]["drain"]
+        );
         self.maint.cli(1, &["cancel", RUN_NAME, "--as", "a case"], 0).await?;
-        let record = self.maint.wait_phase(RUN_NAME, "Cancelled", RUN).await?;
-        self.ensure_rolled_back(&record).await
+        let maintenance = self.maint.wait_phase(RUN_NAME, "Cancelled", RUN).await?;
+        self.ensure_rolled_back(&maintenance).await
     }
 
     /// Checks that the drain fails at its deadline with a message that contains all `fragments`, and that the node is
     /// restored.
     pub async fn ensure_deadline_failure(&self, fragments: &[&str]) -> Result<()> {
-        let record = self.maint.wait_phase(RUN_NAME, "Failed", RUN).await?;
-        let (status, details) = (&record["status"], describe_run(&record));
+        let maintenance = self.maint.wait_phase(RUN_NAME, "Failed", RUN).await?;
+        let (status, details) = (&maintenance["status"], describe_run(&maintenance));
         ensure!(status["outcome"] == "DrainDeadline", "{details}");
         let message = status["message"].as_str().unwrap_or("");
         ensure!(fragments.iter().all(|word| message.contains(word)), "{fragments:?} not named: {details}");
-        self.ensure_rolled_back(&record).await
+        self.ensure_rolled_back(&maintenance).await
     }
 
-    async fn ensure_rolled_back(&self, record: &Value) -> Result<()> {
-        let timeline = record["status"]["timeline"].as_array().context("no timeline")?;
-        ensure!(timeline.iter().any(|entry| entry["phase"] == "BackingOut"), "{}", describe_run(record));
+    async fn ensure_rolled_back(&self, maintenance: &Value) -> Result<()> {
+        let timeline = maintenance["status"]["timeline"].as_array().context("no timeline")?;
+        ensure!(timeline.iter().any(|entry| entry["phase"] == "BackingOut"), "{}", describe_run(maintenance));
         let node = self.client.get(&format!("/api/v1/nodes/{NODE}")).await?;
         ensure!(node["spec"]["unschedulable"].is_null(), "still cordoned: {}", node["spec"]);
         let annotations = &node["metadata"]["annotations"];
@@ -129,8 +133,8 @@ impl Drain {
 }
 
 /// The status messages for the pods that are still on the node.
-fn waiting(record: &Value) -> impl Iterator<Item = &str> {
-    record["status"]["drain"]["waiting"].as_array().into_iter().flatten().filter_map(Value::as_str)
+fn waiting(maintenance: &Value) -> impl Iterator<Item = &str> {
+    maintenance["status"]["drain"]["waiting"].as_array().into_iter().flatten().filter_map(Value::as_str)
 }
 
 /// The uid that an eviction names.

@@ -121,10 +121,10 @@ async fn reboot_all(partners: &mut Partners) -> Result<()> {
     let (begins, start) = (minute(0)?, Instant::now());
     restart(partners, &settings("auto", &[window("night", begins, 10)])).await?;
     wait::until(NIGHT, "three verified reboots", || async {
-        let records = partners.cluster.any_client().await?.list(MAINTENANCES).await?;
-        let stories: Vec<String> = records.iter().map(describe_run).collect();
-        ensure!(records.iter().filter(|record| is_finished(record)).count() == 3, "{stories:#?}");
-        ensure!(records.iter().all(|record| record["status"]["outcome"] == "Proven"), "{stories:#?}");
+        let maintenances = partners.cluster.any_client().await?.list(MAINTENANCES).await?;
+        let stories: Vec<String> = maintenances.iter().map(describe_run).collect();
+        ensure!(maintenances.iter().filter(|maintenance| is_finished(maintenance)).count() == 3, "{stories:#?}");
+        ensure!(maintenances.iter().all(|maintenance| maintenance["status"]["outcome"] == "Proven"), "{stories:#?}");
         println!("\n{}", stories.join("\n"));
         Ok(Some(()))
     })
@@ -160,8 +160,8 @@ async fn check_night(partners: &Partners) -> Result<()> {
         let uncordons = log.uncordons(node);
         ensure!(uncordons.len() == 1 && uncordons[0].user == service, "{node}: {uncordons:?}");
         let away = acquired(&log, node)[0].time.clone();
-        let cells = reachable_paths(&log, &away, &uncordons[0].time);
-        ensure!(cells.len() == 9, "{node} was uncordoned after {} of 9 cells: {cells:?}", cells.len());
+        let paths = reachable_paths(&log, &away, &uncordons[0].time);
+        ensure!(paths.len() == 9, "{node} was uncordoned after {} of 9 cells: {paths:?}", paths.len());
         let first = log.cordons(node).first().map(|entry| entry.user.clone());
         ensure!(first.as_ref() == Some(&service), "{node} was first cordoned by {first:?}");
         ensure!(

@@ -160,38 +160,38 @@ impl Partners {
     /// Waits until the node has an unfinished Maintenance and returns its name.
     pub async fn wait_request(&self, node: &str) -> Result<String> {
         wait::until(QUERIED, format!("a Maintenance for {node}"), || async {
-            let records = self.cluster.any_client().await?.list(MAINTENANCES).await?;
-            let over = |record: &&Value| is_finished(record);
-            let mine = records
+            let maintenances = self.cluster.any_client().await?.list(MAINTENANCES).await?;
+            let over = |run: &&Value| is_finished(run);
+            let mine = maintenances
                 .iter()
-                .filter(|record| record["spec"]["nodeName"] == node)
+                .filter(|run| run["spec"]["nodeName"] == node)
                 .find(|maintenance| !over(maintenance));
-            Ok(mine.and_then(|record| record["metadata"]["name"].as_str()).map(String::from))
+            Ok(mine.and_then(|run| run["metadata"]["name"].as_str()).map(String::from))
         })
         .await
     }
 
     /// Waits until the run ends with this phase and outcome.
     pub async fn wait_end(&self, name: &str, phase: &str, outcome: &str) -> Result<Value> {
-        let record = self.maint.wait_phase(name, phase, RUN).await?;
-        ensure!(record["status"]["outcome"] == outcome, "expected {outcome}: {}", describe_run(&record));
-        Ok(record)
+        let maintenance = self.maint.wait_phase(name, phase, RUN).await?;
+        ensure!(maintenance["status"]["outcome"] == outcome, "expected {outcome}: {}", describe_run(&maintenance));
+        Ok(maintenance)
     }
 
     /// Waits until the Service is withholding a go from the node.
-    pub async fn wait_withheld(&self, node: &str, record: &str) -> Result<()> {
+    pub async fn wait_withheld(&self, node: &str, maintenance: &str) -> Result<()> {
         wait::until(RUN, format!("a withheld go for {node}"), || async {
-            ensure!(self.service.withheld(node)? == 1, "{}", describe_run(&self.maint.get_run(record).await?));
+            ensure!(self.service.withheld(node)? == 1, "{}", describe_run(&self.maint.get_run(maintenance).await?));
             Ok(Some(()))
         })
         .await
     }
 
     /// Waits until kured has taken its lock for the node `times` times.
-    pub async fn wait_locks(&self, node: &str, record: &str, times: usize) -> Result<()> {
+    pub async fn wait_locks(&self, node: &str, maintenance: &str, times: usize) -> Result<()> {
         wait::until(RUN, format!("lock {times} of {node}"), || async {
             let count = acquired(&self.log()?, node).len();
-            ensure!(count >= times, "{count}: {}", describe_run(&self.maint.get_run(record).await?));
+            ensure!(count >= times, "{count}: {}", describe_run(&self.maint.get_run(maintenance).await?));
             Ok(Some(()))
         })
         .await
@@ -254,8 +254,8 @@ impl Partners {
 }
 
 /// Whether a run has ended.
-pub fn is_finished(record: &Value) -> bool {
-    matches!(record["status"]["phase"].as_str(), Some("Succeeded" | "Failed" | "Cancelled"))
+pub fn is_finished(maintenance: &Value) -> bool {
+    matches!(maintenance["status"]["phase"].as_str(), Some("Succeeded" | "Failed" | "Cancelled"))
 }
 
 /// Checks that no two nodes were cordoned at the same time.

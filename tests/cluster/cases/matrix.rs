@@ -35,20 +35,20 @@ const SWEEP: Limit = Limit::seconds("sweep", 60);
 pub struct Report(pub Value);
 
 impl Report {
-    fn cells(&self) -> &[Value] {
+    fn paths(&self) -> &[Value] {
         self.0["cells"].as_array().map_or(&[], Vec::as_slice)
     }
 
     /// One row per API server: `.` reachable, `x` broken, `u` unhealthy, `d` server down, `?` unknown.
     fn symbols(&self) -> String {
-        let sign = |cell: &Value| match cell["verdict"].as_str() {
+        let sign = |path: &Value| match path["verdict"].as_str() {
             Some("green") => '.',
             Some("broken") => 'x',
             Some("unhealthy") => 'u',
             Some("server-down") => 'd',
             _ => '?',
         };
-        self.cells().chunks(NODES).map(|row| row.iter().map(sign).collect()).collect::<Vec<String>>().join(" ")
+        self.paths().chunks(NODES).map(|row| row.iter().map(sign).collect()).collect::<Vec<String>>().join(" ")
     }
 
     /// Checks the cells and the shape, and that the report contains `text`.
@@ -60,8 +60,8 @@ impl Report {
 
     /// The indexes of the cells that took at least `time`.
     fn slower_than(&self, time: Duration) -> Vec<usize> {
-        let slow = |cell: &Value| cell["milliseconds"].as_u64().map(Duration::from_millis) >= Some(time);
-        self.cells().iter().enumerate().filter(|(_, cell)| slow(cell)).map(|(place, _)| place).collect()
+        let slow = |path: &Value| path["milliseconds"].as_u64().map(Duration::from_millis) >= Some(time);
+        self.paths().iter().enumerate().filter(|(_, path)| slow(path)).map(|(position, _)| position).collect()
     }
 }
 
@@ -148,8 +148,8 @@ async fn each_path(cluster: Arc<Cluster>) -> Result<()> {
     let mut cuts = 0;
     for (i, j) in paths() {
         let (server, node) = (node_name(i), node_name(j));
-        let (mut symbols, place) = (ALL_REACHABLE.to_string(), (i - 1) * (NODES + 1) + j - 1);
-        symbols.replace_range(place..=place, "x");
+        let (mut symbols, position) = (ALL_REACHABLE.to_string(), (i - 1) * (NODES + 1) + j - 1);
+        symbols.replace_range(position..=position, "x");
         let text = match i == j {
             true => {
                 format!("both are on the same node, where k3s uses no tunnel, so try restarting the kubelet on {node}")

@@ -130,10 +130,10 @@ async fn run(cluster: Arc<Cluster>) -> Result<()> {
     maint.create_run("by-logs", "worker3", "reboot", "pod", json!({})).await?;
     maint.wait_phase("by-logs", "Verifying", PERIODS).await?;
     let (start, returned) = (Instant::now(), cluster.connects(1, "worker3")?);
-    let record = maint.wait_phase("by-logs", "Succeeded", PERIODS).await?;
+    let maintenance = maint.wait_phase("by-logs", "Succeeded", PERIODS).await?;
     maint.stop(REPLICAS[0]);
     println!("\nfigure matrix.pod_log.two_sweeps {:.1} s", start.elapsed().as_secs_f64());
-    ensure!(record["status"]["matrix"]["after"] == "9/9 (weak probe pod-log)", "{}", record["status"]);
+    ensure!(maintenance["status"]["matrix"]["after"] == "9/9 (weak probe pod-log)", "{}", maintenance["status"]);
     ensure!(cluster.connects(1, "worker3")? >= returned + 2, "two sweeps on less than two dials");
     let log = cluster.audit_since(&mark)?.by(&Maint::user("maint-probe"));
     let requests = log.0.iter().filter(|entry| entry.server == 1 && entry.resource == "pods/log");

@@ -95,16 +95,16 @@ fn ensure_nothing_was_touched(cluster: &Cluster, mark: &str) -> Result<usize> {
 async fn between_runs(cluster: Arc<Cluster>) -> Result<()> {
     let mark = cluster.audit_mark();
     let maint = first_install(&cluster, "look_seconds = 2, sweep_seconds = 3").await?;
-    let cell = r#"maint_matrix_cell_up{apiserver="worker1",node="worker2"}"#;
+    let path = r#"maint_matrix_cell_up{apiserver="worker1",node="worker2"}"#;
     cluster.cut(1, "worker2", Tunnel::CutKeepingLive)?;
     let name = report(&cluster, "worker1 -> worker2", "blocked").await?;
-    wait_metrics(&["maint_matrix_broken 1", &format!("{cell} 0")]).await?;
+    wait_metrics(&["maint_matrix_broken 1", &format!("{path} 0")]).await?;
     let (status, text) = (maint.cli(1, &["status"], 3).await?, maint.cli(1, &["report", "sweep"], 3).await?);
     ensure!(status.contains(&format!("maint report {name}")) && text.contains(SENTENCE), "{status}{text}");
     println!("\n{status}\n{text}");
     cluster.restore_tunnel(1, "worker2")?;
     report(&cluster, "worker1 -> worker2", "clear").await?;
-    wait_metrics(&["maint_matrix_broken 0", &format!("{cell} 1")]).await?;
+    wait_metrics(&["maint_matrix_broken 0", &format!("{path} 1")]).await?;
     wait_notified(&maint, &name, &["matrix", "matrix"]).await?;
     maint.cli(1, &["report", &name, "--accept", "it is over", "--as", "a case"], 6).await?;
 

@@ -128,9 +128,9 @@ pub async fn ensure_released(cluster: &Cluster, node: &str) -> Result<()> {
 }
 
 /// Checks the status of a successful reboot: outcome, boot IDs, matrix, drain, DNS and phases.
-pub fn ensure_rebooted(record: &Value, before: &str, after: &str, planned: usize) -> Result<()> {
-    let status = &record["status"];
-    let details = describe_run(record);
+pub fn ensure_rebooted(maintenance: &Value, before: &str, after: &str, planned: usize) -> Result<()> {
+    let status = &maintenance["status"];
+    let details = describe_run(maintenance);
     ensure!(status["outcome"] == "Proven", "{details}");
     ensure!(
         status["node"]["bootIdBefore"] == before && status["node"]["bootIdAfter"] == after,
@@ -171,9 +171,9 @@ pub fn ensure_rebooted(record: &Value, before: &str, after: &str, planned: usize
 pub async fn ensure_cleaned_up(cluster: &Cluster, maint: &Maint, name: &str) -> Result<()> {
     let client = cluster.any_client().await?;
     wait::until(wait::SHORT, format!("Maintenance {name} to be cleaned up"), || async {
-        let record = maint.get_run(name).await?;
+        let maintenance = maint.get_run(name).await?;
         let pods = client.list(&format!("/api/v1/namespaces/{ACTIONS_NAMESPACE}/pods")).await?;
-        let left = (record["metadata"]["finalizers"].clone(), pods.len());
+        let left = (maintenance["metadata"]["finalizers"].clone(), pods.len());
         if left == (Value::Null, 0) { Ok(Some(())) } else { Err(anyhow!("finalizers and pods left: {left:?}")) }
     })
     .await
@@ -190,9 +190,9 @@ async fn pod_reboots(cluster: Arc<Cluster>) -> Result<()> {
     println!("\nfigure run_pod_reboot {:.1} s", start.elapsed().as_secs_f64());
     let name = maint.only_run().await?;
     ensure!(details.contains(&name), "{details}");
-    let record = maint.get_run(&name).await?;
-    ensure_rebooted(&record, &before, &cluster.boot_id(NODE)?, to_evict.len())?;
-    ensure!(record["status"]["warnings"].is_null(), "warnings: {}", record["status"]["warnings"]);
+    let maintenance = maint.get_run(&name).await?;
+    ensure_rebooted(&maintenance, &before, &cluster.boot_id(NODE)?, to_evict.len())?;
+    ensure!(maintenance["status"]["warnings"].is_null(), "warnings: {}", maintenance["status"]["warnings"]);
     ensure_released(&cluster, NODE).await?;
     ensure_cleaned_up(&cluster, &maint, &name).await?;
     let log = cluster.audit_since(&mark)?;
@@ -278,8 +278,8 @@ async fn command_reboots(cluster: Arc<Cluster>) -> Result<()> {
         Ok(name)
     };
     let (_, name) = tokio::try_join!(running, acting)?;
-    let record = maint.get_run(&name).await?;
-    ensure_rebooted(&record, &before, &cluster.boot_id(NODE)?, to_evict.len())?;
+    let maintenance = maint.get_run(&name).await?;
+    ensure_rebooted(&maintenance, &before, &cluster.boot_id(NODE)?, to_evict.len())?;
     ensure_released(&cluster, NODE).await?;
     test_command.end()?;
     let log = cluster.audit_since(&mark)?;
@@ -313,8 +313,8 @@ async fn service_restart(cluster: Arc<Cluster>) -> Result<()> {
     };
     tokio::try_join!(running, acting)?;
     let name = maint.only_run().await?;
-    let record = maint.get_run(&name).await?;
-    ensure!(record["status"]["outcome"] == "Proven", "{}", describe_run(&record));
+    let maintenance = maint.get_run(&name).await?;
+    ensure!(maintenance["status"]["outcome"] == "Proven", "{}", describe_run(&maintenance));
     ensure!(cluster.boot_id(NODE)? == before, "it booted");
     ensure_released(&cluster, NODE).await?;
     let log = cluster.audit_since(&mark)?;
@@ -337,8 +337,8 @@ async fn leaders_server_killed(cluster: Arc<Cluster>) -> Result<()> {
     let log = maint.log_since(&mark)?.by(&Maint::user(REPLICAS[0]));
     ensure!(log.writes().iter().any(|entry| entry.resource == "maintenances/status" && entry.server != 3), "{log:?}");
     cluster.start_apiserver(3)?;
-    let record = maint.wait_phase("restart-2", "Succeeded", RUN).await?;
-    ensure!(record["status"]["outcome"] == "Proven", "{}", describe_run(&record));
+    let maintenance = maint.wait_phase("restart-2", "Succeeded", RUN).await?;
+    ensure!(maintenance["status"]["outcome"] == "Proven", "{}", describe_run(&maintenance));
     ensure!(maint.leader().await? == leader, "the leader or term changed: {:?}, was {leader:?}", maint.leader().await?);
     ensure_released(&cluster, NODE).await?;
     maint.wait_notified("restart-2", &["started", "go", "finished"]).await
@@ -353,9 +353,9 @@ async fn broken_path_holds(cluster: Arc<Cluster>) -> Result<()> {
     let name = maint.only_run().await?;
     maint.wait_phase(&name, "Returning", RUN).await?;
     cluster.cut(1, NODE, Tunnel::Cut)?;
-    let record = maint.wait_phase(&name, "Held", RUN).await?;
-    ensure!(record["status"]["outcome"] == "KubeletUnreachable", "{}", describe_run(&record));
-    let message = record["status"]["message"].as_str().unwrap_or("");
+    let maintenance = maint.wait_phase(&name, "Held", RUN).await?;
+    ensure!(maintenance["status"]["outcome"] == "KubeletUnreachable", "{}", describe_run(&maintenance));
+    let message = maintenance["status"]["message"].as_str().unwrap_or("");
     ensure!(message.contains("worker1") && message.contains(NODE), "the path is not named: {message}");
     maint.wait_notified(&name, &["started", "held"]).await?;
     ensure!(maint.webhooks.texts()[1].contains(" is held: "), "{:?}", maint.webhooks.texts());
@@ -371,8 +371,8 @@ async fn broken_path_holds(cluster: Arc<Cluster>) -> Result<()> {
         Ok((!is_true(&client.get("/api/v1/nodes/worker3").await?, "Ready")).then_some(()))
     })
     .await?;
-    let record = maint.get_run(&name).await?;
-    ensure!(record["status"]["phase"] == "Held", "{}", describe_run(&record));
+    let maintenance = maint.get_run(&name).await?;
+    ensure!(maintenance["status"]["phase"] == "Held", "{}", describe_run(&maintenance));
     let node = client.get(&format!("/api/v1/nodes/{NODE}")).await?;
     ensure!(node["spec"]["unschedulable"] == true, "uncordoned while held");
     ensure_only_own_writes(&maint.log_since(&mark)?)?;
@@ -386,8 +386,8 @@ async fn broken_path_holds(cluster: Arc<Cluster>) -> Result<()> {
     })
     .await?;
     cluster.power_on("worker3").await?;
-    let record = maint.wait_phase(&name, "Succeeded", RUN).await?;
-    ensure!(record["status"]["outcome"] == "Proven", "{}", describe_run(&record));
+    let maintenance = maint.wait_phase(&name, "Succeeded", RUN).await?;
+    ensure!(maintenance["status"]["outcome"] == "Proven", "{}", describe_run(&maintenance));
     ensure_released(&cluster, NODE).await?;
     ensure_once(&cluster.audit_since(&start_mark)?, 1)?;
     // The incidents are the failure of worker3 and its recovery.

@@ -103,9 +103,9 @@ async fn holds_and_is_retried(cluster: Arc<Cluster>) -> Result<()> {
     run_pod(&cluster, RIGHT).await?;
     maint.kill_leader().await?;
     maint.start(REPLICAS[1], 3)?;
-    let record = maint.wait_phase(NAME, "Succeeded", RUN).await?;
-    let counts = &record["status"]["canary"]["result"]["udp"];
-    ensure!(*counts == json!({ "asked": 200, "answered": 200 }), "{}", describe_run(&record));
+    let maintenance = maint.wait_phase(NAME, "Succeeded", RUN).await?;
+    let counts = &maintenance["status"]["canary"]["result"]["udp"];
+    ensure!(*counts == json!({ "asked": 200, "answered": 200 }), "{}", describe_run(&maintenance));
     ensure_released(&cluster, NODE).await?;
     ensure_cleaned_up(&cluster, &maint, NAME).await?;
     wait_gone(&cluster).await?;

@@ -34,8 +34,8 @@ const NEXT_POLL: Duration = Duration::from_secs(13);
 /// Checks that the run stays in its phase across the next poll.
 async fn ensure_stays_in(maint: &Maint, name: &str, phase: &str) -> Result<()> {
     wait::consistently(NEXT_POLL, || async {
-        let record = maint.get_run(name).await?;
-        ensure!(record["status"]["phase"] == phase, "the phase changed: {}", describe_run(&record));
+        let maintenance = maint.get_run(name).await?;
+        ensure!(maintenance["status"]["phase"] == phase, "the phase changed: {}", describe_run(&maintenance));
         Ok(())
     })
     .await
@@ -65,15 +65,15 @@ async fn resume_held(cluster: Arc<Cluster>) -> Result<()> {
     let name = broken_run(&cluster, &maint).await?;
     let held = cluster.audit_mark();
     maint.cli(1, &["resume", &name, "--as", "a case"], 0).await?;
-    let record = maint.wait_phase(&name, "Verifying", wait::SHORT).await?;
-    ensure!(describe_run(&record).contains("resumed the run: verifying again"), "{}", describe_run(&record));
+    let maintenance = maint.wait_phase(&name, "Verifying", wait::SHORT).await?;
+    ensure!(describe_run(&maintenance).contains("resumed the run: verifying again"), "{}", describe_run(&maintenance));
     maint.wait_phase(&name, "Held", RUN).await?;
     ensure_only_own_writes(&maint.log_since(&held)?)?;
     maint.cli(1, &["resume", &name, "--as", "a case"], 0).await?;
     maint.wait_phase(&name, "Verifying", wait::SHORT).await?;
     cluster.restore_tunnel(1, NODE)?;
-    let record = maint.wait_phase(&name, "Succeeded", RUN).await?;
-    ensure!(record["status"]["outcome"] == "Proven", "{}", describe_run(&record));
+    let maintenance = maint.wait_phase(&name, "Succeeded", RUN).await?;
+    ensure!(maintenance["status"]["outcome"] == "Proven", "{}", describe_run(&maintenance));
     ensure_released(&cluster, NODE).await?;
     ensure!(counts(&cluster.audit_since(&mark)?) == (1, 1, 1), "{:?}", counts(&cluster.audit_since(&mark)?));
     maint.wait_notified(&name, &["started", "held", "held", "finished"]).await?;
@@ -103,23 +103,23 @@ async fn halt_draining(cluster: Arc<Cluster>) -> Result<()> {
     maint.create_run("halted-1", NODE, "reboot", "pod", json!({})).await?;
     maint.wait_phase("halted-1", "Draining", RUN).await?;
     maint.cli(1, &["halt", "--reason", "a storm", "--as", "a case"], 0).await?;
-    let halted = |record: &Value| record["status"]["haltedSince"].is_string();
-    let record = maint.wait_run("halted-1", "the halt", RUN, halted).await?;
-    ensure!(record["status"]["phase"] == "Draining", "halted too late: {}", describe_run(&record));
+    let halted = |maintenance: &Value| maintenance["status"]["haltedSince"].is_string();
+    let maintenance = maint.wait_run("halted-1", "the halt", RUN, halted).await?;
+    ensure!(maintenance["status"]["phase"] == "Draining", "halted too late: {}", describe_run(&maintenance));
     let quiet = cluster.audit_mark();
     ensure_stays_in(&maint, "halted-1", "Draining").await?;
     ensure_only_own_writes(&maint.log_since(&quiet)?)?;
     let node = cluster.any_client().await?.get(&format!("/api/v1/nodes/{NODE}")).await?;
     ensure!(node["spec"]["unschedulable"] == true, "rolled back while halted");
     maint.cli(1, &["unhalt"], 0).await?;
-    let record = maint.wait_phase("halted-1", "Succeeded", RUN).await?;
-    ensure!(describe_run(&record).contains("resumed after a halt of"), "{}", describe_run(&record));
+    let maintenance = maint.wait_phase("halted-1", "Succeeded", RUN).await?;
+    ensure!(describe_run(&maintenance).contains("resumed after a halt of"), "{}", describe_run(&maintenance));
     ensure_released(&cluster, NODE).await?;
     ensure_cleaned_up(&cluster, &maint, "halted-1").await?;
     let log = cluster.audit_since(&mark)?;
     ensure!(evicted(&log, &to_evict)? == to_evict, "not all were evicted");
     ensure!(counts(&log) == (1, 1, 1), "{:?}", counts(&log));
-    let reasons = event_reasons(&cluster, &record).await?;
+    let reasons = event_reasons(&cluster, &maintenance).await?;
     for expected in ["MaintenanceHalted", "MaintenanceUnhalted"] {
         ensure!(reasons.iter().any(|reason| reason == expected), "no {expected} in {reasons:?}");
     }
@@ -132,15 +132,16 @@ async fn halt_held(cluster: Arc<Cluster>) -> Result<()> {
     let mark = cluster.audit_mark();
     let name = broken_run(&cluster, &maint).await?;
     maint.cli(1, &["halt", "--reason", "a storm", "--as", "a case"], 0).await?;
-    let halted = |record: &Value| record["status"]["message"].as_str().is_some_and(|text| text.contains("halted by"));
+    let halted =
+        |maintenance: &Value| maintenance["status"]["message"].as_str().is_some_and(|text| text.contains("halted by"));
     maint.wait_run(&name, "the halt", RUN, halted).await?;
     let quiet = cluster.audit_mark();
     cluster.restore_tunnel(1, NODE)?;
     ensure_stays_in(&maint, &name, "Held").await?;
     ensure_only_own_writes(&maint.log_since(&quiet)?)?;
     maint.cli(1, &["unhalt"], 0).await?;
-    let record = maint.wait_phase(&name, "Succeeded", RUN).await?;
-    ensure!(record["status"]["outcome"] == "Proven", "{}", describe_run(&record));
+    let maintenance = maint.wait_phase(&name, "Succeeded", RUN).await?;
+    ensure!(maintenance["status"]["outcome"] == "Proven", "{}", describe_run(&maintenance));
     ensure_released(&cluster, NODE).await?;
     ensure!(counts(&cluster.audit_since(&mark)?) == (1, 1, 1), "{:?}", counts(&cluster.audit_since(&mark)?));
     maint.wait_notified(&name, &["started", "held", "finished"]).await
@@ -154,8 +155,8 @@ async fn hold_before_commit(cluster: Arc<Cluster>) -> Result<()> {
     maint.create_run("hold-1", NODE, "reboot", "pod", json!({})).await?;
     maint.wait_phase("hold-1", "Draining", RUN).await?;
     maint.cli(1, &["hold", NODE, "--reason", "mine", "--as", "a case"], 0).await?;
-    let record = maint.wait_phase("hold-1", "Cancelled", RUN).await?;
-    ensure!(record["status"]["outcome"] == "NodeOnHold", "{}", describe_run(&record));
+    let maintenance = maint.wait_phase("hold-1", "Cancelled", RUN).await?;
+    ensure!(maintenance["status"]["outcome"] == "NodeOnHold", "{}", describe_run(&maintenance));
     ensure_cleaned_up(&cluster, &maint, "hold-1").await?;
     let client = cluster.any_client().await?;
     let node = client.get(&format!("/api/v1/nodes/{NODE}")).await?;
@@ -179,23 +180,23 @@ async fn hold_after_commit(cluster: Arc<Cluster>) -> Result<()> {
     maint.wait_phase("hold-2", "Returning", RUN).await?;
     maint.cli(1, &["hold", NODE, "--reason", "mine", "--as", "a case"], 0).await?;
     maint.cli(1, &["done", "hold-2", "--as", "a case"], 0).await?;
-    let record = maint.wait_phase("hold-2", "Held", RUN).await?;
-    ensure!(record["status"]["outcome"] == "NodeOnHold", "{}", describe_run(&record));
+    let maintenance = maint.wait_phase("hold-2", "Held", RUN).await?;
+    ensure!(maintenance["status"]["outcome"] == "NodeOnHold", "{}", describe_run(&maintenance));
     let quiet = cluster.audit_mark();
     ensure_stays_in(&maint, "hold-2", "Held").await?;
     ensure_only_own_writes(&maint.log_since(&quiet)?)?;
     ensure!(counts(&cluster.audit_since(&mark)?) == (1, 0, 0), "{:?}", counts(&cluster.audit_since(&mark)?));
     maint.cli(1, &["release", NODE], 0).await?;
-    let record = maint.wait_phase("hold-2", "Succeeded", RUN).await?;
-    ensure!(record["status"]["outcome"] == "Proven", "{}", describe_run(&record));
+    let maintenance = maint.wait_phase("hold-2", "Succeeded", RUN).await?;
+    ensure!(maintenance["status"]["outcome"] == "Proven", "{}", describe_run(&maintenance));
     ensure_released(&cluster, NODE).await?;
     ensure!(counts(&cluster.audit_since(&mark)?) == (1, 1, 0), "{:?}", counts(&cluster.audit_since(&mark)?));
     maint.wait_notified("hold-2", &["started", "go", "held", "finished"]).await
 }
 
 /// The reasons of a Maintenance's Events, selected the way kubectl selects them.
-async fn event_reasons(cluster: &Cluster, record: &Value) -> Result<Vec<String>> {
-    let uid = record["metadata"]["uid"].as_str().context("the Maintenance has no uid")?;
+async fn event_reasons(cluster: &Cluster, maintenance: &Value) -> Result<Vec<String>> {
+    let uid = maintenance["metadata"]["uid"].as_str().context("the Maintenance has no uid")?;
     let path = format!("/api/v1/namespaces/default/events?fieldSelector=involvedObject.uid%3D{uid}");
     let events = cluster.any_client().await?.list(&path).await?;
     Ok(events.iter().filter_map(|event| event["reason"].as_str()).map(String::from).collect())
@@ -213,18 +214,18 @@ async fn describe(cluster: &Cluster, kind: &str, name: &str) -> Result<String> {
 
 /// Each phase emits one Event for the run and one for the node, and kubectl shows both.
 async fn check_events(cluster: &Cluster, maint: &Maint, name: &str) -> Result<()> {
-    let record = maint.get_run(name).await?;
+    let maintenance = maint.get_run(name).await?;
     let expected =
         ["MaintenanceWished", "MaintenanceStarted", "MaintenanceCommitted", "MaintenanceHeld", "MaintenanceFinished"];
     wait::until(wait::SHORT, "the Events of the run", || async {
-        let reasons = event_reasons(cluster, &record).await?;
+        let reasons = event_reasons(cluster, &maintenance).await?;
         let missing: Vec<_> =
             expected.iter().filter(|wanted| !reasons.iter().any(|reason| reason == *wanted)).collect();
         ensure!(missing.is_empty(), "no {missing:?} in {reasons:?}");
         Ok(Some(()))
     })
     .await?;
-    let reasons = event_reasons(cluster, &record).await?;
+    let reasons = event_reasons(cluster, &maintenance).await?;
     let count = |expected: &str| reasons.iter().filter(|reason| *reason == expected).count();
     ensure!((count("MaintenanceHeld"), count("MaintenanceFinished")) == (2, 1), "{reasons:?}");
     println!("\nfigure events_of_a_held_run {} Events", reasons.len() * 2);

@@ -49,7 +49,9 @@ async fn drain(cluster: &Cluster, maint: &Maint, replicas: usize) -> Result<f64>
     let slices = client.watch(&format!("{DNS_SLICES}&watch=1&timeoutSeconds=120")).await?;
     maint.create_run(NAME, &nodes[0], "service-restart", "external", json!({ "strategy": "drain" })).await?;
     let seconds = dip(slices, replicas).await?;
-    let back = |record: &Value| record["status"]["phase"] == "Returning" && record["status"]["dns"]["changes"] == 2;
+    let back = |maintenance: &Value| {
+        maintenance["status"]["phase"] == "Returning" && maintenance["status"]["dns"]["changes"] == 2
+    };
     maint.wait_run(NAME, "two changes of DNS", RUN, back).await?;
     Ok(seconds)
 }

@@ -45,20 +45,20 @@ async fn killed_in_every_phase(cluster: Arc<Cluster>) -> Result<()> {
     maint.create_run("killed-1", NODE, "reboot", "pod", json!({})).await?;
     let mut killed = Vec::new();
     for phase in PHASES {
-        let record = maint.wait_phase("killed-1", phase, RUN).await?;
+        let maintenance = maint.wait_phase("killed-1", phase, RUN).await?;
         let (leader, term) = maint.leader().await?.context("no leader")?;
         maint.kill(&leader);
         let now = maint.get_run("killed-1").await?;
         ensure!(now["status"]["phase"] == phase, "killed too late for {phase}: {}", describe_run(&now));
         killed.push(format!(
             "{phase} (term {term}, {} entries)",
-            record["status"]["timeline"].as_array().map_or(0, Vec::len)
+            maintenance["status"]["timeline"].as_array().map_or(0, Vec::len)
         ));
         maint.start(&leader, if leader == REPLICAS[0] { 1 } else { 3 })?;
     }
-    let record = maint.wait_phase("killed-1", "Succeeded", RUN).await?;
+    let maintenance = maint.wait_phase("killed-1", "Succeeded", RUN).await?;
     println!("\nfigure run_with_8_kills {:.1} s", start.elapsed().as_secs_f64());
-    ensure_rebooted(&record, &before, &cluster.boot_id(NODE)?, to_evict.len())?;
+    ensure_rebooted(&maintenance, &before, &cluster.boot_id(NODE)?, to_evict.len())?;
     ensure_released(&cluster, NODE).await?;
     ensure_cleaned_up(&cluster, &maint, "killed-1").await?;
     let log = cluster.audit_since(&mark)?;
@@ -84,8 +84,8 @@ async fn frozen_past_its_lease(cluster: Arc<Cluster>) -> Result<()> {
             ensure!(entry.code >= 400 || entry.resource == "pods/eviction", "a stale write succeeded: {entry:?}");
         }
     }
-    let record = maint.wait_phase("frozen-1", "Succeeded", RUN).await?;
-    ensure!(record["status"]["outcome"] == "Proven", "{}", describe_run(&record));
+    let maintenance = maint.wait_phase("frozen-1", "Succeeded", RUN).await?;
+    ensure!(maintenance["status"]["outcome"] == "Proven", "{}", describe_run(&maintenance));
     ensure_released(&cluster, NODE).await?;
     let log = cluster.audit_since(&mark)?;
     ensure!(evicted(&log, &to_evict)? == to_evict, "not all were evicted");
@@ -104,7 +104,7 @@ async fn freeze_the_leader(cluster: &Cluster, maint: &mut Maint, phase: &str) ->
     let new = Maint::other(&old);
     let new_term = maint.wait_leader(new).await?;
     ensure!(new_term > old_term, "term {new_term} after {old_term}");
-    let has_term = |record: &Value| record["status"]["term"].as_i64() == Some(new_term);
+    let has_term = |maintenance: &Value| maintenance["status"]["term"].as_i64() == Some(new_term);
     maint.wait_run("frozen-1", "the new term", RUN, has_term).await?;
     maint.freeze(&old, false);
     wait::until(wait::CONTROLLERS, "the old leader to exit", || {

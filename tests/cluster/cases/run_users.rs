@@ -40,8 +40,8 @@ async fn user_cordon(cluster: Arc<Cluster>) -> Result<()> {
     kubectl.strategic(&format!("/api/v1/nodes/{NODE}?fieldManager=kubectl-cordon"), &cordon).await?;
     let mark = cluster.audit_mark();
     maint.create_run("wish-1", NODE, "reboot", "pod", json!({ "trigger": "unattended" })).await?;
-    let blocked = |record: &Value| {
-        record["status"]["findings"]
+    let blocked = |maintenance: &Value| {
+        maintenance["status"]["findings"]
             .as_array()
             .into_iter()
             .flatten()
@@ -49,24 +49,24 @@ async fn user_cordon(cluster: Arc<Cluster>) -> Result<()> {
     };
     maint.wait_run("wish-1", "the finding", wait::SHORT, blocked).await?;
     wait_next_poll(&cluster, &maint).await?;
-    let record = maint.get_run("wish-1").await?;
-    ensure!(record["status"]["phase"] == "Pending" && blocked(&record), "{}", describe_run(&record));
+    let maintenance = maint.get_run("wish-1").await?;
+    ensure!(maintenance["status"]["phase"] == "Pending" && blocked(&maintenance), "{}", describe_run(&maintenance));
     let log = maint.log_since(&mark)?;
     ensure_only_own_writes(&log).context("for a blocked request")?;
     maint.cli(1, &["cancel", "wish-1", "--as", "a case"], 0).await?;
     maint.wait_phase("wish-1", "Cancelled", wait::SHORT).await?;
 
     maint.create_run("manual-1", NODE, "service-restart", "external", json!({})).await?;
-    let record = maint.wait_phase("manual-1", "Returning", RUN).await?;
-    ensure!(record["status"]["node"]["wasUnschedulable"] == true, "{}", record["status"]["node"]);
+    let maintenance = maint.wait_phase("manual-1", "Returning", RUN).await?;
+    ensure!(maintenance["status"]["node"]["wasUnschedulable"] == true, "{}", maintenance["status"]["node"]);
     maint.cli(1, &["done", "manual-1", "--as", "a case"], 0).await?;
-    let record = maint.wait_phase("manual-1", "Succeeded", RUN).await?;
-    let warned = record["status"]["warnings"].as_array().is_some_and(|all| {
+    let maintenance = maint.wait_phase("manual-1", "Succeeded", RUN).await?;
+    let warned = maintenance["status"]["warnings"].as_array().is_some_and(|all| {
         all.iter().any(|warning| {
             warning.as_str().is_some_and(|text| text.contains("was cordoned before the run and stays cordoned"))
         })
     });
-    ensure!(warned, "no warning that the cordon stays: {}", describe_run(&record));
+    ensure!(warned, "no warning that the cordon stays: {}", describe_run(&maintenance));
     let node = node(&cluster).await?;
     ensure!(node["spec"]["unschedulable"] == true, "the user's cordon was removed");
     ensure!(
@@ -108,8 +108,8 @@ async fn budget_backs_out(cluster: Arc<Cluster>) -> Result<()> {
     let shown = maint.cli(1, &["reboot", NODE, "--action", "pod", "--yes", "--as", "a case"], 5).await?;
     ensure!(shown.contains("shop-budget"), "the budget is not named: {shown}");
     let name = maint.only_run().await?;
-    let record = maint.get_run(&name).await?;
-    let (details, status) = (describe_run(&record), &record["status"]);
+    let maintenance = maint.get_run(&name).await?;
+    let (details, status) = (describe_run(&maintenance), &maintenance["status"]);
     ensure!(status["phase"] == "Failed", "{details}");
     ensure!(status["outcome"] == "DrainDeadline", "{details}");
     let message = status["message"].as_str().unwrap_or("");

@@ -86,12 +86,12 @@ impl Workload {
 
     /// Whether exactly the cell's pods exist, and all are on the node, Ready and not terminating.
     fn all_on_target(&self, pods: &[Value]) -> bool {
-        let good = |pod: &&Value| {
+        let valid = |pod: &&Value| {
             pod["spec"]["nodeName"] == self.node.as_str()
                 && objects::is_true(pod, "Ready")
                 && pod["metadata"]["deletionTimestamp"].is_null()
         };
-        pods.len() == self.cell.pods && pods.iter().filter(good).count() == self.cell.pods
+        pods.len() == self.cell.pods && pods.iter().filter(valid).count() == self.cell.pods
     }
 
     /// Cordons or uncordons the other nodes and waits for their taints to follow.

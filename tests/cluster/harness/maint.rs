@@ -307,9 +307,9 @@ impl Maint {
     /// Waits until exactly one Maintenance exists and returns its name.
     pub async fn only_run(&self) -> Result<String> {
         wait::until(wait::SHORT, "a Maintenance", || async {
-            let records = self.cluster.any_client().await?.list(MAINTENANCES).await?;
-            ensure!(records.len() == 1, "expected 1 Maintenance, found {}", records.len());
-            Ok(records[0]["metadata"]["name"].as_str().map(String::from))
+            let maintenances = self.cluster.any_client().await?.list(MAINTENANCES).await?;
+            ensure!(maintenances.len() == 1, "expected 1 Maintenance, found {}", maintenances.len());
+            Ok(maintenances[0]["metadata"]["name"].as_str().map(String::from))
         })
         .await
     }
@@ -337,12 +337,14 @@ impl Maint {
 
     /// Waits until a run reaches a phase. Fails early if it ends in another.
     pub async fn wait_phase(&self, name: &str, phase: &str, limit: Limit) -> Result<Value> {
-        let is_finished =
-            |record: &Value| matches!(record["status"]["phase"].as_str(), Some("Succeeded" | "Failed" | "Cancelled"));
-        let reached = |record: &Value| record["status"]["phase"] == phase;
-        let record = self.wait_run(name, phase, limit, |record| reached(record) || is_finished(record)).await?;
-        ensure!(reached(&record), "expected phase {phase}: {}", describe_run(&record));
-        Ok(record)
+        let is_finished = |maintenance: &Value| {
+            matches!(maintenance["status"]["phase"].as_str(), Some("Succeeded" | "Failed" | "Cancelled"))
+        };
+        let reached = |maintenance: &Value| maintenance["status"]["phase"] == phase;
+        let maintenance =
+            self.wait_run(name, phase, limit, |maintenance| reached(maintenance) || is_finished(maintenance)).await?;
+        ensure!(reached(&maintenance), "expected phase {phase}: {}", describe_run(&maintenance));
+        Ok(maintenance)
     }
 
     /// Waits for a condition on a Maintenance. A timeout error includes its status.
@@ -354,8 +356,8 @@ impl Maint {
         condition: impl Fn(&Value) -> bool,
     ) -> Result<Value> {
         wait::until(limit, format!("{what} of Maintenance {name}"), || async {
-            let record = self.get_run(name).await?;
-            if condition(&record) { Ok(Some(record)) } else { Err(anyhow!("{}", describe_run(&record))) }
+            let maintenance = self.get_run(name).await?;
+            if condition(&maintenance) { Ok(Some(maintenance)) } else { Err(anyhow!("{}", describe_run(&maintenance))) }
         })
         .await
     }
@@ -386,12 +388,12 @@ pub async fn wait_served(cluster: &Cluster) -> Result<()> {
 }
 
 /// Formats a run's phase, message, timeline and findings.
-pub fn describe_run(record: &Value) -> String {
-    let status = &record["status"];
+pub fn describe_run(maintenance: &Value) -> String {
+    let status = &maintenance["status"];
     let text = |value: &Value| value.as_str().unwrap_or("").to_string();
     let mut lines = vec![format!(
         "{} {} {}: {}",
-        text(&record["metadata"]["name"]),
+        text(&maintenance["metadata"]["name"]),
         text(&status["phase"]),
         text(&status["outcome"]),
         text(&status["message"])

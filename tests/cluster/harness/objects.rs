@@ -121,9 +121,9 @@ pub async fn ready_dns_nodes(client: &Client) -> Result<Vec<String>> {
     let slices = client.list(DNS_SLICES).await?;
     // A slice without endpoints has null, not [].
     let endpoints = slices.iter().flat_map(|slice| slice["endpoints"].as_array().cloned().unwrap_or_default());
-    let good = endpoints
+    let valid = endpoints
         .filter(|endpoint| endpoint["conditions"]["ready"] != false && endpoint["conditions"]["terminating"] != true);
-    let mut nodes: Vec<_> = good.filter_map(|endpoint| Some(endpoint["nodeName"].as_str()?.to_string())).collect();
+    let mut nodes: Vec<_> = valid.filter_map(|endpoint| Some(endpoint["nodeName"].as_str()?.to_string())).collect();
     nodes.sort();
     Ok(nodes)
 }

@@ -49,10 +49,10 @@ impl PrometheusClient {
         let (mut url, mut body, mut by_post) = (self.url.clone(), Some(form.clone()), true);
         for _ in 0..=REDIRECTS {
             let (status, location, text) = match self.send(&url, body.as_deref()).await {
-                Ok(answer) => answer,
-                Err(answer) => {
+                Ok(response) => response,
+                Err(response) => {
                     self.connection = None;
-                    return answer;
+                    return response;
                 }
             };
             match client_action(status, by_post) {

@@ -9,8 +9,8 @@ use tokio::net::{TcpListener, UdpSocket};
 
 /// Maps the correct response to the messages that are sent.
 pub type Reply = fn(Vec<u8>) -> Vec<Vec<u8>>;
-pub const RIGHT: Reply = |answer| vec![answer];
-pub const SERVFAIL: Reply = |answer| vec![flipped(answer, 3, 2)];
+pub const RIGHT: Reply = |response| vec![response];
+pub const SERVFAIL: Reply = |response| vec![flipped(response, 3, 2)];
 
 /// The only known question: type A, class IN.
 const KNOWN: &[u8] = b"\x0akubernetes\x07default\x03svc\x07cluster\x05local\0\0\x01\0\x01";
@@ -21,7 +21,7 @@ pub fn flipped(mut message: Vec<u8>, byte: usize, bits: u8) -> Vec<u8> {
     message
 }
 
-fn answer(query: &[u8]) -> Vec<u8> {
+fn response(query: &[u8]) -> Vec<u8> {
     let response = flipped(query.to_vec(), 2, 0x80);
     if &query[12..] != KNOWN {
         return flipped(response, 3, 3);
@@ -62,7 +62,7 @@ impl Server {
         let mut query = [0; 512];
         loop {
             let (length, from) = self.udp.recv_from(&mut query).await?;
-            for message in reply(answer(&query[..length])) {
+            for message in reply(response(&query[..length])) {
                 self.udp.send_to(&message, from).await?;
             }
         }
@@ -74,7 +74,7 @@ impl Server {
             let (mut stream, _) = self.tcp.accept().await?;
             let mut query = vec![0; stream.read_u16().await?.into()];
             stream.read_exact(&mut query).await?;
-            match reply(answer(&query)).first() {
+            match reply(response(&query)).first() {
                 Some(message) => {
                     stream.write_u16(message.len().try_into().map_err(io::Error::other)?).await?;
                     stream.write_all(message).await?;

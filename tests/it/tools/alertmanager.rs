@@ -5,7 +5,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use http::Method;
-use maint_core::api::record::{Content, OutboxEntry};
+use maint_core::api::v1alpha1::{Content, OutboxEntry};
 use maint_core::config::{HttpAuth, Settings};
 use maint_core::report::delivery::Attempt;
 use maint_engine::client::HttpFetch;

@@ -1,6 +1,6 @@
 //! `maint reboot` for several nodes, or for a window: selects and orders the nodes, and asks for one confirmation.
 
-use maint_core::api::record::{Maintenance, MaintenanceSpec};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use maint_core::api::{Phase, SourceId, UnknownName};
 use maint_core::config::{Scope, Settings};
 use maint_core::facts::{Facts, Item, Node};
@@ -45,9 +45,11 @@ pub(super) async fn run(
     let mut targets = Vec::with_capacity(nodes.len());
     for node in nodes {
         let name = &node.metadata.name;
-        let of_node = active.iter().filter(|record| record.spec.node_name == *name && !record.phase().is_terminal());
+        let of_node = active
+            .iter()
+            .filter(|maintenance| maintenance.spec.node_name == *name && !maintenance.phase().is_terminal());
         let pending: Vec<Maintenance> = of_node.cloned().collect();
-        if let Some(running) = pending.iter().find(|record| record.phase() != Phase::Pending) {
+        if let Some(running) = pending.iter().find(|maintenance| maintenance.phase() != Phase::Pending) {
             return Err(in_progress(running));
         }
         let action = Box::pin(choose_action(session, Some(&facts), named, node, &pending)).await?;
@@ -63,12 +65,12 @@ pub(super) async fn run(
         tonight::forecast(session, &facts, leader.as_deref(), &mut targets);
     }
     drop(facts);
-    if args.ask.dry_run {
+    if args.request.dry_run {
         let report = Box::pin(dry_run(session, scope, &targets)).await;
         common.print(&report, output::reboot)?;
         return Ok(report.verdict().map_or(Exit::Success, Exit::from));
     }
-    if !args.ask.yes {
+    if !args.request.yes {
         let (expected, what) = match targets.as_slice() {
             [other] => (other.spec.node_name.clone(), "the node name"),
             all => (all.len().to_string(), "the number of nodes"),
@@ -87,13 +89,13 @@ fn select<'a>(args: &Reboot, facts: &'a Facts) -> anyhow::Result<Vec<&'a Node>> 
     let is_named = |name: &str| args.nodes.iter().any(|named| named == name);
     for item in node_items(facts)? {
         // Its labels are unknown, so it may be one of the selected nodes.
-        if let Item::Malformed(bad) = item
-            && (args.nodes.is_empty() || is_named(bad.object.short()))
+        if let Item::Malformed(malformed) = item
+            && (args.nodes.is_empty() || is_named(malformed.object.short()))
         {
-            return Err(Failure { exit: Exit::Unknown, text: bad.to_string() }.into());
+            return Err(Failure { exit: Exit::Unknown, text: malformed.to_string() }.into());
         }
     }
-    let names = || facts.nodes.good().map(|node| node.metadata.name.clone());
+    let names = || facts.nodes.valid().map(|node| node.metadata.name.clone());
     if let Some(unknown) = args.nodes.iter().find(|named| !names().any(|name| name == **named)) {
         return Err(Failure::usage(UnknownName::new("node", unknown, names().collect()).to_string()).into());
     }
@@ -101,7 +103,7 @@ fn select<'a>(args: &Reboot, facts: &'a Facts) -> anyhow::Result<Vec<&'a Node>> 
         Some(selection) => selection.selector().matches(&node.metadata.labels),
         None => args.all || is_named(&node.metadata.name),
     };
-    let nodes: Vec<&Node> = facts.nodes.good().filter(is_selected).collect();
+    let nodes: Vec<&Node> = facts.nodes.valid().filter(is_selected).collect();
     if nodes.is_empty() {
         return Err(Failure::usage("no node matches\n  hint: kubectl get nodes --show-labels").into());
     }
@@ -136,7 +138,7 @@ fn prompt(cluster: &str, spec: &MaintenanceSpec, targets: &[Target], what: &str)
     });
     lines.extend(spec.overrides.iter().map(|entry| format!("override  {}: {}", entry.gate, entry.reason)));
     for target in targets {
-        let replaced = target.pending.iter().map(|record| format!(", replaces {}", name_and_phase(record)));
+        let replaced = target.pending.iter().map(|maintenance| format!(", replaces {}", name_and_phase(maintenance)));
         let (node, action) = (&target.spec.node_name, &target.spec.action);
         lines.push(format!("node      {node}, action {action}{}", replaced.collect::<String>()));
     }

@@ -24,8 +24,8 @@ pub(super) async fn run(
     let mut rows: Vec<_> = targets.iter().map(|target| target.row(RebootResult::NotRequested, None, "")).collect();
     let mut result = Ok(Exit::Success);
     for (index, (target, row)) in targets.iter().zip(&mut rows).enumerate() {
-        let place = format!("{} of {}", index + 1, targets.len());
-        match Box::pin(reboot(session, common, target, &place, row, interrupts)).await {
+        let position = format!("{} of {}", index + 1, targets.len());
+        match Box::pin(reboot(session, common, target, &position, row, interrupts)).await {
             Ok((Exit::Success, returned)) => interrupts = returned,
             other => {
                 // A closed pipe counts as success elsewhere, but here it leaves nodes out.
@@ -56,7 +56,7 @@ async fn reboot(
     session: &Session,
     common: &Common,
     target: &Target,
-    place: &str,
+    position: &str,
     row: &mut RebootRow,
     mut interrupts: Interrupts,
 ) -> anyhow::Result<(Exit, Interrupts)> {
@@ -69,19 +69,19 @@ async fn reboot(
         return Ok((Exit::Interrupted, interrupts));
     }
     *row = target.row(RebootResult::Stopped, None, "the request failed");
-    let record = create(session, &target.spec, &node, &pending).await?;
-    let name = record.name();
+    let maintenance = create(session, &target.spec, &node, &pending).await?;
+    let name = maintenance.name();
     *row = target.row(RebootResult::Unfinished, Some(name), format!("see: maint show {name}"));
     terminal::stderr(&format!(
-        "{place}: requested {name} with action {} (Ctrl-C lets this run continue and requests no other)\n",
+        "{position}: requested {name} with action {} (Ctrl-C lets this run continue and requests no other)\n",
         target.spec.action
     ))?;
-    let mut watcher = Watcher::for_new(session, &record, interrupts);
+    let mut watcher = Watcher::for_new(session, &maintenance, interrupts);
     let ended = watcher.watch(None).await?;
     let interrupts = watcher.into_interrupts();
     match &ended {
-        WatchEnd::Finished(record) => {
-            let (status, phase) = (record.status.clone().unwrap_or_default(), record.phase());
+        WatchEnd::Finished(maintenance) => {
+            let (status, phase) = (maintenance.status.clone().unwrap_or_default(), maintenance.phase());
             let (result, exit) = match phase {
                 Phase::Succeeded => (RebootResult::Succeeded, Exit::Success),
                 _ => (RebootResult::Stopped, Exit::NeedsAttention),

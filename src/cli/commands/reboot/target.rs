@@ -1,6 +1,6 @@
 //! A node of a reboot request, and its row in the report.
 
-use maint_core::api::record::{Maintenance, MaintenanceSpec};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use maint_core::facts::Node;
 use maint_core::preview::{ActionChoice, StartTime};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use maint_core::api::record::{Maintenance, MaintenanceSpec};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use maint_core::api::{GateId, RequestCause, Status, Trigger};
 use maint_core::config::{Mode, Scope};
 use maint_core::facts::Facts;
@@ -87,26 +87,26 @@ pub(super) async fn queue(session: &Session, common: &Common, targets: &[Target]
             session.clock.sleep(Duration::from_secs(1)).await;
         }
         let created = match same_request(target) {
-            Some(record) => Ok(record.clone()),
+            Some(maintenance) => Ok(maintenance.clone()),
             None => create(session, &target.spec, &target.node, &target.pending).await,
         };
-        let record = match created {
-            Ok(record) => record,
+        let maintenance = match created {
+            Ok(maintenance) => maintenance,
             Err(error) => {
                 *row = target.row(RebootResult::Stopped, None, "the request failed");
                 result = Err(error);
                 break;
             }
         };
-        if record.spec.cause.is_none() {
+        if maintenance.spec.cause.is_none() {
             terminal::stderr(&format!(
                 "warning: the CRD is outdated and dropped spec.cause, so {} may never start\n  hint: maint crds | \
                  kubectl apply -f -\n",
-                sanitize(record.name())
+                sanitize(maintenance.name())
             ))?;
         }
         let starts = target.begins.as_ref().map(|begins| format!("starts {}", begins.message)).unwrap_or_default();
-        *row = target.row(RebootResult::Queued, Some(record.name()), starts);
+        *row = target.row(RebootResult::Queued, Some(maintenance.name()), starts);
     }
     common.print(&RebootReport::new(rows, session.now()), output::reboot)?;
     terminal::stderr("see: maint plan; cancel: maint cancel NODE\n")?;

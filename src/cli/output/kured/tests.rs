@@ -1,12 +1,12 @@
 //! Tests of the kured output at each step of a run with action `kured`.
 
 use maint_core::api::Time;
-use maint_core::api::record::{FindingRecord, Intent, Sentinel, WithdrawnGrant};
+use maint_core::api::v1alpha1::{FindingStatus, Intent, Sentinel, WithdrawnGrant};
 use maint_core::report::Follow;
 
 use super::*;
 use crate::cli::output::details;
-use crate::cli::output::testing::{at, record};
+use crate::cli::output::testing::{at, maintenance};
 use crate::cli::terminal::Style;
 
 fn text(time: &str) -> Time {
@@ -14,9 +14,9 @@ fn text(time: &str) -> Time {
 }
 
 /// A run with action `kured` that entered this phase at 01:20:00. kured's period is one minute.
-fn by_kured(phase: &str, with: impl FnOnce(&mut MaintenanceStatus, &mut KuredRecord)) -> Maintenance {
-    let mut run = record(phase, |status| {
-        let mut kured = KuredRecord { ask_epoch: 1, period_seconds: 60, ..KuredRecord::default() };
+fn by_kured(phase: &str, with: impl FnOnce(&mut MaintenanceStatus, &mut KuredStatus)) -> Maintenance {
+    let mut run = maintenance(phase, |status| {
+        let mut kured = KuredStatus { query_epoch: 1, period_seconds: 60, ..KuredStatus::default() };
         with(status, &mut kured);
         status.kured = Some(kured);
     });
@@ -24,12 +24,12 @@ fn by_kured(phase: &str, with: impl FnOnce(&mut MaintenanceStatus, &mut KuredRec
     run
 }
 
-fn granted(status: &mut MaintenanceStatus, _: &mut KuredRecord) {
+fn granted(status: &mut MaintenanceStatus, _: &mut KuredStatus) {
     let (at, valid_until) = (text("01:21:00"), text("01:21:30"));
     status.intent = Some(Intent { boot_id: "b1".into(), at, valid_until });
 }
 
-fn closing(taken: bool, used: bool) -> impl FnOnce(&mut MaintenanceStatus, &mut KuredRecord) {
+fn closing(taken: bool, used: bool) -> impl FnOnce(&mut MaintenanceStatus, &mut KuredStatus) {
     move |status, kured| {
         status.message = "closing kured's grant".into();
         let taken_at = taken.then(|| text("01:21:40"));
@@ -37,19 +37,19 @@ fn closing(taken: bool, used: bool) -> impl FnOnce(&mut MaintenanceStatus, &mut 
     }
 }
 
-fn blocked(status: &mut MaintenanceStatus, _: &mut KuredRecord) {
-    status.findings = vec![FindingRecord {
+fn blocked(status: &mut MaintenanceStatus, _: &mut KuredStatus) {
+    status.findings = vec![FindingStatus {
         gate: "attachments".into(),
         status: "block".into(),
         reason: "VolumeAttachmentStale".into(),
         message: "one is stale".into(),
-        ..FindingRecord::default()
+        ..FindingStatus::default()
     }];
 }
 
-fn sentinel(_: &mut MaintenanceStatus, kured: &mut KuredRecord) {
-    let (path, asked_at) = ("/var/run/reboot-required".to_owned(), text("01:20:40"));
-    kured.sentinel = Some(Sentinel { path, asked_at, removed_at: Time::default() });
+fn sentinel(_: &mut MaintenanceStatus, kured: &mut KuredStatus) {
+    let (path, requested_at) = ("/var/run/reboot-required".to_owned(), text("01:20:40"));
+    kured.sentinel = Some(Sentinel { path, requested_at, removed_at: Time::default() });
 }
 
 #[test]

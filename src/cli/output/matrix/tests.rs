@@ -15,13 +15,13 @@ fn server(name: &str, readiness: Readiness) -> ApiServer {
     ApiServer { name: name.to_owned(), node: Some(name.to_owned()), address, readiness }
 }
 
-fn matrix(servers: &[&str], nodes: &[&str], faults: &[(&str, &str, CellVerdict, &str)]) -> Matrix {
-    let mut cells = Vec::new();
+fn matrix(servers: &[&str], nodes: &[&str], faults: &[(&str, &str, PathVerdict, &str)]) -> Matrix {
+    let mut paths = Vec::new();
     for server in servers {
         for node in nodes {
             let fault = faults.iter().find(|fault| fault.0 == *server && fault.1 == *node);
-            let (verdict, detail) = fault.map_or((CellVerdict::Green, "reachable"), |fault| (fault.2, fault.3));
-            cells.push(Cell {
+            let (verdict, detail) = fault.map_or((PathVerdict::Reachable, "reachable"), |fault| (fault.2, fault.3));
+            paths.push(PathResult {
                 server: (*server).to_owned(),
                 node: (*node).to_owned(),
                 diagonal: server == node,
@@ -35,7 +35,7 @@ fn matrix(servers: &[&str], nodes: &[&str], faults: &[(&str, &str, CellVerdict, 
     Matrix {
         servers: owned(servers),
         nodes: owned(nodes),
-        cells,
+        paths,
         around: None,
         swept_at: at(),
         probe: Probe::NodeProxy,
@@ -43,8 +43,8 @@ fn matrix(servers: &[&str], nodes: &[&str], faults: &[(&str, &str, CellVerdict, 
 }
 
 fn sweeps<'a>(servers: &'a Observation<Vec<ApiServer>>, matrix: &'a Observation<Matrix>) -> Sweeps<'a> {
-    let nodes = &Observation::NotAsked;
-    Sweeps { api_servers: servers, matrix, earlier: &[], nodes, last_green: None, only: None }
+    let nodes = &Observation::NotQueried;
+    Sweeps { api_servers: servers, matrix, earlier: &[], nodes, last_healthy: None, only: None }
 }
 
 fn known<T>(value: T) -> Observation<T> {
@@ -84,8 +84,8 @@ n3             √         √        (√)
 #[test]
 fn broken_path_is_listed_with_its_response() {
     let faults = [
-        ("n1", "n2", CellVerdict::Unknown, "forbidden"),
-        ("n1", "n3", CellVerdict::Broken, "no tunnel\u{1b}[2J from this API server"),
+        ("n1", "n2", PathVerdict::Unknown, "forbidden"),
+        ("n1", "n3", PathVerdict::Broken, "no tunnel\u{1b}[2J from this API server"),
     ];
     let report = report(ready(), matrix(&THREE, &THREE, &faults));
     assert_eq!((report.verdict, report.verdict.exit() as u8), (MatrixVerdict::Broken, 3));
@@ -112,8 +112,8 @@ next: maint explain KubeletUnreachable
 
 #[test]
 fn verdict_is_the_worst_result() {
-    use CellVerdict::{Broken, ServerDown, Unhealthy, Unknown};
-    let cell = |verdict| matrix(&["n1"], &THREE, &[("n1", "n3", verdict, "x")]);
+    use PathVerdict::{Broken, ServerDown, Unhealthy, Unknown};
+    let path = |verdict| matrix(&["n1"], &THREE, &[("n1", "n3", verdict, "x")]);
     let one = |readiness| vec![server("n1", readiness)];
     let healthy = || matrix(&["n1"], &THREE, &[]);
     let unsure = Readiness::Unknown { detail: "HTTP 403".to_owned() };
@@ -121,17 +121,17 @@ fn verdict_is_the_worst_result() {
     let not_ready = Readiness::NotReady { failing: vec!["etcd".to_owned()] };
     let rows = [
         ("healthy", one(Readiness::Ready), healthy(), MatrixVerdict::Healthy, "HEALTHY"),
-        ("broken", one(Readiness::Ready), cell(Broken), MatrixVerdict::Broken, "explain KubeletUnreachable"),
-        ("unhealthy", one(Readiness::Ready), cell(Unhealthy), MatrixVerdict::Broken, "explain KubeletUnhealthy"),
+        ("broken", one(Readiness::Ready), path(Broken), MatrixVerdict::Broken, "explain KubeletUnreachable"),
+        ("unhealthy", one(Readiness::Ready), path(Unhealthy), MatrixVerdict::Broken, "explain KubeletUnhealthy"),
         (
             "server down",
             one(away),
-            cell(ServerDown),
+            path(ServerDown),
             MatrixVerdict::Broken,
             "× API server n1 (10.0.0.1:6443) does not respond: refused",
         ),
         ("not ready", one(not_ready), healthy(), MatrixVerdict::Broken, "is not ready: etcd"),
-        ("unknown cell", one(Readiness::Ready), cell(Unknown), MatrixVerdict::Unknown, "explain KubeletPathUnknown"),
+        ("unknown cell", one(Readiness::Ready), path(Unknown), MatrixVerdict::Unknown, "explain KubeletPathUnknown"),
         (
             "unknown server",
             one(unsure),
@@ -167,7 +167,7 @@ fn unreadable_input_is_unknown() {
     assert_eq!(report.problems, ["forbidden: cannot read nodes"], "reported once");
     let text = text(&report, Style::PLAIN);
     assert!(text.starts_with("UNKNOWN 0 of 0 paths reachable\n"), "{text}");
-    let report = MatrixReport::new(&sweeps(&Observation::NotAsked, &Observation::NotAsked), source(), at());
+    let report = MatrixReport::new(&sweeps(&Observation::NotQueried, &Observation::NotQueried), source(), at());
     assert_eq!(report.verdict, MatrixVerdict::Unknown);
 }
 
@@ -175,7 +175,7 @@ fn unreadable_input_is_unknown() {
 fn wide_matrix_lists_only_failed_nodes() {
     let names: Vec<String> = (0..1_000).map(|index| format!("node-{index:04}")).collect();
     let nodes: Vec<&str> = names.iter().map(String::as_str).collect();
-    let faults = [("n1", "node-0007", CellVerdict::Broken, "no tunnel")];
+    let faults = [("n1", "node-0007", PathVerdict::Broken, "no tunnel")];
     let text = text(&report(ready(), matrix(&THREE, &nodes, &faults)), Style::PLAIN);
     let part = "\
 node          n1        n2        n3
@@ -199,7 +199,7 @@ fn the_json_has_kind_and_names() {
 
 #[test]
 fn every_sweep_counts() {
-    let faults = [("n1", "n3", CellVerdict::Broken, "code 502: 502 Bad Gateway")];
+    let faults = [("n1", "n3", PathVerdict::Broken, "code 502: 502 Bad Gateway")];
     let (healthy, cut) = (|| matrix(&THREE, &THREE, &[]), || matrix(&THREE, &THREE, &faults));
     let rows = [
         ("all healthy", vec![healthy(), healthy()], healthy(), MatrixVerdict::Healthy, Shape::Healthy, false),
@@ -226,7 +226,7 @@ fn every_sweep_counts() {
 #[test]
 fn inconclusive_earlier_sweep_counts() {
     let healthy = || report(ready(), matrix(&THREE, &THREE, &[]));
-    let unknown = report(ready(), matrix(&THREE, &THREE, &[("n1", "n3", CellVerdict::Unknown, "throttled")]));
+    let unknown = report(ready(), matrix(&THREE, &THREE, &[("n1", "n3", PathVerdict::Unknown, "throttled")]));
     let unread = Observation::Failed { kind: FailureKind::Timeout, detail: "no response".to_owned(), at: at() };
     let unread = MatrixReport::new(&sweeps(&known(ready()), &unread), source(), at());
     let mut servers = ready();
@@ -266,26 +266,30 @@ fn node_filter_selects_its_row_and_column() {
         ("another path", "n2", ("n1", "n3"), MatrixVerdict::Healthy),
     ];
     for (row, node, (server, to), verdict) in rows {
-        let faults = [(server, to, CellVerdict::Broken, "x")];
+        let faults = [(server, to, PathVerdict::Broken, "x")];
         let (servers, matrix) = (known(ready()), known(matrix(&THREE, &THREE, &faults)));
         let input = Sweeps { only: Some(node), ..sweeps(&servers, &matrix) };
         let report = MatrixReport::new(&input, source(), at());
-        assert_eq!((report.verdict, report.cells.len(), report.counts.not_asked), (verdict, 5, 0), "{row}: {report:?}");
+        assert_eq!(
+            (report.verdict, report.paths.len(), report.counts.not_queried),
+            (verdict, 5, 0),
+            "{row}: {report:?}"
+        );
         assert!(text(&report, Style::PLAIN).contains(&format!("only paths of {node}, ")), "{row}");
     }
 }
 
 #[test]
 fn last_passed_sweep_and_shape_are_reported() {
-    let faults = THREE.map(|server| (server, "n3", CellVerdict::Broken, "code 502"));
+    let faults = THREE.map(|server| (server, "n3", PathVerdict::Broken, "code 502"));
     let (servers, matrix) = (known(ready()), known(matrix(&THREE, &THREE, &faults)));
-    let green = HealthyMatrix {
+    let reachable = HealthyMatrix {
         at: "2026-02-28T23:00:00Z".parse().expect("a time"),
         servers: 3,
         nodes: 3,
         line: "9/9".to_owned(),
     };
-    let input = Sweeps { last_green: Some(&green), ..sweeps(&servers, &matrix) };
+    let input = Sweeps { last_healthy: Some(&reachable), ..sweeps(&servers, &matrix) };
     let report = MatrixReport::new(&input, source(), at());
     let text = text(&report, Style::PLAIN);
     assert!(text.contains("\nthe service last recorded all paths reachable at 2026-02-28T23:00:00Z (9/9); it does so every 10m at most\n"), "{text}");
@@ -300,7 +304,7 @@ fn last_passed_sweep_and_shape_are_reported() {
 
 #[test]
 fn changes_between_two_sweeps() {
-    let faults = [("n1", "n3", CellVerdict::Broken, "cut")];
+    let faults = [("n1", "n3", PathVerdict::Broken, "cut")];
     let healthy = report(ready(), matrix(&THREE, &THREE, &[]));
     let mut servers = ready();
     servers[1].readiness = Readiness::Unreachable { detail: "refused".to_owned() };
@@ -334,7 +338,7 @@ fn caveats_are_printed() {
 #[test]
 fn watch_reports_flapping_with_the_last_verdict() {
     let healthy = matrix(&["n1"], &["n2"], &[]);
-    let cut = matrix(&["n1"], &["n2"], &[("n1", "n2", CellVerdict::Broken, "cut")]);
+    let cut = matrix(&["n1"], &["n2"], &[("n1", "n2", PathVerdict::Broken, "cut")]);
     let (servers, last) = (known(vec![server("n1", Readiness::Ready)]), known(healthy.clone()));
     let after = |earlier: &[Matrix]| MatrixReport::new(&Sweeps { earlier, ..sweeps(&servers, &last) }, source(), at());
     for (earlier, flaps) in [(vec![cut.clone()], false), (vec![healthy, cut], true)] {

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use maint_core::api::{Reason, Status};
-use maint_core::matrix::{ApiServer, Cell, CellVerdict, Probe, Readiness};
+use maint_core::matrix::{ApiServer, PathResult, PathVerdict, Probe, Readiness};
 use maint_core::text::sanitize;
 use unicode_width::UnicodeWidthStr as _;
 
-use super::{CellCounts, MAX_PATH_LINES, MatrixReport, MatrixVerdict};
+use super::{MAX_PATH_LINES, MatrixReport, MatrixVerdict, PathCounts};
 use crate::cli::terminal::{Glyphs, Style};
 
 /// Maximum width in characters of a table with nodes as columns. A wider matrix lists only the nodes with failed paths.
@@ -31,49 +31,52 @@ struct MatrixRenderer<'a> {
 }
 
 impl MatrixRenderer<'_> {
-    fn colorize(&self, verdict: Option<CellVerdict>, text: &str) -> String {
+    fn colorize(&self, verdict: Option<PathVerdict>, text: &str) -> String {
         let status = match verdict {
-            Some(CellVerdict::Green) => Status::Pass,
-            Some(CellVerdict::Broken | CellVerdict::ServerDown) => Status::Block,
-            Some(CellVerdict::Unhealthy) => Status::Warn,
-            Some(CellVerdict::Unknown) => Status::Unknown,
+            Some(PathVerdict::Reachable) => Status::Pass,
+            Some(PathVerdict::Broken | PathVerdict::ServerDown) => Status::Block,
+            Some(PathVerdict::Unhealthy) => Status::Warn,
+            Some(PathVerdict::Unknown) => Status::Unknown,
             None => Status::NotApplicable,
         };
         self.style.status(status, text)
     }
 
     /// Returns the mark of a cell. The diagonal is in parentheses because k3s reaches its own kubelet without a tunnel.
-    fn mark(&self, cell: Option<&Cell>) -> String {
-        let verdict = cell.map(|cell| cell.verdict);
+    fn mark(&self, path: Option<&PathResult>) -> String {
+        let verdict = path.map(|path| path.verdict);
         let (unicode, ascii) = match verdict {
-            Some(CellVerdict::Green) => ("√", "ok"),
-            Some(CellVerdict::Broken) => ("×", "BROKEN"),
-            Some(CellVerdict::Unhealthy) => ("!", "ERROR"),
-            Some(CellVerdict::ServerDown) => ("↓", "DOWN"),
-            Some(CellVerdict::Unknown) => ("?", "?"),
+            Some(PathVerdict::Reachable) => ("√", "ok"),
+            Some(PathVerdict::Broken) => ("×", "BROKEN"),
+            Some(PathVerdict::Unhealthy) => ("!", "ERROR"),
+            Some(PathVerdict::ServerDown) => ("↓", "DOWN"),
+            Some(PathVerdict::Unknown) => ("?", "?"),
             None => ("·", "-"),
         };
         let mark = if self.style.glyphs == Glyphs::Ascii { ascii } else { unicode };
-        if cell.is_some_and(|cell| cell.diagonal) { format!("({mark})") } else { mark.to_owned() }
+        if path.is_some_and(|path| path.diagonal) { format!("({mark})") } else { mark.to_owned() }
     }
 
     fn headline(&self, text: &mut String) {
         let report = self.report;
-        let CellCounts { green, broken, unhealthy, server_down, unknown, not_asked } = report.counts;
+        let PathCounts { reachable, broken, unhealthy, server_down, unknown, not_queried } = report.counts;
         let (colored, word) = match report.verdict {
-            MatrixVerdict::Healthy => (CellVerdict::Green, "HEALTHY"),
-            MatrixVerdict::Broken => (CellVerdict::Broken, "BROKEN"),
-            MatrixVerdict::Unknown => (CellVerdict::Unknown, "UNKNOWN"),
+            MatrixVerdict::Healthy => (PathVerdict::Reachable, "HEALTHY"),
+            MatrixVerdict::Broken => (PathVerdict::Broken, "BROKEN"),
+            MatrixVerdict::Unknown => (PathVerdict::Unknown, "UNKNOWN"),
         };
-        let total = maint_core::text::count(report.cells.len(), "path");
-        let summary =
-            if broken > 0 { format!("{broken} of {total} broken") } else { format!("{green} of {total} reachable") };
+        let total = maint_core::text::count(report.paths.len(), "path");
+        let summary = if broken > 0 {
+            format!("{broken} of {total} broken")
+        } else {
+            format!("{reachable} of {total} reachable")
+        };
         let mut parts = vec![summary];
         for (number, what) in [
             (unhealthy, "with an unhealthy kubelet"),
             (server_down, "from an API server that is down"),
             (unknown, "unknown"),
-            (not_asked, "not checked"),
+            (not_queried, "not checked"),
         ] {
             if number > 0 {
                 parts.push(format!("{number} {what}"));
@@ -91,22 +94,22 @@ impl MatrixRenderer<'_> {
             &format!("{rows} x {columns}{}, {only}{how}, {}", swept.unwrap_or_default(), sanitize(&report.source)),
         );
         for caveat in &report.caveats {
-            line(text, &self.colorize(Some(CellVerdict::Unhealthy), &format!("note: {}", sanitize(caveat))));
+            line(text, &self.colorize(Some(PathVerdict::Unhealthy), &format!("note: {}", sanitize(caveat))));
         }
         for problem in &report.problems {
-            line(text, &self.colorize(Some(CellVerdict::Unknown), &format!("? {}", sanitize(problem))));
+            line(text, &self.colorize(Some(PathVerdict::Unknown), &format!("? {}", sanitize(problem))));
         }
     }
 
-    fn cell(&self, server: &str, node: &str) -> Option<&Cell> {
-        self.report.cells.iter().find(|cell| cell.server == server && cell.node == node)
+    fn path(&self, server: &str, node: &str) -> Option<&PathResult> {
+        self.report.paths.iter().find(|path| path.server == server && path.node == node)
     }
 
     /// Prints API servers as rows and nodes as columns. A wide matrix is transposed and shows only nodes with failed
     /// paths.
     fn table(&self, text: &mut String) {
         let report = self.report;
-        if report.cells.is_empty() {
+        if report.paths.is_empty() {
             return;
         }
         let servers: Vec<&str> = report.api_servers.iter().map(|server| server.name.as_str()).collect();
@@ -116,18 +119,18 @@ impl MatrixRenderer<'_> {
         let first = servers.iter().map(|server| server.width()).chain(["API server".len()]).max().unwrap_or_default();
         let room = crate::cli::terminal::Stream::Stdout.width().map(|columns| columns.saturating_sub(first + 2));
         if width <= room.unwrap_or(TABLE_WIDTH) {
-            self.grid(text, "API server", &servers, &nodes, |server, node| self.cell(server, node));
+            self.grid(text, "API server", &servers, &nodes, |server, node| self.path(server, node));
         } else {
             let failing: BTreeSet<&str> = report
-                .cells
+                .paths
                 .iter()
-                .filter(|cell| cell.verdict != CellVerdict::Green)
-                .map(|cell| cell.node.as_str())
+                .filter(|path| path.verdict != PathVerdict::Reachable)
+                .map(|path| path.node.as_str())
                 .collect();
             let shown: Vec<&str> =
                 nodes.iter().copied().filter(|node| failing.contains(node)).take(MAX_PATH_LINES).collect();
             if !shown.is_empty() {
-                self.grid(text, "node", &shown, &servers, |node, server| self.cell(server, node));
+                self.grid(text, "node", &shown, &servers, |node, server| self.path(server, node));
             }
             let rest = nodes.len() - shown.len();
             let more = failing.len() - shown.len();
@@ -150,7 +153,7 @@ impl MatrixRenderer<'_> {
         corner: &str,
         rows: &[&str],
         columns: &[&str],
-        cell: impl Fn(&str, &str) -> Option<&'c Cell>,
+        path: impl Fn(&str, &str) -> Option<&'c PathResult>,
     ) {
         let first = rows.iter().map(|row| row.width()).max().unwrap_or(0).max(corner.width());
         let mut head = format!("{corner:first$}");
@@ -159,17 +162,17 @@ impl MatrixRenderer<'_> {
         }
         line(text, head.trim_end());
         for row in rows {
-            let mut cells = format!("{:first$}", sanitize(row));
+            let mut paths = format!("{:first$}", sanitize(row));
             for column in columns {
                 let width = column.width().max(8);
-                let found = cell(row, column);
+                let found = path(row, column);
                 let mark = self.mark(found);
                 let left = width.saturating_sub(mark.width()) / 2;
                 let right = width.saturating_sub(mark.width()) - left;
-                let colored = self.colorize(found.map(|cell| cell.verdict), &mark);
-                let _ = write!(cells, "  {}{colored}{}", " ".repeat(left), " ".repeat(right));
+                let colored = self.colorize(found.map(|path| path.verdict), &mark);
+                let _ = write!(paths, "  {}{colored}{}", " ".repeat(left), " ".repeat(right));
             }
-            line(text, cells.trim_end());
+            line(text, paths.trim_end());
         }
     }
 
@@ -180,19 +183,19 @@ impl MatrixRenderer<'_> {
             let (verdict, detail) = match &server.readiness {
                 Readiness::Ready => continue,
                 Readiness::NotReady { failing } => {
-                    (CellVerdict::ServerDown, format!("is not ready: {}", failing.join(", ")))
+                    (PathVerdict::ServerDown, format!("is not ready: {}", failing.join(", ")))
                 }
-                Readiness::Unreachable { detail } => (CellVerdict::ServerDown, format!("does not respond: {detail}")),
-                Readiness::Unknown { detail } => (CellVerdict::Unknown, format!("is in an unknown state: {detail}")),
+                Readiness::Unreachable { detail } => (PathVerdict::ServerDown, format!("does not respond: {detail}")),
+                Readiness::Unknown { detail } => (PathVerdict::Unknown, format!("is in an unknown state: {detail}")),
             };
             if first {
                 line(text, "");
                 first = false;
             }
             let at = if server.address.is_empty() { String::new() } else { format!(" ({})", server.address) };
-            let mark = if verdict == CellVerdict::Unknown { "?" } else { "×" };
+            let mark = if verdict == PathVerdict::Unknown { "?" } else { "×" };
             let mark =
-                if self.style.glyphs == Glyphs::Ascii && verdict != CellVerdict::Unknown { "DOWN" } else { mark };
+                if self.style.glyphs == Glyphs::Ascii && verdict != PathVerdict::Unknown { "DOWN" } else { mark };
             let message = sanitize(&format!("API server {}{at} {detail}", server.name));
             line(text, &format!("{} {message}", self.colorize(Some(verdict), mark)));
         }
@@ -200,30 +203,30 @@ impl MatrixRenderer<'_> {
 
     /// Lists the failed paths, broken ones first. Paths from an API server that is down are covered by `servers`.
     fn failed_paths(&self, text: &mut String) {
-        let mut bad: Vec<&Cell> = self
+        let mut failed: Vec<&PathResult> = self
             .report
-            .cells
+            .paths
             .iter()
-            .filter(|cell| !matches!(cell.verdict, CellVerdict::Green | CellVerdict::ServerDown))
+            .filter(|path| !matches!(path.verdict, PathVerdict::Reachable | PathVerdict::ServerDown))
             .collect();
-        bad.sort_by_key(|cell| match cell.verdict {
-            CellVerdict::Broken => 0,
-            CellVerdict::Unhealthy => 1,
+        failed.sort_by_key(|path| match path.verdict {
+            PathVerdict::Broken => 0,
+            PathVerdict::Unhealthy => 1,
             _ => 2,
         });
-        if !bad.is_empty() {
+        if !failed.is_empty() {
             line(text, "");
         }
-        for cell in bad.iter().take(MAX_PATH_LINES) {
-            let mark = self.colorize(Some(cell.verdict), &self.mark(Some(cell)));
+        for path in failed.iter().take(MAX_PATH_LINES) {
+            let mark = self.colorize(Some(path.verdict), &self.mark(Some(path)));
             let message =
-                sanitize(&format!("{} -> {}: {} [{} ms]", cell.server, cell.node, cell.detail, cell.milliseconds));
+                sanitize(&format!("{} -> {}: {} [{} ms]", path.server, path.node, path.detail, path.milliseconds));
             line(text, &format!("{mark} {message}"));
         }
-        if bad.len() > MAX_PATH_LINES {
+        if failed.len() > MAX_PATH_LINES {
             line(
                 text,
-                &format!("and {}, see -o json", maint_core::text::count(bad.len() - MAX_PATH_LINES, "more path")),
+                &format!("and {}, see -o json", maint_core::text::count(failed.len() - MAX_PATH_LINES, "more path")),
             );
         }
     }
@@ -245,13 +248,13 @@ impl MatrixRenderer<'_> {
         if report.api_servers.iter().any(down) {
             reasons.push(Reason::APIServerUnreachable);
         }
-        if let Some(green) = &report.last_green {
-            let at = green.at.strftime("%Y-%m-%dT%H:%M:%SZ");
+        if let Some(reachable) = &report.last_healthy {
+            let at = reachable.at.strftime("%Y-%m-%dT%H:%M:%SZ");
             line(
                 text,
                 &format!(
                     "the service last recorded all paths reachable at {at} ({}); it does so every 10m at most",
-                    sanitize(&green.line)
+                    sanitize(&reachable.line)
                 ),
             );
         }

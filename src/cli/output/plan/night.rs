@@ -25,7 +25,7 @@ pub(super) fn push_night(text: &mut String, night: &Night, requested: bool) {
     push(text, &format!("expected runs{condition}"));
     for window in &night.windows {
         let [opens, latest] = [window.starts_at, window.latest_start].map(|at| local_and_utc(at, &window.time_zone));
-        push(text, &sanitize(&format!("  window {}: from {opens}, latest start {latest}", window.opening)));
+        push(text, &sanitize(&format!("  window {}: from {opens}, latest start {latest}", window.occurrence)));
     }
     if let Some(last) = night.runs.iter().max_by_key(|run| run.ends_at) {
         text.push_str(&table(&rows(night)));
@@ -46,7 +46,7 @@ pub(super) fn push_night(text: &mut String, night: &Night, requested: bool) {
 }
 
 fn time_zone(night: &Night, run: &NightRun) -> Zone {
-    let own = night.windows.iter().find(|window| run.opening.as_ref() == Some(&window.opening));
+    let own = night.windows.iter().find(|window| run.occurrence.as_ref() == Some(&window.occurrence));
     own.or(night.windows.first()).map_or(Zone::UTC, |window| window.time_zone.clone())
 }
 
@@ -84,7 +84,7 @@ fn notes(mode: Mode, run: &NightRun) -> String {
         Basis::Configured => "configured duration".to_owned(),
     };
     let start = match mode {
-        _ if run.opening.is_none() => Some("manual"),
+        _ if run.occurrence.is_none() => Some("manual"),
         _ if run.by_itself => None,
         Mode::Observe => Some("does not start in mode observe"),
         Mode::Approve | Mode::Auto => Some("needs an approval"),

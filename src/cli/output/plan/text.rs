@@ -45,7 +45,7 @@ pub fn plan(report: &PlanReport, style: Style) -> String {
     push(&mut text, "");
     push(&mut text, "planned steps");
     text.push_str(&table(&steps(report)));
-    push_not_checked(&mut text, &report.head.not_asked);
+    push_not_checked(&mut text, &report.head.not_queried);
     push(&mut text, "");
     push(&mut text, NOTHING_CHANGED);
     text
@@ -111,7 +111,7 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
     for run in &report.in_flight {
         push(
             &mut text,
-            &sanitize(&format!("  in progress: {} is {} (maint show {})", run.node, run.phase, run.record)),
+            &sanitize(&format!("  in progress: {} is {} (maint show {})", run.node, run.phase, run.maintenance)),
         );
     }
     let width = report.nodes.iter().map(|node| node.node.chars().count()).max().unwrap_or_default();
@@ -138,7 +138,7 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
         let example = report.next.as_ref().unwrap_or(&first.node);
         push(&mut text, &sanitize(&format!("full plan for one node: maint plan {example}{}", report.arguments)));
     }
-    push_not_checked(&mut text, &report.head.not_asked);
+    push_not_checked(&mut text, &report.head.not_queried);
     push(&mut text, "");
     push(&mut text, NOTHING_CHANGED);
     text
@@ -188,7 +188,10 @@ fn overview(text: &mut String, report: &PlanReport) {
         ["request".to_owned(), request],
     ];
     if let Some(run) = &report.in_flight {
-        rows.push(["in progress".to_owned(), format!("{} is {} (maint show {})", run.record, run.phase, run.record)]);
+        rows.push([
+            "in progress".to_owned(),
+            format!("{} is {} (maint show {})", run.maintenance, run.phase, run.maintenance),
+        ]);
     }
     let rows: Vec<Vec<String>> = rows.into_iter().map(|row| row.map(|cell| sanitize(&cell)).to_vec()).collect();
     text.push_str(&table(&rows));

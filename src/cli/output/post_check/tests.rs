@@ -104,10 +104,10 @@ fn headlines() {
 
 #[test]
 fn escapes_cluster_text_for_terminal_and_markdown() {
-    let bad = "a\u{1b}[31m <img src=x> | [x](http://y) `z` *w*";
+    let hostile = "a\u{1b}[31m <img src=x> | [x](http://y) `z` *w*";
     let report = report(
         Verdict::Blocked,
-        vec![line("cordons", Status::Block, Reason::TargetCordonedByOther, bad)],
+        vec![line("cordons", Status::Block, Reason::TargetCordonedByOther, hostile)],
         WaitSummary::default(),
     );
     assert!(!post_check(&report, Style::PLAIN).contains('\u{1b}'));

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Phase, Status, Trigger};
 use maint_core::config::Mode;
 use maint_core::facts::Facts;
@@ -21,12 +21,12 @@ pub(super) fn locks(facts: &Facts, now: Timestamp) -> Vec<LockEntryReport> {
     // The read error is already reported. Without the nodes, every holder would appear to be a deleted node.
     let Some(_) = facts.nodes.known() else { return Vec::new() };
     let nodes: BTreeSet<&str> = facts.nodes.names().collect();
-    let records: Vec<_> = facts.maintenances.good().collect();
+    let maintenances: Vec<_> = facts.maintenances.valid().collect();
     found
         .into_iter()
-        .map(|place| {
-            let seen = inspect_lock(&place, &nodes, &records, now);
-            LockEntryReport::new(place, seen)
+        .map(|position| {
+            let seen = inspect_lock(&position, &nodes, &maintenances, now);
+            LockEntryReport::new(position, seen)
         })
         .collect()
 }
@@ -41,8 +41,8 @@ pub(super) fn lock_line(lock: &LockEntryReport, now: Timestamp) -> (Status, Stri
     }
     let who = lock.holders.iter().map(|holder| {
         let when = holder.created.map(|at| format!(" for {}", format_age(at, now))).unwrap_or_default();
-        match &holder.record {
-            Some(record) => format!("maint, run {record}{when}"),
+        match &holder.maintenance {
+            Some(maintenance) => format!("maint, run {maintenance}{when}"),
             None if holder.ours => format!("maint (unlisted run){when}"),
             None if holder.ghost => format!("{} (deleted node){when}", holder.name),
             None => format!("{}{when}", holder.name),
@@ -80,7 +80,7 @@ pub(super) fn queue_positions<'a>(cluster: &HealthInput<'a>) -> BTreeMap<&'a str
 }
 
 /// Whether this is a pending unattended request that gates block.
-pub(super) fn is_blocked(record: &Maintenance) -> bool {
-    let is_blocked = record.status.as_ref().is_some_and(|status| status.blocked_since.is_some());
-    record.phase() == Phase::Pending && record.spec.trigger == Trigger::Unattended && is_blocked
+pub(super) fn is_blocked(maintenance: &Maintenance) -> bool {
+    let is_blocked = maintenance.status.as_ref().is_some_and(|status| status.blocked_since.is_some());
+    maintenance.phase() == Phase::Pending && maintenance.spec.trigger == Trigger::Unattended && is_blocked
 }

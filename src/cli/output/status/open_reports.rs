@@ -34,7 +34,7 @@ pub(super) fn rows(reports: &Listed<MaintenanceReport>) -> Vec<ReportRow> {
         accepted_by: report.accepted_by.clone(),
         is_running: report.verdict.is_none(),
     };
-    let mut rows: Vec<ReportRow> = reports.good().filter(|report| report.is_open()).map(row).collect();
+    let mut rows: Vec<ReportRow> = reports.valid().filter(|report| report.is_open()).map(row).collect();
     rows.sort_by_key(|row| std::cmp::Reverse(row.status));
     rows
 }

@@ -3,12 +3,12 @@
 use maint_core::api::{Evidence, Finding, GateId, Moment, Reason, Remediation, SelfResolving, Strategy, Trigger};
 use maint_core::config::Settings;
 use maint_core::facts::{ConfigMap, DaemonSet, Facts, FailureKind, Item, Lease, Listed, Observation, Pod, Source};
-use maint_core::plan::record_of;
+use maint_core::plan::maintenance_of;
 use maint_core::report::events;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::cli::output::testing::{at, record};
+use crate::cli::output::testing::{at, maintenance};
 use crate::cli::output::{CheckParameters, CheckReport, Clock, Origin, check};
 use crate::cli::terminal::Style;
 
@@ -40,8 +40,8 @@ fn lease(holder: &str, renewed: &str) -> Observation<Lease> {
         "spec": {"holderIdentity": holder, "renewTime": format!("2026-11-30T{renewed}.000000Z")},
     });
     match Lease::item(&document) {
-        Item::Good(lease) => known(lease),
-        Item::Malformed(bad) => panic!("{bad}"),
+        Item::Valid(lease) => known(lease),
+        Item::Malformed(malformed) => panic!("{malformed}"),
     }
 }
 
@@ -59,8 +59,8 @@ struct World {
     own_pods: Listed<Pod>,
     settings: Option<&'static str>,
     lease: Observation<Lease>,
-    records: Observation<Vec<Maintenance>>,
-    malformed_records: Vec<String>,
+    runs: Observation<Vec<Maintenance>>,
+    malformed_maintenances: Vec<String>,
 }
 
 impl World {
@@ -73,8 +73,8 @@ impl World {
             own_pods: known(vec![]),
             settings: None,
             lease: lease("maint-0", "01:29:50"),
-            records: known(vec![]),
-            malformed_records: Vec::new(),
+            runs: known(vec![]),
+            malformed_maintenances: Vec::new(),
         }
     }
 
@@ -92,9 +92,9 @@ impl World {
         let cluster = HealthInput {
             facts: &facts,
             lease: &self.lease,
-            records: self.records.known().expect("Maintenances"),
+            maintenances: self.runs.known().expect("Maintenances"),
             reports: &[],
-            errors: &self.malformed_records,
+            errors: &self.malformed_maintenances,
             settings: &settings,
             now: at("01:30:00"),
         };
@@ -107,29 +107,29 @@ const HALT: &str = r#"{"by":"anna","reason":"disk","since":"2026-11-30T01:00:00Z
 #[test]
 fn headline_and_verdict() {
     let world = World::healthy;
-    let with = |records: Vec<Maintenance>| World { records: known(records), ..world() };
+    let with = |maintenances: Vec<Maintenance>| World { runs: known(maintenances), ..world() };
     let over = r#"{"by":"a","reason":"r","since":"2026-11-30T01:00:00Z","until":"2026-11-30T01:30:00Z"}"#;
     let fine = StatusVerdict::Fine;
     let unknown = StatusVerdict::Unknown;
     let rows = [
         ("idle", world(), fine, "√ IDLE: no runs or requests"),
-        ("a request", with(vec![record("Pending", |_| {})]), fine, "√ WAITING: worker2 to be maintained"),
-        ("in progress", with(vec![record("Draining", |_| {})]), fine, "√ IN PROGRESS on worker2"),
+        ("a request", with(vec![maintenance("Pending", |_| {})]), fine, "√ WAITING: worker2 to be maintained"),
+        ("in progress", with(vec![maintenance("Draining", |_| {})]), fine, "√ IN PROGRESS on worker2"),
         (
             "held",
-            with(vec![record("Held", |_| {})]),
+            with(vec![maintenance("Held", |_| {})]),
             StatusVerdict::Held,
             "× HELD worker2: operator action required; no other run starts",
         ),
         (
             "held takes precedence over unreadable",
-            World { nodes: failed("no"), ..with(vec![record("Held", |_| {})]) },
+            World { nodes: failed("no"), ..with(vec![maintenance("Held", |_| {})]) },
             StatusVerdict::Held,
             "× HELD worker2: operator action required; no other run starts",
         ),
         (
             "failed",
-            with(vec![record("Failed", |_| {})]),
+            with(vec![maintenance("Failed", |_| {})]),
             StatusVerdict::Failed,
             "× FAILED worker2: the node was not maintained",
         ),
@@ -157,7 +157,7 @@ fn headline_and_verdict() {
         ),
         (
             "a malformed Maintenance",
-            World { malformed_records: vec!["r".into()], ..world() },
+            World { malformed_maintenances: vec!["r".into()], ..world() },
             unknown,
             "? UNKNOWN: some data could not be read",
         ),
@@ -234,8 +234,8 @@ fn node_rows_show_cordon_hold_and_verification() {
         ("malformed", node("n", json!({}), json!({"maint.dev/proven": "b1"}), None), ["-", "-", "unreadable"]),
     ];
     for (row, node, expected) in rows {
-        let records = known(vec![record("Draining", |_| {})]);
-        let report = World { nodes: known(vec![node]), records, ..World::healthy() }.report();
+        let maintenances = known(vec![maintenance("Draining", |_| {})]);
+        let report = World { nodes: known(vec![node]), runs: maintenances, ..World::healthy() }.report();
         let seen = &report.nodes[0];
         let shown = [seen.cordoned_by.as_deref().unwrap_or("-"), seen.hold.as_deref().unwrap_or("-"), seen.proven];
         assert_eq!(shown, expected, "{row}");
@@ -244,19 +244,15 @@ fn node_rows_show_cordon_hold_and_verification() {
 
 #[test]
 fn renders_all_sections() {
-    let held = record("Held", |status| status.message = "red".into());
-    let mut request = record("Pending", |status| {
+    let held = maintenance("Held", |status| status.message = "red".into());
+    let mut request = maintenance("Pending", |status| {
         status.message = "waits: exclusive".into();
         status.deadline = Some("2026-11-30T01:40:00Z".into());
     });
     request.metadata.name = Some("a-request".into());
     request.spec.node_name = "worker1".into();
-    let world = World {
-        records: known(vec![request, held]),
-        config_maps: control(HALT),
-        lease: failed("no"),
-        ..World::healthy()
-    };
+    let world =
+        World { runs: known(vec![request, held]), config_maps: control(HALT), lease: failed("no"), ..World::healthy() };
     let expected = "\
 × HELD worker2: operator action required; no other run starts
   run worker2-x7k2m: red
@@ -376,31 +372,32 @@ fn says_that_kured_is_blocked_only_if_it_asks_maint() {
 #[test]
 fn shows_queue_positions() {
     let request = |name: &str, created: &str, trigger: &str, blocked: bool| {
-        let mut record = record("Pending", |status| {
+        let mut maintenance = maintenance("Pending", |status| {
             status.blocked_since = blocked.then(|| "2026-11-30T01:00:00Z".into());
         });
-        record.metadata.name = Some(name.into());
-        record.metadata.creation_timestamp = Some(k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(at(created)));
-        (record.spec.node_name, record.spec.trigger) = (name.into(), trigger.into());
-        record
+        maintenance.metadata.name = Some(name.into());
+        maintenance.metadata.creation_timestamp =
+            Some(k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(at(created)));
+        (maintenance.spec.node_name, maintenance.spec.trigger) = (name.into(), trigger.into());
+        maintenance
     };
-    let records = vec![
+    let runs = vec![
         request("a", "01:10:00", "unattended", false),
         request("b", "01:05:00", "unattended", true),
         request("c", "01:00:00", "unattended", false),
         request("m", "01:00:00", "manual", false),
     ];
-    let maintenances = known(records.iter().map(|record| Source::item(&json!(record))).collect());
-    let mut world = World { records: known(records), maintenances, ..World::healthy() };
+    let maintenances = known(runs.iter().map(|maintenance| Source::item(&json!(maintenance))).collect());
+    let mut world = World { runs: known(runs), maintenances, ..World::healthy() };
     let report = world.report();
-    let line: Vec<_> = report.runs.iter().map(|run| (run.name.as_str(), run.place, run.passed_over)).collect();
+    let line: Vec<_> = report.runs.iter().map(|run| (run.name.as_str(), run.position, run.passed_over)).collect();
     // A manual request is not queued.
     assert_eq!(line, [("m", None, false), ("c", Some(1), false), ("a", Some(2), false), ("b", None, true)]);
     let shown = status(&report, Style::PLAIN);
     for expected in ["Pending, 1 of 2 in queue", "Pending, 2 of 2 in queue"] {
         assert!(shown.contains(expected), "{expected}: {shown}");
     }
-    let first = |world: &World| world.report().runs.into_iter().find(|run| run.place == Some(1)).unwrap().node;
+    let first = |world: &World| world.report().runs.into_iter().find(|run| run.position == Some(1)).unwrap().node;
     world.own_pods = known(vec![Pod::item(&json!({
         "metadata": {"name": "maint-0", "namespace": "maint"},
         "spec": {"nodeName": "c", "containers": []},
@@ -434,8 +431,8 @@ fn check_status_and_show_print_a_finding_like_its_event() {
         since: Some(at("01:10:00")),
     };
     let now = at("01:30:00");
-    let run = record("Pending", |status| {
-        status.findings = vec![record_of(&finding)];
+    let run = maintenance("Pending", |status| {
+        status.findings = vec![maintenance_of(&finding)];
         status.blocked_since = finding.since.map(Time::from);
     });
     let (scope, strategy, moment, trigger) = ("reboot".to_owned(), Strategy::Drain, Moment::Start, Trigger::Manual);
@@ -446,7 +443,7 @@ fn check_status_and_show_print_a_finding_like_its_event() {
     let mut details = findings::evidence_lines(&finding.evidence, 0, 1);
     details.extend(findings::remedy_lines(&finding.into()).chain(["01:10:00Z".to_owned()]));
     for (age, text) in [
-        ("; for", status(&World { records: known(vec![run.clone()]), ..World::healthy() }.report(), Style::PLAIN)),
+        ("; for", status(&World { runs: known(vec![run.clone()]), ..World::healthy() }.report(), Style::PLAIN)),
         (", since", crate::cli::output::details(&run, Style::PLAIN, now)),
         ("; for", check(&checked, Style::PLAIN)),
         (", since", events::blocking(&run, run.status.as_ref().unwrap(), now).remove(0).note),
@@ -459,7 +456,7 @@ fn check_status_and_show_print_a_finding_like_its_event() {
 #[test]
 fn states_each_cause_once() {
     let blocked = |node: &str, phase: &str, reasons: &[&str]| {
-        let mut run = record(phase, |status| {
+        let mut run = maintenance(phase, |status| {
             status.message = format!("the cause is {}", reasons[0]);
             status.findings = serde_json::from_value(reasons.iter().map(|reason| {
                 json!({"gate": "backups", "status": "block", "reason": reason, "message": format!("the cause is {reason}")})
@@ -470,8 +467,8 @@ fn states_each_cause_once() {
     };
     let (backup, restore) = ("BackupRunning", "RestoreRunning");
     for first in ["Pending", "Held"] {
-        let records = vec![blocked("a", first, &[backup]), blocked("b", "Pending", &[backup, restore])];
-        let shown = status(&World { records: known(records), ..World::healthy() }.report(), Style::PLAIN);
+        let maintenances = vec![blocked("a", first, &[backup]), blocked("b", "Pending", &[backup, restore])];
+        let shown = status(&World { runs: known(maintenances), ..World::healthy() }.report(), Style::PLAIN);
         assert_eq!(shown.matches("the cause is BackupRunning").count(), 1, "{shown}");
         assert_eq!(shown.contains("a, b are blocked by"), first == "Pending", "{shown}");
     }

@@ -83,11 +83,11 @@ fn node_table(nodes: &[NodeRow]) -> String {
 
 fn run_table(report: &StatusReport) -> String {
     let now = report.header.generated_at;
-    let queued = report.runs.iter().filter(|run| run.place.is_some()).count();
+    let queued = report.runs.iter().filter(|run| run.position.is_some()).count();
     let mut rows = vec![["RUN", "NODE", "PHASE", "AGE", "MESSAGE"].map(str::to_owned).to_vec()];
     for run in &report.runs {
-        let phase = match run.place {
-            Some(place) => format!("{}, {place} of {queued} in queue", run.phase),
+        let phase = match run.position {
+            Some(position) => format!("{}, {position} of {queued} in queue", run.phase),
             None => run.phase.to_string(),
         };
         // The problems and the blocking findings state each cause once.

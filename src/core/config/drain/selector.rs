@@ -38,8 +38,8 @@ impl FromStr for PodSelection {
             if !is_key(key) {
                 return Err(invalid("has an invalid label key"));
             }
-            if let Some(bad) = values.iter().find(|value| !is_value(value)) {
-                return Err(invalid(&format!("has the invalid label value `{bad}`")));
+            if let Some(rejected) = values.iter().find(|value| !is_value(value)) {
+                return Err(invalid(&format!("has the invalid label value `{rejected}`")));
             }
             selector.expressions.push((key.to_owned(), operator.to_owned(), values));
         }

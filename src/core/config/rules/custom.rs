@@ -69,9 +69,12 @@ fn validate_check(gate: &CustomGate) -> Checks {
             ("promql.query", validate_source(&query.query)),
         ],
         Some(CustomCheck::Http(probe)) => {
-            let place = probe.url_without_query();
+            let location = probe.url_without_query();
             vec![
-                ("http.url", too_long(&probe.url).or_else(|| validate_source(place)).or_else(|| url_problem(place))),
+                (
+                    "http.url",
+                    too_long(&probe.url).or_else(|| validate_source(location)).or_else(|| url_problem(location)),
+                ),
                 (
                     "http.status",
                     problem_if(!(200..600).contains(&probe.status), "is not a status code from 200 to 599"),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::kured::url_problem;
 use super::notify::{TWO_CREDENTIALS, has_two_credentials};
 use super::{Violations, is_dns_label, path, within};
-use crate::api::record::HookStage;
+use crate::api::v1alpha1::HookStage;
 use crate::config::{Hook, HookHttp, HookJob, Scope, Settings};
 
 /// Each hook takes room in the status of a run.

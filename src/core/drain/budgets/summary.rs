@@ -114,7 +114,7 @@ fn count_leftovers(view: &DrainView<'_>, budget: &PodDisruptionBudget) -> i64 {
         let is_recreated = pod.is_controlled_by("StatefulSet") || Operator::of_pod(pod).is_some();
         (pod.is_finished() || pod.is_terminating()) && !is_recreated && budget.covers(&pod.metadata)
     };
-    let pods = view.entries.iter().map(|entry| entry.pod).chain(view.facts.other_pods.good());
+    let pods = view.entries.iter().map(|entry| entry.pod).chain(view.facts.other_pods.valid());
     let names: BTreeSet<&str> = pods.filter(is_leftover).map(|pod| pod.metadata.name.as_str()).collect();
     i64::try_from(names.len()).unwrap_or_default()
 }

@@ -182,7 +182,7 @@ fn unreadable_budgets_block_all_evictions() {
     let rows = [
         ("failed", failed, "403"),
         ("absent", Observation::Absent { at: now() }, "the API server does not serve this kind"),
-        ("not requested", Observation::NotAsked, "not requested"),
+        ("not requested", Observation::NotQueried, "not requested"),
         ("old", cluster.facts(now()).pod_disruption_budgets, "the last response is 31s old"),
     ];
     for (row, budgets, expected) in rows {

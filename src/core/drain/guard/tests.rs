@@ -94,8 +94,8 @@ fn guard_applies_only_where_it_can_prevent_an_outage() {
             |f| f.pod_disruption_budgets = known(&[budget_document("web", status(2, 2, 0, 2))]),
             "[a] ",
         ),
-        ("unreadable ReplicaSets", |f| f.replica_sets = Observation::NotAsked, "[a] b is the last"),
-        ("unreadable pods", |f| f.replica_pods = Observation::NotAsked, "[a] b is the last"),
+        ("unreadable ReplicaSets", |f| f.replica_sets = Observation::NotQueried, "[a] b is the last"),
+        ("unreadable pods", |f| f.replica_pods = Observation::NotQueried, "[a] b is the last"),
     ];
     for (row, change, expected) in rows {
         let mut facts = facts(vec![web("a"), web("b")], &[]);

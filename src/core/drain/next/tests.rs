@@ -572,7 +572,7 @@ fn reports_an_unschedulable_replacement() {
     }
     // If unscheduled pods cannot be read, the pod still waits, with the generic reason.
     let mut facts = of(vec![], vec![]).facts(now());
-    facts.unscheduled_pods = crate::facts::Observation::NotAsked;
+    facts.unscheduled_pods = crate::facts::Observation::NotQueried;
     assert_eq!(
         describe(&with_view(&facts, &settings(""), now(), |view| next_step(view, &EvictionHistory::default(), now()))),
         plain
@@ -582,7 +582,7 @@ fn reports_an_unschedulable_replacement() {
 #[test]
 fn unreadable_stateful_sets_block_their_pods() {
     let mut facts = Cluster { pods: vec![stateful_pod("db", 0)], ..Cluster::default() }.facts(now());
-    facts.stateful_sets = crate::facts::Observation::NotAsked;
+    facts.stateful_sets = crate::facts::Observation::NotQueried;
     let found = with_view(&facts, &settings(""), now(), |view| next_step(view, &EvictionHistory::default(), now()));
     assert_eq!(describe(&found), "[] db-0 waits for StatefulSet db: it could not be read");
 }

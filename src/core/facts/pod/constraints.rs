@@ -52,7 +52,7 @@ impl Facts {
     pub fn volumes_of<'a>(&'a self, pod: &'a Pod) -> impl Iterator<Item = &'a PersistentVolume> {
         pod.placement.claims.iter().filter_map(|claim| {
             let is_claim = |(namespace, name): &(String, String)| *namespace == pod.metadata.namespace && name == claim;
-            self.persistent_volumes.good().find(|volume| volume.claim.as_ref().is_some_and(is_claim))
+            self.persistent_volumes.valid().find(|volume| volume.claim.as_ref().is_some_and(is_claim))
         })
     }
 }

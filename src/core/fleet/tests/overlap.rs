@@ -5,11 +5,11 @@ use crate::api::SourceId::{
     CnpgClusters, CnpgPods, DaemonSets, EndpointSlices, LonghornEngines, LonghornInstanceManagers, LonghornNodes,
     LonghornReplicas, LonghornVolumes, NetworkAgentPods, ReplicaSets,
 };
-use crate::api::record::WorkloadRecord;
+use crate::api::v1alpha1::WorkloadStatus;
 use crate::facts::Observation;
 use crate::gates::testing::longhorn::{instance_manager, longhorn_node};
 use crate::gates::testing::{ago, known, kured_daemon_set, longhorn_engine, longhorn_replica, longhorn_volume};
-use crate::matrix::{Cell, CellVerdict};
+use crate::matrix::{PathResult, PathVerdict};
 use crate::testing::pod;
 
 /// Two workers in different pools, so that the limit of 1 tolerates no failure.
@@ -82,10 +82,11 @@ fn beside(gate: GateId, moment: Moment, phase: &str, change: fn(&mut World)) -> 
     set_members(&mut world, "g1", &json!({DNS: 1, "PostgreSQL cluster shop/pg": 1}));
     let mut case = case(&mut world, TWO_POOLS, moment);
     if let Observation::Known { value: matrix, .. } = &mut case.facts.matrix {
-        let to_server: Vec<Cell> = matrix.cells.iter().filter(|cell| cell.diagonal).cloned().collect();
-        for (node, verdict) in [("a1", CellVerdict::Green), ("g1", CellVerdict::Broken)] {
-            let to_worker = |cell: &Cell| Cell { node: node.to_owned(), diagonal: false, verdict, ..cell.clone() };
-            matrix.cells.extend(to_server.iter().map(to_worker));
+        let to_server: Vec<PathResult> = matrix.paths.iter().filter(|path| path.diagonal).cloned().collect();
+        for (node, verdict) in [("a1", PathVerdict::Reachable), ("g1", PathVerdict::Broken)] {
+            let to_worker =
+                |path: &PathResult| PathResult { node: node.to_owned(), diagonal: false, verdict, ..path.clone() };
+            matrix.paths.extend(to_server.iter().map(to_worker));
         }
     }
     evaluate(&case, gate)
@@ -181,7 +182,7 @@ fn a_run_waits_only_for_its_own_replacements() {
         case.facts.workload_pods = known(&[pod("old"), starting]);
         let run = case.run.as_mut().expect("a run");
         run.committed_at = ago(100).parse().ok();
-        run.workloads = vec![WorkloadRecord {
+        run.workloads = vec![WorkloadStatus {
             kind: "ReplicaSet".into(),
             namespace: "shop".into(),
             name: "web-1".into(),

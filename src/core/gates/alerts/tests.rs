@@ -157,7 +157,7 @@ fn failed_query_is_unknown_and_follows_the_policy() {
     }
     let mut case = quiet().case();
     configured(&mut case);
-    case.facts.alerts = Observation::NotAsked;
+    case.facts.alerts = Observation::NotQueried;
     assert_eq!(case.evaluate(&GATE).status, NotApplicable, "a dump");
     handover(&mut case);
     assert_eq!(case.evaluate(&GATE).status, Unknown, "a run requires data");

@@ -55,10 +55,10 @@ fn since_is_the_deletion_time_and_preexisting_problems_warn_at_settle() {
 
 #[rustfmt::skip]
 const SOURCES: &[Row] = &[
-    ("nodes not queried", same, |c| c.facts.nodes = Observation::NotAsked, Unknown, ObservationFailed, ""),
+    ("nodes not queried", same, |c| c.facts.nodes = Observation::NotQueried, Unknown, ObservationFailed, ""),
     ("nodes failed, one stuck", stuck, |c| c.facts.nodes = failed(FailureKind::Forbidden), Block, VolumeAttachmentStale, ""),
     ("a built-in kind that is absent", same, |c| c.facts.volume_attachments = absent(), Unknown, ObservationFailed, ""),
-    ("not queried", stuck, |c| c.facts.volume_attachments = Observation::NotAsked, NotApplicable, NotAsked, ""),
+    ("not queried", stuck, |c| c.facts.volume_attachments = Observation::NotQueried, NotApplicable, NotAsked, ""),
     ("too old", stuck, |c| c.now += jiff::SignedDuration::from_secs(31), Unknown, ObservationStale, ""),
 ];
 

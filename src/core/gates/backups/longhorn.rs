@@ -40,23 +40,24 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool
     let because = "Longhorn is installed";
     let complete = facts.longhorn_volumes.known().is_some_and(|all| all.len() == volumes.len());
     let busy = busy_volumes(facts);
-    let mut places = Placement {
+    let mut placement = Placement {
         volumes: volumes.into_iter().map(|volume| (volume.metadata.name.as_str(), volume)).collect(),
         replicas: BTreeMap::new(),
         complete,
     };
     if let Some(replicas) = required(draft, SourceId::LonghornReplicas, &facts.longhorn_replicas, because) {
         for replica in replicas.items.into_iter().filter(|replica| busy.contains(replica.volume.as_str())) {
-            places.replicas.entry(&replica.volume).or_default().insert(&replica.node);
+            placement.replicas.entry(&replica.volume).or_default().insert(&replica.node);
         }
     }
-    check_engines(draft, input, &places);
-    check_tickets(draft, input, &places);
+    check_engines(draft, input, &placement);
+    check_tickets(draft, input, &placement);
     for backup in optional(draft, SourceId::LonghornBackups, &facts.longhorn_backups).unwrap_or_default() {
-        if !FINAL_STATES.contains(&backup.progress.phase.as_str()) && places.involves_target(input, &backup.subject) {
+        if !FINAL_STATES.contains(&backup.progress.phase.as_str()) && placement.involves_target(input, &backup.subject)
+        {
             let about =
                 if backup.subject.is_empty() { String::new() } else { format!(" of volume {}", backup.subject) };
-            let same = facts.longhorn_backups.good().filter(|other| other.subject == backup.subject);
+            let same = facts.longhorn_backups.valid().filter(|other| other.subject == backup.subject);
             let last_success = abandoned::last_success(same.map(|other| &other.progress), "Completed");
             let job = job("Backup", &backup.metadata, &backup.progress, Reason::BackupRunning);
             Job { about, last_success, ..job }.report(draft, input.now);
@@ -70,7 +71,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool
             job("SystemRestore", &restore.metadata, &restore.progress, Reason::RestoreRunning).report(draft, input.now);
         }
         let last_success =
-            abandoned::last_success(facts.longhorn_system_backups.good().map(|backup| &backup.progress), "Ready");
+            abandoned::last_success(facts.longhorn_system_backups.valid().map(|backup| &backup.progress), "Ready");
         for backup in system_backups.into_iter().flatten().filter(|other| works(&other.progress)) {
             let job = job("SystemBackup", &backup.metadata, &backup.progress, Reason::BackupRunning);
             Job { last_success, ..job }.report(draft, input.now);
@@ -82,18 +83,18 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool
 /// The volumes that are being backed up or purged.
 fn busy_volumes(facts: &Facts) -> BTreeSet<&str> {
     let engines =
-        facts.longhorn_engines.good().filter(|engine| !engine.backing_up.is_empty() || !engine.purging.is_empty());
+        facts.longhorn_engines.valid().filter(|engine| !engine.backing_up.is_empty() || !engine.purging.is_empty());
     let backups =
-        facts.longhorn_backups.good().filter(|backup| !FINAL_STATES.contains(&backup.progress.phase.as_str()));
+        facts.longhorn_backups.valid().filter(|backup| !FINAL_STATES.contains(&backup.progress.phase.as_str()));
     engines.map(|engine| engine.volume.as_str()).chain(backups.map(|backup| backup.subject.as_str())).collect()
 }
 
 /// The nodes that host a busy volume or have a ticket for an operation.
 pub(super) fn busy_nodes(facts: &Facts) -> Vec<&str> {
     let busy = busy_volumes(facts);
-    let volumes = facts.longhorn_volumes.good().filter(|volume| busy.contains(volume.metadata.name.as_str()));
-    let replicas = facts.longhorn_replicas.good().filter(|replica| busy.contains(replica.volume.as_str()));
-    let tickets = facts.longhorn_attachments.good().flat_map(|attachment| &attachment.tickets);
+    let volumes = facts.longhorn_volumes.valid().filter(|volume| busy.contains(volume.metadata.name.as_str()));
+    let replicas = facts.longhorn_replicas.valid().filter(|replica| busy.contains(replica.volume.as_str()));
+    let tickets = facts.longhorn_attachments.valid().flat_map(|attachment| &attachment.tickets);
     let tickets = tickets.filter(|ticket| OPERATION_TICKETS.iter().any(|(kind, _)| *kind == ticket.kind));
     let nodes = volumes.map(|volume| &volume.current_node).chain(replicas.map(|replica| &replica.node));
     nodes.chain(tickets.map(|ticket| &ticket.node)).map(|node| node.as_str()).collect()
@@ -119,13 +120,13 @@ impl Placement<'_> {
 }
 
 /// Checks engines for backups that have no Backup object yet, and for snapshot purges.
-fn check_engines<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, places: &Placement<'a>) {
+fn check_engines<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, placement: &Placement<'a>) {
     let because = "Longhorn is installed";
     let Some(engines) = required(draft, SourceId::LonghornEngines, &input.facts.longhorn_engines, because) else {
         return;
     };
     for engine in engines.items {
-        if !places.involves_target(input, &engine.volume) {
+        if !placement.involves_target(input, &engine.volume) {
             continue;
         }
         let object = format!("Engine {}", engine.metadata.full_name());
@@ -143,14 +144,14 @@ fn check_engines<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, places: &P
 }
 
 /// Checks for operations for which Longhorn has attached a volume to the target.
-fn check_tickets<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, places: &Placement<'a>) {
+fn check_tickets<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, placement: &Placement<'a>) {
     let attachments = optional(draft, SourceId::LonghornAttachments, &input.facts.longhorn_attachments);
     for attachment in attachments.unwrap_or_default() {
         for ticket in attachment.tickets.iter().filter(|ticket| ticket.node == input.target) {
             let Some((kind, work)) = OPERATION_TICKETS.iter().find(|(kind, _)| *kind == ticket.kind) else { continue };
             // A standby volume always has this ticket, and gate `longhorn-volumes` reports an active restore. The
             // ticket still counts before a drain, because no eviction moves the engine off the node.
-            let standby = places.volumes.get(attachment.volume.as_str()).is_some_and(|volume| volume.standby);
+            let standby = placement.volumes.get(attachment.volume.as_str()).is_some_and(|volume| volume.standby);
             let permanent = standby && kind.ends_with("restore-controller");
             if permanent && input.strategy == Strategy::CordonOnly {
                 continue;

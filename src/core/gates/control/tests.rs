@@ -65,7 +65,7 @@ fn halts() -> Table {
         ("the configured namespace", |w| { let data = json!({"halt": halt_document().to_string()}); w.set(ConfigMaps, &[config_map("night", "maint-control", &data)]); }, |c| c.settings.namespace = "night".into(), Block, Halted, "anna halted maint"),
         ("typed by hand", |w| w.set(ConfigMaps, &[halt("true")]), start, Unknown, ObservationMalformed, "ConfigMap maint/maint-control: data.halt is not a valid halt document: expected a JSON object"),
         ("failed", same, |c| c.facts.config_maps = Observation::Failed { kind: FailureKind::Forbidden, detail: "403".into(), at: now() }, Unknown, ObservationFailed, "cannot read config-maps (forbidden): 403"),
-        ("not queried", same, |c| c.facts.config_maps = Observation::NotAsked, Unknown, NotAsked, "no data for config-maps: not queried"),
+        ("not queried", same, |c| c.facts.config_maps = Observation::NotQueried, Unknown, NotAsked, "no data for config-maps: not queried"),
         ("absent: built in", same, |c| c.facts.config_maps = Observation::Absent { at: now() }, Unknown, ObservationFailed, "built in"),
         ("stale", same, |c| c.now = now() + jiff::SignedDuration::from_secs(31), Unknown, ObservationStale, "data for config-maps is stale: 31s old"),
     ];
@@ -80,7 +80,7 @@ fn halt_says_what_it_stops() {
         (Verify, "; the run keeps observing but makes no changes"),
     ] {
         let mut case = case(moment);
-        case.facts.config_maps = good(&[halt(&halt_document().to_string())]);
+        case.facts.config_maps = valid(&[halt(&halt_document().to_string())]);
         let finding = case.evaluate(&GATE);
         assert!(finding.message.ends_with(end), "{moment}: {}", finding.message);
         assert_eq!(finding.since.map(|since| since.to_string()), Some(ago(7_200)));
@@ -122,7 +122,7 @@ fn post_checks() -> Table {
 #[test]
 fn post_checks_block_only_the_start() {
     let mut later = case(Verify);
-    later.facts.maintenance_reports = good(&[report("p", "post-check", 60, Some("blocked"))]);
+    later.facts.maintenance_reports = valid(&[report("p", "post-check", 60, Some("blocked"))]);
     assert_eq!(later.evaluate(&GATE).status, Pass, "checked at start only");
 }
 

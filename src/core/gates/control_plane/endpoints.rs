@@ -15,7 +15,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'_>, input: &GateInput<'_>, nodes: imp
         slice.metadata.namespace == "default"
             && slice.metadata.labels.get(names::LABEL_SERVICE_NAME).is_some_and(|service| service == "kubernetes")
     };
-    let slices: Vec<&EndpointSlice> = input.facts.endpoint_slices.good().filter(is_of_api).collect();
+    let slices: Vec<&EndpointSlice> = input.facts.endpoint_slices.valid().filter(is_of_api).collect();
     if slices.is_empty() {
         return;
     }

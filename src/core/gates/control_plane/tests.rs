@@ -100,12 +100,12 @@ const SERVERS: &[Row] = &[
          is 2"),
     ("labels and no server at all", kubeadm, |case| case.facts.api_servers = api_servers(&[]), Unknown, SERVER, "node worker1 has the control-plane label, but no API server on it was queried; and 2 more"),
     ("a managed control plane", |world| workers(world, &NODES), |case| case.facts.api_servers = api_servers(&[]), NotApplicable, NotInstalled, "no node runs an API server or an etcd member"),
-    ("a dump: only etcd is checked", same, |case| case.facts.api_servers = Observation::NotAsked, Pass, Passed, "API servers were not queried for /readyz; 2 of 3 etcd voters healthy without worker2, quorum is 2"),
-    ("a run requires data", same, |case| { at(case, Handover); case.facts.api_servers = Observation::NotAsked; }, Unknown, NotAsked, "the API servers were not queried for /readyz"),
+    ("a dump: only etcd is checked", same, |case| case.facts.api_servers = Observation::NotQueried, Pass, Passed, "API servers were not queried for /readyz; 2 of 3 etcd voters healthy without worker2, quorum is 2"),
+    ("a run requires data", same, |case| { at(case, Handover); case.facts.api_servers = Observation::NotQueried; }, Unknown, NotAsked, "the API servers were not queried for /readyz"),
     ("servers failed", same, |case| case.facts.api_servers = Observation::Failed { kind: FailureKind::Timeout, detail: "10 s".to_owned(), at: now() }, Unknown, ObservationFailed, "cannot read api-servers (timeout): 10 s"),
     ("servers stale", same, |case| if let Observation::Known { at, .. } = &mut case.facts.api_servers { *at = now() - jiff::SignedDuration::from_secs(61) }, Unknown, ObservationStale, "data for api-servers is stale: 1m1s old (limit 1m)"),
-    ("kured#841: the last working control plane", |world| { kubeadm(world); ready(world, "worker1", "Unknown"); ready(world, "worker3", "False"); }, |case| case.facts.api_servers = Observation::NotAsked, Block, SERVER, "no control-plane node other than worker2 is Ready (2 checked)"),
-    ("the only control plane", |world| { kubeadm(world); workers(world, &["worker1", "worker3"]); }, |case| case.facts.api_servers = Observation::NotAsked, Warn, SERVER, "worker2 is the only control-plane node: the API is unavailable while it is down"),
+    ("kured#841: the last working control plane", |world| { kubeadm(world); ready(world, "worker1", "Unknown"); ready(world, "worker3", "False"); }, |case| case.facts.api_servers = Observation::NotQueried, Block, SERVER, "no control-plane node other than worker2 is Ready (2 checked)"),
+    ("the only control plane", |world| { kubeadm(world); workers(world, &["worker1", "worker3"]); }, |case| case.facts.api_servers = Observation::NotQueried, Warn, SERVER, "worker2 is the only control-plane node: the API is unavailable while it is down"),
     ("external datastore: one of two servers may go", |world| { kubeadm(world); workers(world, &["worker3"]); }, |case| case.facts.api_servers = api_servers(&[Readiness::Ready, Readiness::Ready]), Pass, Passed, "checked API servers worker1, worker2; the datastore is declared external"),
     ("external datastore: another server does not reach it", kubeadm, |case| set_readiness(case, 0, etcd_failed()), Block, SERVER, "API server worker1 (10.0.0.1:6443) is not ready: etcd failed"),
 ];
@@ -181,7 +181,7 @@ fn a_dump_uses_the_endpoint_slice() {
         world.of(EndpointSlices).push(json!({"endpoints": endpoints, "metadata": {
             "name": "kubernetes", "namespace": "default", "labels": {"kubernetes.io/service-name": "kubernetes"}}}));
         let mut case = world.case();
-        case.facts.api_servers = Observation::NotAsked;
+        case.facts.api_servers = Observation::NotQueried;
         assert_eq!(case.evaluate(&GATE).status, status, "{row}");
     }
 }

@@ -143,7 +143,7 @@ const HANDING_OVER: &[Row] = &[
 #[rustfmt::skip]
 const UNREADABLE_SOURCES: &[Row] = &[
     ("absent", same, |case| case.facts.services = Observation::Absent { at: now() }, Unknown, ObservationFailed, "the API server reports that services do not exist, although the kind is built in"),
-    ("not queried", same, |case| case.facts.services = Observation::NotAsked, Unknown, NotAsked, "no data for services: not queried"),
+    ("not queried", same, |case| case.facts.services = Observation::NotQueried, Unknown, NotAsked, "no data for services: not queried"),
     ("malformed slice: no verdict on what it may hold", |world| slice(world)["endpoints"][1]["conditions"]["ready"] = json!("yes"), start, Unknown, ObservationMalformed, "EndpointSlice kube-system/kube-dns-x4k2p: endpoints[1].conditions.ready is a string, expected true or false"),
     ("malformed node: its endpoint is in doubt", |world| { drop( world.named(Nodes, "worker3")["status"] .as_object_mut() .and_then(|status| status.remove("nodeInfo")), ) }, start, Unknown, ObservationMalformed, "Node worker3: status.nodeInfo is missing; and 1 more"),
 ];
@@ -163,9 +163,9 @@ fn settle_requires_no_worse_than_the_start() {
         (
             "all endpoints unready now",
             {
-                let mut bad = dns_endpoint("coredns-a", "worker1");
-                bad["conditions"]["ready"] = json!(false);
-                vec![bad]
+                let mut malformed = dns_endpoint("coredns-a", "worker1");
+                malformed["conditions"]["ready"] = json!(false);
+                vec![malformed]
             },
             Block,
         ),

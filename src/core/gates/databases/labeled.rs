@@ -91,13 +91,13 @@ mod tests {
 
     /// A database of three instances. Each digit is a Ready pod on that worker, and `x` is an unready pod on the
     /// target. Every pod is listed twice.
-    fn case(places: &str) -> Case {
+    fn case(hosts: &str) -> Case {
         let mut world = World::healthy();
-        for (index, place) in places.char_indices() {
+        for (index, location) in hosts.char_indices() {
             let mut pod = pod(&format!("db-{index}"));
-            match place {
+            match location {
                 'x' => pod["status"]["conditions"] = json!([]),
-                _ => pod["spec"]["nodeName"] = json!(format!("worker{place}")),
+                _ => pod["spec"]["nodeName"] = json!(format!("worker{location}")),
             }
             world.of(SourceId::DatabasePods).extend([pod.clone(), pod]);
         }
@@ -130,7 +130,7 @@ mod tests {
     #[test]
     fn pods_that_were_not_read_are_unknown() {
         let mut case = case("123");
-        case.facts.database_pods = Observation::NotAsked;
+        case.facts.database_pods = Observation::NotQueried;
         assert_eq!(case.evaluate(&GATE).status, Status::Unknown);
     }
 }

@@ -182,7 +182,7 @@ const HEALTHY: &[Row] = &[
 ];
 
 const UNHEALTHY: &[Row] = &[
-    ("clusters and no pods", same, |c| c.facts.cnpg_pods = Observation::NotAsked, Unknown, ObservationFailed, ""),
+    ("clusters and no pods", same, |c| c.facts.cnpg_pods = Observation::NotQueried, Unknown, ObservationFailed, ""),
     (
         "the only replica is on a cordoned node",
         |w| {

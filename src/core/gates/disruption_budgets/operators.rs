@@ -86,7 +86,7 @@ pub(super) fn obstacle(
 
 fn stopped_component(input: &GateInput<'_>, operator: Operator) -> Option<String> {
     components(operator).find_map(|component| {
-        let pods: Vec<&Pod> = input.facts.other_pods.good().filter(|pod| component.runs_in(pod)).collect();
+        let pods: Vec<&Pod> = input.facts.other_pods.valid().filter(|pod| component.runs_in(pod)).collect();
         match pods.first() {
             _ if pods.iter().any(|pod| pod.is_ready()) => None,
             Some(pod) => Some(format!("pod {} is not Ready ({})", pod.metadata.full_name(), pod.not_ready_reason())),
@@ -100,7 +100,7 @@ fn stopped_component(input: &GateInput<'_>, operator: Operator) -> Option<String
 /// Zalando's operator ignores the cordon of a node labeled `master=true` (`nodeIsReady`). It recreates a single
 /// instance, and otherwise needs a standby that runs on another node or can move there (`MigrateMasterPod`).
 fn switchover_obstacle(input: &GateInput<'_>, view: &DrainView<'_>, leader: &PodEntry<'_>) -> Option<String> {
-    let node = input.facts.nodes.good().find(|node| node.metadata.name == input.target)?;
+    let node = input.facts.nodes.valid().find(|node| node.metadata.name == input.target)?;
     if node.metadata.labels.get("master").is_some_and(|value| value == "true") {
         return Some("it ignores the cordon of a node labeled master=true".to_owned());
     }
@@ -109,7 +109,7 @@ fn switchover_obstacle(input: &GateInput<'_>, view: &DrainView<'_>, leader: &Pod
         pod.metadata.namespace == leader.namespace && pod.metadata.name != leader.name && pod.controller == *owner
     };
     let is_pinned = |pod: &Pod| view.entries.iter().any(|entry| entry.pinned && entry.pod.metadata == pod.metadata);
-    let standbys: Vec<&Pod> = input.facts.other_pods.good().filter(is_standby).collect();
+    let standbys: Vec<&Pod> = input.facts.other_pods.valid().filter(is_standby).collect();
     let can_take_over = standbys.is_empty() || standbys.iter().any(|pod| pod.is_ready() && !is_pinned(pod));
     (!can_take_over).then(|| "no Ready standby can run on another node".to_owned())
 }

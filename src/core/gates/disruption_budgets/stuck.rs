@@ -1,7 +1,7 @@
 //! Finds pods that are stuck terminating, which a drain would wait for until its deadline.
 
 use crate::api::{Action, Evidence, Reason, Status};
-use crate::drain::{Disposition, DrainView, STUCK_FOR_GOOD_SECONDS, StayReason};
+use crate::drain::{Disposition, DrainView, PERMANENTLY_STUCK_SECONDS, StayReason};
 use crate::facts::DaemonSet;
 use crate::gates::{Draft, GateInput};
 use crate::kured::{Flag, installations};
@@ -11,7 +11,7 @@ pub(super) fn check(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainVi
     for entry in &view.entries {
         let Some(due) = entry.pod.metadata.deletion_timestamp else { continue };
         let overdue = input.now.duration_since(due).as_secs();
-        if overdue < STUCK_FOR_GOOD_SECONDS {
+        if overdue < PERMANENTLY_STUCK_SECONDS {
             continue;
         }
         let (status, effect) = match entry.disposition {
@@ -37,7 +37,7 @@ pub(super) fn check(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainVi
 /// (`skipDeletedFilter` in kubectl's `drain/filters.go`).
 fn kured_waits(input: &GateInput<'_>, overdue: i64) -> bool {
     let action = input.run.and_then(|run| run.action);
-    let daemon_sets: Vec<&DaemonSet> = input.facts.daemon_sets.good().collect();
+    let daemon_sets: Vec<&DaemonSet> = input.facts.daemon_sets.valid().collect();
     let skips = |limit: i64| (1..overdue).contains(&limit);
     action.is_none_or(|action| action == Action::Kured)
         && installations(&daemon_sets)

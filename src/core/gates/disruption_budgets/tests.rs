@@ -101,7 +101,7 @@ fn budgets() -> Table {
         (
             "pods not queried",
             same,
-            |case| case.facts.target_pods = Observation::NotAsked,
+            |case| case.facts.target_pods = Observation::NotQueried,
             Unknown,
             NotAsked,
             "no data for target-pods: not queried",

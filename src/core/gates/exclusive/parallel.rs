@@ -31,12 +31,12 @@ pub(super) fn check<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, fleet: &Fl
 
 /// The nodes that share a quorum or a volume with the active runs.
 pub(super) fn conflicting<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
-    let runs: Vec<&Maintenance> = input.facts.maintenances.good().filter(|run| fleet::is_active(run)).collect();
+    let runs: Vec<&Maintenance> = input.facts.maintenances.valid().filter(|run| fleet::is_active(run)).collect();
     if !input.settings.is_parallel() || runs.is_empty() {
         return BTreeSet::new();
     }
     let (quorums, others) = (Quorums::of(input.facts, input.settings), members_of(&runs));
-    let nodes = input.facts.nodes.good().map(|node| node.metadata.name.as_str());
+    let nodes = input.facts.nodes.valid().map(|node| node.metadata.name.as_str());
     nodes.filter(|node| quorums.conflict(node, &others).is_some()).collect()
 }
 
@@ -55,7 +55,7 @@ fn zone_name(zone: &str) -> String {
 
 /// Why the target may not overlap with this run, whatever it hosts.
 fn separation(input: &GateInput<'_>, fleet: &Fleet<'_>, run: &Maintenance) -> Option<String> {
-    let (own, other) = (fleet.place(input.target), fleet.place(&run.node_name));
+    let (own, other) = (fleet.topology(input.target), fleet.topology(&run.node_name));
     match own.separation(&other) {
         Some(Separation::Server) => Some("a control-plane node is maintained alone".to_owned()),
         Some(Separation::Pool) => Some("nodes in a pool are not maintained together with other nodes".to_owned()),
@@ -115,15 +115,15 @@ fn check_new_replicas(input: &GateInput<'_>, draft: &mut Draft<'_>, others: &[&M
 /// A run without a slot in kured's lock would stay drained until another node has returned. A Held run counts while it
 /// has an entry.
 fn check_concurrency(input: &GateInput<'_>, draft: &mut Draft<'_>) {
-    let LockLocations::Found(places) = find_locks(input.facts) else { return };
-    let Some(lowest) = places.iter().min_by_key(|place| place.concurrency) else { return };
-    let locks = places.iter().filter_map(|place| hold::read(place).ok().flatten());
+    let LockLocations::Found(locations) = find_locks(input.facts) else { return };
+    let Some(lowest) = locations.iter().min_by_key(|topology| topology.concurrency) else { return };
+    let locks = locations.iter().filter_map(|topology| hold::read(topology).ok().flatten());
     let holders: BTreeSet<String> = locks.flat_map(|lock| lock.entries).map(|entry| entry.node_id).collect();
     let takes_slot = |run: &&Maintenance| {
         run.node_name != input.target
             && (fleet::is_active(run) || (run.in_flight() && holders.contains(&run.node_name)))
     };
-    let (taken, limit) = (input.facts.maintenances.good().filter(takes_slot).count(), lowest.concurrency);
+    let (taken, limit) = (input.facts.maintenances.valid().filter(takes_slot).count(), lowest.concurrency);
     if taken >= limit {
         let runs = count(taken, "other run");
         let message = format!("with {runs} in flight, the limit of {limit} is reached (kured's --concurrency)");

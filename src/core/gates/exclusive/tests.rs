@@ -114,12 +114,12 @@ fn kureds_lock() -> Table {
 fn unreadable_sources() -> Table {
     #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("Maintenances not queried, in a dump", same, |c| c.facts.maintenances = Observation::NotAsked, Pass, Passed, "0 other nodes"),
-        ("Maintenances not queried in a run", same, |c| { c.moment = Handover; c.facts.maintenances = Observation::NotAsked; }, Unknown, NotAsked, "no data for maintenances: not queried"),
-        ("nodes not queried", same, |c| c.facts.nodes = Observation::NotAsked, Unknown, NotAsked, "no data for nodes: not queried"),
+        ("Maintenances not queried, in a dump", same, |c| c.facts.maintenances = Observation::NotQueried, Pass, Passed, "0 other nodes"),
+        ("Maintenances not queried in a run", same, |c| { c.moment = Handover; c.facts.maintenances = Observation::NotQueried; }, Unknown, NotAsked, "no data for maintenances: not queried"),
+        ("nodes not queried", same, |c| c.facts.nodes = Observation::NotQueried, Unknown, NotAsked, "no data for nodes: not queried"),
         ("DaemonSets absent: built in, so the response is invalid", same, |c| c.facts.daemon_sets = Observation::Absent { at: now() }, Unknown, ObservationFailed, "the API server reports that daemon-sets do not exist, although the kind is built in"),
         ("no CRD, no runs", same, |c| c.facts.maintenances = Observation::Absent { at: now() }, Pass, Passed, "0"),
-        ("a block wins over an unknown", |w| w.set(Nodes, &[node("worker1"), node("worker2"), cordoned(node("worker3"))]), |c| c.facts.daemon_sets = Observation::NotAsked, Block, TooManyUnavailable, "worker3 is cordoned; and 1 more"),
+        ("a block wins over an unknown", |w| w.set(Nodes, &[node("worker1"), node("worker2"), cordoned(node("worker3"))]), |c| c.facts.daemon_sets = Observation::NotQueried, Block, TooManyUnavailable, "worker3 is cordoned; and 1 more"),
         ("a malformed node", |w| { let mut odd = node("worker3"); odd["spec"]["unschedulable"] = json!("false"); w.set(Nodes, &[node("worker1"), node("worker2"), odd]); }, start, Unknown, ObservationMalformed, "Node worker3: spec.unschedulable is a string, expected true or false"),
         ("stale", same, |c| c.now = now() + jiff::SignedDuration::from_secs(31), Unknown, ObservationStale, "data for nodes is stale: 31s old (limit 30s)"),
     ];
@@ -131,7 +131,7 @@ fn evidence_has_one_entry_per_node() {
     let mut case = world().case();
     case.settings.limits.max_unavailable = 2;
     case.facts.nodes =
-        good(&NODES.map(|name| if name == "worker2" { node(name) } else { cordoned(not_ready(node(name))) }));
+        valid(&NODES.map(|name| if name == "worker2" { node(name) } else { cordoned(not_ready(node(name))) }));
     let finding = case.evaluate(&GATE);
     let shown: Vec<_> =
         finding.evidence.iter().map(|evidence| (evidence.object.as_str(), evidence.value.as_str())).collect();
@@ -153,7 +153,7 @@ fn counts_nodes_that_something_else_is_taking() {
     for ((part, field, value), message) in rows {
         let (mut case, mut nodes) = (world().case(), NODES.map(worker));
         nodes[0][part][field] = value;
-        case.facts.nodes = good(&nodes);
+        case.facts.nodes = valid(&nodes);
         let finding = case.evaluate(&GATE);
         assert!(finding.message.contains(message), "{finding:?}");
         assert_eq!(finding.blocks(), message.starts_with("worker1"), "{finding:?}");

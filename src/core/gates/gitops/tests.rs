@@ -250,7 +250,7 @@ fn runs_at_the_configured_moments() {
 #[rustfmt::skip]
 const SOURCES: &[Row] = &[
     ("only HelmReleases, unreadable", |w| *w = World::healthy(), |c| c.facts.flux_helm_releases = failed(FailureKind::Timeout), Unknown, ObservationFailed, ""),
-    ("a run requires data", same, |c| { handover(c); c.facts.flux_kustomizations = Observation::NotAsked; }, Unknown, NotAsked, ""),
+    ("a run requires data", same, |c| { handover(c); c.facts.flux_kustomizations = Observation::NotQueried; }, Unknown, NotAsked, ""),
 ];
 
 pub(in crate::gates) fn tables() -> Vec<Table> {

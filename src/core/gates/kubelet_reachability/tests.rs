@@ -6,7 +6,7 @@ mod workers;
 use super::GATE;
 use crate::api::{Evidence, GateId};
 use crate::gates::testing::prelude::*;
-use crate::matrix::{ApiServer, Cell, CellVerdict, Matrix, Probe, Readiness};
+use crate::matrix::{ApiServer, Matrix, PathResult, PathVerdict, Probe, Readiness};
 
 const SERVERS: [&str; 3] = NODES;
 
@@ -26,18 +26,18 @@ fn api_server(name: &str) -> ApiServer {
 /// Builds a matrix with one row per server and one column per node: `.` reachable, `x` broken, `u` unhealthy, `d`
 /// server down, `?` unknown, and a space for a path that was not probed.
 fn matrix(case: &mut Case, nodes: &[&str], rows: &[&str]) {
-    let mut cells = Vec::new();
+    let mut paths = Vec::new();
     for (server, row) in SERVERS.into_iter().zip(rows) {
         for (node, sign) in nodes.iter().zip(row.chars()) {
             let (verdict, detail) = match sign {
-                '.' => (CellVerdict::Green, "404 by the kubelet, healthz ok"),
-                'x' => (CellVerdict::Broken, NO_TUNNEL),
-                'u' => (CellVerdict::Unhealthy, "500 [-]syncloop failed"),
-                'd' => (CellVerdict::ServerDown, "connection refused"),
-                '?' => (CellVerdict::Unknown, "403"),
+                '.' => (PathVerdict::Reachable, "404 by the kubelet, healthz ok"),
+                'x' => (PathVerdict::Broken, NO_TUNNEL),
+                'u' => (PathVerdict::Unhealthy, "500 [-]syncloop failed"),
+                'd' => (PathVerdict::ServerDown, "connection refused"),
+                '?' => (PathVerdict::Unknown, "403"),
                 _ => continue,
             };
-            cells.push(Cell {
+            paths.push(PathResult {
                 server: server.to_owned(),
                 node: (*node).to_owned(),
                 diagonal: server == *node,
@@ -49,7 +49,7 @@ fn matrix(case: &mut Case, nodes: &[&str], rows: &[&str]) {
     }
     let (servers, nodes) = (SERVERS.map(str::to_owned).to_vec(), nodes.iter().map(|name| (*name).to_owned()).collect());
     case.facts.matrix = Observation::Known {
-        value: Matrix { servers, nodes, cells, around: None, swept_at: now(), probe: Probe::NodeProxy },
+        value: Matrix { servers, nodes, paths, around: None, swept_at: now(), probe: Probe::NodeProxy },
         at: now(),
     };
 }
@@ -85,8 +85,8 @@ const ALL_REACHABLE: &[&str] = &["...", "...", "..."];
 
 fn detail(case: &mut Case, server: &str, node: &str, text: &str) {
     let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("a matrix") };
-    let cell = value.cells.iter_mut().find(|cell| cell.server == server && cell.node == node).expect("a cell");
-    text.clone_into(&mut cell.detail);
+    let path = value.paths.iter_mut().find(|path| path.server == server && path.node == node).expect("a cell");
+    text.clone_into(&mut path.detail);
 }
 
 fn at_start() -> Table {
@@ -121,7 +121,7 @@ fn paths_missing_from_the_sweep() -> Table {
         ("all of it", same, |c| sweep(c, &["", "", ""]), Unknown, KubeletPathUnknown, "9 of 9 paths could not be checked"),
         ("a server that stopped is still expected, whatever the sweep has", same, |c| { sweep(c, &["...", "...", "   "]); let Observation::Known { value, .. } = &mut c.facts.matrix else { panic!("a matrix") }; value.servers.truncate(2); }, Unknown, KubeletPathUnknown, "API server worker3 to node worker1 (not in the sweep)"),
         ("no API server is known", same, |c| c.facts.api_servers = Observation::Known { value: vec![], at: now() }, Unknown, KubeletPathUnknown, "no API server is known, so no path can be checked"),
-        ("the API servers were not queried", same, |c| c.facts.api_servers = Observation::NotAsked, Unknown, NotAsked, "no data for api-servers: not queried"),
+        ("the API servers were not queried", same, |c| c.facts.api_servers = Observation::NotQueried, Unknown, NotAsked, "no data for api-servers: not queried"),
         ("the sweep failed", same, |c| c.facts.matrix = Observation::Failed { kind: FailureKind::Forbidden, detail: "nodes/proxy".into(), at: now() }, Unknown, ObservationFailed, "cannot read matrix (forbidden): nodes/proxy"),
     ];
     table(&[Start, Settle], rows)
@@ -129,8 +129,8 @@ fn paths_missing_from_the_sweep() -> Table {
 
 #[rustfmt::skip]
 const NOT_QUERIED: &[Row] = &[
-    ("a dump", same, |c| c.facts.matrix = Observation::NotAsked, NotApplicable, NotAsked, "requires a live cluster"),
-    ("a run requires data", same, |c| { verify(c); c.facts.matrix = Observation::NotAsked; }, Unknown, NotAsked, "no data for matrix: not queried"),
+    ("a dump", same, |c| c.facts.matrix = Observation::NotQueried, NotApplicable, NotAsked, "requires a live cluster"),
+    ("a run requires data", same, |c| { verify(c); c.facts.matrix = Observation::NotQueried; }, Unknown, NotAsked, "no data for matrix: not queried"),
     ("stale", same, |c| if let Observation::Known { at, .. } = &mut c.facts.matrix { *at -= jiff::SignedDuration::from_secs(61) }, Unknown, ObservationStale, "data for matrix is stale: 1m1s old (limit 1m)"),
 ];
 
@@ -139,10 +139,10 @@ fn worse_of_two_results_for_a_path_counts() {
     for order in [[0, 1], [1, 0]] {
         let mut case = case(Start, ALL_REACHABLE);
         let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("a matrix") };
-        let mut twice = [value.cells[1].clone(), value.cells[1].clone()];
-        twice[1].verdict = CellVerdict::Broken;
-        value.cells.remove(1);
-        value.cells.extend(order.map(|index| twice[index].clone()));
+        let mut twice = [value.paths[1].clone(), value.paths[1].clone()];
+        twice[1].verdict = PathVerdict::Broken;
+        value.paths.remove(1);
+        value.paths.extend(order.map(|index| twice[index].clone()));
         assert_eq!(case.evaluate(&GATE).status, Block, "{order:?}");
     }
 }
@@ -201,7 +201,7 @@ fn a_server_outside_the_cluster_has_no_diagonal() {
     let Observation::Known { value, .. } = &mut case.facts.api_servers else { panic!("servers") };
     value[0].node = None;
     let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("a matrix") };
-    value.cells[0].diagonal = false;
+    value.paths[0].diagonal = false;
     let finding = case.evaluate(&GATE);
     assert!(
         finding.message.starts_with("API server worker1 cannot open a connection to any other node's kubelet"),
@@ -217,19 +217,19 @@ fn only_a_reachable_path_passes() {
     // other end has failed.
     for moment in [Start, Verify, Settle] {
         for index in 0..9 {
-            for verdict in CellVerdict::ALL.iter().copied().map(Some).chain([None]) {
+            for verdict in PathVerdict::ALL.iter().copied().map(Some).chain([None]) {
                 let mut case = case(moment, ALL_REACHABLE);
                 let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("a matrix") };
-                let cell = &value.cells[index];
+                let path = &value.paths[index];
                 let passes = match verdict {
-                    Some(CellVerdict::Green) => true,
-                    Some(CellVerdict::Unhealthy) => moment == Verify && cell.node != "worker2",
-                    Some(CellVerdict::ServerDown) => moment == Verify && cell.server != "worker2",
+                    Some(PathVerdict::Reachable) => true,
+                    Some(PathVerdict::Unhealthy) => moment == Verify && path.node != "worker2",
+                    Some(PathVerdict::ServerDown) => moment == Verify && path.server != "worker2",
                     _ => false,
                 };
                 match verdict {
-                    Some(verdict) => value.cells[index].verdict = verdict,
-                    None => drop(value.cells.remove(index)),
+                    Some(verdict) => value.paths[index].verdict = verdict,
+                    None => drop(value.paths.remove(index)),
                 }
                 let finding = case.evaluate(&GATE);
                 assert_eq!(finding.blocks(), !passes, "{moment} {index} {verdict:?}: {finding:?}");

@@ -26,7 +26,7 @@ pub(super) fn check<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, flags: 
     let is_drained = input.moment == Moment::Handover;
     let namespace = host_of(&settings.prometheus).split('.').nth(1);
     match &input.facts.kured_alerts {
-        Observation::NotAsked if may_be_a_dump(input) => {
+        Observation::NotQueried if may_be_a_dump(input) => {
             return Some("the alerts of [kured] prometheus were not evaluated, which needs a live query".to_owned());
         }
         // The drain may have evicted Prometheus itself.

@@ -72,9 +72,9 @@ fn pod_on_the_target() -> Table {
         ("pods of two templates", |w| pod(w)["metadata"]["labels"]["controller-revision-hash"] = json!("7a7a"), start, Block, KuredRollingOut, "2 different templates (revisions 6f5d, 7a7a)"),
         ("not gated", |w| args(w, &["--prometheus-url="]), start, Block, KuredNotGated, "kured on worker2 reboots without querying maint"),
         ("another node's URL", |w| pod(w)["spec"]["containers"][0]["args"][3] = json!("--prometheus-url=http://maint.maint/kured/worker1"), start, Block, KuredNotGated, ""),
-        ("pods not queried", same, |c| c.facts.kured_pods = Observation::NotAsked, Unknown, NotAsked, "no data for kured-pods: not queried"),
+        ("pods not queried", same, |c| c.facts.kured_pods = Observation::NotQueried, Unknown, NotAsked, "no data for kured-pods: not queried"),
         ("pods absent", same, |c| c.facts.kured_pods = absent(), Unknown, ObservationFailed, "the API server reports that kured-pods do not exist"),
-        ("DaemonSets not queried", same, |c| c.facts.daemon_sets = Observation::NotAsked, Unknown, NotAsked, "no data for daemon-sets: not queried"),
+        ("DaemonSets not queried", same, |c| c.facts.daemon_sets = Observation::NotQueried, Unknown, NotAsked, "no data for daemon-sets: not queried"),
         ("the template is right and the process is older", |w| pod(w)["spec"]["containers"][0]["args"] = json!(["--period=1m"]), start, Block, KuredNotGated, "reboots without querying maint"),
         ("the process is right, whatever the template says", |w| w.named(DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0]["args"] = json!([]), start, Pass, Passed, ""),
         ("kured on another node is ignored", |w| w.named(KuredPods, "kured-worker1")["spec"]["containers"][0]["args"] = json!([]), start, Pass, Passed, ""),
@@ -132,7 +132,7 @@ fn checks_the_alerts_of_the_upstream_prometheus() {
     let evaluate = |moment: Moment, mutate: Mutation, alerts| evaluate(mutate, |case| {
         case.settings.kured.prometheus = "http://prometheus.shop:9090".into();
         case.settings.kured.ignore_alerts = vec!["Known".into()];
-        let workloads = vec![crate::api::record::WorkloadRecord { namespace: "shop".into(), ..Default::default() }];
+        let workloads = vec![crate::api::v1alpha1::WorkloadStatus { namespace: "shop".into(), ..Default::default() }];
         let run = RunContext { workloads, addresses_before: vec!["10.0.0.2".into()], ..RunContext::default() };
         (case.moment, case.run, case.facts.kured_alerts) = (moment, (moment == Handover).then_some(run), alerts);
     });
@@ -155,7 +155,7 @@ fn checks_the_alerts_of_the_upstream_prometheus() {
         assert_eq!((finding.status, finding.message.ends_with(name)), (status, status == Block), "{moment} {name} {value}");
     }
     let failed = || Observation::Failed { kind: FailureKind::Transport, detail: "refused".into(), at: now() };
-    let rows = [(Start, failed(), Unknown), (Handover, failed(), Warn), (Start, Observation::NotAsked, Pass), (Handover, Observation::NotAsked, Unknown)];
+    let rows = [(Start, failed(), Unknown), (Handover, failed(), Warn), (Start, Observation::NotQueried, Pass), (Handover, Observation::NotQueried, Unknown)];
     for (moment, alerts, status) in rows {
         assert_eq!(evaluate(moment, |_| {}, alerts).status, status, "{moment}");
     }
@@ -292,9 +292,9 @@ fn only_harmless_pod_mutations_pass() {
         "spec.containers.0.args.1 deleted",
         "spec.containers.0.args.2 deleted",
     ];
-    let bad: Vec<_> =
+    let failures: Vec<_> =
         passing.iter().filter(|description| !harmless.iter().any(|start| description.starts_with(start))).collect();
-    assert!(bad.is_empty(), "{bad:#?}");
+    assert!(failures.is_empty(), "{failures:#?}");
 }
 
 pub(in crate::gates) fn tables() -> Vec<Table> {

@@ -265,11 +265,11 @@ pub(super) fn label(volume: &Volume) -> String {
 
 fn unreadable<T>(listed: &Listed<T>) -> BTreeSet<&str> {
     let items = listed.known().into_iter().flatten();
-    let bad = items.filter_map(|item| match item {
+    let invalid = items.filter_map(|item| match item {
         Item::Malformed(malformed) => malformed.object.name.as_deref(),
-        Item::Good(_) => None,
+        Item::Valid(_) => None,
     });
-    bad.collect()
+    invalid.collect()
 }
 
 /// The names of the budgets in Longhorn's namespace. Returns `None` and adds an unknown to the draft if the list is
@@ -286,7 +286,7 @@ fn incomplete_images<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec
     let facts = input.facts;
     require_readable(draft, SourceId::DaemonSets, &facts.daemon_sets);
     let sets: Vec<&DaemonSet> =
-        facts.daemon_sets.good().filter(|set| is_engine_image(set) && set.lacks_pods()).collect();
+        facts.daemon_sets.valid().filter(|set| is_engine_image(set) && set.lacks_pods()).collect();
     if sets.is_empty() {
         return Vec::new();
     }

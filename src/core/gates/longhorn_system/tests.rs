@@ -105,7 +105,7 @@ fn scales_to_five_thousand_volumes() {
 const SOURCES: &[Row] = &[
     ("not installed", |w| *w = World::healthy(), start, NotApplicable, NotInstalled, ""),
     ("volumes and no nodes", same, |c| c.facts.longhorn_nodes = absent(), Unknown, ObservationFailed, ""),
-    ("not queried", same, |c| c.facts.longhorn_nodes = Observation::NotAsked, NotApplicable, NotAsked, ""),
+    ("not queried", same, |c| c.facts.longhorn_nodes = Observation::NotQueried, NotApplicable, NotAsked, ""),
     ("no managers", same, |c| c.facts.longhorn_instance_managers = absent(), Unknown, ObservationFailed, ""),
     ("no attachments before Longhorn 1.5", same, |c| c.facts.longhorn_attachments = absent(), Pass, Passed, ""),
     ("old", same, |c| c.now += jiff::SignedDuration::from_secs(31), Unknown, ObservationStale, ""),

@@ -351,21 +351,21 @@ pub(super) fn check_drain_policy(
     refuses: impl Fn(DrainPolicy) -> bool,
 ) -> Option<Problem> {
     let target = view.target();
-    let place = if others.is_empty() {
+    let location = if others.is_empty() {
         format!("its only healthy replica is on {target}")
     } else {
         format!("its other healthy replicas are on cordoned nodes ({})", format_locations(view, others.iter().copied()))
     };
     match view.cluster.settings.drain_policy() {
         Ok((policy, policy_name)) if refuses(policy) => {
-            let what = format!("would block the drain of {target}: {place}, and node-drain-policy is {policy_name}");
+            let what = format!("would block the drain of {target}: {location}, and node-drain-policy is {policy_name}");
             let evidence =
                 vec![view.evidence(format!("healthy replicas outside {target} on schedulable nodes"), "0", ">= 1")];
             Some(view.problem(Status::Block, reason, &what, evidence))
         }
         Ok(_) => None,
         Err(why) => {
-            let what = format!("may block the drain of {target}: {place}; {why}");
+            let what = format!("may block the drain of {target}: {location}; {why}");
             let evidence = vec![Evidence::new("Setting node-drain-policy", "value", why, "a known policy")];
             Some(view.problem(Status::Unknown, reason, &what, evidence))
         }
@@ -379,7 +379,7 @@ fn too_few_replicas(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -
     let healthy = replicas.iter().filter(|state| state.healthy && !(at_handover && state.on_target)).count();
     let here = if at_handover { replicas.iter().filter(|state| state.on_target).count() } else { 0 };
     // A failed replica on another node is a harmless leftover only if enough healthy replicas exist without it.
-    let bad: Vec<&ReplicaState<'_>> = replicas
+    let failed: Vec<&ReplicaState<'_>> = replicas
         .iter()
         .filter(|state| !(at_handover && state.on_target))
         .filter(|state| !state.healthy && !state.object.node.is_empty())
@@ -391,14 +391,14 @@ fn too_few_replicas(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -
         let (Some(own), Some(failed_at)) = (own, &state.object.failed_at) else { return false };
         own.healthy || own.object.failed_at.as_ref().is_some_and(|at| at > failed_at)
     };
-    if healthy >= wanted || (healthy >= least && bad.iter().all(is_outlived)) {
+    if healthy >= wanted || (healthy >= least && failed.iter().all(is_outlived)) {
         return None;
     }
     let outside = if at_handover { format!(" outside {}", view.target()) } else { String::new() };
-    let names = if bad.is_empty() {
+    let names = if failed.is_empty() {
         String::new()
     } else {
-        format!(", not healthy: {}", format_locations(view, bad.into_iter()))
+        format!(", not healthy: {}", format_locations(view, failed.into_iter()))
     };
     let wanted = if at_handover { least } else { wanted };
     let expected = crate::text::count(wanted, "replica");

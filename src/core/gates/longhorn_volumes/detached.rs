@@ -28,9 +28,9 @@ pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
     problems.extend(evicted(view, &replicas));
     let healthy: Vec<&ReplicaState<'_>> = replicas.iter().filter(|state| state.healthy).collect();
     if healthy.is_empty() {
-        let bad = format_locations(view, replicas.iter());
-        let bad = if bad.is_empty() { "it has no replicas".to_owned() } else { format!("not healthy: {bad}") };
-        let what = format!("is detached and has no healthy replica on a Ready node ({bad})");
+        let failed = format_locations(view, replicas.iter());
+        let failed = if failed.is_empty() { "it has no replicas".to_owned() } else { format!("not healthy: {failed}") };
+        let what = format!("is detached and has no healthy replica on a Ready node ({failed})");
         let evidence = view.evidence("healthy copies", "0", &volume.number_of_replicas.to_string());
         problems.push(view.block(Reason::LonghornVolumeFaulted, &what, evidence));
         return;
@@ -41,8 +41,8 @@ pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
     if !complete {
         problems.push(incomplete(view, &replicas, leaves && others.is_empty()));
     } else if leaves && others.is_empty() {
-        let place = format_locations(view, healthy.iter().copied());
-        let what = format!("is detached, and its only healthy replica goes offline with the node: {place}");
+        let location = format_locations(view, healthy.iter().copied());
+        let what = format!("is detached, and its only healthy replica goes offline with the node: {location}");
         // Longhorn has no reason to build a replica elsewhere.
         let problem = only_on_target(view, Reason::LonghornDetachedReplicaOnTarget, &what);
         problems.extend(problem.map(|problem| problem.lasting_if(true)));

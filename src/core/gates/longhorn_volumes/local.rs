@@ -39,7 +39,7 @@ pub(super) fn excuse(view: &VolumeState<'_, '_>) -> Option<String> {
 /// excuses no volume, so it is not reported as an unknown.
 pub(super) fn replicated_claims<'a>(input: &'a GateInput<'a>) -> BTreeMap<String, String> {
     let facts = input.facts;
-    if !facts.longhorn_volumes.good().any(Volume::is_strict_local) {
+    if !facts.longhorn_volumes.valid().any(Volume::is_strict_local) {
         return BTreeMap::new();
     }
     // Each database with its number of members, and its pods by node.

@@ -243,12 +243,12 @@ fn scales_to_five_thousand_volumes() {
 #[rustfmt::skip]
 const SOURCES: &[Row] = &[
     ("not installed", |w| *w = World::healthy(), start, NotApplicable, NotInstalled, ""),
-    ("not requested", same, |c| c.facts.longhorn_volumes = Observation::NotAsked, NotApplicable, NotAsked, ""),
+    ("not requested", same, |c| c.facts.longhorn_volumes = Observation::NotQueried, NotApplicable, NotAsked, ""),
     ("replicas without volumes", same, |c| c.facts.longhorn_volumes = absent(), Unknown, ObservationFailed, ""),
     ("replicas absent", same, |c| c.facts.longhorn_replicas = absent(), Unknown, ObservationFailed, ""),
     ("engines absent", same, |c| c.facts.longhorn_engines = absent(), Unknown, ObservationFailed, ""),
     ("settings absent", same, |c| c.facts.longhorn_settings = absent(), Unknown, ObservationFailed, ""),
-    ("replicas not requested", same, |c| c.facts.longhorn_replicas = Observation::NotAsked, Unknown, ObservationFailed, ""),
+    ("replicas not requested", same, |c| c.facts.longhorn_replicas = Observation::NotQueried, Unknown, ObservationFailed, ""),
     ("no tickets before Longhorn 1.5", same, |c| c.facts.longhorn_attachments = absent(), Pass, Passed, ""),
     ("attachments only supply a timestamp", same, |c| c.facts.volume_attachments = failed(FailureKind::Forbidden), Pass, Passed, ""),
     ("too old", same, |c| c.now += jiff::SignedDuration::from_secs(31), Unknown, ObservationStale, ""),

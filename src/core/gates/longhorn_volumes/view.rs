@@ -86,7 +86,7 @@ impl<'a> LonghornIndex<'a> {
     ) -> Self {
         // Gate `attachments` reports a failure to read them.
         let attachments =
-            input.facts.volume_attachments.good().filter(|attachment| attachment.persistent_volume.is_some());
+            input.facts.volume_attachments.valid().filter(|attachment| attachment.persistent_volume.is_some());
         let attachments = List { items: attachments.collect(), complete: false };
         Self {
             input,

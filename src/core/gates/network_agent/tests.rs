@@ -420,7 +420,7 @@ const UNHEALTHY: &[Row] = &[
 ];
 
 const UNKNOWN: &[Row] = &[
-    ("agents and no pods", same, |c| c.facts.network_agent_pods = Observation::NotAsked, Unknown, NotAsked, ""),
+    ("agents and no pods", same, |c| c.facts.network_agent_pods = Observation::NotQueried, Unknown, NotAsked, ""),
     (
         "verify: the agent has no Ready time",
         |w| {
@@ -496,7 +496,7 @@ fn ipam_modes() -> Table {
         ("one of two families", |w| in_mode(w, "kubernetes", "10.42.2.0/24"), start, Pass, Passed, ""),
         ("cluster-pool", |w| in_mode(w, "cluster-pool", "10.0.7.0/24"), start, Pass, Passed, ""),
         ("CiliumNodes are not required by default", same, |c| c.facts.cilium_nodes = failed(FailureKind::Forbidden), Pass, Passed, ""),
-        ("not in the dump", same, |c| c.facts.cilium_config = Observation::NotAsked, Pass, Passed, "not evaluated"),
+        ("not in the dump", same, |c| c.facts.cilium_config = Observation::NotQueried, Pass, Passed, "not evaluated"),
         ("forbidden", same, |c| c.facts.cilium_config = failed(FailureKind::Forbidden), Unknown, ObservationFailed, ""),
     ];
     Table::new(cilium, rows)

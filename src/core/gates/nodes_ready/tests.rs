@@ -108,7 +108,7 @@ fn unreadable_sources() -> Table {
     let rows: &[Row] = &[
         ("nodes failed", same, |c| c.facts.nodes = Observation::Failed { kind: FailureKind::Transport, detail: "reset".into(), at: now() }, Unknown, ObservationFailed, "cannot read nodes (transport): reset"),
         ("nodes absent", same, |c| c.facts.nodes = Observation::Absent { at: now() }, Unknown, ObservationFailed, "although the kind is built in"),
-        ("leases not requested", same, |c| c.facts.leases = Observation::NotAsked, Unknown, NotAsked, "no data for leases: not queried"),
+        ("leases not requested", same, |c| c.facts.leases = Observation::NotQueried, Unknown, NotAsked, "no data for leases: not queried"),
         ("a malformed condition", |w| mutate_node(w, "worker3", &[], |document| { document["status"]["conditions"][0]["status"] = json!("true"); }), start, Unknown, ObservationMalformed, "Node worker3: status.conditions[0].status is `true`, expected True, False or Unknown"),
         ("stale", same, |c| c.now = now() + jiff::SignedDuration::from_secs(31), Unknown, ObservationStale, "31s old"),
     ];

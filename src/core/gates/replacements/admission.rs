@@ -70,13 +70,13 @@ fn backends<'a>(webhooks: &[&'a FailClosedWebhook], slices: &[&'a EndpointSlice]
 
 /// Whether the Service is known to be an alias for a host outside the cluster, which maint does not check.
 fn is_external(input: &GateInput<'_>, backend: &Backend<'_>) -> bool {
-    let mut aliases = input.facts.webhook_services.good().filter(|service| service.is_external_name);
+    let mut aliases = input.facts.webhook_services.valid().filter(|service| service.is_external_name);
     aliases.any(|service| backend.object == format!("Service {}", service.metadata.full_name()))
 }
 
 /// Whether the webhook is called for the cordon of the target.
 fn intercepts_cordon(input: &GateInput<'_>, webhook: &FailClosedWebhook) -> bool {
-    let mut target = input.facts.nodes.good().filter(|node| node.metadata.name == input.target);
+    let mut target = input.facts.nodes.valid().filter(|node| node.metadata.name == input.target);
     webhook.on_cordon && target.any(|node| webhook.object_selector.matches(&node.metadata.labels))
 }
 
@@ -160,7 +160,7 @@ fn report_lost_in_drain<'a>(matcher: &mut Matcher<'_, 'a>, backends: &[Backend<'
 /// If no pod can move, blocks for an evicted backend that the run itself needs before the uncordon.
 fn report_needed_while_cordoned<'a>(matcher: &mut Matcher<'_, 'a>, backend: &Backend<'a>) {
     let input = matcher.input;
-    let own = input.facts.target_pods.good().find(|pod| pod.is_own(&input.settings.namespace));
+    let own = input.facts.target_pods.valid().find(|pod| pod.is_own(&input.settings.namespace));
     let uses_pod = input.run.is_some_and(|run| run.action == Some(Action::Pod));
     let found = backend.webhooks.iter().find_map(|&webhook| {
         let admits_any = webhook.on_create && webhook.object_selector.matches(&Labels::default());

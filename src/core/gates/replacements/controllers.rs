@@ -24,15 +24,15 @@ impl<'a> Failing<'a> {
     pub(super) fn read(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Self {
         let (facts, namespace) = (input.facts, &input.settings.longhorn.namespace);
         require_readable(draft, SourceId::ReplicaSets, &facts.replica_sets);
-        if facts.daemon_sets.good().any(|set| set.metadata.namespace == *namespace) {
+        if facts.daemon_sets.valid().any(|set| set.metadata.namespace == *namespace) {
             require_readable(draft, SourceId::OtherPods, &facts.other_pods);
         }
         let is_attacher = |pod: &&Pod| {
             pod.metadata.namespace == *namespace && pod.metadata.labels.get("app").is_some_and(|app| app == ATTACHER)
         };
-        let attachers: Vec<&Pod> = facts.other_pods.good().filter(is_attacher).collect();
+        let attachers: Vec<&Pod> = facts.other_pods.valid().filter(is_attacher).collect();
         Self {
-            sets: facts.replica_sets.good().filter(|set| set.failure.is_some()).collect(),
+            sets: facts.replica_sets.valid().filter(|set| set.failure.is_some()).collect(),
             attacher: attachers.first().copied().filter(|_| !attachers.iter().any(|pod| pod.is_ready())),
         }
     }

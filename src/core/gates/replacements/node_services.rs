@@ -127,11 +127,11 @@ fn served_volumes<'a>(
     volumes: &[&'a PersistentVolume],
 ) -> Vec<&'a PersistentVolume> {
     if storage::is_engine_image(set) {
-        let users = input.facts.longhorn_volumes.good().filter(|volume| storage::runs_engine_image(volume, set));
+        let users = input.facts.longhorn_volumes.valid().filter(|volume| storage::runs_engine_image(volume, set));
         let names: BTreeSet<&String> = users.map(|volume| &*volume.persistent_volume).collect();
         return volumes.iter().copied().filter(|volume| names.contains(&volume.name)).collect();
     }
-    let plugins: Vec<&DaemonSet> = input.facts.daemon_sets.good().filter(|set| is_csi_plugin(set)).collect();
+    let plugins: Vec<&DaemonSet> = input.facts.daemon_sets.valid().filter(|set| is_csi_plugin(set)).collect();
     let mut drivers: BTreeSet<&str> = volumes.iter().filter_map(|volume| volume.csi_driver.as_deref()).collect();
     drivers.retain(|driver| {
         let own = similarity(set, driver);

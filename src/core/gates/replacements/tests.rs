@@ -128,7 +128,7 @@ fn webhooks_without_a_backend() -> Table {
         ("a labeled namespace", |w| by_label(w, json!({"inject": "yes"})), start, Block, WebhookUnavailable, ""),
         ("an unlabeled namespace", |w| by_label(w, json!({})), start, Warn, WebhookUnavailable, ""),
         ("unreadable Namespaces", |w| by_label(w, json!({})), |c| c.facts.namespaces = failed(FailureKind::Forbidden), Unknown, ObservationFailed, ""),
-        ("a dump without Namespaces", |w| by_label(w, json!({})), |c| c.facts.namespaces = Observation::NotAsked, Warn, WebhookUnavailable, NotAsked.as_str()),
+        ("a dump without Namespaces", |w| by_label(w, json!({})), |c| c.facts.namespaces = Observation::NotQueried, Warn, WebhookUnavailable, NotAsked.as_str()),
         ("post-check", same, post_check, Block, WebhookUnavailable, "rejects new pods"),
         ("post-check, no namespace opted in", |w| by_label(w, json!({})), post_check, Warn, WebhookUnavailable, ""),
         ("already at the start", |w| hook(w)["namespaceSelector"] = except("shop"), settle, Warn, WebhookUnavailable, "before the run"),

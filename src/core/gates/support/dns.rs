@@ -284,16 +284,16 @@ fn endpoint(
     // A pod counts only if it serves every address family.
     let fault = same.iter().find_map(|found| found.fault.clone());
     let anonymous = same.iter().all(|found| found.uid.is_none() && found.name.is_none());
-    let places: BTreeSet<Option<&str>> = same.iter().map(|found| found.node).collect();
-    let place = match (fault, places.first().copied().flatten()) {
+    let hosts: BTreeSet<Option<&str>> = same.iter().map(|found| found.node).collect();
+    let location = match (fault, hosts.first().copied().flatten()) {
         (Some(fault), _) => EndpointState::Excluded(fault),
         (None, _) if anonymous && two_families => {
             EndpointState::Undetermined("it has no targetRef and may duplicate another endpoint".to_owned())
         }
-        (None, Some(node)) if places.len() == 1 => state_on_node(input, node, nodes, leases),
+        (None, Some(node)) if hosts.len() == 1 => state_on_node(input, node, nodes, leases),
         (None, _) => EndpointState::Undetermined("its nodeName is missing or ambiguous".to_owned()),
     };
-    DnsEndpoint { name, state: place }
+    DnsEndpoint { name, state: location }
 }
 
 fn state_on_node(
@@ -416,8 +416,8 @@ mod tests {
         let rows: [Row; 8] = [
             ("both", |_| {}, |_| {}, Some(2)),
             ("Services not read", |_| {}, failed, None),
-            ("slices not read", |_| {}, |case| case.facts.endpoint_slices = Observation::NotAsked, None),
-            ("nodes not read", |_| {}, |case| case.facts.nodes = Observation::NotAsked, None),
+            ("slices not read", |_| {}, |case| case.facts.endpoint_slices = Observation::NotQueried, None),
+            ("nodes not read", |_| {}, |case| case.facts.nodes = Observation::NotQueried, None),
             ("no endpoint at all", |world| world.of(SourceId::EndpointSlices).clear(), |_| {}, Some(0)),
             (
                 "one on a dead node, whose endpoint stays ready",

@@ -57,10 +57,10 @@ impl<'a> Draft<'a> {
     pub fn read<T>(&mut self, source: SourceId, listed: &'a Listed<T>) -> Read<Vec<&'a T>> {
         match self.observe(source, listed) {
             Read::Known(items) => {
-                let mut good = Vec::with_capacity(items.len());
+                let mut valid = Vec::with_capacity(items.len());
                 for item in items {
                     match item {
-                        Item::Good(value) => good.push(value),
+                        Item::Valid(value) => valid.push(value),
                         Item::Malformed(malformed) => self.unknown(
                             Reason::ObservationMalformed,
                             format!("{malformed}"),
@@ -73,7 +73,7 @@ impl<'a> Draft<'a> {
                         ),
                     }
                 }
-                Read::Known(good)
+                Read::Known(valid)
             }
             Read::Absent => Read::Absent,
             Read::Unreadable => Read::Unreadable,
@@ -99,7 +99,7 @@ impl<'a> Draft<'a> {
         }
         mutant!(FailedIsAbsent if matches!(observation, Observation::Failed { .. }) => return Read::Absent);
         match observation {
-            Observation::NotAsked => Read::NotQueried,
+            Observation::NotQueried => Read::NotQueried,
             Observation::Absent { .. } => Read::Absent,
             Observation::Known { value, .. } => Read::Known(value),
             Observation::Failed { kind, detail, .. } => {
@@ -119,7 +119,7 @@ impl<'a> Draft<'a> {
     /// The age of a matrix is measured from its first probe, so its limit grows with the row length.
     fn max_age_seconds(&self, source: SourceId) -> i64 {
         let matrix = self.input.facts.matrix.known().filter(|_| source == SourceId::Matrix);
-        let row = matrix.map_or(0, |matrix| matrix.nodes.len().min(matrix.cells.len()));
+        let row = matrix.map_or(0, |matrix| matrix.nodes.len().min(matrix.paths.len()));
         let more = i64::try_from(time_allowance(row).as_secs()).unwrap_or(0);
         spec_of(source).map_or(DEFAULT_MAX_AGE_SECONDS + more, |spec| spec.max_age_seconds)
     }
@@ -342,12 +342,13 @@ mod tests {
     fn malformed_item_is_unknown_and_valid_items_are_returned() {
         let case = Case::default();
         let input = case.input();
-        let bad = Malformed {
+        let malformed = Malformed {
             object: Box::new("Node b".to_owned().into()),
             path: "spec".into(),
             problem: "is missing".into(),
         };
-        let listed: Listed<u8> = Observation::Known { value: vec![Item::Good(1), Item::Malformed(bad)], at: input.now };
+        let listed: Listed<u8> =
+            Observation::Known { value: vec![Item::Valid(1), Item::Malformed(malformed)], at: input.now };
         let mut draft = Draft::new(GateId::Control, &input);
         assert!(matches!(draft.read(SourceId::Nodes, &listed), Read::Known(items) if items == [&1]));
         assert_eq!(draft.finish("fine").status, Status::Unknown);
@@ -362,7 +363,7 @@ mod tests {
             (Observation::Failed { kind: FailureKind::Forbidden, detail: "no".into(), at: input.now }, Status::Unknown),
             (Observation::Known { value: vec![], at: old }, Status::Unknown),
             (Observation::Absent { at: input.now }, Status::Pass),
-            (Observation::NotAsked, Status::Pass),
+            (Observation::NotQueried, Status::Pass),
         ];
         for (listed, status) in rows {
             let mut draft = Draft::new(GateId::Control, &input);

@@ -24,7 +24,10 @@ pub(crate) fn nodes_in_flight<'a>(
         Read::NotQueried => return not_queried(draft, SourceId::Maintenances),
         Read::Unreadable => return None,
     };
-    let recorded = maintenances.into_iter().filter(|record| record.in_flight()).map(|record| record.node_name.as_str());
+    let recorded = maintenances
+        .into_iter()
+        .filter(|maintenance| maintenance.in_flight())
+        .map(|maintenance| maintenance.node_name.as_str());
     let owned = nodes.iter().filter(|node| node.metadata.annotations.contains_key(ANNOTATION_OWNER));
     Some(recorded.chain(owned.map(|node| node.metadata.name.as_str())).collect())
 }

@@ -88,24 +88,24 @@ mod tests {
 
     #[test]
     fn unavailable_list_is_never_treated_as_empty() {
-        let good = json!({"metadata": {"name": "a", "namespace": "x"}, "spec": {}});
+        let valid = json!({"metadata": {"name": "a", "namespace": "x"}, "spec": {}});
         let nowhere = json!({"metadata": {"name": "b"}, "spec": {}});
         let broken = json!({"metadata": {"name": "c", "namespace": "x"}});
         let rows: [Row; 6] = [
-            ("known", known::<Service>(std::slice::from_ref(&good)), Some((1, true)), Status::Pass, Reason::Passed),
+            ("known", known::<Service>(std::slice::from_ref(&valid)), Some((1, true)), Status::Pass, Reason::Passed),
             ("empty", known::<Service>(&[]), Some((0, true)), Status::Pass, Reason::Passed),
             ("absent", Observation::Absent { at: now() }, None, Status::Unknown, Reason::ObservationFailed),
-            ("not asked", Observation::NotAsked, None, Status::Unknown, Reason::NotAsked),
+            ("not asked", Observation::NotQueried, None, Status::Unknown, Reason::NotAsked),
             (
                 "without a namespace",
-                known::<Service>(&[good.clone(), nowhere]),
+                known::<Service>(&[valid.clone(), nowhere]),
                 Some((1, false)),
                 Status::Unknown,
                 Reason::ObservationMalformed,
             ),
             (
                 "malformed",
-                known::<Service>(&[good, broken]),
+                known::<Service>(&[valid, broken]),
                 Some((1, false)),
                 Status::Unknown,
                 Reason::ObservationMalformed,

@@ -71,11 +71,13 @@ impl<'a> LonghornSettings<'a> {
             );
         }
         let values = items.iter().filter_map(|item| match item {
-            Item::Good(setting) => Some((setting.metadata.name.as_str(), Ok(setting.value.as_str()))),
-            Item::Malformed(bad) => bad.object.name.as_deref().map(|name| (name, Err(bad.to_string()))),
+            Item::Valid(setting) => Some((setting.metadata.name.as_str(), Ok(setting.value.as_str()))),
+            Item::Malformed(malformed) => {
+                malformed.object.name.as_deref().map(|name| (name, Err(malformed.to_string())))
+            }
         });
         let nameless = items.iter().find_map(|item| match item {
-            Item::Malformed(bad) if bad.object.name.is_none() => Some(bad.to_string()),
+            Item::Malformed(malformed) if malformed.object.name.is_none() => Some(malformed.to_string()),
             _ => None,
         });
         Self { values: Some(values.collect()), nameless }

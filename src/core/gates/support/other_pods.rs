@@ -9,7 +9,7 @@ use crate::facts::{Facts, Pod, Resources};
 /// on the status of a ReplicaSet whose pods are all Ready, and does not list them. The drain always counts the pods.
 pub(crate) fn may_have_failing_replica<'a>(facts: &'a Facts, settings: &Settings) -> impl Fn(&Pod) -> bool + use<'a> {
     let is_large = !is_small_cluster(facts, settings);
-    let ready = facts.replica_sets.good().filter(|set| is_large && set.is_ready() && !set.metadata.uid.is_empty());
+    let ready = facts.replica_sets.valid().filter(|set| is_large && set.is_ready() && !set.metadata.uid.is_empty());
     let ready: BTreeSet<&str> = ready.map(|set| set.metadata.uid.as_str()).collect();
     move |pod: &Pod| pod.controller.as_ref().is_none_or(|owner| !ready.contains(owner.uid.as_str()))
 }

@@ -11,11 +11,11 @@ use crate::gates::GateInput;
 
 /// The active runs of workers, which may include the target's. Empty if runs never overlap.
 fn worker_runs<'a>(input: &GateInput<'a>) -> Vec<&'a Maintenance> {
-    if !input.settings.is_parallel() || !input.facts.maintenances.good().any(fleet::is_active) {
+    if !input.settings.is_parallel() || !input.facts.maintenances.valid().any(fleet::is_active) {
         return Vec::new();
     }
     let is_worker = |name: &str| input.facts.nodes.named(name).is_some_and(|node| !node.is_server(input.settings));
-    input.facts.maintenances.good().filter(|run| fleet::is_active(run) && is_worker(&run.node_name)).collect()
+    input.facts.maintenances.valid().filter(|run| fleet::is_active(run) && is_worker(&run.node_name)).collect()
 }
 
 /// The workers with an active run, which may include the target.
@@ -64,9 +64,9 @@ pub(crate) fn tolerated_failures(input: &GateInput<'_>) -> u32 {
         return settings.limits.max_unavailable;
     }
     let fleet = Fleet::of(input.facts, settings);
-    let place = fleet.place(input.target);
-    let pools = settings.pools.iter().filter(|_| place.pool.is_some()).map(|pool| fleet.limit(Some(pool)));
+    let topology = fleet.topology(input.target);
+    let pools = settings.pools.iter().filter(|_| topology.pool.is_some()).map(|pool| fleet.limit(Some(pool)));
     let limit = pools.max().unwrap_or(settings.limits.max_unavailable);
-    let others = OtherRuns::of(input).0.into_iter().filter(|run| place.counts(&fleet.place(&run.node_name)));
+    let others = OtherRuns::of(input).0.into_iter().filter(|run| topology.counts(&fleet.topology(&run.node_name)));
     limit.saturating_sub(u32::try_from(others.count()).unwrap_or(u32::MAX))
 }

@@ -16,7 +16,7 @@ pub(crate) fn required<'a, T>(draft: &mut Draft<'a>, source: SourceId, listed: &
 /// check, and that a dump may lack.
 pub(crate) fn require_readable<'a, T>(draft: &mut Draft<'a>, source: SourceId, listed: &'a Listed<T>) {
     use FailureKind::{Forbidden, Server, Timeout, Transport};
-    let has_malformed = listed.known().is_some_and(|items| items.len() > listed.good().count());
+    let has_malformed = listed.known().is_some_and(|items| items.len() > listed.valid().count());
     if has_malformed || matches!(listed, Observation::Failed { kind: Forbidden | Server | Timeout | Transport, .. }) {
         read_built_in(draft, source, listed);
     }

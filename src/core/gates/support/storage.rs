@@ -54,7 +54,7 @@ impl<'a> NodeIndex<'a> {
         let list = required(draft, SourceId::Nodes, &input.facts.nodes, "every cluster has nodes")?;
         let unreadable = input.facts.nodes.known().into_iter().flatten().filter_map(|item| match item {
             Item::Malformed(malformed) => Some(malformed.object.short()),
-            Item::Good(_) => None,
+            Item::Valid(_) => None,
         });
         let all_available = list.complete && list.items.iter().all(|node| node.is_ready() && !node.is_cordoned());
         Some(Self {
@@ -116,13 +116,13 @@ pub(crate) fn is_engine_image(set: &DaemonSet) -> bool {
 
 /// The engine images of attached volumes, except the default one, which each release of Longhorn deploys and supports.
 pub(crate) fn other_engine_images(facts: &Facts) -> BTreeSet<&str> {
-    let Some(default) = facts.longhorn_settings.good().find(|setting| setting.metadata.name == "default-engine-image")
+    let Some(default) = facts.longhorn_settings.valid().find(|setting| setting.metadata.name == "default-engine-image")
     else {
         return BTreeSet::new();
     };
     let volumes = facts
         .longhorn_volumes
-        .good()
+        .valid()
         .filter(|volume| volume.state == AttachState::Attached && volume.data_engine != "v2");
     volumes.map(|volume| volume.image.as_str()).filter(|image| !image.is_empty() && *image != default.value).collect()
 }

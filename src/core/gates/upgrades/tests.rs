@@ -316,8 +316,8 @@ fn reports_the_start_time() {
 #[rustfmt::skip]
 const SOURCES: &[Row] = &[
     ("a chart Job and unreadable Plans", |w| run(w, "helm-install-traefik"), |c| c.facts.upgrade_plans = failed(FailureKind::Forbidden), Block, HelmJobRunning, ""),
-    ("a dump without Plans", same, |c| c.facts.upgrade_plans = Observation::NotAsked, NotApplicable, NotAsked, ""),
-    ("a run requires Plans", same, |c| { handover(c); c.facts.upgrade_plans = Observation::NotAsked; }, Unknown, NotAsked, ""),
+    ("a dump without Plans", same, |c| c.facts.upgrade_plans = Observation::NotQueried, NotApplicable, NotAsked, ""),
+    ("a run requires Plans", same, |c| { handover(c); c.facts.upgrade_plans = Observation::NotQueried; }, Unknown, NotAsked, ""),
     ("Jobs are built in", same, |c| c.facts.jobs = absent(), Unknown, ObservationFailed, ""),
 ];
 

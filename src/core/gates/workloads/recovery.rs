@@ -8,7 +8,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use crate::api::record::WorkloadRecord;
+use crate::api::v1alpha1::WorkloadStatus;
 use crate::api::{Evidence, GateId, Reason, SourceId};
 use crate::drain::is_failing;
 use crate::facts::{Metadata, Pod, ReplicaSet};
@@ -100,7 +100,7 @@ fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTreeMap<
 }
 
 /// The workloads with a Ready pod on the target, or why they could not be read.
-pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadRecord>, String> {
+pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadStatus>, String> {
     let mut draft = Draft::new(GateId::Workloads, input);
     let is_affected = |pod: &&Pod| is_replaced(pod) && pod.is_ready() && pod.node_name.as_deref() == Some(input.target);
     let workloads = match read_built_in(&mut draft, SourceId::TargetPods, &input.facts.target_pods) {
@@ -113,10 +113,10 @@ pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadRecord>, Str
     let other_runs = OtherRuns::of(input);
     let is_starting =
         |pod: &Pod| !(pod.is_ready() || pod.is_terminating() || pod.is_finished() || is_failing(pod, input.now));
-    let record = |((namespace, kind, name), workload): (Key<'_>, Workload<'_>)| {
+    let to_status = |((namespace, kind, name), workload): (Key<'_>, Workload<'_>)| {
         // The replacements of other runs' pods count as Ready. Otherwise they would later stand in for this run's.
         let returning = workload.count(is_starting).min(other_runs.members(&format!("{kind} {namespace}/{name}")));
-        WorkloadRecord {
+        WorkloadStatus {
             kind: kind.to_owned(),
             namespace: namespace.to_owned(),
             name: name.to_owned(),
@@ -127,7 +127,7 @@ pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadRecord>, Str
         .into_iter()
         .flatten()
         .filter(|(_, workload)| workload.pods.iter().any(is_affected))
-        .map(record)
+        .map(to_status)
         .collect())
 }
 
@@ -146,7 +146,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     let Some(run) = input.run.filter(|run| !run.workloads.is_empty()) else { return };
     let Some(mut workloads) = read(draft, input) else { return };
     let other_runs = OtherRuns::of(input);
-    for WorkloadRecord { kind, namespace, name, ready: before } in &run.workloads {
+    for WorkloadStatus { kind, namespace, name, ready: before } in &run.workloads {
         let workload = workloads.remove(&(namespace.as_str(), kind.as_str(), name.as_str())).unwrap_or_default();
         let desired = workload.desired.unwrap_or(if SCALED_KINDS.contains(&kind.as_str()) { 0 } else { *before });
         let (ready, expected) = (workload.count(Pod::is_ready), desired.min(*before));

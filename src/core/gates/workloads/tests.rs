@@ -221,7 +221,7 @@ fn returning_daemon_sets() -> Table {
             same,
             |case| {
                 verify(case);
-                case.facts.daemon_sets = Observation::NotAsked;
+                case.facts.daemon_sets = Observation::NotQueried;
             },
             Unknown,
             NotAsked,
@@ -241,7 +241,7 @@ fn records_only_daemon_sets_ready_on_the_target() {
     world.of(TargetPods).extend([unready, elsewhere]);
     let case = world.case();
     assert_eq!(daemon_sets_of(&case.facts.target_pods, "worker2"), ["shop/agent"]);
-    assert!(daemon_sets_of(&Observation::NotAsked, "worker2").is_empty());
+    assert!(daemon_sets_of(&Observation::NotQueried, "worker2").is_empty());
 }
 
 fn degraded_stateful_sets() -> Table {
@@ -307,8 +307,8 @@ fn returning_pods() -> Table {
         case.facts.replica_sets =
             Observation::Failed { kind: FailureKind::Forbidden, detail: "403".to_owned(), at: case.now };
     }
-    fn not_asked(case: &mut Case) {
-        case.facts.replica_sets = Observation::NotAsked;
+    fn not_queried(case: &mut Case) {
+        case.facts.replica_sets = Observation::NotQueried;
     }
     fn returned(world: &mut World, healthy: i64) {
         world.named(TargetPods, "web-a")["metadata"]["creationTimestamp"] = json!(ago(10));
@@ -337,7 +337,7 @@ fn returning_pods() -> Table {
             "allows 1 disruption, and the reboot would stop 2 pods",
         ),
         ("all replicas", all_here, start, Block, Returns, "would stop all 2 replicas of web-1; change its tolerations"),
-        ("their number is not known", all_here, not_asked, Unknown, NotAsked, "replica-sets"),
+        ("their number is not known", all_here, not_queried, Unknown, NotAsked, "replica-sets"),
         ("the template is unreadable", bound, forbidden, Unknown, ObservationFailed, "replica-sets"),
         ("it has returned", |w| returned(w, 3), drained, Warn, Returns, "is not evicted"),
         ("its budget needs it", |w| returned(w, 2), drained, Block, PodsRemaining, "blocked by budget shop/web"),

@@ -9,15 +9,15 @@ use crate::gates::testing::{World, ago, now};
 const VOLUME: &str = "Volume longhorn-system/pvc-c";
 
 fn run(age: i64, status: &Value) -> Maintenance {
-    let mut record = json!({
+    let mut maintenance = json!({
         "metadata": {"name": format!("run-{age}")},
         "spec": {"nodeName": "worker2", "scope": "reboot", "action": "kured", "trigger": "unattended"},
         "status": status,
     });
-    record["status"]["phase"] = json!("Succeeded");
-    record["status"]["stepStartedAt"] = json!(ago(age));
-    record["status"]["timeline"] = json!([{"at": ago(age + 300), "phase": "Cordoning", "message": ""}]);
-    serde_json::from_value(record).expect("a Maintenance")
+    maintenance["status"]["phase"] = json!("Succeeded");
+    maintenance["status"]["stepStartedAt"] = json!(ago(age));
+    maintenance["status"]["timeline"] = json!([{"at": ago(age + 300), "phase": "Cordoning", "message": ""}]);
+    serde_json::from_value(maintenance).expect("a Maintenance")
 }
 
 fn lost_a_replica(age: i64) -> Maintenance {
@@ -28,7 +28,7 @@ fn lost_a_replica(age: i64) -> Maintenance {
     run(age, &json!({"regressions": [regression]}))
 }
 
-fn details(records: &[Maintenance], is_incomplete: bool, is_readable: bool) -> Vec<String> {
+fn details(maintenances: &[Maintenance], is_incomplete: bool, is_readable: bool) -> Vec<String> {
     let mut world = World::healthy().with_longhorn();
     if is_incomplete {
         world.named(SourceId::LonghornReplicas, "pvc-c-r-worker2")["spec"]["failedAt"] = json!(ago(600));
@@ -38,8 +38,8 @@ fn details(records: &[Maintenance], is_incomplete: bool, is_readable: bool) -> V
         case.facts.longhorn_volumes =
             Observation::Failed { kind: FailureKind::Forbidden, detail: "no".into(), at: now() };
     }
-    let (facts, settings, lease) = (&case.facts, &case.settings, &Observation::NotAsked);
-    let found = problems(&HealthInput { facts, lease, records, reports: &[], errors: &[], settings, now: now() });
+    let (facts, settings, lease) = (&case.facts, &case.settings, &Observation::NotQueried);
+    let found = problems(&HealthInput { facts, lease, maintenances, reports: &[], errors: &[], settings, now: now() });
     for problem in &found {
         assert_eq!((problem.level, problem.summary.as_str()), (Level::Warning, "DEGRADED since the run of worker2"));
         assert_eq!(problem.next.command, "maint explain LonghornDetachedIncomplete");

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::gates::testing::good;
+use crate::gates::testing::valid;
 use crate::testing::now;
 
 /// A correct kured configuration.
@@ -192,7 +192,7 @@ fn installed(args: &[&str]) -> Facts {
         }]}}},
         "status": {"desiredNumberScheduled": 3, "numberReady": 3},
     });
-    Facts { daemon_sets: good(&[daemon_set]), ..Facts::default() }
+    Facts { daemon_sets: valid(&[daemon_set]), ..Facts::default() }
 }
 
 #[test]

@@ -4,12 +4,12 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::facts::FailureKind;
-use crate::gates::testing::{ago, good, node, now};
+use crate::gates::testing::{ago, node, now, valid};
 
 /// The input for a decision. By default, `worker2` has a valid grant.
 struct Case {
     node: Value,
-    record: Value,
+    maintenance: Value,
     others: Vec<Value>,
     lock: Option<String>,
     args: Vec<&'static str>,
@@ -23,7 +23,7 @@ impl Default for Case {
         let mut node = node("worker2");
         node["spec"]["unschedulable"] = json!(true);
         node["metadata"]["annotations"] = json!({"maint.dev/owner": r#"{"maintenance":"u-1","term":3}"#});
-        let record = json!({
+        let maintenance = json!({
             "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance",
             "metadata": {"name": "worker2-a-1", "uid": "u-1", "annotations": {}},
             "spec": {"nodeName": "worker2", "scope": "reboot", "action": "kured", "trigger": "unattended"},
@@ -36,7 +36,7 @@ impl Default for Case {
         });
         Self {
             node,
-            record,
+            maintenance,
             others: vec![],
             lock: None,
             args: vec![],
@@ -60,28 +60,29 @@ impl Case {
         });
         let control = json!({"metadata": {"name": "maint-control", "namespace": "maint"}, "data": self.control});
         let mut facts = Facts {
-            nodes: good(std::slice::from_ref(&self.node)),
-            daemon_sets: good(&[daemon_set]),
-            config_maps: good(&[control]),
+            nodes: valid(std::slice::from_ref(&self.node)),
+            daemon_sets: valid(&[daemon_set]),
+            config_maps: valid(&[control]),
             ..Facts::default()
         };
         if let Some(change) = self.facts {
             change(&mut facts);
         }
-        let records = std::iter::once(&self.record).chain(&self.others).filter(|record| !record.is_null());
-        let records: Vec<Maintenance> =
-            records.map(|record| serde_json::from_value(record.clone()).expect("a record")).collect();
+        let maintenances =
+            std::iter::once(&self.maintenance).chain(&self.others).filter(|maintenance| !maintenance.is_null());
+        let maintenances: Vec<Maintenance> =
+            maintenances.map(|maintenance| serde_json::from_value(maintenance.clone()).expect("a record")).collect();
         decide(&KuredQuery {
             node: "worker2",
             facts: &facts,
-            records: &records,
+            maintenances: &maintenances,
             settings: &Settings { mode: self.mode, ..Settings::default() },
             now: now(),
         })
     }
 
     fn status(&mut self) -> &mut Value {
-        &mut self.record["status"]
+        &mut self.maintenance["status"]
     }
 }
 
@@ -103,20 +104,28 @@ const DENIED: &[Row] = &[
     (
         "a second active record",
         |c| {
-            let mut other = c.record.clone();
+            let mut other = c.maintenance.clone();
             other["metadata"]["name"] = json!("worker2-b-1");
             c.others = vec![other];
         },
         "worker2 has two active Maintenances, worker2-a-1 and worker2-b-1; cancel one",
     ),
-    ("no record", |c| c.record = Value::Null, "reboot request for worker2 received; no run is planned yet"),
+    ("no record", |c| c.maintenance = Value::Null, "reboot request for worker2 received; no run is planned yet"),
     (
         "an ended record only",
         |c| c.status()["phase"] = json!("Failed"),
         "reboot request for worker2 received; no run is planned yet",
     ),
-    ("another action", |c| c.record["spec"]["action"] = json!("pod"), "worker2 is under maintenance with action pod"),
-    ("an unknown action", |c| c.record["spec"]["action"] = json!("x"), "worker2 is under maintenance with action x"),
+    (
+        "another action",
+        |c| c.maintenance["spec"]["action"] = json!("pod"),
+        "worker2 is under maintenance with action pod",
+    ),
+    (
+        "an unknown action",
+        |c| c.maintenance["spec"]["action"] = json!("x"),
+        "worker2 is under maintenance with action x",
+    ),
     ("withdrawn", |c| c.status()["kured"]["closing"] = json!({"epoch": 2}), "worker2: its grant was withdrawn"),
     (
         "no grant",
@@ -127,8 +136,8 @@ const DENIED: &[Row] = &[
         "no grant, already queried",
         |c| {
             c.status()["intent"] = Value::Null;
-            let asked = json!({"at": ago(60), "answer": "maint: no", "epoch": 1, "source": "kured"}).to_string();
-            c.record["metadata"]["annotations"]["maint.dev/asked"] = json!(asked);
+            let last_query = json!({"at": ago(60), "answer": "maint: no", "epoch": 1, "source": "kured"}).to_string();
+            c.maintenance["metadata"]["annotations"]["maint.dev/asked"] = json!(last_query);
         },
         "worker2 is drained and waiting for a grant",
     ),
@@ -258,11 +267,15 @@ const DENIED: &[Row] = &[
         "annotation maint.dev/hold of worker2 is not a valid hold document: expected value at line 1 column 1; \
          run `maint release worker2`",
     ),
-    ("cancelled", |c| c.record["spec"]["cancel"] = json!({"by": "anna", "at": ago(1)}), "worker2: cancelled by anna"),
-    ("superseded", |c| c.record["spec"]["supersededBy"] = json!("worker2-x"), "worker2: superseded by worker2-x"),
+    (
+        "cancelled",
+        |c| c.maintenance["spec"]["cancel"] = json!({"by": "anna", "at": ago(1)}),
+        "worker2: cancelled by anna",
+    ),
+    ("superseded", |c| c.maintenance["spec"]["supersededBy"] = json!("worker2-x"), "worker2: superseded by worker2-x"),
     (
         "being deleted",
-        |c| c.record["metadata"]["deletionTimestamp"] = json!(ago(1)),
+        |c| c.maintenance["metadata"]["deletionTimestamp"] = json!(ago(1)),
         "worker2: its Maintenance is being deleted",
     ),
     (
@@ -274,7 +287,7 @@ const DENIED: &[Row] = &[
         "an approval that has lapsed",
         |c| {
             c.mode = Mode::Approve;
-            c.record["spec"]["approved"] = json!({"by": "anna", "at": ago(60)});
+            c.maintenance["spec"]["approved"] = json!({"by": "anna", "at": ago(60)});
             *c.status() = json!({"phase": "Pending", "approval": {"valid": false}});
         },
         "approve mode: worker2 is waiting for `maint approve worker2-a-1`",
@@ -360,7 +373,7 @@ const DENIED: &[Row] = &[
     ),
     (
         "no kured",
-        |c| c.facts = Some(|facts| facts.daemon_sets = good(&[])),
+        |c| c.facts = Some(|facts| facts.daemon_sets = valid(&[])),
         "cannot find kured's lock: no DaemonSet runs kured",
     ),
 ];
@@ -381,7 +394,7 @@ fn allows_when_all_preconditions_hold() {
     let rows: &[(&str, fn(&mut Case))] = &[
         ("as it is", |_| {}),
         ("ended records beside it", |c| {
-            let mut ended = c.record.clone();
+            let mut ended = c.maintenance.clone();
             ended["status"]["phase"] = json!("Succeeded");
             c.others = vec![ended];
         }),
@@ -391,7 +404,7 @@ fn allows_when_all_preconditions_hold() {
             c.lock = Some(r#"{"maxOwners":2,"locks":[]}"#.into());
         }),
         ("a manual run in any mode", |c| {
-            c.record["spec"]["trigger"] = json!("manual");
+            c.maintenance["spec"]["trigger"] = json!("manual");
             c.mode = Mode::Observe;
         }),
         ("approved", |c| {

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::facts::FailureKind;
-use crate::gates::testing::{ago, good, node, now};
+use crate::gates::testing::{ago, node, now, valid};
 
 fn daemon_set() -> Value {
     json!({
@@ -25,11 +25,11 @@ fn pod() -> Value {
 }
 
 fn decoded(document: &Value) -> Node {
-    good::<Node>(std::slice::from_ref(document)).good().next().expect("a node").clone()
+    valid::<Node>(std::slice::from_ref(document)).valid().next().expect("a node").clone()
 }
 
 fn facts(pods: &[Value]) -> Facts {
-    Facts { daemon_sets: good(&[daemon_set()]), target_pods: good(pods), ..Facts::default() }
+    Facts { daemon_sets: valid(&[daemon_set()]), target_pods: valid(pods), ..Facts::default() }
 }
 
 #[test]
@@ -81,24 +81,24 @@ fn fails_when_pods_are_unreadable() {
     let failed = || Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() };
     let rows = [
         (Facts { target_pods: failed(), ..facts(&[]) }, "cannot read the node's pods: 500"),
-        (Facts { daemon_sets: Observation::NotAsked, ..facts(&[]) }, "DaemonSets were not read"),
+        (Facts { daemon_sets: Observation::NotQueried, ..facts(&[]) }, "DaemonSets were not read"),
     ];
     for (facts, expected) in rows {
         assert_eq!(kured_pods(&facts), Err(expected.to_owned()));
     }
-    let none = Facts { daemon_sets: good(&[]), ..facts(&[pod()]) };
+    let none = Facts { daemon_sets: valid(&[]), ..facts(&[pod()]) };
     assert_eq!(kured_pods(&none), Ok(vec![]));
 }
 
 /// A Maintenance of `worker2`, created `seconds` ago.
 fn attempt(name: &str, boot: Option<&str>, phase: &str, seconds: i64) -> Maintenance {
-    let record = json!({
+    let maintenance = json!({
         "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance",
         "metadata": {"name": name, "creationTimestamp": ago(seconds)},
         "spec": {"nodeName": "worker2", "scope": "reboot", "action": "kured", "trigger": "unattended", "bootID": boot},
         "status": {"phase": phase, "node": {"bootIdBefore": "0F3C-9a1bcd"}},
     });
-    serde_json::from_value(record).expect("a record")
+    serde_json::from_value(maintenance).expect("a record")
 }
 
 #[test]
@@ -144,17 +144,17 @@ fn name_depends_on_node_boot_and_attempt() {
             Some("worker2-0f3c9a1b-41"),
         ),
     ];
-    for (row, records, boot, expected) in rows {
+    for (row, maintenances, boot, expected) in rows {
         let mut document = node("worker2");
         document["status"]["nodeInfo"]["bootID"] = json!(boot);
-        let found = maintenance_for_kured(&decoded(&document), &records, now());
-        assert_eq!(found.and_then(|record| record.metadata.name).as_deref(), expected, "{row}");
+        let found = maintenance_for_kured(&decoded(&document), &maintenances, now());
+        assert_eq!(found.and_then(|maintenance| maintenance.metadata.name).as_deref(), expected, "{row}");
     }
     let mut document = node(&format!("{}.example", "n".repeat(245)));
     document["metadata"]["annotations"] = json!({"weave.works/kured-reboot-in-progress": "2026-11-30T00:00:00Z"});
-    let record = maintenance_for_kured(&decoded(&document), &[], now()).expect("a reboot request");
-    assert!(record.metadata.name.is_some_and(|name| name.len() < 247));
-    let spec = record.spec;
+    let maintenance = maintenance_for_kured(&decoded(&document), &[], now()).expect("a reboot request");
+    assert!(maintenance.metadata.name.is_some_and(|name| name.len() < 247));
+    let spec = maintenance.spec;
     assert_eq!((spec.action.as_str(), spec.trigger.as_str(), spec.scope.as_str()), ("kured", "unattended", "reboot"));
     assert_eq!(
         (spec.requested_by.as_str(), spec.reason.as_str()),
@@ -167,13 +167,13 @@ fn name_depends_on_node_boot_and_attempt() {
 fn only_attempts_to_reboot_delay_the_next_request() {
     let rows: [(fn(&mut Maintenance), bool); 3] = [
         (|_| {}, false),
-        (|record| record.spec.scope = "drain-only".into(), true),
-        (|record| record.status.as_mut().expect("one").outcome = "Superseded".into(), true),
+        (|maintenance| maintenance.spec.scope = "drain-only".into(), true),
+        (|maintenance| maintenance.status.as_mut().expect("one").outcome = "Superseded".into(), true),
     ];
     for (change, requested) in rows {
-        let mut record = attempt("x", Some("boot-worker2"), "Cancelled", 60);
-        change(&mut record);
-        assert_eq!(maintenance_for_kured(&decoded(&node("worker2")), &[record], now()).is_some(), requested);
+        let mut maintenance = attempt("x", Some("boot-worker2"), "Cancelled", 60);
+        change(&mut maintenance);
+        assert_eq!(maintenance_for_kured(&decoded(&node("worker2")), &[maintenance], now()).is_some(), requested);
     }
 }
 
@@ -202,29 +202,33 @@ fn writes_the_annotation_only_when_due() {
         ("garbage", Some("yes".to_owned()), 2, &no, Kured, true),
     ];
     for (row, before, epoch, decision, source, due) in rows {
-        let mut record = attempt("x", None, "Acting", 60);
-        if let Some(status) = &mut record.status {
-            status.kured = Some(crate::api::record::KuredRecord { ask_epoch: epoch, ..Default::default() });
+        let mut maintenance = attempt("x", None, "Acting", 60);
+        if let Some(status) = &mut maintenance.status {
+            status.kured = Some(crate::api::v1alpha1::KuredStatus { query_epoch: epoch, ..Default::default() });
         }
-        record.metadata.annotations = before.map(|text| [(ANNOTATION_ASKED.to_owned(), text)].into());
+        maintenance.metadata.annotations = before.map(|text| [(ANNOTATION_LAST_QUERY.to_owned(), text)].into());
         let expected =
-            due.then(|| LastQuery { at: now(), answer: decision.message(), epoch, source, reboot_required: false });
-        assert_eq!(query_annotation(&record, decision, source, false, now()), expected, "{row}");
+            due.then(|| LastQuery { at: now(), response: decision.message(), epoch, source, reboot_required: false });
+        assert_eq!(query_annotation(&maintenance, decision, source, false, now()), expected, "{row}");
     }
     // A finished run whose withdrawn grant kured may still act on.
-    let mut record = attempt("x", None, "Failed", 60);
-    let closing = crate::api::record::WithdrawnGrant { taken_at: None, epoch: 2, pod: String::new(), used: false };
-    record.status.as_mut().expect("one").kured =
-        Some(crate::api::record::KuredRecord { ask_epoch: 2, closing: Some(closing), ..Default::default() });
-    let recorded = query_annotation(&record, &no, Kured, false, now()).map(|asked| (asked.epoch, asked.source));
+    let mut maintenance = attempt("x", None, "Failed", 60);
+    let closing = crate::api::v1alpha1::WithdrawnGrant { taken_at: None, epoch: 2, pod: String::new(), used: false };
+    maintenance.status.as_mut().expect("one").kured =
+        Some(crate::api::v1alpha1::KuredStatus { query_epoch: 2, closing: Some(closing), ..Default::default() });
+    let recorded = query_annotation(&maintenance, &no, Kured, false, now())
+        .map(|last_query| (last_query.epoch, last_query.source));
     assert_eq!(recorded, Some((2, Kured)));
-    assert_eq!(query::active(std::slice::from_ref(&record)).count(), 0);
+    assert_eq!(query::active(std::slice::from_ref(&maintenance)).count(), 0);
     for (row, change) in [
-        ("ended", (|record| record.status.as_mut().expect("one").phase = "Failed".into()) as fn(&mut Maintenance)),
-        ("another action", |record| record.spec.action = "pod".into()),
+        (
+            "ended",
+            (|maintenance| maintenance.status.as_mut().expect("one").phase = "Failed".into()) as fn(&mut Maintenance),
+        ),
+        ("another action", |maintenance| maintenance.spec.action = "pod".into()),
     ] {
-        let mut record = attempt("x", None, "Acting", 60);
-        change(&mut record);
-        assert_eq!(query_annotation(&record, &no, Kured, false, now()), None, "{row}");
+        let mut maintenance = attempt("x", None, "Acting", 60);
+        change(&mut maintenance);
+        assert_eq!(query_annotation(&maintenance, &no, Kured, false, now()), None, "{row}");
     }
 }

@@ -38,7 +38,7 @@ fn ready() -> Readiness {
 }
 
 /// Checks the rows and returns their count.
-fn check(rows: Vec<(&str, CellResult, CellVerdict, &str)>) -> usize {
+fn check(rows: Vec<(&str, Classification, PathVerdict, &str)>) -> usize {
     let count = rows.len();
     for (row, (verdict, detail), expected, part) in rows {
         assert_eq!(verdict, expected, "{row}: {detail}");
@@ -56,15 +56,15 @@ fn classifies_every_response() {
 
 /// The upgrade request.
 fn fresh_dials() -> usize {
-    use CellVerdict::{Broken, Green, Unhealthy, Unknown};
+    use PathVerdict::{Broken, Reachable, Unhealthy, Unknown};
     let dial = |result: ProbeResult| fresh_dial(&result, &ready());
     let cut = |text: &str| format!("error dialing backend: {text}");
     check(vec![
-        ("reachable", dial(raw(404, false, "text/plain", "404 page not found\n")), Green, "fresh connection"),
+        ("reachable", dial(raw(404, false, "text/plain", "404 page not found\n")), Reachable, "fresh connection"),
         (
             "reachable, with a charset",
             dial(raw(404, false, "text/plain; charset=utf-8", "404 page not found\n")),
-            Green,
+            Reachable,
             "fresh",
         ),
         ("cut, tunnel refused", dial(status(500, &cut(NO_TUNNEL), "")), Broken, "no tunnel from this API server"),
@@ -89,7 +89,7 @@ fn fresh_dials() -> usize {
         (
             "a path that the kubelet serves",
             dial(status(500, "invalid upgrade response: status code 200", "")),
-            Green,
+            Reachable,
             "fresh",
         ),
         (
@@ -181,7 +181,7 @@ fn fresh_dials() -> usize {
 
 /// A missing response is the path's fault only if the API server is ready.
 fn without_response_cases() -> usize {
-    use CellVerdict::{Broken, ServerDown, Unknown};
+    use PathVerdict::{Broken, ServerDown, Unknown};
     let late = ProbeResult::TimedOut { seconds: 12 };
     let refused = ProbeResult::NoConnection { detail: "Connection refused (os error 111)".to_owned() };
     let tls = ProbeResult::Tls { detail: "certificate expired".to_owned() };
@@ -190,7 +190,7 @@ fn without_response_cases() -> usize {
     let no_details = Readiness::NotReady { failing: Vec::new() };
     let down = Readiness::Unreachable { detail: "connection refused".to_owned() };
     let unsure = Readiness::Unknown { detail: "HTTP 403".to_owned() };
-    let rows = |classify: fn(&ProbeResult, &Readiness) -> CellResult| {
+    let rows = |classify: fn(&ProbeResult, &Readiness) -> Classification| {
         check(vec![
             (
                 "late, server ready",
@@ -218,13 +218,13 @@ fn without_response_cases() -> usize {
 
 /// The plain GET.
 fn healthz_cases() -> usize {
-    use CellVerdict::{Broken, Green, Unhealthy, Unknown};
+    use PathVerdict::{Broken, Reachable, Unhealthy, Unknown};
     let classify = |result: ProbeResult| health(&result, &ready());
     let unreachable = |text: &str| status(503, &format!("error trying to reach service: {text}"), "ServiceUnavailable");
     let checks = "[+]ping ok\n[+]log ok\n[-]syncloop failed: reason withheld\nhealthz check failed\n";
     check(vec![
-        ("ok", classify(raw(200, true, "text/plain", "ok")), Green, "healthz ok"),
-        ("ok with a line end", classify(raw(200, true, "text/plain", "ok\n")), Green, "ok"),
+        ("ok", classify(raw(200, true, "text/plain", "ok")), Reachable, "healthz ok"),
+        ("ok with a line end", classify(raw(200, true, "text/plain", "ok\n")), Reachable, "ok"),
         ("200 without ok", classify(raw(200, true, "text/html", "<html>welcome</html>")), Unknown, "did not return ok"),
         ("200 and empty", classify(raw(200, true, "", "")), Unknown, "did not return ok"),
         ("unhealthy", classify(raw(500, true, "text/plain", checks)), Unhealthy, "not healthy: syncloop failing"),
@@ -315,14 +315,14 @@ fn healthz_cases() -> usize {
 
 /// The request for a log.
 fn pod_logs() -> usize {
-    use CellVerdict::{Broken, Green, Unhealthy, Unknown};
+    use PathVerdict::{Broken, Reachable, Unhealthy, Unknown};
     let classify = |result: ProbeResult| pod_log(&result, &ready());
     let get = |text: &str| status(500, &format!("Get \"https://10.79.0.3:10250/containerLogs/probe/p/c\": {text}"), "");
     assert!(dial_failed(&get(NO_TUNNEL)) && !dial_failed(&get("stream error")));
     assert!(!dial_failed(&raw(200, true, "text/plain", "dial tcp")), "this text is log content");
     check(vec![
-        ("reachable", classify(raw(200, true, "text/plain", "a")), Green, "served a pod's log"),
-        ("an empty log", classify(raw(200, true, "text/plain", "")), Green, "served"),
+        ("reachable", classify(raw(200, true, "text/plain", "a")), Reachable, "served a pod's log"),
+        ("an empty log", classify(raw(200, true, "text/plain", "")), Reachable, "served"),
         ("a 200 from another server", classify(raw(200, false, "text/html", "<html>")), Unknown, "(HTTP 200)"),
         ("a pod without a node", classify(raw(204, true, "", "")), Unknown, "not a pod log"),
         ("load balancer", classify(raw(503, false, "text/html", "<html>")), Unknown, "not from the API server"),
@@ -346,35 +346,35 @@ fn pod_logs() -> usize {
 
 /// A cell passes only if both requests do.
 fn both_reads() -> usize {
-    use CellVerdict::{Broken, Green, ServerDown, Unhealthy, Unknown};
-    let result_of = |verdict: CellVerdict| (verdict, format!("it is {verdict}"));
+    use PathVerdict::{Broken, Reachable, ServerDown, Unhealthy, Unknown};
+    let result_of = |verdict: PathVerdict| (verdict, format!("it is {verdict}"));
     check(vec![
-        ("both", cell(result_of(Green), Some(result_of(Green))), Green, "fresh dial ok, healthz ok"),
+        ("both", path(result_of(Reachable), Some(result_of(Reachable))), Reachable, "fresh dial ok, healthz ok"),
         (
             "a stale connection",
-            cell(result_of(Broken), Some(result_of(Green))),
+            path(result_of(Broken), Some(result_of(Reachable))),
             Broken,
             "healthz still passes over an old connection",
         ),
-        ("dial alone", cell(result_of(Green), None), Unknown, "healthz was not probed"),
+        ("dial alone", path(result_of(Reachable), None), Unknown, "healthz was not probed"),
         (
             "unhealthy kubelet",
-            cell(result_of(Green), Some(result_of(Unhealthy))),
+            path(result_of(Reachable), Some(result_of(Unhealthy))),
             Unhealthy,
             "fresh dial ok, but healthz: it is unhealthy",
         ),
-        ("old connection dead", cell(result_of(Green), Some(result_of(Broken))), Broken, "but healthz"),
-        ("health unknown", cell(result_of(Green), Some(result_of(Unknown))), Unknown, "but healthz"),
-        ("dial failed, health not probed", cell(result_of(Broken), None), Broken, "it is broken"),
-        ("unknown and broken", cell(result_of(Unknown), Some(result_of(Broken))), Broken, "it is broken"),
-        ("broken and unhealthy", cell(result_of(Broken), Some(result_of(Unhealthy))), Broken, "it is broken"),
+        ("old connection dead", path(result_of(Reachable), Some(result_of(Broken))), Broken, "but healthz"),
+        ("health unknown", path(result_of(Reachable), Some(result_of(Unknown))), Unknown, "but healthz"),
+        ("dial failed, health not probed", path(result_of(Broken), None), Broken, "it is broken"),
+        ("unknown and broken", path(result_of(Unknown), Some(result_of(Broken))), Broken, "it is broken"),
+        ("broken and unhealthy", path(result_of(Broken), Some(result_of(Unhealthy))), Broken, "it is broken"),
         (
             "broken and server down",
-            cell(result_of(Broken), Some(result_of(ServerDown))),
+            path(result_of(Broken), Some(result_of(ServerDown))),
             ServerDown,
             "it is server-down",
         ),
-        ("header lost, healthz ok", cell(result_of(Unknown), Some(result_of(Green))), Unknown, "old connection"),
+        ("header lost, healthz ok", path(result_of(Unknown), Some(result_of(Reachable))), Unknown, "old connection"),
     ])
 }
 

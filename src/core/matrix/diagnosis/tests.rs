@@ -8,8 +8,8 @@ use super::*;
 fn diagnose_sweeps(sweeps: &[Matrix], ready: &[(&'static str, bool)]) -> Diagnosis {
     let last = sweeps.last().expect("a sweep");
     let histories = if sweeps.len() > 1 { path_histories(sweeps) } else { BTreeMap::new() };
-    let partial = last.cells.len() < last.servers.len() * last.nodes.len();
-    diagnose(&last.cells, &Context { ready: ready.iter().copied().collect(), histories, partial })
+    let partial = last.paths.len() < last.servers.len() * last.nodes.len();
+    diagnose(&last.paths, &Context { ready: ready.iter().copied().collect(), histories, partial })
 }
 
 #[test]
@@ -218,15 +218,15 @@ fn reports_every_failed_cell_and_leaves_remedies_to_the_user() {
     const SIGNS: [char; 4] = ['.', 'x', 'u', '?'];
     let mut count = 0;
     for number in 0..4_usize.pow(6) {
-        let sign = |cell: u32| SIGNS[number / 4_usize.pow(cell) % 4];
+        let sign = |path: u32| SIGNS[number / 4_usize.pow(path) % 4];
         let row = |first: u32| (first..first + 3).map(sign).collect::<String>();
         let sweep = matrix(&[&row(0), &row(3)]);
         let diagnosis = diagnose_sweeps(std::slice::from_ref(&sweep), &[]);
         let failed: BTreeSet<PathId> = sweep
-            .cells
+            .paths
             .iter()
-            .filter(|cell| cell.verdict != CellVerdict::Green)
-            .map(|cell| PathId { server: cell.server.clone(), node: cell.node.clone() })
+            .filter(|path| path.verdict != PathVerdict::Reachable)
+            .map(|path| PathId { server: path.server.clone(), node: path.node.clone() })
             .collect();
         let reported: BTreeSet<PathId> = diagnosis.problems.iter().flat_map(|problem| problem.pairs.clone()).collect();
         assert_eq!(reported, failed, "{number}");

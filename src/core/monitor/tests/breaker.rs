@@ -20,7 +20,7 @@ fn opening_and_reset_are_each_announced_once() {
     leader.memory = MonitorState::default();
     let unread: fn(&mut Case) = |case| {
         enabled(case);
-        case.facts.maintenances = Observation::NotAsked;
+        case.facts.maintenances = Observation::NotQueried;
     };
     assert_eq!(leader.poll_times(1, unread), "b", "unknown is not closed");
     assert_eq!(leader.open(), ["warning"]);

@@ -45,7 +45,7 @@ fn conditions_follow_the_run() {
             add(&mut leader, *kind, CONDITION_REASON);
         }
         assert_eq!(change(&mut leader), (Vec::new(), Vec::new()), "{phase}: written once");
-        leader.mutate = |case| case.facts.maintenances = Observation::NotAsked;
+        leader.mutate = |case| case.facts.maintenances = Observation::NotQueried;
         assert_eq!(change(&mut leader), (Vec::new(), Vec::new()), "{phase}: the runs are unknown");
         leader.mutate = |case| case.settings.monitor.node_conditions = false;
         assert_eq!(change(&mut leader), (Vec::new(), expected.to_vec()), "{phase}: turned off");

@@ -13,7 +13,7 @@ fn too_few(case: &mut Case) {
 
 fn unreadable(case: &mut Case) {
     healthy(case);
-    case.facts.endpoint_slices = Observation::NotAsked;
+    case.facts.endpoint_slices = Observation::NotQueried;
 }
 
 #[test]

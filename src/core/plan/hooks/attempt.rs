@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use super::job::{self, JobState};
-use crate::api::record::{HookStage, HookState, HookStepRecord};
+use crate::api::v1alpha1::{HookStage, HookState, HookStepStatus};
 use crate::api::{Outcome, Phase, Time, after, names};
 use crate::plan::Effect;
 use crate::plan::back_out::LATE_CREATE_SECONDS;
@@ -48,13 +48,13 @@ struct StepCopy {
     index: usize,
     hook: String,
     stage: HookStage,
-    record: HookStepRecord,
+    stored: HookStepStatus,
 }
 
 impl StepCopy {
     fn of(run: &Run<'_>, index: usize, stage: HookStage) -> Option<Self> {
         let hook = run.status.hooks.get(index)?;
-        Some(Self { index, hook: hook.name.clone(), stage, record: hook.step(stage)?.clone() })
+        Some(Self { index, hook: hook.name.clone(), stage, stored: hook.step(stage)?.clone() })
     }
 
     fn all(run: &Run<'_>) -> Vec<Self> {
@@ -65,10 +65,10 @@ impl StepCopy {
 
     fn store(self, run: &mut Run<'_>) {
         let Some(hook) = run.status.hooks.get_mut(self.index) else { return };
-        hook.started |= self.record.attempt > 0;
+        hook.started |= self.stored.attempt > 0;
         match self.stage {
-            HookStage::Pre => hook.pre = Some(self.record),
-            HookStage::Post => hook.post = Some(self.record),
+            HookStage::Pre => hook.pre = Some(self.stored),
+            HookStage::Post => hook.post = Some(self.stored),
         }
     }
 
@@ -78,55 +78,55 @@ impl StepCopy {
 
     /// It is derived again each time, so that the status cannot direct a deletion at another Job.
     fn id(&self, run: &Run<'_>) -> String {
-        format!("{}-{}-{}-{:012x}", self.hook, self.stage, self.record.attempt, hash(run.uid()) >> 16)
+        format!("{}-{}-{}-{:012x}", self.hook, self.stage, self.stored.attempt, hash(run.uid()) >> 16)
     }
 
     fn is_job(&self) -> bool {
-        !self.record.job.is_empty()
+        !self.stored.job.is_empty()
     }
 
     fn start(&mut self, run: &mut Run<'_>, is_job: bool, timeout_seconds: i64) {
         let deadline = after(run.input.now, timeout_seconds);
-        self.record = HookStepRecord {
+        self.stored = HookStepStatus {
             state: HookState::Running.into(),
-            attempt: self.record.attempt.saturating_add(1),
-            failures: self.record.failures,
+            attempt: self.stored.attempt.saturating_add(1),
+            failures: self.stored.failures,
             deadline: Time::from(deadline),
-            ..HookStepRecord::default()
+            ..HookStepStatus::default()
         };
         if is_job {
-            self.record.job = self.id(run);
+            self.stored.job = self.id(run);
         }
-        let how = if is_job { format!("Job {}/{}", names::HOOKS, self.record.job) } else { "HTTP call".to_owned() };
+        let how = if is_job { format!("Job {}/{}", names::HOOKS, self.stored.job) } else { "HTTP call".to_owned() };
         run.note(format!("{} started: {how}", self.title()));
         run.extend_deadline(deadline);
     }
 
     fn pass(&mut self, run: &mut Run<'_>) {
-        self.record.state = HookState::Passed.into();
-        self.record.message.clear();
+        self.stored.state = HookState::Passed.into();
+        self.stored.message.clear();
         report(run, format!("{} passed", self.title()));
     }
 
     /// Ends a running attempt. Its Job must stop before anything else follows.
     fn fail(&mut self, run: &mut Run<'_>, why: &str) {
-        excerpt(why).trim_end_matches(['.', ':', ',', ' ']).clone_into(&mut self.record.message);
-        report(run, format!("{} failed: {}", self.title(), self.record.message));
+        excerpt(why).trim_end_matches(['.', ':', ',', ' ']).clone_into(&mut self.stored.message);
+        report(run, format!("{} failed: {}", self.title(), self.stored.message));
         if !self.is_job() {
             return self.count_failure(run);
         }
-        self.record.state = HookState::Stopping.into();
-        self.record.not_before = Time::from(after(run.input.now, LATE_CREATE_SECONDS));
-        self.record.deadline = Time::from(after(run.input.now, STOP_SECONDS));
+        self.stored.state = HookState::Stopping.into();
+        self.stored.not_before = Time::from(after(run.input.now, LATE_CREATE_SECONDS));
+        self.stored.deadline = Time::from(after(run.input.now, STOP_SECONDS));
     }
 
     fn count_failure(&mut self, run: &Run<'_>) {
-        let record = &mut self.record;
-        record.failures = record.failures.saturating_add(1);
+        let stored = &mut self.stored;
+        stored.failures = stored.failures.saturating_add(1);
         let attempts = run.input.settings.hook(&self.hook).map_or(0, |hook| hook.post_attempts);
-        let retries = self.stage == HookStage::Post && record.failures < attempts;
-        record.state = (if retries { HookState::Waiting } else { HookState::Failed }).into();
-        record.not_before = Time::from(after(run.input.now, RETRY_SECONDS.saturating_mul(record.failures)));
+        let retries = self.stage == HookStage::Post && stored.failures < attempts;
+        stored.state = (if retries { HookState::Waiting } else { HookState::Failed }).into();
+        stored.not_before = Time::from(after(run.input.now, RETRY_SECONDS.saturating_mul(stored.failures)));
     }
 
     fn observe_call(&mut self, run: &mut Run<'_>) {
@@ -134,7 +134,7 @@ impl StepCopy {
         match response.filter(|response| response.id == id).map(|response| &response.result) {
             Some(Ok(())) => self.pass(run),
             Some(Err(why)) => self.fail(run, why),
-            None if has_come(run, &self.record.deadline) => self.fail(run, "timed out without a response"),
+            None if has_come(run, &self.stored.deadline) => self.fail(run, "timed out without a response"),
             None => {}
         }
     }
@@ -144,11 +144,11 @@ impl StepCopy {
         let why = match (job::find(run, &id), final_rejection(run, &id)) {
             (JobState::Complete, _) => return self.pass(run),
             (JobState::Failed(reason), _) => job::describe_failure(run, &id, reason),
-            (JobState::Missing, _) if self.record.job_seen => "its Job was deleted".to_owned(),
+            (JobState::Missing, _) if self.stored.job_seen => "its Job was deleted".to_owned(),
             (JobState::Missing, Some(why)) => format!("its Job was rejected (see `maint doctor`): {why}"),
-            (found, _) if has_come(run, &self.record.deadline) => job::describe_timeout(run, &id, found),
+            (found, _) if has_come(run, &self.stored.deadline) => job::describe_timeout(run, &id, found),
             (found, _) => {
-                self.record.job_seen |= matches!(found, JobState::Unfinished(_));
+                self.stored.job_seen |= matches!(found, JobState::Unfinished(_));
                 return;
             }
         };
@@ -161,16 +161,16 @@ impl StepCopy {
             JobState::Complete if self.stage == HookStage::Post => return self.pass(run),
             JobState::Complete | JobState::Failed(_) => true,
             // A request to create the Job may still be on its way.
-            JobState::Missing => has_come(run, &self.record.not_before),
+            JobState::Missing => has_come(run, &self.stored.not_before),
             JobState::Unreadable | JobState::Unfinished(_) => false,
         };
         if is_over && job::has_no_live_pod(run, &id) {
             self.count_failure(run);
-        } else if cannot_stop(run, &self.record) {
+        } else if cannot_stop(run, &self.stored) {
             let why = format!("Job {}/{id} could not be stopped", names::HOOKS);
             run.warn(&why);
             if self.stage == HookStage::Post {
-                (self.record.state, self.record.message) = (HookState::Failed.into(), why);
+                (self.stored.state, self.stored.message) = (HookState::Failed.into(), why);
             } else if let Some(post) = run.status.hooks.get_mut(self.index).and_then(|hook| hook.post.as_mut())
                 && post.state() == HookState::Waiting
             {
@@ -186,7 +186,7 @@ fn has_come(run: &Run<'_>, time: &Time) -> bool {
 }
 
 /// Whether maint has stopped waiting for the step's Job to terminate.
-pub(super) fn cannot_stop(run: &Run<'_>, step: &HookStepRecord) -> bool {
+pub(super) fn cannot_stop(run: &Run<'_>, step: &HookStepStatus) -> bool {
     step.state() == HookState::Stopping && has_come(run, &step.deadline)
 }
 
@@ -199,16 +199,16 @@ fn report(run: &mut Run<'_>, message: String) {
 
 /// Records the results of the attempts in progress. Runs first in every step, also under a halt.
 pub(in crate::plan) fn evaluate(run: &mut Run<'_>) {
-    if !run.input.record.phase().is_in_flight() {
+    if !run.input.maintenance.phase().is_in_flight() {
         return;
     }
-    for mut step in StepCopy::all(run).into_iter().filter(|step| step.record.is_active()) {
-        match step.record.state() {
+    for mut step in StepCopy::all(run).into_iter().filter(|step| step.stored.is_active()) {
+        match step.stored.state() {
             HookState::Running if step.is_job() => step.observe_job(run),
             HookState::Running => step.observe_call(run),
             _ => {}
         }
-        if step.record.state() == HookState::Stopping {
+        if step.stored.state() == HookState::Stopping {
             step.observe_stop(run);
         }
         step.store(run);
@@ -220,30 +220,30 @@ pub(super) fn advance(run: &mut Run<'_>, index: usize, stage: HookStage) {
     let Some(mut step) = StepCopy::of(run, index, stage) else { return };
     let hook = run.input.settings.hook(&step.hook);
     let configured = hook.and_then(|hook| Some((hook.step(stage)?.job.is_some(), hook.timeout_seconds)));
-    match (step.record.state(), configured) {
+    match (step.stored.state(), configured) {
         (HookState::Waiting, None) => {
-            (step.record.state, step.record.message) = (HookState::Failed.into(), NOT_CONFIGURED.to_owned());
+            (step.stored.state, step.stored.message) = (HookState::Failed.into(), NOT_CONFIGURED.to_owned());
             report(run, format!("{} failed: {NOT_CONFIGURED}", step.title()));
             run.requeue_in(0);
             return step.store(run);
         }
-        (HookState::Waiting, Some((is_job, timeout))) if has_come(run, &step.record.not_before) => {
+        (HookState::Waiting, Some((is_job, timeout))) if has_come(run, &step.stored.not_before) => {
             step.start(run, is_job, timeout);
         }
         _ => {}
     }
-    run.status.message = match step.record.state() {
+    run.status.message = match step.stored.state() {
         HookState::Running => format!("waiting for {}", step.title()),
         HookState::Stopping => format!("waiting for {} to stop", step.title()),
-        _ => format!("{} failed and will be retried: {}", step.title(), step.record.message),
+        _ => format!("{} failed and will be retried: {}", step.title(), step.stored.message),
     };
-    if step.record.state() == HookState::Running && configured.is_some_and(|(is_job, _)| is_job == step.is_job()) {
-        let deadline = step.record.deadline.instant().unwrap_or(run.input.now);
+    if step.stored.state() == HookState::Running && configured.is_some_and(|(is_job, _)| is_job == step.is_job()) {
+        let deadline = step.stored.deadline.instant().unwrap_or(run.input.now);
         let result = if stage == HookStage::Post { result_of(run) } else { "" };
         let attempt = HookAttempt { hook: step.hook.clone(), stage, id: step.id(run), result, deadline };
         if !step.is_job() {
             run.emit(Effect::CallHook(attempt));
-        } else if !step.record.job_seen {
+        } else if !step.stored.job_seen {
             run.emit(Effect::CreateHookJob(attempt));
         }
         // Most Jobs are short. The response to a call triggers a step.
@@ -269,7 +269,7 @@ fn result_of(run: &Run<'_>) -> &'static str {
 /// Stops the Job of a pre step, because the run is ending. An HTTP call cannot be recalled, so it is awaited.
 pub(super) fn abort(run: &mut Run<'_>, index: usize) {
     let Some(mut step) = StepCopy::of(run, index, HookStage::Pre) else { return };
-    if step.is_job() && step.record.state() == HookState::Running {
+    if step.is_job() && step.stored.state() == HookState::Running {
         step.fail(run, "the run ended first");
     }
     run.status.message = format!("waiting for {} to stop", step.title());
@@ -279,13 +279,13 @@ pub(super) fn abort(run: &mut Run<'_>, index: usize) {
 /// Handles `maint resume`: each failed post step gets new attempts, once the Job of its pre step has stopped.
 pub(super) fn reset_failed(run: &mut Run<'_>) {
     for mut step in StepCopy::all(run) {
-        match (step.stage, step.record.state()) {
+        match (step.stage, step.stored.state()) {
             (HookStage::Pre, HookState::Stopping) => {
-                step.record.deadline = Time::from(after(run.input.now, STOP_SECONDS));
+                step.stored.deadline = Time::from(after(run.input.now, STOP_SECONDS));
             }
             (HookStage::Post, HookState::Failed) => {
-                step.record.state = HookState::Waiting.into();
-                (step.record.failures, step.record.not_before) = (0, Time::default());
+                step.stored.state = HookState::Waiting.into();
+                (step.stored.failures, step.stored.not_before) = (0, Time::default());
             }
             _ => {}
         }
@@ -295,12 +295,12 @@ pub(super) fn reset_failed(run: &mut Run<'_>) {
 
 /// Deletes the Jobs that must stop, also under a halt. Runs last in a step, so that a failure blocks no other effect.
 pub(in crate::plan) fn delete_failed_jobs(run: &mut Run<'_>) {
-    let phase = run.input.record.phase();
+    let phase = run.input.maintenance.phase();
     // A step that enters a phase does nothing else.
     if !phase.is_in_flight() || run.status.phase != phase {
         return;
     }
-    for step in StepCopy::all(run).into_iter().filter(|step| step.record.state() == HookState::Stopping) {
+    for step in StepCopy::all(run).into_iter().filter(|step| step.stored.state() == HookState::Stopping) {
         if let JobState::Unfinished(found) = job::find(run, &step.id(run))
             && found.metadata.deletion_timestamp.is_none()
         {

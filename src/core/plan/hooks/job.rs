@@ -20,8 +20,8 @@ fn read<'a, T>(run: &Run<'a>, listed: &'a Listed<T>, name: &str) -> Option<Vec<&
     let mut found = Vec::new();
     for item in run.current(listed, Job::HOOKS.max_age_seconds)? {
         match item {
-            Item::Good(object) => found.push(object),
-            Item::Malformed(bad) if bad.object.short().contains(name) => return None,
+            Item::Valid(object) => found.push(object),
+            Item::Malformed(malformed) if malformed.object.short().contains(name) => return None,
             Item::Malformed(_) => {}
         }
     }

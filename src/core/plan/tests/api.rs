@@ -17,14 +17,14 @@ impl Scene {
         }
         match effect {
             Effect::AddFinalizer => {
-                let record = self.record.as_mut().ok_or("no record")?;
-                record.metadata.finalizers.get_or_insert_default().push(FINALIZER.to_owned());
+                let maintenance = self.maintenance.as_mut().ok_or("no record")?;
+                maintenance.metadata.finalizers.get_or_insert_default().push(FINALIZER.to_owned());
             }
             Effect::RemoveFinalizer => {
-                let record = self.record.as_mut().ok_or("no record")?;
-                record.metadata.finalizers = None;
-                if record.metadata.deletion_timestamp.is_some() {
-                    self.record = None;
+                let maintenance = self.maintenance.as_mut().ok_or("no record")?;
+                maintenance.metadata.finalizers = None;
+                if maintenance.metadata.deletion_timestamp.is_some() {
+                    self.maintenance = None;
                 }
             }
             Effect::Cordon { node, resource_version, owner } => {
@@ -189,7 +189,7 @@ impl Scene {
                 EvictionResponse::RefusedByBudget { budget: None, message, retry_after_seconds: None }
             }
         };
-        self.answers.record(EvictionResult { eviction: eviction.clone(), response, at: now });
+        self.responses.record(EvictionResult { eviction: eviction.clone(), response, at: now });
     }
 
     fn create_action_pod(&mut self, name: &str, node: &str, boot_id: &str) {

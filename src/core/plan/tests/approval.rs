@@ -5,7 +5,7 @@ use serde_json::json;
 use super::simulation::{Simulation, spec};
 use super::world::TARGET;
 use crate::api::Phase;
-use crate::api::record::OperatorCommand;
+use crate::api::v1alpha1::OperatorCommand;
 use crate::config::{Mode, Settings};
 
 /// A time as `DAY HH:MM`, where day 0 is the Monday of the start.

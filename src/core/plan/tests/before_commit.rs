@@ -7,7 +7,7 @@ use super::table::*;
 use super::world::{Pods, Scene, TARGET};
 use crate::api::Phase::{Acting, BackingOut, Cordoning, Draining, Pending, Returning};
 use crate::api::SourceId;
-use crate::api::record::{MaintenanceSpec, Override};
+use crate::api::v1alpha1::{MaintenanceSpec, Override};
 
 const ROLLED_BACK_BEFORE_DRAIN: &str = "add-finalizer cordon uncordon remove-finalizer";
 

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::simulation::{Simulation, spec};
 use super::world::{TARGET, later};
-use crate::api::record::{FindingRecord, Maintenance};
+use crate::api::v1alpha1::{FindingStatus, Maintenance};
 use crate::api::{Moment, Reason, Time, Trigger, names};
 use crate::config::Scope;
 use crate::facts::{self, Item, Source};
@@ -23,7 +23,7 @@ fn held() -> Simulation {
     sim
 }
 
-fn on_hold(sim: &Simulation) -> FindingRecord {
+fn on_hold(sim: &Simulation) -> FindingStatus {
     sim.status().findings.into_iter().find(|finding| finding.reason == "NodeOnHold").expect("on hold")
 }
 
@@ -39,14 +39,14 @@ fn since_is_stable_when_other_findings_appear() {
     assert_eq!(on_hold(&sim).since, Some(since));
 }
 
-fn check(sim: &mut Simulation, record: &Maintenance) -> FindingReport {
+fn check(sim: &mut Simulation, maintenance: &Maintenance) -> FindingReport {
     sim.scene.tick();
     let (mut facts, now) = (sim.scene.facts(), sim.scene.now);
     let (settings, moment, trigger) = (&sim.scene.settings, Moment::Start, Trigger::Manual);
     let scope = Scope::find(settings, "reboot").expect("built in");
     let survey = BatchEvaluation { settings, scope: &scope, moment, trigger, now };
     let mut findings = survey.findings(&mut facts, &[TARGET.to_owned()]).remove(0);
-    let Item::Good(request) = facts::Maintenance::item(&json!(record)) else { panic!("no record") };
+    let Item::Valid(request) = facts::Maintenance::item(&json!(maintenance)) else { panic!("no record") };
     fill_since_from_request(&request, &mut findings);
     findings.into_iter().find(|finding| finding.reason == Reason::NodeOnHold).expect("on hold").into()
 }
@@ -54,10 +54,13 @@ fn check(sim: &mut Simulation, record: &Maintenance) -> FindingReport {
 #[test]
 fn check_status_details_and_event_agree() {
     let mut sim = held();
-    let (record, finding) = (sim.scene.record.clone().expect("a record"), on_hold(&sim));
-    let text = report::events::blocking(&record, &sim.status(), sim.scene.now).remove(0).note;
+    let (maintenance, finding) = (sim.scene.maintenance.clone().expect("a record"), on_hold(&sim));
+    let text = report::events::blocking(&maintenance, &sim.status(), sim.scene.now).remove(0).note;
     // The tests of `src/cli/output/status.rs` cover how the subcommands print this finding.
-    assert_eq!(findings::from_record(&finding), Some(FindingReport { observed_at: None, ..check(&mut sim, &record) }));
+    assert_eq!(
+        findings::from_status(&finding),
+        Some(FindingReport { observed_at: None, ..check(&mut sim, &maintenance) })
+    );
     let since = finding.since.expect("a time");
     let (_, rest) = text.split_once(&format!("{}, since ", finding.message)).expect(&text);
     for part in [

@@ -45,8 +45,11 @@ impl Scene {
     }
 
     pub(super) fn delete_canary(&mut self, uid: &str) {
-        let written =
-            self.record.as_ref().and_then(|record| record.status.as_ref()?.canary.clone()).expect("an attempt");
+        let written = self
+            .maintenance
+            .as_ref()
+            .and_then(|maintenance| maintenance.status.as_ref()?.canary.clone())
+            .expect("an attempt");
         let latest = uid == format!("{}/{}", super::world::UID, written.attempt);
         assert!(!latest || written.ended_at.is_some(), "deleted before its end was written");
         self.world.of(SourceId::CanaryPods).retain(|pod| pod["metadata"]["uid"] != uid);
@@ -145,7 +148,7 @@ fn canary_pods_are_read_only_when_one_may_exist() {
         sim.scene.settings.canary.enabled = enabled;
         sim.run_until(phase, 0);
         let required =
-            crate::plan::required_facts(sim.scene.record.as_ref().expect("a record"), &sim.scene.settings, None);
+            crate::plan::required_facts(sim.scene.maintenance.as_ref().expect("a record"), &sim.scene.settings, None);
         assert_eq!(required.sources.contains(&SourceId::CanaryPods), read, "{enabled} {phase}");
     }
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::simulation::Simulation;
 use super::table::*;
 use crate::api::Phase::{Acting, Held, Returning};
-use crate::api::record::OperatorCommand;
+use crate::api::v1alpha1::OperatorCommand;
 use crate::api::{SourceId, Time};
 
 fn exited(code: i64) -> Value {

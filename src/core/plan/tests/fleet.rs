@@ -8,11 +8,11 @@ use serde_json::{Value, json};
 
 use super::simulation::{Simulation, spec};
 use crate::api::names::ANNOTATION_HOLD;
-use crate::api::record::{Maintenance, MaintenanceSpec};
+use crate::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use crate::api::{GateId, Phase, Policy, SourceId, Time, after};
 use crate::facts::{Facts, Item, ListVisitor, Listed, LiveRead, Observation, Source, SourceSpec};
 use crate::fleet::testing::{settings, world};
-use crate::gates::testing::{good, longhorn_replica, now};
+use crate::gates::testing::{longhorn_replica, now, valid};
 use crate::plan::FINALIZER;
 
 const WORKERS: [&str; 7] = ["a1", "a2", "a3", "a4", "b1", "b2", "c1"];
@@ -48,16 +48,16 @@ impl<'a> ListVisitor<'a> for Refresh {
 }
 
 fn request(node: &str) -> Maintenance {
-    let mut record =
+    let mut maintenance =
         Maintenance::new(node, MaintenanceSpec { node_name: node.to_owned(), ..spec("reboot", "external") });
-    record.metadata.uid = Some(format!("run-{node}"));
-    record.metadata.finalizers = Some(vec![FINALIZER.to_owned()]);
-    record
+    maintenance.metadata.uid = Some(format!("run-{node}"));
+    maintenance.metadata.finalizers = Some(vec![FINALIZER.to_owned()]);
+    maintenance
 }
 
-fn publish(facts: &mut Facts, index: usize, record: &Maintenance) {
+fn publish(facts: &mut Facts, index: usize, maintenance: &Maintenance) {
     if let Observation::Known { value, .. } = &mut facts.maintenances {
-        value[index] = crate::facts::Maintenance::item(&json!(record));
+        value[index] = crate::facts::Maintenance::item(&json!(maintenance));
     }
 }
 
@@ -65,7 +65,7 @@ fn advance_to(facts: &mut Facts, at: Timestamp) {
     facts.visit_lists(&mut Refresh(at));
     if let Observation::Known { value, .. } = &mut facts.leases {
         for item in value {
-            if let Item::Good(lease) = item {
+            if let Item::Valid(lease) = item {
                 lease.renew_time = Some(at);
             }
         }
@@ -78,7 +78,7 @@ impl Roll {
         Self { limit, soak_ticks: 0, canary: true, blocked: None, shared: None, nodes }
     }
 
-    fn facts(&self, records: &[Maintenance]) -> Facts {
+    fn facts(&self, maintenances: &[Maintenance]) -> Facts {
         let mut world = world(&WORKERS);
         if let Some(node) = self.blocked {
             let hold = json!({"by": "anna", "reason": "repair"});
@@ -87,7 +87,7 @@ impl Roll {
         let replicas = self.shared.into_iter().flat_map(<[&str; 2]>::from).map(|node| longhorn_replica("data", node));
         world.of(SourceId::LonghornReplicas).extend(replicas);
         let mut facts = world.case().facts;
-        facts.maintenances = good(&records.iter().map(|record| json!(record)).collect::<Vec<Value>>());
+        facts.maintenances = valid(&maintenances.iter().map(|maintenance| json!(maintenance)).collect::<Vec<Value>>());
         facts
     }
 
@@ -101,36 +101,36 @@ impl Roll {
         ));
         let others = GateId::ALL.iter().filter(|id| ![GateId::Control, GateId::Window, GateId::Exclusive].contains(id));
         sim.scene.settings.gates = others.map(|id| (*id, Policy::Off)).collect();
-        let mut records: Vec<Maintenance> = self.nodes.iter().map(|(node, _)| request(node)).collect();
-        let (mut facts, mut intervals) = (self.facts(&records), Intervals::new());
+        let mut maintenances: Vec<Maintenance> = self.nodes.iter().map(|(node, _)| request(node)).collect();
+        let (mut facts, mut intervals) = (self.facts(&maintenances), Intervals::new());
         for tick in 0..90 {
             let at = after(now(), tick * TICK);
             advance_to(&mut facts, at);
-            for (index, record) in records.iter_mut().enumerate() {
+            for (index, run) in maintenances.iter_mut().enumerate() {
                 if intervals.get(self.nodes[index].0).is_some_and(|(_, end)| *end == tick) {
-                    let status = record.status.as_mut().expect("a status");
+                    let status = run.status.as_mut().expect("a status");
                     (status.phase, status.step_started_at) = (Phase::Succeeded.into(), Some(Time::from(at)));
-                    publish(&mut facts, index, record);
+                    publish(&mut facts, index, run);
                 }
             }
-            for (index, record) in
-                records.iter_mut().enumerate().filter(|(_, request)| request.phase() == Phase::Pending)
+            for (index, run) in
+                maintenances.iter_mut().enumerate().filter(|(_, request)| request.phase() == Phase::Pending)
             {
-                let status = Some(sim.decide_at(record, &facts, at).status);
-                if status != record.status {
-                    record.status = status;
-                    publish(&mut facts, index, record);
+                let status = Some(sim.decide_at(run, &facts, at).status);
+                if status != run.status {
+                    run.status = status;
+                    publish(&mut facts, index, run);
                 }
-                if record.phase() == Phase::Cordoning {
+                if run.phase() == Phase::Cordoning {
                     intervals.insert(self.nodes[index].0, (tick, tick + self.nodes[index].1));
                 }
             }
-            if intervals.len() + usize::from(self.blocked.is_some()) == records.len() {
+            if intervals.len() + usize::from(self.blocked.is_some()) == maintenances.len() {
                 return intervals;
             }
         }
         let messages: Vec<_> =
-            records.iter().filter_map(|maintenance| Some(&maintenance.status.as_ref()?.message)).collect();
+            maintenances.iter().filter_map(|maintenance| Some(&maintenance.status.as_ref()?.message)).collect();
         panic!("the roll stalled: {intervals:?} {messages:#?}");
     }
 

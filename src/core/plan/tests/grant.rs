@@ -10,7 +10,7 @@ use crate::api::Phase::{
     Acting, BackingOut, Cancelled, Cordoning, Draining, Failed, Held, Pending, Returning, Settling, Verifying,
 };
 use crate::api::SourceId;
-use crate::api::record::MaintenanceSpec;
+use crate::api::v1alpha1::MaintenanceSpec;
 
 const SUCCEEDED: &str = "add-finalizer cordon evict uncordon mark-proven remove-finalizer";
 const CLOSED: &str = "add-finalizer cordon evict take-kured-lock uncordon release-kured-lock remove-finalizer";

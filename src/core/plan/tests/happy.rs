@@ -42,7 +42,7 @@ fn runs_succeed() {
 fn pod_log_result_counts_for_only_one_sweep() {
     let mut sim = Simulation::new(reboot());
     sim.run_until(Phase::Verifying, 0);
-    let (mut record, returned) = (sim.scene.record.clone().expect("a record"), sim.scene.now);
+    let (mut maintenance, returned) = (sim.scene.maintenance.clone().expect("a record"), sim.scene.now);
     // Columns: seconds from the return to the poll and to its oldest result, then the expected number of passed sweeps.
     let rows = [
         ("probed before the return", 1, -60, 0),
@@ -56,10 +56,10 @@ fn pod_log_result_counts_for_only_one_sweep() {
         let mut facts = sim.scene.facts();
         let Observation::Known { value, .. } = &mut facts.matrix else { panic!("a matrix") };
         (value.probe, value.swept_at) = (Probe::PodLog, later(returned, oldest));
-        let status = sim.decide_at(&record, &facts, sim.scene.now).status;
+        let status = sim.decide_at(&maintenance, &facts, sim.scene.now).status;
         assert_eq!(status.phase == Phase::Uncordoning, sweeps == 2, "{row}: {status:?}");
-        assert!(sweeps == 2 || status.green_sweeps == sweeps, "{row}: {status:?}");
+        assert!(sweeps == 2 || status.healthy_sweeps == sweeps, "{row}: {status:?}");
         assert_eq!(status.matrix.as_ref().expect("noted").after, "9/9 (weak probe pod-log)");
-        record.status = Some(status);
+        maintenance.status = Some(status);
     }
 }

@@ -8,7 +8,7 @@ use super::simulation::{Simulation, operator_command};
 use super::table::*;
 use super::world::{Scene, later};
 use crate::api::Phase::{self, BackingOut, Cordoning, Draining, Held, Returning, Settling, Verifying};
-use crate::api::record::{MaintenanceSpec, OperatorCommand};
+use crate::api::v1alpha1::{MaintenanceSpec, OperatorCommand};
 use crate::api::{Reason, SourceId};
 use crate::config::Settings;
 
@@ -185,7 +185,7 @@ fn no_other_run_starts_after_a_failed_post_hook() {
     let mut failed = Simulation::new(reboot());
     post_fails(&mut failed.scene);
     failed.run();
-    let mut held = serde_json::to_value(failed.scene.record).expect("JSON");
+    let mut held = serde_json::to_value(failed.scene.maintenance).expect("JSON");
     held["metadata"] = serde_json::json!({"name": "gone-1", "uid": "uid-gone"});
     held["spec"]["nodeName"] = "gone".into();
     for (outcome, starts) in [("PostHookFailed", false), ("NodeNotBack", true)] {
@@ -203,7 +203,7 @@ fn nothing_is_handed_over_after_a_post_hook() {
     let mut sim = Simulation::new(reboot());
     passing(&mut sim.scene);
     sim.run_until(Phase::Acting, 0);
-    let status = sim.scene.record.as_mut().and_then(|record| record.status.as_mut()).expect("a status");
+    let status = sim.scene.maintenance.as_mut().and_then(|maintenance| maintenance.status.as_mut()).expect("a status");
     status.hooks[1].post.as_mut().expect("a post step").attempt = 1;
     sim.run();
     assert_eq!((sim.status().outcome.as_str(), sim.scene.pods_created.len()), ("ActionNotStarted", 0));
@@ -240,21 +240,21 @@ fn only_maints_own_exclusion_is_removed() {
 fn jobs_are_read_only_while_one_may_run() {
     let mut sim = Simulation::new(reboot());
     passing(&mut sim.scene);
-    sim.records = true;
+    sim.keeps_inputs = true;
     sim.run();
-    let reads = sim.statuses.iter().filter(|(record, ..)| {
-        crate::plan::required_facts(record, &sim.scene.settings, None).sources.contains(&SourceId::HookJobs)
+    let reads = sim.statuses.iter().filter(|(maintenance, ..)| {
+        crate::plan::required_facts(maintenance, &sim.scene.settings, None).sources.contains(&SourceId::HookJobs)
     });
-    assert_eq!(reads.map(|(record, ..)| record.phase()).collect::<Vec<_>>(), [Cordoning, Settling]);
+    assert_eq!(reads.map(|(maintenance, ..)| maintenance.phase()).collect::<Vec<_>>(), [Cordoning, Settling]);
 }
 
 #[test]
 fn the_cordon_that_is_not_written_yet_is_no_finding() {
     let mut sim = Simulation::new(reboot());
-    sim.records = true;
+    sim.keeps_inputs = true;
     sim.run_until(Draining, 0);
-    for (record, facts, now) in sim.statuses.clone() {
-        let step = sim.decide_at(&record, &facts, now);
+    for (maintenance, facts, now) in sim.statuses.clone() {
+        let step = sim.decide_at(&maintenance, &facts, now);
         assert!(
             step.status.findings.iter().all(|finding| finding.reason != Reason::CordonRemoved.as_str()),
             "{step:?}"

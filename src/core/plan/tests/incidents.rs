@@ -5,7 +5,7 @@ use super::table::*;
 use super::world::later;
 use crate::api::Phase::{Returning, Settling};
 use crate::api::SourceId;
-use crate::api::record::IncidentKind;
+use crate::api::v1alpha1::IncidentKind;
 use crate::election::Outage;
 
 fn outage_has_ended(sim: &mut Simulation) {
@@ -54,7 +54,7 @@ fn without_spare_voter() -> Simulation {
 fn an_expected_outage_is_no_warning() {
     let mut sim = without_spare_voter();
     sim.run_until(Returning, 0);
-    assert_eq!(crate::plan::api_lost(sim.scene.record.as_ref().unwrap(), sim.scene.now, sim.scene.now), None);
+    assert_eq!(crate::plan::api_lost(sim.scene.maintenance.as_ref().unwrap(), sim.scene.now, sim.scene.now), None);
     a_minute(&mut sim);
     outage_has_ended(&mut sim);
     sim.run();

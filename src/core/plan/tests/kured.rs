@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::simulation::Simulation;
 use super::world::{Scene, Scheduled, TARGET, later};
-use crate::api::record::KuredRecord;
+use crate::api::v1alpha1::KuredStatus;
 use crate::api::{Action, Document, GateId, LastQuery, Phase, Policy, QueryOrigin, SourceId, names};
 
 pub(super) const LOCK: &str = names::ANNOTATION_KURED_LOCK;
@@ -241,14 +241,17 @@ impl Scene {
     /// Asserts the guarantees of the grant when a gated kured takes its lock.
     fn assert_may_go(&mut self) {
         let line = self.node_line();
-        let theirs =
-            self.record.as_ref().and_then(|record| record.status.as_ref()).and_then(|status| status.node.as_ref());
+        let theirs = self
+            .maintenance
+            .as_ref()
+            .and_then(|maintenance| maintenance.status.as_ref())
+            .and_then(|status| status.node.as_ref());
         if theirs.is_none_or(|node| !node.was_unschedulable) {
             let left_by_kured = self.kured().acquired > 0;
             assert!(line == "cordoned by maint, owned" || left_by_kured, "kured proceeds while the node is {line}");
         }
-        let record = self.record.as_ref().expect("kured proceeds without a Maintenance");
-        let phase = record.phase();
+        let maintenance = self.maintenance.as_ref().expect("kured proceeds without a Maintenance");
+        let phase = maintenance.phase();
         assert!(
             matches!(phase, Phase::Acting | Phase::BackingOut | Phase::Returning),
             "kured proceeds while the run is {phase}"
@@ -312,28 +315,28 @@ impl Scene {
         let names_target = self.kured_holds_lock();
         let boot = self.find(TARGET).map(|node| node["status"]["nodeInfo"]["bootID"].clone()).unwrap_or_default();
         let elsewhere = self.kured().elsewhere;
-        let Some(record) = &mut self.record else { return false };
-        let status = record.status.clone().unwrap_or_default();
-        let kured = status.kured.clone().unwrap_or_else(KuredRecord::default);
+        let Some(maintenance) = &mut self.maintenance else { return false };
+        let status = maintenance.status.clone().unwrap_or_default();
+        let kured = status.kured.clone().unwrap_or_else(KuredStatus::default);
         let valid = status.intent.as_ref().is_some_and(|intent| {
             json!(intent.boot_id) == boot && intent.valid_until.instant().is_some_and(|until| at < until)
         });
-        let go = record.phase() == Phase::Acting
-            && record.spec.action == Action::Kured
+        let go = maintenance.phase() == Phase::Acting
+            && maintenance.spec.action == Action::Kured
             && valid
             && kured.closing.is_none()
             && !names_target;
-        let annotations = record.metadata.annotations.get_or_insert_default();
-        let known = annotations.get(names::ANNOTATION_ASKED).and_then(|text| LastQuery::parse(text).ok());
-        if known.is_none_or(|known| known.epoch != kured.ask_epoch || at >= later(known.at, 600)) {
+        let annotations = maintenance.metadata.annotations.get_or_insert_default();
+        let known = annotations.get(names::ANNOTATION_LAST_QUERY).and_then(|text| LastQuery::parse(text).ok());
+        if known.is_none_or(|known| known.epoch != kured.query_epoch || at >= later(known.at, 600)) {
             let query = LastQuery {
                 at,
-                answer: if go { "go".to_owned() } else { "wait".to_owned() },
-                epoch: kured.ask_epoch,
+                response: if go { "go".to_owned() } else { "wait".to_owned() },
+                epoch: kured.query_epoch,
                 source: if elsewhere { QueryOrigin::Elsewhere } else { QueryOrigin::Kured },
                 reboot_required: false,
             };
-            annotations.insert(names::ANNOTATION_ASKED.to_owned(), serde_json::to_string(&query).expect("JSON"));
+            annotations.insert(names::ANNOTATION_LAST_QUERY.to_owned(), serde_json::to_string(&query).expect("JSON"));
         }
         go
     }
@@ -347,7 +350,8 @@ impl Scene {
 
     /// When kured next changes its lock.
     pub(super) fn next_change_of_lock(&self) -> Option<Timestamp> {
-        let granted = self.record.as_ref().and_then(|record| record.status.as_ref()?.intent.as_ref()).is_some();
+        let granted =
+            self.maintenance.as_ref().and_then(|maintenance| maintenance.status.as_ref()?.intent.as_ref()).is_some();
         let changes =
             |coming: &Scheduled| matches!(coming, Scheduled::Kured(next, _) if granted || *next != KuredEvent::Check);
         self.scheduled.iter().filter(|(at, coming)| *at > self.now && changes(coming)).map(|(at, _)| *at).min()

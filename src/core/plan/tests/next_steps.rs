@@ -6,7 +6,7 @@ use super::table::*;
 use super::windows::closes_and_pods_stay;
 use super::world::{Cluster, Pods, Scene, TARGET};
 use crate::api::Phase::{self, Draining, Held, Pending, Returning, Settling};
-use crate::api::record::{Maintenance, MaintenanceSpec};
+use crate::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use crate::api::{Outcome, Verdict};
 use crate::post_check::{self, PostCheckInput};
 
@@ -44,7 +44,7 @@ fn supersede(sim: &mut Simulation) {
 fn lose_the_reason(sim: &mut Simulation) {
     repair_path(sim);
     sim.scene.settings.run.when_healed = crate::config::WhenHealed::Wait;
-    let status = sim.scene.record.as_mut().and_then(|record| record.status.as_mut()).expect("a status");
+    let status = sim.scene.maintenance.as_mut().and_then(|maintenance| maintenance.status.as_mut()).expect("a status");
     status.outcome = Outcome::NotVerified.to_string();
 }
 
@@ -126,13 +126,17 @@ fn execute(sim: &mut Simulation, command: &str) -> bool {
 /// Runs a case to its outcome and returns the last state of its Maintenance.
 fn reach(sim: &mut Simulation, (_, setup, events, _): &Case) -> Maintenance {
     setup(&mut sim.scene);
-    sim.records = true;
+    sim.keeps_inputs = true;
     for (phase, steps, event) in *events {
         sim.run_until(*phase, *steps);
         event(sim);
     }
     sim.run();
-    sim.scene.record.clone().or_else(|| sim.statuses.pop().map(|(record, ..)| record)).expect("a Maintenance")
+    sim.scene
+        .maintenance
+        .clone()
+        .or_else(|| sim.statuses.pop().map(|(maintenance, ..)| maintenance))
+        .expect("a Maintenance")
 }
 
 #[test]
@@ -140,16 +144,16 @@ fn the_first_step_of_every_outcome_helps() {
     for outcome in Outcome::ALL {
         for (index, case) in cases(*outcome).iter().enumerate() {
             let mut sim = Simulation::new(case.0());
-            let record = reach(&mut sim, case);
+            let maintenance = reach(&mut sim, case);
             let row = format!("{outcome} {index}");
             assert_eq!(
-                record.status.as_ref().expect("a status").outcome,
+                maintenance.status.as_ref().expect("a status").outcome,
                 outcome.as_str(),
                 "{row}: {}",
                 sim.describe()
             );
-            let step = record.next_steps().into_iter().next();
-            assert!(step.is_some() || !matches!(record.phase(), Held | Phase::Failed), "{row}: no next step");
+            let step = maintenance.next_steps().into_iter().next();
+            assert!(step.is_some() || !matches!(maintenance.phase(), Held | Phase::Failed), "{row}: no next step");
             case.3(&mut sim);
             let commands = step.iter().flat_map(|step| step.command.split(" && "));
             if commands.filter(|command| execute(&mut sim, command)).count() > 0 {
@@ -187,6 +191,6 @@ fn a_premature_resume_neither_notifies_again_nor_prevents_a_cancel() {
 fn names_in_commands_are_quoted() {
     let mut sim = Simulation::new(MaintenanceSpec { node_name: "a; reboot".into(), scope: "$(x)".into(), ..reboot() });
     sim.run();
-    let steps = sim.scene.record.expect("a Maintenance").next_steps();
+    let steps = sim.scene.maintenance.expect("a Maintenance").next_steps();
     assert_eq!(steps[0].command, "maint run 'a; reboot' --scope '$(x)' -- COMMAND");
 }

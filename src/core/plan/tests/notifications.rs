@@ -6,7 +6,7 @@ use super::table::*;
 use super::world::later;
 use crate::api::Phase::{Held, Returning, Settling, Verifying};
 use crate::api::Time;
-use crate::api::record::{Content, MaintenanceSpec};
+use crate::api::v1alpha1::{Content, MaintenanceSpec};
 use crate::notification::open;
 
 fn contents(sim: &Simulation) -> Vec<Content> {

@@ -6,10 +6,10 @@ use super::simulation::{Simulation, spec};
 use super::table::{BACKED_OUT, FINISHED, POD, ROLLED_BACK, Row, check, halt, healthy, new_leader, pods_stay, reboot};
 use super::world::{Pods, Scene, TARGET, later};
 use crate::api::Phase::{Acting, Draining, Returning, Verifying};
-use crate::api::record::{Maintenance, MaintenanceStatus};
+use crate::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use crate::api::{Reason, SourceId, Trigger};
 use crate::drain::EvictionHistory;
-use crate::facts::{Facts, Maintenance as Record, Observation, Source as _};
+use crate::facts::{Facts, Maintenance as Summary, Observation, Source as _};
 use crate::plan::{Effect, LeaderPlacement, Step, declines_lease};
 
 /// One of maint's own pods.
@@ -118,15 +118,15 @@ fn start_depends_on_leader_placement() {
     for (name, setup, expected) in rows {
         let mut sim = Simulation::new(reboot());
         setup(&mut sim.scene);
-        let (record, facts) = (sim.scene.record.clone().expect("a record"), sim.scene.facts());
-        let step = sim.decide(&record, &facts, &EvictionHistory::default());
+        let (maintenance, facts) = (sim.scene.maintenance.clone().expect("a record"), sim.scene.facts());
+        let step = sim.decide(&maintenance, &facts, &EvictionHistory::default());
         assert_eq!(decision_of(&step), expected, "{name}: {step:#?}");
     }
 }
 
 /// The scene's facts with a second Maintenance.
 fn facts_with_other(sim: &mut Simulation, own: &Maintenance, other: &Maintenance) -> Facts {
-    let item = |record: &Maintenance| Record::item(&serde_json::to_value(record).expect("JSON"));
+    let item = |maintenance: &Maintenance| Summary::item(&serde_json::to_value(maintenance).expect("JSON"));
     let maintenances = Observation::Known { value: vec![item(own), item(other)], at: sim.scene.now };
     Facts { maintenances, ..sim.scene.facts() }
 }
@@ -149,20 +149,20 @@ fn a_hand_over_waits_for_other_runs_and_for_the_gates() {
     let mut sim = Simulation::new(reboot());
     on_the_target(&mut sim.scene);
     sim.scene.settings.limits.max_unavailable = 2;
-    let record = sim.scene.record.clone().expect("a record");
+    let maintenance = sim.scene.maintenance.clone().expect("a record");
     let other = other_run("laptop", "Settling", false);
-    let facts = facts_with_other(&mut sim, &record, &other);
-    let step = sim.decide(&record, &facts, &EvictionHistory::default());
+    let facts = facts_with_other(&mut sim, &maintenance, &other);
+    let step = sim.decide(&maintenance, &facts, &EvictionHistory::default());
     assert_eq!(decision_of(&step), "waits", "{step:#?}");
     assert!(step.status.message.contains("after the run in flight ends"), "{}", step.status.message);
     // An unchanged message causes no second write.
-    let mut again = record.clone();
+    let mut again = maintenance.clone();
     again.status = Some(step.status.clone());
     assert_eq!(sim.decide(&again, &facts, &EvictionHistory::default()).status, step.status);
 
     halt(&mut sim);
     let facts = sim.scene.facts();
-    let step = sim.decide(&record, &facts, &EvictionHistory::default());
+    let step = sim.decide(&maintenance, &facts, &EvictionHistory::default());
     assert_eq!(decision_of(&step), "waits", "halted: the leader stays where it is");
 }
 
@@ -178,12 +178,12 @@ fn no_hand_over_to_a_replica_that_would_decline() {
     for (name, node, phase, blocked, expected) in rows {
         let mut sim = Simulation::new(reboot());
         on_the_target(&mut sim.scene);
-        let mut record = sim.scene.record.clone().expect("a record");
+        let mut maintenance = sim.scene.maintenance.clone().expect("a record");
         // Manual requests are not queued.
-        record.spec.trigger = Trigger::Manual.into();
+        maintenance.spec.trigger = Trigger::Manual.into();
         let other = other_run(node, phase, blocked);
-        let facts = facts_with_other(&mut sim, &record, &other);
-        let step = sim.decide(&record, &facts, &EvictionHistory::default());
+        let facts = facts_with_other(&mut sim, &maintenance, &other);
+        let step = sim.decide(&maintenance, &facts, &EvictionHistory::default());
         assert_eq!(decision_of(&step), expected, "{name}: {step:#?}");
         if expected == "waits" {
             assert!(step.status.message.contains("after the run on its own node ends"), "{}", step.status.message);
@@ -223,7 +223,7 @@ fn own_pod_is_evicted_last() {
     alone(&mut sim.scene);
     sim.scene.cluster.pods = Pods::Stay;
     sim.run_until(Draining, 0);
-    let record = sim.scene.record.clone().expect("a record");
+    let maintenance = sim.scene.maintenance.clone().expect("a record");
     let rows: [(&str, &[(&str, bool)], &[&str]); 4] = [
         ("others first", &[("maint-1", false), ("web-0", false), ("web-1", false)], &["web-0", "web-1"]),
         ("they are ending", &[("maint-1", false), ("web-0", true)], &[]),
@@ -243,7 +243,7 @@ fn own_pod_is_evicted_last() {
         });
         *sim.scene.world.of(SourceId::TargetPods) = documents.collect();
         let facts = sim.scene.facts();
-        let effects = sim.decide(&record, &facts, &EvictionHistory::default()).effects;
+        let effects = sim.decide(&maintenance, &facts, &EvictionHistory::default()).effects;
         let evicted: Vec<String> = effects
             .into_iter()
             .flat_map(|effect| if let Effect::Evict(batch) = effect { batch } else { Vec::new() })
@@ -255,34 +255,37 @@ fn own_pod_is_evicted_last() {
 
 #[test]
 fn replica_declines_the_lease_while_its_node_has_a_run() {
-    let record = |node: &str, phase: &str| {
-        let mut record = Maintenance::new(
+    let maintenance = |node: &str, phase: &str| {
+        let mut maintenance = Maintenance::new(
             "a",
-            crate::api::record::MaintenanceSpec { node_name: node.into(), ..spec("reboot", "pod") },
+            crate::api::v1alpha1::MaintenanceSpec { node_name: node.into(), ..spec("reboot", "pod") },
         );
         if !phase.is_empty() {
-            record.status = Some(MaintenanceStatus { phase: phase.into(), ..Default::default() });
+            maintenance.status = Some(MaintenanceStatus { phase: phase.into(), ..Default::default() });
         }
-        record
+        maintenance
     };
-    let blocked = |mut record: Maintenance| {
-        if let Some(status) = &mut record.status {
+    let blocked = |mut maintenance: Maintenance| {
+        if let Some(status) = &mut maintenance.status {
             status.blocked_since = Some("2026-11-30T00:00:00Z".into());
         }
-        record
+        maintenance
     };
     let rows = [
         (vec![], false),
-        (vec![record(TARGET, "")], true),
-        (vec![record(TARGET, "Pending")], true),
-        (vec![record(TARGET, "Held")], true),
-        (vec![record(TARGET, "Succeeded"), record(TARGET, "Failed"), record(TARGET, "Cancelled")], false),
-        (vec![record("worker1", "Draining")], false),
-        (vec![record("worker1", "Draining"), record(TARGET, "Pending")], true),
-        (vec![blocked(record(TARGET, "Pending"))], false),
-        (vec![blocked(record(TARGET, "Draining"))], true),
+        (vec![maintenance(TARGET, "")], true),
+        (vec![maintenance(TARGET, "Pending")], true),
+        (vec![maintenance(TARGET, "Held")], true),
+        (
+            vec![maintenance(TARGET, "Succeeded"), maintenance(TARGET, "Failed"), maintenance(TARGET, "Cancelled")],
+            false,
+        ),
+        (vec![maintenance("worker1", "Draining")], false),
+        (vec![maintenance("worker1", "Draining"), maintenance(TARGET, "Pending")], true),
+        (vec![blocked(maintenance(TARGET, "Pending"))], false),
+        (vec![blocked(maintenance(TARGET, "Draining"))], true),
     ];
-    for (records, expected) in rows {
-        assert_eq!(declines_lease(&records, TARGET), expected, "{records:#?}");
+    for (maintenances, expected) in rows {
+        assert_eq!(declines_lease(&maintenances, TARGET), expected, "{maintenances:#?}");
     }
 }

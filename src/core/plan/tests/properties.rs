@@ -6,7 +6,7 @@ use super::canary::{CanaryBehavior, PASSING};
 use super::kured::*;
 use super::simulation::Simulation;
 use super::table::*;
-use crate::api::record::{Maintenance, MaintenanceSpec};
+use crate::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use crate::api::{Action, Phase, Trigger};
 use crate::gates::testing::mutations;
 use crate::plan::Effect;
@@ -54,7 +54,7 @@ fn recover_and_finish(sim: &mut Simulation) {
         // Use a command that differs from any earlier one.
         sim.edit_spec(|spec| {
             spec.cancel = super::simulation::operator_command(true)
-                .map(|command| crate::api::record::OperatorCommand { by: "zoe".into(), ..command });
+                .map(|command| crate::api::v1alpha1::OperatorCommand { by: "zoe".into(), ..command });
         });
         sim.run();
     }
@@ -119,7 +119,7 @@ proptest! {
         recover_and_finish(&mut sim);
         let phase = sim.phase();
         // A request without the finalizer can be deleted before its first step.
-        let gone = sim.scene.record.is_none() && phase == Phase::Pending;
+        let gone = sim.scene.maintenance.is_none() && phase == Phase::Pending;
         prop_assert!(phase.is_terminal() || gone, "ended {phase}: {}", sim.describe());
         sim.assert_nothing_left("random");
         let line = sim.scene.node_line();
@@ -142,7 +142,7 @@ fn corrupted_status_never_causes_an_irreversible_effect() {
     let mut tried = 0;
     for spec in [reboot, restart, program, by_kured, manual_by_kured] {
         let mut sim = Simulation::new(spec());
-        sim.records = true;
+        sim.keeps_inputs = true;
         if spec().action == Action::Kured {
             quiet_kured(&mut sim.scene);
             sim.scene.kured().needs_reboot = spec().trigger == Trigger::Unattended;
@@ -160,9 +160,9 @@ fn corrupted_status_never_causes_an_irreversible_effect() {
         sim.run();
         assert!(sim.done);
         let mut seen = std::collections::BTreeSet::new();
-        for (record, facts, now) in sim.statuses.clone() {
-            let Some(status) = &record.status else { continue };
-            let intact = sim.decide_at(&record, &facts, now);
+        for (maintenance, facts, now) in sim.statuses.clone() {
+            let Some(status) = &maintenance.status else { continue };
+            let intact = sim.decide_at(&maintenance, &facts, now);
             let (effects, granted) = (intact.effects, intact.status.intent);
             // Test each combination of phase and effects once.
             let kinds: Vec<&str> = effects.iter().map(Effect::as_str).collect();
@@ -179,11 +179,11 @@ fn corrupted_status_never_causes_an_irreversible_effect() {
                     continue;
                 }
                 decided_for[1].clone_from(&status);
-                let corrupted = Maintenance { status: Some(status), ..record.clone() };
+                let corrupted = Maintenance { status: Some(status), ..maintenance.clone() };
                 let decided = sim.decide_at(&corrupted, &facts, now);
                 let given = decided.status.intent.as_ref();
                 let before = corrupted.status.as_ref().and_then(|status| status.intent.as_ref());
-                if record.spec.action == Action::Kured && granted.is_none() && given != before {
+                if maintenance.spec.action == Action::Kured && granted.is_none() && given != before {
                     assert_eq!(given, None, "{mutation}: granted only with the corrupted status");
                 }
                 for effect in irreversible(&decided.effects) {

@@ -9,19 +9,19 @@ use crate::plan::LeaderPlacement;
 
 /// A request for another node, created at the given time.
 fn other(node: &str, created: &str, with: &Value) -> Value {
-    let mut record = json!({
+    let mut maintenance = json!({
         "metadata": {"name": format!("{node}-1"), "uid": format!("uid-{node}"), "creationTimestamp": format!("2026-11-30T{created}Z")},
         "spec": {"nodeName": node, "trigger": "unattended"},
         "status": {"phase": "Pending"},
     });
     for (key, value) in with.as_object().into_iter().flatten() {
         if key == "trigger" {
-            record["spec"][key] = value.clone();
+            maintenance["spec"][key] = value.clone();
         } else {
-            record["status"][key] = value.clone();
+            maintenance["status"][key] = value.clone();
         }
     }
-    record
+    maintenance
 }
 
 /// Runs a few steps of worker2's request from 00:30 alongside `others`. Returns its phase and message.
@@ -30,8 +30,8 @@ fn run_with_others(others: Vec<Value>, trigger: &str, leader_on: Option<&str>) -
     request.trigger = trigger.into();
     let mut sim = Simulation::new(request);
     let created = "2026-11-30T00:30:00Z".parse().expect("a time");
-    let record = sim.scene.record.as_mut().expect("a record");
-    record.metadata.creation_timestamp = Some(k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(created));
+    let maintenance = sim.scene.maintenance.as_mut().expect("a record");
+    maintenance.metadata.creation_timestamp = Some(k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(created));
     sim.scene.others = others;
     sim.scene.placement =
         leader_on.map(|node| LeaderPlacement { node: node.to_owned(), hand_over_from: jiff::Timestamp::MIN });
@@ -160,8 +160,8 @@ fn request_starts_after_the_first_ends() {
     let mut sim = Simulation::new(spec("reboot", "pod"));
     sim.scene.others = vec![other("worker1", "00:10:00", &json!({}))];
     let created = "2026-11-30T00:30:00Z".parse().expect("a time");
-    let record = sim.scene.record.as_mut().expect("a record");
-    record.metadata.creation_timestamp = Some(k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(created));
+    let maintenance = sim.scene.maintenance.as_mut().expect("a record");
+    maintenance.metadata.creation_timestamp = Some(k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(created));
     sim.advance();
     sim.advance();
     assert_eq!(sim.phase(), Phase::Pending);

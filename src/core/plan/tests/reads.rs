@@ -13,15 +13,15 @@ fn decisive_steps_have_new_reads() {
     sim.scene.settings.run = RunSettings::default();
     let (mut previous, mut soak, mut since) = (None, Vec::new(), sim.scene.now);
     for _ in 0..200 {
-        let (record, now) = (sim.scene.record.clone().expect("a record"), sim.scene.now);
-        let (before, policy) = (sim.status(), ReadPolicy::of(&record, &sim.scene.settings, now));
+        let (maintenance, now) = (sim.scene.maintenance.clone().expect("a record"), sim.scene.now);
+        let (before, policy) = (sim.status(), ReadPolicy::of(&maintenance, &sim.scene.settings, now));
         let (is_new, may_reuse) = (policy.needs_new_reads(previous.as_ref()), !policy.lasting.is_empty());
-        let sources = required_facts(&record, &sim.scene.settings, None).sources;
+        let sources = required_facts(&maintenance, &sim.scene.settings, None).sources;
         assert!(policy.fresh.contains(&SourceId::ConfigMaps), "the halt");
-        match record.phase() {
+        match maintenance.phase() {
             Phase::Acting => assert!(is_new),
             Phase::Returning => assert!(!sources.contains(&SourceId::LonghornVolumes)),
-            Phase::Settling if before.green_since.is_none() => since = now,
+            Phase::Settling if before.healthy_since.is_none() => since = now,
             Phase::Settling => soak.push((now.duration_since(since).as_secs(), is_new, may_reuse)),
             _ => {}
         }
@@ -30,8 +30,8 @@ fn decisive_steps_have_new_reads() {
         if !sim.advance() {
             break;
         }
-        let swept = record.phase() == Phase::Verifying && sim.status().green_sweeps != before.green_sweeps;
-        assert!(!swept || before.green_sweeps == 0 || (is_new && !may_reuse), "{}", sim.describe());
+        let swept = maintenance.phase() == Phase::Verifying && sim.status().healthy_sweeps != before.healthy_sweeps;
+        assert!(!swept || before.healthy_sweeps == 0 || (is_new && !may_reuse), "{}", sim.describe());
     }
     assert_eq!(sim.phase(), Phase::Succeeded, "{}", sim.describe());
     assert_eq!(soak[..4], [(15, false, true), (30, false, true), (45, false, true), (60, true, false)]);

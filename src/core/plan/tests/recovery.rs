@@ -28,7 +28,7 @@ fn a_workload_that_stays_down_holds_the_run_until_it_is_back() {
             "{}",
             sim.describe()
         );
-        let read = required_facts(sim.scene.record.as_ref().unwrap(), &sim.scene.settings, None).sources;
+        let read = required_facts(sim.scene.maintenance.as_ref().unwrap(), &sim.scene.settings, None).sources;
         assert!(read.contains(&SourceId::WorkloadPods));
         *sim.scene.world.of(SourceId::WorkloadPods) = pods;
         sim.run_until(Succeeded, 0);

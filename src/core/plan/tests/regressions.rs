@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::simulation::{Simulation, operator_command, spec};
-use crate::api::record::Content;
+use crate::api::v1alpha1::Content;
 use crate::api::{Outcome, Phase, SourceId};
 use crate::plan::required_facts;
 
@@ -69,7 +69,7 @@ fn a_rollback_reports_only_what_cannot_recover() {
     fail(&mut sim, "pvc-c-r-worker2");
     sim.edit_spec(|spec| spec.cancel = operator_command(false));
     sim.run_until(Phase::BackingOut, 0);
-    let required = required_facts(sim.scene.record.as_ref().expect("a record"), &sim.scene.settings, None);
+    let required = required_facts(sim.scene.maintenance.as_ref().expect("a record"), &sim.scene.settings, None);
     assert!(required.sources.contains(&SourceId::LonghornReplicas));
     sim.run();
     let messages: Vec<String> = sim.status().regressions.into_iter().map(|regression| regression.message).collect();

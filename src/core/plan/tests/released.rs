@@ -5,7 +5,7 @@ use serde_json::json;
 use super::simulation::Simulation;
 use super::table::{power_loss, with_kured};
 use super::world::{TARGET, UID};
-use crate::api::record::{Maintenance, PodWait};
+use crate::api::v1alpha1::{Maintenance, PodWait};
 use crate::api::{Phase, SourceId, Time, names};
 
 macro_rules! stored {
@@ -15,15 +15,15 @@ macro_rules! stored {
 }
 
 /// The run in this phase under a new leader, on a drained node that matches what it recorded.
-fn upgraded(records: &str, phase: Phase) -> Simulation {
-    let mut records = records.lines().map(|line| serde_json::from_str::<Maintenance>(line).unwrap());
-    let mut record = records.find(|record| record.phase() == phase).unwrap();
-    (record.spec.node_name, record.metadata.uid) = (TARGET.to_owned(), Some(UID.to_owned()));
-    let status = record.status.clone().unwrap();
-    let mut sim = Simulation::new(record.spec.clone());
+fn upgraded(maintenances: &str, phase: Phase) -> Simulation {
+    let mut maintenances = maintenances.lines().map(|line| serde_json::from_str::<Maintenance>(line).unwrap());
+    let mut maintenance = maintenances.find(|maintenance| maintenance.phase() == phase).unwrap();
+    (maintenance.spec.node_name, maintenance.metadata.uid) = (TARGET.to_owned(), Some(UID.to_owned()));
+    let status = maintenance.status.clone().unwrap();
+    let mut sim = Simulation::new(maintenance.spec.clone());
     let scene = &mut sim.scene;
     (scene.now, scene.term) = (status.step_started_at.as_ref().and_then(Time::instant).unwrap(), status.term + 1);
-    scene.record = Some(record);
+    scene.maintenance = Some(maintenance);
     scene.world.of(SourceId::TargetPods).clear();
     let (recorded, node) = (status.node.unwrap(), scene.find(TARGET).unwrap());
     node["metadata"]["uid"] = json!(recorded.uid);
@@ -41,8 +41,8 @@ fn stored_runs_are_continued_to_their_end() {
         (stored!("observe-held-did-not-reboot"), Phase::Held, power_loss),
         (stored!("orphaned-lock-in-flight"), Phase::Acting, |sim| with_kured(&mut sim.scene)),
     ];
-    for (records, phase, event) in rows {
-        let mut sim = upgraded(records, phase);
+    for (maintenances, phase, event) in rows {
+        let mut sim = upgraded(maintenances, phase);
         let timeline = sim.status().timeline;
         event(&mut sim);
         sim.run();

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::simulation::Simulation;
 use super::table::*;
 use super::world::{Scene, TARGET};
-use crate::api::record::MaintenanceSpec;
+use crate::api::v1alpha1::MaintenanceSpec;
 use crate::api::{Phase, Phase::Pending, names};
 
 fn requested(cause: &str, by: &str) -> MaintenanceSpec {
@@ -45,8 +45,8 @@ fn unlabel(sim: &mut Simulation) {
 fn queried_long_ago(scene: &mut Scene) {
     quiet_kured(scene);
     let query = json!({"at": "2026-11-29T01:00:00Z", "answer": "no", "source": "kured"}).to_string();
-    scene.record.as_mut().expect("a record").metadata.annotations =
-        Some([(names::ANNOTATION_ASKED.to_owned(), query)].into());
+    scene.maintenance.as_mut().expect("a record").metadata.annotations =
+        Some([(names::ANNOTATION_LAST_QUERY.to_owned(), query)].into());
 }
 
 const WITH_SENTINEL: &str =

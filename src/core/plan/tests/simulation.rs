@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use super::world::{Scene, TARGET, later};
-use crate::api::record::{Maintenance, MaintenanceSpec, MaintenanceStatus, OperatorCommand};
+use crate::api::v1alpha1::{Maintenance, MaintenanceSpec, MaintenanceStatus, OperatorCommand};
 use crate::api::{Action, Document, LastQuery, Phase, SourceId, Time, names};
 use crate::dns::DnsTracker;
 use crate::drain::EvictionHistory;
@@ -33,7 +33,7 @@ pub(super) struct Simulation {
     /// The number of effects of the last step. `None` if it had none and did not write either.
     pub last: Option<usize>,
     /// Retain the input of each step.
-    pub records: bool,
+    pub keeps_inputs: bool,
     pub statuses: Vec<(Maintenance, Facts, Timestamp)>,
     pub crash: Option<Crash>,
     quiet_since: Timestamp,
@@ -70,7 +70,7 @@ impl Simulation {
             done: false,
             steps: 0,
             last: None,
-            records: false,
+            keeps_inputs: false,
             statuses: Vec::new(),
             crash: None,
             quiet_since,
@@ -83,20 +83,20 @@ impl Simulation {
     }
 
     pub(super) fn status(&self) -> MaintenanceStatus {
-        self.scene.record.as_ref().and_then(|record| record.status.clone()).unwrap_or_default()
+        self.scene.maintenance.as_ref().and_then(|maintenance| maintenance.status.clone()).unwrap_or_default()
     }
 
     pub(super) fn edit_spec(&mut self, change: impl FnOnce(&mut MaintenanceSpec)) {
-        if let Some(record) = &mut self.scene.record {
-            change(&mut record.spec);
+        if let Some(maintenance) = &mut self.scene.maintenance {
+            change(&mut maintenance.spec);
         }
     }
 
     /// Replaces the finished run with a new request in the same cluster.
     pub(super) fn request_again(&mut self, spec: MaintenanceSpec) {
         let mut scene = self.scene.clone();
-        scene.record = Scene::new(spec.clone()).record;
-        (scene.answers, scene.rejection) = (EvictionHistory::default(), None);
+        scene.maintenance = Scene::new(spec.clone()).maintenance;
+        (scene.responses, scene.rejection) = (EvictionHistory::default(), None);
         *self = Self { quiet_since: scene.now, scene, ..Self::new(spec) };
     }
 
@@ -128,14 +128,14 @@ impl Simulation {
         halted || held || other || read.iter().any(|id| self.scene.cluster.unreadable.contains(id))
     }
 
-    pub(super) fn decide(&self, record: &Maintenance, facts: &Facts, answers: &EvictionHistory) -> Step {
+    pub(super) fn decide(&self, maintenance: &Maintenance, facts: &Facts, responses: &EvictionHistory) -> Step {
         let dns = self.dns.record();
         let input = StepInput {
-            record,
+            maintenance,
             facts,
             settings: &self.scene.settings,
             term: self.scene.term,
-            answers,
+            responses,
             placement: self.scene.placement.as_ref(),
             watched: false,
             dns: dns.as_ref(),
@@ -150,30 +150,30 @@ impl Simulation {
     }
 
     /// The step for an earlier input.
-    pub(super) fn decide_at(&mut self, record: &Maintenance, facts: &Facts, now: Timestamp) -> Step {
+    pub(super) fn decide_at(&mut self, maintenance: &Maintenance, facts: &Facts, now: Timestamp) -> Step {
         self.scene.now = now;
-        self.decide(record, facts, &EvictionHistory::default())
+        self.decide(maintenance, facts, &EvictionHistory::default())
     }
 
     /// Runs one step. Returns false once the run is done.
     pub(super) fn advance(&mut self) -> bool {
         self.scene.tick();
         self.run_external_action();
-        let Some(record) = self.scene.record.clone() else {
+        let Some(maintenance) = self.scene.maintenance.clone() else {
             self.done = true;
             return false;
         };
         let facts = self.scene.facts();
-        self.dns.on_refresh(&record, self.scene.term, &facts, &self.scene.settings, self.scene.now);
-        let answers = self.scene.answers.clone();
-        let decided = self.decide(&record, &facts, &answers);
-        self.check(&record, &facts, &decided);
-        if self.records {
-            self.statuses.push((record.clone(), facts, self.scene.now));
+        self.dns.on_refresh(&maintenance, self.scene.term, &facts, &self.scene.settings, self.scene.now);
+        let responses = self.scene.responses.clone();
+        let decided = self.decide(&maintenance, &facts, &responses);
+        self.check(&maintenance, &facts, &decided);
+        if self.keeps_inputs {
+            self.statuses.push((maintenance.clone(), facts, self.scene.now));
         }
         self.steps += 1;
         let crash = self.crash.take();
-        let changed = record.status.as_ref() != Some(&decided.status);
+        let changed = maintenance.status.as_ref() != Some(&decided.status);
         self.last = (changed || !decided.effects.is_empty()).then_some(decided.effects.len());
         if self.last.is_some() {
             self.quiet_since = self.scene.now;
@@ -205,16 +205,16 @@ impl Simulation {
         self.scene.term += 1;
         self.scene.hooks.response = None;
         self.dns = DnsTracker::default();
-        self.scene.answers = EvictionHistory::default();
+        self.scene.responses = EvictionHistory::default();
         self.scene.now = later(self.scene.now, 35);
     }
 
     /// Round-trips the status through JSON, as the API does.
     fn write(&mut self, status: &MaintenanceStatus) {
         let value = serde_json::to_value(status).expect("JSON");
-        let record = self.scene.record.as_mut().expect("a record");
-        record.status = Some(serde_json::from_value(value).expect("the same again"));
-        let phase = record.phase();
+        let maintenance = self.scene.maintenance.as_mut().expect("a record");
+        maintenance.status = Some(serde_json::from_value(value).expect("the same again"));
+        let phase = maintenance.phase();
         if phase != self.phase() {
             self.phases.push(phase);
         }
@@ -222,21 +222,28 @@ impl Simulation {
 
     /// Simulates the external action: a program claims the intent, or an operator follows the notification.
     fn run_external_action(&mut self) {
-        let Some(record) = &self.scene.record else { return };
+        let Some(maintenance) = &self.scene.maintenance else { return };
         let status = self.status();
-        if record.spec.action != Action::External {
+        if maintenance.spec.action != Action::External {
             return;
         }
         let now = self.scene.now;
         let valid = status.intent.as_ref().is_some_and(|intent| intent.valid_until.instant() > Some(now));
         let notified = status.outbox.iter().any(|entry| entry.kind == "go" && entry.severity == "info");
-        let (waits, claimed, done) =
-            (record.spec.command_waits, record.spec.claimed.is_some(), record.spec.action_done.is_some());
+        let (waits, claimed, done) = (
+            maintenance.spec.command_waits,
+            maintenance.spec.claimed.is_some(),
+            maintenance.spec.action_done.is_some(),
+        );
         let fails = self.scene.cluster.action_fails;
-        if waits && valid && !claimed && record.spec.reason != "unclaimed" {
+        if waits && valid && !claimed && maintenance.spec.reason != "unclaimed" {
             self.edit_spec(|spec| spec.claimed = operator_command(false));
             self.scene.start_action();
-        } else if !waits && notified && !done && status.committed_at.is_some() && record.spec.reason != "idle operator"
+        } else if !waits
+            && notified
+            && !done
+            && status.committed_at.is_some()
+            && maintenance.spec.reason != "idle operator"
         {
             self.edit_spec(|spec| spec.action_done = operator_command(false));
             self.scene.start_action();
@@ -248,10 +255,10 @@ impl Simulation {
     }
 
     /// The invariants of every step.
-    fn check(&mut self, record: &Maintenance, facts: &Facts, decided: &Step) {
-        let before = record.phase();
+    fn check(&mut self, maintenance: &Maintenance, facts: &Facts, decided: &Step) {
+        let before = maintenance.phase();
         assert!(decided.wake_at >= self.scene.now, "it wakes in the past");
-        let (was, is) = (record.status.clone().unwrap_or_default(), &decided.status);
+        let (was, is) = (maintenance.status.clone().unwrap_or_default(), &decided.status);
         if before.is_in_flight() && was.term < self.scene.term {
             assert_eq!(
                 (is.phase.as_str(), decided.effects.len()),
@@ -274,7 +281,7 @@ impl Simulation {
                 assert_eq!(was.strategy.as_str(), "drain", "an eviction without a drain");
             }
         }
-        self.check_grant(record, &was, is);
+        self.check_grant(maintenance, &was, is);
         self.scene.check_hooks(decided);
         let ends = is.phase.get().expect("a phase");
         if was.committed_at.is_some() && matches!(ends, Phase::Failed | Phase::Cancelled) && !before.is_terminal() {
@@ -300,9 +307,9 @@ impl Simulation {
         };
         if !own(decided).is_empty() {
             // After a crash between the write and the effects, the next step must request the same effects.
-            let mut next = record.clone();
+            let mut next = maintenance.clone();
             next.status = Some(decided.status.clone());
-            let mut again = self.decide(&next, facts, &self.scene.answers);
+            let mut again = self.decide(&next, facts, &self.scene.responses);
             if before == Phase::Verifying && was.node != is.node {
                 // Verification restarted for another boot, so the new leader's term is written only in the next step.
                 again.effects.retain(|effect| !matches!(effect, Effect::Cordon { .. }));
@@ -316,11 +323,11 @@ impl Simulation {
     }
 
     /// A grant requires maint's cordon, a later query, and a lock that maint does not hold. At most two are used.
-    fn check_grant(&mut self, record: &Maintenance, was: &MaintenanceStatus, is: &MaintenanceStatus) {
+    fn check_grant(&mut self, maintenance: &Maintenance, was: &MaintenanceStatus, is: &MaintenanceStatus) {
         let kured = was.kured.clone().unwrap_or_default();
         assert!(is.kured.as_ref().is_none_or(|kured| kured.grants <= 2), "a third grant");
         let given = |status: &MaintenanceStatus| status.intent.as_ref().map(|intent| intent.valid_until.clone());
-        if record.spec.action != Action::Kured || given(is).is_none() || given(is) == given(was) {
+        if maintenance.spec.action != Action::Kured || given(is).is_none() || given(is) == given(was) {
             return;
         }
         let line = self.scene.node_line();
@@ -334,10 +341,13 @@ impl Simulation {
         let until = given(is).as_ref().and_then(Time::instant).expect("a time");
         assert!(until <= later(self.scene.now, 30), "granted for too long");
         if given(was).is_none() {
-            let annotations = record.metadata.annotations.clone().unwrap_or_default();
-            let query =
-                LastQuery::parse(annotations.get(names::ANNOTATION_ASKED).expect("a query")).expect("a valid query");
-            assert!(kured.ask_epoch > 0 && query.epoch >= kured.ask_epoch, "granted before a query after the cordon");
+            let annotations = maintenance.metadata.annotations.clone().unwrap_or_default();
+            let query = LastQuery::parse(annotations.get(names::ANNOTATION_LAST_QUERY).expect("a query"))
+                .expect("a valid query");
+            assert!(
+                kured.query_epoch > 0 && query.epoch >= kured.query_epoch,
+                "granted before a query after the cordon"
+            );
             assert!(self.scene.lock_value()["maint"].is_null(), "granted while maint holds the lock");
         }
     }
@@ -382,8 +392,8 @@ impl Simulation {
     /// Asserts that the run left nothing on the node, on the Maintenance or in the action namespace.
     pub(super) fn assert_nothing_left(&mut self, row: &str) {
         assert_eq!(self.scene.owner(), None, "{row}: the owner annotation is left\n{}", self.describe());
-        if let Some(record) = &self.scene.record {
-            let left = record.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == FINALIZER);
+        if let Some(maintenance) = &self.scene.maintenance {
+            let left = maintenance.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == FINALIZER);
             assert!(!left, "{row}: the finalizer is left\n{}", self.describe());
         }
         let pods = self.scene.world.of(SourceId::ActionPods).len();

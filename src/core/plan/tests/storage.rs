@@ -27,13 +27,13 @@ fn evicts(step: &Step) -> bool {
 #[test]
 fn instance_manager_is_evicted_only_with_newly_read_volumes() {
     let mut sim = draining();
-    let (mut record, mut facts) = (sim.scene.record.clone().expect("a record"), sim.scene.facts());
-    assert!(evicts(&sim.decide(&record, &facts, &EvictionHistory::default())));
-    facts.longhorn_volumes = Observation::NotAsked;
-    let step = sim.decide(&record, &facts, &EvictionHistory::default());
+    let (mut maintenance, mut facts) = (sim.scene.maintenance.clone().expect("a record"), sim.scene.facts());
+    assert!(evicts(&sim.decide(&maintenance, &facts, &EvictionHistory::default())));
+    facts.longhorn_volumes = Observation::NotQueried;
+    let step = sim.decide(&maintenance, &facts, &EvictionHistory::default());
     assert!(!evicts(&step) && step.wake_at == sim.scene.now);
-    record.status = Some(step.status);
-    let required = required_facts(&record, &sim.scene.settings, step.awaits.as_ref());
+    maintenance.status = Some(step.status);
+    let required = required_facts(&maintenance, &sim.scene.settings, step.awaits.as_ref());
     assert!(required.sources.contains(&SourceId::LonghornVolumes));
 }
 
@@ -68,13 +68,13 @@ fn drain_that_longhorn_holds_shows_the_rebuild() {
     engine["replicaModeMap"]["pvc-a-r-worker3"] = json!("WO");
     engine["rebuildStatus"] = json!({"tcp://worker3:10000": {"isRebuilding": true, "progress": 42}});
 
-    let (mut record, facts) = (sim.scene.record.clone().expect("a record"), sim.scene.facts());
-    let step = sim.decide(&record, &facts, &EvictionHistory::default());
+    let (mut maintenance, facts) = (sim.scene.maintenance.clone().expect("a record"), sim.scene.facts());
+    let step = sim.decide(&maintenance, &facts, &EvictionHistory::default());
     assert!(!evicts(&step));
     let shown = step.status.findings.iter().any(|finding| finding.shows_progress() && finding.message.contains("42%"));
     assert!(shown, "{:?}", step.status.findings);
-    record.status = Some(step.status);
-    let required = required_facts(&record, &sim.scene.settings, step.awaits.as_ref());
+    maintenance.status = Some(step.status);
+    let required = required_facts(&maintenance, &sim.scene.settings, step.awaits.as_ref());
     assert!(required.sources.contains(&SourceId::LonghornEngines));
 
     // A rebuild may take longer than the hand-over timeout.

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::simulation::{Simulation, operator_command, spec};
 use super::world::{Pods, Scene, TARGET, later};
-use crate::api::record::MaintenanceSpec;
+use crate::api::v1alpha1::MaintenanceSpec;
 use crate::api::{Phase, SourceId, names};
 
 pub(super) const POD: &str =
@@ -47,7 +47,7 @@ pub(super) fn check(rows: &[Row]) {
         }
         sim.run();
         let status = sim.status();
-        let end = if sim.scene.record.is_none() {
+        let end = if sim.scene.maintenance.is_none() {
             format!("{} deleted", sim.phase())
         } else {
             format!("{} {}", status.phase, status.outcome)
@@ -199,10 +199,10 @@ pub(super) fn resume_accept(sim: &mut Simulation) {
 
 pub(super) fn delete(sim: &mut Simulation) {
     let now = k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(sim.scene.now);
-    if let Some(record) = &mut sim.scene.record {
-        record.metadata.deletion_timestamp = Some(now);
-        if record.metadata.finalizers.is_none() {
-            sim.scene.record = None;
+    if let Some(maintenance) = &mut sim.scene.maintenance {
+        maintenance.metadata.deletion_timestamp = Some(now);
+        if maintenance.metadata.finalizers.is_none() {
+            sim.scene.maintenance = None;
         }
     }
 }

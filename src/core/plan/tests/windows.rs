@@ -6,7 +6,7 @@ use super::simulation::Simulation;
 use super::table::*;
 use super::world::{Pods, Scene, TARGET, later};
 use crate::api::Phase::{Acting, Cordoning, Draining, Pending};
-use crate::api::record::{MaintenanceSpec, Override};
+use crate::api::v1alpha1::{MaintenanceSpec, Override};
 use crate::config::{Mode, Settings};
 
 /// A daily window in UTC. All simulations start at 01:00.
@@ -95,7 +95,7 @@ fn an_unattended_run_freezes_its_window_and_a_manual_one_has_none() {
         sim.status().window
     };
     let window = frozen(reboot()).expect("a window");
-    assert_eq!((window.opening.as_str(), window.ends_at.as_str()), ("night-2026-11-30", "2026-11-30T01:01:00Z"));
+    assert_eq!((window.occurrence.as_str(), window.ends_at.as_str()), ("night-2026-11-30", "2026-11-30T01:01:00Z"));
     assert_eq!(frozen(manual()), None);
 }
 

@@ -6,14 +6,14 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use super::kured::{Kured, KuredEvent};
-use crate::api::record::{Maintenance, MaintenanceSpec};
+use crate::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use crate::api::{SourceId, names};
 use crate::config::Settings;
 use crate::drain::EvictionHistory;
 use crate::election::Outage;
 use crate::facts::{Facts, FailureKind, ListSource, Listed, Observation, Source, SourceSpec};
 use crate::gates::testing::{self, World, api_servers, controller_manager_lease, healthy_matrix, node_lease};
-use crate::matrix::{CellVerdict, Readiness};
+use crate::matrix::{PathVerdict, Readiness};
 use crate::plan::{LeaderPlacement, Rejection};
 
 pub(super) const TARGET: &str = "worker2";
@@ -91,7 +91,7 @@ pub(super) struct Scene {
     pub world: World,
     pub cluster: Cluster,
     pub settings: Settings,
-    pub record: Option<Maintenance>,
+    pub maintenance: Option<Maintenance>,
     pub now: Timestamp,
     pub term: i64,
     pub scheduled: Vec<(Timestamp, Scheduled)>,
@@ -99,7 +99,7 @@ pub(super) struct Scene {
     pub kured: Option<Kured>,
     /// Boot IDs that action pods were created for.
     pub pods_created: Vec<String>,
-    pub answers: EvictionHistory,
+    pub responses: EvictionHistory,
     /// The Maintenances of other nodes, as API documents.
     pub others: Vec<Value>,
     /// Where the leader's pod runs, if known.
@@ -142,8 +142,8 @@ impl Scene {
         (run.drain_timeout_seconds, run.return_timeout_seconds) = (100, 100);
         (run.verify_timeout_seconds, run.settle_timeout_seconds) = (100, 120);
         (run.sweeps, run.sweep_interval_seconds, run.settle_for_seconds) = (2, 5, 10);
-        let mut record = Maintenance::new("worker2-1", spec);
-        record.metadata.uid = Some(UID.to_owned());
+        let mut maintenance = Maintenance::new("worker2-1", spec);
+        maintenance.metadata.uid = Some(UID.to_owned());
         let mut world = World::healthy();
         for node in world.of(SourceId::Nodes) {
             node["metadata"]["resourceVersion"] = json!("1");
@@ -158,13 +158,13 @@ impl Scene {
             world,
             cluster: Cluster::default(),
             settings,
-            record: Some(record),
+            maintenance: Some(maintenance),
             now: testing::now(),
             term: 1,
             scheduled: Vec::new(),
             kured: None,
             pods_created: Vec::new(),
-            answers: EvictionHistory::default(),
+            responses: EvictionHistory::default(),
             others: Vec::new(),
             placement: None,
             outage: None,
@@ -209,13 +209,13 @@ impl Scene {
         }
         let mut matrix = healthy_matrix();
         matrix.swept_at = self.now;
-        for cell in matrix.cells.iter_mut().filter(|cell| self.cluster.server_down && cell.server == "worker3") {
-            cell.verdict = CellVerdict::ServerDown;
+        for path in matrix.paths.iter_mut().filter(|path| self.cluster.server_down && path.server == "worker3") {
+            path.verdict = PathVerdict::ServerDown;
         }
         if self.cluster.broken_path {
-            let cell = matrix.cells.iter_mut().find(|cell| cell.server == "worker1" && cell.node == TARGET);
-            let cell = cell.expect("a cell");
-            (cell.verdict, cell.detail) = (CellVerdict::Broken, "500 with Audit-Id".to_owned());
+            let path = matrix.paths.iter_mut().find(|path| path.server == "worker1" && path.node == TARGET);
+            let path = path.expect("a cell");
+            (path.verdict, path.detail) = (PathVerdict::Broken, "500 with Audit-Id".to_owned());
         }
         facts.matrix = Observation::Known { value: matrix, at: self.now };
         // Custom gates always fail here.
@@ -242,9 +242,9 @@ impl Scene {
             leases.push(lease);
         }
         *self.world.of(SourceId::Leases) = leases;
-        let own = self.record.iter().map(|record| serde_json::to_value(record).expect("JSON"));
-        let records = own.chain(self.others.iter().cloned()).collect();
-        *self.world.of(SourceId::Maintenances) = records;
+        let own = self.maintenance.iter().map(|maintenance| serde_json::to_value(maintenance).expect("JSON"));
+        let maintenances = own.chain(self.others.iter().cloned()).collect();
+        *self.world.of(SourceId::Maintenances) = maintenances;
     }
 
     // --- scheduled events ---

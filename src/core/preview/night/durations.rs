@@ -50,7 +50,7 @@ pub(super) struct Durations<'a> {
 
 /// The keys of a run, the most specific first.
 fn keys<'a>(fleet: &Fleet<'a>, node: &'a str, scope: &'a str) -> impl Iterator<Item = Key<'a>> + use<'a> {
-    let pool = fleet.place(node).pool_name().map(|pool| (scope, Basis::Pool, pool));
+    let pool = fleet.topology(node).pool_name().map(|pool| (scope, Basis::Pool, pool));
     [Some((scope, Basis::Node, node)), pool, Some((scope, Basis::Cluster, ""))].into_iter().flatten()
 }
 
@@ -58,7 +58,7 @@ impl<'a> Durations<'a> {
     /// Collects the runs that succeeded without being Held, because a Held run includes the wait for an operator.
     pub(super) fn of(input: &Input<'a>, fleet: &Fleet<'a>) -> Self {
         let is_typical = |run: &&Maintenance| run.phase == Phase::Succeeded && run.held_at.is_none();
-        let mut runs: Vec<&Maintenance> = input.facts.maintenances.good().filter(is_typical).collect();
+        let mut runs: Vec<&Maintenance> = input.facts.maintenances.valid().filter(is_typical).collect();
         runs.sort_by_key(|run| Reverse(run.ended()));
         let mut seconds: BTreeMap<Key<'a>, Vec<i64>> = BTreeMap::new();
         for run in runs {

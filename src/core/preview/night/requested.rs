@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::{Entry, Obstacle, night};
-use crate::api::record::MaintenanceSpec;
+use crate::api::v1alpha1::MaintenanceSpec;
 use crate::api::{Action, Phase, Reason, Remediation, SelfResolving, Trigger, after};
 use crate::facts::Maintenance;
 use crate::preview::start::start_time;
@@ -41,7 +41,7 @@ pub fn add_queue_delays(input: &Input<'_>, requests: Vec<NewRequest<'_>>) {
         entries.push((request, entry(node, &spec.scope, spec.action == Action::Kured, begins.at)));
         starts.insert(node, begins);
     }
-    for other in input.facts.maintenances.good().filter(|other| competes(other)) {
+    for other in input.facts.maintenances.valid().filter(|other| competes(other)) {
         let node = other.node_name.as_str();
         if !starts.contains_key(node) {
             let earliest = start_time(&input, node, Trigger::Unattended, other.approved, &[], None).at;
@@ -50,7 +50,7 @@ pub fn add_queue_delays(input: &Input<'_>, requests: Vec<NewRequest<'_>>) {
     }
     let night = night(&input, &input.queue().order(entries));
     for run in &night.runs {
-        let window = night.windows.iter().find(|window| run.opening.as_ref() == Some(&window.opening));
+        let window = night.windows.iter().find(|window| run.occurrence.as_ref() == Some(&window.occurrence));
         if let Some((begins, window)) = starts.get_mut(run.node.as_str()).zip(window)
             && begins.at.is_some_and(|at| at < run.starts_at)
         {

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::api::SourceId::{LonghornReplicas, Maintenances, Nodes};
-use crate::api::record::MaintenanceSpec;
+use crate::api::v1alpha1::MaintenanceSpec;
 use crate::config::Settings;
 use crate::gates::testing::{World, longhorn_replica, node, now};
 use crate::preview::start::start_time;

@@ -10,7 +10,7 @@ use super::{Entry, LeftOut, Night, NightRun, NightWindow, Obstacle};
 use crate::api::{Action, after};
 use crate::config::Pool;
 use crate::facts::Node;
-use crate::fleet::{CanaryNode, Members, Order, Place, Quorums, Stage, is_active};
+use crate::fleet::{CanaryNode, Members, Order, Quorums, Stage, Topology, is_active};
 use crate::gates::reading::departure;
 use crate::preview::Input;
 use crate::scheduling::queue::{Queue, Usage};
@@ -20,7 +20,7 @@ use crate::windows::WindowState;
 /// A node that occupies a slot of the limits: it is unavailable, in a run or soaking.
 struct Slot<'a> {
     node: &'a str,
-    place: Place<'a>,
+    topology: Topology<'a>,
     members: Members,
     uses_kured: bool,
     /// When its run ends. It is in the past without a run.
@@ -54,7 +54,7 @@ struct Lane<'a> {
 
 struct Waiting<'a> {
     entry: &'a Entry,
-    place: Place<'a>,
+    topology: Topology<'a>,
     /// The position of its lane.
     lane: usize,
     /// Its earliest start, or the end of a run that is known to exclude this one.
@@ -90,7 +90,7 @@ pub(super) fn forecast<'a>(input: &Input<'a>, entries: &'a [Entry]) -> Night {
     };
     let left_out = entries.iter().filter(|entry| !started.contains(entry.node.as_str())).map(leave_out).collect();
     let mut windows: Vec<NightWindow> = timeline.rounds.into_values().map(|round| round.window).collect();
-    windows.sort_by(|window, other| (window.starts_at, &window.opening).cmp(&(other.starts_at, &other.opening)));
+    windows.sort_by(|window, other| (window.starts_at, &window.occurrence).cmp(&(other.starts_at, &other.occurrence)));
     windows.dedup();
     Night {
         windows,
@@ -102,8 +102,8 @@ pub(super) fn forecast<'a>(input: &Input<'a>, entries: &'a [Entry]) -> Night {
     }
 }
 
-fn soak_end(place: &Place<'_>, ends: Timestamp) -> Timestamp {
-    after(ends, place.pool.map_or(0, |pool| pool.soak_seconds))
+fn soak_end(topology: &Topology<'_>, ends: Timestamp) -> Timestamp {
+    after(ends, topology.pool.map_or(0, |pool| pool.soak_seconds))
 }
 
 impl<'a> Timeline<'a> {
@@ -128,8 +128,8 @@ impl<'a> Timeline<'a> {
     fn occupied_slots(&self) -> Vec<Slot<'a>> {
         let Input { facts, settings, now, .. } = self.input;
         let idle = |node: &'a str, frees| {
-            let place = self.queue.fleet.place(node);
-            (node, Slot { node, place, members: Members::new(), uses_kured: false, ends: Timestamp::MIN, frees })
+            let topology = self.queue.fleet.topology(node);
+            (node, Slot { node, topology, members: Members::new(), uses_kured: false, ends: Timestamp::MIN, frees })
         };
         let mut slots: BTreeMap<&str, Slot<'a>> = BTreeMap::new();
         let soaking = settings.pools.iter().flat_map(|pool| self.queue.fleet.soaking(pool, now));
@@ -138,22 +138,22 @@ impl<'a> Timeline<'a> {
             let is_unavailable = node.is_cordoned() || departure(node).is_some() || !node.is_ready();
             is_unavailable && !node.is_ignored(settings)
         };
-        slots.extend(facts.nodes.good().filter(is_down).map(|node| idle(&node.metadata.name, Timestamp::MAX)));
-        let held = facts.maintenances.good().filter(|run| run.in_flight() && !is_active(run));
+        slots.extend(facts.nodes.valid().filter(is_down).map(|node| idle(&node.metadata.name, Timestamp::MAX)));
+        let held = facts.maintenances.valid().filter(|run| run.in_flight() && !is_active(run));
         slots.extend(held.map(|run| idle(&run.node_name, Timestamp::MAX)));
         for run in self.queue.fleet.active() {
-            let (node, place) = (run.node_name.as_str(), self.queue.fleet.place(&run.node_name));
+            let (node, topology) = (run.node_name.as_str(), self.queue.fleet.topology(&run.node_name));
             let seconds = self.durations.estimate(&self.queue.fleet, node, &run.scope).seconds;
             let ends = after(run.started_at.unwrap_or(now), seconds).max(now);
             slots.insert(
                 node,
                 Slot {
                     node,
-                    place,
+                    topology,
                     members: run.members.clone(),
                     uses_kured: run.action == Action::Kured,
                     ends,
-                    frees: soak_end(&place, ends),
+                    frees: soak_end(&topology, ends),
                 },
             );
         }
@@ -164,34 +164,34 @@ impl<'a> Timeline<'a> {
     fn open_rounds(&mut self, entries: impl Iterator<Item = &'a Entry>) {
         let mut firsts: BTreeMap<Option<&str>, (Timestamp, Option<&Pool>)> = BTreeMap::new();
         for entry in entries.filter(|entry| !entry.manual) {
-            let (place, Some(earliest)) = (self.queue.fleet.place(&entry.node), entry.earliest) else { continue };
-            let first = firsts.entry(place.pool_name()).or_insert((earliest, place.pool));
+            let (topology, Some(earliest)) = (self.queue.fleet.topology(&entry.node), entry.earliest) else { continue };
+            let first = firsts.entry(topology.pool_name()).or_insert((earliest, topology.pool));
             first.0 = first.0.min(earliest);
         }
         for (name, (first, pool)) in firsts {
             let WindowState::Open(open) = self.input.settings.schedule_of(pool).state(first) else { continue };
             let window = NightWindow {
-                opening: open.opening.id(),
-                starts_at: open.opening.starts_at,
+                occurrence: open.occurrence.id(),
+                starts_at: open.occurrence.starts_at,
                 // An adjacent window is another occurrence, with its own limit and canary.
-                latest_start: open.latest_start.min(after(open.opening.ends_at, -1)),
-                time_zone: open.opening.zone.clone(),
+                latest_start: open.latest_start.min(after(open.occurrence.ends_at, -1)),
+                time_zone: open.occurrence.zone.clone(),
             };
-            let canary = match pool.map(|pool| self.queue.fleet.canary(pool, &window.opening, self.now)) {
+            let canary = match pool.map(|pool| self.queue.fleet.canary(pool, &window.occurrence, self.now)) {
                 Some(CanaryNode::Running(node) | CanaryNode::Down(node)) => {
                     let slot = self.slots.iter().find(|slot| slot.node == node);
                     CanaryNode::Soaking(node, slot.map_or(Timestamp::MAX, |slot| slot.frees))
                 }
                 other => other.unwrap_or(CanaryNode::Passed),
             };
-            let started = self.queue.fleet.started(pool, &window.opening);
+            let started = self.queue.fleet.started(pool, &window.occurrence);
             self.rounds.insert(name, Round { window, started, canary });
         }
     }
 
     /// Why the windows exclude a node from its pool's round.
     fn window_obstacle(&self, entry: &Entry) -> Option<(Obstacle, String)> {
-        let round = self.rounds.get(&self.queue.fleet.place(&entry.node).pool_name());
+        let round = self.rounds.get(&self.queue.fleet.topology(&entry.node).pool_name());
         match round.zip(entry.earliest) {
             _ if entry.manual => None,
             Some((round, earliest)) if earliest <= round.window.latest_start => None,
@@ -202,18 +202,18 @@ impl<'a> Timeline<'a> {
 
     /// Why a node's turn did not come.
     fn late_obstacle(&self, entry: &Entry) -> (Obstacle, String) {
-        let place = self.queue.fleet.place(&entry.node);
+        let topology = self.queue.fleet.topology(&entry.node);
         let lasting = self.slots.iter().filter(|slot| slot.frees == Timestamp::MAX).map(|slot| slot.node);
         if self.queue.fleet.free_slots_beside(&entry.node, lasting, iter::empty()) == 0 {
             return (Obstacle::Blocked, "too many other nodes are unavailable".to_owned());
         }
-        let round = self.rounds.get(&place.pool_name());
+        let round = self.rounds.get(&topology.pool_name());
         if round.is_some_and(|round| matches!(round.canary, CanaryNode::Soaking(_, until) if until == Timestamp::MAX)) {
             return (Obstacle::Blocked, "the canary of its pool has not recovered".to_owned());
         }
-        match self.queue.fleet.nodes_per_window(place.pool).filter(|_| self.is_window_full(&place)) {
+        match self.queue.fleet.nodes_per_window(topology.pool).filter(|_| self.is_window_full(&topology)) {
             Some(limit) => {
-                let of_pool = place.pool_name().map(|pool| format!(" of pool {pool}")).unwrap_or_default();
+                let of_pool = topology.pool_name().map(|pool| format!(" of pool {pool}")).unwrap_or_default();
                 let limit = count(limit, "node");
                 (Obstacle::WindowFull, format!("at most {limit}{of_pool} per window (max_nodes_per_window)"))
             }
@@ -226,22 +226,22 @@ impl<'a> Timeline<'a> {
         let order = Order::of(&self.queue.fleet, self.input.now);
         let lane_of = |entry: &Entry| {
             let stage = if entry.manual { Stage::default() } else { order.stage(&entry.node) };
-            Lane { is_unattended: !entry.manual, stage, pool: self.queue.fleet.place(&entry.node).pool_name() }
+            Lane { is_unattended: !entry.manual, stage, pool: self.queue.fleet.topology(&entry.node).pool_name() }
         };
         let mut entries: Vec<(Lane<'a>, &'a Entry)> = entries.iter().map(|entry| (lane_of(entry), *entry)).collect();
         entries.sort_by_key(|(lane, _)| (lane.is_unattended, lane.stage));
-        let mut lanes: Vec<(Lane<'a>, Place<'a>, usize)> = Vec::new();
+        let mut lanes: Vec<(Lane<'a>, Topology<'a>, usize)> = Vec::new();
         let mut waiting = Vec::new();
         for (lane, entry) in entries {
-            let place = self.queue.fleet.place(&entry.node);
+            let topology = self.queue.fleet.topology(&entry.node);
             let position = lanes.iter().position(|(known, ..)| *known == lane).unwrap_or(lanes.len());
             match lanes.get_mut(position) {
                 Some((_, _, left)) => *left += 1,
-                None => lanes.push((lane, place, 1)),
+                None => lanes.push((lane, topology, 1)),
             }
             waiting.push(Waiting {
                 entry,
-                place,
+                topology,
                 lane: position,
                 not_before: entry.earliest.unwrap_or(Timestamp::MIN),
             });
@@ -274,18 +274,18 @@ impl<'a> Timeline<'a> {
         }
     }
 
-    fn is_window_full(&self, place: &Place<'_>) -> bool {
-        let started = self.rounds.get(&place.pool_name()).map_or(0, |round| round.started.len());
+    fn is_window_full(&self, topology: &Topology<'_>) -> bool {
+        let started = self.rounds.get(&topology.pool_name()).map_or(0, |round| round.started.len());
         self.queue
             .fleet
-            .nodes_per_window(place.pool)
+            .nodes_per_window(topology.pool)
             .is_some_and(|limit| usize::try_from(limit).is_ok_and(|limit| started >= limit))
     }
 
     /// Whether the node's window admits another run now.
-    fn is_window_open(&self, place: &Place<'_>) -> bool {
+    fn is_window_open(&self, topology: &Topology<'_>) -> bool {
         let is_now = |round: &Round<'_>| (round.window.starts_at..=round.window.latest_start).contains(&self.now);
-        self.rounds.get(&place.pool_name()).is_some_and(is_now) && !self.is_window_full(place)
+        self.rounds.get(&topology.pool_name()).is_some_and(is_now) && !self.is_window_full(topology)
     }
 
     fn running(&self) -> impl Iterator<Item = &Slot<'a>> {
@@ -293,12 +293,12 @@ impl<'a> Timeline<'a> {
     }
 
     /// Checks the rules that apply to all nodes of a lane. Each lane has its first place and its number of requests.
-    fn is_turn_of(&self, request: &Waiting<'a>, lanes: &[(Lane<'a>, Place<'a>, usize)]) -> bool {
+    fn is_turn_of(&self, request: &Waiting<'a>, lanes: &[(Lane<'a>, Topology<'a>, usize)]) -> bool {
         let Some((own, ..)) = lanes.get(request.lane) else { return false };
-        let is_ahead = |(lane, place, left): &(Lane<'a>, Place<'a>, usize)| {
-            lane.is_unattended && *left > 0 && lane.stage.precedes(&own.stage) && self.is_window_open(place)
+        let is_ahead = |(lane, topology, left): &(Lane<'a>, Topology<'a>, usize)| {
+            lane.is_unattended && *left > 0 && lane.stage.precedes(&own.stage) && self.is_window_open(topology)
         };
-        if own.is_unattended && (!self.is_window_open(&request.place) || lanes.iter().any(is_ahead)) {
+        if own.is_unattended && (!self.is_window_open(&request.topology) || lanes.iter().any(is_ahead)) {
             return false;
         }
         let (node, now) = (request.entry.node.as_str(), self.now);
@@ -322,7 +322,7 @@ impl<'a> Timeline<'a> {
                 || slot.node == node
                 // Another action holds kured's lock for the entire run.
                 || (self.queue.concurrency.is_some() && slot.uses_kured != request.entry.uses_kured)
-                || request.place.separation(&slot.place).is_some()
+                || request.topology.separation(&slot.topology).is_some()
                 || self.quorums.shared_volume(node, slot.node).is_some()
         };
         if let Some(ends) = self.running().find(excludes).map(|slot| slot.ends) {
@@ -334,14 +334,14 @@ impl<'a> Timeline<'a> {
     }
 
     fn start(&mut self, request: &Waiting<'a>) {
-        let Waiting { entry, place, .. } = *request;
+        let Waiting { entry, topology, .. } = *request;
         let node = entry.node.as_str();
         let duration = self.durations.estimate(&self.queue.fleet, node, &entry.scope);
         let ends = after(self.now, duration.seconds.max(1));
-        let frees = soak_end(&place, ends);
-        let (mut opening, mut canary) = (None, false);
-        if let Some(round) = self.rounds.get_mut(&place.pool_name()).filter(|_| !entry.manual) {
-            opening = Some(round.window.opening.clone());
+        let frees = soak_end(&topology, ends);
+        let (mut occurrence, mut canary) = (None, false);
+        if let Some(round) = self.rounds.get_mut(&topology.pool_name()).filter(|_| !entry.manual) {
+            occurrence = Some(round.window.occurrence.clone());
             canary = round.canary == CanaryNode::Next;
             if canary {
                 round.canary = CanaryNode::Soaking(node, frees);
@@ -352,11 +352,11 @@ impl<'a> Timeline<'a> {
         let overlaps = self.runs.iter().rev().take_while(|run| run.group == latest).any(|run| self.now < run.ends_at);
         self.runs.push(NightRun {
             node: entry.node.clone(),
-            pool: place.pool_name().map(str::to_owned),
-            zone: Some(place.zone).filter(|zone| !zone.is_empty()).map(str::to_owned),
+            pool: topology.pool_name().map(str::to_owned),
+            zone: Some(topology.zone).filter(|zone| !zone.is_empty()).map(str::to_owned),
             canary,
             group: latest + usize::from(!overlaps),
-            opening,
+            occurrence,
             by_itself: entry.by_itself,
             starts_at: self.now,
             ends_at: ends,
@@ -365,7 +365,7 @@ impl<'a> Timeline<'a> {
         self.slots.retain(|slot| slot.node != node);
         self.slots.push(Slot {
             node,
-            place,
+            topology,
             members: self.quorums.members(node).clone(),
             uses_kured: entry.uses_kured,
             ends,

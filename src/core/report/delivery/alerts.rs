@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::{is_resolved, is_void_instruction, urgency};
-use crate::api::record::OutboxEntry;
+use crate::api::v1alpha1::OutboxEntry;
 use crate::api::{MessageKind, after};
 use crate::config::Severity;
 

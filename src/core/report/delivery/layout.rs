@@ -1,7 +1,7 @@
 //! Lays out a notification for a phone: the verdict, whether to act, the details, the command and the time.
 
 use super::{needs_action, urgency};
-use crate::api::record::OutboxEntry;
+use crate::api::v1alpha1::OutboxEntry;
 use crate::config::{Settings, Severity, Zone};
 use crate::text::{sanitize, shorten};
 
@@ -146,7 +146,7 @@ fn inert(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::record::Content;
+    use crate::api::v1alpha1::Content;
 
     fn origin() -> Origin {
         Origin { cluster: "home".to_owned(), zone: "Europe/Berlin".parse().expect("a zone") }

@@ -1,7 +1,7 @@
 //! Tests the order of delivery, retries, filters and the marks in the outbox.
 
 use super::*;
-use crate::api::record::Content;
+use crate::api::v1alpha1::Content;
 use crate::testing::now;
 
 const ALL: Subscription = Subscription::Messages(Severity::Info);

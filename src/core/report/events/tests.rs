@@ -2,13 +2,13 @@
 
 use super::*;
 use crate::api::Time;
-use crate::api::record::{MaintenanceSpec, NodeRecord};
+use crate::api::v1alpha1::{MaintenanceSpec, NodeStatus};
 
 fn at(seconds: i64) -> Timestamp {
     "2026-11-30T02:00:00Z".parse::<Timestamp>().expect("a time") + jiff::SignedDuration::from_secs(seconds)
 }
 
-fn record() -> Maintenance {
+fn maintenance() -> Maintenance {
     let spec = MaintenanceSpec {
         node_name: "worker2".into(),
         scope: "reboot".into(),
@@ -16,9 +16,9 @@ fn record() -> Maintenance {
         requested_by: "anna".into(),
         ..MaintenanceSpec::default()
     };
-    let mut record = Maintenance::new("worker2-1", spec);
-    record.metadata.uid = Some("u-1".into());
-    record
+    let mut maintenance = Maintenance::new("worker2-1", spec);
+    maintenance.metadata.uid = Some("u-1".into());
+    maintenance
 }
 
 fn status(phase: &str, seconds: i64) -> MaintenanceStatus {
@@ -30,14 +30,14 @@ fn status(phase: &str, seconds: i64) -> MaintenanceStatus {
     }
 }
 
-fn finding(gate: &str, status: &str, reason: &str) -> FindingRecord {
-    FindingRecord {
+fn finding(gate: &str, status: &str, reason: &str) -> FindingStatus {
+    FindingStatus {
         gate: gate.into(),
         status: status.into(),
         reason: reason.into(),
         message: "it is so".into(),
         since: Some(Time::from(at(-5))),
-        ..FindingRecord::default()
+        ..FindingStatus::default()
     }
 }
 
@@ -68,11 +68,11 @@ fn phase_change_creates_one_event_each_for_run_and_node() {
     for (phase, expected) in rows {
         let new = status(phase, 7);
         let before = status("Other", 0);
-        let events = changes(&record(), Some(&before), &new);
+        let events = changes(&maintenance(), Some(&before), &new);
         assert_eq!(lines(&events), [format!("Maintenance {expected} 1"), format!("Node {expected} 1")], "{phase}");
-        assert_eq!(events, changes(&record(), None, &new), "{phase}: a repeated step creates the same Events");
-        assert_eq!(changes(&record(), Some(&new), &new), [], "{phase}: nothing changed");
-        let later = changes(&record(), None, &status(phase, 8));
+        assert_eq!(events, changes(&maintenance(), None, &new), "{phase}: a repeated step creates the same Events");
+        assert_eq!(changes(&maintenance(), Some(&new), &new), [], "{phase}: nothing changed");
+        let later = changes(&maintenance(), None, &status(phase, 8));
         assert_ne!(events[0].name, later[0].name, "{phase}: entering it again creates a new Event");
         assert_ne!(events[0].name, events[1].name);
         assert_eq!(events[0].at, at(7));
@@ -82,7 +82,7 @@ fn phase_change_creates_one_event_each_for_run_and_node() {
 #[test]
 fn subjects_match_kubectl_lookups() {
     let mut new = status("Cordoning", 7);
-    let events = changes(&record(), None, &new);
+    let events = changes(&maintenance(), None, &new);
     let who = |subject: &Subject| format!("{} {} {}", subject.kind, subject.name, subject.uid);
     assert_eq!(who(&events[0].regarding), "Maintenance worker2-1 u-1");
     assert_eq!(who(&events[1].regarding), "Node worker2 worker2", "without a uid the name, as the kubelet does");
@@ -91,8 +91,8 @@ fn subjects_match_kubectl_lookups() {
         (Some(&events[1].regarding), Some(&events[0].regarding))
     );
     assert_eq!(events[1].namespace(), "default");
-    new.node = Some(NodeRecord { uid: "n-2".into(), ..NodeRecord::default() });
-    assert_eq!(who(&changes(&record(), None, &new)[1].regarding), "Node worker2 n-2");
+    new.node = Some(NodeStatus { uid: "n-2".into(), ..NodeStatus::default() });
+    assert_eq!(who(&changes(&maintenance(), None, &new)[1].regarding), "Node worker2 n-2");
 }
 
 #[test]
@@ -116,17 +116,17 @@ fn each_blocking_gate_has_its_own_repeating_event() {
             finding("attachments", "unknown", "ObservationFailed"),
             finding("control", "warn", "PostCheckMissing"),
         ];
-        let mut record = record();
-        record.status = Some(status.clone());
-        let events = blocking(&record, &status, at(*seconds));
+        let mut maintenance = maintenance();
+        maintenance.status = Some(status.clone());
+        let events = blocking(&maintenance, &status, at(*seconds));
         assert_eq!(events.len(), *number, "{phase} {seconds}: {events:#?}");
         let expected = format!("Maintenance HPAScalingInactive Warning {count}");
         assert!(*number == 0 || lines(&events)[0] == expected, "{phase} {seconds}: {events:#?}");
-        let again = blocking(&record, &status, at(*seconds + 1));
+        let again = blocking(&maintenance, &status, at(*seconds + 1));
         let names = |events: &[EventNote]| events.iter().map(|note| note.name.clone()).collect::<Vec<_>>();
         assert_eq!(names(&events), names(&again), "{phase}: one series");
         status.blocked_since = None;
-        assert_eq!(blocking(&record, &status, at(*seconds)), [], "{phase}: no longer blocked");
+        assert_eq!(blocking(&maintenance, &status, at(*seconds)), [], "{phase}: no longer blocked");
     }
 }
 
@@ -147,7 +147,7 @@ fn halt_creates_events_at_start_and_end() {
         ("a request: reported by its gate", status("Pending", 0), halted_after("Pending"), none.to_vec()),
     ];
     for (name, old, new, expected) in rows {
-        assert_eq!(lines(&changes(&record(), Some(&old), &new)), expected, "{name}");
+        assert_eq!(lines(&changes(&maintenance(), Some(&old), &new)), expected, "{name}");
     }
 }
 
@@ -155,9 +155,9 @@ fn halt_creates_events_at_start_and_end() {
 fn events_respect_api_limits() {
     let mut new = status("Held", 7);
     new.message = "\u{e4}".repeat(2_000);
-    let mut record = record();
-    record.metadata.name = Some("n".repeat(253));
-    for note in changes(&record, None, &new) {
+    let mut maintenance = maintenance();
+    maintenance.metadata.name = Some("n".repeat(253));
+    for note in changes(&maintenance, None, &new) {
         assert!(note.note.len() <= MAX_NOTE && note.note.ends_with('…'), "{}", note.note.len());
         assert!(note.name.len() <= 253, "{}", note.name.len());
     }

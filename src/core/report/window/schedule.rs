@@ -3,7 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 
 use super::{WindowInput, is_ready_to_report, window_report_name};
-use crate::api::record::{MaintenanceReport, MaintenanceReportSpec, WindowSpan};
+use crate::api::v1alpha1::{MaintenanceReport, MaintenanceReportSpec, WindowSpan};
 use crate::api::{ReportKind, Time};
 use crate::config::Settings;
 use crate::mutant;
@@ -19,10 +19,10 @@ pub fn spans(settings: &Settings, now: Timestamp) -> Vec<WindowSpan> {
     let ended = settings.schedule().ended(from, now);
     ended
         .into_iter()
-        .map(|opening| WindowSpan {
-            opening: opening.id(),
-            starts_at: Time::from(opening.starts_at),
-            ends_at: Time::from(opening.ends_at),
+        .map(|occurrence| WindowSpan {
+            occurrence: occurrence.id(),
+            starts_at: Time::from(occurrence.starts_at),
+            ends_at: Time::from(occurrence.ends_at),
         })
         .collect()
 }
@@ -37,11 +37,11 @@ pub fn new_report(span: &WindowSpan) -> MaintenanceReport {
 /// Whether maint was responsible for the occurrence: it ended after `since`, when the configured windows took effect,
 /// or a request was evaluated in it. An occurrence before the installation, or before its window was added, is not.
 pub fn was_covered(input: &WindowInput<'_>, since: Timestamp) -> bool {
-    let opening = &input.span.opening;
+    let occurrence = &input.span.occurrence;
     input.span.ends_at.instant().is_some_and(|ended| ended >= since)
-        || input.records.iter().filter_map(|record| record.status.as_ref()).any(|status| {
-            status.window.as_ref().is_some_and(|window| window.opening == *opening)
-                || status.waited.as_ref().is_some_and(|waited| waited.opening == *opening)
+        || input.maintenances.iter().filter_map(|maintenance| maintenance.status.as_ref()).any(|status| {
+            status.window.as_ref().is_some_and(|window| window.occurrence == *occurrence)
+                || status.waited.as_ref().is_some_and(|waited| waited.occurrence == *occurrence)
         })
 }
 

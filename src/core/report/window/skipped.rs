@@ -1,7 +1,7 @@
 //! The requests that a window did not serve, and the cause for each.
 
 use super::WindowInput;
-use crate::api::record::{Maintenance, SkippedNode, WaitRecord};
+use crate::api::v1alpha1::{Maintenance, SkippedNode, WaitStatus};
 use crate::api::{GateId, Phase, Reason, Time, Trigger};
 use crate::notification::earlier_hold;
 
@@ -16,48 +16,48 @@ pub(super) struct Skipped {
 pub(super) fn find(input: &WindowInput<'_>) -> Vec<Skipped> {
     let (ends, stopped) = (input.span.ends_at.instant().unwrap_or(input.now), stopped_by(input));
     let mut found: Vec<Skipped> = input
-        .records
+        .maintenances
         .iter()
-        .filter(|record| record.phase() == Phase::Pending && record.spec.trigger == Trigger::Unattended)
+        .filter(|maintenance| maintenance.phase() == Phase::Pending && maintenance.spec.trigger == Trigger::Unattended)
         // A request created after the window closed does not belong to it.
-        .filter(|record| record.created().is_none_or(|at| at < ends))
-        .filter(|record| uses_window(input, record))
-        .map(|record| skip(record, cause(input, record, stopped.as_deref())))
+        .filter(|maintenance| maintenance.created().is_none_or(|at| at < ends))
+        .filter(|maintenance| uses_window(input, maintenance))
+        .map(|maintenance| skip(maintenance, cause(input, maintenance, stopped.as_deref())))
         .collect();
-    found.sort_by_cached_key(|skipped| (skipped.reported.asked_at.clone(), skipped.reported.record.clone()));
+    found.sort_by_cached_key(|skipped| (skipped.reported.requested_at.clone(), skipped.reported.maintenance.clone()));
     found
 }
 
 /// Whether the reported window is one of those of the request's pool.
-fn uses_window(input: &WindowInput<'_>, record: &Maintenance) -> bool {
-    let name = record.status.as_ref().map(|status| &status.pool);
+fn uses_window(input: &WindowInput<'_>, maintenance: &Maintenance) -> bool {
+    let name = maintenance.status.as_ref().map(|status| &status.pool);
     let pool = input.settings.pools.iter().find(|pool| Some(&pool.name) == name);
-    pool.is_none() || input.settings.schedule_of(pool).zone_of(&input.span.opening).is_some()
+    pool.is_none() || input.settings.schedule_of(pool).zone_of(&input.span.occurrence).is_some()
 }
 
 /// Names the run that stopped this occurrence by failing or being held, if any.
 fn stopped_by(input: &WindowInput<'_>) -> Option<String> {
-    input.records.iter().find_map(|record| {
-        let status = record.status.as_ref()?;
-        status.window.as_ref().filter(|window| window.opening == input.span.opening)?;
-        let what = match record.phase() {
+    input.maintenances.iter().find_map(|maintenance| {
+        let status = maintenance.status.as_ref()?;
+        status.window.as_ref().filter(|window| window.occurrence == input.span.occurrence)?;
+        let what = match maintenance.phase() {
             Phase::Failed => format!("failed ({})", status.outcome),
             Phase::Held => format!("is held ({})", status.outcome),
             _ => format!("was {}", earlier_hold(status)?),
         };
-        Some(format!("the run on {} {what}, so no other run started", record.spec.node_name))
+        Some(format!("the run on {} {what}, so no other run started", maintenance.spec.node_name))
     })
 }
 
 /// What the request recorded while the window was open.
-fn cause(input: &WindowInput<'_>, record: &Maintenance, stopped: Option<&str>) -> WaitRecord {
-    let waited = record.status.as_ref().and_then(|status| status.waited.clone());
+fn cause(input: &WindowInput<'_>, maintenance: &Maintenance, stopped: Option<&str>) -> WaitStatus {
+    let waited = maintenance.status.as_ref().and_then(|status| status.waited.clone());
     let waited = waited.filter(|waited| waited.ends_at.instant() > input.span.starts_at.instant());
-    let of_window = |reason: Reason, message: &str| WaitRecord {
+    let of_window = |reason: Reason, message: &str| WaitStatus {
         gate: GateId::Window.to_string(),
         reason: reason.to_string(),
         message: message.to_owned(),
-        ..WaitRecord::default()
+        ..WaitStatus::default()
     };
     let reason = waited.as_ref().and_then(|waited| waited.reason.parse::<Reason>().ok());
     match (reason, stopped, waited) {
@@ -68,21 +68,21 @@ fn cause(input: &WindowInput<'_>, record: &Maintenance, stopped: Option<&str>) -
             of_window(Reason::WindowTooShort, "too little of the window was left when maint evaluated the request")
         }
         (_, _, Some(waited)) => waited,
-        (_, None, None) => WaitRecord {
+        (_, None, None) => WaitStatus {
             message: "maint did not evaluate the request while the window was open".to_owned(),
-            ..WaitRecord::default()
+            ..WaitStatus::default()
         },
     }
 }
 
-fn skip(record: &Maintenance, cause: WaitRecord) -> Skipped {
+fn skip(maintenance: &Maintenance, cause: WaitStatus) -> Skipped {
     let object = if cause.object.is_empty() { cause.message.clone() } else { cause.object };
     let reported = SkippedNode {
-        record: record.name().to_owned(),
-        node: record.spec.node_name.clone(),
-        request: record.spec.own_request(),
-        asked_at: record.created().map(Time::from).unwrap_or_default(),
-        blocked_since: record.status.as_ref().and_then(|status| status.blocked_since.clone()).unwrap_or_default(),
+        maintenance: maintenance.name().to_owned(),
+        node: maintenance.spec.node_name.clone(),
+        request: maintenance.spec.own_request(),
+        requested_at: maintenance.created().map(Time::from).unwrap_or_default(),
+        blocked_since: maintenance.status.as_ref().and_then(|status| status.blocked_since.clone()).unwrap_or_default(),
         would_have_started: cause.reason == Reason::ObserveMode.as_str(),
         needs_action: cause.needs_action,
         gate: cause.gate,

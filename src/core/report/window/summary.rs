@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::skipped::Skipped;
 use super::{NodeResult, Results, WindowInput, WindowRun, WindowVerdict, window_report_name};
-use crate::api::record::Regression;
+use crate::api::v1alpha1::Regression;
 use crate::api::{MessageKind, NextStep, Reason, approve_command};
 use crate::config::Severity;
 use crate::notification::{Notification, clauses, earlier_hold, kernel_change};
@@ -51,7 +51,7 @@ fn nodes_by_result<'a>(results: &'a Results<'_>) -> BTreeMap<NodeResult, Vec<&'a
 /// What the runs left worse than they found it, with the node of each run.
 fn regressions<'a>(results: &'a Results<'_>) -> impl Iterator<Item = (&'a str, &'a Regression)> {
     results.runs.iter().flat_map(|run| {
-        let found = run.record.status.iter().flat_map(|status| &status.regressions);
+        let found = run.maintenance.status.iter().flat_map(|status| &status.regressions);
         found.map(|regression| (run.reported.node.as_str(), regression))
     })
 }
@@ -71,11 +71,11 @@ pub(super) fn verdict_line(input: &WindowInput<'_>, results: &Results<'_>, verdi
     let mode = match (verdict, results.skipped.first()) {
         (WindowVerdict::Observed, None) => "observe mode started no run; ".to_owned(),
         (WindowVerdict::Observed, Some(oldest)) => {
-            format!("observe mode has held back requests since {}; ", oldest.reported.asked_at)
+            format!("observe mode has held back requests since {}; ", oldest.reported.requested_at)
         }
         _ => String::new(),
     };
-    sanitize(&format!("{}: {mode}{}", input.span.opening, parts.join("; ")))
+    sanitize(&format!("{}: {mode}{}", input.span.occurrence, parts.join("; ")))
 }
 
 fn headline(results: &Results<'_>) -> String {
@@ -114,12 +114,12 @@ pub(super) fn notification(
         lines.push(format!("and {more} more"));
     }
     let backlog = results.skipped.first().map(|oldest| {
-        let age = oldest.reported.asked_at.instant().map(|at| input.now.duration_since(at).as_secs());
+        let age = oldest.reported.requested_at.instant().map(|at| input.now.duration_since(at).as_secs());
         let age = age.map_or_else(String::new, |age| format!(", oldest request {} ago", duration(age)));
         format!("backlog: {}{age}", count(results.skipped.len(), "node"))
     });
     let stuck = results.skipped.iter().map(|request| &request.reported).find(|request| request.needs_action);
-    let step = others.iter().find_map(|run| run.record.next_steps().into_iter().next());
+    let step = others.iter().find_map(|run| run.maintenance.next_steps().into_iter().next());
     let of_stuck =
         stuck.map(|request| NextStep::required("Fix the cause; see", format!("maint explain {}", request.reason)));
     let unapproved =
@@ -146,8 +146,8 @@ fn first_clause(message: &str) -> &str {
     clauses(message).first().copied().unwrap_or_default()
 }
 
-fn run_line(WindowRun { reported: run, record }: &WindowRun<'_>) -> String {
-    let status = record.status.clone().unwrap_or_default();
+fn run_line(WindowRun { reported: run, maintenance }: &WindowRun<'_>) -> String {
+    let status = maintenance.status.clone().unwrap_or_default();
     let result = NodeResult::of(run);
     let (node, label, took) = (&run.node, result.label(), duration(run.seconds));
     let mut parts = vec![match result {
@@ -161,7 +161,7 @@ fn run_line(WindowRun { reported: run, record }: &WindowRun<'_>) -> String {
         parts.extend(kernel_change(&status));
         parts.extend((!status.warnings.is_empty()).then(|| count(status.warnings.len(), "warning")));
     }
-    parts.extend(record.spec.own_cause().map(|_| format!("requested by {}", record.spec.requested_by)));
+    parts.extend(maintenance.spec.own_cause().map(|_| format!("requested by {}", maintenance.spec.requested_by)));
     parts.extend(run.dns.as_ref().filter(|dns| dns.had_outage()).map(ToString::to_string));
     parts.join(", ")
 }

@@ -1,12 +1,12 @@
 //! Tests for each possible result of a window.
 
-use super::super::testing::{at, record};
+use super::super::testing::{at, maintenance};
 use super::*;
-use crate::api::record::{NodeRecord, TimelineEntry, WaitRecord, WindowRecord};
+use crate::api::v1alpha1::{NodeStatus, TimelineEntry, WaitStatus, WindowStatus};
 
 fn span() -> WindowSpan {
     WindowSpan {
-        opening: "nightly-2026-11-30".into(),
+        occurrence: "nightly-2026-11-30".into(),
         starts_at: "2026-11-30T01:00:00Z".into(),
         ends_at: "2026-11-30T05:00:00Z".into(),
     }
@@ -14,11 +14,11 @@ fn span() -> WindowSpan {
 
 /// Builds a run that started at `time` and has been in `phase` since 01:20.
 fn started_run(node: &str, time: &str, phase: &str, outcome: &str) -> Maintenance {
-    let mut record = record(phase, |status| {
+    let mut maintenance = maintenance(phase, |status| {
         outcome.clone_into(&mut status.outcome);
         "the cause; a detail".clone_into(&mut status.message);
         let (kernel_before, kernel_after) = ("6.1".into(), "6.2".into());
-        status.node = Some(NodeRecord { kernel_before, kernel_after, ..NodeRecord::default() });
+        status.node = Some(NodeStatus { kernel_before, kernel_after, ..NodeStatus::default() });
         status.timeline = vec![
             TimelineEntry { at: "2026-11-30T00:50:00Z".into(), phase: "Pending".into(), message: "asked".into() },
             TimelineEntry {
@@ -28,44 +28,44 @@ fn started_run(node: &str, time: &str, phase: &str, outcome: &str) -> Maintenanc
             },
         ];
     });
-    record.metadata.name = Some(format!("{node}-{}", &time[3..5]));
-    node.clone_into(&mut record.spec.node_name);
-    record
+    maintenance.metadata.name = Some(format!("{node}-{}", &time[3..5]));
+    node.clone_into(&mut maintenance.spec.node_name);
+    maintenance
 }
 
-fn without_dns(mut record: Maintenance) -> Maintenance {
-    record.status.get_or_insert_default().dns = Some(crate::report::testing::dns_outage());
-    record
+fn without_dns(mut maintenance: Maintenance) -> Maintenance {
+    maintenance.status.get_or_insert_default().dns = Some(crate::report::testing::dns_outage());
+    maintenance
 }
 
-fn in_window(mut record: Maintenance) -> Maintenance {
-    let status = record.status.get_or_insert_default();
-    status.window = Some(WindowRecord { opening: span().opening, ends_at: span().ends_at });
-    record
+fn in_window(mut maintenance: Maintenance) -> Maintenance {
+    let status = maintenance.status.get_or_insert_default();
+    status.window = Some(WindowStatus { occurrence: span().occurrence, ends_at: span().ends_at });
+    maintenance
 }
 
-fn was_held(mut record: Maintenance) -> Maintenance {
-    record.status.get_or_insert_default().held_at = Some("2026-11-30T01:16:00Z".into());
-    record
+fn was_held(mut maintenance: Maintenance) -> Maintenance {
+    maintenance.status.get_or_insert_default().held_at = Some("2026-11-30T01:16:00Z".into());
+    maintenance
 }
 
 /// A request that waited for `reason` in this window, or that was not evaluated.
 fn request(node: &str, reason: Option<&str>) -> Maintenance {
-    let mut record = record("Pending", |status| {
-        status.waited = reason.map(|reason| WaitRecord {
-            opening: span().opening,
+    let mut maintenance = maintenance("Pending", |status| {
+        status.waited = reason.map(|reason| WaitStatus {
+            occurrence: span().occurrence,
             ends_at: span().ends_at,
             reason: reason.into(),
             object: "Volume data".into(),
             message: "it blocks; and 1 more".into(),
             needs_action: reason == "KuredLockHeld",
-            ..WaitRecord::default()
+            ..WaitStatus::default()
         });
     });
-    record.metadata.name = Some(format!("{node}-1"));
-    record.spec.trigger = "unattended".into();
-    node.clone_into(&mut record.spec.node_name);
-    record
+    maintenance.metadata.name = Some(format!("{node}-1"));
+    maintenance.spec.trigger = "unattended".into();
+    node.clone_into(&mut maintenance.spec.node_name);
+    maintenance
 }
 
 fn settings(mode: &str) -> Settings {
@@ -73,16 +73,16 @@ fn settings(mode: &str) -> Settings {
     Settings::parse(&format!("mode = '{mode}'\nwindows = [{window}]"), "test").expect("settings")
 }
 
-fn report(mode: &str, records: &[Maintenance]) -> MaintenanceReportStatus {
-    let input = WindowInput { span: &span(), settings: &settings(mode), records, term: 3, now: at("06:00:00") };
+fn report(mode: &str, maintenances: &[Maintenance]) -> MaintenanceReportStatus {
+    let input = WindowInput { span: &span(), settings: &settings(mode), maintenances, term: 3, now: at("06:00:00") };
     let mut report = MaintenanceReport::default();
     report.metadata.uid = Some("u-9".into());
     window_report(&input, &report)
 }
 
 /// The verdict, the severity, the verdict line, the headline and the lines before the next window.
-fn summary(mode: &str, records: &[Maintenance]) -> Vec<String> {
-    let status = report(mode, records);
+fn summary(mode: &str, maintenances: &[Maintenance]) -> Vec<String> {
+    let status = report(mode, maintenances);
     let (entry, line) = (&status.outbox[0], status.message.trim_start_matches("nightly-2026-11-30: "));
     let content = entry.content.clone().expect("content");
     assert_eq!((entry.id.as_str(), status.next_window_at.as_str()), ("u-9/0/report", "2026-12-07T01:00:00Z"));
@@ -96,7 +96,7 @@ fn the_report_names_a_blackout_that_delays_the_next_window() {
     let text = "blackouts = [{ name = 'freeze', from = '12-05', to = '01-02', zone = 'UTC' }]";
     let settings =
         Settings { blackouts: Settings::parse(text, "test").expect("settings").blackouts, ..settings("auto") };
-    let input = WindowInput { span: &span(), settings: &settings, records: &[], term: 3, now: at("06:00:00") };
+    let input = WindowInput { span: &span(), settings: &settings, maintenances: &[], term: 3, now: at("06:00:00") };
     let status = window_report(&input, &MaintenanceReport::default());
     assert_eq!(status.next_window_at.as_str(), "2027-01-04T01:00:00Z");
     let lines = status.outbox[0].content.clone().expect("content").lines;
@@ -116,7 +116,7 @@ fn a_window_without_runs_is_reported() {
 #[test]
 fn a_new_problem_makes_the_report_a_warning() {
     let mut run = started_run("n1", "01:10:00", "Succeeded", "Proven");
-    run.status.get_or_insert_default().regressions = vec![crate::api::record::Regression {
+    run.status.get_or_insert_default().regressions = vec![crate::api::v1alpha1::Regression {
         reason: "LonghornDetachedIncomplete".into(),
         message: "volume data lacks a replica".into(),
         needs: "a rebuild".into(),
@@ -127,15 +127,15 @@ fn a_new_problem_makes_the_report_a_warning() {
         "window report: n1 verified",
         "new since the run of n1: volume data lacks a replica; needs a rebuild",
     ];
-    let records = [run];
-    assert_eq!(summary("auto", &records)[..3], expected);
-    let content = report("auto", &records).outbox.remove(0).content.expect("content");
+    let maintenances = [run];
+    assert_eq!(summary("auto", &maintenances)[..3], expected);
+    let content = report("auto", &maintenances).outbox.remove(0).content.expect("content");
     assert_eq!((content.needs_action, content.command.as_str()), (true, "maint explain LonghornDetachedIncomplete"));
 }
 
 #[test]
 fn each_node_counts_once_with_its_last_run() {
-    let records = [
+    let maintenances = [
         started_run("n1", "01:05:00", "Failed", "DrainDeadline"),
         started_run("n1", "01:10:00", "Succeeded", "Proven"),
         without_dns(was_held(started_run("n2", "01:15:00", "Succeeded", "Proven"))),
@@ -146,7 +146,7 @@ fn each_node_counts_once_with_its_last_run() {
         "n1 verified in 10m, kernel 6.1 -> 6.2",
         "n2 verified in 5m, was held, kernel 6.1 -> 6.2, NO DNS for 4s (unknown for 6s)",
     ];
-    assert_eq!(summary("auto", &records), expected);
+    assert_eq!(summary("auto", &maintenances), expected);
 }
 
 #[test]
@@ -163,20 +163,20 @@ fn only_a_verified_node_counts_as_done() {
 
 #[test]
 fn a_run_held_since_an_earlier_window_comes_first_with_its_command() {
-    let records =
+    let maintenances =
         [started_run("n1", "01:10:00", "Succeeded", "Proven"), started_run("n2", "00:10:00", "Held", "NodeNotBack")];
     assert_eq!(
-        summary("auto", &records)[1..3],
+        summary("auto", &maintenances)[1..3],
         ["window report: n2 held; n1 verified", "n2 held (NodeNotBack): the cause"]
     );
-    let content = report("auto", &records).outbox.remove(0).content.expect("content");
-    assert_eq!((content.needs_action, content.command), (true, records[1].next_steps().remove(0).command));
+    let content = report("auto", &maintenances).outbox.remove(0).content.expect("content");
+    assert_eq!((content.needs_action, content.command), (true, maintenances[1].next_steps().remove(0).command));
 }
 
 #[test]
 fn a_failed_run_is_the_cause_for_the_nodes_after_it() {
     let failed = in_window(started_run("n1", "01:15:00", "Failed", "DrainDeadline"));
-    let records =
+    let maintenances =
         [failed, request("n1", None), request("n2", Some("WindowTooShort")), request("n3", Some("WindowStopped"))];
     let expected = [
         "attention warning: 1 node not maintained (n1); 2 nodes waiting (n2, n3)",
@@ -185,14 +185,14 @@ fn a_failed_run_is_the_cause_for_the_nodes_after_it() {
         "n2, n3 skipped (WindowStopped): the run on n1 failed (DrainDeadline), so no other run started",
         "backlog: 3 nodes, oldest request 5h ago",
     ];
-    assert_eq!(summary("auto", &records), expected);
+    assert_eq!(summary("auto", &maintenances), expected);
 }
 
 #[test]
 fn a_shared_cause_is_listed_once_and_a_lasting_one_is_a_warning() {
     let mut yesterday = request("n4", Some("Halted"));
     yesterday.status.get_or_insert_default().waited.get_or_insert_default().ends_at = "2026-11-29T05:00:00Z".into();
-    let records =
+    let maintenances =
         [request("n1", Some("Slow")), request("n2", Some("KuredLockHeld")), request("n3", Some("Slow")), yesterday];
     let expected = [
         "waiting warning: 4 nodes waiting (n1, n2, n3, n4)",
@@ -202,8 +202,8 @@ fn a_shared_cause_is_listed_once_and_a_lasting_one_is_a_warning() {
         "n1, n3 skipped (Slow): it blocks",
         "backlog: 4 nodes, oldest request 5h ago",
     ];
-    assert_eq!(summary("auto", &records), expected);
-    assert!(report("auto", &records).outbox[0].text.ends_with("\nmaint explain KuredLockHeld"));
+    assert_eq!(summary("auto", &maintenances), expected);
+    assert!(report("auto", &maintenances).outbox[0].text.ends_with("\nmaint explain KuredLockHeld"));
 }
 
 #[test]
@@ -219,9 +219,9 @@ fn observe_mode_reports_what_would_have_started() {
 
 #[test]
 fn approve_mode_reports_what_was_not_approved() {
-    let records = [request("n1", Some("ApprovalRequired")), request("n3", Some("Slow"))];
-    assert_eq!(summary("approve", &records)[0], "waiting info: 2 nodes waiting (n1, n3)");
-    assert!(report("approve", &records).outbox[0].text.ends_with("\nmaint approve n1"));
+    let maintenances = [request("n1", Some("ApprovalRequired")), request("n3", Some("Slow"))];
+    assert_eq!(summary("approve", &maintenances)[0], "waiting info: 2 nodes waiting (n1, n3)");
+    assert!(report("approve", &maintenances).outbox[0].text.ends_with("\nmaint approve n1"));
 }
 
 #[test]
@@ -233,10 +233,15 @@ fn a_window_before_the_installation_is_not_covered() {
         ("05:30:00", vec![request("n1", Some("Slow"))], true),
         ("05:30:00", vec![ran], true),
     ];
-    for (since, records, expected) in rows {
-        let input =
-            WindowInput { span: &span(), settings: &settings("auto"), records: &records, term: 3, now: at("06:00:00") };
-        assert_eq!(schedule::was_covered(&input, at(since)), expected, "{since} {records:?}");
+    for (since, maintenances, expected) in rows {
+        let input = WindowInput {
+            span: &span(),
+            settings: &settings("auto"),
+            maintenances: &maintenances,
+            term: 3,
+            now: at("06:00:00"),
+        };
+        assert_eq!(schedule::was_covered(&input, at(since)), expected, "{since} {maintenances:?}");
     }
 }
 
@@ -251,10 +256,15 @@ fn waits_for_runs_in_progress_but_not_for_held_runs() {
         ("Pending", "01:10:00", true),
     ];
     for (phase, time, ready) in rows {
-        let records = [started_run("worker2", time, phase, "")];
+        let maintenances = [started_run("worker2", time, phase, "")];
         let span = span();
-        let input =
-            WindowInput { span: &span, settings: &settings("auto"), records: &records, term: 3, now: at("06:00:00") };
+        let input = WindowInput {
+            span: &span,
+            settings: &settings("auto"),
+            maintenances: &maintenances,
+            term: 3,
+            now: at("06:00:00"),
+        };
         assert_eq!(is_ready_to_report(&input), ready, "{phase} since {time}");
     }
 }

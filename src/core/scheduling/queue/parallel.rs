@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use super::{Queue, Usage, Wait};
 use crate::api::{Phase, Reason, after};
 use crate::facts::Maintenance;
-use crate::fleet::{CanaryNode, Order, Place};
+use crate::fleet::{CanaryNode, Order, Topology};
 use crate::windows::{Open, WindowState};
 
 /// How long a request that a gate blocks keeps its place. Two polls in an open window.
@@ -23,7 +23,7 @@ const WAITING_SECONDS: i64 = 300;
 const SENIORITY_SECONDS: i64 = 3_600;
 
 /// The reasons that apply to many requests at once, and say nothing about one node.
-const TURN_REASONS: &[Reason] = &[
+const QUEUE_REASONS: &[Reason] = &[
     Reason::Halted,
     Reason::PostCheckRed,
     Reason::PostCheckRunning,
@@ -49,7 +49,7 @@ struct Group {
 struct View<'q, 'a> {
     queue: &'q Queue<'a>,
     own: &'q Maintenance,
-    place: Place<'a>,
+    topology: Topology<'a>,
     passing_since: Option<Timestamp>,
     groups: BTreeMap<Option<&'a str>, Group>,
 }
@@ -60,14 +60,15 @@ pub(super) fn wait(queue: &Queue<'_>, own: &Maintenance, passing_since: Option<T
     let stage = order.stage(&own.node_name);
     let mut ahead = Vec::new();
     for other in queue.unattended().filter(|other| other.metadata.name != own.metadata.name) {
-        let (place, theirs) = (queue.fleet.place(&other.node_name), order.stage(&other.node_name));
-        let Some(group) = view.groups.get(&place.pool_name()) else { continue };
+        let (topology, theirs) = (queue.fleet.topology(&other.node_name), order.stage(&other.node_name));
+        let Some(group) = view.groups.get(&topology.pool_name()) else { continue };
         if theirs.precedes(&stage) && view.holds_stage(other, group) {
             let repeats =
                 stage.is_repeating().then(|| "a node that keeps needing a reboot is maintained last".to_owned());
-            return Some(Wait { why: repeats.unwrap_or_else(|| view.describe_stage(&place)), is_long: true });
+            return Some(Wait { why: repeats.unwrap_or_else(|| view.describe_stage(&topology)), is_long: true });
         }
-        let competes = place.pool_name() == view.place.pool_name() || (place.is_server && view.place.is_server);
+        let competes =
+            topology.pool_name() == view.topology.pool_name() || (topology.is_server && view.topology.is_server);
         let is_same_stage = !theirs.precedes(&stage) && !stage.precedes(&theirs);
         if competes && is_same_stage && queue.is_ahead(other, own) && view.holds_slot(other, group) {
             ahead.push(other);
@@ -82,8 +83,8 @@ pub(super) fn wait(queue: &Queue<'_>, own: &Maintenance, passing_since: Option<T
     })
 }
 
-fn waits_for_turn(request: &Maintenance) -> bool {
-    request.blockers.iter().all(|reason| reason.parse().is_ok_and(|reason: Reason| TURN_REASONS.contains(&reason)))
+fn waits_in_queue(request: &Maintenance) -> bool {
+    request.blockers.iter().all(|reason| reason.parse().is_ok_and(|reason: Reason| QUEUE_REASONS.contains(&reason)))
 }
 
 impl<'q, 'a> View<'q, 'a> {
@@ -95,10 +96,10 @@ impl<'q, 'a> View<'q, 'a> {
             let ended =
                 fleet.runs_of(pool).filter(|run| run.phase != Phase::Pending).filter_map(|run| run.step_started);
             let soaked = ended.map(|at| after(at, pool.map_or(0, |pool| pool.soak_seconds)));
-            let changed_at = soaked.fold(open.opening.starts_at, Timestamp::max);
+            let changed_at = soaked.fold(open.occurrence.starts_at, Timestamp::max);
             groups.insert(pool.map(|pool| pool.name.as_str()), Group { open, changed_at });
         }
-        Self { queue, own, place: fleet.place(&own.node_name), passing_since, groups }
+        Self { queue, own, topology: fleet.topology(&own.node_name), passing_since, groups }
     }
 
     /// Whether less than this time has passed since the group changed or this request's gates started to pass.
@@ -110,12 +111,12 @@ impl<'q, 'a> View<'q, 'a> {
     /// Whether a request of an earlier stage is still expected to start.
     fn holds_stage(&self, request: &Maintenance, group: &Group) -> bool {
         let fleet = &self.queue.fleet;
-        let mut busy_pools = fleet.active().map(|run| fleet.place(&run.node_name).pool_name());
-        if waits_for_turn(request) {
+        let mut busy_pools = fleet.active().map(|run| fleet.topology(&run.node_name).pool_name());
+        if waits_in_queue(request) {
             busy_pools.any(|pool| pool.is_some()) || self.is_recent(group, WAITING_SECONDS)
         } else {
             // An active run has opened this request's stage already.
-            !busy_pools.any(|pool| pool == self.place.pool_name()) && self.is_recent(group, BLOCKED_SECONDS)
+            !busy_pools.any(|pool| pool == self.topology.pool_name()) && self.is_recent(group, BLOCKED_SECONDS)
         }
     }
 
@@ -125,23 +126,23 @@ impl<'q, 'a> View<'q, 'a> {
         let is_senior = is_on_leader || request.created.map(|at| after(at, SENIORITY_SECONDS)) < self.own.created;
         let has_conflict = request.blockers.iter().any(|reason| reason == Reason::ParallelRunConflict.as_str());
         !request.blocked
-            || (is_senior && waits_for_turn(request) && !has_conflict && self.is_recent(group, BLOCKED_SECONDS))
+            || (is_senior && waits_in_queue(request) && !has_conflict && self.is_recent(group, BLOCKED_SECONDS))
     }
 
     fn usage(&self) -> Usage<'a> {
-        let (fleet, now, pool) = (&self.queue.fleet, self.queue.now, self.place.pool);
-        let window = self.groups.get(&self.place.pool_name()).map(|group| {
-            let occurrence = group.open.opening.id();
+        let (fleet, now, pool) = (&self.queue.fleet, self.queue.now, self.topology.pool);
+        let window = self.groups.get(&self.topology.pool_name()).map(|group| {
+            let occurrence = group.open.occurrence.id();
             let canary = pool.map_or(CanaryNode::Passed, |pool| fleet.canary(pool, &occurrence, now));
             (fleet.started(pool, &occurrence).len(), canary)
         });
         Usage { left_of_limit: fleet.free_slots(&self.own.node_name, now), running: fleet.active().count(), window }
     }
 
-    fn describe_stage(&self, earlier: &Place<'_>) -> String {
+    fn describe_stage(&self, earlier: &Topology<'_>) -> String {
         match earlier.pool_name() {
-            _ if self.place.is_server => "control-plane nodes are maintained after the workers".to_owned(),
-            Some(pool) if self.place.pool.is_none() => format!("pool {pool} is maintained first"),
+            _ if self.topology.is_server => "control-plane nodes are maintained after the workers".to_owned(),
+            Some(pool) if self.topology.pool.is_none() => format!("pool {pool} is maintained first"),
             _ if earlier.zone.is_empty() => "the nodes without a zone are maintained first".to_owned(),
             _ => format!("zone {} is maintained first", earlier.zone),
         }

@@ -231,7 +231,7 @@ proptest! {
             let now = instant(event, minute);
             let (is_open, predicted) = match schedule.state(now) {
                 WindowState::Open(found) => {
-                    let id = found.opening.id();
+                    let id = found.occurrence.id();
                     prop_assert!(ended.iter().any(|occurrence| occurrence.id() == id && occurrence.contains(now)), "{} {}", id, text);
                     (true, Some(found.ends_at))
                 }

@@ -91,8 +91,8 @@ proptest! {
         let is_open = |at: Timestamp| matches!(state(&windows, HOUR, at), WindowState::Open(_));
         match state(&windows, HOUR, now) {
             WindowState::Open(open) => {
-                prop_assert!(open.opening.contains(now));
-                prop_assert!(open.since <= open.opening.starts_at && open.opening.ends_at <= open.ends_at);
+                prop_assert!(open.occurrence.contains(now));
+                prop_assert!(open.since <= open.occurrence.starts_at && open.occurrence.ends_at <= open.ends_at);
                 prop_assert!(open.since <= now && now < open.ends_at && open.latest_start < open.ends_at);
                 prop_assert!(is_open(open.since) && is_open(open.ends_at - second));
                 // An open period that reaches beyond a week may be truncated.
@@ -130,15 +130,15 @@ proptest! {
         let windows = [window];
         let found = next_occurrences(&windows, now, 5);
         prop_assert_eq!(found.len(), 5);
-        prop_assert!(found.iter().all(|opening| opening.starts_at > now && opening.ends_at > opening.starts_at));
-        prop_assert!(found.is_sorted_by_key(|opening| opening.starts_at));
+        prop_assert!(found.iter().all(|occurrence| occurrence.starts_at > now && occurrence.ends_at > occurrence.starts_at));
+        prop_assert!(found.is_sorted_by_key(|occurrence| occurrence.starts_at));
         let ids: std::collections::BTreeSet<String> = found.iter().map(Occurrence::id).collect();
         prop_assert_eq!(ids.len(), 5);
         let later = now + SignedDuration::from_secs(wait);
         let after = next_occurrences(&windows, later, 5);
         prop_assert!(after[0].starts_at >= found[0].starts_at);
-        for opening in found.iter().filter(|opening| opening.starts_at > later) {
-            prop_assert!(after.contains(opening), "{} is missing", opening.id());
+        for occurrence in found.iter().filter(|occurrence| occurrence.starts_at > later) {
+            prop_assert!(after.contains(occurrence), "{} is missing", occurrence.id());
         }
     }
 }

@@ -41,7 +41,7 @@ fn file(text: &str) -> tempfile::NamedTempFile {
 #[tokio::test]
 async fn unusable_kubeconfigs_report_cause_and_remedy() {
     install_crypto();
-    let (good, rubbish, empty) = (file(KUBECONFIG), file("{ clusters: ["), file(""));
+    let (valid, rubbish, empty) = (file(KUBECONFIG), file("{ clusters: ["), file(""));
     let missing = PathBuf::from("/nowhere/kubeconfig");
     let path = |file: &tempfile::NamedTempFile| file.path().to_path_buf();
     let rows = [
@@ -50,30 +50,30 @@ async fn unusable_kubeconfigs_report_cause_and_remedy() {
         ("empty", path(&empty), None, "bad-context", "available contexts: none"),
         (
             "no current context",
-            path(&good),
+            path(&valid),
             None,
             "bad-context",
             "has no current context; available contexts: good, blind",
         ),
         (
             "unknown context",
-            path(&good),
+            path(&valid),
             Some("prod"),
             "bad-context",
             "no context `prod`; available contexts: good, blind",
         ),
-        ("context without cluster", path(&good), Some("dangling"), "bad-kubeconfig", "none"),
+        ("context without cluster", path(&valid), Some("dangling"), "bad-kubeconfig", "none"),
         (
             "unverified",
-            path(&good),
+            path(&valid),
             Some("blind"),
             "insecure",
             "disables certificate verification for https://127.0.0.1:1",
         ),
-        ("missing authority", path(&good), Some("lost"), "bad-kubeconfig", "/nowhere/ca.crt"),
-        ("missing token file", path(&good), Some("keyless"), "credentials", "/nowhere/token"),
-        ("unsupported proxy", path(&good), Some("proxied"), "build", "proxy"),
-        ("nothing listens", path(&good), Some("good"), "unreachable", "Connection refused"),
+        ("missing authority", path(&valid), Some("lost"), "bad-kubeconfig", "/nowhere/ca.crt"),
+        ("missing token file", path(&valid), Some("keyless"), "credentials", "/nowhere/token"),
+        ("unsupported proxy", path(&valid), Some("proxied"), "build", "proxy"),
+        ("nothing listens", path(&valid), Some("good"), "unreachable", "Connection refused"),
     ];
     for (row, kubeconfig, context, category, part) in rows {
         let options = AccessOptions {
@@ -152,8 +152,8 @@ async fn tls_server(names: &[&str]) -> (Vec<u8>, String) {
             let Some(mut stream) = tls.accept().await else { continue };
             let mut request = [0; 1_024];
             let _ = stream.read(&mut request).await;
-            let answer = "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 3\r\n\r\nok\n";
-            let _ = stream.write_all(answer.as_bytes()).await;
+            let response = "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 3\r\n\r\nok\n";
+            let _ = stream.write_all(response.as_bytes()).await;
             let _ = stream.shutdown().await;
         }
     });
@@ -242,7 +242,7 @@ async fn connects_to_another_server_when_the_configured_one_is_down() {
     assert!(matches!(refused, ClientError::Tls { .. }), "{refused}");
     for odd in ["not an address", "http://127.0.0.1:1", "127.0.0.1"] {
         let error = connect(&named(odd), &clock).await.err().expect("no address");
-        assert!(matches!(error, ClientError::BadAddress { .. }), "{odd}: {error}");
+        assert!(matches!(error, ClientError::InvalidAddress { .. }), "{odd}: {error}");
     }
 }
 

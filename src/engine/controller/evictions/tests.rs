@@ -2,7 +2,7 @@
 
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
-use maint_core::api::record::{Maintenance, MaintenanceStatus};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use maint_core::plan::Effect;
 
 use super::*;
@@ -171,8 +171,8 @@ async fn run_steps(steps: &[(u64, &[(&str, &str)])], watch: Option<Script>, seco
 }
 
 fn recorded_responses(evictions: &Evictions) -> Vec<String> {
-    let answers = evictions.answers();
-    answers
+    let responses = evictions.responses();
+    responses
         .last()
         .into_iter()
         .map(|response| format!("{} {}", response.eviction.name, response.response.category()))
@@ -195,7 +195,7 @@ async fn limits_parallel_evictions() {
     let names: Vec<String> = (0..40).map(|index| format!("ok-1000-{index}")).collect();
     let step: Vec<(&str, &str)> = names.iter().map(|name| (name.as_str(), "")).collect();
     let (api, evictions, _) = run_steps(&[(0, &step)], None, 8).await;
-    assert_eq!((api.sent().len(), api.max_in_flight(), evictions.answers().last().len()), (40, IN_FLIGHT, 40));
+    assert_eq!((api.sent().len(), api.max_in_flight(), evictions.responses().last().len()), (40, IN_FLIGHT, 40));
 }
 
 #[tokio::test(start_paused = true)]
@@ -254,11 +254,11 @@ async fn watch_is_checked_first_and_replaces_a_lost_response() {
             &["ok-2 accepted", "hang gone", "ok-1 accepted"],
         ),
     ];
-    for (row, watch, sent, answers) in rows {
+    for (row, watch, sent, responses) in rows {
         let shows_ok_2 = watch.as_ref().is_some_and(|script| script.1.iter().any(|event| event.1 == "ok-2"));
         let (api, evictions, _) = run_steps(&[(1, step)], watch, 9).await;
         assert_eq!(api.sent(), sent, "{row}");
-        assert_eq!(recorded_responses(&evictions), answers, "{row}");
+        assert_eq!(recorded_responses(&evictions), responses, "{row}");
         let presence = api.sent.lock().expect("not poisoned").iter().find(|call| call.0 == "ok-2").map(|call| call.2);
         assert_eq!(presence, Some(if shows_ok_2 { PodPresence::Present } else { PodPresence::Unknown }), "{row}");
     }
@@ -303,5 +303,5 @@ async fn sends_and_records_nothing_without_the_lease() {
         never = evictions.send(&context) => match never {},
         () = clock.sleep(Duration::from_secs(1)) => {}
     }
-    assert_eq!((api.sent(), evictions.answers()), (Vec::new(), EvictionHistory::default()));
+    assert_eq!((api.sent(), evictions.responses()), (Vec::new(), EvictionHistory::default()));
 }

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use axum::Router;
 use http::{HeaderMap, StatusCode, Uri};
 use jiff::SignedDuration;
-use maint_core::api::record::{HookStage, MaintenanceSpec};
+use maint_core::api::v1alpha1::{HookStage, MaintenanceSpec};
 use serde_json::Value;
 
 use super::*;
@@ -64,9 +64,9 @@ impl Fixture {
         let steps = async {
             for id in ids {
                 let attempt = attempt(id, clock.now() + timeout);
-                calls.submit(settings, &record(), &attempt);
+                calls.submit(settings, &maintenance(), &attempt);
                 wake.notified().await;
-                calls.submit(settings, &record(), &attempt);
+                calls.submit(settings, &maintenance(), &attempt);
                 tokio::task::yield_now().await;
                 assert_eq!(calls.response().expect("a response").id, *id);
             }
@@ -82,11 +82,11 @@ impl Fixture {
     }
 }
 
-fn record() -> Maintenance {
+fn maintenance() -> Maintenance {
     let spec = MaintenanceSpec { node_name: "n1".into(), scope: "reboot".into(), ..MaintenanceSpec::default() };
-    let mut record = Maintenance::new("n1-a", spec);
-    record.metadata.uid = Some("u".into());
-    record
+    let mut maintenance = Maintenance::new("n1-a", spec);
+    maintenance.metadata.uid = Some("u".into());
+    maintenance
 }
 
 fn attempt(id: &str, deadline: jiff::Timestamp) -> HookAttempt {
@@ -138,7 +138,7 @@ async fn only_a_2xx_response_passes_and_errors_quote_no_secret() {
 async fn nothing_is_sent_without_the_lease() {
     let fixture = Fixture::start().await;
     let (calls, clock) = (HookCalls::new(Arc::default()), &fixture.env.clock);
-    calls.submit(&fixture.settings("200", true), &record(), &attempt("a", clock.now() + LONG));
+    calls.submit(&fixture.settings("200", true), &maintenance(), &attempt("a", clock.now() + LONG));
     let (guard, mut requested) = (LeaseGuard::for_test(clock, Duration::ZERO), calls.call.subscribe());
     tokio::select! {
         _withdrawn = requested.wait_for(Option::is_none) => {}

@@ -64,14 +64,14 @@ async fn wait(env: &Env, seconds: u64) {
 async fn failing_receiver_does_not_delay_others() {
     let (env, _owner) = Env::simulated(now(), 1);
     let down = later(None, "status 503");
-    let good = Fake::new(&env, "good", 0, &[]);
+    let valid = Fake::new(&env, "good", 0, &[]);
     let failing = Fake::new(&env, "failing", 0, &[down.clone(), down.clone(), refused("status 410")]);
     let hanging = Fake::new(&env, "hanging", 10, &[down]);
-    let delivery = Delivery::start(&env, vec![failing.clone(), hanging.clone(), good.clone()]);
+    let delivery = Delivery::start(&env, vec![failing.clone(), hanging.clone(), valid.clone()]);
     let mut outbox = [entry("1", "info"), entry("2", "info")];
     delivery.offer("r", run_of("worker2"), &outbox);
     wait(&env, 60).await;
-    assert_eq!(good.got(), ["0 r/1", "1 r/2"]);
+    assert_eq!(valid.got(), ["0 r/1", "1 r/2"]);
     assert_eq!(failing.got(), ["0 r/1", "5 r/1", "35 r/1", "36 r/2"], "in order, after 5 and 30 s, then given up");
     assert_eq!(hanging.got(), ["0 r/1", "15 r/1", "26 r/2"]);
 
@@ -86,15 +86,15 @@ async fn failing_receiver_does_not_delay_others() {
 #[tokio::test(start_paused = true)]
 async fn stale_outbox_is_not_sent_twice() {
     let (env, _owner) = Env::simulated(now(), 1);
-    let good = Fake::new(&env, "good", 0, &[]);
-    let delivery = Delivery::start(&env, vec![good.clone()]);
+    let valid = Fake::new(&env, "good", 0, &[]);
+    let delivery = Delivery::start(&env, vec![valid.clone()]);
     let outbox = [entry("1", "info"), entry("2", "info")];
     delivery.offer("r", run_of("worker2"), &outbox[..1]);
     wait(&env, 2).await;
     // The outbox is read again, with one more entry, before the result was written.
     delivery.offer("r", run_of("worker2"), &outbox);
     wait(&env, 2).await;
-    assert_eq!(good.got(), ["0 r/1", "2 r/2"]);
+    assert_eq!(valid.got(), ["0 r/1", "2 r/2"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -164,7 +164,7 @@ async fn errors_never_contain_a_secret() {
     for kind in ReceiverKind::ALL {
         rows.extend(any_kind.iter().map(|(url, expected)| (Configured::new(kind.as_str(), url, &[]), *expected)));
     }
-    let bad_files = [
+    let invalid_files = [
         ("secret", "whsec_T41nt", "invalid signing secret: expected `whsec_`"),
         ("headers", "T41nt", "invalid header on line 1"),
         ("template", "{{ T41nt }}", "invalid template"),
@@ -172,7 +172,7 @@ async fn errors_never_contain_a_secret() {
         ("auth.bearer_token", "T41nt\nT41nt", "builder error"),
         ("auth.ca", "T41nt", "expected PEM certificates"),
     ];
-    for (key, content, expected) in bad_files {
+    for (key, content, expected) in invalid_files {
         let configured = Configured::new("webhook", &url, &[(key, content)]);
         assert!(configured.receiver.check().await.is_err_and(|error| error.contains(expected)), "{key}");
         rows.push((configured, expected));

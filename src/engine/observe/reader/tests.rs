@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::*;
 use crate::testing::{
-    Reply, client, env, json as answer, no_response, no_such_path, refused, reply, status, truncated,
+    Reply, client, env, json as response, no_response, no_such_path, refused, reply, status, truncated,
 };
 
 fn request(spec: &SourceSpec) -> PageRequest<'_> {
@@ -31,7 +31,7 @@ async fn classifies_list_errors() {
         (
             "404 that names an object",
             || {
-                answer(
+                response(
                     404,
                     &json!({"kind": "Status", "reason": "NotFound", "message": "namespaces \"x\" not found", "details": {"name": "x"}}),
                 )
@@ -90,18 +90,23 @@ async fn classifies_list_errors() {
         ),
         (
             "a single object",
-            || answer(200, &json!({"kind": "Volume", "metadata": {"name": "v"}})),
+            || response(200, &json!({"kind": "Volume", "metadata": {"name": "v"}})),
             "server",
             "missing field `items`",
         ),
         (
             "another list",
-            || answer(200, &json!({"kind": "NodeList", "items": []})),
+            || response(200, &json!({"kind": "NodeList", "items": []})),
             "server",
             "expected VolumeList, found NodeList",
         ),
-        ("no items", || answer(200, &json!({"kind": "VolumeList"})), "server", "missing field `items`"),
-        ("items of another type", || answer(200, &json!({"kind": "VolumeList", "items": {}})), "server", "not a list"),
+        ("no items", || response(200, &json!({"kind": "VolumeList"})), "server", "missing field `items`"),
+        (
+            "items of another type",
+            || response(200, &json!({"kind": "VolumeList", "items": {}})),
+            "server",
+            "not a list",
+        ),
     ];
     for (row, reply, category, part) in rows {
         let error = read(&longhorn::Volume::SPEC, reply).await.expect_err(row);
@@ -120,7 +125,7 @@ async fn a_built_in_kind_is_never_absent() {
 async fn accepts_empty_lists() {
     for (row, items) in [("empty", json!([])), ("null, as Go writes a nil slice", json!(null))] {
         let body = json!({"kind": "VolumeList", "metadata": {"continue": ""}, "items": items});
-        let page = read(&longhorn::Volume::SPEC, move || answer(200, &body)).await.expect(row);
+        let page = read(&longhorn::Volume::SPEC, move || response(200, &body)).await.expect(row);
         assert_eq!((page.items.len(), page.continue_token), (0, None), "{row}");
     }
 }

@@ -93,7 +93,7 @@ async fn the_target_and_its_pods_are_not_shared() {
     fixture.step(&of("b"), recent()).await;
     let facts = fixture.step(&of("a"), recent()).await;
     assert_eq!(names(&facts.nodes), ["a", "b"]);
-    assert!(facts.nodes.good().next().is_some_and(|node| node.unschedulable));
+    assert!(facts.nodes.valid().next().is_some_and(|node| node.unschedulable));
     assert_eq!(fixture.count("pods"), 2);
 }
 

@@ -7,7 +7,7 @@ use http::Method;
 use super::*;
 use crate::client::{FailureClass, classify};
 use crate::runtime::Clock;
-use crate::testing::{client, env, json as answer, no_response, status};
+use crate::testing::{client, env, json as result, no_response, status};
 
 const PATH: &str = "/api/v1/namespaces/maint/serviceaccounts/maint-probe/token";
 
@@ -33,11 +33,11 @@ fn account(clock: &Clock, responses: &'static [TokenResponse]) -> (Arc<AccountTo
         match response {
             TokenResponse::Granted(seconds) => {
                 let token = format!("t{}", *count);
-                answer(201, &json!({"spec": {"expirationSeconds": seconds}, "status": {"token": token}}))
+                result(201, &json!({"spec": {"expirationSeconds": seconds}, "status": {"token": token}}))
             }
             TokenResponse::Forbidden => status(403, "Forbidden", "maint may not"),
             TokenResponse::Hang => no_response(),
-            TokenResponse::Malformed => answer(201, &json!({"status": {}})),
+            TokenResponse::Malformed => result(201, &json!({"status": {}})),
         }
     });
     (Arc::new(AccountToken::new(KubeCalls::new(api, clock.clone()), "maint", "maint-probe")), sent)
@@ -98,7 +98,7 @@ async fn renews_a_rejected_token_after_a_delay() {
     let (token, sent) = account(&env.clock, &[TokenResponse::Granted(600)]);
     let server = client(|request| {
         let known = request.headers().get(AUTHORIZATION).is_some_and(|bearer| bearer != "Bearer t1");
-        if known { answer(200, &json!({})) } else { status(401, "Unauthorized", "Unauthorized") }
+        if known { result(200, &json!({})) } else { status(401, "Unauthorized", "Unauthorized") }
     });
     let probing = with_token(server, &token);
     let probe = || async {

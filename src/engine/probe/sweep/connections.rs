@@ -70,7 +70,8 @@ async fn probes_never_reuse_a_connection() {
     for sweep in 0..SWEEPS {
         let observed = prober.sweep(&servers, &nodes, None, 0).await;
         let matrix = observed.known().expect("swept");
-        let failed: Vec<&Cell> = matrix.cells.iter().filter(|cell| cell.verdict != CellVerdict::Green).collect();
+        let failed: Vec<&PathResult> =
+            matrix.paths.iter().filter(|path| path.verdict != PathVerdict::Reachable).collect();
         assert!(
             failed.is_empty(),
             "sweep {sweep}: {} of {NODES} paths failed, for example {:?}",

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use maint_core::facts::{Listed, Source};
-use maint_core::matrix::CellVerdict::{Broken, Green, ServerDown, Unknown};
+use maint_core::matrix::PathVerdict::{Broken, Reachable, ServerDown, Unknown};
 use serde_json::{Value, json};
 
 use super::tests::server;
@@ -55,7 +55,7 @@ impl Fixture {
     }
 
     /// Waits `seconds`, then sweeps. Returns the verdict and the age of the sweep in seconds.
-    async fn after(&self, seconds: u64) -> (CellVerdict, i64) {
+    async fn after(&self, seconds: u64) -> (PathVerdict, i64) {
         self.prober.clock.sleep(Duration::from_secs(seconds)).await;
         let status = json!({"containerStatuses": [{"name": "c", "state": {"running": {}}}]});
         let pods = self.listed(json!({"metadata": {"name": "p"}, "spec": {"nodeName": "n"}, "status": status}));
@@ -65,8 +65,8 @@ impl Fixture {
         let swept =
             self.prober.sweep_with_logs(Some(&logs), std::slice::from_ref(&self.server), &columns, None, 0).await;
         let matrix = swept.known().expect("swept");
-        assert!(matches!(matrix.cells[1].verdict, Unknown | ServerDown), "{matrix:?}");
-        (matrix.cells[0].verdict, self.prober.clock.now().duration_since(matrix.swept_at).as_secs())
+        assert!(matches!(matrix.paths[1].verdict, Unknown | ServerDown), "{matrix:?}");
+        (matrix.paths[0].verdict, self.prober.clock.now().duration_since(matrix.swept_at).as_secs())
     }
 }
 
@@ -75,23 +75,23 @@ async fn waits_for_the_period_and_reports_the_age_of_cached_results() {
     let fixture = Fixture::new(env().0.clock);
     assert_eq!([fixture.after(0).await, fixture.after(94).await], [(Unknown, 0); 2]);
     assert_eq!(fixture.prober.first_probe_in(), Some(Duration::from_secs(1)));
-    assert_eq!(fixture.after(1).await, (Green, 0));
+    assert_eq!(fixture.after(1).await, (Reachable, 0));
     locked(&fixture.path).cut = true;
-    assert_eq!([fixture.after(94).await, fixture.after(1).await], [(Green, 94), (Broken, 0)]);
+    assert_eq!([fixture.after(94).await, fixture.after(1).await], [(Reachable, 94), (Broken, 0)]);
     locked(&fixture.path).cut = false;
-    assert_eq!(fixture.after(1).await, (Green, 0), "a failed dial leaves no idle connection");
+    assert_eq!(fixture.after(1).await, (Reachable, 0), "a failed dial leaves no idle connection");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_restart_of_either_end_discards_the_cached_result() {
     let mut fixture = Fixture::new(env().0.clock);
-    assert_eq!([fixture.after(0).await.0, fixture.after(95).await.0], [Unknown, Green]);
+    assert_eq!([fixture.after(0).await.0, fixture.after(95).await.0], [Unknown, Reachable]);
     fixture.boot_id = "second";
-    assert_eq!([fixture.after(30).await.0, fixture.after(65).await.0], [Unknown, Green]);
+    assert_eq!([fixture.after(30).await.0, fixture.after(65).await.0], [Unknown, Reachable]);
     fixture.server.server.readiness = Readiness::Unreachable { detail: "refused".to_owned() };
     assert_eq!(fixture.after(1).await.0, ServerDown);
     fixture.server.server.readiness = Readiness::Ready;
-    assert_eq!([fixture.after(1).await.0, fixture.after(93).await.0], [Unknown, Green]);
+    assert_eq!([fixture.after(1).await.0, fixture.after(93).await.0], [Unknown, Reachable]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -104,5 +104,5 @@ async fn a_probe_that_hung_or_was_cancelled_may_have_left_a_connection() {
     );
     assert!(fixture.prober.clock.timeout(Duration::from_secs(80), fixture.after(75)).await.is_err());
     locked(&fixture.path).hangs = false;
-    assert_eq!([fixture.after(94).await.0, fixture.after(8).await.0], [Unknown, Green]);
+    assert_eq!([fixture.after(94).await.0, fixture.after(8).await.0], [Unknown, Reachable]);
 }

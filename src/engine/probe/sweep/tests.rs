@@ -53,8 +53,8 @@ fn counting(clock: &Clock, milliseconds: u64) -> (FakeServers, Arc<AtomicUsize>)
     (fakes, most)
 }
 
-fn verdicts(matrix: &Matrix) -> Vec<CellVerdict> {
-    matrix.cells.iter().map(|cell| cell.verdict).collect()
+fn verdicts(matrix: &Matrix) -> Vec<PathVerdict> {
+    matrix.paths.iter().map(|path| path.verdict).collect()
 }
 
 fn is_for(request: &Request, node: &str) -> bool {
@@ -72,14 +72,14 @@ async fn a_stale_connection_does_not_hide_a_broken_path() {
     let (env, _owner) = env();
     let prober = Prober::new(env.clock.clone());
     let matrix = sweep(&prober, &[server(&fakes, "a"), server(&fakes, "b")], &["a", "b", "c"]).await;
-    use CellVerdict::{Broken, Green};
-    assert_eq!(verdicts(&matrix), [Green, Green, Broken, Green, Green, Green]);
-    assert_eq!(matrix.cells.iter().filter(|cell| cell.diagonal).count(), 2);
-    let cell = matrix.cell("a", "c").expect("asked");
+    use PathVerdict::{Broken, Reachable};
+    assert_eq!(verdicts(&matrix), [Reachable, Reachable, Broken, Reachable, Reachable, Reachable]);
+    assert_eq!(matrix.paths.iter().filter(|path| path.diagonal).count(), 2);
+    let path = matrix.path("a", "c").expect("asked");
     assert!(
-        cell.detail.starts_with("no tunnel from this API server to the node, or its kubelet is down (HTTP 500"),
+        path.detail.starts_with("no tunnel from this API server to the node, or its kubelet is down (HTTP 500"),
         "{}",
-        cell.detail
+        path.detail
     );
     assert_eq!(
         (fakes.count("a /api/v1/nodes/c/proxy/maint-probe upgrade"), fakes.count("nodes/c/proxy/healthz")),
@@ -90,21 +90,21 @@ async fn a_stale_connection_does_not_hide_a_broken_path() {
 #[tokio::test(start_paused = true)]
 async fn each_fault_has_its_verdict() {
     type Fault = fn(&Request) -> Reply;
-    let rows: [(&str, Fault, CellVerdict, &str); 6] = [
+    let rows: [(&str, Fault, PathVerdict, &str); 6] = [
         (
             "forbidden",
             |_| status(403, "Forbidden", "cannot get resource \"nodes/proxy\""),
-            CellVerdict::Unknown,
+            PathVerdict::Unknown,
             "nodes/proxy",
         ),
-        ("header lost", |_| reply(200, &[("audit-id", "x")], "ok"), CellVerdict::Unknown, "Upgrade header lost"),
+        ("header lost", |_| reply(200, &[("audit-id", "x")], "ok"), PathVerdict::Unknown, "Upgrade header lost"),
         (
             "node unknown",
             |_| status(404, "NotFound", "nodes \"c\" not found"),
-            CellVerdict::Unknown,
+            PathVerdict::Unknown,
             "node not found on this API server",
         ),
-        ("refused, server ready", |_| refused(), CellVerdict::Broken, "although the API server is ready"),
+        ("refused, server ready", |_| refused(), PathVerdict::Broken, "although the API server is ready"),
         (
             "unhealthy kubelet",
             |request| {
@@ -112,13 +112,13 @@ async fn each_fault_has_its_verdict() {
                     || reply(500, &[("content-type", "text/plain")], "[-]syncloop failed: reason withheld\n");
                 if request.uri().path().ends_with("healthz") { unhealthy() } else { healthy(request) }
             },
-            CellVerdict::Unhealthy,
+            PathVerdict::Unhealthy,
             "syncloop failing",
         ),
         (
             "long response is truncated",
             |_| reply(503, &[("audit-id", "x")], "x".repeat(100_000)),
-            CellVerdict::Broken,
+            PathVerdict::Broken,
             "x…)",
         ),
     ];
@@ -128,8 +128,8 @@ async fn each_fault_has_its_verdict() {
         let fakes = FakeServers::default().with("a", faulty);
         let (env, _owner) = env();
         let matrix = sweep(&Prober::new(env.clock.clone()), &[server(&fakes, "a")], &["c"]).await;
-        let cell = matrix.cell("a", "c").expect("asked");
-        assert!(cell.verdict == verdict && cell.detail.contains(part), "{row}: {cell:?}");
+        let path = matrix.path("a", "c").expect("asked");
+        assert!(path.verdict == verdict && path.detail.contains(part), "{row}: {path:?}");
     }
 }
 
@@ -145,17 +145,17 @@ async fn a_hanging_path_is_broken_and_backs_off() {
     let servers = [server(&fakes, "a")];
     let started = env.clock.instant();
     let matrix = sweep(&prober, &servers, &["b", "c"]).await;
-    assert_eq!(verdicts(&matrix), [CellVerdict::Green, CellVerdict::Broken]);
-    let cell = matrix.cell("a", "c").expect("asked");
-    assert_eq!(cell.detail, "no response within 12s, although the API server is ready");
-    assert_eq!(cell.milliseconds, 12_000);
+    assert_eq!(verdicts(&matrix), [PathVerdict::Reachable, PathVerdict::Broken]);
+    let path = matrix.path("a", "c").expect("asked");
+    assert_eq!(path.detail, "no response within 12s, although the API server is ready");
+    assert_eq!(path.milliseconds, 12_000);
     assert_eq!(env.clock.instant().duration_since(started), Duration::from_secs(12), "no healthz after a hang");
 
     // An immediate second sweep skips the path and still reports it as broken.
     let matrix = sweep(&prober, &servers, &["b", "c"]).await;
-    let cell = matrix.cell("a", "c").expect("asked");
-    assert_eq!((cell.verdict, fakes.count("nodes/c/")), (CellVerdict::Broken, 1));
-    assert!(cell.detail.ends_with("; next probe in 15s"), "{}", cell.detail);
+    let path = matrix.path("a", "c").expect("asked");
+    assert_eq!((path.verdict, fakes.count("nodes/c/")), (PathVerdict::Broken, 1));
+    assert!(path.detail.ends_with("; next probe in 15s"), "{}", path.detail);
 
     // After the backoff the probe hangs again, and the backoff doubles.
     env.clock.sleep(Duration::from_secs(15)).await;
@@ -166,7 +166,7 @@ async fn a_hanging_path_is_broken_and_backs_off() {
     hangs.store(false, Ordering::Relaxed);
     env.clock.sleep(Duration::from_secs(1)).await;
     let matrix = sweep(&prober, &servers, &["c"]).await;
-    assert_eq!(verdicts(&matrix), [CellVerdict::Green]);
+    assert_eq!(verdicts(&matrix), [PathVerdict::Reachable]);
     assert!(prober.paths().is_empty(), "the backoff is cleared");
 }
 
@@ -188,10 +188,10 @@ async fn allows_one_probe_per_cell_and_releases_it_on_cancel() {
         sweep(&prober, &servers, &["c"]).await
     };
     let (_, matrix) = tokio::join!(biased; first, second);
-    let cell = matrix.cell("a", "c").expect("a cell");
+    let path = matrix.path("a", "c").expect("a cell");
     assert_eq!(
-        (cell.verdict, cell.detail.as_str()),
-        (CellVerdict::Unknown, "not probed: an earlier probe of this path is still in progress")
+        (path.verdict, path.detail.as_str()),
+        (PathVerdict::Unknown, "not probed: an earlier probe of this path is still in progress")
     );
     assert_eq!(fakes.count("nodes/c/"), 1);
 
@@ -211,8 +211,8 @@ async fn concurrent_sweeps_probe_a_cell_in_turn() {
     let one = || prober.sweep(&servers, &nodes, None, 0);
     let (first, second, third) = tokio::join!(biased; one(), one(), one());
     for matrix in [first, second, third] {
-        let cell = matrix.known().and_then(|matrix| matrix.cell("a", "c")).expect("a cell");
-        assert_eq!((cell.verdict, cell.milliseconds), (CellVerdict::Green, 1_400), "{}", cell.detail);
+        let path = matrix.known().and_then(|matrix| matrix.path("a", "c")).expect("a cell");
+        assert_eq!((path.verdict, path.milliseconds), (PathVerdict::Reachable, 1_400), "{}", path.detail);
     }
     assert_eq!(most.load(Ordering::Relaxed), 1, "one at a time");
     assert_eq!(fakes.count("nodes/c/proxy/maint-probe"), 3);
@@ -224,7 +224,7 @@ async fn a_server_lost_during_the_sweep_is_reported_as_down() {
     let fakes = FakeServers::default().with("a", |_: &Request| refused());
     let (env, _owner) = env();
     let matrix = sweep(&Prober::new(env.clock.clone()), &[server(&fakes, "a")], &["b", "c"]).await;
-    assert_eq!(verdicts(&matrix), [CellVerdict::ServerDown, CellVerdict::ServerDown]);
+    assert_eq!(verdicts(&matrix), [PathVerdict::ServerDown, PathVerdict::ServerDown]);
     assert_eq!(fakes.count("/readyz"), 1, "one readiness check per row");
 }
 
@@ -235,11 +235,11 @@ async fn limits_concurrent_probes_per_server() {
     let nodes: Vec<String> = (0..1_000).map(|index| format!("node-{index:04}")).collect();
     let columns: Vec<&str> = nodes.iter().map(String::as_str).collect();
     let matrix = sweep(&Prober::new(env.clock.clone()), &[server(&fakes, "a")], &columns).await;
-    assert_eq!((matrix.cells.len(), most.load(Ordering::Relaxed)), (1_000, CONCURRENT_PROBES));
-    assert!(matrix.cells.iter().all(|cell| cell.verdict == CellVerdict::Green));
-    assert!(matrix.cells.is_sorted_by_key(|cell| cell.node.clone()), "in the order of the columns");
+    assert_eq!((matrix.paths.len(), most.load(Ordering::Relaxed)), (1_000, CONCURRENT_PROBES));
+    assert!(matrix.paths.iter().all(|path| path.verdict == PathVerdict::Reachable));
+    assert!(matrix.paths.is_sorted_by_key(|path| path.node.clone()), "in the order of the columns");
     let around = Prober::new(env.clock.clone()).sweep(&[server(&fakes, "a")], &nodes, Some("node-0007"), 100).await;
-    assert_eq!(around.known().map(|matrix| matrix.cells.len()), Some(1));
+    assert_eq!(around.known().map(|matrix| matrix.paths.len()), Some(1));
 }
 
 #[tokio::test(start_paused = true)]
@@ -253,26 +253,27 @@ async fn a_hanging_row_ends_before_its_results_are_stale() {
     let started = env.clock.instant();
     let matrix = sweep(&Prober::new(env.clock.clone()), &[server(&fakes, "a")], &columns).await;
     assert_eq!(env.clock.instant().duration_since(started), Duration::from_secs(24));
-    let broken = matrix.cells.iter().filter(|cell| cell.verdict == CellVerdict::Broken).count();
-    assert_eq!((broken, matrix.cells.len()), (2 * CONCURRENT_PROBES, 200));
-    let last = matrix.cell("a", "n199").expect("a cell");
+    let broken = matrix.paths.iter().filter(|path| path.verdict == PathVerdict::Broken).count();
+    assert_eq!((broken, matrix.paths.len()), (2 * CONCURRENT_PROBES, 200));
+    let last = matrix.path("a", "n199").expect("a cell");
     assert_eq!(
         (last.verdict, last.detail.as_str()),
-        (CellVerdict::Unknown, "not probed: too many probes through this API server are hanging or slow")
+        (PathVerdict::Unknown, "not probed: too many probes through this API server are hanging or slow")
     );
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_long_row_continues_until_its_time_budget_ends() {
     // Nodes, milliseconds per request, reachable cells, total seconds.
-    for (count, milliseconds, green, seconds) in [(5_000, 250, 5_000, 208), (1_000, 3_500, 216, 126)] {
+    for (count, milliseconds, passed, seconds) in [(5_000, 250, 5_000, 208), (1_000, 3_500, 216, 126)] {
         let (env, _owner) = env();
         let fakes = FakeServers::default().with("a", slow(&env.clock, milliseconds));
         let nodes: Vec<String> = (0..count).map(|index| format!("n{index}")).collect();
         let prober = Prober::new(env.clock.clone());
         let swept = prober.sweep(&[server(&fakes, "a")], &nodes, None, 0).await;
-        let reachable = swept.known().expect("swept").cells.iter().filter(|cell| cell.verdict == CellVerdict::Green);
-        assert_eq!((reachable.count(), prober.age().as_secs()), (green, seconds), "{count} nodes");
+        let reachable =
+            swept.known().expect("swept").paths.iter().filter(|path| path.verdict == PathVerdict::Reachable);
+        assert_eq!((reachable.count(), prober.age().as_secs()), (passed, seconds), "{count} nodes");
     }
 }
 
@@ -293,8 +294,8 @@ async fn over_a_socket(response: &'static str) -> (ProbeResult, String) {
     let config = kube::Config::new(format!("http://{address}").parse().expect("a URL"));
     let client = crate::client::Access::from_config(config).expect("verifies").unpooled().expect("built");
     let clock = Clock::real();
-    let (asked, request) = tokio::join!(client.probe(&clock, ProbeRequest::FreshDial("node-3")), serve);
-    (asked.answer, request)
+    let (reply, request) = tokio::join!(client.probe(&clock, ProbeRequest::FreshDial("node-3")), serve);
+    (reply.result, request)
 }
 
 #[tokio::test]
@@ -312,10 +313,10 @@ async fn the_headers_survive_the_real_client() {
         assert!(request.contains(part), "{part}: {request}");
     }
     let verdict = |response: &ProbeResult| classify::fresh_dial(response, &Readiness::Ready);
-    assert_eq!(verdict(&response).0, CellVerdict::Green, "{response:?}");
+    assert_eq!(verdict(&response).0, PathVerdict::Reachable, "{response:?}");
 
     let with_audit = "HTTP/1.1 404 Not Found\r\nAudit-Id: 1\r\nContent-Length: 19\r\nContent-Type: text/plain\r\n\r\n404 page not found\n";
-    assert_eq!(verdict(&over_a_socket(with_audit).await.0).0, CellVerdict::Unknown);
+    assert_eq!(verdict(&over_a_socket(with_audit).await.0).0, PathVerdict::Unknown);
     let switched = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: maint-probe\r\n\r\n";
     let (response, _) = over_a_socket(switched).await;
     assert!(verdict(&response).1.contains("Upgrade header lost"), "{response:?}");

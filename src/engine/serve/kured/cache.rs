@@ -79,7 +79,7 @@ impl QueryCache {
     }
 
     /// Stores the result of a cluster read. `existing` is whether the node exists, if known.
-    pub fn store(&mut self, node: &str, answer: &QueryDecision, existing: Option<bool>, at: Timestamp, now: Instant) {
+    pub fn store(&mut self, node: &str, response: &QueryDecision, existing: Option<bool>, at: Timestamp, now: Instant) {
         match existing {
             Some(false) => {
                 self.nodes.remove(node);
@@ -97,9 +97,9 @@ impl QueryCache {
             entry.last_read = [Some(now), Some(now)];
         }
         entry.pending = None;
-        entry.refusal = (*answer != QueryDecision::Allow).then(|| answer.clone());
+        entry.refusal = (*response != QueryDecision::Allow).then(|| response.clone());
         let source = entry.last_query.as_ref().and_then(|(.., source)| *source);
-        entry.last_query = Some((at, answer.message(), source));
+        entry.last_query = Some((at, response.message(), source));
     }
 
     /// Notes that the stored refusal is about a pending Maintenance with this resourceVersion.
@@ -149,8 +149,8 @@ impl QueryCache {
     /// The last response for each node, sorted by name, for `/status`.
     pub fn status(&self) -> Value {
         let status = self.nodes.iter().filter_map(|(node, entry)| {
-            let (at, answer, source) = entry.last_query.as_ref()?;
-            Some(json!({"node": node, "at": Time::from(*at), "answer": answer, "source": source}))
+            let (at, response, source) = entry.last_query.as_ref()?;
+            Some(json!({"node": node, "at": Time::from(*at), "answer": response, "source": source}))
         });
         Value::Array(status.collect())
     }
@@ -185,10 +185,10 @@ mod tests {
         assert_eq!(cache.admit("worker2", KURED, after(1_999)), Admission::Cached(no.clone()));
         assert_eq!(cache.admit("worker2", KURED, after(2_000)), Admission::Read);
         cache.store("worker2", &QueryDecision::Allow, Some(true), at, after(2_000));
-        let Admission::Cached(answer) = cache.admit("worker2", KURED, after(2_300)) else {
+        let Admission::Cached(response) = cache.admit("worker2", KURED, after(2_300)) else {
             panic!("expected a cached response")
         };
-        assert!(matches!(answer, QueryDecision::Deny(_)), "{answer:?}");
+        assert!(matches!(response, QueryDecision::Deny(_)), "{response:?}");
         // A failed read keeps the node's entry.
         cache.store("worker2", &no, None, at, after(2_000));
         assert_eq!(cache.admit("worker2", KURED, after(2_300)), Admission::Cached(no));

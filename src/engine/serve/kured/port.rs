@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use maint_core::api::LastQuery;
 use maint_core::api::names::CONTROL_CONFIG_MAP;
-use maint_core::api::record::Maintenance as Record;
+use maint_core::api::v1alpha1::Maintenance as Resource;
 use maint_core::facts::{
     ConfigMap, DaemonSet, Facts, FailureKind, Fields, Item, Listed, Maintenance, Malformed, Node, Observation, Pod,
     Source, SourceSpec,
@@ -26,12 +26,12 @@ pub struct QuerySnapshot {
     /// The node (if it exists), the DaemonSets and maint's control ConfigMap.
     pub facts: Facts,
     /// All Maintenances of the node.
-    pub records: NodeRecords,
+    pub maintenances: NodeMaintenances,
 }
 
 /// All Maintenances of a node, or why they are unknown. A single malformed one is an error, because it may be the one
 /// that matters.
-pub type NodeRecords = Result<Vec<Record>, String>;
+pub type NodeMaintenances = Result<Vec<Resource>, String>;
 
 /// The reads and writes that handling kured's queries needs.
 pub trait QueryPort: Send + Sync + 'static {
@@ -39,7 +39,7 @@ pub trait QueryPort: Send + Sync + 'static {
     fn snapshot(&self, node: &str) -> impl Future<Output = QuerySnapshot> + Send;
 
     /// Reads only the Maintenances of a node.
-    fn records(&self, node: &str) -> impl Future<Output = NodeRecords> + Send;
+    fn maintenances(&self, node: &str) -> impl Future<Output = NodeMaintenances> + Send;
 
     /// The pods of a node.
     fn pods(&self, node: &str) -> impl Future<Output = Listed<Pod>> + Send;
@@ -48,13 +48,17 @@ pub trait QueryPort: Send + Sync + 'static {
     ///
     /// # Errors
     /// See [`WriteError`].
-    fn create_pending(&self, record: &Record) -> impl Future<Output = Result<bool, WriteError>> + Send;
+    fn create_pending(&self, maintenance: &Resource) -> impl Future<Output = Result<bool, WriteError>> + Send;
 
     /// Records kured's query in a Maintenance.
     ///
     /// # Errors
     /// See [`WriteError`].
-    fn record_query(&self, record: &Record, query: &LastQuery) -> impl Future<Output = Result<(), WriteError>> + Send;
+    fn record_query(
+        &self,
+        maintenance: &Resource,
+        query: &LastQuery,
+    ) -> impl Future<Output = Result<(), WriteError>> + Send;
 }
 
 /// Implements [`QueryPort`] with a [`Reader`] and [`Requests`]. It only lists, because the service has no permission to
@@ -123,9 +127,9 @@ fn early_retry<T>(result: &Result<T, ReadError>) -> Option<Duration> {
 
 /// A complete Maintenance, not only the fields that gates read.
 #[derive(Debug, Clone)]
-struct FullRecord(Box<Record>);
+struct FullMaintenance(Box<Resource>);
 
-impl Source for FullRecord {
+impl Source for FullMaintenance {
     const SPEC: SourceSpec = Maintenance::SPEC;
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
@@ -133,9 +137,9 @@ impl Source for FullRecord {
     }
 }
 
-fn record(item: Item<FullRecord>) -> Result<Record, String> {
+fn maintenance(item: Item<FullMaintenance>) -> Result<Resource, String> {
     match item {
-        Item::Good(FullRecord(record)) => Ok(*record),
+        Item::Valid(FullMaintenance(maintenance)) => Ok(*maintenance),
         Item::Malformed(malformed) => Err(format!("cannot parse a Maintenance: {malformed}")),
     }
 }
@@ -144,24 +148,24 @@ impl<R: Reader + 'static, C: Calls + 'static> QueryPort for ApiQueryPort<R, C> {
     async fn snapshot(&self, node: &str) -> QuerySnapshot {
         let (of_node, control) = (format!("metadata.name={node}"), format!("metadata.name={CONTROL_CONFIG_MAP}"));
         let mut facts = Facts::default();
-        let records;
-        (facts.nodes, facts.daemon_sets, facts.config_maps, records) = tokio::join!(
+        let maintenances;
+        (facts.nodes, facts.daemon_sets, facts.config_maps, maintenances) = tokio::join!(
             biased;
             self.list::<Node>(&Node::SPEC, None, Some(&of_node)),
             self.list::<DaemonSet>(&DaemonSet::SPEC, None, None),
             self.list::<ConfigMap>(&ConfigMap::SPEC, Some(&self.namespace), Some(&control)),
-            self.records(node),
+            self.maintenances(node),
         );
-        QuerySnapshot { facts, records }
+        QuerySnapshot { facts, maintenances }
     }
 
-    async fn records(&self, node: &str) -> NodeRecords {
+    async fn maintenances(&self, node: &str) -> NodeMaintenances {
         let selector = format!("spec.nodeName={node}");
-        let items = self.items::<FullRecord>(&FullRecord::SPEC, None, Some(&selector)).await;
+        let items = self.items::<FullMaintenance>(&FullMaintenance::SPEC, None, Some(&selector)).await;
         let items = items.map_err(|error| format!("cannot read Maintenances: {error}"))?;
-        let mut found = items.into_iter().map(record).collect::<Result<Vec<Record>, String>>()?;
+        let mut found = items.into_iter().map(maintenance).collect::<Result<Vec<Resource>, String>>()?;
         // Filter again in case the server ignores the field selector.
-        found.retain(|record| record.spec.node_name == node);
+        found.retain(|maintenance| maintenance.spec.node_name == node);
         Ok(found)
     }
 
@@ -169,11 +173,11 @@ impl<R: Reader + 'static, C: Calls + 'static> QueryPort for ApiQueryPort<R, C> {
         self.list(&Pod::ON_TARGET, None, Some(&format!("spec.nodeName={node}"))).await
     }
 
-    async fn create_pending(&self, record: &Record) -> Result<bool, WriteError> {
-        self.requests.create_pending(record).await
+    async fn create_pending(&self, maintenance: &Resource) -> Result<bool, WriteError> {
+        self.requests.create_pending(maintenance).await
     }
 
-    async fn record_query(&self, record: &Record, query: &LastQuery) -> Result<(), WriteError> {
-        self.requests.record_query(record, query).await
+    async fn record_query(&self, maintenance: &Resource, query: &LastQuery) -> Result<(), WriteError> {
+        self.requests.record_query(maintenance, query).await
     }
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use maint_core::api::LastQuery;
-use maint_core::api::record::Maintenance as Record;
+use maint_core::api::v1alpha1::Maintenance as Resource;
 use maint_core::config::{Mode, Settings};
 use maint_core::facts::{Facts, Item, Listed, Observation, Pod, Source};
 use serde_json::{Value, json};
@@ -29,7 +29,7 @@ const OTHER: Option<IpAddr> = Some(IpAddr::V4(std::net::Ipv4Addr::new(10, 42, 9,
 struct World {
     node: Value,
     daemon_set: Value,
-    records: Vec<Value>,
+    maintenances: Vec<Value>,
     pods: Vec<Value>,
     /// How long each read takes.
     delay: Duration,
@@ -49,7 +49,7 @@ struct Fake {
 
 fn known<S: Source>(documents: &[Value], at: Timestamp) -> Listed<S> {
     let value: Vec<Item<S>> = documents.iter().map(S::item).collect();
-    assert!(value.iter().all(|item| matches!(item, Item::Good(_))), "a typo in {documents:?}");
+    assert!(value.iter().all(|item| matches!(item, Item::Valid(_))), "a typo in {documents:?}");
     Observation::Known { value, at }
 }
 
@@ -87,18 +87,18 @@ impl QueryPort for Arc<Fake> {
             config_maps: known(&[], at),
             ..Facts::default()
         };
-        let records = world
-            .records
+        let maintenances = world
+            .maintenances
             .iter()
             .map(|maintenance| serde_json::from_value(maintenance.clone()).expect("a record"))
             .collect();
-        QuerySnapshot { facts, records: Ok(records) }
+        QuerySnapshot { facts, maintenances: Ok(maintenances) }
     }
 
-    async fn records(&self, _: &str) -> NodeRecords {
+    async fn maintenances(&self, _: &str) -> NodeMaintenances {
         Ok(self
             .world()
-            .records
+            .maintenances
             .iter()
             .map(|maintenance| serde_json::from_value(maintenance.clone()).expect("a record"))
             .collect())
@@ -108,14 +108,14 @@ impl QueryPort for Arc<Fake> {
         known(&self.world().pods, self.clock.now())
     }
 
-    async fn create_pending(&self, record: &Record) -> Result<bool, WriteError> {
-        let name = record.metadata.name.clone().expect("a name");
+    async fn create_pending(&self, maintenance: &Resource) -> Result<bool, WriteError> {
+        let name = maintenance.metadata.name.clone().expect("a name");
         self.wrote(format!("wish {name}")).map(|()| true)
     }
 
-    async fn record_query(&self, record: &Record, asked: &LastQuery) -> Result<(), WriteError> {
-        let name = record.metadata.name.as_deref().expect("a name");
-        self.wrote(format!("asked {name} {} {:?} {}", asked.epoch, asked.source, asked.answer))
+    async fn record_query(&self, maintenance: &Resource, last_query: &LastQuery) -> Result<(), WriteError> {
+        let name = maintenance.metadata.name.as_deref().expect("a name");
+        self.wrote(format!("asked {name} {} {:?} {}", last_query.epoch, last_query.source, last_query.response))
     }
 }
 
@@ -131,7 +131,7 @@ impl Fetch for Arc<FakeHttp> {
         self.requests.lock().expect("lock").push(url.to_owned());
         let found = self.responses.lock().expect("lock").iter().find(|(known, _)| known == url).cloned();
         match found {
-            Some((_, answer)) => answer.map(|(status, body)| (status, body.into_bytes())),
+            Some((_, response)) => response.map(|(status, body)| (status, body.into_bytes())),
             None => std::future::pending().await,
         }
     }
@@ -215,7 +215,7 @@ fn granted(now: Timestamp) -> World {
         "spec": {"template": {"spec": {"containers": [{"image": "kured:1.23.0"}]}}},
         "status": {"desiredNumberScheduled": 3, "numberReady": 3},
     });
-    let record = json!({
+    let maintenance = json!({
         "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance", "metadata": {"name": "worker2-1", "uid": "u-1"},
         "spec": {"nodeName": "worker2", "scope": "reboot", "action": "kured", "trigger": "unattended"},
         "status": {"phase": "Acting", "node": {"uid": "u-n", "bootIdBefore": "0f3c9a1b-7"},
@@ -228,5 +228,5 @@ fn granted(now: Timestamp) -> World {
         "spec": {"nodeName": "worker2"},
         "status": {"phase": "Running", "podIP": "10.42.1.7", "conditions": [{"type": "Ready", "status": "True"}]},
     });
-    World { node, daemon_set, records: vec![record], pods: vec![pod], delay: Duration::ZERO, conflict: false }
+    World { node, daemon_set, maintenances: vec![maintenance], pods: vec![pod], delay: Duration::ZERO, conflict: false }
 }

@@ -142,8 +142,8 @@ impl Replicas {
         let waits = degraded_at.is_some_and(|at| now <= at + wait);
         let free = input.members.keys().filter(|node| !waits && !self.is_on(node));
         let accepts = |node: &&String| input.is(node, |member| member.accepts_replicas(settings.delays, now));
-        let place = reusable().chain(free).find(accepts).cloned();
-        self.unschedulable = place.is_none() && !waits;
-        self.by_node.extend(place.map(|node| (node, Replica::Starting(now))));
+        let host = reusable().chain(free).find(accepts).cloned();
+        self.unschedulable = host.is_none() && !waits;
+        self.by_node.extend(host.map(|node| (node, Replica::Starting(now))));
     }
 }

@@ -22,15 +22,15 @@ use crate::faults::Fault;
 struct Gate(Arc<Mutex<BTreeMap<String, QueryResponse>>>);
 
 impl Gate {
-    fn set(&self, node: &str, answer: QueryResponse) {
-        self.0.lock().expect("no poison").insert(node.to_owned(), answer);
+    fn set(&self, node: &str, response: QueryResponse) {
+        self.0.lock().expect("no poison").insert(node.to_owned(), response);
     }
 }
 
 impl QueryEndpoint for Gate {
     async fn query(&self, node: &str) -> QueryResponse {
-        let answers = self.0.lock().expect("no poison");
-        answers.get(node).cloned().unwrap_or_else(|| QueryResponse::block("maint: not now"))
+        let responses = self.0.lock().expect("no poison");
+        responses.get(node).cloned().unwrap_or_else(|| QueryResponse::block("maint: not now"))
     }
 }
 

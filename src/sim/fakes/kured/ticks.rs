@@ -25,7 +25,7 @@ impl Kured {
             self.info("Reboot not required");
             self.set_taint(false, AfterTaint::EndTick);
         } else if self.settings.range() == Range::BlockersFirst {
-            self.ask_blockers();
+            self.query_blockers();
         } else {
             self.read_node();
         }
@@ -83,24 +83,24 @@ impl Kured {
     fn after_annotations(&mut self) {
         match self.settings.range() {
             Range::BlockersFirst | Range::LockFirst => self.take_lock(),
-            Range::FatalLock | Range::Current => self.ask_blockers(),
+            Range::FatalLock | Range::Current => self.query_blockers(),
         }
     }
 
-    fn ask_blockers(&mut self) {
-        if self.settings.prometheus_url.is_some() { self.send_query() } else { self.ask_pods(0) }
+    fn query_blockers(&mut self) {
+        if self.settings.prometheus_url.is_some() { self.send_query() } else { self.query_pods(0) }
     }
 
-    pub(super) fn on_answer(&mut self, answer: &QueryResponse) {
+    pub(super) fn on_response(&mut self, response: &QueryResponse) {
         let url = self.settings.prometheus_url.as_deref().unwrap_or_default();
-        match evaluate(answer, url, &self.settings.alerts) {
-            Verdict::Go => self.ask_pods(0),
+        match evaluate(response, url, &self.settings.alerts) {
+            Verdict::Go => self.query_pods(0),
             Verdict::Blocked(text) => self.blocked(text),
             Verdict::Stuck => {}
         }
     }
 
-    fn ask_pods(&mut self, index: usize) {
+    fn query_pods(&mut self, index: usize) {
         match self.settings.pod_selectors.get(index) {
             None => self.unblocked(),
             Some(selector) => {
@@ -119,7 +119,7 @@ impl Kured {
         let name = |pod: &Value| pod.pointer("/metadata/name").and_then(Value::as_str).map(str::to_owned);
         let mut names: Vec<String> = items.iter().filter_map(name).collect();
         if names.is_empty() {
-            return self.ask_pods(index + 1);
+            return self.query_pods(index + 1);
         }
         if list.pointer("/metadata/continue").and_then(Value::as_str).is_some_and(|token| !token.is_empty()) {
             names.push("...".to_owned());
@@ -174,7 +174,7 @@ impl Kured {
     }
 
     fn locked(&mut self) {
-        if self.settings.range() == Range::LockFirst { self.ask_blockers() } else { self.prepare_drain() }
+        if self.settings.range() == Range::LockFirst { self.query_blockers() } else { self.prepare_drain() }
     }
 
     fn prepare_drain(&mut self) {

@@ -16,7 +16,7 @@ use crate::cluster::{NODE_SERVICE, Outage};
 use crate::faults::FaultKind;
 use crate::invariants::views::{in_flight, label, phase};
 use crate::random::Random;
-use crate::scenarios::round::{is_active, node_of, records};
+use crate::scenarios::round::{is_active, maintenances, node_of};
 use crate::scenarios::{Simulation, TARGET};
 
 /// How long the only run of a scenario waits for its request, so that a condition can be established before it.
@@ -77,7 +77,10 @@ impl Condition<'_> {
             FaultKind::LongTerminating => {
                 let node = random.one_of([TARGET, TARGET, other]);
                 // A pod that old would have been there when a run started.
-                if !records(self.sim).iter().any(|record| in_flight(record) && node_of(record) == node) {
+                if !maintenances(self.sim)
+                    .iter()
+                    .any(|maintenance| in_flight(maintenance) && node_of(maintenance) == node)
+                {
                     let since = self.sim.cluster.clock().now() - SignedDuration::from_hours(1);
                     self.with_objects(vec![terminating_pod(node, since)], self.last()).await;
                 }
@@ -105,7 +108,7 @@ impl Condition<'_> {
         self.sim.record_fault(self.kind, false);
         let mut is_hit = false;
         for _ in 0..self.duration.as_secs() {
-            if !is_hit && records(self.sim).iter().any(|record| is_active(record)) {
+            if !is_hit && maintenances(self.sim).iter().any(|maintenance| is_active(maintenance)) {
                 self.sim.cluster.lock().count_fault(self.kind);
                 is_hit = true;
             }
@@ -157,10 +160,10 @@ impl Condition<'_> {
     /// The node of the next drain that has not yet evicted its instance manager.
     async fn wait_for_drain(&self) -> Option<String> {
         for _ in 0..MAX_POLLS {
-            for record in records(self.sim).iter().filter(|record| phase(record) == "Draining") {
-                let manager = ObjectKey::pod(LONGHORN_NAMESPACE, &format!("instance-manager-{}", node_of(record)));
+            for maintenance in maintenances(self.sim).iter().filter(|maintenance| phase(maintenance) == "Draining") {
+                let manager = ObjectKey::pod(LONGHORN_NAMESPACE, &format!("instance-manager-{}", node_of(maintenance)));
                 if self.sim.object(&manager).is_some_and(|pod| !object::is_deleting(&pod)) {
-                    return Some(node_of(record).to_owned());
+                    return Some(node_of(maintenance).to_owned());
                 }
             }
             sleep(POLL_INTERVAL).await;

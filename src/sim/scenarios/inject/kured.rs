@@ -52,7 +52,7 @@ fn takes_effect_immediately(sim: &KuredSimulation, kind: FaultKind, node: &str) 
         FaultKind::Ghost | FaultKind::Foreign | FaultKind::Garbage | FaultKind::Format => may_write_lock(sim),
         FaultKind::Cordons => !is_cordoned(),
         FaultKind::Uncordons => is_cordoned(),
-        FaultKind::Cancels => sim.record(node).is_some_and(|record| !record.phase().is_terminal()),
+        FaultKind::Cancels => sim.maintenance(node).is_some_and(|maintenance| !maintenance.phase().is_terminal()),
         _ => true,
     }
 }
@@ -258,6 +258,6 @@ fn person(sim: &KuredSimulation) -> Person<'_> {
 }
 
 pub(crate) async fn cancel(sim: &KuredSimulation, node: &str) {
-    let Some(name) = sim.record(node).and_then(|record| record.metadata.name) else { return };
+    let Some(name) = sim.maintenance(node).and_then(|maintenance| maintenance.metadata.name) else { return };
     person(sim).send_to(&name, Field::Cancel, false).await;
 }

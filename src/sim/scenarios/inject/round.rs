@@ -14,7 +14,7 @@ use crate::cluster::fixture::{self, METRICS_SERVER};
 use crate::faults::{Family, FaultKind};
 use crate::invariants::views::{boot_id, in_flight, is_cordoned, label, phase};
 use crate::random::Random;
-use crate::scenarios::round::{POLL_INTERVAL, RESTART, Shape, is_active, node_of, records};
+use crate::scenarios::round::{POLL_INTERVAL, RESTART, Shape, is_active, maintenances, node_of};
 use crate::scenarios::{Person, Simulation};
 
 /// How many times an event polls for its precondition before it is skipped.
@@ -56,8 +56,8 @@ impl Event<'_> {
             FaultKind::Cordons => return self.cordon().await,
             FaultKind::EditsSettings => return self.edit(random).await,
             FaultKind::SameBoot => self.skip_reboot().await?,
-            FaultKind::NodeReplaced => self.replace_node(node_of(&*self.wait_for_record(in_flight).await?))?,
-            FaultKind::CopyFails => self.fail_replicas(|place| place == node)?,
+            FaultKind::NodeReplaced => self.replace_node(node_of(&*self.wait_for_maintenance(in_flight).await?))?,
+            FaultKind::CopyFails => self.fail_replicas(|host| host == node)?,
             FaultKind::VolumeFaulted => self.fail_replicas(|_| true)?,
             FaultKind::ManagerDies => self.delete_pod("longhorn.io/node", node).await?,
             FaultKind::PrimaryDies => self.delete_pod("cnpg.io/instanceRole", "primary").await?,
@@ -66,13 +66,13 @@ impl Event<'_> {
             FaultKind::PowerCut => power_cycle(sim, self.duration).await,
             FaultKind::BootsTwice => {
                 let when = random.one_of(["Verifying", "Settling"]);
-                let record = self.wait_for_record(|record| phase(record) == when).await?;
-                sim.with(|world, inner, now| world.reboot(inner, node_of(&record), self.duration, now));
+                let maintenance = self.wait_for_maintenance(|maintenance| phase(maintenance) == when).await?;
+                sim.with(|world, inner, now| world.reboot(inner, node_of(&maintenance), self.duration, now));
             }
             FaultKind::ReceiverDown => {
                 let before = sim.mail.refused();
                 sim.mail.set_down(true);
-                if self.wait_for_record(|_| sim.mail.refused() > before).await.is_some() {
+                if self.wait_for_maintenance(|_| sim.mail.refused() > before).await.is_some() {
                     sim.record_fault(self.kind, true);
                 }
                 sleep(self.duration).await;
@@ -80,8 +80,8 @@ impl Event<'_> {
                 return Some(());
             }
             FaultKind::Uncordons => {
-                let record = self.record(|record| self.is_cordoned(node_of(record)))?;
-                self.person.set_cordon(node_of(&record), false).await;
+                let maintenance = self.maintenance(|maintenance| self.is_cordoned(node_of(maintenance)))?;
+                self.person.set_cordon(node_of(&maintenance), false).await;
             }
             FaultKind::Cancels => self.person.send_to(object::name(&*self.run()?), Field::Cancel, false).await,
             FaultKind::DeletesRecord => {
@@ -94,20 +94,20 @@ impl Event<'_> {
         Some(())
     }
 
-    fn record(&self, predicate: impl Fn(&Value) -> bool) -> Option<Arc<Value>> {
-        records(self.sim).into_iter().find(|record| predicate(record))
+    fn maintenance(&self, predicate: impl Fn(&Value) -> bool) -> Option<Arc<Value>> {
+        maintenances(self.sim).into_iter().find(|maintenance| predicate(maintenance))
     }
 
     /// The run in flight, or else a pending one.
     fn run(&self) -> Option<Arc<Value>> {
-        self.record(in_flight).or_else(|| self.record(is_active))
+        self.maintenance(in_flight).or_else(|| self.maintenance(is_active))
     }
 
     /// Waits for a Maintenance that matches. Gives up when no run is active.
-    async fn wait_for_record(&self, predicate: impl Fn(&Value) -> bool) -> Option<Arc<Value>> {
+    async fn wait_for_maintenance(&self, predicate: impl Fn(&Value) -> bool) -> Option<Arc<Value>> {
         for _ in 0..MAX_POLLS {
-            if let Some(record) = self.record(&predicate) {
-                return Some(record);
+            if let Some(maintenance) = self.maintenance(&predicate) {
+                return Some(maintenance);
             }
             self.run()?;
             sleep(POLL_INTERVAL).await;
@@ -120,22 +120,28 @@ impl Event<'_> {
     }
 
     async fn keep_powered_off(&self) -> Option<()> {
-        let is_down = |record: &Value| self.sim.with(|world, _, _| world.is_down(node_of(record)));
-        let record = self.wait_for_record(|record| phase(record) == "Returning" && is_down(record)).await?;
-        self.sim.with(|world, inner, now| world.power_off(inner, node_of(&record), now));
+        let is_down = |maintenance: &Value| self.sim.with(|world, _, _| world.is_down(node_of(maintenance)));
+        let maintenance =
+            self.wait_for_maintenance(|maintenance| phase(maintenance) == "Returning" && is_down(maintenance)).await?;
+        self.sim.with(|world, inner, now| world.power_off(inner, node_of(&maintenance), now));
         self.sim.record_fault(self.kind, true);
-        self.wait_for_record(|record| phase(record) == "Held").await;
+        self.wait_for_maintenance(|maintenance| phase(maintenance) == "Held").await;
         sleep(self.duration).await;
-        self.sim.with(|world, _, now| world.power_on(node_of(&record), now));
+        self.sim.with(|world, _, now| world.power_on(node_of(&maintenance), now));
         Some(())
     }
 
     async fn skip_reboot(&self) -> Option<()> {
-        let is_acting = |record: &Value| phase(record) == "Returning" && object::text(record, "/spec/action") == "pod";
-        let before = self.record(is_acting).map(|record| object::uid(&record).to_owned());
+        let is_acting = |maintenance: &Value| {
+            phase(maintenance) == "Returning" && object::text(maintenance, "/spec/action") == "pod"
+        };
+        let before = self.maintenance(is_acting).map(|maintenance| object::uid(&maintenance).to_owned());
         self.sim.with(|world, _, _| world.settings().reboot_does_nothing = true);
-        let met =
-            self.wait_for_record(|record| is_acting(record) && before.as_deref() != Some(object::uid(record))).await;
+        let met = self
+            .wait_for_maintenance(|maintenance| {
+                is_acting(maintenance) && before.as_deref() != Some(object::uid(maintenance))
+            })
+            .await;
         // The action pod has to start first.
         sleep(2 * POLL_INTERVAL).await;
         self.sim.with(|world, _, _| world.settings().reboot_does_nothing = false);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use maint_core::api::record::{Maintenance, MaintenanceSpec};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use maint_core::api::{Phase, Trigger};
 use maint_core::config::{Mode, PodAction};
 use maint_engine::request::Requests;
@@ -213,11 +213,11 @@ fn set_robustness(sim: &KuredSimulation, robustness: &str) {
 }
 
 fn is_granted(sim: &KuredSimulation, node: &str) -> bool {
-    sim.record(node).and_then(|record| record.status).is_some_and(|status| status.intent.is_some())
+    sim.maintenance(node).and_then(|maintenance| maintenance.status).is_some_and(|status| status.intent.is_some())
 }
 
 fn is_closing(sim: &KuredSimulation, node: &str) -> bool {
-    let status = sim.record(node).and_then(|record| record.status);
+    let status = sim.maintenance(node).and_then(|maintenance| maintenance.status);
     status.and_then(|status| status.kured).is_some_and(|kured| kured.closing.is_some())
 }
 
@@ -226,7 +226,10 @@ async fn drain_fails(sim: &KuredSimulation) {
     sim.until(|sim| sim.lock_names("n1")).await;
     add_blocked_pod(sim, "stubborn", "n1");
     // Remove the pod again, so that it affects only the drain.
-    sim.until(|sim| sim.record("n1").is_some_and(|record| super::end::Run::of(&record).phase == "Failed")).await;
+    sim.until(|sim| {
+        sim.maintenance("n1").is_some_and(|maintenance| super::end::Run::of(&maintenance).phase == "Failed")
+    })
+    .await;
     sim.base.with(|_, inner, _| inner.store.remove(&ObjectKey::pod("default", "stubborn")));
 }
 
@@ -234,7 +237,7 @@ async fn drain_fails(sim: &KuredSimulation) {
 async fn receiver_down(sim: &KuredSimulation) {
     sim.base.mail.set_down(true);
     let verified = |sim: &KuredSimulation, node: &&str| {
-        sim.record(node).is_some_and(|maintenance| maintenance.phase() == Phase::Succeeded)
+        sim.maintenance(node).is_some_and(|maintenance| maintenance.phase() == Phase::Succeeded)
     };
     sim.until(|sim| NODES.iter().all(|node| verified(sim, node))).await;
     sim.base.mail.set_down(false);
@@ -295,8 +298,8 @@ fn kured_restarts(sim: &KuredSimulation) {
 
 /// A user requests n3, as `maint reboot` does, while kured's request waits for the window.
 async fn superseded(sim: &KuredSimulation) {
-    sim.until(|sim| sim.record("n3").is_some()).await;
-    let Some(pending) = sim.record("n3") else { return };
+    sim.until(|sim| sim.maintenance("n3").is_some()).await;
+    let Some(pending) = sim.maintenance("n3") else { return };
     let clock = Clock::simulated(sim.base.cluster.clock().now());
     let calls = sim.base.calls("person", vec![0, 1, 2], &clock);
     let requests = Requests::with_calls(calls, clock, sim.base.settings.namespace.clone());
@@ -311,8 +314,8 @@ async fn superseded(sim: &KuredSimulation) {
         ..MaintenanceSpec::default()
     };
     let name = "n3-person";
-    let record = Maintenance::new(name, spec);
-    while requests.create(&record).await.is_err() && sim.base.object(&super::record_key(name)).is_none() {
+    let maintenance = Maintenance::new(name, spec);
+    while requests.create(&maintenance).await.is_err() && sim.base.object(&super::maintenance_key(name)).is_none() {
         sleep(Duration::from_secs(1)).await;
     }
     let old = pending.metadata.name.unwrap_or_default();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maint_core::api::record::{Maintenance, MaintenanceReport, OutboxEntry};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, OutboxEntry};
 use serde_json::Value;
 
 use super::{KuredSimulation, NODES, Scenario};
@@ -19,7 +19,7 @@ pub type KuredResult = SimulationResult<KuredEnd>;
 #[derive(Debug)]
 pub struct KuredEnd {
     /// The Maintenances, in order of creation.
-    pub records: Vec<Maintenance>,
+    pub maintenances: Vec<Maintenance>,
     /// The window reports.
     pub reports: Vec<MaintenanceReport>,
     /// The kinds of the delivered notifications, without duplicates.
@@ -38,7 +38,7 @@ impl KuredEnd {
     pub(crate) fn of(sim: &KuredSimulation, history: &History) -> Self {
         let nodes: Vec<_> = sim.base.cluster.lock().store.all("", "nodes").cloned().collect();
         Self {
-            records: sim.records(),
+            maintenances: sim.maintenances(),
             reports: sim.reports(),
             delivered: sim.base.mail.kinds(),
             boots: NODES.map(|node| (node.to_owned(), boots(history, node))).into(),
@@ -66,11 +66,11 @@ pub struct Run {
 
 impl Run {
     /// Summarizes a Maintenance.
-    pub fn of(record: &Maintenance) -> Self {
-        let status = record.status.clone().unwrap_or_default();
+    pub fn of(maintenance: &Maintenance) -> Self {
+        let status = maintenance.status.clone().unwrap_or_default();
         Self {
-            node: record.spec.node_name.clone(),
-            phase: record.phase().as_str().to_owned(),
+            node: maintenance.spec.node_name.clone(),
+            phase: maintenance.phase().as_str().to_owned(),
             outcome: status.outcome,
             message: status.message,
             grants: status.kured.map_or(0, |kured| kured.grants),
@@ -81,7 +81,7 @@ impl Run {
 impl KuredResult {
     /// The runs, in order of creation.
     pub fn runs(&self) -> Vec<Run> {
-        self.end.records.iter().map(Run::of).collect()
+        self.end.maintenances.iter().map(Run::of).collect()
     }
 
     /// The phase and outcome of each run.
@@ -91,13 +91,13 @@ impl KuredResult {
 
     /// Nodes in the order in which runs cordoned them.
     pub fn order(&self) -> Vec<&str> {
-        let cordoned_at = |record: &Maintenance| {
-            let timeline = &record.status.as_ref()?.timeline;
+        let cordoned_at = |run: &Maintenance| {
+            let timeline = &run.status.as_ref()?.timeline;
             timeline.iter().find(|entry| entry.phase.as_str() == "Cordoning").map(|entry| entry.at.to_string())
         };
         let mut found: Vec<(String, &str)> = self
             .end
-            .records
+            .maintenances
             .iter()
             .filter_map(|maintenance| Some((cordoned_at(maintenance)?, maintenance.spec.node_name.as_str())))
             .collect();
@@ -109,11 +109,11 @@ impl KuredResult {
     fn blocking_findings(&self) -> Vec<String> {
         let mut lines: Vec<String> = Vec::new();
         for step in &self.history.steps {
-            let records = step.changes.iter().filter(|change| change.key.resource.resource == "maintenances");
-            for record in records.filter_map(|change| change.after.as_ref()).filter(|run| in_flight(run)) {
-                let findings = record.pointer("/status/findings").and_then(Value::as_array);
+            let maintenances = step.changes.iter().filter(|change| change.key.resource.resource == "maintenances");
+            for maintenance in maintenances.filter_map(|change| change.after.as_ref()).filter(|run| in_flight(run)) {
+                let findings = maintenance.pointer("/status/findings").and_then(Value::as_array);
                 for finding in findings.into_iter().flatten().filter(|other| object::text(other, "/status") != "warn") {
-                    let (name, gate) = (object::name(record), object::text(finding, "/gate"));
+                    let (name, gate) = (object::name(maintenance), object::text(finding, "/gate"));
                     let (reason, message) = (object::text(finding, "/reason"), object::text(finding, "/message"));
                     lines.push(format!("{} {name} blocked: {gate} {reason}: {message}", step.at));
                 }
@@ -125,14 +125,14 @@ impl KuredResult {
     /// A readable summary of the Maintenances, the reports and kured's logs.
     pub fn details(&self) -> String {
         let mut lines = Vec::new();
-        for record in &self.end.records {
-            let status = record.status.clone().unwrap_or_default();
-            let name = record.metadata.name.clone().unwrap_or_default();
+        for maintenance in &self.end.maintenances {
+            let status = maintenance.status.clone().unwrap_or_default();
+            let name = maintenance.metadata.name.clone().unwrap_or_default();
             lines.push(format!("--- {name}: {} {} {}", status.phase, status.outcome, status.message));
             lines.extend(timeline_lines(&status).chain(finding_lines(&status)));
             let waits = status.outbox.iter().filter(|entry| entry.delivered_to.is_empty());
             lines.extend(waits.map(|entry| format!("not delivered: {}", entry.kind)));
-            lines.push(format!("kured {:?}, annotations {:?}", status.kured, record.metadata.annotations));
+            lines.push(format!("kured {:?}, annotations {:?}", status.kured, maintenance.metadata.annotations));
         }
         lines.extend(self.blocking_findings());
         for report in &self.end.reports {
@@ -207,11 +207,11 @@ impl KuredSimulation {
         });
         reported
             && !self.lock().is_some_and(|text| has_maint_lock(&text))
-            && self.records().iter().all(|record| {
-                let phase = record.phase();
-                let notified = record.status.as_ref().is_none_or(|status| delivered(&status.outbox));
-                let finalized = record.metadata.finalizers.as_ref().is_none_or(Vec::is_empty)
-                    || self.is_blocked_by_unreadable_lock(record);
+            && self.maintenances().iter().all(|maintenance| {
+                let phase = maintenance.phase();
+                let notified = maintenance.status.as_ref().is_none_or(|status| delivered(&status.outbox));
+                let finalized = maintenance.metadata.finalizers.as_ref().is_none_or(Vec::is_empty)
+                    || self.is_blocked_by_unreadable_lock(maintenance);
                 match phase.as_str() {
                     "Pending" => true,
                     "Held" => notified,
@@ -223,8 +223,8 @@ impl KuredSimulation {
 
 impl KuredSimulation {
     /// Whether a finished run keeps its finalizer because kured's lock is unreadable.
-    fn is_blocked_by_unreadable_lock(&self, record: &Maintenance) -> bool {
-        let says = record.status.as_ref().is_some_and(|status| status.message.contains(LOCK_NOT_KNOWN));
+    fn is_blocked_by_unreadable_lock(&self, maintenance: &Maintenance) -> bool {
+        let says = maintenance.status.as_ref().is_some_and(|status| status.message.contains(LOCK_NOT_KNOWN));
         says && self.lock().is_some_and(|text| is_garbage(&text))
     }
 }
@@ -237,7 +237,7 @@ pub fn has_maint_lock(text: &str) -> bool {
 
 /// How many times a field of a Maintenance went from unset to set.
 fn times_set(history: &History, pointer: &str) -> usize {
-    let is_set = |record: &Value| record.pointer(pointer).is_some_and(|value| !value.is_null());
+    let is_set = |maintenance: &Value| maintenance.pointer(pointer).is_some_and(|value| !value.is_null());
     let changes = history.steps.iter().flat_map(|step| &step.changes);
     let maintenances = changes.filter(|change| change.key.resource.resource == "maintenances");
     maintenances

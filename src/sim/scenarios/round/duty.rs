@@ -7,7 +7,7 @@ use maint_core::api::{Reason, Trigger, names};
 use maint_engine::request::Field;
 use serde_json::{Value, json};
 
-use super::{POLL_INTERVAL, RequestMethod, Shape, end, is_active, next_requested, node_of, records};
+use super::{POLL_INTERVAL, RequestMethod, Shape, end, is_active, maintenances, next_requested, node_of};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
@@ -47,21 +47,22 @@ impl<'a> OnCall<'a> {
 
     /// Continues until everything is done, and handles runs that need operator action.
     pub(super) async fn recover(&mut self) {
-        while next_requested(self.shape, &records(self.sim)).is_some()
+        while next_requested(self.shape, &maintenances(self.sim)).is_some()
             || !end::unfinished(self.sim, self.shape).is_empty()
         {
-            let records = records(self.sim);
+            let maintenances = maintenances(self.sim);
             // After a failed run the window starts no other, and a request may have been deleted with its Maintenance.
-            let went_wrong = |record: &Value| {
-                matches!(phase(record), "Held" | "Failed" | "Cancelled") || is_blocked(record, "/gate", "window")
+            let went_wrong = |maintenance: &Value| {
+                matches!(phase(maintenance), "Held" | "Failed" | "Cancelled")
+                    || is_blocked(maintenance, "/gate", "window")
             };
-            let idle = !records.iter().any(|record| is_active(record));
-            if self.unattended && (idle || records.iter().any(|record| went_wrong(record))) {
+            let idle = !maintenances.iter().any(|maintenance| is_active(maintenance));
+            if self.unattended && (idle || maintenances.iter().any(|maintenance| went_wrong(maintenance))) {
                 self.unattended = false;
                 self.annotate();
             }
-            for record in &records {
-                self.intervene(record).await;
+            for maintenance in &maintenances {
+                self.intervene(maintenance).await;
             }
             if end::unverified(self.sim).iter().any(|why| why.contains(Reason::CoreDNSReplicasColocated.as_str())) {
                 self.spread_dns().await;
@@ -71,15 +72,17 @@ impl<'a> OnCall<'a> {
         }
     }
 
-    async fn intervene(&self, record: &Value) {
-        let (name, now) = (object::name(record), self.sim.cluster.clock().now());
-        let held_long = || object::time(record, "/status/heldAt").is_some_and(|at| now > at + HELD_GRACE_PERIOD);
+    async fn intervene(&self, maintenance: &Value) {
+        let (name, now) = (object::name(maintenance), self.sim.cluster.clock().now());
+        let held_long = || object::time(maintenance, "/status/heldAt").is_some_and(|at| now > at + HELD_GRACE_PERIOD);
         let send = |field, accept| self.person.send_to(name, field, accept);
-        if is_active(record) && is_blocked(record, "/reason", Reason::CoreDNSReplicasColocated.as_str()) {
+        if is_active(maintenance) && is_blocked(maintenance, "/reason", Reason::CoreDNSReplicasColocated.as_str()) {
             self.spread_dns().await;
         }
-        match (phase(record), object::text(record, "/status/outcome")) {
-            ("Pending", _) if !self.unattended && object::text(record, "/spec/trigger") != Trigger::Manual.as_str() => {
+        match (phase(maintenance), object::text(maintenance, "/status/outcome")) {
+            ("Pending", _)
+                if !self.unattended && object::text(maintenance, "/spec/trigger") != Trigger::Manual.as_str() =>
+            {
                 send(Field::Cancel, false).await;
             }
             ("Held", "NodeDidNotReboot" | "ActionFailed") => send(Field::Cancel, true).await,
@@ -101,15 +104,18 @@ impl<'a> OnCall<'a> {
 
     /// Restarts k3s when a run has committed, and requests the next node when no run is active.
     async fn advance(&mut self) {
-        let records = records(self.sim);
+        let maintenances = maintenances(self.sim);
         let restarts = self.shape.method == RequestMethod::Restart;
-        if let Some(record) = records.iter().find(|record| is_active(record)) {
-            if restarts && record.at("/status/committedAt").is_some() && record.at("/spec/actionDone").is_none() {
-                self.sim.with(|world, inner, now| world.restart_k3s(inner, node_of(record), RESTART, now));
+        if let Some(maintenance) = maintenances.iter().find(|maintenance| is_active(maintenance)) {
+            if restarts
+                && maintenance.at("/status/committedAt").is_some()
+                && maintenance.at("/spec/actionDone").is_none()
+            {
+                self.sim.with(|world, inner, now| world.restart_k3s(inner, node_of(maintenance), RESTART, now));
                 sleep(RESTART).await;
-                self.person.send_to(object::name(record), Field::ActionDone, false).await;
+                self.person.send_to(object::name(maintenance), Field::ActionDone, false).await;
             }
-        } else if let Some(node) = next_requested(self.shape, &records).filter(|_| !self.unattended) {
+        } else if let Some(node) = next_requested(self.shape, &maintenances).filter(|_| !self.unattended) {
             self.requests += 1;
             let (scope, action) = if restarts { ("service-restart", "external") } else { ("reboot", "pod") };
             self.person
@@ -141,7 +147,7 @@ impl<'a> OnCall<'a> {
 }
 
 /// Whether a Maintenance has a blocking finding with this field value.
-fn is_blocked(record: &Value, field: &str, value: &str) -> bool {
-    let mut findings = record.at("/status/findings").and_then(Value::as_array).into_iter().flatten();
+fn is_blocked(maintenance: &Value, field: &str, value: &str) -> bool {
+    let mut findings = maintenance.at("/status/findings").and_then(Value::as_array).into_iter().flatten();
     findings.any(|finding| object::text(finding, field) == value && object::text(finding, "/status") == "block")
 }

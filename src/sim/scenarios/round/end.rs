@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{Shape, is_active, next_requested, records};
+use super::{Shape, is_active, maintenances, next_requested};
 use crate::apiserver::object;
 use crate::apiserver::object::At as _;
 use crate::cluster::ACTION_NAMESPACE;
@@ -31,10 +31,10 @@ impl RoundEnd {
 fn last_states(history: &History) -> Vec<&Value> {
     let mut last: Vec<&Value> = Vec::new();
     let written = history.steps.iter().flat_map(|step| changes(step, "maint.dev", "maintenances"));
-    for record in written.filter_map(|change| change.after.as_deref()) {
-        match last.iter_mut().find(|known| object::uid(known) == object::uid(record)) {
-            Some(known) => *known = record,
-            None => last.push(record),
+    for maintenance in written.filter_map(|change| change.after.as_deref()) {
+        match last.iter_mut().find(|known| object::uid(known) == object::uid(maintenance)) {
+            Some(known) => *known = maintenance,
+            None => last.push(maintenance),
         }
     }
     last
@@ -42,9 +42,9 @@ fn last_states(history: &History) -> Vec<&Value> {
 
 /// Notifications lost with a deleted Maintenance. `notifications-delivered` checks only those that still exist.
 fn undelivered(history: &History) -> Vec<String> {
-    let deleted = last_states(history).into_iter().filter(|record| object::is_deleting(record));
+    let deleted = last_states(history).into_iter().filter(|maintenance| object::is_deleting(maintenance));
     deleted
-        .flat_map(|record| list(record, "/status/outbox"))
+        .flat_map(|maintenance| list(maintenance, "/status/outbox"))
         .filter(|entry| entry.at("/pending/0/obsolete").is_none())
         .filter(|entry| !history.notifications.iter().any(|(id, _)| id == object::text(entry, "/id")))
         .map(|entry| format!("notification was not delivered: {}", object::text(entry, "/text")))
@@ -62,13 +62,13 @@ impl RoundResult {
         let injected =
             self.injected.iter().map(|(at, kind)| (object::seconds(*at), format!("injected: {}", kind.name())));
         let (mut lines, mut ends): (Vec<_>, _) = (injected.collect(), Vec::new());
-        for record in last_states(&self.history) {
-            let name = object::name(record);
-            for entry in list(record, "/status/timeline") {
+        for maintenance in last_states(&self.history) {
+            let name = object::name(maintenance);
+            for entry in list(maintenance, "/status/timeline") {
                 let [at, phase, message] = ["/at", "/phase", "/message"].map(|field| object::text(entry, field));
                 lines.push((at.to_owned(), format!("{name} {phase}: {message}")));
             }
-            ends.push(format!("{name} is {}: {}", end_of(record), object::text(record, "/status/message")));
+            ends.push(format!("{name} is {}: {}", end_of(maintenance), object::text(maintenance, "/status/message")));
         }
         lines.sort_by(|a, b| a.0.cmp(&b.0));
         let lines = lines.into_iter().map(|(at, what)| format!("{at} {what}"));
@@ -76,23 +76,23 @@ impl RoundResult {
     }
 }
 
-fn end_of(record: &Value) -> String {
-    format!("{} {}", phase(record), object::text(record, "/status/outcome")).trim().to_owned()
+fn end_of(maintenance: &Value) -> String {
+    format!("{} {}", phase(maintenance), object::text(maintenance, "/status/outcome")).trim().to_owned()
 }
 
-fn list<'a>(record: &'a Value, pointer: &str) -> &'a [Value] {
-    record.at(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+fn list<'a>(maintenance: &'a Value, pointer: &str) -> &'a [Value] {
+    maintenance.at(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
 /// What keeps a round from finishing: open requests, active runs, leftovers of maint, and unhealthy objects.
 pub(super) fn unfinished(sim: &Simulation, shape: &Shape) -> Vec<String> {
-    let records = records(sim);
+    let maintenances = maintenances(sim);
     let mut left: Vec<String> =
-        next_requested(shape, &records).map(|node| format!("{node} was not maintained")).into_iter().collect();
-    for record in &records {
-        let notified = list(record, "/status/outbox").iter().all(is_notified);
-        if is_active(record) || object::has_finalizers(record) || !notified {
-            left.push(format!("record {} is not at rest", object::name(record)));
+        next_requested(shape, &maintenances).map(|node| format!("{node} was not maintained")).into_iter().collect();
+    for maintenance in &maintenances {
+        let notified = list(maintenance, "/status/outbox").iter().all(is_notified);
+        if is_active(maintenance) || object::has_finalizers(maintenance) || !notified {
+            left.push(format!("record {} is not at rest", object::name(maintenance)));
         }
     }
     left.extend(unverified(sim));

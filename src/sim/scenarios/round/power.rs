@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use maint_core::api::Verdict;
-use maint_core::api::record::{FindingRecord, MaintenanceReport};
+use maint_core::api::v1alpha1::{FindingStatus, MaintenanceReport};
 use maint_core::monitor::verdict_of;
 use serde_json::json;
 
@@ -51,7 +51,7 @@ async fn wait_until_verified(sim: &Simulation) {
 }
 
 /// Waits for the verdict of the second report. The first is the initial post-check.
-async fn verdict(sim: &Simulation) -> (Verdict, Vec<FindingRecord>) {
+async fn verdict(sim: &Simulation) -> (Verdict, Vec<FindingStatus>) {
     loop {
         if let Some((verdict, report)) =
             reports(sim).get(1).and_then(|report| Some((verdict_of(report)?, report.clone())))
@@ -179,7 +179,7 @@ fn failed_post_check_blocks_runs() {
         assert_eq!(verdict(sim).await.0, Verdict::Blocked);
         Person::new(sim, "person").request("reboot", "pod", false).await;
         sleep(MINUTE).await;
-        let waits = sim.record().and_then(|record| record.status).expect("a status").message;
+        let waits = sim.maintenance().and_then(|maintenance| maintenance.status).expect("a status").message;
         assert!(waits.starts_with("waits: control (PostCheckRed)"), "{waits}");
         sim.with(|_, inner, _| inner.store.remove(&ObjectKey::new("apps", "daemonsets", "kube-system", "exporter")));
         sim.until(|_| false).await;
@@ -270,7 +270,7 @@ fn api_outage_is_notified_and_included_in_the_result() {
         (0..3).for_each(|server| sim.cluster.cut(server, Cut::No));
         sim.until(|_| false).await;
         sleep(3 * MINUTE).await;
-        let status = sim.record().and_then(|record| record.status).expect("a status");
+        let status = sim.maintenance().and_then(|maintenance| maintenance.status).expect("a status");
         assert_eq!(status.incidents.iter().map(|incident| incident.kind.as_str()).collect::<Vec<_>>(), ["APIOutage"]);
     });
     let (_, result) = round.history.notifications.iter().find(|(id, _)| id.ends_with("/finished")).expect("a result");

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::invariants::views::changes;
-use crate::scenarios::{Person, RECORD, TARGET};
+use crate::scenarios::{MAINTENANCE, Person, TARGET};
 
 const VOLUME: &str = "data0";
 
@@ -37,7 +37,7 @@ async fn stop_user(sim: &Simulation) {
 fn run_warns_if_a_detached_volume_was_used_while_the_node_was_off() {
     for is_used in [true, false] {
         let round = with_detached_volume(async |sim| {
-            Person::new(sim, "person").request_reboot(RECORD, TARGET).await;
+            Person::new(sim, "person").request_reboot(MAINTENANCE, TARGET).await;
             sim.until(|sim| sim.with(|world, _, _| world.is_down(TARGET))).await;
             if is_used {
                 start_user(sim);
@@ -66,9 +66,9 @@ fn no_run_starts_while_a_volume_cannot_attach() {
         break_nodes(sim, Shape::tight().nodes);
         start_user(sim);
         sleep(Duration::from_secs(10)).await;
-        Person::new(sim, "person").request_reboot(RECORD, TARGET).await;
+        Person::new(sim, "person").request_reboot(MAINTENANCE, TARGET).await;
         sleep(Duration::from_secs(180)).await;
-        let status = sim.record().and_then(|record| record.status).expect("a status");
+        let status = sim.maintenance().and_then(|maintenance| maintenance.status).expect("a status");
         assert!(sim.phase() == "Pending" && status.message.contains(VOLUME), "{}: {}", sim.phase(), status.message);
         break_nodes(sim, &[]);
     });

@@ -48,7 +48,7 @@ fn a_crash_at_any_step_of_a_delivery_loses_nothing() {
         SECONDS.store(seconds, Ordering::Relaxed);
         let result = run(&Scenario { script: |sim| Box::pin(script(sim)), ..scenario::SUCCESS });
         assert_eq!(delivered(&result), expected, "{seconds}s into attempt {attempt}");
-        let outbox = result.record().and_then(|record| record.status).expect("a status").outbox;
+        let outbox = result.maintenance().and_then(|maintenance| maintenance.status).expect("a status").outbox;
         assert_eq!(outbox[0].message_ids["slack"], outbox[1].message_ids["slack"], "the next leader edits the message");
     }
 }

@@ -143,7 +143,9 @@ fn median(mut values: Vec<f64>) -> f64 {
 fn drained(history: &History) -> Timestamp {
     let left = |step: &&crate::trace::Step| {
         views::changes(step, "maint.dev", "maintenances").any(|change| {
-            let phase = |record: &Option<Arc<Value>>| record.as_deref().map(|record| views::phase(record).to_owned());
+            let phase = |maintenance: &Option<Arc<Value>>| {
+                maintenance.as_deref().map(|maintenance| views::phase(maintenance).to_owned())
+            };
             phase(&change.before).as_deref() == Some("Draining") && phase(&change.after).as_deref() != Some("Draining")
         })
     };

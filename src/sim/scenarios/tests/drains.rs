@@ -57,7 +57,7 @@ fn waiting_drain_makes_few_requests_and_no_writes() {
     const MINUTES: i64 = 8;
     let result = run_scenario(&WAITS(), &Plan { seed: 1, ..Plan::default() });
     let entered_at = |phase: &str| {
-        let status = result.record().and_then(|record| record.status.clone()).expect("a status");
+        let status = result.maintenance().and_then(|maintenance| maintenance.status.clone()).expect("a status");
         let entry = status.timeline.iter().find(|entry| entry.phase.as_str() == phase).expect("the phase");
         entry.at.instant().expect("a time")
     };
@@ -96,8 +96,10 @@ fn another_node_can_be_drained_after_a_failed_drain() {
                 }
                 person.request_reboot(LATER, "n2").await;
                 let ended = |sim: &Simulation| {
-                    let record = sim.object(&ObjectKey::new("maint.dev", "maintenances", "", LATER));
-                    record.is_some_and(|record| record.at("/metadata/finalizers/0").is_none() && is_finished(&record))
+                    let maintenance = sim.object(&ObjectKey::new("maint.dev", "maintenances", "", LATER));
+                    maintenance.is_some_and(|maintenance| {
+                        maintenance.at("/metadata/finalizers/0").is_none() && is_finished(&maintenance)
+                    })
                 };
                 while !ended(sim) {
                     sleep(Duration::from_millis(250)).await;
@@ -161,19 +163,21 @@ fn drains_two_workers_concurrently() {
                 let person = Person::new(sim, "person");
                 set_budgets(sim, 11);
                 sleep(Duration::from_secs(5)).await;
-                person.request_reboot(RECORD, "w1").await;
+                person.request_reboot(MAINTENANCE, "w1").await;
                 person.request_reboot(OTHER, "w2").await;
                 let has_started = |name: &str| {
-                    let record = sim.object(&ObjectKey::new("maint.dev", "maintenances", "", name));
-                    record.is_some_and(|record| record.at("/status/node").is_some())
+                    let maintenance = sim.object(&ObjectKey::new("maint.dev", "maintenances", "", name));
+                    maintenance.is_some_and(|maintenance| maintenance.at("/status/node").is_some())
                 };
-                while !(has_started(RECORD) && has_started(OTHER)) {
+                while !(has_started(MAINTENANCE) && has_started(OTHER)) {
                     sleep(Duration::from_millis(10)).await;
                 }
                 set_budgets(sim, 1);
                 let ended = |sim: &Simulation| {
                     let other = sim.object(&ObjectKey::new("maint.dev", "maintenances", "", OTHER));
-                    other.is_some_and(|record| record.at("/metadata/finalizers/0").is_none() && is_finished(&record))
+                    other.is_some_and(|maintenance| {
+                        maintenance.at("/metadata/finalizers/0").is_none() && is_finished(&maintenance)
+                    })
                 };
                 while !ended(sim) {
                     sleep(Duration::from_millis(250)).await;
@@ -184,26 +188,26 @@ fn drains_two_workers_concurrently() {
     };
     for seed in 1..=5 {
         let result = run_scenario(&scenario, &Plan { seed, ..Plan::default() });
-        let (first, other) = (drain_interval(&result, RECORD), drain_interval(&result, OTHER));
+        let (first, other) = (drain_interval(&result, MAINTENANCE), drain_interval(&result, OTHER));
         assert!(first.0 < other.1 && other.0 < first.1, "seed {seed}: {first:?} {other:?}\n{}", details(&result));
         assert_eq!((result.violations.clone(), eviction_hot_loops(&result)), (Vec::new(), Vec::new()), "seed {seed}");
         assert!(result.end.evicted.len() >= 4, "seed {seed}: {:?}", result.end.evicted);
     }
 }
 
-fn is_finished(record: &serde_json::Value) -> bool {
-    matches!(object::text(record, "/status/phase"), "Succeeded" | "Failed" | "Cancelled")
+fn is_finished(maintenance: &serde_json::Value) -> bool {
+    matches!(object::text(maintenance, "/status/phase"), "Succeeded" | "Failed" | "Cancelled")
 }
 
 /// The start and end of the drain of a successful run.
-fn drain_interval(result: &SimulationResult, record: &str) -> (Timestamp, Timestamp) {
-    let key = ObjectKey::new("maint.dev", "maintenances", "", record);
+fn drain_interval(result: &SimulationResult, maintenance: &str) -> (Timestamp, Timestamp) {
+    let key = ObjectKey::new("maint.dev", "maintenances", "", maintenance);
     let changes = result.history.steps.iter().flat_map(|step| &step.changes);
     let last = changes.filter(|change| change.key == key).filter_map(|change| change.after.clone()).next_back();
-    let last: maint_core::api::record::Maintenance =
+    let last: maint_core::api::v1alpha1::Maintenance =
         serde_json::from_value(serde_json::Value::clone(&last.expect("a record"))).expect("it is one");
     let status = last.status.expect("a status");
-    assert_eq!((status.phase.as_str(), status.outcome.as_str()), ("Succeeded", "Proven"), "{record}: {status:#?}");
+    assert_eq!((status.phase.as_str(), status.outcome.as_str()), ("Succeeded", "Proven"), "{maintenance}: {status:#?}");
     let at = |phase: &str| {
         let entry = status.timeline.iter().find(|entry| entry.phase.as_str() == phase).expect("the phase");
         entry.at.instant().expect("a time")
@@ -241,7 +245,7 @@ fn by_seed(seed: u64) -> (&'static Scenario, Plan) {
 fn random_drains_violate_nothing() {
     let (first, simulations) =
         (env_number("MAINT_SIM_DRAIN_FIRST", 0), env_number("MAINT_SIM_DRAIN_NIGHTS", sample::or_full(8, SIMULATIONS)));
-    let (mut bad, mut evicted) = (Vec::new(), 0);
+    let (mut violations, mut evicted) = (Vec::new(), 0);
     let mut ends: BTreeMap<String, u64> = BTreeMap::new();
     let mut hits: BTreeMap<&str, u64> = BTreeMap::new();
     for seed in first..first + simulations {
@@ -250,7 +254,7 @@ fn random_drains_violate_nothing() {
         let (failures, hot) = (end_state_failures(&result), eviction_hot_loops(&result));
         if !failures.is_empty() || !hot.is_empty() {
             let what = format!("seed {seed}, {}, {:?}: {failures:?} {hot:?}", scenario.name, plan.workload_faults);
-            bad.push(format!("{what}\n{:#?}\n{}", result.violations, details(&result)));
+            violations.push(format!("{what}\n{:#?}\n{}", result.violations, details(&result)));
         }
         evicted += result.end.evicted.len();
         *ends.entry(format!("{} {}", result.end.phase, result.end.outcome)).or_default() += 1;
@@ -259,7 +263,7 @@ fn random_drains_violate_nothing() {
         }
     }
     println!("{ends:#?}\n{hits:#?}\n{evicted} pods evicted");
-    assert!(bad.is_empty(), "{} simulations failed\n{}", bad.len(), bad.join("\n\n"));
+    assert!(violations.is_empty(), "{} simulations failed\n{}", violations.len(), violations.join("\n\n"));
     println!("figure drain.nights {simulations} nights");
     if simulations >= SIMULATIONS {
         // Otherwise the test exercised nothing.

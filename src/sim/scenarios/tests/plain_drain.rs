@@ -3,7 +3,7 @@
 //!
 //! Each cluster is simulated twice: with a plain drain, whose outcome is read from the objects, and with maint.
 
-use maint_core::api::record::MaintenanceStatus;
+use maint_core::api::v1alpha1::MaintenanceStatus;
 use serde_json::json;
 
 use super::*;
@@ -203,8 +203,8 @@ impl Site {
 
 fn status(sim: &Simulation) -> MaintenanceStatus {
     let inner = sim.cluster.lock();
-    let record = inner.store.all("maint.dev", "maintenances").next();
-    record.and_then(|record| serde_json::from_value(record["status"].clone()).ok()).unwrap_or_default()
+    let maintenance = inner.store.all("maint.dev", "maintenances").next();
+    maintenance.and_then(|maintenance| serde_json::from_value(maintenance["status"].clone()).ok()).unwrap_or_default()
 }
 
 /// The reasons for which gates block, other than the window.
@@ -288,11 +288,12 @@ fn checked(site: &Site) -> MaintenanceStatus {
 #[test]
 fn never_worse_than_a_plain_drain() {
     let sites = env_number("MAINT_SIM_PLAIN_SITES", sample::or_full(15, 200));
-    let (good, bad): (Vec<_>, Vec<_>) = (0..sites).map(|seed| check(&Site::draw(seed))).partition(Result::is_ok);
-    let bad: Vec<String> = bad.into_iter().filter_map(Result::err).collect();
-    assert!(bad.is_empty(), "{} of {sites} failed\n{}", bad.len(), bad.join("\n\n"));
+    let (accepted, failures): (Vec<_>, Vec<_>) =
+        (0..sites).map(|seed| check(&Site::draw(seed))).partition(Result::is_ok);
+    let failures: Vec<String> = failures.into_iter().filter_map(Result::err).collect();
+    assert!(failures.is_empty(), "{} of {sites} failed\n{}", failures.len(), failures.join("\n\n"));
     for phase in ["Succeeded", "Pending"] {
-        assert!(good.iter().flatten().any(|status| status.phase.as_str() == phase), "no run ended as {phase}");
+        assert!(accepted.iter().flatten().any(|status| status.phase.as_str() == phase), "no run ended as {phase}");
     }
 }
 

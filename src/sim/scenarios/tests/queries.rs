@@ -110,7 +110,7 @@ fn cluster() -> Arc<Cluster> {
     cluster
 }
 
-fn record_key(name: &str) -> ObjectKey {
+fn maintenance_key(name: &str) -> ObjectKey {
     ObjectKey::new("maint.dev", "maintenances", "", name)
 }
 
@@ -129,7 +129,7 @@ fn grant(cluster: &Cluster) {
                 "intent": {"bootId": boot, "at": now.to_string(), "validUntil": until}}}),
         now,
     );
-    let uid = object::uid(inner.store.object(&record_key("n1-run")).expect("a record")).to_owned();
+    let uid = object::uid(inner.store.object(&maintenance_key("n1-run")).expect("a record")).to_owned();
     inner.store.edit(&ObjectKey::node("n1"), |node| {
         node["spec"]["unschedulable"] = json!(true);
         let owner = json!({"maintenance": uid, "term": 1}).to_string();
@@ -137,10 +137,10 @@ fn grant(cluster: &Cluster) {
     });
 }
 
-fn records(cluster: &Cluster) -> Vec<Value> {
+fn maintenances(cluster: &Cluster) -> Vec<Value> {
     let all = cluster.lock().store.snapshot();
     let maintenances = all.iter().filter(|(key, _)| key.resource.resource == "maintenances");
-    maintenances.map(|(_, record)| Value::clone(record)).collect()
+    maintenances.map(|(_, maintenance)| Value::clone(maintenance)).collect()
 }
 
 /// Requests of a client: (reads, writes).
@@ -186,7 +186,7 @@ fn concurrent_queries_to_two_replicas_create_one_maintenance() {
         assert_eq!(first, "maint: reboot request for n1 received; no run is planned yet");
         assert_eq!(second, first);
         tokio::join!(one.settle(), two.settle());
-        let created = records(&cluster);
+        let created = maintenances(&cluster);
         assert_eq!(created.len(), 1, "{created:#?}");
         let node = cluster.lock().store.object(&ObjectKey::node("n1")).cloned().expect("a node");
         assert_eq!(created[0]["spec"]["bootID"], node["status"]["nodeInfo"]["bootID"]);
@@ -198,11 +198,11 @@ fn concurrent_queries_to_two_replicas_create_one_maintenance() {
         sleep(CACHE_EXPIRY).await;
         assert_eq!(two.query("n1", KURED).await, "maint: n1 is queued");
         two.settle().await;
-        let asked: Value =
-            serde_json::from_str(object::text(&records(&cluster)[0], "/metadata/annotations/maint.dev~1asked"))
+        let last_query: Value =
+            serde_json::from_str(object::text(&maintenances(&cluster)[0], "/metadata/annotations/maint.dev~1asked"))
                 .expect("JSON");
-        assert_eq!((&asked["source"], &asked["epoch"]), (&json!("kured"), &json!(0)));
-        assert_eq!(asked["answer"], first);
+        assert_eq!((&last_query["source"], &last_query["epoch"]), (&json!("kured"), &json!(0)));
+        assert_eq!(last_query["answer"], first);
     });
 }
 
@@ -220,7 +220,7 @@ fn untrusted_query_changes_nothing() {
             process.settle().await;
             sleep(CACHE_EXPIRY).await;
         }
-        assert_eq!(records(&cluster), Vec::<Value>::new());
+        assert_eq!(maintenances(&cluster), Vec::<Value>::new());
         assert_eq!(requests(&cluster, "one").1, 0, "nothing was written at all");
     });
 }

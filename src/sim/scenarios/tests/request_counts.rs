@@ -55,7 +55,7 @@ fn is_list(name: &str) -> bool {
 
 /// When runs entered this phase, in order.
 fn entered(history: &History, phase: &str) -> Vec<Timestamp> {
-    let is_in = |record: Option<&Value>| record.is_some_and(|record| views::phase(record) == phase);
+    let is_in = |maintenance: Option<&Value>| maintenance.is_some_and(|maintenance| views::phase(maintenance) == phase);
     let enters = |step: &&crate::trace::Step| {
         let mut changes = views::changes(step, "maint.dev", "maintenances");
         changes.any(|change| !is_in(change.before.as_deref()) && is_in(change.after.as_deref()))
@@ -97,7 +97,7 @@ fn a_night_with_kured_stays_within_its_time_and_requests() {
     let result = sample::block_on(async {
         let sim = KuredSimulation::new(Transport::Typed, scenario.setup(&plan), &plan);
         record_reads(&sim.base);
-        let script = sim.until(|sim| sim.records().iter().filter(|run| run.phase().is_terminal()).count() == 3);
+        let script = sim.until(|sim| sim.maintenances().iter().filter(|run| run.phase().is_terminal()).count() == 3);
         sim.base.run(script, |history| Counts::of(&sim.base, history, span(history, 3))).await
     });
     let (counts, history) = (&result.end, &result.history);
@@ -146,8 +146,9 @@ fn roll(size: usize, runs: usize, limit: u32) -> SimulationResult<Counts> {
                 person.create_request((node, node), Trigger::Unattended, "reboot", "pod", false).await;
             }
             let has_ended = |node: &String| {
-                let record = sim.object(&kured::record_key(node));
-                record.is_some_and(|record| matches!(views::phase(&record), "Succeeded" | "Failed" | "Held"))
+                let maintenance = sim.object(&kured::maintenance_key(node));
+                maintenance
+                    .is_some_and(|maintenance| matches!(views::phase(&maintenance), "Succeeded" | "Failed" | "Held"))
             };
             while !workers[..runs].iter().all(has_ended) {
                 sleep(Duration::from_secs(1)).await;

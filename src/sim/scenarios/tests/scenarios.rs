@@ -9,8 +9,8 @@ fn phases(result: &SimulationResult) -> Vec<String> {
         if change.key.resource.resource != "maintenances" {
             continue;
         }
-        let Some(record) = &change.after else { continue };
-        let phase = object::text(record, "/status/phase");
+        let Some(maintenance) = &change.after else { continue };
+        let phase = object::text(maintenance, "/status/phase");
         if !phase.is_empty() && found.last().is_none_or(|last| last != phase) {
             found.push(phase.to_owned());
         }
@@ -38,15 +38,16 @@ pub(super) fn check(scenario: &Scenario) -> SimulationResult {
 #[test]
 fn unattended_runs_respect_their_window() {
     let entered_at = |result: &SimulationResult, phase: &str| {
-        let status = result.record().and_then(|record| record.status.clone()).expect("a status");
+        let status = result.maintenance().and_then(|maintenance| maintenance.status.clone()).expect("a status");
         let entry = status.timeline.iter().find(|entry| entry.phase.as_str() == phase);
         entry.unwrap_or_else(|| panic!("never {phase}: {}", details(result))).at.to_string()
     };
     // maint wakes at the exact second, without frequent polling before.
     let opens = check(Scenario::named("window-opens").expect("a scenario"));
     assert_eq!(entered_at(&opens, "Cordoning"), "2026-11-30T02:03:00Z", "{}", details(&opens));
-    let window = opens.record().and_then(|record| record.status.as_ref()?.window.clone()).expect("a window");
-    assert_eq!((window.opening.as_str(), window.ends_at.as_str()), ("night-2026-11-30", "2026-11-30T06:00:00Z"));
+    let window =
+        opens.maintenance().and_then(|maintenance| maintenance.status.as_ref()?.window.clone()).expect("a window");
+    assert_eq!((window.occurrence.as_str(), window.ends_at.as_str()), ("night-2026-11-30", "2026-11-30T06:00:00Z"));
     let closes = check(Scenario::named("window-closes").expect("a scenario"));
     let backed_out = entered_at(&closes, "BackingOut");
     assert!(
@@ -76,7 +77,7 @@ fn deleted_maintenance_remains_until_its_result_is_notified() {
         person.request("reboot", "pod", false).await;
         sim.until_phase(&["Settling"]).await;
         sim.mail.set_down(true);
-        assert!(person.delete(&format!("/apis/maint.dev/v1alpha1/maintenances/{RECORD}")).await);
+        assert!(person.delete(&format!("/apis/maint.dev/v1alpha1/maintenances/{MAINTENANCE}")).await);
         sleep(Duration::from_secs(60)).await;
         sim.mail.set_down(false);
     }
@@ -87,7 +88,7 @@ fn deleted_maintenance_remains_until_its_result_is_notified() {
         "{:#?}",
         result.history.notifications
     );
-    assert_eq!((result.record(), result.violations), (None, Vec::new()));
+    assert_eq!((result.maintenance(), result.violations), (None, Vec::new()));
 }
 
 #[test]
@@ -157,7 +158,7 @@ async fn until_final_check(sim: &Simulation) {
     sim.until_phase(&["Draining"]).await;
     // A hanging API server on the target blocks nothing, but makes each refresh take seconds.
     sim.cluster.cut(0, Cut::Hang);
-    sim.until(|sim| sim.record().and_then(|record| record.status?.intent).is_some()).await;
+    sim.until(|sim| sim.maintenance().and_then(|maintenance| maintenance.status?.intent).is_some()).await;
     sleep(Duration::from_secs(3)).await;
 }
 
@@ -165,9 +166,11 @@ async fn until_final_check(sim: &Simulation) {
 fn cancel_during_the_final_check_is_handled() {
     async fn script(sim: &Simulation) {
         until_final_check(sim).await;
-        let key = ObjectKey::new("maint.dev", "maintenances", "", RECORD);
+        let key = ObjectKey::new("maint.dev", "maintenances", "", MAINTENANCE);
         sim.with(|_, inner, now| {
-            inner.store.edit(&key, |record| record["spec"]["cancel"] = serde_json::json!({"by": "person", "at": now}))
+            inner.store.edit(&key, |maintenance| {
+                maintenance["spec"]["cancel"] = serde_json::json!({"by": "person", "at": now})
+            })
         });
         sim.cluster.cut(0, Cut::No);
     }

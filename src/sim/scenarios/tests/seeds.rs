@@ -50,7 +50,7 @@ fn check_seeds(transport: Transport, test: &str) {
         .stdout(Stdio::piped())
         .spawn()
         .expect("a second process");
-    let (mut hashes, mut bad) = (Vec::new(), Vec::new());
+    let (mut hashes, mut violations) = (Vec::new(), Vec::new());
     let mut ends: BTreeMap<String, u64> = BTreeMap::new();
     let mut hits: BTreeMap<&str, u64> = BTreeMap::new();
     for seed in seeds() {
@@ -58,7 +58,11 @@ fn check_seeds(transport: Transport, test: &str) {
         let failures = end_state_failures(&result);
         if !failures.is_empty() {
             let name = by_seed(seed).0.name;
-            bad.push(format!("seed {seed}, {name}: {failures:?}\n{:#?}\n{}", result.violations, details(&result)));
+            violations.push(format!(
+                "seed {seed}, {name}: {failures:?}\n{:#?}\n{}",
+                result.violations,
+                details(&result)
+            ));
         }
         hashes.push(format!("hash {seed} {:016x}", result.hash));
         *ends.entry(format!("{} {}", result.end.phase, result.end.outcome)).or_default() += 1;
@@ -69,7 +73,7 @@ fn check_seeds(transport: Transport, test: &str) {
     let output = second.wait_with_output().expect("its output");
     let text = String::from_utf8_lossy(&output.stdout);
     let theirs: Vec<&str> = text.lines().filter_map(|line| line.find("hash ").map(|at| &line[at..])).collect();
-    assert!(bad.is_empty(), "{} simulations failed\n{}", bad.len(), bad.join("\n\n"));
+    assert!(violations.is_empty(), "{} simulations failed\n{}", violations.len(), violations.join("\n\n"));
     assert_eq!(theirs, hashes);
     println!("{ends:#?}\n{hits:#?}");
     if sample::is_full() {

@@ -30,7 +30,8 @@ fn without_hashes(line: &str) -> String {
 /// The writes of each client, including the world, with their time, response and effect.
 fn writes(result: &SimulationResult) -> BTreeMap<String, Vec<String>> {
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    let uid = result.record().and_then(|record| record.metadata.uid.clone()).expect("the record is there");
+    let uid =
+        result.maintenance().and_then(|maintenance| maintenance.metadata.uid.clone()).expect("the record is there");
     for step in result.history.steps.iter().filter(|step| !matches!(step.verb, "get" | "list" | "watch")) {
         let Step { at, verb, path, code, .. } = step;
         let body = step.body.as_ref().map_or(Value::Null, |body| without_versions(body));

@@ -1,12 +1,12 @@
 //! Approvals, the circuit breaker and nodes that keep failing, over several windows of one night.
 
-use maint_core::api::record::{Maintenance, MaintenanceStatus};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use maint_core::api::{Phase, Reason, Trigger};
 use maint_core::config::Mode;
 use maint_engine::request::Field;
 
 use super::*;
-use crate::scenarios::kured::record_key;
+use crate::scenarios::kured::maintenance_key;
 use crate::scenarios::scenario::{SUCCESS, add_blocked_database, unblock_pod};
 
 /// The windows `a` from 02:00 to 02:03, `b` from 02:04 to 02:07, and `c` from 02:08 on.
@@ -25,20 +25,20 @@ async fn until(sim: &Simulation, time: &str) {
     sleep(at.duration_since(sim.cluster.clock().now()).try_into().expect("a time in the future")).await;
 }
 
-async fn request(sim: &Simulation, record: &str, node: &str) {
-    Person::new(sim, "person").create_request((record, node), Trigger::Unattended, "reboot", "pod", false).await;
+async fn request(sim: &Simulation, maintenance: &str, node: &str) {
+    Person::new(sim, "person").create_request((maintenance, node), Trigger::Unattended, "reboot", "pod", false).await;
     sleep(Duration::from_secs(2)).await;
 }
 
-fn status(sim: &Simulation, record: &str) -> MaintenanceStatus {
-    let stored = sim.object(&record_key(record)).expect("a record");
+fn status(sim: &Simulation, maintenance: &str) -> MaintenanceStatus {
+    let stored = sim.object(&maintenance_key(maintenance)).expect("a record");
     serde_json::from_value::<Maintenance>(Value::clone(&stored)).expect("a Maintenance").status.expect("a status")
 }
 
-fn assert_blocked(sim: &Simulation, record: &str, reason: Reason) {
-    let status = status(sim, record);
+fn assert_blocked(sim: &Simulation, maintenance: &str, reason: Reason) {
+    let status = status(sim, maintenance);
     let is_blocked = status.findings.iter().any(|finding| finding.reason == reason.as_str());
-    assert!(status.phase == Phase::Pending && is_blocked, "{record}: {status:#?}");
+    assert!(status.phase == Phase::Pending && is_blocked, "{maintenance}: {status:#?}");
 }
 
 /// Kills both replicas at their next write. They restart without their memory.
@@ -64,17 +64,17 @@ fn an_approval_lapses_with_its_window_and_an_unapproved_request_delays_no_other(
     async fn script(sim: &Simulation) {
         let person = Person::new(sim, "person");
         request(sim, "n2-older", "n2").await;
-        request(sim, RECORD, TARGET).await;
+        request(sim, MAINTENANCE, TARGET).await;
         until(sim, "02:01:00").await;
         person.set_hold(true).await;
         person.send(Field::Approved).await;
         until(sim, "02:01:10").await;
-        assert!(status(sim, RECORD).approval.is_some_and(|approval| approval.valid));
+        assert!(status(sim, MAINTENANCE).approval.is_some_and(|approval| approval.valid));
         restart(sim);
         until(sim, "02:07:30").await;
         person.set_hold(false).await;
         until(sim, "02:09:00").await;
-        assert_blocked(sim, RECORD, Reason::ApprovalRequired);
+        assert_blocked(sim, MAINTENANCE, Reason::ApprovalRequired);
         person.send(Field::Approved).await;
         sim.until_phase(&["Succeeded"]).await;
         assert_blocked(sim, "n2-older", Reason::ApprovalRequired);
@@ -97,10 +97,10 @@ fn the_breaker_survives_a_restart_and_the_deletion_of_its_runs() {
         assert!(person.delete("/apis/maint.dev/v1alpha1/maintenances/n1-first").await);
         unblock_pod(sim);
         restart(sim);
-        request(sim, RECORD, TARGET).await;
+        request(sim, MAINTENANCE, TARGET).await;
         until(sim, "02:09:00").await;
-        assert_blocked(sim, RECORD, Reason::BreakerOpen);
-        assert!(status(sim, RECORD).term > failed.term);
+        assert_blocked(sim, MAINTENANCE, Reason::BreakerOpen);
+        assert!(status(sim, MAINTENANCE).term > failed.term);
         person.reset_breaker().await;
     }
     let configure = |settings: &mut Settings| {
@@ -120,7 +120,7 @@ fn a_node_that_keeps_failing_goes_after_a_newer_request() {
         request(sim, "n1-second", TARGET).await;
         until(sim, "02:07:30").await;
         unblock_pod(sim);
-        request(sim, RECORD, TARGET).await;
+        request(sim, MAINTENANCE, TARGET).await;
         request(sim, "n3-newer", "n3").await;
         sim.until(|sim| sim.phase() != "Pending").await;
         assert_eq!(status(sim, "n3-newer").outcome, "Proven");

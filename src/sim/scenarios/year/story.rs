@@ -135,16 +135,16 @@ impl Year {
             person().reset_breaker().await;
         }
         let approves = sim.current_settings().mode == Mode::Approve && !self.story.is_away;
-        for record in round::records(&sim) {
-            let (name, time) = (object::name(&record), |pointer| object::time(&record, pointer));
+        for maintenance in round::maintenances(&sim) {
+            let (name, time) = (object::name(&maintenance), |pointer| object::time(&maintenance, pointer));
             let has_lapsed = |at| self.rules.occurrences.iter().any(|occurrence| (at..now).contains(&occurrence.ends));
-            match phase(&record) {
+            match phase(&maintenance) {
                 "Pending" if approves && time("/spec/approved/at").is_none_or(has_lapsed) => {
                     person().send_to(name, Field::Approved, false).await;
                 }
                 "Held" if time("/status/heldAt").max(time("/spec/resume/at")) < Some(now - HELD_GRACE_PERIOD) => {
-                    let outcome = object::text(&record, "/status/outcome");
-                    self.note(&format!("the user attends to {} ({outcome})", node_of(&record)));
+                    let outcome = object::text(&maintenance, "/status/outcome");
+                    self.note(&format!("the user attends to {} ({outcome})", node_of(&maintenance)));
                     let gives_up = matches!(outcome, "NodeDidNotReboot" | "ActionFailed");
                     person().send_to(name, if gives_up { Field::Cancel } else { Field::Resume }, gives_up).await;
                 }

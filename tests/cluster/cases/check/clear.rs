@@ -121,8 +121,8 @@ async fn matrix(cluster: Arc<Cluster>) -> Result<()> {
         let facts = observer.observe(&expected).await;
         taken.push(start.elapsed().as_secs_f64() * 1_000.0);
         let matrix = facts.matrix.known().context("no matrix")?;
-        let failed: Vec<_> = matrix.cells.iter().filter(|cell| cell.verdict.as_str() != "green").collect();
-        ensure!(matrix.cells.len() == NODES * NODES && failed.is_empty(), "sweep {sweep}: {failed:?}");
+        let failed: Vec<_> = matrix.paths.iter().filter(|path| path.verdict.as_str() != "green").collect();
+        ensure!(matrix.paths.len() == NODES * NODES && failed.is_empty(), "sweep {sweep}: {failed:?}");
     }
     taken.sort_by(f64::total_cmp);
     println!("\nfigure matrix.3x3.ms {:.0} ms", taken[SWEEPS / 2]);

@@ -38,8 +38,8 @@ pub async fn drain_fails(cluster: Arc<Cluster>) -> Result<()> {
     partners.service.set(NODE, Route::Forward)?;
     partners.wait_locks(NODE, &name, 1).await?;
     partners.maint.freeze(&leader, false);
-    let record = partners.wait_end(&name, "Failed", "KuredDrainFailed").await?;
-    ensure!(describe_run(&record).contains("kured's drain failed"), "{}", describe_run(&record));
+    let maintenance = partners.wait_end(&name, "Failed", "KuredDrainFailed").await?;
+    ensure!(describe_run(&maintenance).contains("kured's drain failed"), "{}", describe_run(&maintenance));
     let refused = partners.log()?.evictions().into_iter().filter(|entry| entry.code == 429).count();
     ensure!(refused > 0, "the budget refused nothing");
     partners.ensure_safe(&[]).await
@@ -51,8 +51,8 @@ pub async fn reboot_fails(cluster: Arc<Cluster>) -> Result<()> {
     partners.kureds.break_reboot(NODE)?;
     let name = start_partners(&mut partners, Route::Forward).await?;
     partners.wait_locks(NODE, &name, 2).await?;
-    let record = partners.wait_end(&name, "Failed", "ActionFailed").await?;
-    let output = describe_run(&record);
+    let maintenance = partners.wait_end(&name, "Failed", "ActionFailed").await?;
+    let output = describe_run(&maintenance);
     ensure!(output.contains("one more grant") && output.contains("for the second time"), "{output}");
     let log = partners.log()?;
     ensure!(acquired(&log, NODE).len() == 2, "{} locks: {output}", acquired(&log, NODE).len());
@@ -69,10 +69,10 @@ pub async fn killed_with_the_lock(cluster: Arc<Cluster>) -> Result<()> {
     partners.wait_logged(NODE, "Waiting for reboot", 1).await?;
     partners.kureds.restore_reboot(NODE)?;
     partners.kureds.kill(NODE)?;
-    let record = partners.wait_end(&name, "Succeeded", "Proven").await?;
-    ensure!(describe_run(&record).contains("one more grant"), "{}", describe_run(&record));
+    let maintenance = partners.wait_end(&name, "Succeeded", "Proven").await?;
+    ensure!(describe_run(&maintenance).contains("one more grant"), "{}", describe_run(&maintenance));
     let log = partners.log()?;
-    ensure!(acquired(&log, NODE).len() == 2, "{} locks: {}", acquired(&log, NODE).len(), describe_run(&record));
+    ensure!(acquired(&log, NODE).len() == 2, "{} locks: {}", acquired(&log, NODE).len(), describe_run(&maintenance));
     ensure!(cordon_changes(&log, NODE) == (1, 1), "{:?}", cordon_changes(&log, NODE));
     partners.ensure_safe(&[NODE]).await
 }
@@ -128,7 +128,9 @@ pub async fn once_an_hour(cluster: Arc<Cluster>) -> Result<()> {
     partners.service.set(NODE, Route::Hang)?;
     partners.start_maint().await?;
     let says = |text: &'static str| {
-        move |record: &Value| record["status"]["message"].as_str().is_some_and(|message| message.contains(text))
+        move |maintenance: &Value| {
+            maintenance["status"]["message"].as_str().is_some_and(|message| message.contains(text))
+        }
     };
     let waits = says("waiting for kured's query; kured queries every 1h");
     partners.maint.wait_run(&name, "the wait", RUN, waits).await?;
@@ -147,8 +149,12 @@ pub async fn gone(cluster: Arc<Cluster>) -> Result<()> {
     let (partners, name) = start_with_request(&cluster, Route::Forward).await?;
     partners.maint.wait_phase(&name, "Draining", RUN).await?;
     partners.kureds.set_suspended(NODE, true)?;
-    let record = partners.wait_end(&name, "Failed", "ActionNotStarted").await?;
-    ensure!(describe_run(&record).contains("kured did not query maint within 30s"), "{}", describe_run(&record));
+    let maintenance = partners.wait_end(&name, "Failed", "ActionNotStarted").await?;
+    ensure!(
+        describe_run(&maintenance).contains("kured did not query maint within 30s"),
+        "{}",
+        describe_run(&maintenance)
+    );
     ensure!(cordon_changes(&partners.log()?, NODE) == (1, 1), "{:?}", cordon_changes(&partners.log()?, NODE));
     let client = cluster.any_client().await?;
     let pods = client.list(&format!("/api/v1/namespaces/{NAMESPACE}/pods?labelSelector=name%3Dkured")).await?;

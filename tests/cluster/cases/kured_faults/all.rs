@@ -49,18 +49,18 @@ pub async fn request_reboots(cluster: Arc<Cluster>) -> Result<()> {
 /// Returns the node and the name of the next run.
 async fn next(partners: &Partners, seen: &[String]) -> Result<(String, String)> {
     wait::until(RUN, "the next node", || async {
-        let records = partners.cluster.any_client().await?.list(MAINTENANCES).await?;
+        let maintenances = partners.cluster.any_client().await?.list(MAINTENANCES).await?;
         let text = |value: &Value| value.as_str().unwrap_or_default().to_string();
-        let at_work = |record: &&Value| {
-            let known = seen.contains(&text(&record["metadata"]["name"]));
+        let at_work = |maintenance: &&Value| {
+            let known = seen.contains(&text(&maintenance["metadata"]["name"]));
             !known
-                && !is_finished(record)
-                && record["status"]["phase"] != "Pending"
-                && record["status"]["phase"].is_string()
+                && !is_finished(maintenance)
+                && maintenance["status"]["phase"] != "Pending"
+                && maintenance["status"]["phase"].is_string()
         };
-        let stories: Vec<String> = records.iter().map(describe_run).collect();
-        let record = records.iter().find(at_work).with_context(|| format!("{stories:#?}"))?;
-        Ok(Some((text(&record["spec"]["nodeName"]), text(&record["metadata"]["name"]))))
+        let stories: Vec<String> = maintenances.iter().map(describe_run).collect();
+        let maintenance = maintenances.iter().find(at_work).with_context(|| format!("{stories:#?}"))?;
+        Ok(Some((text(&maintenance["spec"]["nodeName"]), text(&maintenance["metadata"]["name"]))))
     })
     .await
 }

@@ -23,8 +23,8 @@ pub async fn killed_in_every_phase(cluster: Arc<Cluster>) -> Result<()> {
     for phase in PHASES {
         partners.maint.wait_phase(&name, phase, RUN).await?;
         let term = partners.restart_leader().await?;
-        let record = partners.maint.get_run(&name).await?;
-        ensure!(record["status"]["phase"] == phase, "killed too late for {phase}: {}", describe_run(&record));
+        let maintenance = partners.maint.get_run(&name).await?;
+        ensure!(maintenance["status"]["phase"] == phase, "killed too late for {phase}: {}", describe_run(&maintenance));
         killed.push(format!("{phase} in term {term}"));
         if phase == "Pending" {
             partners.write_lock(None).await?;
@@ -49,7 +49,7 @@ pub async fn changes(cluster: Arc<Cluster>) -> Result<()> {
     let (mut partners, name) = start_with_request(&cluster, Route::WithholdGo).await?;
     partners.wait_withheld(NODE, &name).await?;
     let old = partners.restart_leader().await?;
-    let newer = |record: &serde_json::Value| record["status"]["term"].as_i64().is_some_and(|term| term > old);
+    let newer = |maintenance: &serde_json::Value| maintenance["status"]["term"].as_i64().is_some_and(|term| term > old);
     partners.maint.wait_run(&name, "a newer term", RUN, newer).await?;
     ensure!(acquired(&partners.log()?, NODE).is_empty(), "it has the lock already");
     partners.service.set(NODE, Route::Forward)?;
@@ -67,9 +67,9 @@ pub async fn killed_while_backing_out(cluster: Arc<Cluster>) -> Result<()> {
     partners.maint.cli(1, &["cancel", &name, "--as", "a case"], 0).await?;
     partners.maint.wait_phase(&name, "BackingOut", RUN).await?;
     let old = partners.restart_leader().await?;
-    let newer = |record: &serde_json::Value| record["status"]["term"].as_i64().is_some_and(|term| term > old);
-    let record = partners.maint.wait_run(&name, "a newer term", RUN, newer).await?;
-    ensure!(record["status"]["phase"] == "BackingOut", "{}", describe_run(&record));
+    let newer = |maintenance: &serde_json::Value| maintenance["status"]["term"].as_i64().is_some_and(|term| term > old);
+    let maintenance = partners.maint.wait_run(&name, "a newer term", RUN, newer).await?;
+    ensure!(maintenance["status"]["phase"] == "BackingOut", "{}", describe_run(&maintenance));
     ensure!(partners.log()?.uncordons(NODE).is_empty(), "uncordoned while a go was in flight");
     // The go arrives, but kured cannot take the corrupt lock. Its next query is denied.
     let responses = partners.response_count(NODE);

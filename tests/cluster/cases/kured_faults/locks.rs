@@ -30,8 +30,8 @@ pub async fn foreign(cluster: Arc<Cluster>) -> Result<()> {
         ensure!(observed.contains(expected), "{row}: {observed}");
     }
     partners.wait_logged(NODE, "worker9", 1).await?;
-    let record = partners.maint.get_run(&name).await?;
-    ensure!(record["status"]["phase"] == "Pending", "{}", describe_run(&record));
+    let maintenance = partners.maint.get_run(&name).await?;
+    ensure!(maintenance["status"]["phase"] == "Pending", "{}", describe_run(&maintenance));
     ensure!(partners.log()?.cordons(NODE).is_empty(), "cordoned");
     partners.kureds.set_suspended(NODE, true)?;
     partners.maint.cli(1, &["cancel", &name, "--as", "a case"], 0).await?;
@@ -47,7 +47,7 @@ pub async fn foreign_after_cordon(cluster: Arc<Cluster>) -> Result<()> {
     partners.maint.wait_phase(&name, "Draining", RUN).await?;
     for (holder, expected) in [("worker3", "KuredLockHeld"), ("worker9", "worker9")] {
         partners.write_lock(Some(&lock_of(holder))).await?;
-        let blocks = move |record: &Value| record["status"]["findings"].to_string().contains(expected);
+        let blocks = move |maintenance: &Value| maintenance["status"]["findings"].to_string().contains(expected);
         partners.maint.wait_run(&name, "the lock to be named", RUN, blocks).await?;
         let observed = partners.response_count(NODE);
         wait::until(RUN, "kured to receive a no", || async {
@@ -154,20 +154,20 @@ pub async fn two_slots(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(observed.contains("KuredLockHeld"), "{observed}");
     ensure!(partners.log()?.cordons(NODE).is_empty(), "cordoned");
     partners.write_lock(Some(&json!({ "maxOwners": 2, "locks": [] }).to_string())).await?;
-    let (record, waits) = wait::until(RUN, "one node to finish and the other to wait", || async {
-        let records = partners.cluster.any_client().await?.list(MAINTENANCES).await?;
-        let stories: Vec<String> = records.iter().map(describe_run).collect();
-        let done = records.iter().find(|record| record["status"]["outcome"] == "Proven");
-        let waits = records
-            .iter()
-            .find(|record| record["status"]["message"].as_str().is_some_and(|message| message.contains("WindowFull")));
+    let (maintenance, waits) = wait::until(RUN, "one node to finish and the other to wait", || async {
+        let maintenances = partners.cluster.any_client().await?.list(MAINTENANCES).await?;
+        let stories: Vec<String> = maintenances.iter().map(describe_run).collect();
+        let done = maintenances.iter().find(|maintenance| maintenance["status"]["outcome"] == "Proven");
+        let waits = maintenances.iter().find(|maintenance| {
+            maintenance["status"]["message"].as_str().is_some_and(|message| message.contains("WindowFull"))
+        });
         let (Some(done), Some(waits)) = (done, waits) else { bail!("{stories:#?}") };
         Ok(Some((done.clone(), waits.clone())))
     })
     .await?;
-    let node = |record: &Value| record["spec"]["nodeName"].as_str().unwrap_or_default().to_string();
-    ensure!(node(&record) != node(&waits), "{} {}", describe_run(&record), describe_run(&waits));
+    let node = |maintenance: &Value| maintenance["spec"]["nodeName"].as_str().unwrap_or_default().to_string();
+    ensure!(node(&maintenance) != node(&waits), "{} {}", describe_run(&maintenance), describe_run(&waits));
     let text = partners.lock_text().await?;
     ensure!(text.as_deref().is_some_and(|text| text.contains("\"locks\":[]")), "{text:?}");
-    partners.ensure_safe(&[&node(&record)]).await
+    partners.ensure_safe(&[&node(&maintenance)]).await
 }

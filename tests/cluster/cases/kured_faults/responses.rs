@@ -69,8 +69,8 @@ pub async fn both_replicas_down(cluster: Arc<Cluster>) -> Result<()> {
         "kured proceeded without a go"
     );
     partners.start_maint().await?;
-    let record = partners.wait_end(&name, "Succeeded", "Proven").await?;
-    ensure!(record["status"]["term"].as_i64() > Some(term), "term {} after {term}", record["status"]["term"]);
+    let maintenance = partners.wait_end(&name, "Succeeded", "Proven").await?;
+    ensure!(maintenance["status"]["term"].as_i64() > Some(term), "term {} after {term}", maintenance["status"]["term"]);
     partners.ensure_once(NODE)?;
     partners.ensure_safe(&[NODE]).await
 }
@@ -80,8 +80,12 @@ pub async fn hangs(cluster: Arc<Cluster>) -> Result<()> {
     let (partners, name) = start_with_request(&cluster, Route::Forward).await?;
     partners.maint.wait_phase(&name, "Draining", RUN).await?;
     partners.service.set(NODE, Route::Hang)?;
-    let record = partners.wait_end(&name, "Failed", "ActionNotStarted").await?;
-    ensure!(describe_run(&record).contains("kured did not query maint within 30s"), "{}", describe_run(&record));
+    let maintenance = partners.wait_end(&name, "Failed", "ActionNotStarted").await?;
+    ensure!(
+        describe_run(&maintenance).contains("kured did not query maint within 30s"),
+        "{}",
+        describe_run(&maintenance)
+    );
     let log = partners.log()?;
     ensure!(acquired(&log, NODE).is_empty(), "kured took its lock");
     ensure!(cordon_changes(&log, NODE) == (1, 1), "{:?}", cordon_changes(&log, NODE));
@@ -109,8 +113,8 @@ pub async fn stranger(cluster: Arc<Cluster>) -> Result<()> {
     // Once kured's later query has created a Maintenance, the earlier query would have created one too.
     partners.kureds.set_reboot_required(NODE, true)?;
     partners.wait_request(NODE).await?;
-    let records = cluster.any_client().await?.list(MAINTENANCES).await?;
-    let of: Vec<&Value> = records.iter().map(|record| &record["spec"]["nodeName"]).collect();
+    let maintenances = cluster.any_client().await?.list(MAINTENANCES).await?;
+    let of: Vec<&Value> = maintenances.iter().map(|maintenance| &maintenance["spec"]["nodeName"]).collect();
     ensure!(of == [NODE], "found Maintenances for {of:?}");
     let log = partners.log()?;
     ensure!(log.evictions().is_empty(), "evicted: {:?}", log.evictions());

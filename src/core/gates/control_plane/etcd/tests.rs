@@ -34,7 +34,7 @@ fn with_node_info(count: usize, key: &str, value: &str) -> Case {
         node["status"]["nodeInfo"][key] = json!(value);
     }
     let mut case = world.case();
-    case.facts.api_servers = Observation::NotAsked;
+    case.facts.api_servers = Observation::NotQueried;
     case
 }
 

@@ -32,6 +32,6 @@ pub(super) fn failed_workers() -> Table {
 /// Keeps only the paths that involve this node, as the sweep of a large matrix does.
 fn only_around(case: &mut Case, node: &str) {
     let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("a matrix") };
-    value.cells.retain(|cell| cell.node == node || cell.server == node);
+    value.paths.retain(|path| path.node == node || path.server == node);
     value.around = Some(node.to_owned());
 }

@@ -48,7 +48,7 @@ pub(super) fn table() -> Table {
         ("a power-off", same, |c| scope(c, "power-off"), Block, LAST, ""),
         ("by config", same, |c| c.settings.longhorn.single_replica = SingleReplica::Block, Block, LAST, ""),
         ("still attached after the drain", same, |c| c.moment = Handover, Block, LAST, ""),
-        ("unread pods", same, |c| c.facts.target_pods = Observation::NotAsked, Block, LAST, ""),
+        ("unread pods", same, |c| c.facts.target_pods = Observation::NotQueried, Block, LAST, ""),
     ];
     Table::new(|| member_of("Cluster", 3, 3), rows)
 }

@@ -71,7 +71,7 @@ impl Focus {
         let items = replace(list(facts), Vec::new());
         let (mut global, mut by_key) = (Vec::new(), BTreeMap::<String, Vec<usize>>::new());
         for (position, item) in items.iter().enumerate() {
-            let keys = if let Item::Good(good) = item { keys_of_item(good) } else { Vec::new() };
+            let keys = if let Item::Valid(valid) = item { keys_of_item(valid) } else { Vec::new() };
             if keys.is_empty() {
                 global.push(position);
             }
@@ -127,7 +127,7 @@ struct IndexedList<T> {
 impl<T: Clone> Narrow for IndexedList<T> {
     fn show(&self, facts: &mut Facts, node: &str) {
         let keys: BTreeSet<String> =
-            facts.target_pods.good().flat_map(self.keys_of_pod).chain([node.to_owned()]).collect();
+            facts.target_pods.valid().flat_map(self.keys_of_pod).chain([node.to_owned()]).collect();
         let own = keys.iter().filter_map(|key| self.by_key.get(key)).flatten();
         let positions: BTreeSet<usize> = own.chain(&self.global).copied().collect();
         replace((self.list)(facts), positions.into_iter().filter_map(|at| self.items.get(at)).cloned().collect());

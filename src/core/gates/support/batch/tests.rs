@@ -7,7 +7,7 @@ use crate::api::SourceId::{self, *};
 use crate::facts::Observation;
 use crate::gates::testing::longhorn::{instance_manager, instance_manager_budget, longhorn_attachment, longhorn_node};
 use crate::gates::testing::*;
-use crate::matrix::{Cell, CellVerdict};
+use crate::matrix::{PathResult, PathVerdict};
 use crate::testing::{budget, daemon, daemon_set, pod, worker};
 
 /// Each row mutates `w1`. The last two workers are the samples.
@@ -48,12 +48,12 @@ fn world() -> World {
     world
 }
 
-fn case(world: &mut World, at_w1: CellVerdict) -> Case {
+fn case(world: &mut World, at_w1: PathVerdict) -> Case {
     let mut case = world.case();
     let mut matrix = healthy_matrix();
     for (server, node) in NODES.into_iter().flat_map(|server| WORKERS.map(|node| (server, node))) {
-        let verdict = if node == "w1" { at_w1 } else { CellVerdict::Green };
-        matrix.cells.push(Cell { server: server.into(), node: node.into(), verdict, ..matrix.cells[1].clone() });
+        let verdict = if node == "w1" { at_w1 } else { PathVerdict::Reachable };
+        matrix.paths.push(PathResult { server: server.into(), node: node.into(), verdict, ..matrix.paths[1].clone() });
     }
     case.facts.matrix = Observation::Known { value: matrix, at: now() };
     case
@@ -149,11 +149,14 @@ const ROWS: &[(&str, fn(&mut World))] = &[
 
 #[test]
 fn batch_matches_per_node_evaluation() {
-    let healthy = assert_same_findings("healthy", case(&mut world(), CellVerdict::Green));
+    let healthy = assert_same_findings("healthy", case(&mut world(), PathVerdict::Reachable));
     for (row, mutate) in ROWS {
         let mut world = world();
         mutate(&mut world);
-        assert!(assert_same_findings(row, case(&mut world, CellVerdict::Green)) != healthy, "{row} changes nothing");
+        assert!(
+            assert_same_findings(row, case(&mut world, PathVerdict::Reachable)) != healthy,
+            "{row} changes nothing"
+        );
         let variants: [fn(&mut Case); 5] = [
             |case| {
                 let pools =
@@ -162,7 +165,7 @@ fn batch_matches_per_node_evaluation() {
                 case.settings.pools = crate::config::Settings::parse(pools, "pools").expect("valid").pools;
                 let run =
                     json!({"metadata": {"name": "w4-1"}, "spec": {"nodeName": "w4"}, "status": {"phase": "Acting"}});
-                case.facts.maintenances = crate::gates::testing::good(&[run]);
+                case.facts.maintenances = crate::gates::testing::valid(&[run]);
             },
             |case| case.settings.limits.max_unavailable = 2,
             |case| case.settings.limits.ignore_nodes = vec!["w1".to_owned()],
@@ -170,7 +173,7 @@ fn batch_matches_per_node_evaluation() {
             |case| case.moment = Moment::Handover,
         ];
         for configure in variants {
-            let mut case = case(&mut world, CellVerdict::Broken);
+            let mut case = case(&mut world, PathVerdict::Broken);
             configure(&mut case);
             assert_same_findings(row, case);
         }
@@ -179,7 +182,7 @@ fn batch_matches_per_node_evaluation() {
 
 #[test]
 fn cluster_wide_gates_are_evaluated_together() {
-    let case = case(&mut world(), CellVerdict::Green);
+    let case = case(&mut world(), PathVerdict::Reachable);
     let Case { facts, settings, scope, moment, trigger, now, .. } = &case;
     let batch = BatchEvaluation { settings, scope, moment: *moment, trigger: *trigger, now: *now };
     for gate in GATES {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::Finding;
 use crate::facts::Node;
-use crate::fleet::Place;
+use crate::fleet::Topology;
 use crate::gates::parallel::busy_nodes;
 use crate::gates::{GateInput, GateSpec};
 
@@ -19,14 +19,14 @@ pub(super) fn check_each(
     special: &BTreeSet<&str>,
 ) -> Option<Vec<Finding>> {
     let busy = busy_nodes(no_target);
-    let mut places: BTreeMap<(Option<&str>, &str), BTreeSet<&str>> = BTreeMap::new();
-    for node in no_target.facts.nodes.good().filter(|node| !node.is_ignored(no_target.settings)) {
-        let (name, place) = (node.metadata.name.as_str(), Place::of(no_target.settings, node));
-        if !special.contains(name) && !busy.contains(name) && !place.is_server {
-            places.entry((place.pool_name(), place.zone)).or_default().insert(name);
+    let mut locations: BTreeMap<(Option<&str>, &str), BTreeSet<&str>> = BTreeMap::new();
+    for node in no_target.facts.nodes.valid().filter(|node| !node.is_ignored(no_target.settings)) {
+        let (name, topology) = (node.metadata.name.as_str(), Topology::of(no_target.settings, node));
+        if !special.contains(name) && !busy.contains(name) && !topology.is_server {
+            locations.entry((topology.pool_name(), topology.zone)).or_default().insert(name);
         }
     }
-    let models: Vec<_> = places.values().filter_map(|plain| Some((plain, model(gate, inputs, plain)?))).collect();
+    let models: Vec<_> = locations.values().filter_map(|plain| Some((plain, model(gate, inputs, plain)?))).collect();
     let result = |input: &GateInput<'_>| match models.iter().find(|(plain, _)| plain.contains(input.target)) {
         Some((_, Model { finding, node: Some(node) })) => retarget(finding, node, input.target),
         Some((_, Model { finding, node: None })) => finding.clone(),
@@ -52,7 +52,7 @@ fn model<'a>(gate: &GateSpec, inputs: &[GateInput<'a>], plain: &BTreeSet<&str>) 
 
 /// The names of the nodes that match a predicate.
 pub(crate) fn nodes_that<'a>(input: &GateInput<'a>, matches: impl Fn(&Node) -> bool) -> BTreeSet<&'a str> {
-    input.facts.nodes.good().filter(|node| matches(node)).map(|node| node.metadata.name.as_str()).collect()
+    input.facts.nodes.valid().filter(|node| matches(node)).map(|node| node.metadata.name.as_str()).collect()
 }
 
 /// Copies a finding and replaces the node name in it.

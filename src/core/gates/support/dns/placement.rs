@@ -22,7 +22,7 @@ pub(crate) fn hosts<'a>(input: &GateInput<'_>, dns: &Dns<'a>, pods: &[&Pod]) -> 
 /// Whether the target is the cluster's only node.
 pub(crate) fn is_single_node(input: &GateInput<'_>) -> bool {
     let nodes = input.facts.nodes.known().map(Vec::as_slice);
-    matches!(nodes, Some([Item::Good(only)]) if only.metadata.name == input.target)
+    matches!(nodes, Some([Item::Valid(only)]) if only.metadata.name == input.target)
 }
 
 /// Whether DNS may go down with the target: the user accepts DNS on one node, and no other node could use it.

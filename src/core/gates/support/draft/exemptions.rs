@@ -126,14 +126,14 @@ fn annotations<'a>(facts: &'a Facts, kind: &str) -> Annotations<'a> {
 }
 
 fn full<T>(listed: &Listed<T>, metadata: fn(&T) -> &Metadata) -> Annotations<'_> {
-    let all = listed.good().map(metadata);
+    let all = listed.valid().map(metadata);
     all.filter_map(|object| object.annotations.get(ANNOTATION_EXEMPT).map(|why| (object.full_name(), why.as_str())))
         .collect()
 }
 
 fn minimal<T>(listed: &Listed<T>, metadata: fn(&T) -> &MinimalMetadata) -> Annotations<'_> {
     listed
-        .good()
+        .valid()
         .map(metadata)
         .filter_map(|object| object.exemption.as_ref().map(|why| (object.full_name(), why.as_str())))
         .collect()

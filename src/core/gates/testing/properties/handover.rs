@@ -13,7 +13,7 @@ use crate::gates::testing::longhorn::{
 };
 use crate::gates::testing::{self, Case, World};
 use crate::gates::{RunContext, evaluate};
-use crate::matrix::{Cell, Matrix, Readiness};
+use crate::matrix::{Matrix, PathResult, Readiness};
 use crate::testing::budget;
 
 /// The scheduling rule that separates the DNS pods.
@@ -77,7 +77,7 @@ struct Workload {
 }
 
 /// The node of each pod. `None` is Pending.
-type Places = Vec<Option<usize>>;
+type Hosts = Vec<Option<usize>>;
 
 fn shapes() -> impl proptest::strategy::Strategy<Value = Shape> {
     let nodes = (prop::collection::vec(prop::bool::weighted(0.2), 1..=5), 0..5_usize, 0..5_usize);
@@ -119,11 +119,11 @@ fn name(node: usize) -> String {
 }
 
 /// Binds a pod to its node, or marks it as the scheduler does if no node fits.
-fn bind(pod: &mut Value, place: Option<usize>) {
-    pod["spec"]["nodeName"] = json!(place.map(name));
+fn bind(pod: &mut Value, location: Option<usize>) {
+    pod["spec"]["nodeName"] = json!(location.map(name));
     let owner = json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "set", "uid": "u", "controller": true});
     pod["metadata"]["ownerReferences"] = json!([owner]);
-    if place.is_none() {
+    if location.is_none() {
         let refused = json!({"type": "PodScheduled", "status": "False", "reason": "Unschedulable"});
         pod["metadata"]["creationTimestamp"] = json!(testing::ago(3600));
         pod["status"] = json!({"phase": "Pending", "conditions": [refused]});
@@ -133,9 +133,9 @@ fn bind(pod: &mut Value, place: Option<usize>) {
 impl Shape {
     /// Schedules each pod on the emptiest node that fits. With `drained`, the target's pods are then evicted one by one,
     /// as far as their budget allows.
-    fn schedule(&self, workload: Workload, drained: bool) -> Places {
+    fn schedule(&self, workload: Workload, drained: bool) -> Hosts {
         let Workload { count, tolerates, spread, pinned, required } = workload;
-        let fill = |places: &mut Places, cordoned: Option<usize>| {
+        let fill = |hosts: &mut Hosts, cordoned: Option<usize>| {
             for index in 0..count {
                 let conflicts = |node: usize, other: usize| match spread {
                     Spread::None => false,
@@ -144,22 +144,22 @@ impl Shape {
                 };
                 let open = (0..self.tainted.len())
                     .filter(|node| Some(*node) != cordoned && (tolerates || !self.tainted[*node]));
-                let fitting = open.filter(|node| !places.iter().flatten().any(|other| conflicts(*node, *other)));
-                let best = fitting.min_by_key(|node| places.iter().filter(|place| **place == Some(*node)).count());
-                places[index] = places[index].or(best);
+                let fitting = open.filter(|node| !hosts.iter().flatten().any(|other| conflicts(*node, *other)));
+                let best = fitting.min_by_key(|node| hosts.iter().filter(|location| **location == Some(*node)).count());
+                hosts[index] = hosts[index].or(best);
             }
         };
-        let mut places = vec![None; count];
-        fill(&mut places, None);
+        let mut hosts = vec![None; count];
+        fill(&mut hosts, None);
         for index in (0..count).filter(|_| drained) {
-            if places[index] == Some(self.target) && places.iter().flatten().count() > required {
-                places[index] = None;
+            if hosts[index] == Some(self.target) && hosts.iter().flatten().count() > required {
+                hosts[index] = None;
                 if !pinned {
-                    fill(&mut places, Some(self.target));
+                    fill(&mut hosts, Some(self.target));
                 }
             }
         }
-        places
+        hosts
     }
 
     fn node(&self, index: usize, cordoned: bool) -> Value {
@@ -185,15 +185,15 @@ impl Shape {
         let (mut pods, mut endpoints) = (Vec::new(), Vec::new());
         let (count, required) = (self.dns_replicas, self.dns_budget.unwrap_or(0));
         let workload = Workload { count, tolerates: self.dns_tolerates, spread: self.spread, pinned: false, required };
-        for (index, place) in self.schedule(workload, drained).into_iter().enumerate() {
+        for (index, location) in self.schedule(workload, drained).into_iter().enumerate() {
             let pod_name = format!("coredns-{index}");
             let mut pod = testing::dns_pod(&pod_name, "");
-            bind(&mut pod, place);
+            bind(&mut pod, location);
             if self.dns_tolerates {
                 pod["spec"]["tolerations"] = json!([{"key": "dedicated", "operator": "Exists"}]);
             }
             pods.push(pod);
-            endpoints.extend(place.map(|node| testing::dns_endpoint(&pod_name, &name(node))));
+            endpoints.extend(location.map(|node| testing::dns_endpoint(&pod_name, &name(node))));
         }
         if self.dns_budget.is_some() {
             let [required, ready, count] =
@@ -216,20 +216,20 @@ impl Shape {
         let workload =
             Workload { count: instances, tolerates: false, spread: Spread::None, pinned: local, required: 0 };
         let before = self.schedule(workload, false);
-        let candidate = before.iter().position(|place| place.is_some_and(|node| node != self.target));
+        let candidate = before.iter().position(|location| location.is_some_and(|node| node != self.target));
         let primary = format!("pg-{}", candidate.filter(|_| cordoned).unwrap_or(0));
-        let places = self.schedule(workload, drained);
-        let ready = places.iter().flatten().count();
+        let hosts = self.schedule(workload, drained);
+        let ready = hosts.iter().flatten().count();
         world.of(SourceId::CnpgClusters).push(json!({
             "metadata": {"name": "pg", "namespace": "db"}, "spec": {"instances": instances, "enablePDB": budget},
             "status": {"readyInstances": ready, "currentPrimary": primary, "targetPrimary": primary,
                 "conditions": [{"type": "Ready", "status": if ready == instances { "True" } else { "False" }}]},
         }));
-        for (index, place) in places.into_iter().enumerate() {
+        for (index, location) in hosts.into_iter().enumerate() {
             let mut pod = testing::dns_pod(&format!("pg-{index}"), "");
             pod["metadata"]["namespace"] = json!("db");
             pod["metadata"]["labels"] = json!({"cnpg.io/cluster": "pg"});
-            bind(&mut pod, place);
+            bind(&mut pod, location);
             if let Some(node) = before[index].filter(|_| local) {
                 let claim = format!("pg-{index}");
                 let term = json!({"key": "kubernetes.io/hostname", "operator": "In", "values": [name(node)]});
@@ -300,15 +300,15 @@ impl Shape {
         let mut case = Case { target, strategy, moment, run, trigger: Trigger::Manual, ..world.case() };
         case.facts.api_servers = testing::api_servers(&vec![Readiness::Ready; self.servers]);
         let (healthy, servers) = (testing::healthy_matrix(), names[..self.servers].to_vec());
-        let path = |server: &String, node: &String| Cell {
+        let path = |server: &String, node: &String| PathResult {
             server: server.clone(),
             node: node.clone(),
             diagonal: server == node,
-            ..healthy.cells[0].clone()
+            ..healthy.paths[0].clone()
         };
-        let cells = servers.iter().flat_map(|server| names.iter().map(move |node| path(server, node))).collect();
+        let paths = servers.iter().flat_map(|server| names.iter().map(move |node| path(server, node))).collect();
         case.facts.matrix =
-            Observation::Known { value: Matrix { servers, nodes: names, cells, ..healthy }, at: case.now };
+            Observation::Known { value: Matrix { servers, nodes: names, paths, ..healthy }, at: case.now };
         case.settings.coredns.min_replicas = self.min_replicas;
         case.settings.coredns.min_nodes = self.min_nodes;
         case.settings.control_plane.allow_quorum_loss = self.allow_quorum_loss;

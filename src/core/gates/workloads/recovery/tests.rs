@@ -103,7 +103,7 @@ fn requires_the_previous_or_desired_ready_count() {
 
 #[test]
 fn an_unreadable_controller_is_not_a_deleted_one() {
-    for replica_sets in [Observation::NotAsked, known(&[json!({})])] {
+    for replica_sets in [Observation::NotQueried, known(&[json!({})])] {
         let mut case = settling(unchanged, lose_one);
         case.facts.replica_sets = replica_sets;
         assert_eq!(case.evaluate(&GATE).status, Status::Unknown);

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use super::super::world::{Scene, TARGET, later};
-use crate::api::record::HookStage;
+use crate::api::v1alpha1::HookStage;
 use crate::api::{SourceId, names};
 use crate::plan::{Effect, HookAttempt, HookResponse, Step};
 
@@ -56,7 +56,7 @@ impl Hooks {
 
 impl Scene {
     fn start_attempt(&mut self, attempt: &HookAttempt) -> Behavior {
-        let status = self.record.as_ref().and_then(|record| record.status.as_ref()).expect("a status");
+        let status = self.maintenance.as_ref().and_then(|maintenance| maintenance.status.as_ref()).expect("a status");
         let hook = status.hooks.iter().find(|hook| hook.name == attempt.hook).expect("a stored hook");
         assert!(hook.started && hook.step(attempt.stage).is_some_and(|step| step.attempt > 0), "no stored intent");
         if !self.hooks.attempts.iter().any(|known| known.id == attempt.id) {
@@ -144,7 +144,7 @@ impl Scene {
         let is_marked =
             |node: &mut serde_json::Value| !node["metadata"]["annotations"][names::ANNOTATION_EXCLUDED].is_null();
         assert!(!self.find(TARGET).is_some_and(is_marked), "{row}: the node is still excluded");
-        let status = self.record.as_ref().and_then(|record| record.status.as_ref());
+        let status = self.maintenance.as_ref().and_then(|maintenance| maintenance.status.as_ref());
         let may_be_accepted =
             status.is_none_or(|status| status.warnings.iter().any(|warning| warning.contains("accepted that")));
         for hook in self.settings.hooks.iter().filter(|hook| hook.post.is_some() && !may_be_accepted) {

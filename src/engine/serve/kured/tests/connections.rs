@@ -66,7 +66,7 @@ async fn one_connection_serves_repeated_queries_with_any_method() {
     let fixture = real();
     let mut stream = connect(listening(&fixture).await).await;
     assert_eq!(send_query(&fixture, &mut stream, KURED_REQUEST).await, (200, "go".to_owned()));
-    fixture.change(|world| world.records.clear());
+    fixture.change(|world| world.maintenances.clear());
     for _ in 0..2 {
         let (status, text) = send_query(&fixture, &mut stream, KURED_REQUEST).await;
         assert!(status == 200 && text.starts_with("maint: worker2 was just queried"), "{status} {text}");

@@ -10,10 +10,10 @@ async fn a_grant_requires_a_fresh_read() {
     let again = "maint: worker2 was just queried; a grant requires a fresh check";
     assert_eq!(fixture.query(KURED).await, again);
     fixture.wait_for_rate_limit().await;
-    fixture.change(|world| world.records[0]["status"]["kured"]["closing"] = json!({"epoch": 2}));
+    fixture.change(|world| world.maintenances[0]["status"]["kured"]["closing"] = json!({"epoch": 2}));
     assert_eq!(fixture.query(KURED).await, "maint: worker2: its grant was withdrawn");
     // The grant is valid again, but the cache still holds the refusal.
-    fixture.change(|world| world.records[0]["status"]["kured"]["closing"] = Value::Null);
+    fixture.change(|world| world.maintenances[0]["status"]["kured"]["closing"] = Value::Null);
     assert_eq!(fixture.query(KURED).await, "maint: worker2: its grant was withdrawn");
     fixture.wait_for_rate_limit().await;
     assert_eq!(fixture.query(KURED).await, "go");
@@ -84,7 +84,7 @@ async fn an_invalid_node_name_causes_no_read() {
 async fn refusals_are_errors_if_kured_filters_alerts() {
     let fixture = Fixture::simulated();
     fixture.change(|world| {
-        world.records.clear();
+        world.maintenances.clear();
         world.daemon_set["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["--alert-filter-regexp=^maint"]);
     });
     assert_eq!(fixture.handler.respond("worker2", KURED).await.status, 422);

@@ -3,9 +3,9 @@
 use super::*;
 
 /// Removes all Maintenances. `annotated` controls the annotation that kured sets before it queries.
-fn no_record(fixture: &Fixture, annotated: bool) {
+fn no_maintenance(fixture: &Fixture, annotated: bool) {
     fixture.change(|world| {
-        world.records.clear();
+        world.maintenances.clear();
         world.node["spec"] = json!({});
         world.node["metadata"]["annotations"] = json!({});
         if annotated {
@@ -31,7 +31,7 @@ async fn a_forged_query_creates_no_maintenance() {
     ];
     for (row, from, annotated, metrics, requested) in rows {
         let fixture = Fixture::simulated();
-        no_record(&fixture, annotated);
+        no_maintenance(&fixture, annotated);
         let page = metrics.map(|body| (METRICS.to_owned(), Ok((200, body))));
         fixture.pages.responses.lock().expect("lock").extend(page);
         assert_eq!(
@@ -47,7 +47,7 @@ async fn a_forged_query_creates_no_maintenance() {
         ("not Ready", |world| world.pods[0]["status"]["conditions"] = json!([])),
     ] {
         let fixture = Fixture::simulated();
-        no_record(&fixture, true);
+        no_maintenance(&fixture, true);
         fixture.change(change);
         fixture.query(KURED).await;
         assert_eq!((fixture.fake.writes(), fixture.pages.requests.lock().expect("lock").len()), (vec![], 0), "{row}");
@@ -57,17 +57,17 @@ async fn a_forged_query_creates_no_maintenance() {
 #[tokio::test(start_paused = true)]
 async fn records_a_query_only_if_it_adds_information() {
     let fixture = Fixture::simulated();
-    fixture.change(|world| world.records[0]["status"]["intent"] = Value::Null);
+    fixture.change(|world| world.maintenances[0]["status"]["intent"] = Value::Null);
     let no = "maint: worker2 is drained and waiting for kured's first query after the cordon";
     fixture.query(KURED).await;
     assert_eq!(fixture.fake.writes(), [format!("asked worker2-1 1 Kured {no}")]);
     // The Maintenance now has the annotation. No further write is needed until the epoch increases.
-    let asked = json!({"at": fixture.env.clock.now(), "answer": no, "epoch": 1, "source": "kured"}).to_string();
-    fixture.change(|world| world.records[0]["metadata"]["annotations"] = json!({"maint.dev/asked": asked}));
+    let last_query = json!({"at": fixture.env.clock.now(), "answer": no, "epoch": 1, "source": "kured"}).to_string();
+    fixture.change(|world| world.maintenances[0]["metadata"]["annotations"] = json!({"maint.dev/asked": last_query}));
     fixture.wait_for_rate_limit().await;
     fixture.query(OTHER).await;
     assert_eq!(fixture.fake.writes().len(), 1);
-    fixture.change(|world| world.records[0]["status"]["kured"]["askEpoch"] = json!(2));
+    fixture.change(|world| world.maintenances[0]["status"]["kured"]["askEpoch"] = json!(2));
     fixture.wait_for_rate_limit().await;
     fixture.query(KURED).await;
     assert_eq!(fixture.fake.writes()[1..], [format!("asked worker2-1 2 Kured {no}")]);
@@ -87,7 +87,7 @@ async fn retries_a_failed_write_at_the_next_query() {
 #[tokio::test(start_paused = true)]
 async fn the_response_does_not_wait_for_writes() {
     let fixture = Fixture::simulated();
-    no_record(&fixture, false);
+    no_maintenance(&fixture, false);
     let started = fixture.env.clock.instant();
     // The metrics endpoint hangs.
     fixture.handler.respond("worker2", OTHER).await;
@@ -101,7 +101,7 @@ async fn the_response_does_not_wait_for_writes() {
 async fn records_queries_in_a_finished_run_until_its_grant_is_closed() {
     let fixture = Fixture::simulated();
     fixture.change(|world| {
-        let status = &mut world.records[0]["status"];
+        let status = &mut world.maintenances[0]["status"];
         status["phase"] = json!("Failed");
         status["intent"] = Value::Null;
         status["kured"]["askEpoch"] = json!(2);
@@ -115,10 +115,11 @@ async fn records_queries_in_a_finished_run_until_its_grant_is_closed() {
 #[tokio::test(start_paused = true)]
 async fn the_metric_at_kureds_port_confirms_a_pending_request() {
     let fixture = Fixture::simulated();
-    let asked = json!({"at": fixture.env.clock.now(), "answer": "no", "epoch": 1, "source": "elsewhere"}).to_string();
+    let last_query =
+        json!({"at": fixture.env.clock.now(), "answer": "no", "epoch": 1, "source": "elsewhere"}).to_string();
     fixture.change(|world| {
-        world.records[0]["status"]["phase"] = json!("Pending");
-        world.records[0]["metadata"]["annotations"] = json!({"maint.dev/asked": asked});
+        world.maintenances[0]["status"]["phase"] = json!("Pending");
+        world.maintenances[0]["metadata"]["annotations"] = json!({"maint.dev/asked": last_query});
         world.daemon_set["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["--metrics-port=9000"]);
     });
     for (value, writes) in [(0, 0), (1, 1)] {
@@ -135,19 +136,19 @@ async fn records_once_that_the_backoff_holds_a_request_back() {
     let fixture = Fixture::simulated();
     let ended = fixture.env.clock.now() - maint_core::jiff::SignedDuration::from_secs(60);
     fixture.change(|world| {
-        world.records[0]["metadata"]["creationTimestamp"] = json!(ended);
-        world.records[0]["spec"]["action"] = json!("pod");
-        world.records[0]["spec"]["bootID"] = world.node["status"]["nodeInfo"]["bootID"].clone();
-        world.records[0]["status"] = json!({"phase": "Failed", "stepStartedAt": ended});
+        world.maintenances[0]["metadata"]["creationTimestamp"] = json!(ended);
+        world.maintenances[0]["spec"]["action"] = json!("pod");
+        world.maintenances[0]["spec"]["bootID"] = world.node["status"]["nodeInfo"]["bootID"].clone();
+        world.maintenances[0]["status"] = json!({"phase": "Failed", "stepStartedAt": ended});
     });
     fixture.query(None).await;
     assert!(fixture.fake.writes().is_empty(), "the query is not confirmed");
     fixture.wait_for_rate_limit().await;
-    let answer = fixture.query(KURED).await;
-    assert!(answer.ends_with("because the last run did not reboot it"), "{answer}");
-    assert_eq!(fixture.fake.writes(), [format!("asked worker2-1 0 Kured {answer}")]);
-    let asked = json!({"at": fixture.env.clock.now(), "answer": answer, "source": "kured"}).to_string();
-    fixture.change(|world| world.records[0]["metadata"]["annotations"] = json!({"maint.dev/asked": asked}));
+    let response = fixture.query(KURED).await;
+    assert!(response.ends_with("because the last run did not reboot it"), "{response}");
+    assert_eq!(fixture.fake.writes(), [format!("asked worker2-1 0 Kured {response}")]);
+    let last_query = json!({"at": fixture.env.clock.now(), "answer": response, "source": "kured"}).to_string();
+    fixture.change(|world| world.maintenances[0]["metadata"]["annotations"] = json!({"maint.dev/asked": last_query}));
     fixture.wait_for_rate_limit().await;
     fixture.query(KURED).await;
     assert_eq!(fixture.fake.writes().len(), 1);

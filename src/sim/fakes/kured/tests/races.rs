@@ -122,8 +122,10 @@ const ROWS: &[Row] = &[
     ("kured continues if maint stops responding after the lock is taken", |row| {
         let mut world = started_world(11, &["a"], &gated(minute()), None);
         world.open.insert("a".to_owned());
-        world
-            .when(|world| world.holds("a"), |world| drop(world.answers.insert("a".to_owned(), QueryResponse::Refused)));
+        world.when(
+            |world| world.holds("a"),
+            |world| drop(world.responses.insert("a".to_owned(), QueryResponse::Refused)),
+        );
         world.run(400);
         assert_eq!((world.rebooted().as_str(), world.lock(), world.cordoned().as_str()), ("a", None, ""), "{row}");
     }),
@@ -184,7 +186,7 @@ const ROWS: &[Row] = &[
     }),
     ("a hanging response freezes kured silently", |row| {
         let mut world = started_world(17, &["a"], &measured(), None);
-        world.answers.insert("a".to_owned(), QueryResponse::Hang);
+        world.responses.insert("a".to_owned(), QueryResponse::Hang);
         world.run(25);
         let (calls, logs) = (world.calls.len(), world.logs.len());
         world.run(7200);

@@ -68,7 +68,7 @@ pub struct World {
     /// The nodes that may reboot. All others are blocked.
     pub open: BTreeSet<String>,
     /// Responses that replace the default, by node.
-    pub answers: BTreeMap<String, QueryResponse>,
+    pub responses: BTreeMap<String, QueryResponse>,
     pub logs: Vec<Activity>,
     pub calls: Vec<Activity>,
     pub starts: Vec<Activity>,
@@ -98,7 +98,7 @@ impl World {
             store: Store::new(seed, now),
             hosts: BTreeMap::new(),
             open: BTreeSet::new(),
-            answers: BTreeMap::new(),
+            responses: BTreeMap::new(),
             logs: Vec::new(),
             calls: Vec::new(),
             starts: Vec::new(),
@@ -206,13 +206,13 @@ impl World {
             Effect::Query(id) => {
                 let did = self.activity(node, life, "ASK");
                 self.calls.push(did);
-                let answer = match self.answers.get(node) {
-                    Some(answer) => answer.clone(),
+                let response = match self.responses.get(node) {
+                    Some(response) => response.clone(),
                     None if self.open.contains(node) => QueryResponse::allow(),
                     None => QueryResponse::block("maint: not now"),
                 };
-                if answer != QueryResponse::Hang {
-                    self.schedule(ROUND_TRIP, Task::Deliver(owner, life, Event::Queried(id, answer)));
+                if response != QueryResponse::Hang {
+                    self.schedule(ROUND_TRIP, Task::Deliver(owner, life, Event::Queried(id, response)));
                 }
             }
             Effect::Sentinel(id) => {
@@ -251,24 +251,24 @@ impl World {
         let reply = if self.hosts[node].api_down {
             Reply::Failed("dial tcp 10.0.0.1:6443: connect: connection refused".to_owned())
         } else {
-            self.answer(call)
+            self.response(call)
         };
         self.schedule(ROUND_TRIP, Task::Deliver(node.to_owned(), life, Event::Api(id, reply)));
     }
 
     /// Handles a call as the API server.
-    pub fn answer(&mut self, call: &Call) -> Reply {
+    pub fn response(&mut self, call: &Call) -> Reply {
         let mut request = Request::new(call.method, &call.path, &call.query);
         call.content_type.clone_into(&mut request.content_type);
         USER_AGENT.clone_into(&mut request.user_agent);
         request.body = call.body.as_ref().map(|body| body.to_string().into_bytes()).unwrap_or_default();
         let view = ServerView { now: self.now, cached_at: None, read_at: None };
-        let answer = dispatch::respond(&mut self.store, &request, &view);
-        let body = match answer.payload {
+        let response = dispatch::respond(&mut self.store, &request, &view);
+        let body = match response.payload {
             Payload::Json(bytes) => serde_json::from_slice(&bytes).expect("JSON"),
             _ => Value::Null,
         };
-        Reply::Response { code: answer.code, body }
+        Reply::Response { code: response.code, body }
     }
 
     /// Advances time by `seconds`.

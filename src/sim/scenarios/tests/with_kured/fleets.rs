@@ -1,7 +1,7 @@
 //! Runs in parallel, with kured at `--concurrency 3`.
 
 use maint_core::api::Phase;
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use serde_json::json;
 
 use super::*;
@@ -63,12 +63,12 @@ fn assert_all_succeed(result: &KuredResult, count: usize) {
 
 /// The seconds at which each node's run entered two phases.
 fn intervals(result: &KuredResult, from: Phase, to: Phase) -> BTreeMap<&str, (i64, i64)> {
-    let entered = |record: &Maintenance, phase: Phase| {
-        let entry = record.status.as_ref()?.timeline.iter().find(|entry| entry.phase == phase)?;
+    let entered = |run: &Maintenance, phase: Phase| {
+        let entry = run.status.as_ref()?.timeline.iter().find(|entry| entry.phase == phase)?;
         Some(entry.at.instant()?.as_second())
     };
-    let records = result.end.records.iter();
-    records
+    let maintenances = result.end.maintenances.iter();
+    maintenances
         .filter_map(|maintenance| {
             Some((maintenance.spec.node_name.as_str(), (entered(maintenance, from)?, entered(maintenance, to)?)))
         })
@@ -118,7 +118,7 @@ fn maints_limit_applies_if_it_is_lower() {
 }
 
 fn count_runs(sim: &KuredSimulation, matches: impl Fn(&Maintenance) -> bool) -> usize {
-    sim.records().iter().filter(|record| matches(record)).count()
+    sim.maintenances().iter().filter(|maintenance| matches(maintenance)).count()
 }
 
 /// Degrades a volume while several runs have a grant, so that each of them takes kured's lock.
@@ -129,7 +129,8 @@ async fn withdraw_grants(sim: &KuredSimulation) {
             inner.store.edit(&key, |volume| volume["status"]["robustness"] = json!(robustness));
         });
     };
-    let is_granted = |record: &Maintenance| record.status.as_ref().is_some_and(|status| status.intent.is_some());
+    let is_granted =
+        |maintenance: &Maintenance| maintenance.status.as_ref().is_some_and(|status| status.intent.is_some());
     sim.until(|sim| count_runs(sim, is_granted) > 1).await;
     set_robustness("degraded");
     sim.until(|sim| sim.lock().is_some_and(|lock| lock.matches("\"maint:").count() > 3)).await;
@@ -152,9 +153,9 @@ async fn cordon_a_fourth_node(sim: &KuredSimulation) {
             inner.store.edit(&ObjectKey::node("a4"), |node| node["spec"]["unschedulable"] = json!(is_set));
         });
     };
-    sim.until(|sim| count_runs(sim, |record| record.phase().is_in_flight()) == 3).await;
+    sim.until(|sim| count_runs(sim, |maintenance| maintenance.phase().is_in_flight()) == 3).await;
     set_cordon(true);
-    sim.until(|sim| count_runs(sim, |record| record.phase().is_in_flight()) == 0).await;
+    sim.until(|sim| count_runs(sim, |maintenance| maintenance.phase().is_in_flight()) == 0).await;
     set_cordon(false);
 }
 

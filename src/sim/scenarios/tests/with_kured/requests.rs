@@ -37,8 +37,9 @@ fn check(scenario: &Scenario, requested_by: &str) {
 fn check_result(scenario: &Scenario, result: &KuredResult, requested_by: &str) {
     let found = scenario.differences(result);
     assert!(found.is_empty(), "{found:#?}\n{:#?}\n{}", result.violations, result.details());
-    let of_n1: Vec<_> = result.end.records.iter().filter(|record| record.spec.node_name == "n1").collect();
-    assert!(of_n1.iter().all(|record| record.spec.requested_by == requested_by), "{}", result.details());
+    let of_n1: Vec<_> =
+        result.end.maintenances.iter().filter(|maintenance| maintenance.spec.node_name == "n1").collect();
+    assert!(of_n1.iter().all(|maintenance| maintenance.spec.requested_by == requested_by), "{}", result.details());
     let report = result.end.reports[0].status.as_ref().expect("a status");
     let request = report.runs[0].request.as_deref().unwrap_or_default();
     assert!(request.starts_with(requested_by), "{report:?}");
@@ -79,7 +80,7 @@ fn a_condition_and_kured_share_one_reboot() {
         },
         script: |sim| {
             Box::pin(async move {
-                sim.until(|sim| sim.record("n1").is_some()).await;
+                sim.until(|sim| sim.maintenance("n1").is_some()).await;
                 sim.kureds.require("n1", true);
             })
         },
@@ -90,7 +91,7 @@ fn a_condition_and_kured_share_one_reboot() {
 
 /// Before the window, n2's label is removed and n3 is rebooted otherwise.
 async fn withdraw_and_reboot(sim: &KuredSimulation) {
-    sim.until(|sim| sim.record("n2").is_some() && sim.record("n3").is_some()).await;
+    sim.until(|sim| sim.maintenance("n2").is_some() && sim.maintenance("n3").is_some()).await;
     sim.base.with(|world, inner, now| {
         world.reboot(inner, "n3", Duration::from_secs(20), now);
     });

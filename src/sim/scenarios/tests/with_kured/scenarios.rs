@@ -6,7 +6,7 @@ use super::*;
 #[test]
 fn kured_scenarios_end_as_expected() {
     let only = std::env::var("MAINT_SIM_KURED_NIGHT").ok().map(|name| Scenario::named(&name).expect("a scenario"));
-    let bad = sample::map_in_parallel(only.map_or(SCENARIOS, std::slice::from_ref).iter(), |scenario| {
+    let failures = sample::map_in_parallel(only.map_or(SCENARIOS, std::slice::from_ref).iter(), |scenario| {
         let (name, result) = (scenario.name, run_scenario(scenario, &Plan { seed: 1, ..Plan::default() }));
         println!("{name}: {} virtual seconds, {} steps", result.seconds, result.history.steps.len());
         if only.is_some() {
@@ -18,14 +18,14 @@ fn kured_scenarios_end_as_expected() {
         let found = scenario.differences(&result);
         (!found.is_empty()).then(|| format!("{name}: {found:#?}\n{:#?}\n{}", result.violations, result.details()))
     });
-    let bad: Vec<String> = bad.into_iter().flatten().collect();
-    assert!(bad.is_empty(), "{}", bad.join("\n\n"));
+    let failures: Vec<String> = failures.into_iter().flatten().collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
 /// The next run waits neither for the previous run's notifications nor for its own next poll.
 fn assert_next_run_starts_at_once(name: &str, result: &KuredResult) {
     let at = |phase: &str| {
-        let statuses = result.end.records.iter().filter_map(|record| record.status.as_ref());
+        let statuses = result.end.maintenances.iter().filter_map(|maintenance| maintenance.status.as_ref());
         let entries = statuses.flat_map(|status| &status.timeline).filter(|entry| entry.phase.as_str() == phase);
         let mut at: Vec<Timestamp> = entries.map(|entry| entry.at.instant().expect("a time")).collect();
         at.sort();

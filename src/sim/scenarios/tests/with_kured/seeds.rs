@@ -37,14 +37,14 @@ fn random_kured_simulations_are_safe_and_clean_up() {
         let events: Vec<String> = injected.chain(result.ends()).collect();
         ((!failures.is_empty()).then(|| format!("seed {seed}: {failures:#?}")), events)
     });
-    let (bad, events): (Vec<_>, Vec<_>) = summaries.into_iter().unzip();
-    let bad: Vec<String> = bad.into_iter().flatten().collect();
+    let (violations, events): (Vec<_>, Vec<_>) = summaries.into_iter().unzip();
+    let violations: Vec<String> = violations.into_iter().flatten().collect();
     let mut counts: BTreeMap<&String, u64> = BTreeMap::new();
     for event in events.iter().flatten() {
         *counts.entry(event).or_default() += 1;
     }
     println!("{counts:#?}");
-    println!("figure kured.violations {} count", bad.len());
-    assert!(bad.is_empty(), "{} simulations failed\n{}", bad.len(), bad.join("\n\n"));
+    println!("figure kured.violations {} count", violations.len());
+    assert!(violations.is_empty(), "{} simulations failed\n{}", violations.len(), violations.join("\n\n"));
     println!("figure kured.nights {} nights", events.len());
 }

@@ -96,7 +96,7 @@ pub(in super::super) const PREDICTIONS: &[Row] = &[
     ("it has no object", |w| older_image(w, &[]), start, Block, STUCK, "status.state of EngineImage engine:1 is missing"),
     ("its object is malformed", |w| older_image(w, &[json!(1)]), start, Unknown, ObservationMalformed, "status.state"),
     ("data engine v2 needs none", |w| { older_image(w, &[]); volume(w, "pvc-a")["spec"]["dataEngine"] = json!("v2"); }, start, Pass, Passed, ALL_READY),
-    ("a dump lacks the objects", |w| older_image(w, &[]), |c| c.facts.longhorn_engine_images = Observation::NotAsked, Warn, NotAsked, "the input contains no EngineImages"),
+    ("a dump lacks the objects", |w| older_image(w, &[]), |c| c.facts.longhorn_engine_images = Observation::NotQueried, Warn, NotAsked, "the input contains no EngineImages"),
     ("matching tags", |w| { volume(w, "pvc-a")["spec"]["diskSelector"] = json!(["ssd"]); disk(w, "worker2")["tags"] = json!(["a", "ssd"]); }, start, Pass, Passed, ALL_READY),
     ("tags that need a selector", |w| { setting(w, "allow-empty-node-selector-volume", "false"); member(w, "worker2")["spec"]["tags"] = json!(["ssd"]); }, start, Block, STUCK, "allow-empty-node-selector-volume"),
     ("the instance manager cannot return", |w| setting(w, "system-managed-components-node-selector", "storage:yes"), start, Block, STUCK, "labels that worker2 has"),

@@ -4,7 +4,7 @@ use kube_derive::CustomResource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Acceptance, CheckRecord, DnsRecord, OutboxEntry};
+use super::{Acceptance, CheckStatus, DnsStatus, OutboxEntry};
 use crate::api::{Lenient, Phase, Time};
 
 /// The subject of a report.
@@ -45,7 +45,8 @@ pub struct MaintenanceReportSpec {
 #[serde(rename_all = "camelCase")]
 pub struct WindowSpan {
     /// ID of the window occurrence: the window's name and the day it opened, such as `nightly-2026-11-30`.
-    pub opening: String,
+    #[serde(rename = "opening")]
+    pub occurrence: String,
     /// When the window opened, RFC 3339 UTC.
     pub starts_at: Time,
     /// When the window closed.
@@ -84,7 +85,7 @@ pub struct MaintenanceReportStatus {
     pub next_window_at: Time,
     /// The state of a post-check or sweep.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub check: Option<CheckRecord>,
+    pub check: Option<CheckStatus>,
     /// Queued notifications.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub outbox: Vec<OutboxEntry>,
@@ -95,7 +96,8 @@ pub struct MaintenanceReportStatus {
 #[serde(rename_all = "camelCase")]
 pub struct ReportedRun {
     /// Name of the Maintenance.
-    pub record: String,
+    #[serde(rename = "record")]
+    pub maintenance: String,
     /// Name of the node.
     pub node: String,
     /// Who or what requested the reboot and why. Not set for kured's requests and manual runs.
@@ -114,7 +116,7 @@ pub struct ReportedRun {
     pub was_held: bool,
     /// DNS availability during the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub dns: Option<DnsRecord>,
+    pub dns: Option<DnsStatus>,
 }
 
 /// A node whose requested maintenance did not start.
@@ -122,14 +124,16 @@ pub struct ReportedRun {
 #[serde(rename_all = "camelCase")]
 pub struct SkippedNode {
     /// Name of the Maintenance.
-    pub record: String,
+    #[serde(rename = "record")]
+    pub maintenance: String,
     /// Name of the node.
     pub node: String,
     /// Who or what requested the reboot and why. Not set for kured's requests and manual runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<String>,
     /// When the maintenance was requested, RFC 3339 UTC.
-    pub asked_at: Time,
+    #[serde(rename = "askedAt")]
+    pub requested_at: Time,
     /// Gate of the finding that kept the run from starting. Empty if the node was not evaluated or waited for its turn.
     pub gate: String,
     /// Reason of that finding.
@@ -150,9 +154,10 @@ pub struct SkippedNode {
 /// What kept an unattended request from starting in a window.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-pub struct WaitRecord {
+pub struct WaitStatus {
     /// ID of the window occurrence.
-    pub opening: String,
+    #[serde(rename = "opening")]
+    pub occurrence: String,
     /// When the window closes, RFC 3339 UTC.
     pub ends_at: Time,
     /// Gate of the main blocking finding. Empty if no gate blocked.

@@ -23,19 +23,19 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub use action::ActionFailure;
-pub use approval::ApprovalRecord;
-pub use canary::{CanaryRecord, CanaryResult, QueryCounts};
+pub use approval::ApprovalStatus;
+pub use canary::{CanaryResult, CanaryStatus, QueryCounts};
 pub use cause::RequestCause;
 pub(crate) use cause::describe_request;
-pub use check::{Acceptance, CheckRecord, ReportKind};
-pub use dns::{DnsEvent, DnsRecord};
-pub use drain::{DrainRecord, PodWait, RemainingPod};
-pub use hook::{HeldFrom, HookRecord, HookStage, HookState, HookStepRecord};
+pub use check::{Acceptance, CheckStatus, ReportKind};
+pub use dns::{DnsEvent, DnsStatus};
+pub use drain::{DrainStatus, PodWait, RemainingPod};
+pub use hook::{HeldFrom, HookStage, HookState, HookStatus, HookStepStatus};
 pub use incident::{Incident, IncidentKind};
 pub use outbox::{Content, OutboxEntry, PendingDelivery};
 pub use regression::Regression;
 pub use report::{
-    MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, ReportedRun, SkippedNode, WaitRecord, WindowSpan,
+    MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, ReportedRun, SkippedNode, WaitStatus, WindowSpan,
 };
 pub use stability::StorageWait;
 
@@ -205,16 +205,16 @@ pub struct MaintenanceStatus {
     pub pool: String,
     /// The window in which an unattended run started.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub window: Option<WindowRecord>,
+    pub window: Option<WindowStatus>,
     /// What kept a pending unattended request from starting in the latest window.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub waited: Option<WaitRecord>,
+    pub waited: Option<WaitStatus>,
     /// Set while a pending request waits for Longhorn to become healthy and stay so.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub storage_wait: Option<StorageWait>,
     /// In mode `approve`: whether the request is approved, and for what.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub approval: Option<ApprovalRecord>,
+    pub approval: Option<ApprovalStatus>,
     /// When the current phase started, RFC 3339 UTC.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub step_started_at: Option<Time>,
@@ -234,22 +234,23 @@ pub struct MaintenanceStatus {
     #[serde(skip_serializing_if = "String::is_empty")]
     pub progress_mark: String,
     /// Since when all gates have passed in the current phase.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub green_since: Option<Time>,
+    #[serde(rename = "greenSince", skip_serializing_if = "Option::is_none")]
+    pub healthy_since: Option<Time>,
     /// The number of consecutive sweeps that passed.
-    pub green_sweeps: i64,
+    #[serde(rename = "greenSweeps")]
+    pub healthy_sweeps: i64,
     /// Time of the last sweep that was counted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_sweep: Option<Time>,
     /// The state of the node before and after the action.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub node: Option<NodeRecord>,
+    pub node: Option<NodeStatus>,
     /// The intent to perform the irreversible action. It is written before the action.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub intent: Option<Intent>,
     /// The state of the hand-over to kured.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub kured: Option<KuredRecord>,
+    pub kured: Option<KuredStatus>,
     /// When an intent was first written. From then on the action can still happen late, even after a cancellation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub offered_at: Option<Time>,
@@ -279,16 +280,16 @@ pub struct MaintenanceStatus {
     pub ends_because: String,
     /// Problems that existed when the run started. Later findings are compared against them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub baseline: Vec<FindingRecord>,
+    pub baseline: Vec<FindingStatus>,
     /// The latest findings that did not pass, worst first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub findings: Vec<FindingRecord>,
+    pub findings: Vec<FindingStatus>,
     /// Progress of the drain.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub drain: Option<DrainRecord>,
+    pub drain: Option<DrainStatus>,
     /// The workloads that had a Ready pod on the node when it was cordoned. Each must recover.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub workloads: Vec<WorkloadRecord>,
+    pub workloads: Vec<WorkloadStatus>,
     /// Details of a failed action or preflight check.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub action_failure: Option<ActionFailure>,
@@ -297,25 +298,25 @@ pub struct MaintenanceStatus {
     pub incidents: Vec<Incident>,
     /// API server to kubelet reachability before and after the action.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub matrix: Option<MatrixRecord>,
+    pub matrix: Option<MatrixStatus>,
     /// DNS availability during the run.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub dns: Option<DnsRecord>,
+    pub dns: Option<DnsStatus>,
     /// The latest canary attempt, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub canary: Option<CanaryRecord>,
+    pub canary: Option<CanaryStatus>,
     /// When maint observed that it had excluded the node from external load balancers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub excluded_at: Option<Time>,
     /// The hooks that apply to the run, in the order of their pre steps.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub hooks: Vec<HookRecord>,
+    pub hooks: Vec<HookStatus>,
     /// While the run is held because of a post-hook: where it continues.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held_from: Option<HeldFrom>,
     /// The kstatus conditions and maint's own conditions.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub conditions: Vec<ConditionRecord>,
+    pub conditions: Vec<ConditionStatus>,
     /// The events of the run, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub timeline: Vec<TimelineEntry>,
@@ -363,9 +364,10 @@ pub struct Limits {
 /// The window in which an unattended run started.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-pub struct WindowRecord {
+pub struct WindowStatus {
     /// ID of the window occurrence: the window's name and the day it opened, such as `nightly-2026-11-30`.
-    pub opening: String,
+    #[serde(rename = "opening")]
+    pub occurrence: String,
     /// When the window closes, RFC 3339 UTC. A run that is not committed by then is rolled back.
     pub ends_at: Time,
 }
@@ -373,7 +375,7 @@ pub struct WindowRecord {
 /// The state of the node before and after the action.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-pub struct NodeRecord {
+pub struct NodeStatus {
     /// UID of the Node.
     pub uid: String,
     /// Boot ID at the start.
@@ -405,7 +407,7 @@ pub struct NodeRecord {
 /// A controller and its Ready pods before the drain.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct WorkloadRecord {
+pub struct WorkloadStatus {
     /// The controller's kind, such as Deployment.
     pub kind: String,
     /// The controller's namespace.
@@ -432,10 +434,11 @@ pub struct Intent {
 /// while the intent is valid and the boot ID is unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-pub struct KuredRecord {
+pub struct KuredStatus {
     /// Incremented when the run needs a kured query that is later than a given change. The annotation `maint.dev/asked`
     /// records the epoch of the last query.
-    pub ask_epoch: i64,
+    #[serde(rename = "askEpoch")]
+    pub query_epoch: i64,
     /// kured's `--period` in seconds at the hand-over, which bounds the time to its next query. 0 before the hand-over.
     #[serde(skip_serializing_if = "is_zero")]
     pub period_seconds: i64,
@@ -497,7 +500,8 @@ pub struct Sentinel {
     /// Path of the file on the node.
     pub path: String,
     /// When maint requested the file.
-    pub asked_at: Time,
+    #[serde(rename = "askedAt")]
+    pub requested_at: Time,
     /// When the file was removed or found to be missing.
     #[serde(skip_serializing_if = "Time::is_empty")]
     pub removed_at: Time,
@@ -506,7 +510,7 @@ pub struct Sentinel {
 /// The stored result of a gate.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct FindingRecord {
+pub struct FindingStatus {
     /// ID of the gate.
     pub gate: String,
     /// `not-applicable`, `pass`, `warn`, `unknown` or `block`.
@@ -520,19 +524,19 @@ pub struct FindingRecord {
     pub since: Option<Time>,
     /// Supporting evidence, used for comparison with the baseline. The list can be truncated.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub evidence: Vec<EvidenceRecord>,
+    pub evidence: Vec<EvidenceStatus>,
     /// The number of evidence entries omitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evidence_left_out: Option<i64>,
     /// How to resolve the problem.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub outlook: Option<RemediationRecord>,
+    pub outlook: Option<RemediationStatus>,
 }
 
 /// How a finding can be resolved.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct RemediationRecord {
+pub struct RemediationStatus {
     /// What is needed to resolve the problem.
     pub needs: String,
     /// Whether the problem resolves without user action: `yes`, `perhaps` or `no`.
@@ -545,7 +549,7 @@ pub struct RemediationRecord {
 /// A field of an object that supports a finding.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct EvidenceRecord {
+pub struct EvidenceStatus {
     /// The object, as `Kind namespace/name`.
     pub object: String,
     /// Path of the field.
@@ -559,7 +563,7 @@ pub struct EvidenceRecord {
 /// A summary of API server to kubelet reachability.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-pub struct MatrixRecord {
+pub struct MatrixStatus {
     /// Reachable and total paths before the node was changed, such as `9/9`.
     pub before: String,
     /// Reachable and total paths after the node returned.
@@ -573,7 +577,7 @@ pub struct MatrixRecord {
 /// A condition.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct ConditionRecord {
+pub struct ConditionStatus {
     /// Ready, Reconciling, Stalled, GatesPassed, Drained, Rebooted, KubeletReachable, Settled.
     #[serde(rename = "type")]
     pub kind: String,

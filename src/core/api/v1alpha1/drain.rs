@@ -8,7 +8,7 @@ use crate::api::{Lenient, Time};
 /// Progress of the drain. Lists are sorted worst first and can be truncated.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-pub struct DrainRecord {
+pub struct DrainStatus {
     /// The number of pods to evict when the drain started.
     pub planned: i64,
     /// The number of evictions that the API server accepted.
@@ -61,7 +61,7 @@ pub struct RemainingPod {
     pub wave: Option<String>,
 }
 
-impl DrainRecord {
+impl DrainStatus {
     /// Each listed pod, with its line of `waiting`.
     pub fn remaining(&self) -> impl Iterator<Item = (RemainingPod, &str)> {
         let pod = |index, line| self.pods.get(index).cloned().unwrap_or_else(|| RemainingPod::parse(line));

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use kube::api::GetParams;
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::facts::{self, Source as _};
 use maint_engine::client::api;
-use maint_engine::controller::{RebootRequests, Records, UNFINISHED};
+use maint_engine::controller::{MaintenanceStore, RebootRequests, UNFINISHED};
 use maint_engine::execute::{Calls as _, WRITE_LIMIT, WriteError};
 use maint_engine::request::Requests;
 
@@ -17,25 +17,25 @@ use crate::apiserver::object;
 
 /// Reads Maintenances and creates reboot requests.
 #[derive(Clone)]
-pub struct TypedRecords {
+pub struct TypedMaintenances {
     endpoints: ApiEndpoints,
     decoded: Arc<Decoded>,
 }
 
-impl TypedRecords {
+impl TypedMaintenances {
     /// Creates a reader with these endpoints and this decode cache.
     pub const fn new(endpoints: ApiEndpoints, decoded: Arc<Decoded>) -> Self {
         Self { endpoints, decoded }
     }
 }
 
-impl Records for TypedRecords {
+impl MaintenanceStore for TypedMaintenances {
     async fn get(&self, name: &str) -> Result<Option<Maintenance>, WriteError> {
         let request = api::all::<Maintenance>().get(name, &GetParams::default())?;
         match TypedCalls::new(self.endpoints.clone()).read(request).await {
             Ok(found) => self
                 .decoded
-                .record(&found)
+                .maintenance(&found)
                 .map(Some)
                 .map_err(|error| WriteError::Malformed { name: name.to_owned(), problem: error.to_string() }),
             Err(WriteError::NotFound(_)) => Ok(None),
@@ -55,22 +55,22 @@ impl Records for TypedRecords {
             Ok(Err(broken)) => return Err(WriteError::Transport(broken).for_read()),
             Err(timeout) => return Err(WriteError::TimedOut { limit: timeout.limit }.for_read()),
         };
-        let mut records = Vec::with_capacity(objects.len());
+        let mut maintenances = Vec::with_capacity(objects.len());
         for found in &objects {
-            match self.decoded.record(found) {
-                Ok(record) => records.push(record),
+            match self.decoded.maintenance(found) {
+                Ok(maintenance) => maintenances.push(maintenance),
                 Err(error) => {
                     tracing::error!(record = object::name(found), %error, "skipped a malformed Maintenance");
                 }
             }
         }
-        Ok(records)
+        Ok(maintenances)
     }
 }
 
-impl RebootRequests for TypedRecords {
-    async fn create_request(&self, record: &Maintenance) -> Result<bool, WriteError> {
+impl RebootRequests for TypedMaintenances {
+    async fn create_request(&self, maintenance: &Maintenance) -> Result<bool, WriteError> {
         let calls = TypedCalls::new(self.endpoints.clone());
-        Requests::with_calls(calls, self.endpoints.clock.clone(), String::new()).create_pending(record).await
+        Requests::with_calls(calls, self.endpoints.clock.clone(), String::new()).create_pending(maintenance).await
     }
 }

@@ -36,23 +36,23 @@ names! {
 /// A hook that applies to the run.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-pub struct HookRecord {
+pub struct HookStatus {
     /// The name of the hook in the service's configuration.
     pub name: String,
     /// The run has reached this hook, so its post step must run.
     pub started: bool,
     /// The step before the drain, if the hook has one.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub pre: Option<HookStepRecord>,
+    pub pre: Option<HookStepStatus>,
     /// The step after verification or a rollback, if the hook has one.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub post: Option<HookStepRecord>,
+    pub post: Option<HookStepStatus>,
 }
 
 /// The progress of one step of a hook.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-pub struct HookStepRecord {
+pub struct HookStepStatus {
     /// `Waiting`, `Running`, `Stopping`, `Passed`, `Failed` or `Accepted`.
     pub state: Lenient<HookState>,
     /// The number of the latest attempt, starting at 1. It is written before the attempt starts.
@@ -86,9 +86,9 @@ pub struct HeldFrom {
     pub outcome: String,
 }
 
-impl HookRecord {
+impl HookStatus {
     /// One of the steps, if the hook has it.
-    pub const fn step(&self, stage: HookStage) -> Option<&HookStepRecord> {
+    pub const fn step(&self, stage: HookStage) -> Option<&HookStepStatus> {
         match stage {
             HookStage::Pre => self.pre.as_ref(),
             HookStage::Post => self.post.as_ref(),
@@ -96,12 +96,12 @@ impl HookRecord {
     }
 
     /// The steps that the hook has.
-    pub fn steps(&self) -> impl Iterator<Item = (HookStage, &HookStepRecord)> {
+    pub fn steps(&self) -> impl Iterator<Item = (HookStage, &HookStepStatus)> {
         HookStage::ALL.iter().filter_map(|stage| Some((*stage, self.step(*stage)?)))
     }
 }
 
-impl HookStepRecord {
+impl HookStepStatus {
     /// The state. One that this version does not know counts as failed.
     pub fn state(&self) -> HookState {
         self.state.get().unwrap_or(HookState::Failed)

@@ -3,7 +3,7 @@
 use std::future::Future;
 
 use kube::api::{GetParams, ListParams};
-use maint_core::api::record::Maintenance;
+use maint_core::api::v1alpha1::Maintenance;
 use serde::Deserialize as _;
 
 use crate::client::api;
@@ -19,7 +19,7 @@ const MAX_PAGES: usize = 100;
 pub const UNFINISHED: &str = "status.phase!=Succeeded,status.phase!=Failed,status.phase!=Cancelled";
 
 /// Reads Maintenances.
-pub trait Records: Send + Sync {
+pub trait MaintenanceStore: Send + Sync {
     /// Returns the latest version of a Maintenance, or `None` if it does not exist.
     /// Fails if the read failed. The caller must not assume that the Maintenance is gone.
     fn get(&self, name: &str) -> impl Future<Output = Result<Option<Maintenance>, WriteError>> + Send;
@@ -31,9 +31,9 @@ pub trait Records: Send + Sync {
 
 /// Reads Maintenances through a kube client.
 #[derive(Clone)]
-pub struct KubeRecords(pub(crate) KubeCalls);
+pub struct KubeMaintenances(pub(crate) KubeCalls);
 
-impl KubeRecords {
+impl KubeMaintenances {
     /// Creates a reader.
     pub const fn new(client: kube::Client, clock: Clock) -> Self {
         Self(KubeCalls::new(client, clock))
@@ -52,7 +52,7 @@ impl KubeRecords {
     }
 }
 
-impl Records for KubeRecords {
+impl MaintenanceStore for KubeMaintenances {
     async fn get(&self, name: &str) -> Result<Option<Maintenance>, WriteError> {
         match self.0.read(api::all::<Maintenance>().get(name, &GetParams::default())?).await {
             Ok(value) => Maintenance::deserialize(&*value)
@@ -64,11 +64,11 @@ impl Records for KubeRecords {
     }
 
     async fn list(&self, include_finished: bool) -> Result<Vec<Maintenance>, WriteError> {
-        let (records, malformed) = self.all(include_finished).await?;
+        let (maintenances, malformed) = self.all(include_finished).await?;
         for why in malformed {
             tracing::error!(why, "skipped a malformed Maintenance");
         }
-        Ok(records)
+        Ok(maintenances)
     }
 }
 
@@ -84,9 +84,9 @@ mod tests {
             let page = serde_json::json!({"kind": kind, "metadata": {"continue": "more"}, "items": []});
             testing::client(move |_| testing::json(200, &page))
         };
-        let records = KubeRecords::new(endless("MaintenanceList"), Clock::real()).all(true).await.map(drop);
+        let maintenances = KubeMaintenances::new(endless("MaintenanceList"), Clock::real()).all(true).await.map(drop);
         let reports = KubeReports::new(endless("MaintenanceReportList"), Clock::real()).all().await.map(drop);
-        for result in [records, reports] {
+        for result in [maintenances, reports] {
             assert!(result.expect_err("truncated").to_string().contains("does not end"));
         }
     }

@@ -9,7 +9,7 @@ use crate::api::Phase;
 /// Whether a request is approved, and for what.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-pub struct ApprovalRecord {
+pub struct ApprovalStatus {
     /// Whether `spec.approved` is valid for `window` and the node's current boot.
     pub valid: bool,
     /// The window in which the request can start next. Unset if none is scheduled.
@@ -31,7 +31,7 @@ pub struct ApprovalRecord {
 
 impl Maintenance {
     /// What the leader has recorded about the approval. `None` unless the request needs one.
-    pub fn approval(&self) -> Option<&ApprovalRecord> {
+    pub fn approval(&self) -> Option<&ApprovalStatus> {
         self.status.as_ref()?.approval.as_ref()
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use maint_core::api::record::{Maintenance, MaintenanceStatus};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use maint_core::api::{Phase, SourceId};
 use maint_core::facts::Facts;
 use maint_core::plan;
@@ -38,7 +38,7 @@ pub(super) struct Changes {
 
 /// The state that the reconcilers share.
 #[derive(Default)]
-pub(super) struct Turns {
+pub(super) struct SharedRunState {
     pub(super) reads: SharedReads,
     /// Held while a request checks its turn, and from its evaluation to its start.
     pub(super) start: Arc<Mutex<Option<Snapshot>>>,
@@ -49,7 +49,7 @@ pub(super) struct Turns {
     changed: Notify,
 }
 
-impl Turns {
+impl SharedRunState {
     pub(super) fn changes(&self) -> Changes {
         *self.changes.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 /// Ready DNS endpoints from the cordon to the end of the run.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-pub struct DnsRecord {
+pub struct DnsStatus {
     /// The lowest number of ready endpoints observed. Absent if they could never be counted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_ready: Option<i64>,
@@ -46,7 +46,7 @@ pub struct DnsEvent {
     pub ready: Option<i64>,
 }
 
-impl DnsRecord {
+impl DnsStatus {
     /// The number of events retained from the start of a run, and also from its end.
     pub const EVENTS_AT_EACH_END: usize = 16;
 
@@ -57,7 +57,7 @@ impl DnsRecord {
 }
 
 /// A short summary for messages.
-impl fmt::Display for DnsRecord {
+impl fmt::Display for DnsStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.min_ready {
             None => return f.write_str("DNS could not be read"),

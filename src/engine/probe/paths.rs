@@ -2,7 +2,7 @@
 
 /// Returns the (row, column) indexes to probe, in row order. Selects all cells if there is no target or the matrix has
 /// at most `full_limit` cells. Otherwise selects the target's column, and its row if it runs an API server.
-pub fn select_cells(
+pub fn select_paths(
     server_nodes: &[Option<&str>],
     nodes: &[&str],
     target: Option<&str>,
@@ -36,8 +36,8 @@ mod tests {
             ("an unknown target", Some("x"), 8, 0),
         ];
         for (row, target, limit, count) in rows {
-            assert_eq!(select_cells(&servers, &nodes, target, limit).len(), count, "{row}");
+            assert_eq!(select_paths(&servers, &nodes, target, limit).len(), count, "{row}");
         }
-        assert_eq!(select_cells(&servers, &nodes, Some("b"), 0), [(0, 1), (1, 0), (1, 1), (1, 2), (2, 1)]);
+        assert_eq!(select_paths(&servers, &nodes, Some("b"), 0), [(0, 1), (1, 0), (1, 1), (1, 2), (2, 1)]);
     }
 }

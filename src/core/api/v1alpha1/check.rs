@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{FindingRecord, MaintenanceReport};
+use super::{FindingStatus, MaintenanceReport};
 use crate::api::{Time, names};
 
 names! {
@@ -27,7 +27,7 @@ names! {
 /// The state of a post-check or a halt, or the results of sweeps.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-pub struct CheckRecord {
+pub struct CheckStatus {
     /// Why the post-check started or restarted, or who set the halt and why.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub cause: String,
@@ -52,7 +52,7 @@ pub struct CheckRecord {
     pub rebooted_by_kured: Vec<String>,
     /// The findings as of the last change, worst first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub findings: Vec<FindingRecord>,
+    pub findings: Vec<FindingStatus>,
     /// What was already reported in a notification: reasons, paths as `server -> node`, or the start of the halt.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub told: Vec<String>,

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 /// The latest canary attempt of a run. Earlier attempts appear in the timeline.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-pub struct CanaryRecord {
+pub struct CanaryStatus {
     /// The attempt number, starting at 1. The pod is annotated with it, so that pods of earlier attempts are ignored.
     pub attempt: i64,
     /// The boot ID that the attempt verifies.
@@ -48,7 +48,8 @@ pub struct CanaryResult {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub struct QueryCounts {
     /// The number of queries sent. Queries are not retried.
-    pub asked: i64,
+    #[serde(rename = "asked")]
+    pub sent: i64,
     /// The number of queries that returned an address in time.
     pub answered: i64,
     /// The number of lost queries, by cause.
@@ -59,7 +60,7 @@ pub struct QueryCounts {
 impl CanaryResult {
     /// Whether both protocols work and neither lost more than `max_lost` queries.
     pub fn passes(&self, max_lost: u16) -> bool {
-        let works = |of: &QueryCounts| of.answered > 0 && of.asked.saturating_sub(of.answered) <= max_lost.into();
+        let works = |of: &QueryCounts| of.answered > 0 && of.sent.saturating_sub(of.answered) <= max_lost.into();
         works(&self.udp) && works(&self.tcp)
     }
 }
@@ -72,7 +73,7 @@ impl fmt::Display for CanaryResult {
 
 impl fmt::Display for QueryCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.answered, self.asked)?;
+        write!(f, "{}/{}", self.answered, self.sent)?;
         let lost: Vec<String> = self.lost.iter().map(|(how, count)| format!("{count} {how}")).collect();
         if lost.is_empty() { Ok(()) } else { write!(f, " ({})", lost.join(", ")) }
     }
