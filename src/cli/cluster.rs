@@ -12,9 +12,9 @@ use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, OperatorCommand}
 use maint_core::api::{Phase, SourceId, Time, UnknownName, names};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, FailureKind, Fields, Item, Lease, Node, Observation, Source as _};
-use maint_core::installation::Installation;
 use maint_core::jiff::Timestamp;
-use maint_core::rbac::{Account, RuleTarget, permissions};
+use maint_core::setup::rbac::{Account, RuleTarget, permissions};
+use maint_core::state::installation::Installation;
 use maint_core::text::sanitize;
 use maint_engine::client::{Exchange, api, send_with_retries};
 use maint_engine::controller::{KubeMaintenances, KubeWatches, MaintenanceChanges, MaintenanceStore as _};

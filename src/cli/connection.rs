@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use maint_core::api::names;
 use maint_core::config::Settings;
-use maint_core::installation::{Choice, Installation};
+use maint_core::state::installation::{Choice, Installation};
 use maint_core::state::parse_api_servers;
 use maint_core::text::sanitize;
 use maint_engine::client::{Access, ClientError, ProbeIdentity, connect_any, install_crypto_provider};

@@ -25,11 +25,11 @@ use std::path::Path;
 
 use maint_core::config::Settings;
 use maint_core::config::custom::{CustomCheck, CustomGate};
+use maint_core::dump::snapshot::Snapshot;
 use maint_core::facts::custom::CustomResults;
 use maint_core::facts::{Facts, FailureKind, Lease, ListSource, Listed, Observation, Source};
-use maint_core::installation::Traces;
 use maint_core::jiff::Timestamp;
-use maint_core::snapshot::Snapshot;
+use maint_core::state::installation::Traces;
 
 use objects::Objects;
 use reader::{Reader, item, renew_time};

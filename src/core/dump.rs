@@ -4,6 +4,8 @@
 //! The lists of a dump are read seconds apart, so their counts may differ. Every listed pod therefore counts, whatever
 //! its state, against only the pods that a status calls ready. A single small difference is not a contradiction.
 
+pub mod snapshot;
+
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;

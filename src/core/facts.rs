@@ -27,6 +27,7 @@ mod maintenance;
 mod mirror_pod;
 mod mount;
 mod namespace;
+pub mod network;
 mod node;
 mod observation;
 mod overlay;
@@ -85,7 +86,7 @@ pub use webhooks::{FailClosedWebhook, Webhooks};
 
 use crate::api::source_table;
 use crate::matrix::{ApiServer, Matrix};
-pub use crate::shared::{Shared, SharedString};
+pub use crate::meta::shared::{Shared, SharedString};
 
 macro_rules! declare_facts {
     ($($(#[$doc:meta])* $id:ident = $name:literal, $field:ident: $type:ty, $spec:ident, $live:ident, $dump:ident;)*) => {

@@ -11,44 +11,29 @@
 extern crate self as maint_core;
 
 pub mod api;
-mod backlog;
-pub mod breaker;
 pub mod config;
-pub mod dns;
-pub mod doctor;
 pub mod drain;
 pub mod dump;
 pub mod election;
 pub mod facts;
-pub mod fleet;
 pub mod gates;
 pub mod health;
-pub mod init;
-pub mod installation;
 pub mod kured;
 pub mod matrix;
-pub mod metrics;
+pub mod meta;
 pub mod monitor;
 pub mod mutants;
-pub mod network;
 mod notification;
 pub mod plan;
 pub mod post_check;
 pub mod preview;
-pub mod rbac;
-pub mod repeats;
 pub mod report;
-pub mod requests;
-pub mod retention;
 pub mod scheduling;
-pub mod selector;
-mod shared;
-pub mod snapshot;
+pub mod setup;
 pub mod state;
 #[cfg(test)]
 mod testing;
 pub mod text;
-pub mod uninstall;
 pub mod windows;
 
 /// The workspace's time library. Kubernetes timestamps decode into its types.

@@ -18,6 +18,7 @@ mod outages;
 mod post_check;
 mod reboots;
 mod reports;
+pub mod retention;
 mod sweep;
 #[cfg(test)]
 mod tests;
@@ -71,7 +72,7 @@ pub struct Step {
     /// Boots that an already persisted report has verified.
     pub verified_boots: Vec<VerifiedBoot>,
     /// The state of the circuit breaker to persist.
-    pub breaker: Option<crate::breaker::Update>,
+    pub breaker: Option<crate::scheduling::breaker::Update>,
     /// A report to delete.
     pub expired: Option<MaintenanceReport>,
     /// The `kubelet-reachability` finding for a sweep, used to track when a failure started.

@@ -55,6 +55,7 @@ mod canary;
 mod closing;
 mod commands;
 mod conditions;
+pub mod dns;
 mod drain;
 mod effect;
 mod failure;
@@ -130,7 +131,7 @@ pub struct StepInput<'a> {
     pub placement: Option<&'a LeaderPlacement>,
     /// A watch reports when the node's pods are gone, so they need not be polled every two seconds.
     pub watched: bool,
-    /// DNS statistics of the run so far, from [`crate::dns::Tally`]. `None` leaves those in the status unchanged.
+    /// DNS statistics of the run so far, from [`crate::plan::dns::Tally`]. `None` leaves those in the status unchanged.
     pub dns: Option<&'a DnsStatus>,
     /// The latest outage that this replica has observed.
     pub outage: Option<Outage>,

@@ -25,8 +25,8 @@ use crate::config::{Scope, Settings};
 use crate::drain::{self, DrainPlan, DrainView};
 use crate::facts::{Facts, Item, Listed, Maintenance, Observation, Source};
 use crate::gates::{self, BatchEvaluation, GateInput, RunContext, evaluate, is_action_pod, sources_of};
-use crate::requests::{HeldBack, held_back, trigger_action, triggers_of, unattended_action};
 use crate::scheduling::queue::Queue;
+use crate::scheduling::requests::{HeldBack, held_back, trigger_action, triggers_of, unattended_action};
 use crate::state::{FindingTimes, fill_since_from_request};
 
 pub use action::{Reboot, Route, Routes};

@@ -8,6 +8,7 @@ pub mod events;
 pub mod findings;
 mod follow;
 pub mod kured;
+pub mod metrics;
 pub mod silences;
 #[cfg(test)]
 mod testing;

@@ -11,6 +11,7 @@
 
 mod document;
 mod grid;
+pub mod installation;
 mod observed;
 mod published;
 mod queries;

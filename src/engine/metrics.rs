@@ -1,4 +1,4 @@
-//! Holds and renders the values of `/metrics`. [`maint_core::metrics`] computes them.
+//! Holds and renders the values of `/metrics`. [`maint_core::report::metrics`] computes them.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use maint_core::api::Phase;
 use maint_core::config::Settings;
 use maint_core::facts::Facts;
-use maint_core::metrics::{self, Labels, Metric, Runs, label};
+use maint_core::report::metrics::{self, Labels, Metric, Runs, label};
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;

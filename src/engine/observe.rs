@@ -24,13 +24,14 @@ use futures_util::future::BoxFuture;
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
 use maint_core::facts::log_pod::{LogPod, Logs};
+use maint_core::facts::network;
 use maint_core::facts::{
     Facts, KuredPod, ListVisitor, Listed, LiveRead, Namespaces, Node, Observation, Pod, Source, SourceSpec,
 };
 use maint_core::gates::follow_up;
+use maint_core::kured;
 use maint_core::matrix::{Matrix, Probe};
 use maint_core::state::QueryResults;
-use maint_core::{kured, network};
 use tokio::sync::Semaphore;
 
 use crate::client::{AccessOptions, ClientError, Fetch, HttpFetch, connect};

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use maint_core::rbac::{DeployComponent, manifest};
+use maint_core::setup::rbac::{DeployComponent, manifest};
 use serde_json::Value;
 
 use crate::support::{maint, root};

@@ -1,4 +1,4 @@
-# Generated from src/core/rbac.rs by `MAINT_BLESS=1 cargo test --test it deploy`. Do not edit.
+# Generated from src/core/setup/rbac.rs by `MAINT_BLESS=1 cargo test --test it deploy`. Do not edit.
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

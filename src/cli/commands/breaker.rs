@@ -2,8 +2,8 @@
 
 use clap::Subcommand;
 use maint_core::api::{SourceId, Status, names};
-use maint_core::breaker::{self, Breaker as State, Reset, Unreadable};
 use maint_core::facts::Facts;
+use maint_core::scheduling::breaker::{self, Breaker as State, Reset, Unreadable};
 use maint_core::text::count;
 use serde_json::json;
 

@@ -48,7 +48,7 @@ impl Config {
 /// Validates a file. With `-o json`, an invalid or unreadable file also has a document.
 fn check(path: &Path, common: &Common) -> anyhow::Result<Exit> {
     let parsed = parse(path);
-    let problems = parsed.iter().flat_map(|settings| maint_core::doctor::lint(settings, machine_clock()));
+    let problems = parsed.iter().flat_map(|settings| maint_core::setup::doctor::lint(settings, machine_clock()));
     let warnings: Vec<String> = problems.map(|problem| problem.message).collect();
     for warning in &warnings {
         terminal::stderr(&format!("warning: {warning}\n"))?;

@@ -1,9 +1,9 @@
 //! `maint doctor`: checks that maint and its dependencies are set up correctly. Read-only.
 
 use clap::Args;
-use maint_core::doctor::{self, Input as Question, Live, Stage};
 use maint_core::facts::Facts;
 use maint_core::health;
+use maint_core::setup::doctor::{self, Input as Question, Live, Stage};
 
 use crate::cli::cluster::Session;
 use crate::cli::health::Observed;

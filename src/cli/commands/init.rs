@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use clap::Args;
 use maint_core::api::{Status, names};
 use maint_core::config::Settings;
-use maint_core::init::{self, InitInput, Obstacle};
+use maint_core::setup::init::{self, InitInput, Obstacle};
 use maint_core::text::{count, list, sanitize};
 use serde_json::json;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use maint_core::api::SourceId;
-use maint_core::uninstall::{self, AUTHOR, HaltChange, Progress};
+use maint_core::setup::uninstall::{self, AUTHOR, HaltChange, Progress};
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 

@@ -1,7 +1,7 @@
 //! `maint snapshot`: saves what the gates read, without secrets. Read-only.
 
+use maint_core::dump::snapshot::{self, Snapshot};
 use maint_core::facts::Observation;
-use maint_core::snapshot::{self, Snapshot};
 use maint_core::text::{count, sanitize};
 use maint_engine::ports::Wanted;
 

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use maint_core::api::names;
+use maint_core::dump::snapshot::Snapshot;
 use maint_core::facts::{FailureKind, ObjectName, SOURCES, SourceSpec};
-use maint_core::snapshot::Snapshot;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;

@@ -5,13 +5,14 @@ use std::collections::BTreeSet;
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
 use maint_core::dump::SELECTED_PODS;
+use maint_core::dump::snapshot::{Snapshot, list_name};
+use maint_core::facts::network;
 use maint_core::facts::{
     DaemonSet, FailureKind, Item, Lease, ListSource, Listed, Malformed, Namespaces, Observation, PodSelector, Source,
     SourceSpec,
 };
 use maint_core::jiff::Timestamp;
-use maint_core::snapshot::{Snapshot, list_name};
-use maint_core::{kured, network};
+use maint_core::kured;
 use serde_json::Value;
 
 use super::Dump;

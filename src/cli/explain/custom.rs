@@ -9,7 +9,7 @@ use maint_core::gates::custom::REASONS;
 use maint_core::text::sanitize;
 use serde_json::{Value, json};
 
-use super::super::Failure;
+use crate::cli::Failure;
 
 /// Describes one gate as text and as a JSON document.
 pub(super) fn explain(name: &str, settings: &Settings) -> Result<(String, Value), Failure> {

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use maint_core::api::{Evidence, Reason, Status, Verdict};
-use maint_core::doctor::{CheckResult, Family, FamilyId};
+use maint_core::setup::doctor::{CheckResult, Family, FamilyId};
 use maint_core::text::{count, sanitize};
 use serde::Serialize;
 
@@ -163,7 +163,7 @@ fn push_finding(text: &mut String, finding: &FindingReport, style: Style) {
 
 #[cfg(test)]
 mod tests {
-    use maint_core::doctor::FAMILIES;
+    use maint_core::setup::doctor::FAMILIES;
 
     use super::super::check::Clock;
     use super::*;

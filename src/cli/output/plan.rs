@@ -8,7 +8,7 @@ use maint_core::api::{Finding, GateId, Moment, Reason, SourceId, Status, Strateg
 use maint_core::drain::{self};
 use maint_core::preview::{ActionChoice, Candidate, Candidates, Drain, InFlight, Night, Preview, StartTime, Step};
 use maint_core::report::FindingReport;
-use maint_core::requests::HeldBack;
+use maint_core::scheduling::requests::HeldBack;
 use maint_core::text::count;
 use serde::Serialize;
 

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use maint_core::api::{Moment, SourceId, Trigger, names};
 use maint_core::config::{Scope, Settings};
 use maint_core::gates::sources_of;
-use maint_core::installation::{Choice, Installation};
+use maint_core::state::installation::{Choice, Installation};
 use maint_core::state::{data_of, parse_api_servers};
 use maint_engine::client::{Access, AccessOptions, connect_any};
 use maint_engine::observe::{KubeReader, LiveObserver};

@@ -11,8 +11,8 @@ use maint_sim::faults::Family;
 use maint_sim::scenarios::Transport;
 use tokio::sync::mpsc;
 
-use super::super::interrupt::Interrupts;
-use super::super::terminal::Screen;
+use crate::cli::interrupt::Interrupts;
+use crate::cli::terminal::Screen;
 
 /// The capacity of the channel for outcomes.
 const CHANNEL_CAPACITY: usize = 64;

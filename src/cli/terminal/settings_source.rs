@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use maint_core::installation::SettingsSource;
+use maint_core::state::installation::SettingsSource;
 use serde::Serialize;
 
 /// The settings that this process uses. It is global, so that no JSON document can omit them.

@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use maint_core::config::Settings;
-use maint_core::installation::{Choice, Installation};
 use maint_core::jiff::Timestamp;
+use maint_core::state::installation::{Choice, Installation};
 use maint_engine::client::{Access, install_crypto_provider};
 use maint_engine::runtime::{Clock, Rng};
 use maint_sim::apiserver::http::{self, Inner};

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use super::{Fields, Malformed, SharedString};
 use crate::api::names::ANNOTATION_EXEMPT;
-use crate::selector::{LabelSelector, Labels};
+use crate::meta::selector::{LabelSelector, Labels};
 
 /// The part of `metadata` that gates read.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

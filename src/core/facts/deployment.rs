@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Metadata};
 use crate::api::SourceId;
-use crate::selector::Labels;
+use crate::meta::selector::Labels;
 
 /// A Deployment.
 #[derive(Debug, Clone, PartialEq, Eq)]

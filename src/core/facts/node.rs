@@ -4,7 +4,7 @@ use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Item, Listed, Malformed, Metadata, Resources, TriState};
 use crate::api::{Document, Lenient, Owner, SourceId, names};
 use crate::config::Settings;
-use crate::selector::LabelSelector;
+use crate::meta::selector::LabelSelector;
 
 /// A Node.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Pod};
 use crate::api::SourceId;
-use crate::selector::LabelSelector;
+use crate::meta::selector::LabelSelector;
 
 /// A PersistentVolume.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, OwnerReference, TriState};
 use crate::api::SourceId;
-use crate::selector::LabelSelector;
+use crate::meta::selector::LabelSelector;
 
 /// A PodDisruptionBudget.
 #[derive(Debug, Clone, PartialEq, Eq)]

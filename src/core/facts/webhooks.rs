@@ -3,7 +3,7 @@
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Namespace};
 use crate::api::SourceId;
-use crate::selector::{LabelSelector, Labels};
+use crate::meta::selector::{LabelSelector, Labels};
 
 /// A ValidatingWebhookConfiguration or a MutatingWebhookConfiguration.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -22,10 +22,10 @@ use crate::api::{
     Evidence, Finding, GateId, Moment, Phase, Policy, Reason, ReportKind, SelfResolving, SourceId, Status, Trigger,
     Verdict, VerifiedBoot,
 };
-use crate::breaker::Breaker;
 use crate::config::Mode;
 use crate::facts::{Maintenance, MaintenanceReport, Node};
 use crate::mutant;
+use crate::scheduling::breaker::Breaker;
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Control,

@@ -41,7 +41,7 @@ use super::support::reading::require_readable;
 use super::support::storage::{NodeIndex, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Finding, GateId, Moment, Policy, Reason, SourceId};
-use crate::fleet::cnpg_group;
+use crate::scheduling::fleet::cnpg_group;
 use cluster::ClusterCheck;
 
 pub(super) const GATE: GateSpec = GateSpec {

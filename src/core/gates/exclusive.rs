@@ -26,11 +26,11 @@ use super::support::reading::{departure, in_flight, installed, node_exists, requ
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Outcome, Policy, Reason, SelfResolving, SourceId, Status};
 use crate::facts::{DaemonSet, Maintenance, Node};
-use crate::fleet::Fleet;
 use crate::kured::hold::{belongs_to_run, is_maint_entry, owner_of};
 use crate::kured::lock::{Entry, Format, Lock, MANUAL};
 use crate::kured::lock_annotations;
 use crate::mutant;
+use crate::scheduling::fleet::Fleet;
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Exclusive,

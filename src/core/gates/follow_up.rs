@@ -8,10 +8,10 @@ use super::support::other_pods::{is_small_cluster, may_have_failing_replica, nee
 use super::support::storage::other_engine_images;
 use crate::api::{SourceId, names};
 use crate::config::Settings;
+use crate::facts::network::is_cilium;
 use crate::facts::{DaemonSet, Facts, FailClosedWebhook, MirrorPod, Node, PodSelector};
 use crate::gates::replacements::controllers::ATTACHER;
 use crate::gates::replacements::node_services::{is_node_service, serves_volumes};
-use crate::network::is_cilium;
 
 /// The namespaces and label selectors to list for a source. An empty string matches everything, and the result is empty
 /// if no gate needs the source. The target's pods, the nodes, DaemonSets and webhooks must be read first.

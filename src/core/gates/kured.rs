@@ -21,13 +21,13 @@ use super::{Draft, GateInput, GateSpec, Options};
 use crate::api::names::ANNOTATION_LAST_QUERY;
 use crate::api::{Action, Evidence, Finding, GateId, LastQuery, Moment, Policy, Reason, SourceId, Status, Trigger};
 use crate::facts::{DaemonSet, KuredPod, Maintenance, Observation};
-use crate::fleet;
 use crate::kured::hold::{belongs_to_run, is_maint_entry, owner_of};
 use crate::kured::lock::{Entry, Lock, MANUAL};
 use crate::kured::{
     ConfigIssue, Flag, Flags, Installation, LockLocation, LockLocations, container_of, find_locks_in, flux_strips_lock,
     installations, lint_flags, lint_resolver, lock_annotations, pods_of,
 };
+use crate::scheduling::fleet;
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Kured,

@@ -36,8 +36,8 @@ use super::support::reading::{installed, required};
 use super::support::storage;
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Finding, GateId, Moment, Policy, Reason, SourceId};
+use crate::facts::network::{Plugin, is_cilium, plugin_of};
 use crate::facts::{DaemonSet, Node};
-use crate::network::{Plugin, is_cilium, plugin_of};
 use agents::AgentChecker;
 
 /// The registry entry of this gate.

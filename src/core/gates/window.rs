@@ -20,8 +20,8 @@ use super::{Batch, Draft, GateInput, GateSpec, HardStop, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Phase, Policy, Reason, SelfResolving, SourceId, Status, Trigger};
 use crate::config::{Mode, Zone};
 use crate::facts::Maintenance;
-use crate::fleet::{self, Fleet};
 use crate::mutant;
+use crate::scheduling::fleet::{self, Fleet};
 use crate::windows::{BlackoutPeriod, Closed, Occurrence, Open, WindowState, local_and_utc};
 
 /// The registry entry of this gate.

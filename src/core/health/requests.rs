@@ -3,7 +3,7 @@
 
 use super::{HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
 use crate::api::NextStep;
-use crate::requests::{due, held_back, spent_triggers, trigger_action};
+use crate::scheduling::requests::{due, held_back, spent_triggers, trigger_action};
 use crate::text::{list, quoted};
 
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {

@@ -11,8 +11,8 @@ use super::nodes::is_on_hold;
 use super::{DAY, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
 use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus};
 use crate::api::{NextStep, Phase, Time, Trigger};
-use crate::backlog::FirstRequests;
-use crate::fleet;
+use crate::scheduling::backlog::FirstRequests;
+use crate::scheduling::fleet;
 use crate::text::{count, list, quoted};
 
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {

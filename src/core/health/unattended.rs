@@ -4,8 +4,8 @@ use super::nodes::is_on_hold;
 use super::{HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{NextStep, Phase, approve_command};
-use crate::breaker::{self, Breaker};
-use crate::repeats::Repeats;
+use crate::scheduling::breaker::{self, Breaker};
+use crate::scheduling::repeats::Repeats;
 use crate::text::{list, quoted};
 
 /// The circuit breaker, if it blocks.

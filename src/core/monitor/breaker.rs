@@ -4,9 +4,9 @@
 use super::Input;
 use super::reports::{self, Update};
 use crate::api::{MessageKind, Reason, ReportKind, Verdict};
-use crate::breaker::{self, Breaker, Reset};
 use crate::config::Severity;
 use crate::notification::{Notification, local_time};
+use crate::scheduling::breaker::{self, Breaker, Reset};
 
 /// The write to `maint-state` and the update of the report, if any.
 pub(super) fn step(input: &Input<'_>) -> (Option<breaker::Update>, Option<Update>) {

@@ -6,10 +6,10 @@ use jiff::Timestamp;
 
 use super::Input;
 use crate::api::{Phase, Reason, Trigger};
-use crate::breaker::Breaker;
 use crate::config::Mode;
 use crate::facts::{Item, Maintenance, Node, TriState};
 use crate::gates::NO_NODE;
+use crate::scheduling::breaker::Breaker;
 
 /// The reason of every node condition that maint sets.
 pub const CONDITION_REASON: &str = "MaintRun";

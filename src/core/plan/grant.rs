@@ -12,7 +12,8 @@ use crate::api::v1alpha1::{Intent, KuredStatus, WithdrawnGrant};
 use crate::api::{Action, Document, LastQuery, Time, Trigger, after, names};
 use crate::facts::{Item, Node, Pod};
 use crate::kured::{Flags, LockLocation, LockLocations, template_flags};
-use crate::{mutant, requests};
+use crate::mutant;
+use crate::scheduling::requests;
 
 /// Maximum lifetime of a grant in seconds, unless it is renewed. A `go` outlives its leader by at most this long.
 const GRANT_SECONDS: i64 = 30;

@@ -6,7 +6,7 @@ use crate::api::{MessageKind, NextStep, Outcome, Phase, Reason, Strategy, Time, 
 use crate::config::Severity;
 use crate::mutant;
 use crate::notification::{self, Notification};
-use crate::repeats::Repeats;
+use crate::scheduling::repeats::Repeats;
 use crate::text::{count, duration};
 
 /// Seconds until the first reminder of a go, which is valid only for the return timeout.

@@ -12,8 +12,8 @@ use crate::api::{
 };
 use crate::config::Scope;
 use crate::facts::{Item, Maintenance, Node, Source};
-use crate::fleet::{self, Quorums};
 use crate::gates;
+use crate::scheduling::fleet::{self, Quorums};
 use crate::scheduling::queue::{Queue, Wait};
 use crate::windows::WindowState;
 

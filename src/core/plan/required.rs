@@ -55,7 +55,7 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
     if phase == Phase::Pending {
         // Shows whether another replica could lead if the leader's pod is on the target.
         sources.insert(SourceId::OwnPods);
-        sources.extend(crate::fleet::READS.into_iter().filter(|_| settings.is_parallel()));
+        sources.extend(crate::scheduling::fleet::READS.into_iter().filter(|_| settings.is_parallel()));
     }
     let kured = maintenance.status.as_ref().and_then(|status| status.kured.as_ref());
     if phase.is_terminal() {

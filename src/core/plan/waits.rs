@@ -53,7 +53,7 @@ pub fn queue_sources() -> BTreeSet<SourceId> {
 
 /// The sources that decide whether runs may overlap. Each start ends the use of their earlier reads.
 pub fn overlap_sources() -> BTreeSet<SourceId> {
-    queue_sources().into_iter().chain(crate::fleet::READS).collect()
+    queue_sources().into_iter().chain(crate::scheduling::fleet::READS).collect()
 }
 
 /// Why a pending request cannot start whatever its other gates say: too many nodes are unavailable, or another request

@@ -9,7 +9,7 @@ use crate::api::{Moment, Trigger, UnknownName};
 use crate::config::{Scope, Settings};
 use crate::facts::{Facts, Maintenance};
 use crate::gates::BatchEvaluation;
-use crate::requests::held_back;
+use crate::scheduling::requests::held_back;
 use crate::state::FindingTimes;
 
 /// An [`Input`] without the facts.

@@ -9,8 +9,8 @@ use super::{Input, maintenances};
 use crate::api::names::ANNOTATION_KURED_IN_PROGRESS;
 use crate::api::{Lenient, Phase, Trigger};
 use crate::facts::{Item, Maintenance};
-use crate::requests::{HeldBack, held_back, triggers_of};
 use crate::scheduling::queue::Request;
+use crate::scheduling::requests::{HeldBack, held_back, triggers_of};
 
 /// A node that would be maintained.
 #[derive(Debug, Clone, PartialEq, Eq)]

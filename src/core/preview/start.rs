@@ -6,7 +6,7 @@ use serde::Serialize;
 use super::Input;
 use crate::api::{Finding, GateId, Reason, Trigger};
 use crate::config::{Mode, Pool, Settings};
-use crate::requests::HeldBack;
+use crate::scheduling::requests::HeldBack;
 use crate::windows::{WindowState, local_and_utc};
 
 crate::api::names! {

@@ -13,8 +13,8 @@ use jiff::Timestamp;
 use crate::api::{GateId, Phase, Reason, Trigger, after};
 use crate::config::Settings;
 use crate::facts::{Facts, Maintenance};
-use crate::fleet::{CanaryNode, Fleet, Order, kured_concurrency};
-use crate::repeats::{Rank, Repeats};
+use crate::scheduling::fleet::{CanaryNode, Fleet, Order, kured_concurrency};
+use crate::scheduling::repeats::{Rank, Repeats};
 
 /// How long after the end of a run its block can still be in another request's status. Two polls in an open window.
 const STALE_BLOCK_SECONDS: i64 = 60;

@@ -6,11 +6,13 @@ use std::time::Duration;
 use maint_core::api::v1alpha1::{MaintenanceReport, MaintenanceReportStatus};
 use maint_core::api::{Moment, names};
 use maint_core::config::Settings;
+use maint_core::monitor::retention;
 use maint_core::monitor::{self, Input, MonitorState, VerifiedBoot};
 use maint_core::report::events;
+use maint_core::report::metrics;
+use maint_core::scheduling::breaker;
 use maint_core::state::ObservedState;
 use maint_core::state::receivers::ReceiverKeys;
-use maint_core::{breaker, metrics, retention};
 use tokio::sync::Notify;
 
 use super::housekeeping::Housekeeping;

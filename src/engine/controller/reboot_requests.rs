@@ -1,4 +1,4 @@
-//! Creates the pending Maintenances that [`maint_core::requests`] finds due, from the facts that the monitor has read.
+//! Creates the pending Maintenances that [`maint_core::scheduling::requests`] finds due, from the facts that the monitor has read.
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
 use maint_core::facts::Facts;
-use maint_core::requests;
+use maint_core::scheduling::requests;
 
 use super::maintenances::{KubeMaintenances, MaintenanceStore};
 use super::{Ports, ReportContext};

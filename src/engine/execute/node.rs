@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use maint_core::api::{Time, names};
 use maint_core::monitor::{CONDITION_REASON, ConditionChange};
 use maint_core::plan::{Effect, NodeCleanup};
-use maint_core::requests::TriggerMarks;
+use maint_core::scheduling::requests::TriggerMarks;
 use serde_json::{Value, json};
 
 /// Returns the merge patch for an effect, or `None` if the effect does not change a node.

@@ -8,7 +8,7 @@ use maint_core::api::names::FIELD_MANAGER;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, MaintenanceReportStatus};
 use maint_core::facts::Metadata;
 use maint_core::monitor::{ConditionChange, VerifiedBoot};
-use maint_core::requests::TriggerMarks;
+use maint_core::scheduling::requests::TriggerMarks;
 use serde_json::Value;
 
 use super::{Calls, KubeCalls, WriteError, decode, fenced, list_all, node};

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use maint_core::api::v1alpha1::OutboxEntry;
 use maint_core::config::Severity;
-use maint_core::metrics::{Metric, label};
 use maint_core::mutant;
 use maint_core::report::delivery::{self, Next};
+use maint_core::report::metrics::{Metric, label};
 use tokio::sync::{Notify, watch};
 
 use super::queues::{NotificationSender, ReceiverQueue};

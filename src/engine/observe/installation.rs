@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use maint_core::api::names;
 use maint_core::facts::{ConfigMap, EndpointSlice, FailureKind, Listed, Observation, Source};
-use maint_core::installation::Traces;
+use maint_core::state::installation::Traces;
 
 use super::list::read_page;
 use crate::ports::{PageRequest, Reader};

@@ -1,8 +1,8 @@
 //! Reads the lists of a snapshot. Each page is reduced as it arrives.
 
+use maint_core::dump::snapshot::{ListPlan, SavedList, reduced};
 use maint_core::facts::custom::AnyObject;
 use maint_core::facts::{Fields, Item, Malformed, Observation, Source, SourceSpec};
-use maint_core::snapshot::{ListPlan, SavedList, reduced};
 use serde_json::Value;
 
 use super::{Observer, list};

@@ -8,9 +8,9 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use kube::api::{GetParams, PostParams};
 use kube::core::Request;
 use maint_core::api::{crds, names};
-use maint_core::doctor::Access;
 use maint_core::facts::{FailureKind, Observation};
-use maint_core::rbac::Account;
+use maint_core::setup::doctor::Access;
+use maint_core::setup::rbac::Account;
 use serde_json::{Value, json};
 
 use super::Requests;

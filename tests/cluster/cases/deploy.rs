@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use http::Method;
-use maint_core::rbac::{Account, RbacScope, RuleTarget, permissions};
+use maint_core::setup::rbac::{Account, RbacScope, RuleTarget, permissions};
 use serde_json::{Value, json};
 
 use super::run::{NODE, ensure_cleaned_up, ensure_rebooted, ensure_released, pods_to_evict, workload};

@@ -5,7 +5,7 @@ use maint_core::api::{Phase, SourceId, UnknownName};
 use maint_core::config::{Scope, Settings};
 use maint_core::facts::{Facts, Item, Node};
 use maint_core::preview::{self};
-use maint_core::requests::sort_for_roll;
+use maint_core::scheduling::requests::sort_for_roll;
 use maint_core::text::{count, sanitize};
 
 use super::target::Target;

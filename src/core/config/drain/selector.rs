@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use crate::selector::LabelSelector;
+use crate::meta::selector::LabelSelector;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// A label selector for pods. An empty string selects all pods.
@@ -134,7 +134,8 @@ mod tests {
 
     #[test]
     fn matches_labels() {
-        let labels: crate::selector::Labels = [("app", "web"), ("example.org/tier", "front")].into_iter().collect();
+        let labels: crate::meta::selector::Labels =
+            [("app", "web"), ("example.org/tier", "front")].into_iter().collect();
         let rows = [
             ("", true),
             ("app=web", true),

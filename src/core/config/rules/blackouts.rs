@@ -1,7 +1,7 @@
 //! Validation rules for `[[blackouts]]`.
 
-use super::super::{Settings, TimeOfDay};
 use super::{Violations, path};
+use crate::config::{Settings, TimeOfDay};
 
 /// A yearly blackout may end on an earlier day, which is then in the next year. An earlier time on the same day is
 /// more likely a mistake than a blackout of almost a year.

@@ -1,7 +1,7 @@
 //! Validation rules for `[canary]`.
 
-use super::super::Settings;
 use super::{Violations, is_dns_label, path};
+use crate::config::Settings;
 
 pub(super) fn keys(s: &Settings) -> Violations {
     let canary = &s.canary;

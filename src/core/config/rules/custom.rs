@@ -1,10 +1,10 @@
 //! Validation rules for `[[custom]]`.
 
-use super::super::Settings;
-use super::super::custom::{Cel, CustomCheck, CustomGate, MAX_GATES, MAX_SOURCE_BYTES};
 use super::kured::url_problem;
 use super::{Violations, is_dns_label, path};
 use crate::api::{GateId, Moment};
+use crate::config::Settings;
+use crate::config::custom::{Cel, CustomCheck, CustomGate, MAX_GATES, MAX_SOURCE_BYTES};
 
 /// The gate check at the hand-over waits for custom gates, and must finish well within a grant.
 const MAX_TIMEOUT_SECONDS: u64 = 10;

@@ -1,7 +1,7 @@
 //! Validation rules for `[drain]`.
 
-use super::super::{DrainRule, Settings, Then};
 use super::{Violations, is_dns_label, path};
+use crate::config::{DrainRule, Settings, Then};
 
 /// One day, in seconds.
 const MAX_GRACE_SECONDS: i64 = 86_400;

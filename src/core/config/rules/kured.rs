@@ -1,7 +1,7 @@
 //! Validation rules for `[kured]`.
 
-use super::super::Settings;
 use super::{Violations, path};
+use crate::config::Settings;
 
 pub(super) fn hosts(s: &Settings) -> Violations {
     let hosts = s.kured.hosts.iter().enumerate();

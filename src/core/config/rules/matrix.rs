@@ -1,7 +1,7 @@
 //! Validation rules for `[matrix]`.
 
-use super::super::Settings;
 use super::{Violations, path, within};
+use crate::config::Settings;
 use crate::matrix::Probe;
 use crate::matrix::rate_limit::MIN_PERIOD_SECONDS;
 

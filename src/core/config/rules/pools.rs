@@ -1,7 +1,7 @@
 //! Validation rules for `[[pools]]`.
 
-use super::super::{NodeLimit, PodSelection, Pool, Settings};
 use super::{MAX_TIMEOUT, Violations, path};
+use crate::config::{NodeLimit, PodSelection, Pool, Settings};
 
 /// Applies `problem` to every pool and reports the results under `key`.
 fn check_pools(s: &Settings, key: &str, problem: impl Fn(&[Pool], &Pool) -> Option<String>) -> Violations {

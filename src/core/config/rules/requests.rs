@@ -1,8 +1,8 @@
 //! Validation rules for `[requests]`.
 
-use super::super::{PodSelection, Settings};
 use super::{Violations, path};
 use crate::api::Action;
+use crate::config::{PodSelection, Settings};
 
 /// The shortest `max_uptime`. `30m` is more likely meant as months than as minutes.
 const MIN_UPTIME_HOURS: i64 = 24;

@@ -1,7 +1,7 @@
 //! Validation rules for `[[windows]]`.
 
-use super::super::{Settings, TimeOfDay, Window, WindowDuration};
 use super::{Violations, path};
+use crate::config::{Settings, TimeOfDay, Window, WindowDuration};
 
 /// Applies `problem` to every window and reports the results under `key`.
 fn check_windows<'s>(s: &'s Settings, key: &str, problem: impl Fn(usize, &'s Window) -> Option<String>) -> Violations {

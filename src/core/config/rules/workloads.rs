@@ -1,7 +1,7 @@
 //! Validation rules for `[workloads]`, `[[databases]]` and `[[exemptions]]`.
 
-use super::super::{Exemption, Settings};
 use super::{Violations, is_dns_label, path};
+use crate::config::{Exemption, Settings};
 
 pub(super) fn databases(s: &Settings) -> Violations {
     let mut violations = Violations::new();

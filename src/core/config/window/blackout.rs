@@ -6,8 +6,8 @@ use std::str::FromStr;
 use jiff::civil::Date;
 use serde::{Deserialize, Serialize};
 
-use super::super::parse::HELP;
 use super::{TimeOfDay, Zone, spelling};
+use crate::config::parse::HELP;
 
 /// A year that has every day of the calendar.
 const LEAP_YEAR: i16 = 2000;

@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use jiff::civil::{Date, Time};
 
-use super::super::parse::HELP;
 use super::TimeOfDay;
+use crate::config::parse::HELP;
 
 /// One field of an expression.
 struct Field {

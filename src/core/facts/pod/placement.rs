@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use crate::api::Lenient;
 use crate::facts::{Fields, Malformed, Node, Shared, Taint, TaintEffect};
-use crate::selector::{LabelSelector, Labels};
+use crate::meta::selector::{LabelSelector, Labels};
 
 /// A pod's ties to its node.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

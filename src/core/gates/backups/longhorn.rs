@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::support::storage::required;
-use super::super::{Draft, GateInput};
 use super::{Job, abandoned, add_block, optional};
 use crate::api::{Evidence, Moment, Reason, Remediation, SelfResolving, SourceId, Strategy};
 use crate::facts::backup::Progress;
 use crate::facts::longhorn::{AttachState, Volume};
 use crate::facts::{Facts, Metadata};
+use crate::gates::support::storage::required;
+use crate::gates::{Draft, GateInput};
 
 /// The final states of a backup, including `Unknown` (`backupInFinalState` in longhorn-manager).
 const FINAL_STATES: &[&str] = &["Completed", "Error", "Unknown", "Deleting"];

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use super::super::{Draft, GateInput};
 use crate::api::{Evidence, Reason, Status, names};
 use crate::facts::{EndpointSlice, Node};
+use crate::gates::{Draft, GateInput};
 
 /// Reports each node that should run an API server and is not in the slice. Without a slice it reports nothing.
 pub(super) fn check<'a>(draft: &mut Draft<'_>, input: &GateInput<'_>, nodes: impl Iterator<Item = &'a Node>) {

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use super::super::support::listing::read_built_in;
-use super::super::support::parallel::OtherRuns;
-use super::super::{Draft, GateInput};
 use crate::api::{Evidence, GateId, Moment, Reason, SourceId, Status, Strategy};
 use crate::config::Database;
 use crate::facts::Pod;
-use crate::fleet::database_group;
 use crate::gates::support::baseline;
+use crate::gates::support::listing::read_built_in;
+use crate::gates::support::parallel::OtherRuns;
+use crate::gates::{Draft, GateInput};
+use crate::scheduling::fleet::database_group;
 
 const READY: &str = "Ready instances";
 const ELSEWHERE: &str = "Ready instances on other nodes";

@@ -1,4 +1,4 @@
-//! Checks that the target may be down together with the nodes of the other runs. See [`crate::fleet`] for the rules.
+//! Checks that the target may be down together with the nodes of the other runs. See [`crate::scheduling::fleet`] for the rules.
 //!
 //! The pods, budgets and volumes are not among the gate's sources, because only runs in parallel need them. The planner
 //! requires [`fleet::READS`] before such a run starts.
@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 
 use crate::api::{Action, Evidence, Moment, Phase, Reason, SourceId};
 use crate::facts::Maintenance;
-use crate::fleet::{self, Conflict, Fleet, Members, Quorums, Separation};
 use crate::gates::{Draft, GateInput};
 use crate::kured::{LockLocations, find_locks, hold};
+use crate::scheduling::fleet::{self, Conflict, Fleet, Members, Quorums, Separation};
 use crate::text::count;
 
 pub(super) fn check<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, fleet: &Fleet<'a>) {

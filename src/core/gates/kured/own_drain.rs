@@ -2,10 +2,10 @@
 //!
 //! kured removes only its own cordon, so nothing would uncordon the node if maint's replacement could not start on it.
 
-use super::super::support::drain;
-use super::super::{Draft, GateInput};
 use crate::api::{Evidence, Moment, Reason};
 use crate::drain::{Disposition, StayReason, budget_conflict, is_only_node};
+use crate::gates::support::drain;
+use crate::gates::{Draft, GateInput};
 
 const REMEDY: &str = "run one replica that tolerates node.kubernetes.io/unschedulable (chart value singleNode=true)";
 

@@ -3,11 +3,11 @@
 //! Longhorn removes an instance manager's budget when the node is cordoned, no engine is left there, and the replicas
 //! there satisfy `node-drain-policy` (`canDeleteInstanceManagerPDB` in longhorn-manager).
 
-use super::super::support::longhorn_settings::{DrainPolicy, Setting};
 use super::scheduler::{Scheduler, locations_elsewhere};
 use super::system::{Problem, Selection, System};
 use crate::api::{Evidence, Moment, Reason, Status, Strategy};
 use crate::facts::longhorn::{AttachState, ProcessState, Replica, Volume};
+use crate::gates::support::longhorn_settings::{DrainPolicy, Setting};
 
 /// The type of a ticket that was created through Longhorn's API or UI.
 const MANUAL_TICKET: &str = "longhorn-api";

@@ -3,13 +3,13 @@
 //! Any engine keeps the budget of the instance manager, under every `node-drain-policy` (`canDeleteInstanceManagerPDB`
 //! in longhorn-manager).
 
-use super::super::support::storage::{claims_of, is_instance_manager};
 use super::system::{Problem, Selection, System, label};
 use crate::api::{Evidence, Reason, Status};
 use crate::config::{Settings, Then};
 use crate::drain::Treatment;
 use crate::facts::Pod;
 use crate::facts::longhorn::Volume;
+use crate::gates::support::storage::{claims_of, is_instance_manager};
 
 pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
     let (target, settings) = (system.input.target, system.input.settings);

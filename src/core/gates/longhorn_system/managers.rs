@@ -1,9 +1,9 @@
 //! Checks that instance managers are running where required, and that none would keep its budget indefinitely.
 
-use super::super::support::longhorn_settings::Setting;
 use super::system::{Problem, Selection, System};
 use crate::api::{Evidence, Moment, Reason, Status, Strategy};
 use crate::facts::longhorn::{AttachState, InstanceManager, ProcessState};
+use crate::gates::support::longhorn_settings::Setting;
 
 pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
     for manager in &selection.managers {

@@ -5,11 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use super::super::support::longhorn_settings::Setting;
-use super::super::support::storage::runs_engine_image;
 use super::system::System;
 use crate::api::{Evidence, Status};
 use crate::facts::longhorn::{Disk, DiskSpace, Node, ProcessState, Replica, Volume};
+use crate::gates::support::longhorn_settings::Setting;
+use crate::gates::support::storage::runs_engine_image;
 
 const MINIMAL_AVAILABLE: &str = "storage-minimal-available-percentage";
 const OVER_PROVISIONING: &str = "storage-over-provisioning-percentage";

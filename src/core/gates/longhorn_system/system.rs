@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::super::support::longhorn_settings::{LonghornSettings, Setting};
-use super::super::support::reading::require_readable;
-use super::super::support::storage::{List, NodeIndex, is_engine_image, other_engine_images, required};
-use super::super::{Draft, GateInput, Read};
 use crate::api::{Evidence, Moment, Reason, SourceId, Status, Strategy};
 use crate::facts::longhorn::{Attachment, BackingImage, Engine, EngineImage, InstanceManager, Node, Replica, Volume};
 use crate::facts::{Condition, DaemonSet, Item, Listed, Pod, Source, TriState};
 use crate::gates::support::batch::nodes_that;
+use crate::gates::support::longhorn_settings::{LonghornSettings, Setting};
+use crate::gates::support::reading::require_readable;
+use crate::gates::support::storage::{List, NodeIndex, is_engine_image, other_engine_images, required};
+use crate::gates::{Draft, GateInput, Read};
 
 /// A problem that the gate found.
 #[derive(Debug)]

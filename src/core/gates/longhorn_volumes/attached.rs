@@ -2,14 +2,14 @@
 
 use jiff::Timestamp;
 
-use super::super::support::longhorn_settings::DrainPolicy;
-use super::super::support::storage::NodeIndex;
 use super::view::{Problem, ReplicaState, VolumeState, format_locations};
 use super::volume::on_deleted_nodes;
 use super::{detached, local};
 use crate::api::{Evidence, Lenient, Moment, Reason, Remediation, SelfResolving, Status, Strategy};
 use crate::facts::TriState;
 use crate::facts::longhorn::{Engine, ProcessState, Replica, Robustness};
+use crate::gates::support::longhorn_settings::DrainPolicy;
+use crate::gates::support::storage::NodeIndex;
 use crate::mutant;
 
 pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {

@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use super::super::support::storage::claims_of;
-use super::super::{Draft, GateInput, Read};
 use super::view::VolumeState;
 use crate::api::{GateId, Moment, SourceId, Strategy};
 use crate::facts::longhorn::Volume;
 use crate::facts::{Listed, Pod};
+use crate::gates::support::storage::claims_of;
+use crate::gates::{Draft, GateInput, Read};
 
 /// The sources of [`replicated_claims`].
 pub(super) const READS: &[SourceId] = &[SourceId::TargetPods, SourceId::CnpgClusters, SourceId::StatefulSets];

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::super::GateInput;
-use super::super::support::longhorn_settings::LonghornSettings;
 use super::{List, NodeIndex};
 use crate::api::{Evidence, Moment, Reason, Remediation, SelfResolving, Status};
 use crate::facts::VolumeAttachment;
 use crate::facts::longhorn::{AttachState, Attachment, Engine, Replica, Volume};
+use crate::gates::GateInput;
+use crate::gates::support::longhorn_settings::LonghornSettings;
 
 /// A problem with one volume.
 #[derive(Debug)]

@@ -1,11 +1,11 @@
 //! Evaluates one volume: its state, any operations in progress, and the checks for attached or detached volumes.
 
-use super::super::support::storage::NodeIndex;
 use super::view::{Problem, ReplicaState, VolumeState, format_locations};
 use super::{attached, detached, transition};
 use crate::api::{Lenient, Moment, Reason, Status};
 use crate::facts::TriState;
 use crate::facts::longhorn::{AttachState, Volume};
+use crate::gates::support::storage::NodeIndex;
 
 /// Appends the volume's problems to `problems`.
 pub(super) fn evaluate(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use crate::api::{Evidence, GateId, Moment, Reason, Status};
+use crate::facts::network::Plugin;
 use crate::facts::{CiliumNode, Condition, DaemonSet, Node, Pod};
 use crate::gates::support::baseline::was_failing;
 use crate::gates::support::nodes;
 use crate::gates::support::parallel::tolerated_failures;
 use crate::gates::{Draft, GateInput};
-use crate::network::Plugin;
 
 /// How long the target's agent must be Ready after the node returns, in seconds (cilium#29405).
 const READY_SECONDS: i64 = 30;

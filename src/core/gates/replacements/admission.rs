@@ -8,7 +8,7 @@ use crate::drain::{PodEntry, is_only_node, is_pinned};
 use crate::facts::{Endpoint, EndpointSlice, FailClosedWebhook, Namespace, Pod};
 use crate::gates::support::reading::required;
 use crate::gates::{Draft, GateInput, Read};
-use crate::selector::Labels;
+use crate::meta::selector::Labels;
 
 /// The fail-closed webhooks that have a rule for pods or nodes.
 pub(super) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec<&'a FailClosedWebhook> {

@@ -16,8 +16,8 @@ use crate::api::names::{LABEL_DNS, LABEL_SERVICE_NAME};
 use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status};
 use crate::facts::{Deployment, EndpointSlice, Lease, Metadata, Node, Pod, Service, TriState};
 use crate::gates::{Draft, GateInput};
+use crate::meta::selector::Labels;
 use crate::mutant;
-use crate::selector::Labels;
 
 /// One DNS endpoint, merged across address families.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 
 use crate::facts::Maintenance;
-use crate::fleet::{self, Fleet};
 use crate::gates::GateInput;
+use crate::scheduling::fleet::{self, Fleet};
 
 /// The active runs of workers, which may include the target's. Empty if runs never overlap.
 fn worker_runs<'a>(input: &GateInput<'a>) -> Vec<&'a Maintenance> {

@@ -127,7 +127,7 @@ fn unreadable_source_never_passes() {
             let (before, read, facts) = (case.evaluate(gate), read_by(gate, &mut case), case.facts.clone());
             let name = format!("{}: {row} at {}", gate.id, case.moment);
             // The plan reads these for runs in parallel.
-            let parallel = crate::fleet::READS.into_iter().filter(|_| gate.id == GateId::Exclusive);
+            let parallel = crate::scheduling::fleet::READS.into_iter().filter(|_| gate.id == GateId::Exclusive);
             let declared: Vec<SourceId> = gate.reads_at(case.moment).chain(parallel).collect();
             let undeclared = read.iter().filter(|source| !declared.contains(source));
             failures.extend(undeclared.map(|source| format!("{name}: reads {source} and does not declare it")));

@@ -4,8 +4,8 @@ use jiff::Timestamp;
 
 use crate::api::{Evidence, Reason, SelfResolving, Status};
 use crate::config::Pool;
-use crate::fleet::{CanaryNode, Fleet};
 use crate::gates::{Draft, GateInput};
+use crate::scheduling::fleet::{CanaryNode, Fleet};
 use crate::text::{count, list};
 
 pub(super) fn check(input: &GateInput<'_>, draft: &mut Draft<'_>, fleet: &Fleet<'_>, pool: &Pool, occurrence: &str) {

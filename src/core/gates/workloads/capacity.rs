@@ -3,11 +3,11 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::super::support::other_pods::{is_small_cluster, needs_capacity};
-use super::super::{Draft, GateInput};
 use super::impact::read_or_warn;
 use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::{Constraints, Node, Pod, Resources, Taints};
+use crate::gates::support::other_pods::{is_small_cluster, needs_capacity};
+use crate::gates::{Draft, GateInput};
 
 /// Places the pods by best fit, largest first, and warns about those that do not fit. Returns `None` if capacity cannot
 /// be computed.

@@ -5,13 +5,13 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::support::reading::required;
-use super::super::{Draft, GateInput};
 use super::capacity;
 use crate::api::{Evidence, GateId, Reason, SourceId, Status, names};
 use crate::config::Then;
 use crate::drain::{DrainView, ReturnCause};
 use crate::facts::{Listed, Node, Pod};
+use crate::gates::support::reading::required;
+use crate::gates::{Draft, GateInput};
 
 /// Adds all impact warnings. Returns false if a capacity check was needed but not possible.
 pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>) -> bool {

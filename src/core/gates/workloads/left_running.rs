@@ -1,10 +1,10 @@
 //! Checks the pods that still run on the node when it goes down, although `kubectl drain` would evict them.
 
-use super::super::support::listing::read_built_in;
-use super::super::support::reading::require_readable;
-use super::super::{Draft, GateInput};
 use crate::api::{Evidence, Reason, SourceId};
 use crate::drain::{Disposition, DrainPlan, DrainView, ReturnCause, StayReason, budget_conflict};
+use crate::gates::support::listing::read_built_in;
+use crate::gates::support::reading::require_readable;
+use crate::gates::{Draft, GateInput};
 
 pub(super) fn check_start<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>, plan: &DrainPlan) {
     if view.to_evict().any(|entry| entry.returns.is_some() && !entry.pod.placement.claims.is_empty()) {

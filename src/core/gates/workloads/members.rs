@@ -3,10 +3,10 @@
 //! maint cannot see whether the members form a quorum, so it assumes that they need a majority (vault#17470). If a
 //! PodDisruptionBudget covers the pod, the budget decides instead.
 
-use super::super::support::reading::required;
-use super::super::{Draft, GateInput};
 use crate::api::{Evidence, Reason, SourceId};
 use crate::drain::{DrainView, PodEntry};
+use crate::gates::support::reading::required;
+use crate::gates::{Draft, GateInput};
 
 pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>) {
     let members: Vec<&PodEntry<'_>> =

@@ -11,9 +11,9 @@ use crate::api::names::ANNOTATION_HOLD;
 use crate::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use crate::api::{GateId, Phase, Policy, SourceId, Time, after};
 use crate::facts::{Facts, Item, ListVisitor, Listed, LiveRead, Observation, Source, SourceSpec};
-use crate::fleet::testing::{settings, world};
 use crate::gates::testing::{longhorn_replica, now, valid};
 use crate::plan::FINALIZER;
+use crate::scheduling::fleet::testing::{settings, world};
 
 const WORKERS: [&str; 7] = ["a1", "a2", "a3", "a4", "b1", "b2", "c1"];
 const SERVERS: [&str; 2] = ["worker1", "worker2"];

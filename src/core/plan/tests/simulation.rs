@@ -5,9 +5,9 @@ use jiff::Timestamp;
 use super::world::{Scene, TARGET, later};
 use crate::api::v1alpha1::{Maintenance, MaintenanceSpec, MaintenanceStatus, OperatorCommand};
 use crate::api::{Action, Document, LastQuery, Phase, SourceId, Time, names};
-use crate::dns::DnsTracker;
 use crate::drain::EvictionHistory;
 use crate::facts::Facts;
+use crate::plan::dns::DnsTracker;
 use crate::plan::{Effect, FINALIZER, Step, StepInput, step};
 
 /// A simulation ends after this many seconds without a change, which exceeds all its deadlines.

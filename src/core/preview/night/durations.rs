@@ -7,8 +7,8 @@ use serde::Serialize;
 
 use crate::api::Phase;
 use crate::facts::Maintenance;
-use crate::fleet::Fleet;
 use crate::preview::Input;
+use crate::scheduling::fleet::Fleet;
 
 /// An estimate uses at most this many of the latest runs.
 const MAX_RUNS: usize = 9;

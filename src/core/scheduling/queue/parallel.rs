@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use super::{Queue, Usage, Wait};
 use crate::api::{Phase, Reason, after};
 use crate::facts::Maintenance;
-use crate::fleet::{CanaryNode, Order, Topology};
+use crate::scheduling::fleet::{CanaryNode, Order, Topology};
 use crate::windows::{Open, WindowState};
 
 /// How long a request that a gate blocks keeps its place. Two polls in an open window.

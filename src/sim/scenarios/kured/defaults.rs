@@ -71,7 +71,7 @@ pub(super) fn settings() -> Settings {
     let text = format!(
         "expected_duration_seconds = {EXPECTED_SECONDS}\nwindows = [{{ name = \"night\", days = [\"mon\"], start = \"{start}\", end = \"{end}\", zone = \"UTC\" }}]"
     );
-    let mut settings = super::super::defaults::quick(Settings::default());
+    let mut settings = crate::scenarios::defaults::quick(Settings::default());
     settings.mode = Mode::Auto;
     // A parse error leaves no window, which makes the scenario fail.
     settings.windows = Settings::parse(&text, "scenario").map(|parsed| parsed.windows).unwrap_or_default();

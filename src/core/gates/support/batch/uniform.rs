@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::Finding;
 use crate::facts::Node;
-use crate::fleet::Topology;
 use crate::gates::parallel::busy_nodes;
 use crate::gates::{GateInput, GateSpec};
+use crate::scheduling::fleet::Topology;
 
 /// Returns the finding for each input, or `None` if the gate must be evaluated per node.
 pub(super) fn check_each(

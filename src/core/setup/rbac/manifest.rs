@@ -2,7 +2,8 @@
 
 use super::{Account, DeployComponent, Permission, RbacScope, RuleTarget, permissions};
 
-const HEAD: &str = "# Generated from src/core/rbac.rs by `MAINT_BLESS=1 cargo test --test it deploy`. Do not edit.\n";
+const HEAD: &str =
+    "# Generated from src/core/setup/rbac.rs by `MAINT_BLESS=1 cargo test --test it deploy`. Do not edit.\n";
 const RBAC: &str = "rbac.authorization.k8s.io";
 
 /// Renders the roles and bindings of one component.

@@ -13,7 +13,7 @@ use jiff::Timestamp;
 use super::{Fleet, Topology, is_active};
 use crate::api::Phase;
 use crate::facts::Maintenance;
-use crate::repeats::{Rank, Repeats};
+use crate::scheduling::repeats::{Rank, Repeats};
 
 /// The kinds of nodes, in order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]

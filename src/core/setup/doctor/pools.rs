@@ -4,7 +4,7 @@ use super::CheckResult;
 use crate::api::Status;
 use crate::config::{Pool, Settings};
 use crate::facts::Facts;
-use crate::fleet::{Fleet, kured_concurrency};
+use crate::scheduling::fleet::{Fleet, kured_concurrency};
 use crate::text::count;
 
 pub(super) fn check(facts: &Facts, settings: &Settings) -> Vec<CheckResult> {
@@ -35,7 +35,7 @@ pub(super) fn check(facts: &Facts, settings: &Settings) -> Vec<CheckResult> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fleet::testing::{settings, world};
+    use crate::scheduling::fleet::testing::{settings, world};
 
     #[test]
     fn reports_empty_pools_and_kureds_lower_limit() {

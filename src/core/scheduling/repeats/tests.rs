@@ -80,6 +80,6 @@ fn retention_keeps_the_runs_that_show_it() {
     let weekly = [("Succeeded", 900, 800), ("Succeeded", 799, 600), ("Succeeded", 599, 400), ("Pending", 399, 399)];
     let (facts, mut settings) = (facts([&weekly, &[], &[]]), crate::config::Settings::default());
     settings.retention.days = 7;
-    let expired = crate::retention::expired_runs(&facts, &settings, now());
+    let expired = crate::monitor::retention::expired_runs(&facts, &settings, now());
     assert_eq!(expired.iter().map(|run| run.metadata.name.as_str()).collect::<Vec<_>>(), ["worker1-900"]);
 }

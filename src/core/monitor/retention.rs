@@ -8,7 +8,7 @@ use crate::api::v1alpha1::MaintenanceReport;
 use crate::api::{Phase, after};
 use crate::config::Settings;
 use crate::facts::{Facts, Item, Maintenance};
-use crate::repeats::Repeats;
+use crate::scheduling::repeats::Repeats;
 
 /// Maximum number of objects of each kind that one poll deletes.
 const MAX_PER_POLL: usize = 20;

@@ -7,7 +7,7 @@ use crate::config::Settings;
 use crate::facts::Facts;
 use crate::kured::{LockLocations, find_locks};
 use crate::matrix::Probe;
-use crate::rbac::{self, Account, DeployComponent, RbacScope, RuleTarget};
+use crate::setup::rbac::{self, Account, DeployComponent, RbacScope, RuleTarget};
 
 /// One request that RBAC must allow.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

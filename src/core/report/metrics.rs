@@ -12,14 +12,14 @@ use jiff::Timestamp;
 
 use crate::api::v1alpha1::MaintenanceReport;
 use crate::api::{Phase, ReportKind, Trigger, Verdict};
-use crate::breaker::{self, Breaker};
 use crate::config::{Mode, Settings};
 use crate::facts::Facts;
 use crate::health::{self, Level};
 use crate::kured::{LockLocations, find_locks, inspect_lock};
 use crate::matrix::{Matrix, PathVerdict};
 use crate::monitor::{DnsHealth, open, verdict_of};
-use crate::repeats::Repeats;
+use crate::scheduling::breaker::{self, Breaker};
+use crate::scheduling::repeats::Repeats;
 use crate::windows::WindowState;
 
 pub use runs::Runs;
@@ -115,7 +115,7 @@ pub fn of_cluster(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Met
         Metric::single(
             "nodes_unavailable_limit",
             "`limits.max_unavailable`, or the sum of the pools' limits if that is higher",
-            Some(crate::fleet::Fleet::of(facts, settings).total_limit()),
+            Some(crate::scheduling::fleet::Fleet::of(facts, settings).total_limit()),
         ),
     ];
     metrics.extend(of_requests(facts, settings, now));

@@ -7,10 +7,10 @@ use jiff::Timestamp;
 use super::{MAX_LABELED_NODES, Metric, count, label};
 use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus};
 use crate::api::{GateId, Phase, Reason, Status, Time, Trigger};
-use crate::backlog::FirstRequests;
 use crate::config::Settings;
 use crate::facts::Facts;
 use crate::gates::GATES;
+use crate::scheduling::backlog::FirstRequests;
 
 /// The reason of a request that no gate blocks.
 const QUEUED: &str = "Queued";
