@@ -4,6 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+
+use regex::Regex;
 
 use crate::support::root;
 
@@ -47,6 +50,12 @@ pub fn relative_path(path: &Path) -> String {
 
 pub fn assert_none(what: &str, found: &[String]) {
     assert!(found.is_empty(), "{what}:\n{}", found.join("\n"));
+}
+
+/// A source without its module of tests.
+fn product(text: &str) -> &str {
+    let starts = ["#[cfg(test)]\nmod tests {", "#[cfg(test)]\npub(super) mod tests {"];
+    &text[..starts.iter().filter_map(|start| text.find(start)).min().unwrap_or(text.len())]
 }
 
 /// Numbered lines of code. Comments are skipped, because they may mention forbidden names.
@@ -106,15 +115,14 @@ fn core_has_no_side_effects() {
 
 /// The numbered lines of product code that match a pattern, outside the files that may.
 fn uses(below: &str, pattern: &str, allowed: &[&str]) -> Vec<String> {
-    let pattern = regex::Regex::new(pattern).expect("a pattern");
+    let pattern = Regex::new(pattern).expect("a pattern");
     let mut found = Vec::new();
     for path in files(below, ".rs") {
         let (name, text) = (relative_path(&path), read_text(&path));
         if ["/tests", "/testing"].iter().chain(allowed).any(|part| name.contains(part)) {
             continue;
         }
-        let product = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-        let matches = code(product).filter(|(_, line)| pattern.is_match(line));
+        let matches = code(product(&text)).filter(|(_, line)| pattern.is_match(line));
         found.extend(matches.map(|(number, line)| format!("{name}:{number}: {}", line.trim())));
     }
     found
@@ -164,12 +172,51 @@ fn dependencies_point_toward_core() {
     }
 }
 
-/// The top-level modules of core that a file imports outside its tests.
-fn imports(path: &Path) -> BTreeSet<String> {
-    let reference = regex::Regex::new(r"\bcrate::(\w+)").expect("a pattern");
-    let text = read_text(path);
-    let product = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-    code(product).flat_map(|(_, line)| reference.captures_iter(line)).map(|found| found[1].to_owned()).collect()
+/// The top-level modules that a source names outside its tests. `depth` is the number of modules in the source's path.
+fn imports(text: &str, depth: usize) -> BTreeSet<String> {
+    static ROOT: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"crate::|(super::)+").expect("a pattern"));
+    let product: String = code(product(text)).map(|(_, line)| line).collect();
+    let first = |path: &str| path.trim_start().chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
+    let mut found = BTreeSet::new();
+    for root in ROOT.find_iter(&product) {
+        let (steps, rest) = (root.as_str().matches("super").count(), &product[root.end()..]);
+        if (1..depth).contains(&steps) {
+            continue;
+        }
+        found.insert(first(rest));
+        // The members of a group, as in `crate::{api::Phase, text}`.
+        let mut open = 0;
+        for (at, sign) in rest.char_indices() {
+            open += i32::from(sign == '{') - i32::from(sign == '}');
+            match (open, sign) {
+                (0, _) => break,
+                (1, '{' | ',') => found.extend([first(&rest[at + 1..])]),
+                _ => {}
+            }
+        }
+    }
+    found.remove("");
+    found
+}
+
+#[test]
+fn imports_are_found_in_every_spelling() {
+    let rows: &[(&str, usize, &[&str])] = &[
+        ("use crate::facts::{Node, Pod};", 2, &["facts"]),
+        ("use crate::{\n    api::{Phase, Reason},\n    text,\n};", 1, &["api", "text"]),
+        ("super::super::report::conditions(run)", 2, &["report"]),
+        ("use super::report;", 1, &["report"]),
+        ("use super::run::Run;", 2, &[]),
+        ("// crate::plan\n#[cfg(test)]\nmod tests {\n    use crate::plan;\n}", 1, &[]),
+    ];
+    for (text, depth, expected) in rows {
+        assert_eq!(Vec::from_iter(imports(text, *depth)), *expected, "{text}");
+    }
+}
+
+#[test]
+fn distant_modules_are_named_from_the_crate() {
+    assert_none("use `crate::`", &uses("src", "super::super", &["/properties"]));
 }
 
 #[test]
@@ -179,10 +226,8 @@ fn the_modules_of_core_form_no_cycle() {
         let name = relative_path(&path.with_extension(""));
         let parts: Vec<&str> = name.split('/').skip(2).collect();
         if !parts.iter().any(|part| ["tests", "testing", "properties"].contains(part)) {
-            graph
-                .entry(parts[0].to_owned())
-                .or_default()
-                .extend(imports(&path).into_iter().filter(|to| to != parts[0]));
+            let others = imports(&read_text(&path), parts.len()).into_iter().filter(|to| to != parts[0]);
+            graph.entry(parts[0].to_owned()).or_default().extend(others);
         }
     }
     assert!(graph["gates"].contains("facts"), "imports were not recognized");
