@@ -10,7 +10,8 @@
 //!   the target.
 //! - At `verify` and `settle`, it was already failing at the start.
 //! - It leads to a worker, and fewer than `max_unavailable` workers are affected. This never applies to the target, to
-//!   control-plane nodes or to an API server that does not respond.
+//!   control-plane nodes or to an API server that does not respond. At `verify` and `settle`, it applies to a path from
+//!   the target's own API server only if the worker itself has failed.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -232,6 +233,17 @@ fn failed_end(path: &ExpectedPath<'_>, target: &str, away: &BTreeSet<&str>, serv
     }
 }
 
+/// The nodes that the other API servers have probed, and that none of them reaches.
+fn unreachable_from_others<'a>(paths: &[ExpectedPath<'a>], target: &str) -> BTreeSet<&'a str> {
+    let probed = paths.iter().filter(|path| path.path.is_some() && !path.touches(target));
+    let nodes = |reached: bool| -> BTreeSet<&'a str> {
+        let answered = probed.clone().filter(|path| path.verdict() != PathVerdict::ServerDown);
+        let selected = answered.filter(|path| (path.verdict() == PathVerdict::Reachable) == reached);
+        selected.map(|path| path.node.metadata.name.as_str()).collect()
+    };
+    &nodes(false) - &nodes(true)
+}
+
 /// Marks the failed paths that only warn, with the reason.
 fn mark_exemptions(input: &GateInput<'_>, paths: &mut [ExpectedPath<'_>]) {
     let away: BTreeSet<&str> = paths
@@ -252,11 +264,19 @@ fn mark_exemptions(input: &GateInput<'_>, paths: &mut [ExpectedPath<'_>]) {
     let servers = failed_servers(input.facts, input.target);
     let is_to_target = |path: &ExpectedPath<'_>| path.node.metadata.name == input.target;
     let is_reached = paths.iter().any(|path| is_to_target(path) && path.verdict() == PathVerdict::Reachable);
+    let unreachable = unreachable_from_others(paths, input.target);
+    // Unless something shows that the worker has failed, the target's API server has lost the path with its reboot.
+    let is_lost_by_target = |path: &ExpectedPath<'_>| {
+        let has_failed = path.node.is_down()
+            || path.verdict() == PathVerdict::Unhealthy
+            || unreachable.contains(path.node.metadata.name.as_str());
+        back && path.touches(input.target) && !has_failed
+    };
     for path in paths.iter_mut().filter(|path| path.verdict() != PathVerdict::Reachable) {
         let applies = input.moment == Moment::Verify && (is_reached || !is_to_target(path));
         path.exemption = match applies.then(|| failed_end(path, input.target, &away, &servers)).flatten() {
             Some(what) => Some(format!("{what}, which blocks other runs but does not keep {} cordoned", input.target)),
-            _ if tolerated && worker(path) => {
+            _ if tolerated && worker(path) && !is_lost_by_target(path) => {
                 Some(format!("tolerated while fewer than {limit} workers fail (max_unavailable)"))
             }
             _ if back && was_failing(input, GateId::KubeletReachability, &path.evidence()) => {

@@ -29,6 +29,40 @@ pub(super) fn failed_workers() -> Table {
     table(&[Start], rows)
 }
 
+/// The target is the server `worker2`, whose paths are the second row.
+#[test]
+fn a_rebooted_server_must_reach_every_working_worker() {
+    fn broken_before(case: &mut Case) {
+        case.run = Some(RunContext { baseline: vec![overridden("worker2", "a4")], ..RunContext::default() });
+    }
+    let rows: [(&str, [&str; 3], fn(&mut World), fn(&mut Case), _); 10] = [
+        ("the others reach it", [".....", "...x.", "....."], same, start, Block),
+        ("one other reaches it", ["...x.", "...x.", "....."], same, start, Block),
+        ("the path is unknown", [".....", "...?.", "....."], same, start, Unknown),
+        ("the others were not probed", ["...  ", "...x.", "...  "], same, |case| only_around(case, "worker2"), Block),
+        ("the others are down", ["ddddd", "...x.", "ddddd"], same, start, Block),
+        ("no server reaches it", ["...x.", "...x.", "...x."], same, start, Warn),
+        ("it is down", ["...  ", "...x.", "...  "], |w| not_ready(w, "a4"), |case| only_around(case, "worker2"), Warn),
+        ("its kubelet is unhealthy", [".....", "...u.", "....."], same, start, Warn),
+        ("another server's path", ["...x.", ".....", "....."], same, start, Warn),
+        ("it was broken before the run", [".....", "...x.", "....."], same, broken_before, Warn),
+    ];
+    for (row, paths, change_world, change_case, expected) in rows {
+        for moment in [Verify, Settle] {
+            let mut world = World::healthy();
+            add_workers(&mut world);
+            change_world(&mut world);
+            let mut case = Case { moment, ..world.case() };
+            all_reachable(&mut case);
+            case.settings.limits.max_unavailable = 9;
+            sweep_workers(&mut case, &paths);
+            change_case(&mut case);
+            let finding = case.evaluate(&GATE);
+            assert_eq!(finding.status, expected, "{row} at {moment}: {finding:?}");
+        }
+    }
+}
+
 /// Keeps only the paths that involve this node, as the sweep of a large matrix does.
 fn only_around(case: &mut Case, node: &str) {
     let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("a matrix") };
