@@ -67,6 +67,24 @@ fn other_worker<'a>(objects: &Objects, path: &'a str, name: &str) -> Option<&'a 
     (node != name && !fleet::is_server(objects, node)).then_some(node)
 }
 
+/// Whether a broken path leads from the API server of `name` to a worker that another API server reaches, or that no
+/// other one could probe, and was not broken when the run started.
+fn is_lost_by_reboot(objects: &Objects, maintenance: &Value, broken: &[&str], path: &str, name: &str) -> bool {
+    let Some(worker) = other_worker(objects, path, name) else { return false };
+    let starts_at = |path: &str, server: &str| path.starts_with(&format!("{server} -> {worker}:"));
+    let servers = views::all(objects, "", "nodes").filter(|(key, node)| {
+        key.name != name && views::label(node, "node-role.kubernetes.io/control-plane").is_some()
+    });
+    let fail: Vec<bool> = servers.map(|(key, _)| broken.iter().any(|path| starts_at(path, &key.name))).collect();
+    let has_failed = path.contains(": unhealthy") || (!fail.is_empty() && !fail.contains(&false));
+    let baseline = maintenance.at("/status/baseline").and_then(Value::as_array).into_iter().flatten();
+    let was_broken = baseline.filter_map(|finding| finding["evidence"].as_array()).flatten().any(|evidence| {
+        evidence["object"] == format!("Node {worker}")
+            && evidence["field"] == format!("kubelet through API server {name}")
+    });
+    starts_at(path, name) && !has_failed && !was_broken
+}
+
 fn verification_error(
     rules: &Rules,
     objects: &Objects,
@@ -92,13 +110,15 @@ fn verification_error(
         return Some(format!("its boot ID is still {boot}"));
     }
     let paths = after.at("/status/matrix/broken").and_then(Value::as_array).into_iter().flatten();
-    let mut paths = paths.filter_map(Value::as_str);
+    let paths: Vec<&str> = paths.filter_map(Value::as_str).collect();
     // Other workers may be unreachable while there are fewer of them than the limit.
-    let workers: BTreeSet<&str> = paths.clone().filter_map(|path| other_worker(objects, path, name)).collect();
+    let workers: BTreeSet<&str> = paths.iter().filter_map(|path| other_worker(objects, path, name)).collect();
     let tolerates_workers = !fleet::is_at_limit(rules, objects, name, workers.into_iter());
-    let broken = paths.find(|path| {
-        let is_excused = (from == "Verifying" && has_failed_elsewhere(after, path, name))
-            || (tolerates_workers && other_worker(objects, path, name).is_some());
+    let broken = paths.iter().find(|path| {
+        let is_tolerated = tolerates_workers
+            && other_worker(objects, path, name).is_some()
+            && !is_lost_by_reboot(objects, after, &paths, path, name);
+        let is_excused = is_tolerated || (from == "Verifying" && has_failed_elsewhere(after, path, name));
         peers_are_ready(objects, path, name, now) && !is_excused
     });
     if matches!(to, "Uncordoning" | "Succeeded")
@@ -152,11 +172,26 @@ pub(super) mod tests {
         for node in ["n1", "n2", "n3"] {
             history.edit("person", node, |node| node["metadata"]["labels"] = json!({"pool": "two"}));
         }
+        uncordon(history, broken, &json!([]));
+    }
+
+    /// The same, but only n2 is a worker.
+    fn uncordon_server(history: &mut HistoryBuilder, broken: &[&str], baseline: &Value) {
+        history.edit("person", "n2", |node| node["metadata"]["labels"] = json!({"pool": "two"}));
+        let labels = json!({"pool": "two", "node-role.kubernetes.io/control-plane": "true"});
+        for node in ["n1", "n3"] {
+            history.edit("person", node, |node| node["metadata"]["labels"] = labels.clone());
+        }
+        uncordon(history, broken, baseline);
+    }
+
+    fn uncordon(history: &mut HistoryBuilder, broken: &[&str], baseline: &Value) {
         committed(history, "Verifying");
         history.wait(120);
         history.record("n1", |status| {
             status["phase"] = json!("Uncordoning");
             status["matrix"] = json!({"broken": broken});
+            status["baseline"] = baseline.clone();
         });
     }
 
@@ -222,6 +257,16 @@ pub(super) mod tests {
         ("a pool tolerates one other worker", false, |history| uncordon_in_pool(history, &["n3 -> n2: broken"])),
         ("but not two", true, |history| uncordon_in_pool(history, &["n3 -> n2: broken", "n2 -> n3: broken"])),
         ("nor the node itself", true, |history| uncordon_in_pool(history, &["n3 -> n1: broken"])),
+        ("a server has lost a worker that another reaches", true, |history| {
+            uncordon_server(history, &["n1 -> n2: broken"], &json!([]));
+        }),
+        ("no server reaches that worker", false, |history| {
+            uncordon_server(history, &["n1 -> n2: broken", "n3 -> n2: broken"], &json!([]));
+        }),
+        ("the server had lost it before the run", false, |history| {
+            let evidence = json!({"object": "Node n2", "field": "kubelet through API server n1"});
+            uncordon_server(history, &["n1 -> n2: broken"], &json!([{"evidence": [evidence]}]));
+        }),
         ("ended by a timeout", true, |history| {
             committed(history, "Returning");
             update_status(history, |status| status["phase"] = json!("Failed"));
