@@ -184,8 +184,10 @@ impl<'a> Watcher<'a> {
                 PollResult::Failed => {}
                 PollResult::Maintenance(maintenance) => {
                     let phase = maintenance.phase();
-                    let newly_held =
-                        phase == Phase::Held && !(self.resumed_from.is_some() && self.is_untouched(&maintenance));
+                    // A retry stays Held while it waits for other runs.
+                    let waits = maintenance.status.as_ref().is_some_and(|status| status.blocked_since.is_some());
+                    let is_resuming = self.resumed_from.is_some() && (waits || self.is_untouched(&maintenance));
+                    let newly_held = phase == Phase::Held && !is_resuming;
                     if phase.is_terminal() || newly_held {
                         return self.end(WatchEnd::Finished(maintenance));
                     }

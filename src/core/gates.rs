@@ -44,6 +44,7 @@ use crate::config::{Scope, Settings};
 use crate::facts::Facts;
 
 pub(crate) use control_plane::predicts_api_outage;
+pub(crate) use exclusive::retry_obstacle;
 pub(crate) use kubelet_reachability::failed_servers;
 pub(crate) use longhorn_volumes::replenishment_ends;
 pub(crate) use static_pods::ready_static_pods;

@@ -32,6 +32,8 @@ use crate::kured::lock_annotations;
 use crate::mutant;
 use crate::scheduling::fleet::Fleet;
 
+pub(crate) use parallel::retry_obstacle;
+
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Exclusive,
     moments: &[Moment::Start, Moment::Cordoned, Moment::Handover],

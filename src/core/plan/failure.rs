@@ -3,11 +3,12 @@
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run};
 use super::{Effect, kured_commit};
 use crate::api::v1alpha1::{ActionFailure, Maintenance};
-use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
-use crate::config::Severity;
+use crate::api::{Action, MessageKind, Moment, Outcome, Phase, Time, after};
+use crate::config::{Settings, Severity};
 use crate::facts::{Cause, Diagnosis, Node, Pod, PodPhase};
+use crate::gates;
 use crate::notification::Notification;
-use crate::text::tail;
+use crate::text::{duration, tail};
 
 /// Maximum characters of output in the status.
 const OUTPUT_CHARS: usize = 1024;
@@ -167,6 +168,50 @@ pub fn can_retry(maintenance: &Maintenance) -> bool {
         })
 }
 
+/// Whether the next step may retry the action while runs may overlap. Like a start, it then needs the start lock and new
+/// reads.
+pub fn is_retry_due(maintenance: &Maintenance, settings: &Settings) -> bool {
+    let heard = maintenance.status.as_ref().and_then(|status| status.heard_resume.as_ref());
+    let is_resumed = maintenance.spec.resume.as_ref().is_some_and(|resume| !resume.accept && heard != Some(resume));
+    settings.is_parallel() && maintenance.phase() == Phase::Held && is_resumed && can_retry(maintenance)
+}
+
+/// Held: whether the run stays Held, because it may not overlap with an active run. It drops the resume after the time
+/// that the phases of one run may take together.
+fn waits_for_other_runs(run: &mut Run<'_>, by: &str) -> bool {
+    if !run.input.settings.is_parallel() {
+        return false;
+    }
+    let settings = run.settings();
+    let timeouts = [
+        settings.drain_timeout_seconds,
+        settings.handover_timeout_seconds,
+        settings.return_timeout_seconds,
+        settings.verify_timeout_seconds,
+        settings.settle_timeout_seconds,
+    ];
+    let limit = timeouts.into_iter().fold(0, i64::saturating_add);
+    let since = run.status.blocked_since.as_ref().and_then(Time::instant);
+    if since.is_some_and(|since| run.input.now >= after(since, limit)) {
+        run.acknowledge_resume();
+        run.enter(
+            Phase::Held,
+            format!("{by} resumed the run, but the retry could not start within {}", duration(limit)),
+        );
+        return true;
+    }
+    let members = run.status.node.as_ref().map(|node| node.members.clone()).unwrap_or_default();
+    let Some(why) = run.with_gate_input(Moment::Start, |input| gates::retry_obstacle(input, &members)) else {
+        return false;
+    };
+    run.status.set_wait(&format!("the action cannot be retried yet: {why}"));
+    if since.is_none() {
+        run.status.blocked_since = Some(Time::from(run.input.now));
+        run.note(format!("{by} resumed the run, but the retry must wait: {why}"));
+    }
+    true
+}
+
 /// Held: deletes a pod that could not start, or it might reboot the node after an abort. True until that is certain.
 pub(super) fn delete_pending_pod(run: &mut Run<'_>) -> bool {
     match run.action_pod() {
@@ -181,6 +226,9 @@ pub(super) fn delete_pending_pod(run: &mut Run<'_>) -> bool {
 
 /// Held: deletes the action pod and goes back to Acting, where all gates are evaluated again.
 pub(super) fn retry(run: &mut Run<'_>, by: &str) {
+    if waits_for_other_runs(run, by) {
+        return;
+    }
     // An earlier resume may have recorded a return without a reboot.
     run.status.returned_at = None;
     run.status.node.iter_mut().for_each(|node| node.boot_id_after.clear());

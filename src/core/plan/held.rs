@@ -41,6 +41,8 @@ pub(super) fn step(run: &mut Run<'_>) {
             return resume(run, node, &command.by, command.accept, unsettled);
         }
         run.acknowledge_resume();
+        // This also ends the wait of a retry.
+        run.status.blocked_since = None;
         let node = run.node_name();
         run.warn(format!("{} resumed the run while the node is on hold: run `maint release {node}` first", command.by));
     }

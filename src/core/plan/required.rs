@@ -57,6 +57,9 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
         sources.insert(SourceId::OwnPods);
         sources.extend(crate::scheduling::fleet::READS.into_iter().filter(|_| settings.is_parallel()));
     }
+    if super::is_retry_due(maintenance, settings) {
+        sources.extend(super::overlap_sources());
+    }
     let kured = maintenance.status.as_ref().and_then(|status| status.kured.as_ref());
     if phase.is_terminal() {
         sources.insert(SourceId::ActionPods);

@@ -11,7 +11,8 @@
 //! - Requests start stage by stage ([`Stage`]).
 //!
 //! A run is *active* while it is in flight and not Held. A Held run counts as an unavailable node, like any failure, but
-//! it reserves neither its zone nor the cluster.
+//! it reserves neither its zone nor the cluster. Before it retries its action, it waits for the active runs that it may
+//! not overlap with ([`has_priority`]).
 
 mod order;
 mod quorums;
@@ -90,6 +91,12 @@ pub fn kured_concurrency(facts: &Facts) -> Option<usize> {
 /// Whether the run is in flight and not Held. A phase that this version does not know counts as Held.
 pub fn is_active(run: &Maintenance) -> bool {
     run.phase.get().is_ok_and(|phase| phase.is_in_flight() && phase != Phase::Held)
+}
+
+/// Whether a new run must fit beside this one: it is active, or it is Held and waits to retry its action. A retry waits
+/// only for active runs, so two retries never wait for each other, and new runs cannot keep one waiting.
+pub fn has_priority(run: &Maintenance) -> bool {
+    is_active(run) || (run.phase == Phase::Held && run.blocked)
 }
 
 /// Why the runs of two nodes may not overlap, whatever the nodes host.

@@ -270,6 +270,9 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
             }
             permit = Some(granted);
         }
+        if permit.is_none() && plan::is_retry_due(&maintenance, &self.settings) {
+            permit = Some(self.admit_retry().await);
+        }
         let may_start = permit.as_ref().is_some_and(|permit| permit.may_start);
         if !self.cached.as_ref().is_some_and(|cached| cached.matches_generation(&maintenance)) {
             // The Maintenance changed since the gates were evaluated, or they did not pass. Cancel the unsent

@@ -40,7 +40,7 @@ pub(super) struct Changes {
 #[derive(Default)]
 pub(super) struct SharedRunState {
     pub(super) reads: SharedReads,
-    /// Held while a request checks its turn, and from its evaluation to its start.
+    /// Held while a request checks its turn, and from the evaluation of a request or a retry to its start.
     pub(super) start: Arc<Mutex<Option<Snapshot>>>,
     /// Held while a request that cannot start updates its status, so that many of them do not delay a start.
     pub(super) background: Arc<Mutex<()>>,
@@ -78,10 +78,11 @@ impl SharedRunState {
     }
 
     /// Reports an attempt to write a status. A write that failed may still have been applied. `has_turn` is whether a
-    /// pending request was evaluated to start.
+    /// pending request was evaluated to start, or a Held run to retry.
     pub(super) fn on_write(&self, record: &Maintenance, status: &MaintenanceStatus, has_turn: bool) {
         let (from, Ok(to)) = (record.phase(), status.phase.get()) else { return };
-        if from == Phase::Pending && to.is_in_flight() {
+        let is_retry = has_turn && from == Phase::Held && to != Phase::Held;
+        if (from == Phase::Pending || is_retry) && to.is_in_flight() {
             // No later start, and no run that counts this one, rests on a view of the runs from before it.
             for source in plan::overlap_sources() {
                 self.reads.invalidate(source);

@@ -54,7 +54,7 @@ pub(super) enum Check {
     Evaluate(Option<Permit>),
 }
 
-/// The permission to evaluate a pending request.
+/// The permission to evaluate a pending request or a retry.
 pub(super) struct Permit {
     _start: Option<OwnedMutexGuard<Option<Snapshot>>>,
     _background: Option<OwnedMutexGuard<()>>,
@@ -141,6 +141,13 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
                 () = self.run_state.wait_for(move |now: &Changes| now.any != seen) => {}
             }
         }
+    }
+
+    /// Takes the start lock for a Held run that may retry its action. Its step uses no earlier read.
+    pub(super) async fn admit_retry(&mut self) -> Permit {
+        let start = Arc::clone(&self.run_state.start).lock_owned().await;
+        self.reads.forget();
+        Permit::to_start(start, None, false)
     }
 
     /// Checks whether the run must keep waiting.

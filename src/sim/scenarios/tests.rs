@@ -11,6 +11,7 @@ mod metrics;
 mod plain_drain;
 mod queries;
 mod request_counts;
+mod retries;
 mod scenarios;
 mod seeds;
 mod transports;

@@ -1,37 +1,65 @@
 //! Checks that the target may be down together with the nodes of the other runs. See [`crate::scheduling::fleet`] for the rules.
 //!
 //! The pods, budgets and volumes are not among the gate's sources, because only runs in parallel need them. The planner
-//! requires [`fleet::READS`] before such a run starts.
+//! requires [`fleet::READS`] before such a run starts or retries its action.
 
 use std::collections::BTreeSet;
 
-use crate::api::{Action, Evidence, Moment, Phase, Reason, SourceId};
+use crate::api::{Action, Evidence, GateId, Moment, Phase, Reason, SourceId};
 use crate::facts::Maintenance;
+use crate::gates::support::reading::{installed, required};
 use crate::gates::{Draft, GateInput};
 use crate::kured::{LockLocations, find_locks, hold};
 use crate::scheduling::fleet::{self, Conflict, Fleet, Members, Quorums, Separation};
 use crate::text::count;
 
 pub(super) fn check<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, fleet: &Fleet<'a>) {
-    let others: Vec<&Maintenance> = fleet.active().filter(|run| run.node_name != input.target).collect();
     if input.moment == Moment::Handover {
-        check_new_replicas(input, draft, &others);
+        check_new_replicas(input, draft, &other_runs(input, fleet, fleet::is_active));
     }
     if input.moment != Moment::Start {
         return;
     }
-    let conflict = others.iter().find_map(|run| Some((run.node_name.as_str(), separation(input, fleet, run)?)));
-    if let Some((node, why)) = conflict.or_else(|| shared_quorum(input, draft, &others)) {
-        report(draft, node, &why);
-    }
+    check_overlap(input, draft, fleet, &other_runs(input, fleet, fleet::has_priority), &Members::new());
     if !draft.is_blocking() {
         check_concurrency(input, draft);
     }
 }
 
-/// The nodes that share a quorum or a volume with the active runs.
+/// Why a Held run may not retry its action beside the active runs, if so. `members` are those of its start.
+pub(crate) fn retry_obstacle(input: &GateInput<'_>, members: &Members) -> Option<String> {
+    let mut draft = Draft::new(GateId::Exclusive, input);
+    required(&mut draft, SourceId::Nodes, &input.facts.nodes);
+    installed(input, &mut draft, SourceId::Maintenances, &input.facts.maintenances);
+    let fleet = Fleet::of(input.facts, input.settings);
+    check_overlap(input, &mut draft, &fleet, &other_runs(input, &fleet, fleet::is_active), members);
+    let finding = draft.finish("");
+    finding.blocks().then_some(finding.message)
+}
+
+/// The runs of the other existing nodes that are in a state.
+fn other_runs<'a>(input: &GateInput<'a>, fleet: &Fleet<'_>, state: fn(&Maintenance) -> bool) -> Vec<&'a Maintenance> {
+    let runs = input.facts.maintenances.valid();
+    runs.filter(|run| state(run) && run.node_name != input.target && fleet.has(&run.node_name)).collect()
+}
+
+/// `evicted` are the members that the target had before its drain.
+fn check_overlap<'a>(
+    input: &GateInput<'a>,
+    draft: &mut Draft<'a>,
+    fleet: &Fleet<'a>,
+    others: &[&'a Maintenance],
+    evicted: &Members,
+) {
+    let conflict = others.iter().find_map(|run| Some((run.node_name.as_str(), separation(input, fleet, run)?)));
+    if let Some((node, why)) = conflict.or_else(|| shared_quorum(input, draft, others, evicted)) {
+        report(draft, node, &why);
+    }
+}
+
+/// The nodes that share a quorum or a volume with the runs that have priority.
 pub(super) fn conflicting<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
-    let runs: Vec<&Maintenance> = input.facts.maintenances.valid().filter(|run| fleet::is_active(run)).collect();
+    let runs: Vec<&Maintenance> = input.facts.maintenances.valid().filter(|run| fleet::has_priority(run)).collect();
     if !input.settings.is_parallel() || runs.is_empty() {
         return BTreeSet::new();
     }
@@ -78,6 +106,7 @@ fn shared_quorum<'a>(
     input: &GateInput<'a>,
     draft: &mut Draft<'a>,
     others: &[&'a Maintenance],
+    evicted: &Members,
 ) -> Option<(&'a str, String)> {
     if others.is_empty() {
         return None;
@@ -89,7 +118,7 @@ fn shared_quorum<'a>(
     draft.read(SourceId::StatefulSets, &facts.stateful_sets);
     draft.read(SourceId::ReplicaSets, &facts.replica_sets);
     draft.read(SourceId::LonghornReplicas, &facts.longhorn_replicas);
-    let quorums = Quorums::around(facts, input.settings, input.target);
+    let quorums = Quorums::around(facts, input.settings, input.target).with_evicted(input.target, evicted);
     let Conflict { node, shared } = quorums.conflict(input.target, &members_of(others))?;
     Some((node, format!("{shared} cannot also lose {}", input.target)))
 }

@@ -7,6 +7,8 @@ use super::table::*;
 use crate::api::Phase::{Acting, Held, Returning};
 use crate::api::v1alpha1::OperatorCommand;
 use crate::api::{SourceId, Time};
+use crate::plan::{is_retry_due, overlap_sources, required_facts};
+use crate::scheduling::fleet;
 
 fn exited(code: i64) -> Value {
     let terminated = json!({"exitCode": code, "reason": "Error", "message": "access\ndenied\n"});
@@ -121,6 +123,54 @@ fn a_retry_is_subject_to_the_gates_and_to_the_boot_id() {
         resume(&mut sim);
         assert_ends(&mut sim, end);
         assert_eq!(sim.scene.pods_created.len(), 1);
+    }
+}
+
+/// Resumes the held run of a server, with a limit of 2, while the run of a worker is in a phase.
+fn resumed_beside(mut sim: Simulation, phase: &str) -> Simulation {
+    sim.run_until(Held, 1);
+    sim.scene.settings.limits.max_unavailable = 2;
+    sim.scene.world.of(SourceId::Nodes).push(fleet::testing::worker("a1"));
+    sim.scene.others = vec![fleet::testing::run("a1", phase, 10)];
+    resume(&mut sim);
+    sim
+}
+
+#[test]
+fn a_retry_waits_for_a_run_that_it_may_not_overlap_with() {
+    let mut with_kured = Simulation::new(by_kured());
+    with_kured.scene.install(|kured| kured.commands_do_nothing = 1);
+    for (sim, next) in [(failing_with(exited(1)), Acting), (with_kured, Returning)] {
+        let mut sim = resumed_beside(sim, "Returning");
+        let (maintenance, settings) = (sim.scene.maintenance.as_ref().unwrap(), &sim.scene.settings);
+        assert!(is_retry_due(maintenance, settings));
+        assert!(required_facts(maintenance, settings, None).sources.is_superset(&overlap_sources()));
+        sim.run_until(Held, 5);
+        assert_eq!((sim.phase(), sim.status().blocked_since.is_some()), (Held, true), "{}", sim.describe());
+        assert!(sim.status().message.contains("a1 is under maintenance, and a control-plane"), "{}", sim.describe());
+        // Two runs that wait to retry do not wait for each other.
+        let since = json!(sim.status().blocked_since);
+        sim.scene.others[0]["status"] = json!({"phase": "Held", "blockedSince": since});
+        sim.run_until(next, 0);
+        assert_eq!(sim.status().heard_resume, sim.scene.maintenance.unwrap().spec.resume);
+    }
+}
+
+#[test]
+fn a_retry_that_cannot_start_is_dropped() {
+    let rows: [(&str, fn(&mut Simulation)); 2] =
+        [("Returning", |_| {}), ("Succeeded", |sim| sim.scene.cluster.unreadable = [SourceId::Maintenances].into())];
+    for (phase, change) in rows {
+        let mut sim = resumed_beside(failing_with(exited(1)), phase);
+        change(&mut sim);
+        sim.advance();
+        sim.scene.now = super::world::later(sim.scene.now, 480);
+        sim.advance();
+        assert!(sim.status().message.ends_with("the retry could not start within 8m"), "{}", sim.describe());
+        sim.scene.others.clear();
+        sim.scene.cluster.unreadable.clear();
+        sim.run_until(Held, 3);
+        assert_eq!((sim.phase(), sim.status().blocked_since, sim.scene.pods_created.len()), (Held, None, 1));
     }
 }
 

@@ -82,6 +82,16 @@ impl<'a> Quorums<'a> {
         quorums
     }
 
+    /// Adds the members that a node had before its drain. A group without a pod on the node spares none.
+    #[must_use]
+    pub fn with_evicted(mut self, node: &'a str, before: &Members) -> Self {
+        let members = self.members.entry(node).or_default();
+        for (group, count) in before {
+            members.entry(group.clone()).or_insert(*count);
+        }
+        self
+    }
+
     /// The members on a node.
     pub fn members(&self, node: &str) -> &Members {
         static NONE: Members = Members::new();

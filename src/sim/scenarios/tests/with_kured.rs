@@ -1,6 +1,6 @@
 //! Tests of simulations in which kured reboots the nodes.
 
-mod fleets;
+pub(super) mod fleets;
 mod requests;
 mod scenarios;
 mod seeds;

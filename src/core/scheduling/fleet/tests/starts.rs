@@ -55,6 +55,7 @@ fn limits_and_zones() {
         ("a failed server counts for every pool", POOLS, |w| { runs(w, &["a2", "a3"]); power_off(w, "worker1"); }, TOO_MANY, "worker1"),
         ("another zone", POOLS, |w| runs(w, &["b1"]), CONFLICT, "it is in zone b, a1 is in zone a"),
         ("a Held run reserves no zone", POOLS, |w| add_run(w, "b1", "Held"), PASSED, "1 other node"),
+        ("unless it waits to retry", POOLS, |w| { add_run(w, "b1", "Held"); w.of(Maintenances)[0]["status"]["blockedSince"] = json!(now()); }, CONFLICT, "it is in zone b"),
         ("zones turned off", "pools = [{ name = 'a', max_unavailable = 2, zone_label = '' }]", |w| runs(w, &["b1"]), PASSED, ""),
         ("zones need a pool", NO_POOLS, |w| runs(w, &["b1"]), PASSED, "(limit 3)"),
         ("beside a server", NO_POOLS, |w| runs(w, &["worker1"]), CONFLICT, "a control-plane node is maintained alone"),
@@ -147,6 +148,27 @@ fn runs_share_no_quorum_and_no_volume() {
         ("a new replica, and the other run is committed", POOLS, |w| volume(w, ["a1", "a2"], "Returning"), CONFLICT, "volume data"),
         ("neither is committed, and this one is first", POOLS, |w| volume(w, ["a1", "a2"], "Acting"), PASSED, ""),
     ]);
+}
+
+#[test]
+fn a_retry_obeys_the_rules_of_a_start() {
+    let rows: [(fn(&mut World), Option<&str>); 6] = [
+        (|w| runs(w, &["a2"]), None),
+        (|w| add_run(w, "worker1", "Held"), None),
+        (|w| runs(w, &["worker1"]), Some("a control-plane node is maintained alone")),
+        (|w| runs(w, &["b1"]), Some("one zone at a time")),
+        (|w| volume(w, ["a1", "a2"], "Draining"), Some("Longhorn volume data")),
+        (|w| share(w, DNS, |_| {}), Some("cluster DNS")),
+    ];
+    for (change, expected) in rows {
+        let mut world = world(&WORKERS);
+        change(&mut world);
+        let case = case(&mut world, POOLS, Moment::Start);
+        // The drain has moved a DNS pod.
+        let found = crate::gates::retry_obstacle(&case.input(), &[(DNS.to_owned(), 1)].into());
+        assert_eq!(found.is_some(), expected.is_some(), "{found:?}");
+        assert!(found.as_ref().zip(expected).is_none_or(|(found, part)| found.contains(part)), "{found:?}");
+    }
 }
 
 #[test]

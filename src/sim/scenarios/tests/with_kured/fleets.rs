@@ -14,7 +14,7 @@ const WORKERS: [&str; 7] = ["a1", "a2", "a3", "a4", "a5", "b1", "b2"];
 const SOAK_SECONDS: i64 = 45;
 
 /// Adds workers. Pods stay on the servers.
-fn add_workers(inner: &mut Inner, workers: &[&str], now: Timestamp) {
+pub(in crate::scenarios::tests) fn add_workers(inner: &mut Inner, workers: &[&str], now: Timestamp) {
     for (name, host) in workers.iter().zip(10..) {
         let mut node = fixture::node(name, &format!("10.0.0.{host}"), false, &format!("boot-of-{name}"), now);
         node["metadata"]["labels"]["topology.kubernetes.io/zone"] = json!(&name[..1]);
