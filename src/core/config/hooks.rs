@@ -25,6 +25,9 @@ pub struct Hook {
     pub timeout_seconds: i64,
     /// How often the post step is tried before the run is held. The pre step is tried once.
     pub post_attempts: i64,
+    /// Whether runs that share the hook may overlap.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub parallel: bool,
     /// The step before the drain.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pre: Option<HookStep>,
@@ -41,6 +44,7 @@ impl Default for Hook {
             selector: PodSelection::default(),
             timeout_seconds: 300,
             post_attempts: 3,
+            parallel: false,
             pre: None,
             post: None,
         }

@@ -61,6 +61,7 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let texts = facts.daemon_sets.valid().flat_map(|set| set.metadata.annotations.values());
     special.extend(texts.flat_map(|text| text.split(is_name_boundary)));
     special.extend(parallel::conflicting(input));
+    special.extend(parallel::selected_by_hooks(input));
     special
 }
 

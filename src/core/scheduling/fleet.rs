@@ -5,6 +5,7 @@
 //! - A *server* is a control-plane node or an etcd member. Its run is alone in the cluster.
 //! - Runs in pools share one zone, and do not overlap with runs of nodes that have no pool ([`Separation`]).
 //! - Two runs never share what cannot lose both nodes ([`Quorums`]).
+//! - Two runs share a hook only if it allows that ([`Fleet::shared_hook`]). This includes Held runs.
 //! - kured's `--concurrency` limits all runs together ([`kured_concurrency`]).
 //! - In each window occurrence, a pool's first run must succeed and soak before the next starts. Every node keeps its
 //!   slot while it soaks.
@@ -26,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use crate::api::{Phase, SourceId, after};
-use crate::config::{NodeLimit, Pool, Settings};
+use crate::config::{Hook, NodeLimit, Pool, Settings};
 use crate::facts::{Facts, Maintenance, Node};
 use crate::kured::{LockLocations, find_locks};
 use crate::mutant;
@@ -238,6 +239,16 @@ impl<'a> Fleet<'a> {
     /// The active runs of existing nodes.
     pub fn active(&self) -> impl Iterator<Item = &'a Maintenance> {
         self.facts.maintenances.valid().filter(|run| is_active(run) && self.has(&run.node_name))
+    }
+
+    /// A hook that keeps two runs from overlapping, each given by its node and scope. The post step of one would undo
+    /// what the other still needs. Every hook may apply to an unknown node.
+    pub fn shared_hook(&self, runs: [(&str, &str); 2]) -> Option<&'a Hook> {
+        let applies = |hook: &Hook, (node, scope): (&str, &str)| {
+            self.facts.nodes.named(node).is_none_or(|node| hook.applies(scope, &node.metadata.labels))
+        };
+        let mut exclusive = self.settings.hooks.iter().filter(|hook| !hook.parallel);
+        exclusive.find(|hook| runs.into_iter().all(|run| applies(hook, run)))
     }
 
     /// The runs of a pool's nodes, in any phase.

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use crate::api::{Action, Evidence, GateId, Moment, Phase, Reason, SourceId};
 use crate::facts::Maintenance;
+use crate::gates::support::batch::nodes_that;
 use crate::gates::support::reading::{installed, required};
 use crate::gates::{Draft, GateInput};
 use crate::kured::{LockLocations, find_locks, hold};
@@ -21,6 +22,8 @@ pub(super) fn check<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, fleet: &Fl
         return;
     }
     check_overlap(input, draft, fleet, &other_runs(input, fleet, fleet::has_priority), &Members::new());
+    // The pre-hooks of a Held run stay in effect.
+    check_hooks(input, draft, fleet, &other_runs(input, fleet, Maintenance::in_flight));
     if !draft.is_blocking() {
         check_concurrency(input, draft);
     }
@@ -32,7 +35,9 @@ pub(crate) fn retry_obstacle(input: &GateInput<'_>, members: &Members) -> Option
     required(&mut draft, SourceId::Nodes, &input.facts.nodes);
     installed(input, &mut draft, SourceId::Maintenances, &input.facts.maintenances);
     let fleet = Fleet::of(input.facts, input.settings);
-    check_overlap(input, &mut draft, &fleet, &other_runs(input, &fleet, fleet::is_active), members);
+    let active = other_runs(input, &fleet, fleet::is_active);
+    check_overlap(input, &mut draft, &fleet, &active, members);
+    check_hooks(input, &mut draft, &fleet, &active);
     let finding = draft.finish("");
     finding.blocks().then_some(finding.message)
 }
@@ -55,6 +60,24 @@ fn check_overlap<'a>(
     if let Some((node, why)) = conflict.or_else(|| shared_quorum(input, draft, others, evicted)) {
         report(draft, node, &why);
     }
+}
+
+fn check_hooks(input: &GateInput<'_>, draft: &mut Draft<'_>, fleet: &Fleet<'_>, others: &[&Maintenance]) {
+    let own = (input.target, input.scope.name.as_str());
+    let hook_of = |run: &Maintenance| fleet.shared_hook([own, (&run.node_name, &run.scope)]);
+    let shared = others.iter().find_map(|run| Some((&run.node_name, hook_of(run)?)));
+    if let Some((node, hook)) = shared.filter(|_| !draft.is_blocking()) {
+        report(draft, node, &format!("both runs use hook {}, which does not set `parallel = true`", hook.name));
+    }
+}
+
+/// The nodes that a hook selects by their labels and keeps from overlapping, if a run is in flight.
+pub(super) fn selected_by_hooks<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
+    if !input.settings.is_parallel() || !input.facts.maintenances.valid().any(Maintenance::in_flight) {
+        return BTreeSet::new();
+    }
+    let hooks = input.settings.hooks.iter().filter(|hook| !hook.parallel && !hook.selector.is_empty());
+    nodes_that(input, |node| hooks.clone().any(|hook| hook.applies(&input.scope.name, &node.metadata.labels)))
 }
 
 /// The nodes that share a quorum or a volume with the runs that have priority.

@@ -64,7 +64,7 @@ fn summary(night: &Night) -> String {
 fn nodes_start_as_the_rules_allow() {
     let pool = |more: &str| format!("[[pools]]\nname = 'all'\nmax_unavailable = 2\n{more}");
     let all = ["worker1", "b1", "b2", "b3", "a1", "a2", "a3"];
-    let rows: [(&str, String, &[&str], fn(&mut World), &str); 11] = [
+    let rows: [(&str, String, &[&str], fn(&mut World), &str); 12] = [
         ("one node per window", String::new(), &["a2", "a1"], |_| {}, "a2 01:00 -a1 window-full"),
         ("in sequence", "max_nodes_per_window = 3".into(), &["worker1", "a1"], |_| {}, "worker1 01:00 | a1 01:10"),
         (
@@ -94,6 +94,13 @@ fn nodes_start_as_the_rules_allow() {
             &WORKERS[..3],
             |world| world.of(LonghornReplicas).extend(["a1", "a2"].map(|node| longhorn_replica("v", node))),
             "a1 01:00 a3 01:00 | a2 01:10",
+        ),
+        (
+            "a shared hook",
+            pool("canary = false\n[[hooks]]\nname = 'ceph'\npre.job.image = 'i'"),
+            &WORKERS[..2],
+            |_| {},
+            "a1 01:00 | a2 01:10",
         ),
         (
             "kured's concurrency",

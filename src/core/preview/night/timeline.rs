@@ -22,6 +22,8 @@ struct Slot<'a> {
     node: &'a str,
     topology: Topology<'a>,
     members: Members,
+    /// The scope of its run. It is empty without a run.
+    scope: &'a str,
     uses_kured: bool,
     /// When its run ends. It is in the past without a run.
     ends: Timestamp,
@@ -129,7 +131,18 @@ impl<'a> Timeline<'a> {
         let Input { facts, settings, now, .. } = self.input;
         let idle = |node: &'a str, frees| {
             let topology = self.queue.fleet.topology(node);
-            (node, Slot { node, topology, members: Members::new(), uses_kured: false, ends: Timestamp::MIN, frees })
+            (
+                node,
+                Slot {
+                    node,
+                    topology,
+                    members: Members::new(),
+                    scope: "",
+                    uses_kured: false,
+                    ends: Timestamp::MIN,
+                    frees,
+                },
+            )
         };
         let mut slots: BTreeMap<&str, Slot<'a>> = BTreeMap::new();
         let soaking = settings.pools.iter().flat_map(|pool| self.queue.fleet.soaking(pool, now));
@@ -151,6 +164,7 @@ impl<'a> Timeline<'a> {
                     node,
                     topology,
                     members: run.members.clone(),
+                    scope: &run.scope,
                     uses_kured: run.action == Action::Kured,
                     ends,
                     frees: soak_end(&topology, ends),
@@ -324,6 +338,7 @@ impl<'a> Timeline<'a> {
                 || (self.queue.concurrency.is_some() && slot.uses_kured != request.entry.uses_kured)
                 || request.topology.separation(&slot.topology).is_some()
                 || self.quorums.shared_volume(node, slot.node).is_some()
+|| self.queue.fleet.shared_hook([(node, &request.entry.scope), (slot.node, slot.scope)]).is_some()
         };
         if let Some(ends) = self.running().find(excludes).map(|slot| slot.ends) {
             request.not_before = ends;
@@ -367,6 +382,7 @@ impl<'a> Timeline<'a> {
             node,
             topology,
             members: self.quorums.members(node).clone(),
+            scope: &entry.scope,
             uses_kured: entry.uses_kured,
             ends,
             frees,

@@ -151,6 +151,32 @@ fn runs_share_no_quorum_and_no_volume() {
 }
 
 #[test]
+#[rustfmt::skip]
+fn runs_share_only_parallel_hooks() {
+    const ALL: &str = "limits.max_unavailable = 3\nhooks = [{ name = 'ceph', pre.job.image = 'i' }]";
+    const PARALLEL: &str = "limits.max_unavailable = 3\nhooks = [{ name = 'ceph', parallel = true, pre.job.image = 'i' }]";
+    const WORKER: &str = "limits.max_unavailable = 3\nhooks = [{ name = 'ceph', selector = 'role=worker', pre.job.image = 'i' }]";
+    const GPU: &str = "limits.max_unavailable = 3\nhooks = [{ name = 'ceph', selector = 'gpu', pre.job.image = 'i' }]";
+    const REBOOT: &str = "limits.max_unavailable = 3\nhooks = [{ name = 'ceph', scopes = ['reboot'], pre.job.image = 'i' }]";
+    fn with_scope(world: &mut World, scope: &str) {
+        runs(world, &["a2"]);
+        world.of(Maintenances)[0]["spec"]["scope"] = json!(scope);
+    }
+    check(GateId::Exclusive, Moment::Start, &[
+        ("for every node", ALL, |w| runs(w, &["a2"]), CONFLICT, "a2 is under maintenance, and both runs use hook ceph"),
+        ("a Held run still needs it", ALL, |w| add_run(w, "a2", "Held"), CONFLICT, "hook ceph"),
+        ("the other run has ended", ALL, |w| add_run(w, "a2", "Succeeded"), PASSED, ""),
+        ("the other run has not started", ALL, |w| add_run(w, "a2", "Pending"), PASSED, ""),
+        ("it allows that", PARALLEL, |w| runs(w, &["a2"]), PASSED, ""),
+        ("it selects both", WORKER, |w| runs(w, &["a2"]), CONFLICT, "hook ceph"),
+        ("it selects only the target", WORKER, |w| runs(w, &["g1"]), PASSED, ""),
+        ("it selects only the other node", GPU, |w| runs(w, &["g1"]), PASSED, ""),
+        ("the same scope", REBOOT, |w| with_scope(w, "reboot"), CONFLICT, "hook ceph"),
+        ("another scope", REBOOT, |w| with_scope(w, "power-off"), PASSED, ""),
+    ]);
+}
+
+#[test]
 fn a_retry_obeys_the_rules_of_a_start() {
     let rows: [(fn(&mut World), Option<&str>); 6] = [
         (|w| runs(w, &["a2"]), None),
