@@ -300,9 +300,13 @@ fn is_other_run(input: &GateInput<'_>, uid: &str, state: fn(&Maintenance) -> boo
 /// Like [`describe_other_maintenance`], but does not call a Maintenance deleted if the list could not be read.
 fn describe_holder(object: &str, entry: &Entry, uid: &str, maintenances: Option<&[&Maintenance]>) -> String {
     maintenances.map_or_else(
-        || format!("another Maintenance holds kured's lock on {object} ({})", entry.node_id),
+        || describe_unknown_holder(object, entry),
         |maintenances| describe_other_maintenance(object, entry, uid, maintenances),
     )
+}
+
+fn describe_unknown_holder(object: &str, entry: &Entry) -> String {
+    format!("another Maintenance holds kured's lock on {object} ({})", entry.node_id)
 }
 
 /// Describes a lock entry that belongs to another Maintenance.
@@ -393,6 +397,16 @@ fn check_leftover_entry<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, obj
         Some(uid) => {
             let maintenances = installed(input, draft, SourceId::Maintenances, &input.facts.maintenances);
             (Reason::KuredLockHeldByMaint, describe_holder(object, entry, uid, maintenances.as_deref()))
+        }
+        // kured drops the owner whenever it rewrites a multi-owner lock.
+        None if is_maint_entry(entry) => {
+            let is_own = input.run.is_some_and(|run| belongs_to_run(entry, input.target, &run.maintenance_uid));
+            let is_owner =
+                |run: &Maintenance| run.in_flight() && belongs_to_run(entry, &run.node_name, &run.metadata.uid);
+            if is_own || (input.settings.is_parallel() && input.facts.maintenances.valid().any(is_owner)) {
+                return;
+            }
+            (Reason::KuredLockHeldByMaint, describe_unknown_holder(object, entry))
         }
         None if entry.node_id == input.target => {
             let expired =

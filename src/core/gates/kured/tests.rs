@@ -251,6 +251,8 @@ fn lock_at_settle() -> Table {
         ("kured has not released it", |w| lock(w, &format!(r#"{{"nodeID":"worker2","created":"{}","TTL":0}}"#, ago(600))), start, Block, KuredLockNotReleased, "kured on worker2 has not released its lock on DaemonSet kube-system/kured"),
         ("expired while the node was down", |w| lock(w, &format!(r#"{{"nodeID":"worker2","created":"{}","TTL":1000000000}}"#, ago(600))), start, Block, KuredLockNotReleased, "it has expired, so kured will not release it"),
         ("another Maintenance's entry", |w| lock(w, &maint_entry("u-9")), start, Block, KuredLockHeldByMaint, "a deleted Maintenance"),
+        ("another run's entry without its owner", |w| lock(w, r#"{"nodeID":"maint:worker3"}"#), start, Block, KuredLockHeldByMaint, "another Maintenance holds kured's lock on DaemonSet kube-system/kured (maint:worker3)"),
+        ("this run's entry without its owner", |w| lock(w, r#"{"nodeID":"maint:worker2"}"#), start, Pass, Passed, ""),
         ("garbage", |w| lock(w, "held by anna"), start, Unknown, KuredLockUnreadable, "is not valid JSON"),
         ("under another key", |w| { concurrency(w, 1); let kured = w.named(DaemonSets, "kured"); kured["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["--lock-annotation=example.com/lock"]); kured["metadata"]["annotations"] = json!({"example.com/lock": r#"{"nodeID":"worker2"}"#}); }, start, Block, KuredLockNotReleased, "has not released its lock"),
         ("already held at the start", |w| lock(w, &maint_entry("u-9")), held_before, Warn, KuredLockHeldByMaint, ""),

@@ -105,9 +105,8 @@ pub(super) const OPTIONAL: &[Optional] = &[
         &["metadata.annotations.weave.works/kured-node-lock.locks.0 deleted", "metadata.annotations.weave.works/kured-node-lock.locks.1 deleted"]),
     (GateId::Kured, DaemonSets, &["a deleted node and a node in both slots", "single under concurrency 2", "under another key"],
         &["metadata.annotations*", "spec.template.spec.containers.0.args", "spec.template.spec.containers.0.args* deleted"]),
-    // kured drops the owner of an entry when it rewrites the lock. Such an entry is left to `exclusive`, which does not
-    // run at settle but blocks the next start.
-    (GateId::Kured, DaemonSets, &["another Maintenance's entry", "the entry of an existing Maintenance", "the entry of a deleted Maintenance", "the entry of another Maintenance"],
+    // kured drops the owner of an entry when it rewrites the lock. Before settle, such an entry is left to `exclusive`.
+    (GateId::Kured, DaemonSets, &["the entry of a deleted Maintenance", "the entry of another Maintenance"],
         &["metadata.annotations.weave.works/kured-node-lock.maint*", "metadata.annotations.weave.works/kured-node-lock.maint* retyped"]),
     // Before settle, an unreadable lock is left to `exclusive`, which already blocks in these rows.
     (GateId::Kured, DaemonSets, &["a deleted node and a node in both slots", "single under concurrency 2", "the entry of a deleted Maintenance", "the entry of another Maintenance"],

@@ -68,8 +68,12 @@ fn dns_pod_moves(world: &mut World) {
 }
 
 fn lock_is_taken(world: &mut World) {
+    lock(world, &json!({"nodeID": "maint:g1:0", "maint": {"maintenance": "run-g1"}}));
+}
+
+fn lock(world: &mut World, entry: &Value) {
     let mut set = kured_daemon_set();
-    let lock = json!({"maxOwners": 2, "locks": [{"nodeID": "maint:g1:0", "maint": {"maintenance": "run-g1"}}]});
+    let lock = json!({"maxOwners": 2, "locks": [entry]});
     set["metadata"]["annotations"]["weave.works/kured-node-lock"] = json!(lock.to_string());
     world.of(DaemonSets).push(set);
 }
@@ -95,7 +99,7 @@ fn beside(gate: GateId, moment: Moment, phase: &str, change: fn(&mut World)) -> 
 #[test]
 fn another_run_does_not_block_but_the_same_failure_does() {
     use Moment::{Cordoned, Handover, Settle, Start, Verify};
-    let rows: [Row; 10] = [
+    let rows: [Row; 11] = [
         (GateId::NodesReady, &[Start, Cordoned, Handover, Settle], |world| power_off(world, "g1")),
         (GateId::KubeletReachability, &[Start, Handover, Verify, Settle], |_| {}),
         (GateId::NetworkAgent, &[Start, Handover, Settle], agent_is_starting),
@@ -106,6 +110,7 @@ fn another_run_does_not_block_but_the_same_failure_does() {
         (GateId::CorednsReplicas, &[Start, Handover, Settle], dns_pod_moves),
         (GateId::CorednsSpread, &[Start, Settle], dns_pod_moves),
         (GateId::Kured, &[Settle], lock_is_taken),
+        (GateId::Kured, &[Settle], |world| lock(world, &json!({"nodeID": "maint:g1:0"}))),
     ];
     for (gate, moments, change) in rows {
         for &moment in moments {
