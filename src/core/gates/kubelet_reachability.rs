@@ -237,8 +237,9 @@ fn failed_end(path: &ExpectedPath<'_>, target: &str, away: &BTreeSet<&str>, serv
 fn unreachable_from_others<'a>(paths: &[ExpectedPath<'a>], target: &str) -> BTreeSet<&'a str> {
     let probed = paths.iter().filter(|path| path.path.is_some() && !path.touches(target));
     let nodes = |reached: bool| -> BTreeSet<&'a str> {
-        let answered = probed.clone().filter(|path| path.verdict() != PathVerdict::ServerDown);
-        let selected = answered.filter(|path| (path.verdict() == PathVerdict::Reachable) == reached);
+        let known =
+            probed.clone().filter(|path| !matches!(path.verdict(), PathVerdict::ServerDown | PathVerdict::Unknown));
+        let selected = known.filter(|path| (path.verdict() == PathVerdict::Reachable) == reached);
         selected.map(|path| path.node.metadata.name.as_str()).collect()
     };
     &nodes(false) - &nodes(true)

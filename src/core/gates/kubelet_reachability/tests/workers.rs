@@ -35,12 +35,13 @@ fn a_rebooted_server_must_reach_every_working_worker() {
     fn broken_before(case: &mut Case) {
         case.run = Some(RunContext { baseline: vec![overridden("worker2", "a4")], ..RunContext::default() });
     }
-    let rows: [(&str, [&str; 3], fn(&mut World), fn(&mut Case), _); 10] = [
+    let rows: [(&str, [&str; 3], fn(&mut World), fn(&mut Case), _); 11] = [
         ("the others reach it", [".....", "...x.", "....."], same, start, Block),
         ("one other reaches it", ["...x.", "...x.", "....."], same, start, Block),
         ("the path is unknown", [".....", "...?.", "....."], same, start, Unknown),
         ("the others were not probed", ["...  ", "...x.", "...  "], same, |case| only_around(case, "worker2"), Block),
         ("the others are down", ["ddddd", "...x.", "ddddd"], same, start, Block),
+        ("the others' paths are unknown", ["...?.", "...x.", "...?."], same, start, Block),
         ("no server reaches it", ["...x.", "...x.", "...x."], same, start, Warn),
         ("it is down", ["...  ", "...x.", "...  "], |w| not_ready(w, "a4"), |case| only_around(case, "worker2"), Warn),
         ("its kubelet is unhealthy", [".....", "...u.", "....."], same, start, Warn),
