@@ -41,11 +41,11 @@ pub(super) fn step(run: &mut Run<'_>) {
             return resume(run, node, &command.by, command.accept, unsettled);
         }
         run.acknowledge_resume();
-        // This also ends the wait of a retry.
-        run.status.blocked_since = None;
         let node = run.node_name();
         run.warn(format!("{} resumed the run while the node is on hold: run `maint release {node}` first", command.by));
     }
+    // Without a new resume, no retry waits.
+    run.status.blocked_since = None;
     if on_hold {
         return run.requeue_in(POLL_SECONDS);
     }

@@ -157,6 +157,16 @@ fn a_retry_waits_for_a_run_that_it_may_not_overlap_with() {
 }
 
 #[test]
+fn a_withdrawn_resume_no_longer_waits() {
+    let mut sim = resumed_beside(failing_with(exited(1)), "Returning");
+    sim.advance();
+    assert!(sim.status().blocked_since.is_some(), "{}", sim.describe());
+    sim.edit_spec(|spec| spec.resume = None);
+    sim.advance();
+    assert_eq!((sim.phase(), sim.status().blocked_since), (Held, None));
+}
+
+#[test]
 fn a_retry_that_cannot_start_is_dropped() {
     let rows: [(&str, fn(&mut Simulation)); 2] =
         [("Returning", |_| {}), ("Succeeded", |sim| sim.scene.cluster.unreadable = [SourceId::Maintenances].into())];
