@@ -9,7 +9,7 @@ metadata:
 rules:
   # read by the gates
   - apiGroups: [""]
-    resources: [nodes, services, pods, persistentvolumes, namespaces]
+    resources: [nodes, services, pods, persistentvolumes, persistentvolumeclaims, namespaces]
     verbs: [list]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -315,7 +315,7 @@ metadata:
 rules:
   # read by the gates
   - apiGroups: [""]
-    resources: [nodes, services, pods, persistentvolumes, namespaces]
+    resources: [nodes, services, pods, persistentvolumes, persistentvolumeclaims, namespaces]
     verbs: [list]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]

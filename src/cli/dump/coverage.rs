@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::error::{DumpError, Location};
 
 /// kubectl's short names for the kinds that maint reads.
-const SHORT_NAMES: [(&str, &str); 15] = [
+const SHORT_NAMES: [(&str, &str); 16] = [
     ("cm", "configmaps"),
     ("crd", "customresourcedefinitions"),
     ("crds", "customresourcedefinitions"),
@@ -22,6 +22,7 @@ const SHORT_NAMES: [(&str, &str); 15] = [
     ("pdbs", "poddisruptionbudgets"),
     ("po", "pods"),
     ("pv", "persistentvolumes"),
+    ("pvc", "persistentvolumeclaims"),
     ("rs", "replicasets"),
     ("sts", "statefulsets"),
     ("svc", "services"),

@@ -299,6 +299,12 @@ macro_rules! reason_table {
         // workloads
         /// No controller would recreate a running pod.
         PodWithoutController: Target, No, "the pod to be deleted, given a controller, or annotated maint.dev/evict=true";
+        /// A pod uses a PersistentVolumeClaim that is being deleted.
+        ClaimBeingDeleted: Target, No, "the data to be saved, and then the pod to be deleted";
+        /// A pod uses a PersistentVolume that is being deleted.
+        VolumeBeingDeleted: Target, No, "the data to be moved to another volume";
+        /// The controller of a running pod is being deleted.
+        ControllerBeingDeleted: Target, Perhaps, "the deletion to finish, or the pod to be annotated maint.dev/evict=true";
         /// A pod should be skipped, but kured's own drain would evict it.
         PodSkippedWithKured: Target, No, "the pod not to be skipped, or an action other than kured";
         /// A pod can run only on this node.

@@ -75,6 +75,8 @@ macro_rules! source_table {
         CnpgOperators = "cnpg-operators", cnpg_operators: ReplicaSet, CNPG_OPERATORS, FollowUp, Required;
         /// PersistentVolumes. Read only if a pod on the target has a claim, or a CSI plugin lacks pods.
         PersistentVolumes = "persistent-volumes", persistent_volumes: PersistentVolume, SPEC, FollowUp, Required;
+        /// PersistentVolumeClaims. Read only if a pod on the target has one.
+        PersistentVolumeClaims = "persistent-volume-claims", persistent_volume_claims: PersistentVolumeClaim, SPEC, FollowUp, Optional;
         /// ValidatingWebhookConfigurations.
         ValidatingWebhooks = "validating-webhooks", validating_webhooks: Webhooks, SPEC, Direct, Required;
         /// MutatingWebhookConfigurations.

@@ -1,5 +1,6 @@
 //! Decides what happens to each pod when its node is drained.
 
+use super::obstacle::Obstacle;
 use super::pinning::ReturnCause;
 use super::rules::{Treatment, TreatmentSource};
 use super::waves::Wave;
@@ -69,6 +70,8 @@ pub enum UnevictableReason {
     PinnedStatefulSet(String),
     /// Its replacement can return to the node, with this consequence.
     Returns(ReturnCause, String),
+    /// Its eviction could destroy data.
+    DestroysData(Obstacle),
 }
 
 impl std::fmt::Display for UnevictableReason {
@@ -86,6 +89,7 @@ impl std::fmt::Display for UnevictableReason {
             Self::PinnedStatefulSet(name) => {
                 write!(f, "is one of several pods of StatefulSet {name} that can run only on this node")
             }
+            Self::DestroysData(obstacle) => write!(f, "{obstacle}"),
             Self::Returns(cause, harm) => write!(f, "{cause}, and {harm}"),
         }
     }
@@ -100,6 +104,7 @@ impl UnevictableReason {
             Self::TwoBudgets(_) => Reason::DisruptionBudgetsOverlap,
             Self::Budget(_) => Reason::DisruptionBudgetPermanent,
             Self::PinnedStatefulSet(_) => Reason::StatefulSetPinned,
+            Self::DestroysData(obstacle) => obstacle.reason(),
             Self::Returns(..) => Reason::PodReturnsToNode,
         }
     }
@@ -115,6 +120,7 @@ impl UnevictableReason {
                 "remove the rule or label, or reboot with `[action.pod]` instead of kured".to_owned()
             }
             Self::TwoBudgets(_) => "change the selectors so that only one budget covers it".to_owned(),
+            Self::DestroysData(obstacle) => obstacle.remedy().to_owned(),
             Self::Returns(cause, _) => cause.remedy().to_owned(),
             Self::Budget(_) => "see its budget".to_owned(),
             Self::PinnedStatefulSet(_) => {

@@ -10,6 +10,7 @@ use super::dead_end::{self, DeadEnd};
 use super::eviction::{Eviction, EvictionQueue};
 use super::guard;
 use super::history::EvictionHistory;
+use super::obstacle::unknown_claims;
 use super::operator::{Operator, database_cluster};
 use super::returns;
 use super::triggers::DrainTriggers;
@@ -147,6 +148,9 @@ fn eligibility<'v, 'a>(
     }
     if let Some(why) = history.pod_wait(uid(entry), view.pods_at, now) {
         return Eligibility::Waiting(why);
+    }
+    if let Some(why) = unknown_claims(pod, view.facts) {
+        return Eligibility::Waiting(WaitReason::ClaimsUnknown(why));
     }
     let check = check_eviction(entry);
     if let EvictionCheck::Refused(Refusal::NoneAllowed { operator: Some(operator), .. }) = &check

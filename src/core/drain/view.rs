@@ -4,16 +4,19 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use super::classify::{DaemonSets, Disposition, StayReason, classify};
+use super::classify::{DaemonSets, Disposition, StayReason, UnevictableReason, classify};
 use super::eviction::EvictionQueue;
 use super::guarded;
+use super::obstacle::Obstacle;
 use super::operator::Operator;
 use super::pinning::{ReturnCause, can_share_volumes, has_returned, is_only_node, is_pinned};
 use super::rules::Treatment;
 use super::waves::Wave;
 use crate::api::Action;
 use crate::config::{Settings, Then};
-use crate::facts::{Facts, Item, Listed, Observation, Pod, PodDisruptionBudget, ReplicaSet, Source, StatefulSet};
+use crate::facts::{
+    Facts, Item, Listed, Metadata, Observation, Pod, PodDisruptionBudget, ReplicaSet, Source, StatefulSet,
+};
 
 /// The parameters of a [`DrainView`].
 #[derive(Debug, Clone, Copy)]
@@ -74,6 +77,8 @@ pub struct PodEntry<'a> {
     pub pinned: bool,
     /// Why the pod's replacement can start on the cordoned node.
     pub returns: Option<ReturnCause>,
+    /// Why the pod cannot come back once it is stopped.
+    pub obstacle: Option<Obstacle>,
     /// A second replica could serve from another node.
     pub scalable: bool,
     /// The pod may have to stay as the last Ready replica of its workload.
@@ -179,25 +184,43 @@ impl<'a> Workloads<'a> {
         self.replica_sets.is_some()
     }
 
-    /// The `nodeName` in the template of the pod's controller, if known.
-    fn node_name(&self, pod: &Pod) -> Option<&'a str> {
+    /// The pod's controller, if known.
+    fn controller(&self, pod: &Pod) -> Option<Controller<'a>> {
         let owner = pod.controller.as_ref().filter(|owner| owner.group() == "apps")?;
         match owner.kind.as_str() {
-            "StatefulSet" => self.stateful_sets.as_ref()?.get(owner.uid.as_str()).copied()?.node_name.as_deref(),
-            "ReplicaSet" => self.replica_sets.as_ref()?.get(owner.uid.as_str()).copied()?.node_name.as_deref(),
+            "StatefulSet" => {
+                let set = self.stateful_sets.as_ref()?.get(owner.uid.as_str()).copied()?;
+                Some(Controller {
+                    metadata: &set.metadata,
+                    replicas: set.replicas,
+                    node_name: set.node_name.as_deref(),
+                })
+            }
+            "ReplicaSet" => {
+                let set = self.replica_sets.as_ref()?.get(owner.uid.as_str()).copied()?;
+                Some(Controller {
+                    metadata: &set.metadata,
+                    replicas: set.replicas,
+                    node_name: set.node_name.as_deref(),
+                })
+            }
             _ => None,
         }
     }
 
     /// Returns the desired replica count of the pod's controller, if known.
     pub(super) fn replicas(&self, pod: &Pod) -> Option<i64> {
-        let owner = pod.controller.as_ref().filter(|owner| owner.group() == "apps")?;
-        match owner.kind.as_str() {
-            "StatefulSet" => Some(self.stateful_sets.as_ref()?.get(owner.uid.as_str())?.replicas),
-            "ReplicaSet" => Some(self.replica_sets.as_ref()?.get(owner.uid.as_str())?.replicas),
-            _ => None,
-        }
+        Some(self.controller(pod)?.replicas)
     }
+}
+
+/// What StatefulSets and ReplicaSets have in common.
+#[derive(Clone, Copy)]
+struct Controller<'a> {
+    metadata: &'a Metadata,
+    replicas: i64,
+    /// The `nodeName` in its template.
+    node_name: Option<&'a str>,
 }
 
 /// The budgets of the cluster.
@@ -297,11 +320,19 @@ impl<'a> DrainView<'a> {
                 }
                 other => other,
             };
+            let controller = workloads.controller(pod);
+            let obstacle = Obstacle::of(pod, controller.map(|set| set.metadata), &treatment, facts, by_kured);
+            let disposition = match &obstacle {
+                Some(obstacle) if obstacle.destroys_data() && !matches!(disposition, Disposition::Stays(_)) => {
+                    Disposition::Unevictable(UnevictableReason::DestroysData(obstacle.clone()))
+                }
+                _ => disposition,
+            };
             let (covering, budgets_unknown) = budgets.covering(pod);
             let (queue, operator) = (queue_of(pod, &covering), Operator::of_pod(pod));
             let is_replaced = matches!(disposition, Disposition::Evict(_) | Disposition::Stays(StayReason::Returned))
                 && !pod.is_terminating();
-            let is_bound = workloads.node_name(pod) == Some(input.node);
+            let is_bound = controller.and_then(|set| set.node_name) == Some(input.node);
             let pinned = is_replaced && (is_bound || is_pinned(pod, input.node, facts));
             let returns =
                 ReturnCause::of(pod, is_bound, pinned).filter(|_| is_replaced && treatment.then == Then::Evict);
@@ -317,6 +348,7 @@ impl<'a> DrainView<'a> {
                 operator,
                 pinned,
                 returns,
+                obstacle,
                 scalable: is_replaced && !pinned && can_share_volumes(pod, facts),
                 guarded,
                 dns,

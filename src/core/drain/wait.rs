@@ -61,6 +61,8 @@ pub enum WaitReason {
     },
     /// The pod cannot be evicted.
     Unevictable(UnevictableReason),
+    /// The claims could not be read, so one of them may be being deleted.
+    ClaimsUnknown(String),
     /// The drain waits for the pod to complete.
     Completion,
     /// A budget blocks the eviction.
@@ -170,6 +172,7 @@ impl WaitReason {
             Self::Accepted => "was evicted".to_owned(),
             Self::Wave { first } => format!("waits for the pods before it ({first})"),
             Self::Unevictable(why) => format!("is not evicted: it {why}"),
+            Self::ClaimsUnknown(_) => "is waiting because its claims are unknown".to_owned(),
             Self::Completion => "is left to run to completion".to_owned(),
             Self::Budget(refusal) => refusal.summary(),
             Self::Refused { budget: Some(budget), .. } => format!("was refused by budget {budget}"),
@@ -210,7 +213,10 @@ impl WaitReason {
             }
             Self::Budget(refusal) => refusal.detail(),
             Self::Refused { message, .. } | Self::Failed { message, .. } => message.trim_end_matches('.').to_owned(),
-            Self::StatefulSet { why, .. } | Self::LastReplica { why, .. } | Self::Returned { why, .. } => why.clone(),
+            Self::StatefulSet { why, .. }
+            | Self::LastReplica { why, .. }
+            | Self::Returned { why, .. }
+            | Self::ClaimsUnknown(why) => why.clone(),
             Self::Unscheduled { replacement, message, .. } => {
                 format!("its replacement {replacement} cannot be scheduled: {}", message.trim_end_matches('.'))
             }

@@ -18,6 +18,8 @@ pub struct PersistentVolume {
     pub csi_driver: Option<String>,
     /// Whether `spec.accessModes` lets only one node mount it at a time.
     pub exclusive: bool,
+    /// Whether `metadata.deletionTimestamp` is set. A finalizer then keeps the volume while it is bound.
+    pub is_being_deleted: bool,
 }
 
 impl PersistentVolume {
@@ -64,6 +66,8 @@ impl Source for PersistentVolume {
             spec.optional_object("csi")?.map_or(Ok(None), |csi| csi.optional_str("driver"))?.map(str::to_owned);
         let modes = spec.strings("accessModes")?;
         let exclusive = !modes.is_empty() && modes.iter().all(|mode| mode.starts_with("ReadWriteOnce"));
-        Ok(Self { name: root.object("metadata")?.str("name")?.to_owned(), claim, nodes, csi_driver, exclusive })
+        let metadata = root.object("metadata")?;
+        let is_being_deleted = metadata.optional_time("deletionTimestamp")?.is_some();
+        Ok(Self { name: metadata.str("name")?.to_owned(), claim, nodes, csi_driver, exclusive, is_being_deleted })
     }
 }

@@ -43,6 +43,9 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         }
         SourceId::PersistentVolumes if lacking_pods().any(serves_volumes) => everything(),
         SourceId::PersistentVolumes if pods().any(|pod| !pod.placement.claims.is_empty()) => everything(),
+        SourceId::PersistentVolumeClaims if pods().any(|pod| pod.placement.lasting_claims().next().is_some()) => {
+            everything()
+        }
         SourceId::OtherPods => {
             let related = related_pods(facts, settings);
             let is_needed = !related.is_empty() || pods().any(needs_capacity);

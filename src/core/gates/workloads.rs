@@ -1,7 +1,8 @@
 //! Gate `workloads`: the drain loses no pod, leaves no pod behind, and the workloads recover. Verify and settle apply
-//! to all scopes. Start and handover apply only to strategy drain.
+//! to all scopes. Start and handover apply only to strategy drain, except for the first check.
 //!
 //! Checks:
+//! - Start: a pod that is evicted or goes down with the node blocks if its claim, volume or controller is being deleted.
 //! - Start: a running pod that no controller would recreate blocks, unless a rule or the annotation `maint.dev/evict:
 //!   "true"` allows its eviction. A skipped pod blocks if kured drains the node, because kured skips nothing.
 //! - Start: a StatefulSet that is short of members blocks if it has no budget and would be left without a majority.
@@ -20,18 +21,21 @@
 //! Source of truth: the target's pods, their owners, `apps/v1` DaemonSets, and the state stored in the Maintenance at
 //! the start.
 //!
-//! When unknown: the target's pods or their controllers cannot be read, or one is malformed. An unreadable source that
-//! only a warning depends on causes a warning.
+//! When unknown: the target's pods, their controllers or their volumes cannot be read, or one is malformed. An
+//! unreadable source that only a warning depends on causes a warning, and so do claims that the roles or a dump do not
+//! cover.
 //!
 //! Runbooks: `runbooks/reasons/PodWithoutController.md`, `PodSkippedWithKured.md`, `PodsRemaining.md`,
 //! `DaemonSetPodNotReady.md`, `PodPinnedToNode.md`, `GraceTooLong.md`, `NoRoomElsewhere.md`, `JobRunningOnTarget.md`,
 //! `WebhookOnlyOnTarget.md`, `IdentityProviderOnlyOnTarget.md`, `WorkloadNotRecovered.md`,
-//! `StatefulSetDegraded.md`, `PodReturnsToNode.md`, `OwnPodCannotRestart.md`
+//! `StatefulSetDegraded.md`, `PodReturnsToNode.md`, `OwnPodCannotRestart.md`, `ClaimBeingDeleted.md`,
+//! `VolumeBeingDeleted.md`, `ControllerBeingDeleted.md`
 
 mod capacity;
 mod impact;
 mod left_running;
 mod members;
+mod obstacles;
 pub(crate) mod recovery;
 #[cfg(test)]
 pub(super) mod tests;
@@ -55,6 +59,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::PodDisruptionBudgets,
         SourceId::DaemonSets,
         SourceId::PersistentVolumes,
+        SourceId::PersistentVolumeClaims,
         SourceId::ValidatingWebhooks,
         SourceId::MutatingWebhooks,
         SourceId::WebhookEndpoints,
@@ -64,6 +69,9 @@ pub(super) const GATE: GateSpec = GateSpec {
     ],
     reasons: &[
         Reason::PodWithoutController,
+        Reason::ClaimBeingDeleted,
+        Reason::VolumeBeingDeleted,
+        Reason::ControllerBeingDeleted,
         Reason::PodSkippedWithKured,
         Reason::PodPinnedToNode,
         Reason::PodReturnsToNode,
@@ -96,6 +104,7 @@ fn unused_at(moment: Moment) -> &'static [SourceId] {
 /// Sources that only the checks at the start need.
 const AT_START_ONLY: &[SourceId] = &[
     SourceId::PersistentVolumes,
+    SourceId::PersistentVolumeClaims,
     SourceId::ValidatingWebhooks,
     SourceId::MutatingWebhooks,
     SourceId::WebhookEndpoints,
@@ -115,7 +124,14 @@ fn check(input: &GateInput<'_>) -> Finding {
             recovery::check(&mut draft, input);
             return draft.finish(format!("the workloads of {} have recovered", input.target));
         }
-        (_, Strategy::CordonOnly) => {
+        (moment, Strategy::CordonOnly) => {
+            if moment == Moment::Start
+                && input.scope.reboots
+                && let Some(view) = drain::classify_pods(&mut draft, input)
+            {
+                obstacles::report(&mut draft, input, &view);
+                obstacles::require_sources(&mut draft, input, &view);
+            }
             return draft.not_applicable(Reason::Passed, "cordon-only evicts no pods, so none is lost");
         }
         _ => {}
@@ -131,6 +147,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         left_running::check_handover(&mut draft, input, &view);
         return draft.finish(format!("no pods are left to evict on {}", input.target));
     }
+    obstacles::report(&mut draft, input, &view);
     let plan = DrainPlan::of(&view, input.settings.run.drain_timeout_seconds);
     for pod in &plan.never {
         if matches!(pod.reason, Reason::PodWithoutController | Reason::PodSkippedWithKured) {
@@ -150,6 +167,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     }
     members::check(&mut draft, input, &view);
     let note = if impact::report(&mut draft, input, &view) { "" } else { "; capacity on other nodes was not checked" };
+    obstacles::require_sources(&mut draft, input, &view);
     draft.finish(format!("no pod on {} would be lost{note}", input.target))
 }
 

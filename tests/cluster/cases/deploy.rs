@@ -94,6 +94,7 @@ async fn manifests_are_accepted(cluster: Arc<Cluster>) -> Result<()> {
 /// does use them. Remove an entry once the run uses it.
 const UNUSED: &[(&str, &str, &str, &str)] = &[
     ("list", "persistentvolumes", "", "a pod with a claim on the node, of which this cluster has none"),
+    ("list", "persistentvolumeclaims", "", "a pod with a claim on the node, of which this cluster has none"),
     ("list", "namespaces", "", "a webhook for pods that selects namespaces by label"),
     ("list", "configmaps", "", "Cilium's ConfigMap; maint's own ConfigMaps are listed in every run"),
     ("create", "maintenances", "", "kured's reboot requests: `kured::a_night_by_the_manifests`"),

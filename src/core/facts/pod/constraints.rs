@@ -48,9 +48,9 @@ impl<'a> Constraints<'a> {
 }
 
 impl Facts {
-    /// The volumes that the pod's replacement would also use. It gets new ephemeral volumes.
+    /// The volumes that the pod's replacement would also use.
     pub fn volumes_of<'a>(&'a self, pod: &'a Pod) -> impl Iterator<Item = &'a PersistentVolume> {
-        pod.placement.claims.iter().filter_map(|claim| {
+        pod.placement.lasting_claims().filter_map(|claim| {
             let is_claim = |(namespace, name): &(String, String)| *namespace == pod.metadata.namespace && name == claim;
             self.persistent_volumes.valid().find(|volume| volume.claim.as_ref().is_some_and(is_claim))
         })

@@ -13,6 +13,8 @@ pub struct Placement {
     pub empty_dirs: Vec<EmptyDir>,
     /// Names of the PersistentVolumeClaims. An `ephemeral` volume is listed by its volume name.
     pub claims: Vec<String>,
+    /// The positions of the `ephemeral` volumes in `claims`.
+    ephemeral: Box<[usize]>,
     /// The only nodes that the pod can run on, according to `nodeSelector` or required node affinity on the host name
     /// or node name. Empty if it is not pinned.
     pub pinned_to: Vec<String>,
@@ -67,7 +69,7 @@ impl Placement {
     /// Reads a pod's `spec`.
     /// Fails if a field has the wrong type.
     pub(super) fn of(spec: &Fields<'_>) -> Result<Self, Malformed> {
-        let (mut empty_dirs, mut claims) = (Vec::new(), Vec::new());
+        let (mut empty_dirs, mut claims, mut ephemeral) = (Vec::new(), Vec::new(), Vec::new());
         for volume in spec.objects("volumes")? {
             let name = volume.optional_str("name")?.unwrap_or_default();
             if let Some(empty_dir) = volume.optional_object("emptyDir")? {
@@ -78,6 +80,7 @@ impl Placement {
                 claims.push(claim.optional_str("claimName")?.unwrap_or_default().to_owned());
             }
             if volume.optional_object("ephemeral")?.is_some() {
+                ephemeral.push(claims.len());
                 claims.push(name.to_owned());
             }
         }
@@ -85,7 +88,13 @@ impl Placement {
         let node_terms = terms.iter().map(LabelSelector::of_node_term).collect::<Result<_, _>>()?;
         let node_selector = Labels::from(spec.string_map("nodeSelector")?);
         let pinned_to = pins(&node_selector, &terms)?;
-        Ok(Self { empty_dirs, claims, pinned_to, node_terms, node_selector, tolerations: tolerations(spec)?.into() })
+        let (ephemeral, tolerations) = (ephemeral.into(), tolerations(spec)?.into());
+        Ok(Self { empty_dirs, claims, ephemeral, pinned_to, node_terms, node_selector, tolerations })
+    }
+
+    /// The claims that the pod's replacement would also use. It gets new ephemeral volumes.
+    pub fn lasting_claims(&self) -> impl Iterator<Item = &String> {
+        self.claims.iter().enumerate().filter(|(at, _)| !self.ephemeral.contains(at)).map(|(_, claim)| claim)
     }
 
     /// Whether the pod tolerates the taint without a time limit.
@@ -172,6 +181,7 @@ mod tests {
         let dirs: Vec<_> = found.empty_dirs.iter().map(|dir| (dir.name.as_str(), dir.in_memory)).collect();
         assert_eq!(dirs, [("tmp", false), ("shm", true)]);
         assert_eq!(found.claims, ["data-web-0", "scratch"]);
+        assert_eq!(found.lasting_claims().collect::<Vec<_>>(), ["data-web-0"]);
     }
 
     #[test]

@@ -208,4 +208,9 @@ pub(super) const OPTIONAL: &[Optional] = &[
     // The cluster's eviction strategy applies, or the migration has no target yet.
     (GateId::VirtualMachines, VirtualMachineInstances, &[],
         &["spec.evictionStrategy", "status.migrationState", "status.migrationState.targetNode"]),
+    // The object that is being deleted is not the pod's.
+    (GateId::Workloads, TargetPods, &["a deleted claim", "a deleted volume"], &["spec.volumes*"]),
+    (GateId::Workloads, TargetPods, &["a deleted controller"], &["metadata.ownerReferences.0.*"]),
+    (GateId::Workloads, PersistentVolumes, &["a deleted volume"], &["spec.claimRef"]),
+    (GateId::Workloads, ReplicaSets, &["a deleted controller"], &["metadata.uid"]),
 ];

@@ -348,5 +348,12 @@ fn returning_pods() -> Table {
 }
 
 pub(in crate::gates) fn tables() -> Vec<Table> {
-    vec![lost_pods(), remaining_pods(), returning_daemon_sets(), degraded_stateful_sets(), returning_pods()]
+    vec![
+        lost_pods(),
+        remaining_pods(),
+        returning_daemon_sets(),
+        degraded_stateful_sets(),
+        returning_pods(),
+        super::obstacles::tests::table(),
+    ]
 }

@@ -52,6 +52,9 @@ impl Focus {
             };
             focus.add(facts, |facts| &mut facts.persistent_volumes, claim, claims);
         }
+        if is_for_drain(SourceId::PersistentVolumeClaims) {
+            focus.add(facts, |facts| &mut facts.persistent_volume_claims, |claim| vec![claim.full_name()], claims);
+        }
         if is_for_drain(SourceId::LonghornVolumes) {
             let claim = |volume: &Volume| vec![volume.claim.clone().unwrap_or_default()];
             focus.add(facts, |facts| &mut facts.longhorn_volumes, claim, claims);

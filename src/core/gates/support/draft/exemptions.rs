@@ -23,6 +23,7 @@ const PROTECTED_REASONS: &[Reason] = &[
     Reason::LastReadyReplicaOnTarget,
     Reason::RookBlocksDrain,
     Reason::PodWithoutController,
+    Reason::ClaimBeingDeleted,
     Reason::PodsRemaining,
     Reason::LonghornDrainRefused,
     Reason::LonghornManuallyAttached,

@@ -82,7 +82,12 @@ fn a_volume_that_no_other_node_can_mount() {
         (PersistentVolumes, "/status", json!({"phase": "Released"})),
     ];
     warns(&world, "", Reason::PodPinnedToNode, &fixes);
-    assert_depends_on(&world, PersistentVolumes, "", "");
+    let everything = [(String::new(), String::new())];
+    assert_eq!(selections(PersistentVolumes, &world.case().facts, &Settings::default()), everything);
+    // A malformed volume could be one that is being deleted.
+    world.of(PersistentVolumes).push(json!(7));
+    let finding = evaluate(&world, "");
+    assert_eq!((finding.status, finding.reason), (Status::Unknown, Reason::ObservationMalformed));
 }
 
 #[test]
