@@ -1,5 +1,7 @@
 //! Invariants on what keeps unattended runs from starting: blackouts, the circuit breaker and a missing approval.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use serde_json::Value;
 
@@ -37,13 +39,15 @@ pub fn blackout_respected(rules: &Rules, history: &History) -> Vec<Violation> {
     found
 }
 
-/// A model of the circuit breaker.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+/// A model of the circuit breaker. A success clears only the failures from before its start.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Breaker {
     /// `max_failed_runs`; 0 disables it.
     pub limit: usize,
-    /// The unattended runs that failed or were held in a row.
-    failed: usize,
+    /// The unattended runs that failed or were held in a row, each with its UID and the time.
+    failed: Vec<(String, Timestamp)>,
+    /// When each unattended run started, by UID. A success removes its entry.
+    starts: BTreeMap<String, Timestamp>,
     /// When it opened, if it is open.
     pub opened: Option<Timestamp>,
 }
@@ -51,28 +55,49 @@ pub struct Breaker {
 impl Breaker {
     /// A closed breaker.
     pub const fn new(limit: usize) -> Self {
-        Self { limit, failed: 0, opened: None }
+        Self { limit, failed: Vec::new(), starts: BTreeMap::new(), opened: None }
     }
 
     /// Applies a step.
     pub fn observe(&mut self, step: &Step) {
-        let has_failed = |maintenance: &Value| {
-            matches!(phase(maintenance), "Failed" | "Held") || !object::text(maintenance, "/status/heldAt").is_empty()
-        };
         for change in changes(step, "maint.dev", "maintenances") {
-            let (Some(before), Some(after)) = (&change.before, &change.after) else { continue };
-            if is_manual(after) || !in_flight(before) || has_failed(before) || self.opened.is_some() {
+            let Some(after) = change.after.as_deref().filter(|run| !is_manual(run) && self.opened.is_none()) else {
                 continue;
-            }
-            if has_failed(after) {
-                self.failed += 1;
-                self.opened = (self.failed == self.limit).then_some(step.at);
-            } else if object::text(after, "/status/outcome") == "Proven" {
-                self.failed = 0;
+            };
+            // A write arrives some time after its decision, and it is the decisions whose order counts.
+            let at = object::time(after, "/status/stepStartedAt").unwrap_or(step.at);
+            if views::starts_run(change) {
+                self.starts.insert(object::uid(after).to_owned(), at);
+            } else if let Some(before) = change.before.as_deref().filter(|run| in_flight(run)) {
+                self.count(before, after, at);
+                self.opened = (self.limit > 0 && self.failed.len() >= self.limit).then_some(step.at);
             }
         }
         if changes(step, "", "configmaps").any(is_reset) {
             *self = Self::new(self.limit);
+        }
+    }
+
+    /// Applies a change to a run in flight.
+    fn count(&mut self, before: &Value, after: &Value, at: Timestamp) {
+        let uid = object::uid(after);
+        let held_at = |run: &Value| object::time(run, "/status/heldAt");
+        let has_failed = |run: &Value| matches!(phase(run), "Failed" | "Held") || held_at(run).is_some();
+        if has_failed(before) {
+            // A run that is held again counts once, from the later time.
+            if held_at(before) != held_at(after) {
+                self.failed.retain(|(other, _)| other != uid);
+                self.failed.push((uid.to_owned(), at));
+            }
+        } else if has_failed(after) {
+            self.failed.push((uid.to_owned(), at));
+        } else if phase(after) == "Succeeded" && object::text(after, "/status/outcome") == "Proven" {
+            // A run whose timeline has lost its start clears nothing.
+            let mut timeline = after.at("/status/timeline").and_then(Value::as_array).into_iter().flatten();
+            let shows_start = timeline.any(|entry| object::text(entry, "/phase") == "Cordoning");
+            if let Some(start) = self.starts.remove(uid).filter(|_| shows_start) {
+                self.failed.retain(|(_, failed_at)| *failed_at >= start);
+            }
         }
     }
 }
@@ -85,7 +110,7 @@ fn is_reset(change: &Change) -> bool {
 /// `breaker-respected`: after too many failed or held unattended runs in a row, none starts until a user resets the
 /// breaker.
 pub fn breaker_respected(rules: &Rules, history: &History) -> Vec<Violation> {
-    let (mut found, mut breaker) = (Vec::new(), rules.breaker);
+    let (mut found, mut breaker) = (Vec::new(), rules.breaker.clone());
     for step in &history.steps {
         if let Some(opened) = breaker.opened.filter(|opened| step.at >= *opened + rules.notice) {
             found.extend(started(step).map(|maintenance| Violation {
@@ -170,18 +195,55 @@ pub(super) mod tests {
         }),
     ];
 
+    /// Moves the run of a node through these phases, a second apart.
+    fn enter(history: &mut HistoryBuilder, node: &str, phases: &[&str]) {
+        for phase in phases {
+            history.wait(1);
+            let outcome = if *phase == "Succeeded" { "Proven" } else { "" };
+            let held_at = (*phase == "Held").then(|| object::seconds(history.now()));
+            history.record(node, |status| {
+                *status =
+                    json!({"phase": phase, "outcome": outcome, "heldAt": held_at, "timeline": [{"phase": "Cordoning"}]});
+            });
+        }
+    }
+
     /// Repeats the run of n1 with each of these ends. The limit is two.
     fn runs(history: &mut HistoryBuilder, ends: &[&str]) {
         for end in ends {
-            for phase in ["Pending", "Cordoning", end] {
-                let outcome = if phase == "Succeeded" { "Proven" } else { "" };
-                history.record("n1", |status| *status = json!({"phase": phase, "outcome": outcome}));
-            }
+            enter(history, "n1", &["Pending", "Cordoning", end]);
         }
     }
 
     pub(crate) const BREAKER_RESPECTED: &[Row] = &[
         ("a success restarts the count", false, |history| runs(history, &["Failed", "Succeeded", "Failed", "Failed"])),
+        ("a success of another node that started after the failure", false, |history| {
+            runs(history, &["Failed"]);
+            enter(history, "n2", &["Cordoning", "Succeeded"]);
+            runs(history, &["Failed", "Succeeded"]);
+        }),
+        ("a success that started before the failure", true, |history| {
+            enter(history, "n2", &["Cordoning"]);
+            runs(history, &["Failed"]);
+            enter(history, "n2", &["Succeeded"]);
+            runs(history, &["Failed", "Succeeded"]);
+        }),
+        ("a success whose timeline has lost its start", true, |history| {
+            runs(history, &["Failed"]);
+            enter(history, "n2", &["Cordoning"]);
+            history.record("n2", |status| *status = json!({"phase": "Succeeded", "outcome": "Proven"}));
+            runs(history, &["Failed", "Succeeded"]);
+        }),
+        ("a run that is held twice counts once", false, |history| {
+            enter(history, "n2", &["Cordoning", "Held", "Held"]);
+            runs(history, &["Succeeded"]);
+        }),
+        ("a run that is held again after a success", true, |history| {
+            enter(history, "n2", &["Cordoning", "Held"]);
+            runs(history, &["Succeeded"]);
+            enter(history, "n2", &["Held"]);
+            runs(history, &["Failed", "Succeeded"]);
+        }),
         ("manual runs do not count", false, |history| {
             manual(history, "n1");
             runs(history, &["Failed", "Failed"]);
