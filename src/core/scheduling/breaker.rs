@@ -3,6 +3,9 @@
 //! The breaker is the count in `maint-state`, plus the runs that are not stored there yet, minus those that the reset
 //! in `maint-control` covers. A failure therefore counts at once, and still counts after its Maintenance is deleted. A
 //! reset names the last failure that the user saw, so it needs no common clock and hides no later failure.
+//!
+//! A success clears only the failures from before its start, because a run that was already in flight does not show
+//! that their cause is gone.
 
 #[cfg(test)]
 mod tests;
@@ -45,6 +48,13 @@ impl fmt::Display for FailedRun {
     }
 }
 
+/// An unattended run that was verified and never held.
+#[derive(Debug, Clone, Copy)]
+struct Success {
+    started: Timestamp,
+    ended: Timestamp,
+}
+
 /// The state of the breaker, which is also the key `breaker` of ConfigMap `maint-state`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -53,7 +63,7 @@ pub struct Breaker {
     pub failed_runs: Vec<FailedRun>,
     /// The time of the failure that opened the breaker. `None` while it is closed.
     pub opened_at: Option<Timestamp>,
-    /// The time of the last success or reset. Failures up to then do not count.
+    /// Failures up to this time do not count, because a success or a reset has cleared them.
     pub counts_from: Option<Timestamp>,
 }
 
@@ -109,20 +119,35 @@ impl Breaker {
         };
         let through = reset.and_then(|reset| reset.through);
         breaker.opened_at = breaker.opened_at.filter(|at| Some(*at) > through);
-        let success = last_success(facts, now).filter(|_| breaker.opened_at.is_none());
-        let from = breaker.counts_from.max(through).max(success);
-        breaker.counts_from = from;
+        breaker.counts_from = breaker.counts_from.max(through);
         for run in failed_runs(facts, now) {
             breaker.failed_runs.retain(|known| (&known.maintenance, &known.uid) != (&run.maintenance, &run.uid));
             breaker.failed_runs.push(run);
         }
-        let runs = &mut breaker.failed_runs;
+        breaker.failed_runs.sort();
+        if !breaker.is_open() {
+            for success in successes(facts, now) {
+                breaker.apply(success, settings.breaker.max_failed_runs);
+            }
+        }
+        let (runs, from) = (&mut breaker.failed_runs, breaker.counts_from);
         runs.retain(|run| Some(run.at) > from);
-        runs.sort();
         let decisive = runs.get(settings.breaker.max_failed_runs - 1).map(|run| run.at);
         runs.drain(..runs.len().saturating_sub(BreakerSettings::MAX_FAILED_RUNS));
         breaker.opened_at = breaker.opened_at.or(decisive);
         Ok(breaker)
+    }
+
+    /// Clears the failures from before the start of a success, unless they had reached the limit when it ended. A run
+    /// that started after all of them still clears them: it could start only because the breaker was not enabled yet.
+    /// The failures must be sorted.
+    fn apply(&mut self, success: Success, limit: usize) {
+        let up_to = |at: Option<Timestamp>| self.failed_runs.partition_point(|run| Some(run.at) <= at);
+        let counted = self.failed_runs.get(up_to(self.counts_from)..up_to(Some(success.ended))).unwrap_or_default();
+        if counted.len() < limit || counted.last().is_some_and(|run| run.at < success.started) {
+            // Times are stored in seconds, so a failure in the second of the start may be the later event.
+            self.counts_from = self.counts_from.max(Some(after(success.started, -1)));
+        }
     }
 
     /// Whether no unattended run may start.
@@ -205,17 +230,16 @@ fn failed_runs(facts: &Facts, now: Timestamp) -> impl Iterator<Item = FailedRun>
     })
 }
 
-fn last_success(facts: &Facts, now: Timestamp) -> Option<Timestamp> {
+/// The successes whose start is known, in the order in which they ended.
+fn successes(facts: &Facts, now: Timestamp) -> Vec<Success> {
     let is_success = |run: &&Maintenance| {
         run.is_unattended_run() && run.outcome == Outcome::Proven.as_str() && run.held_at.is_none()
     };
-    facts
-        .maintenances
-        .valid()
-        .filter(is_success)
-        .filter_map(Maintenance::ended)
-        .filter(|at| is_plausible(Some(*at), now))
-        .max()
+    let times = |run: &Maintenance| Some(Success { started: run.started_at?, ended: run.ended()? });
+    let mut found: Vec<Success> = facts.maintenances.valid().filter(is_success).filter_map(times).collect();
+    found.retain(|run| run.started <= run.ended && is_plausible(Some(run.ended), now));
+    found.sort_by_key(|run| (run.ended, run.started));
+    found
 }
 
 fn is_plausible(at: Option<Timestamp>, now: Timestamp) -> bool {

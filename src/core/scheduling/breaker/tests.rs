@@ -22,6 +22,9 @@ impl Cluster {
     /// Unattended runs: `f` failed, `h` is held, `r` was held and recovered, `s` succeeded, `c` was cancelled, and `p`
     /// failed before it started. `F` and `S` are manual. `w`: the leader persists the state. `x`: all records are
     /// deleted. `0`: a reset. `?` and `!` corrupt the state and the reset.
+    ///
+    /// More successes: `o` started before the previous event, `t` started and `e` ended at the time of that event, and
+    /// the start of `u` is unknown.
     fn after(events: &str) -> Self {
         let mut cluster = Self::default();
         for event in events.chars() {
@@ -48,7 +51,14 @@ impl Cluster {
     }
 
     fn add(&mut self, run: char) {
-        let at = ago((100 - self.hours) * 3_600);
+        let before = |minutes: i64| ago((100 - self.hours) * 3_600 + minutes * 60);
+        let at = before(if run == 'e' { 60 } else { 0 });
+        let started = before(match run {
+            'o' | 'e' => 90,
+            't' => 60,
+            _ => 30,
+        });
+        let timeline = if run == 'u' { json!([]) } else { json!([{"phase": "Cordoning", "at": started}]) };
         let (phase, outcome) = match run.to_ascii_lowercase() {
             'f' | 'p' => ("Failed", "DrainDeadline"),
             'h' => ("Held", "NodeNotBack"),
@@ -58,7 +68,7 @@ impl Cluster {
         self.maintenances.push(json!({
             "metadata": {"name": format!("run-{}", self.maintenances.len()), "uid": self.hours.to_string()},
             "spec": {"nodeName": "worker1", "trigger": if run.is_uppercase() { "manual" } else { "unattended" }},
-            "status": {"phase": phase, "outcome": outcome, "stepStartedAt": at,
+            "status": {"phase": phase, "outcome": outcome, "stepStartedAt": at, "timeline": timeline,
                 "heldAt": matches!(run, 'h' | 'r').then_some(&at), "node": (run != 'p').then(|| json!({}))},
         }));
     }
@@ -114,6 +124,29 @@ fn consecutive_failures_open_it_until_a_reset() {
     ];
     for (name, events, expected) in rows {
         assert_eq!(Cluster::after(events).summary(), expected, "{name}");
+    }
+}
+
+#[test]
+fn a_success_clears_only_the_failures_from_before_its_start() {
+    let rows = [
+        ("a parallel success", "fo", "closed 1"),
+        ("and the next failure", "fof", "open 2"),
+        ("one of each in every window", "fofofo", "open 3"),
+        ("the limit was reached during the success", "ffo", "open 2"),
+        ("or in the second of its end", "ffe", "open 2"),
+        ("a failure in the second of its start", "ft", "closed 1"),
+        ("an unknown start", "fu", "closed 1"),
+        ("a later success", "fos", "closed 0"),
+        ("a success between two failures", "fsfo", "closed 1"),
+        ("a failure that was deleted", "fwxs", "closed 0"),
+        ("a success that was deleted", "fwswxf", "closed 1"),
+        ("a parallel success that was deleted", "fowxf", "open 2"),
+        ("a reset", "ffo0f", "closed 1"),
+    ];
+    for (name, events, expected) in rows {
+        assert_eq!(Cluster::after(events).summary(), expected, "{name}");
+        assert_eq!(Cluster::after(&format!("{events}w")).summary(), expected, "{name}, stored");
     }
 }
 
