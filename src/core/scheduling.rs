@@ -2,6 +2,7 @@
 
 pub(crate) mod backlog;
 pub mod breaker;
+pub(crate) mod failures;
 pub mod fleet;
 pub mod queue;
 pub mod repeats;

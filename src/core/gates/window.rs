@@ -21,8 +21,9 @@ use crate::api::{Evidence, Finding, GateId, Moment, Phase, Policy, Reason, SelfR
 use crate::config::{Mode, Zone};
 use crate::facts::Maintenance;
 use crate::mutant;
+use crate::scheduling::failures;
 use crate::scheduling::fleet::{self, Fleet};
-use crate::windows::{BlackoutPeriod, Closed, Occurrence, Open, WindowState, local_and_utc};
+use crate::windows::{BlackoutPeriod, Closed, Open, WindowState, local_and_utc};
 
 /// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
@@ -113,7 +114,7 @@ fn in_window<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) -> String {
         WindowState::Open(open) => {
             if input.moment == Moment::Start {
                 check_time_left(input, draft, &open);
-                check_earlier_runs(input, draft, &open.occurrence);
+                check_earlier_runs(input, draft, &open);
             }
             let (occurrence, zone) = (&open.occurrence, &open.occurrence.zone);
             format!(
@@ -195,13 +196,13 @@ fn check_time_left(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open) {
     draft.add(Status::Block, Reason::WindowTooShort, message, Some(open.latest_start), vec![evidence]);
 }
 
-/// Checks the earlier runs of this window occurrence: whether any failed, and how many nodes were started.
-fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, occurrence: &Occurrence) {
+/// Checks the earlier runs: whether any failed, and how many nodes were started in this window occurrence.
+fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, open: &Open) {
     let Some(maintenances) = installed(input, draft, SourceId::Maintenances, &input.facts.maintenances) else { return };
-    let id = occurrence.id();
+    let id = open.occurrence.id();
+    check_failed_runs(input, draft, open, &maintenances);
     let runs: Vec<&Maintenance> =
         maintenances.into_iter().filter(|maintenance| maintenance.occurrence.as_deref() == Some(id.as_str())).collect();
-    check_failed_runs(input, draft, &id, &runs);
     check_repeated_runs(input, draft, &id, &runs);
     let fleet = Fleet::of(input.facts, input.settings);
     let own_pool = fleet.topology(input.target).pool;
@@ -225,21 +226,28 @@ fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, occurren
 
 /// A failed or Held run blocks the rest of the window, even if it has resumed by itself. The same cause could affect
 /// the next node, so the user should investigate first. A node whose run was cancelled waits for the next window.
-fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, runs: &[&Maintenance]) {
+fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open, runs: &[&Maintenance]) {
+    let id = open.occurrence.id();
     for maintenance in runs {
+        let is_of_occurrence = maintenance.occurrence.as_deref() == Some(id.as_str());
+        let stops_until = failures::stops_until(maintenance, open, input.now);
+        if !is_of_occurrence && stops_until.is_none() {
+            continue;
+        }
         let object = format!("Maintenance {}", maintenance.metadata.name);
         let outcome =
             if maintenance.outcome.is_empty() { String::new() } else { format!(" ({})", maintenance.outcome) };
-        let stopped = match maintenance.phase.get() {
-            Ok(Phase::Failed | Phase::Held) => Some(format!("{}{outcome}", maintenance.phase)),
-            _ if maintenance.held_at.is_some() => Some("Held earlier".to_owned()),
-            _ => None,
-        };
-        if let Some(what) = stopped {
-            let message = format!(
-                "{} on {} was {what} in window {id}; no other run starts in this window",
-                object, maintenance.node_name
-            );
+        if let Some(until) = stops_until {
+            let what = match maintenance.phase.get() {
+                Ok(Phase::Failed | Phase::Held) => format!("{}{outcome}", maintenance.phase),
+                _ => "Held earlier".to_owned(),
+            };
+            let consequence = if is_of_occurrence && until == open.occurrence.ends_at {
+                format!(" in window {id}; no other run starts in this window")
+            } else {
+                format!("; no other run starts before {}", local_and_utc(until, &open.occurrence.zone))
+            };
+            let message = format!("{object} on {} was {what}{consequence}", maintenance.node_name);
             let evidence = Evidence::new(&object, "status.phase", what, "no failed or Held run in this window");
             draft.add(Status::Block, Reason::WindowStopped, message, maintenance.held_at, vec![evidence]);
         } else if maintenance.node_name == input.target && maintenance.phase == Phase::Cancelled {

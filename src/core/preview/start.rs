@@ -6,8 +6,12 @@ use serde::Serialize;
 use super::Input;
 use crate::api::{Finding, GateId, Reason, Trigger};
 use crate::config::{Mode, Pool, Settings};
+use crate::scheduling::failures;
 use crate::scheduling::requests::HeldBack;
 use crate::windows::{WindowState, local_and_utc};
+
+/// How many stops in a row are skipped. A failure stops each part of an occurrence that blackouts have split.
+const MAX_STOPS: usize = 16;
 
 crate::api::names! {
     /// When a run would start.
@@ -72,9 +76,9 @@ pub(super) fn start_time(
         return StartTime::never("no window is configured".to_owned());
     }
     let pool = input.facts.nodes.named(node).and_then(|node| settings.pool_of(node));
-    let mut begins = in_windows(settings, pool, at, is_window_blocked(findings));
+    let mut begins = after_failures(input, pool, at, is_window_blocked(findings));
     if let Some(held) = held_back.filter(|held| begins.at.is_some_and(|at| at < held.until)) {
-        let later = in_windows(settings, pool, held.until, false);
+        let later = after_failures(input, pool, held.until, false);
         let when = if later.when == Begin::Now { begins.when } else { later.when };
         begins = StartTime { when, message: format!("{held}; then {}", later.message), ..later };
     }
@@ -88,8 +92,29 @@ pub(super) fn start_time(
 
 /// Whether the current window is closed to this node: it is full, has ended or has too little time left.
 fn is_window_blocked(findings: &[Finding]) -> bool {
-    let is_brief = |finding: &Finding| matches!(finding.reason, Reason::PoolCanaryPending | Reason::PoolSoaking);
-    findings.iter().any(|finding| finding.gate == GateId::Window && finding.blocks() && !is_brief(finding))
+    let has_own_end = |finding: &Finding| {
+        matches!(finding.reason, Reason::PoolCanaryPending | Reason::PoolSoaking | Reason::WindowStopped)
+    };
+    findings.iter().any(|finding| finding.gate == GateId::Window && finding.blocks() && !has_own_end(finding))
+}
+
+/// The first start in the windows that no failed or held run stops.
+fn after_failures(input: &Input<'_>, pool: Option<&Pool>, at: Timestamp, blocked: bool) -> StartTime {
+    let schedule = input.settings.schedule_of(pool);
+    let mut begins = in_windows(input.settings, pool, at, blocked);
+    for _ in 0..MAX_STOPS {
+        let Some(at) = begins.at else { break };
+        let WindowState::Open(open) = schedule.state(at) else { break };
+        let stops = input.facts.maintenances.valid().filter_map(|run| failures::stops_until(run, &open, at));
+        let Some(until) = stops.max() else { break };
+        begins = in_windows(input.settings, pool, until, false);
+        if begins.when == Begin::Now {
+            let until = local_and_utc(until, &open.occurrence.zone);
+            let message = format!("not before {until}, because a run failed or was held; then {}", begins.message);
+            begins = StartTime { when: Begin::Window, message, ..begins };
+        }
+    }
+    begins
 }
 
 fn in_windows(settings: &Settings, pool: Option<&Pool>, at: Timestamp, blocked: bool) -> StartTime {

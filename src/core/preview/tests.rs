@@ -90,6 +90,34 @@ fn unblocked_node_starts_now_with_all_steps() {
 }
 
 #[test]
+fn the_start_is_when_a_failure_no_longer_stops_the_windows() {
+    let touching = "{ name = 'a', days = ['mon'], start = '00:00', end = '02:00', zone = 'UTC' }, \
+                    { name = 'b', days = ['mon'], start = '02:00', end = '04:00', zone = 'UTC' }";
+    let always = "{ name = 'a', days = ['mon-sun'], start = '00:00', duration = '24h', zone = 'UTC' }";
+    let rows = [
+        (touching, "2026-11-30", "00:50", "2026-12-07T00:00:00Z"),
+        (always, "2026-11-30", "00:50", "2026-12-01T00:50:00Z"),
+        (always, "2026-11-29", "03:00", "2026-11-30T03:00:00Z"),
+    ];
+    for (windows, day, time, expected) in rows {
+        let settings = settings(&format!("mode = 'auto'\nwindows = [{windows}]"));
+        let mut failed = maintenance("worker1", "unattended", "Failed", "00:00:00");
+        failed["status"]["stepStartedAt"] = json!(format!("{day}T{time}:00Z"));
+        failed["status"]["window"] = json!({"opening": format!("a-{day}")});
+        let case = world(|world| world.of(SourceId::Maintenances).push(failed)).case();
+        let (current, expected) = (input(&case, &settings), expected.parse::<Timestamp>().expect("a time"));
+        let preview = node(&current, "worker2").expect("a configured scope");
+        assert_eq!((preview.begins.when, preview.begins.at), (Begin::Window, Some(expected)));
+        let forecast = night(&current, &[Entry::of(&preview)]);
+        assert_eq!(forecast.runs.first().map(|run| run.starts_at), Some(expected));
+        let reasons_at = |at| blocking_reasons(&node(&Input { at: Some(at), ..current }, "worker2").expect("a scope"));
+        assert_eq!(blocking_reasons(&preview), [Reason::WindowStopped]);
+        assert!(!reasons_at(crate::api::after(expected, -1)).is_empty(), "{expected}");
+        assert!(reasons_at(expected).is_empty(), "{expected}");
+    }
+}
+
+#[test]
 fn each_outcome_has_its_verdict_and_its_reason() {
     let settings = settings(NIGHT);
     let bare = |world: &mut World| world.of(SourceId::TargetPods).push(pod("bare", json!([])));

@@ -155,3 +155,42 @@ fn since_is_when_the_window_closed() {
     let finding = case.evaluate(&GATE);
     assert_eq!(finding.since, "2026-11-30T00:30:00Z".parse::<Timestamp>().ok());
 }
+
+#[test]
+fn a_failure_stops_the_open_period_for_at_most_a_day() {
+    let evening = |end: &str| {
+        format!(
+            "{{ name = 'evening', days = ['sun'], start = '20:00', end = '{end}', zone = 'UTC' }}, \
+             {{ name = 'morning', days = ['mon'], start = '00:30', end = '05:30', zone = 'UTC' }}"
+        )
+    };
+    let (touching, apart) = (evening("00:30"), evening("00:29"));
+    let always = "{ name = 'always', days = ['mon-sun'], start = '00:00', duration = '24h', zone = 'UTC' }";
+    let time = |time: &str| format!("2026-11-{time}:00Z");
+    let failed = |at: &str| json!({"phase": "Failed", "stepStartedAt": time(at)});
+    let recovered = |at: &str| json!({"heldAt": time(at), "stepStartedAt": time("30T00:58")});
+    let manual = json!({"phase": "Failed", "stepStartedAt": time("30T00:58"), "window": null});
+    let rows = [
+        ("after the border", touching.as_str(), failed("30T00:58"), Some("Mon 2026-11-30 05:30 UTC")),
+        ("before the border", touching.as_str(), failed("29T20:00"), Some("Mon 2026-11-30 05:30 UTC")),
+        ("held before the border", touching.as_str(), recovered("29T23:00"), Some("Mon 2026-11-30 05:30 UTC")),
+        ("before the period", touching.as_str(), failed("29T19:59"), None),
+        ("held before the period", touching.as_str(), recovered("29T19:59"), None),
+        ("a manual run", touching.as_str(), manual, None),
+        ("before a gap", apart.as_str(), failed("30T00:28"), None),
+        ("after a gap", apart.as_str(), failed("30T00:31"), Some("Mon 2026-11-30 05:30 UTC")),
+        ("less than a day ago", always, failed("29T01:01"), Some("Mon 2026-11-30 01:01 UTC")),
+        ("a day ago", always, failed("29T01:00"), None),
+    ];
+    for (row, text, status, until) in rows {
+        let mut world = World::healthy();
+        run_status(&mut world, "worker1", "evening-2026-11-29", &status);
+        let mut case = world.case();
+        (case.moment, case.trigger) = (Start, Trigger::Unattended);
+        windows(&mut case, text);
+        let finding = case.evaluate(&GATE);
+        let expected = if until.is_some() { (Block, WindowStopped) } else { (Pass, Passed) };
+        assert_eq!((finding.status, finding.reason), expected, "{row}: {}", finding.message);
+        assert_eq!(finding.message.split_once("no other run starts before ").map(|(_, at)| at), until, "{row}");
+    }
+}
