@@ -86,7 +86,7 @@ pub fn schedule_of<'a>(facts: &Facts, settings: &'a Settings, node: &str) -> Sch
 /// The lowest `--concurrency` of kured's locks. `None` if kured is not installed or its lock is unknown.
 pub fn kured_concurrency(facts: &Facts) -> Option<usize> {
     let LockLocations::Found(locations) = find_locks(facts) else { return None };
-    locations.iter().map(|topology| topology.concurrency).min()
+    locations.iter().map(|location| location.concurrency).min()
 }
 
 /// Whether the run is in flight and not Held. A phase that this version does not know counts as Held.
