@@ -230,7 +230,7 @@ fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open, 
     let id = open.occurrence.id();
     for maintenance in runs {
         let is_of_occurrence = maintenance.occurrence.as_deref() == Some(id.as_str());
-        let stops_until = failures::stops_until(maintenance, open, input.now);
+        let stops_until = failures::stops_until(maintenance, open, input.settings, input.now);
         if !is_of_occurrence && stops_until.is_none() {
             continue;
         }

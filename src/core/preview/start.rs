@@ -105,7 +105,8 @@ fn after_failures(input: &Input<'_>, pool: Option<&Pool>, at: Timestamp, blocked
     for _ in 0..MAX_STOPS {
         let Some(at) = begins.at else { break };
         let WindowState::Open(open) = schedule.state(at) else { break };
-        let stops = input.facts.maintenances.valid().filter_map(|run| failures::stops_until(run, &open, at));
+        let stops =
+            input.facts.maintenances.valid().filter_map(|run| failures::stops_until(run, &open, input.settings, at));
         let Some(until) = stops.max() else { break };
         begins = in_windows(input.settings, pool, until, false);
         if begins.when == Begin::Now {

@@ -6,14 +6,15 @@
 use jiff::Timestamp;
 
 use crate::api::{Phase, after};
+use crate::config::Settings;
 use crate::facts::Maintenance;
-use crate::windows::Open;
+use crate::windows::{Open, WindowState};
 
 /// The longest time for which a failure stops the windows that follow its own.
 const MAX_STOP_SECONDS: i64 = 86_400;
 
 /// Until when a run stops the window that is open at `now`, if it does.
-pub(crate) fn stops_until(run: &Maintenance, open: &Open, now: Timestamp) -> Option<Timestamp> {
+pub(crate) fn stops_until(run: &Maintenance, open: &Open, settings: &Settings, now: Timestamp) -> Option<Timestamp> {
     let is_failing = run.phase == Phase::Failed || run.phase == Phase::Held;
     let is_unattended = run.occurrence.is_some() || run.is_unattended_run();
     if !is_unattended || (!is_failing && run.held_at.is_none()) {
@@ -21,7 +22,12 @@ pub(crate) fn stops_until(run: &Maintenance, open: &Open, now: Timestamp) -> Opt
     }
     let of_occurrence = (run.occurrence == Some(open.occurrence.id())).then_some(open.occurrence.ends_at);
     let failed_at = run.held_at.max(run.step_started.filter(|_| is_failing));
-    let in_period = failed_at.filter(|at| (open.since..open.ends_at).contains(at));
+    // The period also extends over the windows of other pools.
+    let since = match settings.schedule().state(now) {
+        WindowState::Open(of_cluster) => of_cluster.since.min(open.since),
+        _ => open.since,
+    };
+    let in_period = failed_at.filter(|at| (since..open.ends_at).contains(at));
     let of_period = in_period.map(|at| after(at, MAX_STOP_SECONDS).min(open.ends_at));
     of_occurrence.max(of_period).filter(|until| now < *until)
 }

@@ -192,5 +192,10 @@ fn a_failure_stops_the_open_period_for_at_most_a_day() {
         let expected = if until.is_some() { (Block, WindowStopped) } else { (Pass, Passed) };
         assert_eq!((finding.status, finding.reason), expected, "{row}: {}", finding.message);
         assert_eq!(finding.message.split_once("no other run starts before ").map(|(_, at)| at), until, "{row}");
+        if text != always {
+            let pool = "pools = [{ name = 'p', selector = '!none', windows = ['morning'] }]";
+            case.settings.pools = settings(&format!("windows = [{text}]\n{pool}")).pools;
+            assert_eq!(case.evaluate(&GATE).reason, expected.1, "{row}, in a pool of the later window");
+        }
     }
 }
