@@ -73,7 +73,7 @@ mod tests {
     fn progress(planned: i64, left: i64, waiting: &[&str]) -> Progress {
         let waiting = waiting.iter().map(|line| (*line).to_owned()).collect();
         let run = maintenance("Draining", |s| {
-            s.drain = Some(DrainStatus { planned, left, waiting, ..DrainStatus::default() })
+            s.drain = Some(DrainStatus { planned, left, waiting, ..DrainStatus::default() });
         });
         Progress::of(&run).expect("it drains")
     }
