@@ -1,4 +1,4 @@
-//! Decides which request starts next.
+//! Decides which nodes need a reboot, and which request starts next.
 
 pub(crate) mod backlog;
 pub mod breaker;

@@ -1,4 +1,4 @@
-//! Installing, checking and removing an installation: `maint init`, `maint doctor`, the RBAC rules and `maint pre-delete`.
+//! Proposes, checks and removes an installation, and derives its RBAC rules.
 
 pub mod doctor;
 pub mod init;
