@@ -82,6 +82,8 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
         sources.extend([SourceId::PodDisruptionBudgets, SourceId::StatefulSets]);
         // Pods with a local volume are evicted last.
         sources.insert(SourceId::PersistentVolumes);
+        // A pod is not evicted if its claim is being deleted.
+        sources.insert(SourceId::PersistentVolumeClaims);
         if awaits.is_none_or(DrainTriggers::awaits_replacements) {
             // An unscheduled replacement explains why the next eviction is blocked.
             sources.insert(SourceId::UnscheduledPods);
@@ -174,6 +176,7 @@ mod tests {
             maintenance.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
             let required = required_facts(&maintenance, &settings, awaits.as_ref());
             assert_eq!(required.sources.contains(&SourceId::UnscheduledPods), read, "{row}");
+            assert_eq!(required.sources.contains(&SourceId::PersistentVolumeClaims), phase == Phase::Draining, "{row}");
         }
     }
 }
