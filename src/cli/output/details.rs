@@ -399,7 +399,7 @@ mod tests {
             (
                 "cordoned before the run",
                 maintenance("Succeeded", |s| {
-                    s.node = Some(NodeStatus { was_unschedulable: true, ..Default::default() })
+                    s.node = Some(NodeStatus { was_unschedulable: true, ..Default::default() });
                 }),
                 vec!["kubectl uncordon worker2"],
             ),

@@ -25,7 +25,7 @@ pub(crate) fn stops_until(run: &Maintenance, open: &Open, settings: &Settings, n
     // The period also extends over the windows of other pools.
     let since = match settings.schedule().state(now) {
         WindowState::Open(of_cluster) => of_cluster.since.min(open.since),
-        _ => open.since,
+        WindowState::Closed(_) => open.since,
     };
     let in_period = failed_at.filter(|at| (since..open.ends_at).contains(at));
     let of_period = in_period.map(|at| after(at, MAX_STOP_SECONDS).min(open.ends_at));

@@ -314,7 +314,7 @@ impl HistoryBuilder {
         let client = self.client.clone();
         let key = ObjectKey::new("maint.dev", "maintenances", "", &format!("{node}-a"));
         self.change(&client, &key, |maintenance| {
-            object::set_meta(maintenance, "finalizers", json!(["maint.dev/in-flight"]))
+            object::set_meta(maintenance, "finalizers", json!(["maint.dev/in-flight"]));
         });
     }
 

@@ -169,7 +169,7 @@ fn cancel_during_the_final_check_is_handled() {
         let key = ObjectKey::new("maint.dev", "maintenances", "", MAINTENANCE);
         sim.with(|_, inner, now| {
             inner.store.edit(&key, |maintenance| {
-                maintenance["spec"]["cancel"] = serde_json::json!({"by": "person", "at": now})
+                maintenance["spec"]["cancel"] = serde_json::json!({"by": "person", "at": now});
             })
         });
         sim.cluster.cut(0, Cut::No);
