@@ -212,11 +212,11 @@ where
         let clock = self.env.clock.clone();
         Some(self.env.tasks.spawn(async move {
             let mut known = BTreeMap::new();
-            watch(&*watches, &clock, &WatchTarget::Maintenances, |maintenance| {
+            watch(&*watches, &clock, &WatchTarget::Maintenances, |event| {
                 // Ignore the reconciler's own status writes. Each would cause a full refresh, which could write again
                 // and loop forever. The annotation for kured's query does count, because another replica may write it.
-                let WatchEvent { name, revision: requested, mut annotations, .. } = maintenance;
-                let seen = (requested, annotations.remove(names::ANNOTATION_LAST_QUERY));
+                let WatchEvent { name, revision, mut annotations, .. } = event;
+                let seen = (revision, annotations.remove(names::ANNOTATION_LAST_QUERY));
                 // A full queue means that the manager is already awake. The next watch reports the name again.
                 if known.get(&name) != Some(&seen) && changed.try_send(name.clone()).is_ok() {
                     known.insert(name, seen);
@@ -252,9 +252,9 @@ where
         Some(self.env.tasks.spawn(async move {
             let mut known = None;
             watch(&*watches, &clock, &node, |changed| {
-                let WatchEvent { uid, gone, revision: requested, annotations, node, .. } = changed;
+                let WatchEvent { uid, gone, revision, annotations, node, .. } = changed;
                 let cordoned = node.unschedulable && !gone;
-                let seen = Some((uid, gone, requested, annotations, node));
+                let seen = Some((uid, gone, revision, annotations, node));
                 if known != seen {
                     // The first event is not a change. The reconciler reads the initial state itself.
                     let is_first = std::mem::replace(&mut known, seen).is_none();

@@ -136,8 +136,8 @@ async fn watch_once(
     watched: &WatchTarget,
     changed: &mut (impl FnMut(WatchEvent) + Send),
 ) -> Result<(), String> {
-    let occurrence = watches.open(watched, SERVER_LIMIT);
-    let mut changes = clock.timeout(SILENCE_LIMIT, occurrence).await.map_err(|elapsed| elapsed.to_string())??;
+    let request = watches.open(watched, SERVER_LIMIT);
+    let mut changes = clock.timeout(SILENCE_LIMIT, request).await.map_err(|elapsed| elapsed.to_string())??;
     while let Some(change) =
         clock.timeout(SILENCE_LIMIT, changes.next()).await.map_err(|elapsed| elapsed.to_string())?
     {
@@ -157,8 +157,8 @@ impl KubeWatches {
 
     /// Reports changes of one Maintenance, for a client that also polls it.
     pub fn changes_of(&self, name: &str) -> MaintenanceChanges {
-        let occurrence = self.request(&api::all::<Maintenance>(), Some(format!("metadata.name={name}")), RECORD_LIMIT);
-        let events = stream::once(occurrence).try_flatten();
+        let request = self.request(&api::all::<Maintenance>(), Some(format!("metadata.name={name}")), RECORD_LIMIT);
+        let events = stream::once(request).try_flatten();
         let changes = events.take_while(|event| std::future::ready(event.is_ok())).map(drop);
         MaintenanceChanges(Box::pin(changes.chain(stream::pending())))
     }
