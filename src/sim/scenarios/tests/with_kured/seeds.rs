@@ -22,6 +22,7 @@ fn random_kured_simulations_are_safe_and_clean_up() {
     let (first, simulations) =
         (env_number("MAINT_SIM_KURED_FIRST", 0), env_number("MAINT_SIM_KURED_NIGHTS", sample::or_full(2, SIMULATIONS)));
     let seeds = if is_one { repeated..repeated + 1 } else { first..first + simulations };
+    let repeated = if seeds.contains(&repeated) { repeated } else { seeds.start };
     let summaries = sample::map_in_parallel(seeds, |seed| {
         let result = run_seed(seed);
         if std::env::var_os("MAINT_SIM_KURED_LOG").is_some() {
