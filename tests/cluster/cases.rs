@@ -5,6 +5,7 @@ mod conformance;
 mod demo;
 mod deploy;
 mod drain;
+mod drain_claims;
 mod drain_names;
 mod drain_run;
 mod drain_waits;
@@ -21,6 +22,7 @@ mod run_canary;
 mod run_commands;
 mod run_dns;
 mod run_leaders;
+mod run_parallel;
 mod run_users;
 
 use std::future::Future;

@@ -1,6 +1,5 @@
 //! Reboots a pool of kwok nodes in three zones, and compares the duration with the ideal that the rules allow.
 
-mod hosts;
 mod limits;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +13,7 @@ use serde_json::{Value, json};
 use crate::drain::cpu::CpuUsage;
 use crate::drain::memory;
 use crate::harness::client::Client;
+use crate::harness::kwok::hosts;
 use crate::harness::maint::{MAINTENANCES, Maint, REPLICAS, describe_run};
 use crate::harness::wait::{self, Limit};
 use crate::harness::{Cluster, kwok, objects};
@@ -99,11 +99,13 @@ pools = [{{ name = "kwok", selector = "test=kwok", max_unavailable = "{percent}%
 /// Runs the benchmark, and removes its nodes.
 pub async fn roll(cluster: Arc<Cluster>) -> Result<()> {
     let pool = Pool::from_environment()?;
+    let seconds = |count: u16| Duration::from_secs(count.into());
+    let times = hosts::Times { terminate: seconds(DRAIN_SECONDS), down: seconds(DOWN_SECONDS) };
     let measured = async {
         let _kwok = kwok::start(&cluster, pool.objects()).await?;
         tokio::select! {
             result = Box::pin(measure(&cluster, pool)) => result,
-            result = hosts::run(cluster.client(3).await?) => result.context("the fake hosts stopped"),
+            result = hosts::run(cluster.client(3).await?, times) => result.context("the fake hosts stopped"),
         }
     }
     .await;

@@ -10,6 +10,7 @@ pub fn cases() -> Vec<Case> {
     let guarded = |cluster| measure::cell(cluster, Cell { pods: 10, guarded: true, ..Cell::per_commit() });
     all.push(case("drain::the_last_replica_waits_for_a_replacement", guarded));
     all.extend(super::drain_waits::cases());
+    all.extend(super::drain_claims::cases());
     all.extend(super::drain_names::cases());
     all
 }

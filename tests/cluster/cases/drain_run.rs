@@ -16,7 +16,7 @@ pub const NAMESPACE: &str = "case-drain";
 /// The API path of the pods in that namespace.
 pub const PODS: &str = "/api/v1/namespaces/case-drain/pods";
 /// The name of the Maintenance.
-const RUN_NAME: &str = "drain-1";
+pub const RUN_NAME: &str = "drain-1";
 
 /// A run that drains the node.
 pub struct Drain {
@@ -91,7 +91,8 @@ impl Drain {
         self.ensure_rolled_back(&maintenance).await
     }
 
-    async fn ensure_rolled_back(&self, maintenance: &Value) -> Result<()> {
+    /// Checks that the run backed out, and that the node is restored.
+    pub async fn ensure_rolled_back(&self, maintenance: &Value) -> Result<()> {
         let timeline = maintenance["status"]["timeline"].as_array().context("no timeline")?;
         ensure!(timeline.iter().any(|entry| entry["phase"] == "BackingOut"), "{}", describe_run(maintenance));
         let node = self.client.get(&format!("/api/v1/nodes/{NODE}")).await?;

@@ -22,7 +22,7 @@ impl Binaries {
         Ok(Self { provided, built: build_workspace()? })
     }
 
-    /// kwok, which only the benchmarks need.
+    /// kwok, which only the long cases and the benchmarks need.
     pub fn kwok() -> Result<PathBuf> {
         Ok(provide(&["kwok"])?.join("kwok"))
     }

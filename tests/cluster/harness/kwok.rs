@@ -1,5 +1,7 @@
 //! Adds up to about a thousand nodes that kwok fakes in the hub. Each has its own address, Lease and kubelet port.
 
+pub mod hosts;
+
 use std::net::{IpAddr, Ipv4Addr};
 
 use anyhow::{Result, ensure};

@@ -117,6 +117,7 @@ async fn empty_namespace(client: &Client, name: &str, immediately: &Value) -> Re
         format!("/apis/batch/v1/namespaces/{name}/jobs"),
         format!("/apis/apps/v1/namespaces/{name}/replicasets"),
         pods,
+        format!("/api/v1/namespaces/{name}/persistentvolumeclaims"),
     ] {
         client.delete(&resource, Some(immediately)).await?;
     }
@@ -158,6 +159,7 @@ async fn remove_case_objects(client: &Client) -> Result<()> {
         "/apis/rbac.authorization.k8s.io/v1/namespaces/maint/rolebindings",
         "/api/v1/namespaces/default/serviceaccounts",
         "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+        "/api/v1/persistentvolumes",
     ] {
         client.delete(&format!("{kind}?{of_cases}"), None).await?;
     }

@@ -7,12 +7,28 @@ use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
-use super::{DOWN_SECONDS, DRAIN_SECONDS, NAMESPACE, text};
 use crate::harness::client::Client;
 use crate::harness::now;
+use crate::harness::objects::ACTIONS_NAMESPACE;
+
+/// While a node has this annotation, its action pod succeeds without a reboot.
+pub const IGNORES_REBOOT: &str = "test/ignores-reboot";
+
+/// The durations on each node.
+#[derive(Clone, Copy)]
+pub struct Times {
+    /// How long a workload's pod takes to terminate.
+    pub terminate: Duration,
+    /// How long a node is NotReady.
+    pub down: Duration,
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
 
 /// Follows all pods until it is dropped or a request fails.
-pub async fn run(client: Client) -> Result<()> {
+pub async fn run(client: Client, times: Times) -> Result<()> {
     let (mut handled, mut tasks) = (HashSet::new(), JoinSet::new());
     loop {
         // Without a resource version, a watch starts with the existing pods.
@@ -24,7 +40,7 @@ pub async fn run(client: Client) -> Result<()> {
             let step = (text(&pod["metadata"]["uid"]).to_owned(), is_terminating);
             if event["type"] != "DELETED" && text(&pod["spec"]["nodeName"]).starts_with("kwok-") && handled.insert(step)
             {
-                tasks.spawn(handle(client.clone(), pod, is_terminating));
+                tasks.spawn(handle(client.clone(), pod, is_terminating, times));
             }
             while let Some(result) = tasks.try_join_next() {
                 result??;
@@ -33,12 +49,12 @@ pub async fn run(client: Client) -> Result<()> {
     }
 }
 
-async fn handle(client: Client, pod: Value, is_terminating: bool) -> Result<()> {
+async fn handle(client: Client, pod: Value, is_terminating: bool, times: Times) -> Result<()> {
     let metadata = &pod["metadata"];
     let path = format!("/api/v1/namespaces/{}/pods/{}", text(&metadata["namespace"]), text(&metadata["name"]));
     if is_terminating {
-        if metadata["namespace"] == NAMESPACE {
-            tokio::time::sleep(Duration::from_secs(DRAIN_SECONDS.into())).await;
+        if metadata["namespace"] != ACTIONS_NAMESPACE {
+            tokio::time::sleep(times.terminate).await;
         }
         return client.delete(&path, Some(&json!({ "gracePeriodSeconds": 0 }))).await;
     }
@@ -46,7 +62,7 @@ async fn handle(client: Client, pod: Value, is_terminating: bool) -> Result<()> 
         "preflight" => set_phase(&client, &path, "Succeeded").await,
         "pod" => {
             set_phase(&client, &path, "Running").await?;
-            reboot(&client, text(&pod["spec"]["nodeName"]), text(&metadata["uid"])).await?;
+            reboot(&client, text(&pod["spec"]["nodeName"]), text(&metadata["uid"]), times.down).await?;
             set_phase(&client, &path, "Succeeded").await
         }
         _ => set_phase(&client, &path, "Running").await,
@@ -64,14 +80,17 @@ async fn set_phase(client: &Client, path: &str, phase: &str) -> Result<()> {
     }
 }
 
-async fn reboot(client: &Client, node: &str, boot_id: &str) -> Result<()> {
+async fn reboot(client: &Client, node: &str, boot_id: &str, down: Duration) -> Result<()> {
     let path = format!("/api/v1/nodes/{node}/status");
+    if !client.get(&path).await?["metadata"]["annotations"][IGNORES_REBOOT].is_null() {
+        return Ok(());
+    }
     let ready = |status: &str, reason: &str| {
         json!({ "status": { "conditions": [{ "type": "Ready", "status": status, "reason": reason,
             "lastHeartbeatTime": now(), "lastTransitionTime": now() }] } })
     };
     client.strategic(&path, &ready("False", "KubeletNotReady")).await?;
-    tokio::time::sleep(Duration::from_secs(DOWN_SECONDS.into())).await;
+    tokio::time::sleep(down).await;
     let mut booted = ready("True", "KubeletReady");
     booted["status"]["nodeInfo"] = json!({ "bootID": boot_id });
     client.strategic(&path, &booted).await.map(drop)
