@@ -26,6 +26,7 @@ mod selectors;
 mod sentinel;
 mod version;
 mod window;
+mod zone;
 
 pub use flag::{Flag, Kind as FlagKind, Spec as FlagSpec};
 pub use flags::{FlagProblem, Flags, Origin as FlagOrigin};

@@ -9,6 +9,7 @@ use super::command_line::CommandLine;
 use super::duration;
 use super::flag::{Flag, Kind};
 use super::version::{self, UnknownVersion, Version};
+use super::zone::LocalZone;
 use crate::facts::Container;
 
 /// Where a value comes from.
@@ -55,6 +56,8 @@ pub struct Flags {
     pub version: Result<Version, UnknownVersion>,
     /// Arguments that prevent kured from starting, and problems that make all flags unknown.
     pub general_problems: Vec<FlagProblem>,
+    /// What `--time-zone=Local` stands for.
+    pub(super) local_zone: LocalZone,
     /// The flags that are set.
     values: BTreeMap<Flag, (Result<Value, FlagProblem>, Origin)>,
 }
@@ -92,7 +95,7 @@ impl Flags {
         let values = named
             .filter_map(|flag| Some((flag, value_of(flag, line.get(&flag), &command, version.as_ref().ok().copied())?)))
             .collect();
-        Self { version, general_problems: problems, values }
+        Self { version, general_problems: problems, local_zone: LocalZone::of(&command, &container.mounts), values }
     }
 
     /// The value of a boolean flag.

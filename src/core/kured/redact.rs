@@ -2,6 +2,7 @@
 
 use super::command_line::CommandLine;
 use super::flag::{Flag, Kind};
+use super::zone;
 use crate::facts::Container;
 use crate::text::REDACTED;
 
@@ -18,7 +19,8 @@ const PRIVATE: [Flag; 8] = [
 ];
 
 /// Returns a container with the same variables and flags, in which only the known flags that are not [`PRIVATE`] keep
-/// their values. References to literal variables are expanded, so no other variable needs its value.
+/// their values. References to literal variables are expanded, so no other variable needs its value, except
+/// that of the time zone.
 pub fn redacted(container: &Container) -> Container {
     let external: Vec<String> =
         container.env.iter().filter(|(_, value)| value.is_none()).map(|(name, _)| format!("$({name})")).collect();
@@ -53,6 +55,7 @@ pub fn redacted(container: &Container) -> Container {
     let args = line.args.iter().filter_map(|(_, expanded)| expanded.as_deref()).map(argument).collect();
     let env = container.env.iter().zip(&line.variables).map(|((name, written), (_, expanded))| {
         let flag = Flag::ALL.iter().copied().find(|flag| flag.variable() == *name);
+        let flag = flag.or((name == zone::VARIABLE).then_some(Flag::TimeZone));
         (name.clone(), written.as_ref().and(expanded.as_deref()).map(|text| value_of(flag, text)))
     });
     Container { command: line.program.iter().cloned().collect(), args, env: env.collect(), ..container.clone() }
@@ -72,6 +75,7 @@ mod tests {
             ("TOKEN", Some("hunter2")),
             ("KURED_SLACK_HOOK_URL", Some("https://slack.example/hunter2")),
             ("KURED_PERIOD", Some("1m")),
+            ("TZ", Some("Asia/Tokyo")),
         ];
         let rows: &[&[&str]] = &[
             &["--prometheus-url=http://$(HOST):8080/kured/$(KURED_NODE_ID)", "--notify-url=slack://$(TOKEN)"],
@@ -94,6 +98,7 @@ mod tests {
             assert!(!format!("{saved:?}").contains("hunter2"), "{saved:?}");
             let (before, after) = (Flags::of(&container, Some("n1")), Flags::of(&saved, Some("n1")));
             assert_eq!(before.problems().len(), after.problems().len(), "{saved:?}");
+            assert_eq!(before.local_zone, after.local_zone);
             for flag in Flag::ALL.iter().copied().filter(|flag| !PRIVATE.contains(flag)) {
                 assert_eq!(before.format_value(flag), after.format_value(flag), "{flag} of {saved:?}");
             }

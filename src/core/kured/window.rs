@@ -16,6 +16,9 @@ use crate::config::{self, TimeOfDay, kured_time, kured_weekday};
 
 /// Days to search for the next window. Every weekday recurs within this span.
 const DAYS_AHEAD: usize = 8;
+const DAY_SECONDS: i64 = 86_400;
+/// A window that closes for at most this many seconds a day, as with `--end-time=23:59`, is the same in any zone.
+const NEGLIGIBLE_SECONDS: i64 = 60;
 
 /// kured's window.
 #[derive(Debug, Clone, PartialEq)]
@@ -31,7 +34,8 @@ impl Window {
     /// Parses the window from the flags.
     ///
     /// # Errors
-    /// A flag is unreadable or invalid. kured does not start with an invalid one.
+    /// A flag is unreadable or invalid, or the window depends on an unknown zone. kured does not start with an invalid
+    /// flag.
     pub fn of(flags: &Flags) -> Result<Self, FlagProblem> {
         let invalid = |flag: Flag, value: &str, expected: &str| FlagProblem {
             flag: flag.as_str().to_owned(),
@@ -49,14 +53,26 @@ impl Window {
             kured_time(&text).ok_or_else(|| invalid(flag, &text, "a time such as 22:00"))
         };
         let (start, end) = (at(Flag::StartTime)?, at(Flag::EndTime)?);
-        let name = flags.text(Flag::TimeZone)?;
+        let mut name = flags.text(Flag::TimeZone)?;
+        let closed_seconds = (start.duration_since(end).as_secs() - 1).rem_euclid(DAY_SECONDS);
+        let depends_on_zone = !days.is_empty() && (days.len() < 7 || closed_seconds > NEGLIGIBLE_SECONDS);
         let zone = match name.as_str() {
-            "" | "UTC" => Some(TimeZone::UTC),
-            // Go's name for the system time zone, which maint cannot know for kured's container.
-            "Local" => None,
-            name => TimeZone::get(name).ok(),
+            "" | "UTC" => TimeZone::UTC,
+            "Local" => match flags.local_zone.get() {
+                Ok(zone) => {
+                    name = format!("Local ({})", zone.iana_name().unwrap_or("UTC"));
+                    zone
+                }
+                Err(source) if depends_on_zone => {
+                    let problem = format!(
+                        "is Local, and maint cannot read that zone from {source}; name a zone such as Europe/Berlin"
+                    );
+                    return Err(FlagProblem { flag: Flag::TimeZone.as_str().to_owned(), value: name, problem });
+                }
+                Err(_) => TimeZone::UTC,
+            },
+            name => TimeZone::get(name).map_err(|_| invalid(Flag::TimeZone, name, "a zone such as Europe/Berlin"))?,
         };
-        let zone = zone.ok_or_else(|| invalid(Flag::TimeZone, &name, "a zone such as Europe/Berlin"))?;
         let days_text = flags.format_value(Flag::RebootDays);
         let description = format!(
             "{days_text} {} to {} {name}",
@@ -71,13 +87,18 @@ impl Window {
         &self.description
     }
 
+    /// The window's zone, or `None` if maint lacks it.
+    pub fn zone(&self) -> Option<config::Zone> {
+        self.zone.iana_name().unwrap_or("UTC").parse().ok()
+    }
+
     /// maint's windows that are open at the same times, to the minute. Returns `None` for a zone that maint lacks, or
     /// a window shorter than a minute.
     pub fn to_windows(&self) -> Option<Vec<config::Window>> {
         if (0..60).contains(&self.end.duration_since(self.start).as_secs()) {
             return None;
         }
-        let zone: config::Zone = self.zone.iana_name().unwrap_or("UTC").parse().ok()?;
+        let zone = self.zone()?;
         let is_listed = |day: &Weekday| self.days.contains(&day.to_sunday_zero_offset());
         let days: Vec<config::Weekday> =
             Weekday::Monday.cycle_forward().take(7).filter(is_listed).map(Into::into).collect();
@@ -171,8 +192,14 @@ mod tests {
     use crate::facts::Container;
 
     fn window(words: &[&str]) -> Result<Window, FlagProblem> {
+        with_variable(words, Some("Asia/Tokyo"))
+    }
+
+    /// The window of a container with this value of `TZ`.
+    fn with_variable(words: &[&str], zone: Option<&str>) -> Result<Window, FlagProblem> {
+        let env = vec![("TZ".to_owned(), zone.map(str::to_owned))];
         let args = words.iter().map(|arg| (*arg).to_owned()).collect();
-        let container = Container { image: "kured:1.23.0".into(), args, ..Container::default() };
+        let container = Container { image: "kured:1.23.0".into(), args, env, ..Container::default() };
         Window::of(&Flags::of(&container, None))
     }
 
@@ -185,7 +212,7 @@ mod tests {
     #[test]
     fn evaluates_the_window_like_kured() {
         // 2026-11-27 is a Friday.
-        let rows: [(&str, &[&str], &str, bool); 16] = [
+        let rows: [(&str, &[&str], &str, bool); 18] = [
             ("no window", &[], "2026-11-27T12:00:00Z", true),
             ("the last second counts", &["--end-time=04:00"], "2026-11-27T04:00:00.9Z", true),
             ("and then no more", &["--end-time=04:00"], "2026-11-27T04:00:01Z", false),
@@ -200,6 +227,8 @@ mod tests {
             ("Sunday is 0", &["--reboot-days=0"], "2026-11-29T12:00:00Z", true),
             ("the zone's day", &["--reboot-days=sat", "--time-zone=Europe/Berlin"], "2026-11-27T23:30:00Z", true),
             ("not the UTC day", &["--reboot-days=fri", "--time-zone=Europe/Berlin"], "2026-11-27T23:30:00Z", false),
+            ("Local is TZ", &["--reboot-days=sat", "--time-zone=Local"], "2026-11-27T16:00:00Z", true),
+            ("an empty zone is UTC", &["--reboot-days=sat", "--time-zone="], "2026-11-27T16:00:00Z", false),
             ("no day is never", &["--reboot-days="], "2026-11-27T12:00:00Z", false),
             ("half a day", &["--start-time=3pm", "--end-time=11:00pm"], "2026-11-27T16:00:00Z", true),
         ];
@@ -267,6 +296,24 @@ mod tests {
     }
 
     #[test]
+    fn an_unknown_zone_matters_only_for_a_limited_window() {
+        let rows: [(&[&str], bool); 7] = [
+            (&[], true),
+            (&["--reboot-days=0,1,2,3,4,5,6", "--start-time=0:00", "--end-time=23:59"], true),
+            (&["--start-time=04:00", "--end-time=03:59:59"], true),
+            (&["--reboot-days="], true),
+            (&["--reboot-days=sat"], false),
+            (&["--end-time=23:58"], false),
+            (&["--start-time=04:00", "--end-time=04:00"], false),
+        ];
+        for (args, is_known) in rows {
+            let error = with_variable(&[args, &["--time-zone=Local"]].concat(), None).err();
+            assert_eq!(error.is_none(), is_known, "{args:?}");
+            assert!(error.is_none_or(|error| error.problem.contains("cannot read that zone from variable TZ")));
+        }
+    }
+
+    #[test]
     fn reports_invalid_flags() {
         let rows: [(&str, &str); 9] = [
             ("--reboot-days=weekend", "--reboot-days has invalid value `weekend`: expected days such as mon"),
@@ -276,7 +323,7 @@ mod tests {
             ("--end-time=3:30pm", "--end-time has invalid value `3:30pm`"),
             ("--end-time=", "--end-time has invalid value ``"),
             ("--end-time=13:00pm", "--end-time has invalid value `13:00pm`"),
-            ("--time-zone=Local", "--time-zone has invalid value `Local`"),
+            ("--time-zone=local", "--time-zone has invalid value `local`"),
             ("--time-zone=Europe/Nowhere", "--time-zone has invalid value `Europe/Nowhere`: expected a zone"),
         ];
         for (arg, expected) in rows {

@@ -21,7 +21,7 @@ pub(super) fn add_window(file: &mut Proposal, facts: &Facts) {
     };
     let found: Vec<Window> = all_flags(facts).filter(is_limited).filter_map(|flags| Window::of(&flags).ok()).collect();
     let Some((first, windows)) = found.first().and_then(|first| Some((first, first.to_windows()?))) else {
-        let zone = all_flags(facts).find_map(|flags| flags.text(Flag::TimeZone).ok()?.parse().ok());
+        let zone = all_flags(facts).find_map(|flags| Window::of(&flags).ok()?.zone());
         let keys = format!(
             "[[windows]]\nname = \"nightly\"\ndays = [\"mon-sun\"]\nstart = \"02:00\"\nend = \"05:00\"\nzone = \"{}\"",
             zone.unwrap_or(config::Zone::UTC)
