@@ -61,11 +61,18 @@ pub(super) fn add_alerts(file: &mut Proposal, facts: &Facts) {
     if flags.origin(Flag::AlertFilterRegexp) == FlagOrigin::Default {
         return;
     }
-    let ignored = flags.text(Flag::AlertFilterRegexp).ok().and_then(|filter| names_in(&filter));
-    match (flags.bool(Flag::AlertFilterMatchOnly), ignored) {
-        (Ok(false), Some(names)) => {
-            let names: Vec<String> = names.iter().map(|name| quoted(name)).collect();
-            let comment = format!("The exact names of the alerts that do not block, from kured's filter {filter}");
+    let expression = flags.text(Flag::AlertFilterRegexp).unwrap_or_default();
+    match (flags.bool(Flag::AlertFilterMatchOnly), names_in(&expression)) {
+        (Ok(false), Some(NameList { names, is_exact })) => {
+            let names: Vec<String> = names.into_iter().map(quoted).collect();
+            let comment = if is_exact {
+                format!("The exact names of the alerts that do not block, from kured's filter {filter}")
+            } else {
+                format!(
+                    "kured's filter {filter} also matches parts of names, but maint needs exact names. The other alerts \
+                     that kured ignores block until you list them."
+                )
+            };
             file.add(&comment, &format!("ignore_alerts = [{}]", names.join(", ")));
         }
         (only, _) => {
@@ -79,19 +86,32 @@ pub(super) fn add_alerts(file: &mut Proposal, facts: &Facts) {
     }
 }
 
-/// The names in an expression that only lists names, such as `^(A|B)$` or `^A$|^B$`.
-fn names_in(expression: &str) -> Option<Vec<String>> {
-    fn unanchored(text: &str) -> &str {
-        text.trim_start_matches('^').trim_end_matches('$')
+/// The names that a filter lists.
+#[derive(Debug, PartialEq, Eq)]
+struct NameList<'a> {
+    names: Vec<&'a str>,
+    /// Whether each name is anchored at both ends. Otherwise, the filter also matches longer names.
+    is_exact: bool,
+}
+
+/// Parses an expression that only lists names, such as `^(A|B)$`, `^A$|^B$` or `A|B`.
+fn names_in(expression: &str) -> Option<NameList<'_>> {
+    fn anchors(text: &str) -> (bool, &str, bool) {
+        (text.starts_with('^'), text.trim_start_matches('^').trim_end_matches('$'), text.ends_with('$'))
     }
-    let list = unanchored(expression);
-    let list = list.strip_prefix('(').and_then(|list| list.strip_suffix(')')).unwrap_or(list);
-    let name = |part: &str| {
-        let name = unanchored(part);
-        (!name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "_-".contains(c)))
-            .then(|| name.to_owned())
-    };
-    list.trim_start_matches("?:").split('|').map(name).collect()
+    let (starts, inner, ends) = anchors(expression);
+    let group = inner.strip_prefix("(?:").or(inner.strip_prefix('(')).and_then(|list| list.strip_suffix(')'));
+    // Without a group, an outer anchor belongs only to the first or the last name.
+    let (all_start, list, all_end) = group.map_or((false, expression, false), |list| (starts, list, ends));
+    let mut found = NameList { names: Vec::new(), is_exact: true };
+    for (starts, name, ends) in list.split('|').map(anchors) {
+        if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphanumeric() || "_-".contains(c)) {
+            return None;
+        }
+        found.names.push(name);
+        found.is_exact &= (all_start || starts) && (all_end || ends);
+    }
+    Some(found)
 }
 
 #[cfg(test)]
@@ -100,8 +120,10 @@ mod tests {
 
     #[test]
     fn only_a_list_of_names_is_converted() {
-        for expression in ["^(A|B)$", "^(?:A|B)$", "^A$|^B$", "A|B"] {
-            assert_eq!(names_in(expression), Some(vec!["A".to_owned(), "B".to_owned()]), "{expression}");
+        let exact = ["^(A|B)$", "^(?:A|B)$", "^A$|^B$", "(^A$|^B$)", "^(A$|B$)"];
+        for expression in exact.into_iter().chain(["A|B", "(A|B)", "^A|B$", "^(A|B)", "(A|B)$", "^A$|B"]) {
+            let expected = NameList { names: vec!["A", "B"], is_exact: exact.contains(&expression) };
+            assert_eq!(names_in(expression), Some(expected), "{expression}");
         }
         for expression in ["", "^Kube.*", "A|", "^(A|B)C$", "(A)|(B)"] {
             assert_eq!(names_in(expression), None, "{expression}");
