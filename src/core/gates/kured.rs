@@ -25,7 +25,7 @@ use crate::kured::hold::{belongs_to_run, is_maint_entry, owner_of};
 use crate::kured::lock::{Entry, Lock, MANUAL};
 use crate::kured::{
     ConfigIssue, Flag, Flags, Installation, LockLocation, LockLocations, container_of, find_locks_in, flux_strips_lock,
-    installations, lint_flags, lint_resolver, lock_annotations, pods_of,
+    installations, lint_alert_filter, lint_flags, lint_resolver, lock_annotations, pods_of,
 };
 use crate::scheduling::fleet;
 
@@ -154,7 +154,8 @@ fn check_target_pod(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&Kured
             );
         }
         let Some(flags) = pod.flags() else { continue };
-        let issues = lint_flags(&flags, input.target, input.settings, input.now);
+        let mut issues = lint_flags(&flags, input.target, input.settings, input.now);
+        issues.extend(lint_alert_filter(&flags, input.facts));
         for advice in issues.into_iter().chain(lint_resolver(pod, &flags, input.settings)) {
             add_advice(input, draft, &object, advice);
         }

@@ -22,7 +22,7 @@ crate::api::names! {
         Gated = "gated",
         /// The flags cannot be read, or the pods may still have other flags than their template.
         Unknown = "unknown",
-        /// A kured does not ask maint, or can ignore a refusal.
+        /// A kured does not ask maint.
         NotGated = "not-gated",
     }
 }
@@ -36,12 +36,9 @@ pub fn gating(facts: &Facts, settings: &Settings, now: Timestamp) -> (Gating, BT
         is_installed = true;
         is_unknown |= !daemon_set.is_rolled_out();
         for issue in lint_flags(&Flags::of(container, Some(NODE)), NODE, settings, now) {
-            let concerns_query = matches!(
-                issue.flag,
-                None | Some(Flag::PrometheusUrl | Flag::NodeId | Flag::AlertFilterRegexp | Flag::AlertFilterMatchOnly)
-            );
+            let concerns_query = matches!(issue.flag, None | Some(Flag::PrometheusUrl | Flag::NodeId));
             match (issue.status, issue.reason) {
-                (Status::Block, Reason::KuredNotGated | Reason::KuredFilterHidesAnswer) => {
+                (Status::Block, Reason::KuredNotGated) => {
                     causes.insert(issue);
                 }
                 (status, _) => is_unknown |= concerns_query && status >= Status::Unknown,
@@ -96,8 +93,12 @@ mod tests {
             ("a period that is too long", |set| with_args(set, &[URL, "--period=9h"]), Gating::Gated),
             ("no URL", |set| with_args(set, &[]), Gating::NotGated),
             ("another server", |set| with_args(set, &["--prometheus-url=http://prometheus"]), Gating::NotGated),
-            ("a filter hides the refusal", |set| with_args(set, &[URL, "--alert-filter-regexp=.*"]), Gating::NotGated),
-            ("an invalid filter", |set| with_args(set, &[URL, "--alert-filter-regexp=("]), Gating::Unknown),
+            ("no filter drops an error", |set| with_args(set, &[URL, "--alert-filter-regexp=.*"]), Gating::Gated),
+            (
+                "an unreadable URL",
+                |set| set["spec"]["template"]["spec"]["containers"][0]["command"] = json!(["sh"]),
+                Gating::Unknown,
+            ),
             ("old pods remain", |set| set["status"]["updatedNumberScheduled"] = json!(1), Gating::Unknown),
             ("no pods", |set| set["status"]["desiredNumberScheduled"] = json!(0), Gating::NotInstalled),
         ];

@@ -4,13 +4,13 @@ use jiff::Timestamp;
 
 use super::filter::{self, Matches};
 use super::flag::Flag;
-use super::flags::{ALL_FLAGS, FlagProblem, Flags};
+use super::flags::{ALL_FLAGS, FlagProblem, Flags, Origin};
 use super::version::Version;
 use super::window::Window;
 use super::{LockLocations, find_locks, kured_container};
 use crate::api::{Reason, Status};
 use crate::config::Settings;
-use crate::facts::{Container, Facts, Observation};
+use crate::facts::{Container, DaemonSet, Facts, Observation};
 
 /// A problem with a kured's configuration.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,7 +48,6 @@ pub fn lint_flags(flags: &Flags, node: &str, settings: &Settings, now: Timestamp
     let mut issues = Vec::new();
     check_version(flags, &mut issues);
     check_gated(flags, node, settings, &mut issues);
-    check_alert_filter(flags, &mut issues);
     check_period(flags, settings, &mut issues);
     check_risky_flags(flags, settings, &mut issues);
     check_window(flags, settings, now, &mut issues);
@@ -193,16 +192,18 @@ pub fn is_gated(facts: &Facts, settings: &Settings) -> bool {
         && facts.daemon_sets.valid().filter_map(kured_container).all(queries_maint)
 }
 
-/// Whether any kured may filter alerts by name, regardless of the pattern or of `--alert-filter-match-only`. Returns
-/// true if the flags cannot be read.
+/// Whether any kured may filter alerts by name, so that maint sends its denials as errors, which no filter can drop.
+/// Returns true if the flags cannot be read, or if pods may still have the flags of an older template.
 pub fn filters_alerts(facts: &Facts) -> bool {
-    let filters = |container: &Container| {
-        let flags = Flags::of(container, None);
-        !flags.text(Flag::AlertFilterRegexp).is_ok_and(|pattern| pattern.is_empty())
-            || !flags.bool(Flag::AlertFilterMatchOnly).is_ok_and(|only| !only)
+    let filters = |daemon_set: &DaemonSet| {
+        kured_container(daemon_set).is_some_and(|container| {
+            let flags = Flags::of(container, None);
+            !daemon_set.is_rolled_out()
+                || flags.origin(Flag::AlertFilterRegexp) != Origin::Default
+                || !flags.bool(Flag::AlertFilterMatchOnly).is_ok_and(|only| !only)
+        })
     };
-    !matches!(facts.daemon_sets, Observation::Known { .. })
-        || facts.daemon_sets.valid().filter_map(kured_container).any(filters)
+    !matches!(facts.daemon_sets, Observation::Known { .. }) || facts.daemon_sets.valid().any(filters)
 }
 
 fn check_gated(flags: &Flags, node: &str, settings: &Settings, issues: &mut Vec<ConfigIssue>) {
@@ -238,53 +239,70 @@ fn check_gated(flags: &Flags, node: &str, settings: &Settings, issues: &mut Vec<
     }
 }
 
-fn check_alert_filter(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
-    let (Some(only), Some(expression)) =
-        (read(flags.bool(Flag::AlertFilterMatchOnly), issues), read(flags.text(Flag::AlertFilterRegexp), issues))
-    else {
-        return;
-    };
+/// Checks the alert filter of a kured pod. It can drop a denial only if [`filters_alerts`] does not know of it.
+pub fn lint_alert_filter(flags: &Flags, facts: &Facts) -> Option<ConfigIssue> {
     // Without the flag there is no filter, but an explicitly empty filter matches every name.
-    if flags.origin(Flag::AlertFilterRegexp) == super::flags::Origin::Default {
-        return;
+    if flags.origin(Flag::AlertFilterRegexp) == Origin::Default {
+        return None;
     }
-    let issue = |status, description: String, expected: &str| ConfigIssue {
-        status,
-        reason: Reason::KuredFilterHidesAnswer,
-        description,
-        flag: Some(Flag::AlertFilterRegexp),
-        value: expression.clone(),
-        expected: expected.to_owned(),
+    let issue = filter_issue(flags)?;
+    Some(if filters_alerts(facts) {
+        let description = format!(
+            "has --alert-filter-regexp `{}`, which has no effect, because maint sends its denials as errors",
+            flags.format_value(Flag::AlertFilterRegexp)
+        );
+        ConfigIssue { status: Status::Warn, description, ..issue }
+    } else {
+        issue
+    })
+}
+
+/// What the filter would do to a denial that is sent as an alert.
+fn filter_issue(flags: &Flags) -> Option<ConfigIssue> {
+    let (only, expression) = match (flags.bool(Flag::AlertFilterMatchOnly), flags.text(Flag::AlertFilterRegexp)) {
+        (Ok(only), Ok(expression)) => (only, expression),
+        (Err(problem), _) | (_, Err(problem)) => {
+            // `lint_flags` reports a problem that affects all flags.
+            let is_general = flags.general_problems.iter().any(|problem| problem.flag == ALL_FLAGS);
+            return (!is_general).then(|| unreadable(&problem));
+        }
     };
     let prefix = filter::PREFIX.trim_end();
-    match filter::matches(&expression) {
-        Err(why) => issues.push(issue(
+    let (status, description, expected) = match (filter::matches(&expression), only) {
+        (Ok(Matches::None), false) | (Ok(Matches::All), true) => return None,
+        (Err(why), _) => (
             Status::Unknown,
             format!(
                 "has an alert filter that maint cannot evaluate: --alert-filter-regexp `{expression}`: {}",
                 why.replace('\n', " ")
             ),
             "no filter",
-        )),
-        Ok(Matches::None) if !only => {}
-        Ok(Matches::All) if only => {}
-        Ok(_) if only => issues.push(issue(
+        ),
+        (Ok(_), true) => (
             Status::Block,
             format!(
                 "can ignore maint's denials: --alert-filter-match-only counts only alerts that match \
                  `{expression}`, and maint's start with `{prefix}`"
             ),
             "no filter, or one that matches all of maint's alerts: ^maint: ",
-        )),
-        Ok(_) => issues.push(issue(
+        ),
+        (Ok(_), false) => (
             Status::Block,
             format!(
                 "can ignore maint's denials: --alert-filter-regexp `{expression}` matches names that start with \
                  `{prefix}`"
             ),
             "no filter, or one that cannot match maint's alerts: ^RebootRequired$",
-        )),
-    }
+        ),
+    };
+    Some(ConfigIssue {
+        status,
+        reason: Reason::KuredFilterHidesAnswer,
+        description,
+        flag: Some(Flag::AlertFilterRegexp),
+        value: expression,
+        expected: expected.to_owned(),
+    })
 }
 
 fn check_period(flags: &Flags, settings: &Settings, issues: &mut Vec<ConfigIssue>) {

@@ -10,7 +10,12 @@ use crate::testing::now;
 const GOOD: &[&str] =
     &["--prometheus-url=http://maint.maint/kured/$(KURED_NODE_ID)", "--period=1m", "--drain-timeout=15m"];
 
+/// The issues of a pod whose template has no alert filter.
 fn lint(tag: &str, args: &[&str]) -> Vec<ConfigIssue> {
+    lint_in(&installed(&[]), tag, args)
+}
+
+fn lint_in(facts: &Facts, tag: &str, args: &[&str]) -> Vec<ConfigIssue> {
     let container = Container {
         image: format!("ghcr.io/kubereboot/kured:{tag}"),
         args: [GOOD, args].concat().iter().map(|arg| (*arg).to_owned()).collect(),
@@ -18,7 +23,10 @@ fn lint(tag: &str, args: &[&str]) -> Vec<ConfigIssue> {
         node_name_env: vec!["KURED_NODE_ID".into()],
         ..Container::default()
     };
-    lint_flags(&Flags::of(&container, Some("worker2")), "worker2", &Settings::default(), now())
+    let flags = Flags::of(&container, Some("worker2"));
+    let mut issues = lint_flags(&flags, "worker2", &Settings::default(), now());
+    issues.extend(lint_alert_filter(&flags, facts));
+    issues
 }
 
 #[test]
@@ -144,6 +152,24 @@ fn accepts_flags_that_keep_denials() {
 }
 
 #[test]
+fn a_filter_in_the_template_only_warns() {
+    let rows: [&[&str]; 6] = [
+        &["--alert-filter-regexp=RebootRequired"],
+        &["--alert-filter-regexp=.*"],
+        &["--alert-filter-regexp="],
+        &[r"--alert-filter-regexp=\pL"],
+        &["--alert-filter-regexp=$(SECRET)"],
+        &["--alert-filter-match-only", "--alert-filter-regexp=^Ceph"],
+    ];
+    for args in rows {
+        let facts = installed(args);
+        assert!(filters_alerts(&facts), "{args:?}");
+        let statuses: Vec<Status> = lint_in(&facts, "1.23.0", args).iter().map(|issue| issue.status).collect();
+        assert_eq!(statuses, [Status::Warn], "{args:?}");
+    }
+}
+
+#[test]
 fn url_must_point_to_maint_and_name_the_node() {
     let mut settings = Settings::default();
     settings.kured.hosts = vec!["maint.example.com".to_owned()];
@@ -184,13 +210,17 @@ fn reports_env_from_once() {
 }
 
 fn installed(args: &[&str]) -> Facts {
+    with_updated_pods(args, 3)
+}
+
+fn with_updated_pods(args: &[&str], updated: i64) -> Facts {
     let daemon_set = json!({
-        "metadata": {"name": "kured", "namespace": "kube-system"},
+        "metadata": {"name": "kured", "namespace": "kube-system", "generation": 1},
         "spec": {"template": {"spec": {"containers": [{
             "name": "kured", "image": "ghcr.io/kubereboot/kured:1.23.0", "command": ["/usr/bin/kured"], "args": args,
             "env": [{"name": "KURED_NODE_ID", "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}}],
         }]}}},
-        "status": {"desiredNumberScheduled": 3, "numberReady": 3},
+        "status": {"desiredNumberScheduled": 3, "numberReady": 3, "updatedNumberScheduled": updated, "observedGeneration": 1},
     });
     Facts { daemon_sets: valid(&[daemon_set]), ..Facts::default() }
 }
@@ -226,6 +256,7 @@ fn detects_or_assumes_alert_filters() {
         (installed(&["--alert-filter-regexp=^maint"]), true),
         (installed(&["--alert-filter-match-only"]), true),
         (installed(&["--alert-filter-match-only=false"]), false),
+        (with_updated_pods(&[], 2), true),
         (Facts::default(), true),
     ];
     for (facts, expected) in rows {

@@ -6,7 +6,8 @@ use super::{CheckResult, Family, FamilyId, Input, KuredObjects, MAX_NAMES, Stage
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::facts::KuredPod;
 use crate::kured::{
-    ConfigIssue, Flag, Flags, LockLocations, find_locks_in, flux_strips_lock, installations, lint_flags, lint_resolver,
+    ConfigIssue, Flag, Flags, LockLocations, find_locks_in, flux_strips_lock, installations, lint_alert_filter,
+    lint_flags, lint_resolver,
 };
 use crate::text::list;
 
@@ -84,6 +85,7 @@ fn check_pods(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResu
     for pod in pods.iter().filter(|pod| !pod.is_finished()) {
         let (Some(node), Some(flags)) = (pod.node_name.as_deref(), pod.flags()) else { continue };
         let mut advice = lint_flags(&flags, node, input.settings, input.now);
+        advice.extend(lint_alert_filter(&flags, input.facts));
         advice.extend(lint_resolver(pod, &flags, input.settings));
         if !advice.iter().any(|advice| matches!(advice.status, Status::Block | Status::Unknown)) {
             by_period.entry(flags.format_value(Flag::Period)).or_default().push(node);

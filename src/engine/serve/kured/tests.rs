@@ -211,9 +211,9 @@ fn granted(now: Timestamp) -> World {
         "status": {"nodeInfo": {"bootID": "0f3c9a1b-7"}, "addresses": [{"type": "InternalIP", "address": "10.0.0.2"}]},
     });
     let daemon_set = json!({
-        "metadata": {"name": "kured", "namespace": "kube-system", "annotations": {}},
+        "metadata": {"name": "kured", "namespace": "kube-system", "generation": 1, "annotations": {}},
         "spec": {"template": {"spec": {"containers": [{"image": "kured:1.23.0"}]}}},
-        "status": {"desiredNumberScheduled": 3, "numberReady": 3},
+        "status": {"desiredNumberScheduled": 3, "numberReady": 3, "updatedNumberScheduled": 3, "observedGeneration": 1},
     });
     let maintenance = json!({
         "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance", "metadata": {"name": "worker2-1", "uid": "u-1"},
