@@ -77,9 +77,24 @@ impl Cron {
     }
 }
 
-/// Whether `text` is valid as the field with this index.
+/// The field as croner must see it. croner reads `SUN` at the end of a range as 7, so a range from Sunday to Sunday
+/// would be the entire week.
+fn normalized(index: usize, text: &str) -> String {
+    let part = |part: &str| match part.split_once("-SUN") {
+        Some((first, rest)) if index == DAY_OF_WEEK && is_sunday(first.trim_start_matches('+')) => {
+            format!("{first}-0{rest}")
+        }
+        _ => part.to_owned(),
+    };
+    text.to_ascii_uppercase().split(',').map(part).collect::<Vec<_>>().join(",")
+}
+
+fn is_sunday(word: &str) -> bool {
+    word == "SUN" || word.parse() == Ok(0_u8)
+}
+
+/// Whether the normalized `text` is valid as the field with this index.
 fn is_valid(index: usize, field: &Field, text: &str) -> bool {
-    let text = text.to_ascii_uppercase();
     let is_value = |word: &str| {
         word == "*" || field.words.contains(&word) || (!word.is_empty() && word.bytes().all(|b| b.is_ascii_digit()))
     };
@@ -88,7 +103,7 @@ fn is_valid(index: usize, field: &Field, text: &str) -> bool {
     let is_ignored = |part: &str| index == DAY_OF_WEEK && ["7L", "-SUNL"].iter().any(|end| part.ends_with(end));
     let words = text.trim_start_matches('+').replace("#L", "L");
     let mut alone = ["*"; FIELDS.len()];
-    alone[index] = &text;
+    alone[index] = text;
     words.split([',', '-', '/', '#']).all(is_word)
         && !words.split(',').any(is_ignored)
         && alone.join(" ").parse::<croner::Cron>().is_ok()
@@ -101,6 +116,7 @@ impl FromStr for Cron {
         let parts: Vec<&str> = text.split_whitespace().collect();
         let text = parts.join(" ");
         let invalid = |problem: &str, help: &str| format!("invalid cron expression `{text}`: {problem}{HELP}{help}");
+        let fields: Vec<String> = parts.iter().enumerate().map(|(index, part)| normalized(index, part)).collect();
         if !matches!(parts.as_slice(), [name] if name.starts_with('@')) {
             // A sixth field is the second in some programs and the year in others.
             if parts.len() != FIELDS.len() {
@@ -109,14 +125,15 @@ impl FromStr for Cron {
                 return Err(invalid(&format!("expected 5 fields, found {}", parts.len()), help));
             }
             for (index, (field, part)) in FIELDS.iter().zip(&parts).enumerate() {
-                if !is_valid(index, field, part) {
+                if !is_valid(index, field, &fields[index]) {
                     let help =
                         format!("use {}; also *, lists (a,b), ascending ranges (a-b) and steps (*/n)", field.help);
                     return Err(invalid(&format!("`{part}` is not a valid {}", field.name), &help));
                 }
             }
         }
-        let parsed: croner::Cron = text
+        let parsed: croner::Cron = fields
+            .join(" ")
             .parse()
             .map_err(|_| invalid("unknown name", "use five fields, @hourly, @daily, @weekly, @monthly or @yearly"))?;
         let pattern = &parsed.pattern;
@@ -164,6 +181,13 @@ mod tests {
             ("0 2 * * 0L,MON#5", "30 31", false),
             ("0 2 * * 7", "2 9 16 23 30", false),
             ("0 2 * * SAT-SUN#1", "1 2", false),
+            ("0 2 * * SUN-SUN", "2 9 16 23 30", false),
+            ("0 2 * * 0-sun/2", "2 9 16 23 30", false),
+            ("0 2 * * 7-SUN", "2 9 16 23 30", false),
+            ("0 2 * * MON#1,00-SUN#2,Sun-Sun#L", "3 9 30", false),
+            ("0 2 1-7 * +SUN-SUN", "2", false),
+            ("0 2 1-7 * +MON-SUN", "1 2 3 4 5 6 7", false),
+            ("0 2 1-7 * +0-7", "1 2 3 4 5 6 7", false),
             ("0 2 L * *", "31", false),
             ("0 2 1W,16W * ?", "3 17", false),
             ("0 2 */10 jul-sep *", "1 11 21 31", false),
