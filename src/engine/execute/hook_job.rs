@@ -10,6 +10,9 @@ use serde_json::{Value, json};
 const SPARE_SECONDS: i64 = 30;
 /// How long a finished Job and its log are retained.
 const TTL_SECONDS: i64 = 86_400;
+/// The taints of dedicated servers, which maint's Deployment tolerates too. Unlike the pods that maint binds to a node,
+/// a Job is scheduled, so it must not tolerate a cordon or a node that is down.
+const SERVER_TAINTS: [&str; 3] = [names::LABEL_CONTROL_PLANE, names::LABEL_ETCD, "CriticalAddonsOnly"];
 
 /// The kubelet expands `$(NAME)` in commands and variables, and reduces `$$` to `$`.
 fn literal(text: &str) -> String {
@@ -48,13 +51,14 @@ pub(super) fn manifest(settings: &Settings, maintenance: &Maintenance, attempt: 
     });
     // The target is schedulable again when a post-hook starts, but it may be unverified or about to go down.
     let elsewhere = json!({"matchFields": [{"key": "metadata.name", "operator": "NotIn", "values": [node]}]});
+    let tolerations = SERVER_TAINTS.map(|key| json!({"key": key, "operator": "Exists"}));
     let pod = json!({
         "restartPolicy": "Never",
         "serviceAccountName": job.service_account,
         "automountServiceAccountToken": job.service_account.is_some(),
         "enableServiceLinks": false,
         "affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [elsewhere]}}},
-        "tolerations": [{"key": names::LABEL_CONTROL_PLANE, "operator": "Exists", "effect": "NoSchedule"}],
+        "tolerations": tolerations,
         "volumes": volumes,
         "containers": [{
             "name": "hook", "image": job.image, "command": command, "env": env, "envFrom": env_from,
@@ -105,6 +109,9 @@ mod tests {
         assert_eq!(container["volumeMounts"][0]["name"], pod["volumes"][0]["name"]);
         let terms = &pod["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
         assert_eq!(terms["nodeSelectorTerms"][0]["matchFields"][0]["values"], json!(["n1"]));
+        // The taints of RKE2's servers have the effect NoExecute, so the tolerations name no effect.
+        let taints = ["node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/etcd", "CriticalAddonsOnly"];
+        assert_eq!(pod["tolerations"], json!(taints.map(|key| json!({"key": key, "operator": "Exists"}))));
         assert_eq!(pod["automountServiceAccountToken"], false);
         assert_eq!((&job["spec"]["backoffLimit"], &job["spec"]["activeDeadlineSeconds"]), (&json!(0), &json!(330)));
 
