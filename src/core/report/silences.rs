@@ -1,5 +1,7 @@
 //! Decides which Alertmanager silences a run has. Alertmanager stores them, so a new leader needs no other state.
 
+use std::net::IpAddr;
+
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -42,6 +44,38 @@ pub enum Change {
     Expire(String),
 }
 
+/// The node whose alerts are silenced.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Target {
+    /// Its name.
+    pub name: String,
+    /// Its addresses at the start of the run.
+    pub addresses: Vec<IpAddr>,
+}
+
+impl Target {
+    /// The node of a run.
+    pub fn of(maintenance: &Maintenance) -> Self {
+        let node = maintenance.status.as_ref().and_then(|status| status.node.as_ref());
+        let stored = node.into_iter().flat_map(|node| &node.addresses_before);
+        let addresses = stored.filter_map(|address| address.parse().ok()).collect();
+        Self { name: maintenance.spec.node_name.clone(), addresses }
+    }
+
+    /// A regular expression for the name and each address, with or without a port. Alertmanager anchors it.
+    fn pattern(&self) -> String {
+        const PORT: &str = "(:[0-9]+)?";
+        let addresses = self.addresses.iter().map(|address| match address {
+            IpAddr::V4(address) => format!("{address}{PORT}"),
+            // Without brackets, what looks like a port is part of another address.
+            IpAddr::V6(address) => format!(r"{address}|\[{address}\]{PORT}"),
+        });
+        let hosts: Vec<String> = [format!("{}{PORT}", self.name)].into_iter().chain(addresses).collect();
+        // A dot is the only character of a node name or an address that is special in a regular expression.
+        hosts.join("|").replace('.', r"\.")
+    }
+}
+
 /// Whether the run's node is silenced. A held run needs the user, who must see its alerts.
 pub fn is_wanted(maintenance: &Maintenance, now: Timestamp) -> bool {
     let started = maintenance.status.as_ref().and_then(crate::notification::started_at);
@@ -53,7 +87,7 @@ pub fn is_wanted(maintenance: &Maintenance, now: Timestamp) -> bool {
 /// The requests that silence `node` for the run, or lift the run's silences if it is `None`.
 pub fn changes(
     maintenance: &str,
-    node: Option<&str>,
+    node: Option<&Target>,
     existing: &[Silence],
     settings: &Settings,
     now: Timestamp,
@@ -85,11 +119,10 @@ pub fn changes(
 }
 
 /// Matches the node's alerts, except those that [`Alert::is_own`](crate::facts::Alert::is_own) counts as maint's.
-fn matchers(label: &str, node: &str, settings: &Settings) -> Vec<Value> {
+fn matchers(label: &str, node: &Target, settings: &Settings) -> Vec<Value> {
     let matcher = |name: &str, value: &str, regex: bool, equal: bool| json!({"name": name, "value": value, "isRegex": regex, "isEqual": equal});
-    // A dot is the only character of a node name that is special in a regular expression.
     let mut matchers = vec![
-        matcher(label, &format!("{}(:[0-9]+)?", node.replace('.', "\\.")), true, true),
+        matcher(label, &node.pattern(), true, true),
         matcher("alertname", "[Mm]aint([^a-z].*)?", true, false),
         matcher("app", "maint", false, false),
     ];
@@ -107,7 +140,7 @@ pub fn is_silenced_by_user(alert: &Value, silences: &[Silence]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
+    use crate::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus, NodeStatus};
 
     fn now() -> Timestamp {
         "2026-11-30T05:00:00Z".parse().expect("a time")
@@ -143,6 +176,17 @@ mod tests {
     }
 
     #[test]
+    fn the_pattern_has_the_name_and_the_valid_addresses() {
+        let spec = MaintenanceSpec { node_name: "n1".into(), ..MaintenanceSpec::default() };
+        let addresses_before = ["10.0.0.2", ".*", "FD00:0::2"].map(str::to_owned).into();
+        let node = Some(NodeStatus { addresses_before, ..NodeStatus::default() });
+        let mut maintenance = Maintenance::new("a", spec);
+        maintenance.status = Some(MaintenanceStatus { node, ..MaintenanceStatus::default() });
+        let expected = r"n1(:[0-9]+)?|10\.0\.0\.2(:[0-9]+)?|fd00::2|\[fd00::2\](:[0-9]+)?";
+        assert_eq!(Target::of(&maintenance).pattern(), expected);
+    }
+
+    #[test]
     fn only_the_silences_of_the_run_are_renewed_and_lifted() {
         let existing = [
             silence("own", "maint", "kubernetes: maint show a (node)", "active"),
@@ -153,7 +197,8 @@ mod tests {
         ];
         let settings = Settings::default();
         assert_eq!(changes("a", None, &existing, &settings, now()), [Change::Expire("own".to_owned())]);
-        let found = changes("a", Some("n1.lan"), &existing, &settings, now());
+        let target = Target { name: "n1.lan".to_owned(), addresses: Vec::new() };
+        let found = changes("a", Some(&target), &existing, &settings, now());
         let [Change::Post(renewed), Change::Post(created)] = found.as_slice() else { panic!("{found:?}") };
         assert_eq!((&renewed["id"], &renewed["startsAt"]), (&json!("own"), &json!("s")));
         assert_eq!((created.get("id"), &created["endsAt"]), (None, &json!("2026-11-30T05:10:00Z")));

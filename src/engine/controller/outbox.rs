@@ -87,8 +87,7 @@ impl Outbox {
             in_flight.remove(&self.maintenance);
         }
         drop(in_flight);
-        let node =
-            record.filter(|record| silences::is_wanted(record, now)).map(|record| record.spec.node_name.as_str());
+        let node = record.filter(|record| silences::is_wanted(record, now)).map(silences::Target::of);
         if let Some(silences) = &self.dispatcher.silences
             && record.is_none_or(|record| record.phase() != Phase::Pending)
             && self.silenced.replace(node.is_some()) != Some(node.is_some())

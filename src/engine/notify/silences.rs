@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use maint_core::config::{HttpAuth, Settings};
-use maint_core::report::silences::{self, Change, LIFETIME_SECONDS, Silence};
+use maint_core::report::silences::{self, Change, LIFETIME_SECONDS, Silence, Target};
 use reqwest::Method;
 use tokio::sync::Notify;
 
@@ -29,7 +29,7 @@ pub struct Silences {
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Wanted {
     /// The node to silence, or `None` to lift the silences.
-    node: Option<String>,
+    node: Option<Target>,
     since: Timestamp,
 }
 
@@ -39,8 +39,8 @@ impl Silences {
     }
 
     /// Silences `node` for a run, or lifts the run's silences if it is `None`. It does not wait.
-    pub fn set(&self, record: &str, node: Option<&str>, now: Timestamp) {
-        self.with(|runs| runs.insert(record.to_owned(), Wanted { node: node.map(str::to_owned), since: now }));
+    pub fn set(&self, record: &str, node: Option<Target>, now: Timestamp) {
+        self.with(|runs| runs.insert(record.to_owned(), Wanted { node, since: now }));
         self.changed.notify_one();
     }
 
@@ -73,7 +73,7 @@ impl Silences {
         let auth = &settings.alerts.auth;
         let existing = list(&self.http, &api, auth).await?;
         for (record, wanted) in runs {
-            for change in silences::changes(&record, wanted.node.as_deref(), &existing, settings, now) {
+            for change in silences::changes(&record, wanted.node.as_ref(), &existing, settings, now) {
                 let (method, url, body) = match change {
                     Change::Post(body) => (Method::POST, format!("{api}/silences"), Some(body)),
                     Change::Expire(id) => (Method::DELETE, format!("{api}/silence/{id}"), None),

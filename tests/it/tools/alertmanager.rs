@@ -8,6 +8,7 @@ use http::Method;
 use maint_core::api::v1alpha1::{Content, OutboxEntry};
 use maint_core::config::{HttpAuth, Settings};
 use maint_core::report::delivery::Attempt;
+use maint_core::report::silences::Target;
 use maint_engine::client::HttpFetch;
 use maint_engine::notify::{Notification, NotificationSender as _, OutboxOwner, Silences, receivers};
 use maint_engine::runtime::Clock;
@@ -128,6 +129,11 @@ async fn silences_cover_the_target_and_never_maint() {
     let alerts = json!([
         {"labels": {"alertname": "KubeNodeNotReady", "node": "n1.lan"}},
         {"labels": {"alertname": "TargetDown", "instance": "n1.lan:9100"}},
+        {"labels": {"alertname": "Ipv4", "instance": "10.0.0.2:9100"}},
+        {"labels": {"alertname": "Ipv6", "instance": "[fd00::2]:9100"}},
+        {"labels": {"alertname": "Ipv6", "instance": "fd00::2"}},
+        {"labels": {"alertname": "OtherIpv4", "instance": "10.0.0.21:9100"}},
+        {"labels": {"alertname": "OtherIpv6", "instance": "fd00::2:9100"}},
         {"labels": {"alertname": "OtherNode", "node": "n1-lan"}},
         {"labels": {"alertname": "MaintHeld", "node": "n1.lan"}},
         {"labels": {"alertname": "OwnByLabel", "app": "maint", "node": "n1.lan"}},
@@ -137,19 +143,20 @@ async fn silences_cover_the_target_and_never_maint() {
     let sync = async |node: Option<&str>, seconds: u64| {
         let silences = Silences::default();
         let at = now + Duration::from_secs(seconds);
-        silences.set("n1-a", node, at);
+        let addresses = ["10.0.0.2", "fd00::2"].map(|address| address.parse().expect("an address")).into();
+        silences.set("n1-a", node.map(|name| Target { name: name.to_owned(), addresses }), at);
         silences.sync(&settings, at).await.expect("synchronized");
         let mut found = alertmanager.call(Method::GET, "silences", None).await;
         found.sort_by_key(|silence| silence["comment"].to_string());
         found
     };
     let created = sync(Some("n1.lan"), 0).await;
-    assert_eq!(alertmanager.audible().await, ["MaintHeld", "OtherNode", "OwnByLabel"]);
+    assert_eq!(alertmanager.audible().await, ["MaintHeld", "OtherIpv4", "OtherIpv6", "OtherNode", "OwnByLabel"]);
     let renewed = sync(Some("n1.lan"), 60).await;
     assert_eq!((created.len(), renewed.len()), (2, 2), "{renewed:?}");
     for (before, after) in created.iter().zip(&renewed) {
         assert!(before["id"] == after["id"] && before["endsAt"].as_str() < after["endsAt"].as_str(), "{after}");
     }
     sync(None, 61).await;
-    assert_eq!(alertmanager.audible().await.len(), 5);
+    assert_eq!(alertmanager.audible().await.len(), 10);
 }
