@@ -78,6 +78,8 @@ fn every_alert_has_a_runbook_and_never_blocks_a_run() {
     for rule in alert_rules()["groups"][0]["rules"].as_array().expect("rules") {
         // Gate `alerts` and the silences leave out alerts with this prefix.
         assert!(rule["alert"].as_str().is_some_and(|name| name.starts_with("Maint")), "{rule}");
+        // The routes of an AlertmanagerConfig take only alerts of its own namespace.
+        assert_eq!(rule["labels"]["namespace"], "maint", "{rule}");
         let command: Vec<&str> = rule["annotations"]["runbook"].as_str().expect("a command").split(' ').collect();
         let run = maint(&command[1..]);
         assert!(run.code == 0 && !run.stdout.is_empty(), "{run}");

@@ -11,7 +11,7 @@ spec:
         - alert: MaintAbsent
           expr: absent(maint_leader == 1)
           for: 5m
-          labels: {severity: critical}
+          labels: {namespace: maint, severity: critical}
           annotations:
             summary: maint has no leader.
             description: No node is rebooted or verified, and no notification is sent.
@@ -19,7 +19,7 @@ spec:
         - alert: MaintRunHeld
           expr: max(maint_run_phase{phase="Held"}) > 0
           for: 1m
-          labels: {severity: critical}
+          labels: {namespace: maint, severity: critical}
           annotations:
             summary: A maintenance run is held.
             description: A node could not be verified, and no other run starts.
@@ -27,7 +27,7 @@ spec:
         - alert: MaintNodeNotBack
           expr: time() - min(maint_run_phase_since_timestamp_seconds{phase="Returning"}) > 900
           for: 1m
-          labels: {severity: critical}
+          labels: {namespace: maint, severity: critical}
           annotations:
             summary: A node has not returned from maintenance after 15 minutes.
             description: Check its console and power.
@@ -35,7 +35,7 @@ spec:
         - alert: MaintTooManyNodesUnavailable
           expr: max(maint_nodes_unavailable) > max(maint_nodes_unavailable_limit)
           for: 5m
-          labels: {severity: critical}
+          labels: {namespace: maint, severity: critical}
           annotations:
             summary: More nodes are unavailable than the limit allows.
             description: "{{ $value }} nodes are cordoned or not Ready."
@@ -43,7 +43,7 @@ spec:
         - alert: MaintNodeUnavailableTooLong
           expr: max(maint_nodes_unavailable) > 0 unless sum(maint_run_phase{phase!="Pending"}) > 0
           for: 2h
-          labels: {severity: warning}
+          labels: {namespace: maint, severity: warning}
           annotations:
             summary: A node is cordoned or not Ready outside a run.
             description: It counts against the limit, so other nodes wait.
@@ -51,7 +51,7 @@ spec:
         - alert: MaintBreakerOpen
           expr: max(maint_breaker_open) == 1
           for: 10m
-          labels: {severity: warning}
+          labels: {namespace: maint, severity: warning}
           annotations:
             summary: maint's circuit breaker is open.
             description: No unattended run starts until it is reset.
@@ -59,7 +59,7 @@ spec:
         - alert: MaintRebootOverdue
           expr: max(maint_reboots_overdue) > 0
           for: 10m
-          labels: {severity: warning}
+          labels: {namespace: maint, severity: warning}
           annotations:
             summary: A node has waited too long for its reboot.
             description: "{{ $value }} nodes have waited longer than monitor.overdue_days."
@@ -67,7 +67,7 @@ spec:
         - alert: MaintGateUnknown
           expr: max by (gate) (maint_gate_state{state="unknown"}) == 1
           for: 30m
-          labels: {severity: warning}
+          labels: {namespace: maint, severity: warning}
           annotations:
             summary: "Gate {{ $labels.gate }} cannot be evaluated."
             description: An unknown result blocks every run.
@@ -75,7 +75,7 @@ spec:
         - alert: MaintGateBlockedLong
           expr: time() - min by (gate) (maint_gate_block_since_timestamp_seconds{gate!="window"}) > 3 * 86400
           for: 10m
-          labels: {severity: info}
+          labels: {namespace: maint, severity: info}
           annotations:
             summary: "Gate {{ $labels.gate }} has blocked for three days."
             description: The nodes that it blocks are not rebooted.
@@ -83,7 +83,7 @@ spec:
         - alert: MaintMatrixBroken
           expr: max(maint_matrix_broken) == 1
           for: 10m
-          labels: {severity: warning}
+          labels: {namespace: maint, severity: warning}
           annotations:
             summary: An API server cannot reach a kubelet.
             description: kubectl logs and exec fail through that API server.
@@ -91,7 +91,7 @@ spec:
         - alert: MaintPostCheckFailed
           expr: max(maint_post_check_state{state=~"blocked|unknown"}) == 1
           for: 10m
-          labels: {severity: warning}
+          labels: {namespace: maint, severity: warning}
           annotations:
             summary: The cluster is not healthy after a restart.
             description: No run starts until the post-check is clear.
@@ -99,7 +99,7 @@ spec:
         - alert: MaintKuredLockStuck
           expr: max(maint_kured_lock_stuck) == 1
           for: 30m
-          labels: {severity: warning}
+          labels: {namespace: maint, severity: warning}
           annotations:
             summary: kured's lock is held without a run.
             description: No node is rebooted until it is released.
@@ -107,7 +107,7 @@ spec:
         - alert: MaintHalted
           expr: max(maint_halted) == 1
           for: 24h
-          labels: {severity: info}
+          labels: {namespace: maint, severity: info}
           annotations:
             summary: Maintenance has been halted for a day.
             description: No node is rebooted until the halt ends.
@@ -117,7 +117,7 @@ spec:
             max by (receiver) (maint_notification_oldest_age_seconds) > 900
             or max by (receiver) (maint_notification_failing) == 1
           for: 15m
-          labels: {severity: warning}
+          labels: {namespace: maint, severity: warning}
           annotations:
             summary: "Receiver {{ $labels.receiver }} does not get notifications."
             description: A held run could go unnoticed.
@@ -128,7 +128,7 @@ spec:
             > max(maint_report_last_timestamp_seconds or maint_leader_since_timestamp_seconds)
             and max(maint_window_last_close_timestamp_seconds) > max(maint_leader_since_timestamp_seconds)
           for: 6h
-          labels: {severity: warning}
+          labels: {namespace: maint, severity: warning}
           annotations:
             summary: The last window has no report.
             description: The leader cannot write reports, or a run has not ended.
@@ -136,7 +136,7 @@ spec:
         - alert: MaintCoreDNSReplicasLow
           expr: min(maint_dns_healthy{gate="coredns-replicas"}) == 0
           for: 15m
-          labels: {severity: warning}
+          labels: {namespace: maint, severity: warning}
           annotations:
             summary: CoreDNS has too few ready replicas.
             description: One node failure stops cluster DNS, and no run starts.
@@ -144,7 +144,7 @@ spec:
         - alert: MaintCoreDNSAutoscalerInactive
           expr: min(maint_dns_healthy{gate="coredns-hpa"}) == 0
           for: 15m
-          labels: {severity: warning}
+          labels: {namespace: maint, severity: warning}
           annotations:
             summary: CoreDNS's HorizontalPodAutoscaler is inactive.
             description: DNS does not scale with load, and no run starts.

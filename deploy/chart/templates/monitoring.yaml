@@ -22,7 +22,13 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  {{- (.Files.Get "generated/prometheusrule.yaml" | fromYaml).spec | toYaml | nindent 2 }}
+  {{- $spec := (.Files.Get "generated/prometheusrule.yaml" | fromYaml).spec }}
+  {{- range $spec.groups }}
+    {{- range .rules }}
+      {{- $_ := set .labels "namespace" $.Release.Namespace }}
+    {{- end }}
+  {{- end }}
+  {{- toYaml $spec | nindent 2 }}
 ---
 apiVersion: v1
 kind: ConfigMap

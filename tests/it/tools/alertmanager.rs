@@ -116,7 +116,8 @@ async fn alerts_fire_and_resolve() {
     }
     let alert = alertmanager.call(Method::GET, "alerts", None).await.remove(0);
     let labels = json!({
-        "alertname": "MaintBackedOut", "app": "maint", "cluster": "home", "node": "n1", "record": "n1-a", "severity": "warning",
+        "alertname": "MaintBackedOut", "app": "maint", "cluster": "home", "namespace": "maint", "node": "n1",
+        "record": "n1-a", "severity": "warning",
     });
     assert_eq!((&alert["labels"], &alert["annotations"]["summary"]), (&labels, &json!("home: news 6")));
 }

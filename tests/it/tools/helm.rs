@@ -123,6 +123,8 @@ fn every_object_follows_the_chosen_names() {
         assert_eq!(policy, &json!([peer("system"), peer("monitoring")]));
         let monitor = &objects[&format!("ServiceMonitor/{namespace}/maint")];
         assert_eq!(monitor["metadata"]["labels"]["release"], "prometheus");
+        let rules = &objects[&format!("PrometheusRule/{namespace}/maint")]["spec"]["groups"][0]["rules"];
+        assert_eq!(rules[0]["labels"]["namespace"], namespace);
         let service = &objects[&format!("Service/{namespace}/maint")];
         assert_eq!(monitor["spec"]["selector"]["matchLabels"], service["metadata"]["labels"]);
 

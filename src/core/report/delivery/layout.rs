@@ -19,6 +19,8 @@ const BREAK: char = '\u{200b}';
 pub struct Origin {
     /// The cluster's name.
     pub cluster: String,
+    /// maint's namespace.
+    pub namespace: String,
     /// The time zone of the first window, or UTC.
     pub zone: Zone,
 }
@@ -28,7 +30,7 @@ impl Origin {
     pub fn of(settings: &Settings) -> Self {
         let name = settings.cluster_name.as_deref().filter(|name| !name.trim().is_empty());
         let zone = settings.windows.first().map_or(Zone::UTC, |window| window.zone.clone());
-        Self { cluster: name.unwrap_or(DEFAULT_CLUSTER).to_owned(), zone }
+        Self { cluster: name.unwrap_or(DEFAULT_CLUSTER).to_owned(), namespace: settings.namespace.clone(), zone }
     }
 }
 
@@ -149,7 +151,11 @@ mod tests {
     use crate::api::v1alpha1::Content;
 
     fn origin() -> Origin {
-        Origin { cluster: "home".to_owned(), zone: "Europe/Berlin".parse().expect("a zone") }
+        Origin {
+            cluster: "home".to_owned(),
+            namespace: "ops".to_owned(),
+            zone: "Europe/Berlin".parse().expect("a zone"),
+        }
     }
 
     fn held(headline: &str, line: &str) -> OutboxEntry {
@@ -180,7 +186,10 @@ mod tests {
         assert!(late.contains("a newer one replaces it") && !late.contains("maint show"), "{late}");
         let released = OutboxEntry { content: None, text: "n1 is HELD\n- a cause".to_owned(), ..entry };
         assert_eq!(text(&released, false), "home: n1 is HELD\nCRITICAL.\n- a cause\n2026-11-30 02:04 CET");
-        assert_eq!(Origin::of(&Settings::default()), Origin { cluster: "kubernetes".to_owned(), zone: Zone::UTC });
+        assert_eq!(
+            Origin::of(&Settings::default()),
+            Origin { cluster: "kubernetes".to_owned(), namespace: "maint".to_owned(), zone: Zone::UTC }
+        );
     }
 
     #[test]

@@ -40,6 +40,7 @@ fn alert(state: &AlertState<'_>, context: &Context<'_>) -> Value {
             "alertname": alert_name(&entry.kind),
             "app": "maint",
             "cluster": context.origin.cluster,
+            "namespace": context.origin.namespace,
             "node": context.notification.owner.node.as_deref().unwrap_or_default(),
             "record": context.notification.record,
             "severity": urgency(entry),
