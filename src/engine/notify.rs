@@ -9,6 +9,7 @@ mod outboxes;
 mod providers;
 mod queues;
 mod receiver;
+mod resolutions;
 mod shared;
 mod silences;
 #[cfg(test)]
@@ -18,7 +19,7 @@ pub use events::{EventCounts, EventPoster, EventSink, Events};
 pub use outboxes::Delivery;
 pub use providers::check_templates;
 pub(crate) use providers::webhook_headers;
-pub use queues::{Notification, NotificationSender};
+pub use queues::{Notification, NotificationSender, Renewal};
 pub use receiver::{Receiver, receivers, redacted};
 pub use shared::OutboxOwner;
 pub use silences::Silences;

@@ -20,7 +20,7 @@ use crate::api::{MessageKind, Time};
 use crate::config::Severity;
 
 pub use crate::notification::is_resolved;
-pub use alerts::{AlertState, alerts};
+pub use alerts::{AlertState, alerts, repeat_until};
 pub use layout::{Escape, Layout, Origin, fit, layout, verbatim};
 
 /// Seconds to wait after each failed attempt. The last value repeats.

@@ -162,6 +162,12 @@ where
             if is_complete(maintenance) {
                 if !self.dispatcher.is_settled(maintenance) {
                     self.dispatcher.delivery.adopt(&name, &maintenance.spec.node_name);
+                } else if let Some(status) = &maintenance.status {
+                    self.dispatcher.delivery.repeat_resolutions(
+                        &name,
+                        Some(&maintenance.spec.node_name),
+                        &status.outbox,
+                    );
                 }
                 continue;
             }

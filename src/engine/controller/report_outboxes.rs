@@ -46,6 +46,7 @@ impl ReportOutboxes {
         let open = is_monitor_report(report) && verdict_of(report) != Some(Verdict::Clear);
         let is_done = |entries: &[OutboxEntry]| !open && context.dispatcher.delivery.is_settled(entries);
         if !self.boxes.contains_key(&name) && is_done(&status.outbox) {
+            context.dispatcher.delivery.repeat_resolutions(&name, None, &status.outbox);
             return Ok(());
         }
         let mut status = status.clone();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use maint_core::api::v1alpha1::OutboxEntry;
 use maint_core::config::Severity;
 use maint_core::mutant;
-use maint_core::report::delivery::{self, Next};
+use maint_core::report::delivery::{self, Next, Subscription};
 use maint_core::report::metrics::{Metric, label};
 use tokio::sync::{Notify, watch};
 
@@ -120,10 +120,26 @@ impl Delivery {
         });
     }
 
+    /// Repeats the recent resolutions of an outbox that has nothing left to deliver, as an earlier leader would have.
+    pub fn repeat_resolutions(&self, record: &str, node: Option<&str>, stored: &[OutboxEntry]) {
+        if self.sends_alerts() {
+            let owner = OutboxOwner { node: node.map(str::to_owned), open: false };
+            self.shared.with(|state| state.resolutions.update(record, &owner, stored, false, self.clock.now()));
+        }
+    }
+
+    fn sends_alerts(&self) -> bool {
+        self.receivers.iter().any(|receiver| matches!(receiver.subscription(), Subscription::Alerts(_)))
+    }
+
     fn submit(&self, state: &mut State, record: &str, owner: OutboxOwner, stored: &[OutboxEntry]) {
         let submitted = state.outboxes.entry(record.to_owned()).or_default();
         let mut entries = stored.to_vec();
         submitted.unwritten = delivery::merge(&mut entries, &submitted.entries);
+        if self.sends_alerts() {
+            let has_ended = submitted.owner.open && !owner.open;
+            state.resolutions.update(record, &owner, &entries, has_ended, self.clock.now());
+        }
         submitted.owner = owner;
         if submitted.entries != entries {
             submitted.entries = entries;

@@ -15,8 +15,17 @@ use crate::runtime::Env;
 
 /// Minimum interval between notifications to one receiver. Slack accepts about one per second.
 const SEND_INTERVAL: Duration = Duration::from_secs(1);
-/// Interval at which firing alerts are sent again, because Alertmanager loses them when it restarts.
+/// Interval at which alerts are sent again, because Alertmanager loses them when it restarts.
 const RENEW_INTERVAL: SignedDuration = SignedDuration::from_secs(60);
+
+/// Which alerts of an outbox are sent again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Renewal {
+    /// Those that are firing.
+    Firing,
+    /// Those that are resolved, because a replica of Alertmanager may have missed that.
+    Resolved,
+}
 
 /// A notification to deliver.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -29,8 +38,8 @@ pub struct Notification {
     pub entry: OutboxEntry,
     /// The entire outbox, including the entry.
     pub outbox: Vec<OutboxEntry>,
-    /// The entry was delivered before, and its alerts are only kept firing.
-    pub renewal: bool,
+    /// Set if this only repeats alerts, and is no attempt to deliver the entry.
+    pub renewal: Option<Renewal>,
 }
 
 impl Notification {
@@ -39,7 +48,7 @@ impl Notification {
         Self { outbox: vec![entry.clone()], entry, ..Self::default() }
     }
 
-    fn of(record: &str, submitted: &Submitted, entry: &OutboxEntry, renewal: bool) -> Self {
+    fn of(record: &str, submitted: &Submitted, entry: &OutboxEntry, renewal: Option<Renewal>) -> Self {
         let (owner, outbox) = (submitted.owner.clone(), submitted.entries.clone());
         Self { record: record.to_owned(), owner, entry: entry.clone(), outbox, renewal }
     }
@@ -78,7 +87,7 @@ pub(super) struct ReceiverQueue {
     /// When the next round of renewals starts.
     renew_at: Timestamp,
     /// The outboxes that are left in the current round.
-    renewals: Vec<String>,
+    renewals: Vec<(String, Renewal)>,
 }
 
 enum QueueAction {
@@ -102,7 +111,7 @@ impl ReceiverQueue {
                 QueueAction::Send(notification) => {
                     // Shutdown does not interrupt an attempt, because its result must be recorded.
                     let attempt = self.receiver.post(&notification, now).await;
-                    if !notification.renewal {
+                    if notification.renewal.is_none() {
                         self.record_attempt(&notification.record, &notification.entry.id, &attempt);
                     } else if let Attempt::Retry { error, .. } | Attempt::Refused { error } = &attempt {
                         tracing::warn!(receiver = self.receiver.name(), error, "cannot renew alerts");
@@ -156,7 +165,7 @@ impl ReceiverQueue {
         }
         let best = due.into_iter().min_by_key(|(key, ..)| *key);
         let mut notification =
-            best.map(|(_, record, submitted, entry)| Notification::of(record, submitted, entry, false));
+            best.map(|(_, record, submitted, entry)| Notification::of(record, submitted, entry, None));
         if notification.is_none() && matches!(subscription, Subscription::Alerts(_)) {
             notification = self.next_renewal(state, now);
             waits.push(self.renew_at);
@@ -170,20 +179,28 @@ impl ReceiverQueue {
         }
     }
 
-    fn next_renewal(&mut self, state: &State, now: Timestamp) -> Option<Notification> {
+    fn next_renewal(&mut self, state: &mut State, now: Timestamp) -> Option<Notification> {
         if self.renewals.is_empty() && now >= self.renew_at {
             self.renew_at = now.saturating_add(RENEW_INTERVAL).unwrap_or(Timestamp::MAX);
-            self.renewals = state.outboxes.keys().cloned().collect();
+            let resolved = state.resolutions.due(now).into_iter().map(|record| (record, Renewal::Resolved));
+            let firing = state.outboxes.keys().map(|record| (record.clone(), Renewal::Firing));
+            self.renewals = resolved.chain(firing).collect();
         }
         let name = self.receiver.name();
-        std::iter::from_fn(|| self.renewals.pop()).find_map(|record| {
+        std::iter::from_fn(|| self.renewals.pop()).find_map(|(record, kind)| {
+            let renewal = Some(kind);
+            if kind == Renewal::Resolved {
+                let repeated = state.resolutions.get(&record, now)?;
+                let (owner, outbox) = (repeated.owner.clone(), repeated.entries.clone());
+                return Some(Notification { record, owner, entry: outbox.last()?.clone(), outbox, renewal });
+            }
             let submitted = state.outboxes.get(&record).filter(|submitted| submitted.owner.open)?;
             // A problem can outlast the 24 hours of retries, so an entry counts even if it was never delivered.
             let attempted = |entry: &&OutboxEntry| {
                 delivery::is_delivered(entry, name)
                     || entry.pending.iter().any(|delivery| delivery.receiver == name && delivery.given_up)
             };
-            Some(Notification::of(&record, submitted, submitted.entries.iter().rfind(attempted)?, true))
+            Some(Notification::of(&record, submitted, submitted.entries.iter().rfind(attempted)?, renewal))
         })
     }
 
@@ -211,6 +228,9 @@ impl ReceiverQueue {
             let Some(submitted) = state.outboxes.get_mut(record) else { return };
             let Some(known) = submitted.entries.iter_mut().find(|known| known.id == entry) else { return };
             delivery::mark(known, name, attempt, at);
+            if matches!((attempt, self.receiver.subscription()), (Attempt::Delivered(_), Subscription::Alerts(_))) {
+                state.resolutions.update(record, &submitted.owner, &submitted.entries, true, at);
+            }
             submitted.unwritten = true;
             submitted.writer.as_deref().unwrap_or(&self.shared.detached_result).notify_one();
         });

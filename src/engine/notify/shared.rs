@@ -6,6 +6,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use maint_core::api::v1alpha1::OutboxEntry;
 use tokio::sync::Notify;
 
+use super::resolutions::Resolutions;
+
 /// The object that contains an outbox.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct OutboxOwner {
@@ -28,6 +30,7 @@ pub(super) struct Submitted {
 #[derive(Debug, Default)]
 pub(super) struct State {
     pub(super) outboxes: BTreeMap<String, Submitted>,
+    pub(super) resolutions: Resolutions,
     /// No attempt may start.
     pub(super) paused: bool,
     /// The number of attempts in progress.

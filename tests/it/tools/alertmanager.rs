@@ -110,7 +110,7 @@ async fn alerts_fire_and_resolve() {
         outbox.push(entry.clone());
         let owner = OutboxOwner { node: Some("n1".to_owned()), open };
         let notification =
-            Notification { record: "n1-a".to_owned(), owner, entry, outbox: outbox.clone(), renewal: false };
+            Notification { record: "n1-a".to_owned(), owner, entry, outbox: outbox.clone(), renewal: None };
         assert_eq!(receiver.post(&notification, Clock::real().now()).await, Attempt::Delivered(None));
         assert_eq!(alertmanager.audible().await, expected, "after {}", notification.entry.id);
     }

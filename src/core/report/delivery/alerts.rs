@@ -16,6 +16,8 @@ const LASTING_SECONDS: i64 = 86_400;
 const ONE_OFF_SECONDS: i64 = 900;
 /// Seconds by which an end is backdated. Alertmanager ignores an earlier end that is in the future by its own clock.
 const SKEW_SECONDS: i64 = 60;
+/// Seconds for which a resolution is repeated, as Alertmanager expects of its clients.
+const REPEAT_SECONDS: i64 = 300;
 
 /// The state of one alert.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,6 +28,23 @@ pub struct AlertState<'a> {
     pub starts_at: Timestamp,
     /// When the alert ends. It is resolved if this is not in the future.
     pub ends_at: Timestamp,
+}
+
+impl AlertState<'_> {
+    /// Whether the alert has ended.
+    pub fn is_resolved(&self, now: Timestamp) -> bool {
+        self.ends_at <= now
+    }
+}
+
+/// Until when the resolved alerts of an outbox are repeated, or `None` if that time has passed. It counts from the
+/// latest notification or expiry, which every leader knows, or from `changed_at` if that is later.
+pub fn repeat_until(outbox: &[OutboxEntry], changed_at: Option<Timestamp>, now: Timestamp) -> Option<Timestamp> {
+    let times = |entry: &OutboxEntry| {
+        [entry.created_at.instant(), entry.content.as_ref().and_then(|content| content.expires_at.instant())]
+    };
+    let stored = outbox.iter().flat_map(times).flatten().filter(|at| *at <= after(now, SKEW_SECONDS));
+    stored.chain(changed_at).max().map(|at| after(at, REPEAT_SECONDS)).filter(|until| now < *until)
 }
 
 /// One alert for each kind and severity of at least `min`, so a reminder updates the alert that it repeats. `open` is

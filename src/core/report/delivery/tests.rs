@@ -302,3 +302,23 @@ fn alerts_fire_while_their_problem_lasts() {
         assert!(found.iter().all(|alert| alert.starts_at <= alert.ends_at), "{name}");
     }
 }
+
+#[test]
+fn resolutions_are_repeated_for_five_minutes_after_the_latest_change() {
+    let expiring = |at| OutboxEntry {
+        content: Some(Content { expires_at: Time::from(later(at)), ..Content::default() }),
+        ..entry("1", -900)
+    };
+    let rows = [
+        ("a recent notification", vec![entry("1", -900), entry("2", -100)], None, Some(200)),
+        ("an old one", vec![entry("1", -300)], None, None),
+        ("a late delivery", vec![entry("1", -900)], Some(-10), Some(290)),
+        ("an instruction has expired", vec![expiring(-100)], None, Some(200)),
+        ("an instruction is still valid", vec![expiring(600)], None, None),
+        ("another leader's clock is ahead", vec![entry("1", 30)], None, Some(330)),
+        ("a time in the far future", vec![entry("1", 86_400)], None, None),
+    ];
+    for (name, outbox, changed_at, expected) in rows {
+        assert_eq!(repeat_until(&outbox, changed_at.map(later), now()), expected.map(later), "{name}");
+    }
+}

@@ -1,10 +1,11 @@
-//! Alertmanager's `POST /api/v2/alerts`. Each request has the current state of all alerts of one outbox.
+//! Alertmanager's `POST /api/v2/alerts`. Each request has the current state of the alerts of one outbox.
 
 use maint_core::api::Time;
 use maint_core::report::delivery::{AlertState, Attempt, Subscription, alerts, layout, urgency, verbatim};
 use serde_json::{Value, json};
 
 use super::{Context, Provider, Reply, Request};
+use crate::notify::Renewal;
 
 /// Maximum bytes of the description, which Alertmanager passes on to receivers with limits of their own.
 const DESCRIPTION_LIMIT: usize = 3_000;
@@ -16,7 +17,9 @@ impl Provider for Alertmanager {
         let Subscription::Alerts(min) = context.subscription else { return Ok(None) };
         let notification = context.notification;
         let states = alerts(&notification.outbox, min, notification.owner.open, context.now);
-        let due = states.iter().filter(|state| !notification.renewal || state.ends_at > context.now);
+        let due = states.iter().filter(|state| {
+            notification.renewal.is_none_or(|renewal| state.is_resolved(context.now) == (renewal == Renewal::Resolved))
+        });
         let body: Vec<Value> = due.map(|state| alert(state, context)).collect();
         Ok((!body.is_empty()).then(|| Request::json(context.url("api/v2/alerts"), &Value::Array(body))))
     }

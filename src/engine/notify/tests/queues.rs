@@ -9,6 +9,7 @@ use maint_core::report::delivery::Subscription;
 
 use super::*;
 use crate::notify::outboxes::MAX_DETACHED;
+use crate::notify::resolutions::{MAX_REPEATED, Resolutions};
 use crate::runtime::Clock;
 
 /// A receiver that returns scripted results and then accepts everything. It records what it received and when.
@@ -50,7 +51,12 @@ impl NotificationSender for Fake {
         Box::pin(async move {
             self.clock.sleep(Duration::from_secs(self.slow)).await;
             let seconds = at.duration_since(now()).as_secs();
-            self.got.lock().expect("lock").push(format!("{seconds} {}/{}", notification.record, notification.entry.id));
+            let what = if notification.renewal == Some(Renewal::Resolved) {
+                "resolved"
+            } else {
+                notification.entry.id.as_str()
+            };
+            self.got.lock().expect("lock").push(format!("{seconds} {}/{what}", notification.record));
             self.results.lock().expect("lock").pop_front().unwrap_or(DELIVERED)
         })
     }
@@ -120,6 +126,57 @@ async fn alerts_are_renewed_while_their_run_is_open() {
     delivery.offer("r", OutboxOwner { open: false, ..run_of("worker2") }, &outbox);
     wait(&env, 300).await;
     assert_eq!(alerts.got(), ["0 r/2", "1 r/2", "61 r/2", "121 r/2"]);
+}
+
+/// The outbox of a finished run whose problem was delivered.
+fn recovered() -> [OutboxEntry; 2] {
+    let mut outbox = [entry("1", "critical"), entry("2", "info")];
+    mark(&mut outbox[0], "alerts", &DELIVERED, now());
+    outbox
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_resolution_is_repeated_for_five_minutes_after_its_delivery() {
+    let (env, _owner) = Env::simulated(now(), 1);
+    let alerts = Fake::new(&env, "alerts", 0, &[later(Some(600), "status 503")]);
+    let delivery = Delivery::start(&env, vec![alerts.clone()]);
+    delivery.offer("r", OutboxOwner { open: false, ..run_of("worker2") }, &recovered());
+    wait(&env, 630).await;
+    // The run is deleted.
+    delivery.offer("r", OutboxOwner::default(), &[]);
+    wait(&env, 900).await;
+    let repeated = [601, 661, 721, 781, 841].map(|seconds| format!("{seconds} r/resolved"));
+    assert_eq!(alerts.got(), [&["0 r/2".to_owned(), "600 r/2".to_owned()][..], &repeated].concat());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_leader_repeats_recent_resolutions() {
+    let (env, _owner) = Env::simulated(now(), 1);
+    let (alerts, chat) = (Fake::new(&env, "alerts", 0, &[]), Fake::new(&env, "chat", 0, &[]));
+    wait(&env, 150).await;
+    let delivery = Delivery::start(&env, vec![alerts.clone(), chat.clone()]);
+    for _ in 0..20 {
+        delivery.repeat_resolutions("r", Some("worker2"), &recovered());
+        delivery.repeat_resolutions("routine", Some("worker2"), &[entry("1", "info")]);
+        wait(&env, 45).await;
+    }
+    assert_eq!(alerts.got(), ["150 r/resolved", "210 r/resolved", "270 r/resolved"]);
+    assert!(chat.got().is_empty());
+}
+
+#[test]
+fn repetitions_are_bounded_and_end_when_the_problem_returns() {
+    let (mut resolutions, mut outbox) = (Resolutions::default(), recovered().to_vec());
+    outbox[1].content = Some(Content { resolves: vec!["1".to_owned()], ..Content::default() });
+    resolutions.update("r", &run_of("worker2"), &outbox, false, now());
+    assert_eq!(resolutions.due(now()), ["r"]);
+    outbox.push(entry("3", "critical"));
+    resolutions.update("r", &run_of("worker2"), &outbox, false, now());
+    assert!(resolutions.due(now()).is_empty());
+    for number in 0..=MAX_REPEATED {
+        resolutions.update(&number.to_string(), &OutboxOwner::default(), &recovered(), false, now());
+    }
+    assert_eq!(resolutions.due(now()).len(), MAX_REPEATED);
 }
 
 #[tokio::test(start_paused = true)]

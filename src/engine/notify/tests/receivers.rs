@@ -121,6 +121,27 @@ fn templates_are_validated_at_load() {
 }
 
 #[tokio::test]
+async fn a_renewal_has_either_the_firing_or_the_resolved_alerts() {
+    let server = Server::fixed(200, &[], "").await;
+    let configured = Configured::new("alertmanager", &server.url(), &[]);
+    let outbox = vec![entry("1", "critical"), entry("2", "warning")];
+    let rows = [
+        (None, &["warning", "critical"][..]),
+        (Some(Renewal::Firing), &["warning"][..]),
+        (Some(Renewal::Resolved), &["critical"][..]),
+    ];
+    for (renewal, expected) in rows {
+        let notification = Notification { outbox: outbox.clone(), renewal, ..Notification::default() };
+        assert_eq!(configured.post(&notification).await, DELIVERED);
+        let body = server.received().last().expect("a request").json();
+        let sent: Vec<&Value> =
+            body.as_array().expect("alerts").iter().map(|alert| &alert["labels"]["severity"]).collect();
+        assert_eq!(json!(sent), json!(expected), "{renewal:?}");
+        assert_eq!(body[0]["labels"]["namespace"], "maint");
+    }
+}
+
+#[tokio::test]
 async fn credentials_and_the_ca_come_from_files() {
     let server = Server::fixed(200, &[], "").await;
     let rows = [("auth.bearer_token", "T41nt\n", "Bearer T41nt"), ("auth.basic_auth", "me:a:b", "Basic bWU6YTpi")];
