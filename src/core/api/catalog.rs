@@ -356,6 +356,8 @@ macro_rules! reason_table {
         DatabaseGoesDown: Target, No, "an instance on another node";
         /// The CloudNativePG operator has no Ready pod, and the target has a PostgreSQL instance.
         DatabaseOperatorNotReady: Target, Perhaps, "a Ready pod of the CloudNativePG operator";
+        /// Reconciliation is disabled for a PostgreSQL cluster with an instance on the target.
+        DatabaseNotReconciled: Target, No, "the annotation cnpg.io/reconciliationLoop to be removed";
 
         // network-agent
         /// A node's network agent is not Ready, or missing.

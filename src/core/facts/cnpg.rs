@@ -9,6 +9,7 @@ use crate::api::SourceId;
 
 /// A PostgreSQL cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Cluster {
     /// Name, namespace, deletion.
     pub metadata: Metadata,
@@ -21,6 +22,8 @@ pub struct Cluster {
     pub fenced: bool,
     /// Annotation `cnpg.io/hibernation` is `on`.
     pub hibernated: bool,
+    /// [`Cluster::RECONCILIATION_ANNOTATION`] is `disabled`.
+    pub reconciliation_disabled: bool,
     /// `status.readyInstances`. The API omits zero.
     pub ready_instances: i64,
     /// `status.phase`: free text, used only in messages.
@@ -34,6 +37,9 @@ pub struct Cluster {
 }
 
 impl Cluster {
+    /// The annotation that makes the operator skip the cluster, including its status.
+    pub const RECONCILIATION_ANNOTATION: &'static str = "cnpg.io/reconciliationLoop";
+
     /// Returns the status of the Ready condition, if present.
     pub fn ready(&self) -> Option<TriState> {
         self.conditions.iter().find(|condition| condition.kind == "Ready").map(|condition| condition.status)
@@ -74,6 +80,9 @@ impl Source for Cluster {
                 .get("cnpg.io/fencedInstances")
                 .is_some_and(|list| !matches!(list.trim(), "" | "[]" | "null")),
             hibernated: annotations.get("cnpg.io/hibernation").is_some_and(|value| value == "on"),
+            reconciliation_disabled: annotations
+                .get(Self::RECONCILIATION_ANNOTATION)
+                .is_some_and(|value| value == "disabled"),
             ready_instances: status.optional_i64("readyInstances")?.unwrap_or(0),
             phase: text("phase")?,
             current_primary: text("currentPrimary")?,

@@ -9,13 +9,14 @@ use serde_json::{Value, json};
 
 use crate::api::names;
 use crate::facts::{
-    CiliumConfig, ConfigMap, Container, DaemonSet, Fields, Item, Metadata, Pod, Source, SourceSpec, fields_read,
+    CiliumConfig, ConfigMap, Container, DaemonSet, Fields, Item, Metadata, Pod, Source, SourceSpec, cnpg, fields_read,
 };
 use crate::kured;
 use crate::text::{REDACTED, redact_urls};
 
 /// The annotations that decoders read in addition to [`Metadata::RETAINED_ANNOTATIONS`].
-const ANNOTATIONS: [&str; 3] = [Pod::MIRROR_ANNOTATION, "cnpg.io/fencedInstances", "cnpg.io/hibernation"];
+const ANNOTATIONS: [&str; 4] =
+    [Pod::MIRROR_ANNOTATION, "cnpg.io/fencedInstances", "cnpg.io/hibernation", cnpg::Cluster::RECONCILIATION_ANNOTATION];
 /// maint's ConfigMaps.
 const CONFIG_MAPS: [&str; 2] = [names::CONTROL_CONFIG_MAP, names::STATE_CONFIG_MAP];
 /// The variable with the API server's address, which the `network-agent` gate reads.

@@ -3,7 +3,7 @@
 use crate::api::{Evidence, GateId, Moment, Reason, Status, Strategy};
 use crate::drain::is_pinned;
 use crate::facts::cnpg::Cluster;
-use crate::facts::{Pod, TriState};
+use crate::facts::{Metadata, Pod, TriState};
 use crate::gates::support::baseline::{evidence_of, is_no_lower};
 use crate::gates::support::storage::NodeIndex;
 use crate::gates::{Draft, GateInput};
@@ -73,10 +73,31 @@ impl<'a> ClusterCheck<'a> {
         let status = if here { Status::Block } else { Status::Warn };
         self.check_transition(draft, status);
         self.check_instances(draft, self.cluster.instances, status);
-        if self.instances.iter().any(|pod| self.may_be_on_target(pod) && self.is_primary(pod)) {
+        let has_primary = self.instances.iter().any(|pod| self.may_be_on_target(pod) && self.is_primary(pod));
+        if here && self.cluster.reconciliation_disabled {
+            self.report_not_reconciled(draft, has_primary);
+        }
+        if has_primary {
             self.check_primary_can_move(draft);
         }
         self.check_pinned(draft);
+    }
+
+    /// With a budget, the drain of the primary would hang. Without one, nothing would replace the evicted primary.
+    fn report_not_reconciled(&self, draft: &mut Draft<'_>, has_primary: bool) {
+        let (target, key) = (self.input.target, Cluster::RECONCILIATION_ANNOTATION);
+        let (status, effect) = match (self.input.strategy, has_primary) {
+            (Strategy::Drain, true) => (Status::Block, format!("its primary cannot leave {target}")),
+            (Strategy::Drain, false) => (Status::Warn, format!("its instance on {target} would not be recreated")),
+            (Strategy::CordonOnly, _) => (Status::Warn, format!("nothing repairs it while {target} is down")),
+        };
+        let Metadata { namespace, name, .. } = &self.cluster.metadata;
+        let message = format!(
+            "reconciliation of PostgreSQL cluster {namespace}/{name} is disabled, so {effect}; to enable it, run: \
+             kubectl -n {namespace} annotate clusters.postgresql.cnpg.io {name} {key}-"
+        );
+        let evidence = Evidence::new(&self.object, format!("metadata.annotations.{key}"), "disabled", "not set");
+        draft.add(status, Reason::DatabaseNotReconciled, message, None, vec![evidence]);
     }
 
     /// The hand-over tolerates one missing instance, and an instance that can run only on the target stays down.

@@ -400,6 +400,26 @@ fn operators() -> Table {
 }
 
 #[rustfmt::skip]
+fn reconciliation() -> Table {
+    const OFF: Reason = DatabaseNotReconciled;
+    fn set(world: &mut World, value: &str) {
+        pg(world)["metadata"]["annotations"]["cnpg.io/reconciliationLoop"] = json!(value);
+    }
+    fn disabled(world: &mut World, nodes: &[&str]) {
+        *world = spread(nodes);
+        set(world, "disabled");
+    }
+    const ROWS: &[Row] = &[
+        ("disabled", |w| set(w, "disabled"), start, Block, OFF, "db/pg is disabled, so its primary cannot leave worker2"),
+        ("another value", |w| set(w, "enabled"), start, Pass, Passed, "can tolerate"),
+        ("disabled, without a drain", |w| set(w, "disabled"), cordon_only, Warn, OFF, "nothing repairs it"),
+        ("disabled, with a replica here", |w| disabled(w, &["worker1", "worker2"]), start, Warn, OFF, "would not be recreated"),
+        ("disabled, with nothing here", |w| disabled(w, &["worker1", "worker3"]), start, Pass, Passed, "can tolerate"),
+    ];
+    Table::new(three, ROWS)
+}
+
+#[rustfmt::skip]
 fn pinned_instances() -> Table {
     fn pin(world: &mut World) {
         for pod in world.of(CnpgPods) {
@@ -451,5 +471,5 @@ fn preexisting_problem_warns_unless_worse() {
 }
 
 pub(in crate::gates) fn tables() -> Vec<Table> {
-    vec![Table::new(three, &[HEALTHY, UNHEALTHY].concat()), operators(), pinned_instances()]
+    vec![Table::new(three, &[HEALTHY, UNHEALTHY].concat()), operators(), reconciliation(), pinned_instances()]
 }

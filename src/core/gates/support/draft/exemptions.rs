@@ -31,6 +31,7 @@ const PROTECTED_REASONS: &[Reason] = &[
     Reason::DatabasePrimaryCannotMove,
     Reason::DatabasePrimaryOnTarget,
     Reason::DatabaseOperatorNotReady,
+    Reason::DatabaseNotReconciled,
     Reason::VirtualMachineCannotMove,
     Reason::VirtualMachineOnTarget,
     Reason::UpgradeApplying,
