@@ -70,7 +70,10 @@ pub use node::{Distribution, Node, NodeReadiness, Taint, TaintEffect};
 pub use observation::{FailureKind, Item, Listed, Malformed, ObjectName, Observation};
 pub use persistent_volume::PersistentVolume;
 pub use persistent_volume_claim::PersistentVolumeClaim;
-pub use pod::{Cause, Constraints, Diagnosis, EmptyDir, Exit, Placement, Pod, PodPhase, Taints};
+pub use pod::{
+    Cause, Constraints, Diagnosis, EmptyDir, Exit, Placement, Pod, PodPhase, SecurityLevel, SecurityPolicy, Taints,
+    Violations,
+};
 pub use pod_disruption_budget::{PodDisruptionBudget, UnhealthyPolicy};
 pub use pod_selector::PodSelector;
 pub use read::Fields;

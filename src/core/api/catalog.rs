@@ -303,8 +303,14 @@ macro_rules! reason_table {
         ClaimBeingDeleted: Target, No, "the data to be saved, and then the pod to be deleted";
         /// A pod uses a PersistentVolume that is being deleted.
         VolumeBeingDeleted: Target, No, "the data to be moved to another volume";
-        /// The controller of a running pod is being deleted.
+        /// The controller or namespace of a running pod is being deleted.
         ControllerBeingDeleted: Target, Perhaps, "the deletion to finish, or the pod to be annotated maint.dev/evict=true";
+        /// A pod's replacement can be scheduled on a node that lacks the CSI driver of its volume.
+        VolumeDriverMissing: Target, Perhaps, "the driver on those nodes, or a node selector that avoids them";
+        /// A pod shares a claim with another pod, although only one node or pod can use it.
+        ClaimShared: Target, No, "a pod affinity between the pods, or a ReadWriteMany claim";
+        /// A running pod violates the Pod Security level that its namespace enforces.
+        PodSecurityViolated: Target, No, "a pod template that meets the level, or a lower level";
         /// A pod should be skipped, but kured's own drain would evict it.
         PodSkippedWithKured: Target, No, "the pod not to be skipped, or an action other than kured";
         /// A pod can run only on this node.

@@ -1,22 +1,48 @@
 //! Decides whether a pod can come back after an eviction or a reboot has stopped it.
 
-use super::rules::Treatment;
-use crate::api::Reason;
-use crate::facts::{Facts, FailureKind, Item, Metadata, Observation, PersistentVolumeClaim, Pod};
+mod replacement;
 
-/// Why a pod cannot come back. Each variant names an object as `Kind namespace/name`.
+use super::rules::Treatment;
+use crate::api::{Evidence, Reason};
+use crate::facts::{Facts, FailureKind, Item, Metadata, Observation, PersistentVolumeClaim, Pod, SecurityLevel};
+use crate::text;
+
+/// Why a pod cannot come back, or may not. An object that is being deleted is named as `Kind namespace/name`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Obstacle {
     /// Its claim is being deleted. The deletion finishes when the last pod is gone, which can destroy the data.
     DeletedClaim(String),
     /// Its volume is being deleted, and is not attached again.
     DeletedVolume(String),
-    /// Its controller is being deleted, and creates no more pods.
+    /// Its controller or namespace is being deleted, so no more pods are created.
     DeletedController(String),
+    /// Its replacement can be scheduled on nodes that cannot mount its volume.
+    MissingDriver {
+        /// The volume's CSI driver.
+        driver: String,
+        /// The nodes that admit the pod and lack the driver.
+        nodes: Vec<String>,
+        /// No node that admits the pod can mount all its volumes.
+        is_certain: bool,
+    },
+    /// Another pod can take or keep a claim that only one node or pod can use.
+    SharedClaim {
+        /// The claim, as `namespace/name`.
+        claim: String,
+        /// The other pod, as `namespace/name`.
+        other: String,
+    },
+    /// Pod Security admission refuses its replacement, unless the API server's configuration exempts it.
+    PodSecurity {
+        /// The level that its namespace enforces.
+        level: SecurityLevel,
+        /// The controls that the pod violates.
+        controls: Vec<&'static str>,
+    },
 }
 
 impl Obstacle {
-    /// Returns the most harmful obstacle, if the facts show one. `controller` is the pod's controller, if it was read.
+    /// Returns the most harmful deletion, if the facts show one. `controller` is the pod's ReplicaSet or StatefulSet.
     pub(super) fn of(
         pod: &Pod,
         controller: Option<&Metadata>,
@@ -35,18 +61,38 @@ impl Obstacle {
         // `force` accepts the loss of a pod, but not that of its data.
         deleted_claim(pod, facts)
             .or_else(|| deleted_volume(pod, facts))
-            .or_else(|| deleted_controller(pod, controller?).filter(|_| !treatment.force))
+            .or_else(|| deleted_controller(pod, controller, facts).filter(|_| !treatment.force))
     }
 
     /// Whether the drain must keep the pod, whatever the gates allow.
-    pub(super) const fn destroys_data(&self) -> bool {
+    pub const fn destroys_data(&self) -> bool {
         matches!(self, Self::DeletedClaim(_))
     }
 
-    /// The object that the pod needs.
-    pub fn object(&self) -> &str {
-        let (Self::DeletedClaim(object) | Self::DeletedVolume(object) | Self::DeletedController(object)) = self;
-        object
+    /// Whether the pod cannot come back. Otherwise that depends on the scheduler, or on what the API does not show.
+    pub const fn is_certain(&self) -> bool {
+        match self {
+            Self::DeletedClaim(_) | Self::DeletedVolume(_) | Self::DeletedController(_) => true,
+            Self::MissingDriver { is_certain, .. } => *is_certain,
+            Self::SharedClaim { .. } | Self::PodSecurity { .. } => false,
+        }
+    }
+
+    /// Returns the evidence about the pod.
+    pub fn evidence(&self, pod: &Pod) -> Evidence {
+        let (field, value, wanted) = match self {
+            Self::DeletedClaim(object) | Self::DeletedVolume(object) | Self::DeletedController(object) => {
+                (object.clone(), "being deleted".to_owned(), "not being deleted")
+            }
+            Self::MissingDriver { driver, nodes, .. } => {
+                (format!("CSI driver {driver}"), format!("missing on {}", text::list(nodes, 3)), "registered")
+            }
+            Self::SharedClaim { claim, other } => {
+                (format!("PersistentVolumeClaim {claim}"), format!("also used by {other}"), "not shared")
+            }
+            Self::PodSecurity { level, .. } => (format!("Pod Security level {level}"), "violated".to_owned(), "met"),
+        };
+        Evidence::new(format!("Pod {}", pod.metadata.full_name()), field, value, wanted)
     }
 
     /// Returns the corresponding gate reason.
@@ -55,6 +101,9 @@ impl Obstacle {
             Self::DeletedClaim(_) => Reason::ClaimBeingDeleted,
             Self::DeletedVolume(_) => Reason::VolumeBeingDeleted,
             Self::DeletedController(_) => Reason::ControllerBeingDeleted,
+            Self::MissingDriver { .. } => Reason::VolumeDriverMissing,
+            Self::SharedClaim { .. } => Reason::ClaimShared,
+            Self::PodSecurity { .. } => Reason::PodSecurityViolated,
         }
     }
 
@@ -64,6 +113,9 @@ impl Obstacle {
             Self::DeletedClaim(_) => "copy the data or set the volume's reclaim policy to Retain, then delete the pod",
             Self::DeletedVolume(_) => "move the data to a new claim, or recreate the volume with reclaim policy Retain",
             Self::DeletedController(_) => "finish the deletion, and recreate the workload if you need it",
+            Self::MissingDriver { .. } => "run the driver there, or keep the pod away with a node selector",
+            Self::SharedClaim { .. } => "keep the pods together with a pod affinity, or use a ReadWriteMany claim",
+            Self::PodSecurity { .. } => "change the pod's template, or the level of its namespace",
         }
     }
 }
@@ -71,12 +123,32 @@ impl Obstacle {
 /// An explanation that follows the pod's name.
 impl std::fmt::Display for Obstacle {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (relation, consequence) = match self {
-            Self::DeletedClaim(_) => ("uses", "its data can be lost when the pod stops"),
-            Self::DeletedVolume(_) => ("uses", "it may not be attached again"),
-            Self::DeletedController(_) => ("belongs to", "the pod would not be recreated"),
+        let (relation, object, consequence) = match self {
+            Self::DeletedClaim(object) => ("uses", object, "its data can be lost when the pod stops"),
+            Self::DeletedVolume(object) => ("uses", object, "it may not be attached again"),
+            Self::DeletedController(object) => ("belongs to", object, "the pod would not be recreated"),
+            Self::MissingDriver { driver, nodes, is_certain } => {
+                let (nodes, verb) = (text::list(nodes, 3), if *is_certain { "would" } else { "can" });
+                return write!(
+                    f,
+                    "needs CSI driver {driver}, which is missing on {nodes}, where it {verb} be scheduled"
+                );
+            }
+            Self::SharedClaim { claim, other } => {
+                return write!(
+                    f,
+                    "shares claim {claim} with pod {other}, and its access mode can keep one from starting"
+                );
+            }
+            Self::PodSecurity { level, controls } => {
+                let controls = text::list(controls, 4);
+                return write!(
+                    f,
+                    "violates Pod Security level {level} ({controls}), so its replacement can be refused"
+                );
+            }
         };
-        write!(f, "{relation} {}, which is being deleted, so {consequence}", self.object())
+        write!(f, "{relation} {object}, which is being deleted, so {consequence}")
     }
 }
 
@@ -93,9 +165,18 @@ fn deleted_volume(pod: &Pod, facts: &Facts) -> Option<Obstacle> {
     Some(Obstacle::DeletedVolume(format!("PersistentVolume {}", volume.name)))
 }
 
-fn deleted_controller(pod: &Pod, controller: &Metadata) -> Option<Obstacle> {
-    let owner = pod.controller.as_ref().filter(|_| controller.deletion_timestamp.is_some())?;
-    Some(Obstacle::DeletedController(format!("{} {}", owner.kind, controller.full_name())))
+/// A Deployment or CronJob that is being deleted does not count: its ReplicaSet or Job creates pods until it is deleted
+/// itself.
+fn deleted_controller(pod: &Pod, controller: Option<&Metadata>, facts: &Facts) -> Option<Obstacle> {
+    let kind = pod.controller.as_ref().filter(|_| !pod.mirror)?.kind.as_str();
+    let controller = controller.or_else(|| facts.jobs.controlling(pod).map(|job| &job.metadata));
+    // The pod of a DaemonSet restarts in place, and needs no admission.
+    let namespace = facts.namespaces.named(&pod.metadata.namespace).filter(|_| kind != "DaemonSet");
+    let owners = [(kind, controller), ("Namespace", namespace.map(|namespace| &namespace.metadata))];
+    owners.into_iter().find_map(|(kind, owner)| {
+        let owner = owner.filter(|owner| owner.deletion_timestamp.is_some())?;
+        Some(Obstacle::DeletedController(format!("{kind} {}", owner.full_name())))
+    })
 }
 
 /// Why it is unknown whether the pod's claims are being deleted. A missing permission does not count: earlier roles lack

@@ -92,7 +92,7 @@ fn holds_instance_manager(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<
     };
     let volume = view
         .facts
-        .volumes_of(entry.pod)
+        .volumes_in_use(entry.pod)
         .find(|volume| volume.exclusive && volume.csi_driver.as_deref() == Some(PersistentVolume::LONGHORN_DRIVER))?;
     view.to_evict().any(is_manager).then(|| {
         format!("its Longhorn volume {} would stay attached, so the instance manager could not be evicted", volume.name)

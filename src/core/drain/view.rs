@@ -332,7 +332,8 @@ impl<'a> DrainView<'a> {
             let (queue, operator) = (queue_of(pod, &covering), Operator::of_pod(pod));
             let is_replaced = matches!(disposition, Disposition::Evict(_) | Disposition::Stays(StayReason::Returned))
                 && !pod.is_terminating();
-            let is_bound = controller.and_then(|set| set.node_name) == Some(input.node);
+            let of_job = || facts.jobs.controlling(pod)?.node_name.as_deref();
+            let is_bound = controller.map_or_else(of_job, |set| set.node_name) == Some(input.node);
             let pinned = is_replaced && (is_bound || is_pinned(pod, input.node, facts));
             let returns =
                 ReturnCause::of(pod, is_bound, pinned).filter(|_| is_replaced && treatment.then == Then::Evict);

@@ -47,6 +47,9 @@ pub struct Snapshot {
     /// Older snapshots left out the values of taints.
     #[serde(default)]
     has_taint_values: bool,
+    /// Older snapshots left out the fields that Pod Security admission checks.
+    #[serde(default)]
+    has_security_contexts: bool,
 }
 
 /// The result of a custom gate.
@@ -140,6 +143,7 @@ impl Snapshot {
             kured_alerts: facts.kured_alerts,
             custom: custom.collect(),
             has_taint_values: true,
+            has_security_contexts: true,
         }
     }
 
@@ -153,6 +157,12 @@ impl Snapshot {
             for item in nodes {
                 let Item::Valid(node) = item else { continue };
                 node.taints.iter_mut().for_each(|taint| taint.value = None);
+            }
+        }
+        if let (false, Observation::Known { value, .. }) = (self.has_security_contexts, &mut facts.namespaces) {
+            for item in value {
+                let Item::Valid(namespace) = item else { continue };
+                namespace.enforces = None;
             }
         }
     }

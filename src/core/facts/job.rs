@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, Metadata, TriState};
+use super::{Condition, Fields, Listed, Malformed, Metadata, Pod, TriState};
 use crate::api::{SourceId, names};
 
 /// A Job.
@@ -17,6 +17,8 @@ pub struct Job {
     pub active: i64,
     /// `status.startTime`; reset when it is suspended.
     pub started: Option<Timestamp>,
+    /// `spec.template.spec.nodeName`, which binds its pods without the scheduler.
+    pub node_name: Option<String>,
     /// `status.conditions`
     pub conditions: Vec<Condition>,
 }
@@ -40,6 +42,14 @@ impl Job {
     }
 }
 
+impl Listed<Job> {
+    /// The Job that controls the pod, if it was read.
+    pub fn controlling(&self, pod: &Pod) -> Option<&Job> {
+        let owner = pod.controller.as_ref().filter(|owner| owner.kind == "Job" && !owner.uid.is_empty())?;
+        self.valid().find(|job| job.metadata.uid == owner.uid)
+    }
+}
+
 impl Source for Job {
     const SPEC: SourceSpec = SourceSpec {
         id: SourceId::Jobs,
@@ -60,6 +70,7 @@ impl Source for Job {
             suspended: spec.optional_bool("suspend")?.unwrap_or(false),
             active: status.optional_i64("active")?.unwrap_or(0),
             started: status.optional_time("startTime")?,
+            node_name: super::replica_set::template_node_name(root)?,
             conditions: Condition::list(&status)?,
         })
     }

@@ -1,7 +1,9 @@
 //! Nodes.
 
+use std::collections::BTreeMap;
+
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Item, Listed, Malformed, Metadata, Resources, TriState};
+use super::{Condition, Fields, Item, Listed, Malformed, Metadata, Resources, Shared, TriState};
 use crate::api::{Document, Lenient, Owner, SourceId, names};
 use crate::config::Settings;
 use crate::meta::selector::LabelSelector;
@@ -21,6 +23,10 @@ pub struct Node {
     pub boot_id: String,
     /// `status.nodeInfo.kernelVersion`
     pub kernel_version: String,
+    /// The minor version in `status.nodeInfo.kubeletVersion`.
+    pub minor_version: Option<u16>,
+    /// The CSI drivers that have registered with the kubelet, from [`Node::CSI_ANNOTATION`].
+    pub csi_drivers: Shared<Vec<String>>,
     /// The distribution, derived from `status.nodeInfo`.
     pub distribution: Distribution,
     /// `status.addresses` of type InternalIP.
@@ -90,6 +96,9 @@ impl Node {
 
     /// Taint that accompanies `spec.unschedulable` (node lifecycle controller).
     pub const UNSCHEDULABLE_TAINT: &'static str = "node.kubernetes.io/unschedulable";
+
+    /// The annotation in which the kubelet maps each CSI driver to the node's ID. It writes the CSINode at the same time.
+    pub const CSI_ANNOTATION: &'static str = "csi.volume.kubernetes.io/nodeid";
 
     /// The condition that k3s and RKE2 write on the nodes with an etcd member.
     pub const VOTER_CONDITION: &'static str = "EtcdIsVoter";
@@ -171,15 +180,9 @@ impl Listed<Node> {
         })
     }
 
-    /// The node of this name, unless it is missing or malformed. The API lists nodes by name, which makes this fast.
+    /// The node of this name, unless it is missing or malformed.
     pub fn named(&self, name: &str) -> Option<&Node> {
-        let items = self.known()?;
-        let first =
-            items.partition_point(|item| matches!(item, Item::Valid(node) if node.metadata.name.as_str() < name));
-        match items.get(first) {
-            Some(Item::Valid(node)) if node.metadata.name == name => Some(node),
-            _ => self.valid().find(|node| node.metadata.name == name),
-        }
+        self.find_by_name(name, |node| &node.metadata.name)
     }
 }
 
@@ -207,6 +210,8 @@ impl Source for Node {
             conditions: Condition::list(&status)?,
             boot_id: info.str("bootID")?.to_owned(),
             kernel_version: info.optional_str("kernelVersion")?.unwrap_or_default().to_owned(),
+            minor_version: info.optional_str("kubeletVersion")?.and_then(minor_version),
+            csi_drivers: csi_drivers(&root.object("metadata")?)?.into(),
             distribution: distribution(&info)?,
             internal_ips: addresses(&status, "InternalIP")?,
             external_ips: addresses(&status, "ExternalIP")?,
@@ -215,6 +220,18 @@ impl Source for Node {
             unschedulable_manager: unschedulable_manager(&root.object("metadata")?)?,
         })
     }
+}
+
+/// Parses the minor version of `v1.31` or `v1.31.4+k3s1`.
+pub(super) fn minor_version(version: &str) -> Option<u16> {
+    version.strip_prefix("v1.")?.split('.').next()?.parse().ok()
+}
+
+/// The kubelet registers no driver while it cannot parse the annotation.
+fn csi_drivers(metadata: &Fields<'_>) -> Result<Vec<String>, Malformed> {
+    let text = metadata.string_map("annotations")?.remove(Node::CSI_ANNOTATION);
+    let ids: Option<BTreeMap<String, String>> = text.and_then(|text| serde_json::from_str(&text).ok());
+    Ok(ids.unwrap_or_default().into_keys().collect())
 }
 
 fn distribution(info: &Fields<'_>) -> Result<Distribution, Malformed> {

@@ -78,6 +78,16 @@ impl<T> Observation<Vec<Item<T>>> {
             Item::Malformed(_) => None,
         })
     }
+
+    /// Finds a valid object of a cluster-scoped kind. The API lists those by name, which makes this fast.
+    pub(super) fn find_by_name(&self, name: &str, name_of: fn(&T) -> &str) -> Option<&T> {
+        let items = self.known()?;
+        let first = items.partition_point(|item| matches!(item, Item::Valid(found) if name_of(found) < name));
+        match items.get(first) {
+            Some(Item::Valid(found)) if name_of(found) == name => Some(found),
+            _ => self.valid().find(|found| name_of(found) == name),
+        }
+    }
 }
 
 crate::api::names! {

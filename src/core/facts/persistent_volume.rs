@@ -7,6 +7,7 @@ use crate::meta::selector::LabelSelector;
 
 /// A PersistentVolume.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct PersistentVolume {
     /// `metadata.name`
     pub name: String,
@@ -18,6 +19,10 @@ pub struct PersistentVolume {
     pub csi_driver: Option<String>,
     /// Whether `spec.accessModes` lets only one node mount it at a time.
     pub exclusive: bool,
+    /// Whether `spec.accessModes` is `ReadWriteOncePod`.
+    pub is_for_one_pod: bool,
+    /// Whether it is a host path, or an NFS or SMB share. These are not attached, so no node excludes another.
+    pub is_file_share: bool,
     /// Whether `metadata.deletionTimestamp` is set. A finalizer then keeps the volume while it is bound.
     pub is_being_deleted: bool,
 }
@@ -66,8 +71,21 @@ impl Source for PersistentVolume {
             spec.optional_object("csi")?.map_or(Ok(None), |csi| csi.optional_str("driver"))?.map(str::to_owned);
         let modes = spec.strings("accessModes")?;
         let exclusive = !modes.is_empty() && modes.iter().all(|mode| mode.starts_with("ReadWriteOnce"));
+        let is_for_one_pod = modes == ["ReadWriteOncePod"];
+        let mut words = csi_driver.as_deref().unwrap_or_default().split(['.', '-']);
+        let is_file_share =
+            spec.has_any_object(&["hostPath", "nfs"])? || words.any(|word| matches!(word, "nfs" | "smb"));
         let metadata = root.object("metadata")?;
         let is_being_deleted = metadata.optional_time("deletionTimestamp")?.is_some();
-        Ok(Self { name: metadata.str("name")?.to_owned(), claim, nodes, csi_driver, exclusive, is_being_deleted })
+        Ok(Self {
+            name: metadata.str("name")?.to_owned(),
+            claim,
+            nodes,
+            csi_driver,
+            exclusive,
+            is_for_one_pod,
+            is_file_share,
+            is_being_deleted,
+        })
     }
 }

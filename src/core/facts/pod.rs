@@ -3,6 +3,7 @@
 mod constraints;
 mod diagnosis;
 mod placement;
+mod security;
 
 use jiff::Timestamp;
 
@@ -13,6 +14,7 @@ use crate::api::{Lenient, SourceId, names};
 pub use constraints::{Constraints, Taints};
 pub use diagnosis::{Cause, Diagnosis, Exit};
 pub use placement::{EmptyDir, Placement};
+pub use security::{SecurityLevel, SecurityPolicy, Violations};
 
 /// The default of `spec.terminationGracePeriodSeconds`.
 const DEFAULT_GRACE_SECONDS: i64 = 30;
@@ -71,6 +73,8 @@ pub struct Pod {
     pub deletion_grace_seconds: Option<i64>,
     /// The pod's ties to its node.
     pub placement: Placement,
+    /// The controls of the Pod Security Standards that the pod violates.
+    pub violations: Violations,
     /// The pod's effective requests. `None` if they cannot be parsed.
     pub requests: Option<Resources>,
     /// Whether `spec.restartPolicy` is `Always`, as for a long-running service.
@@ -270,6 +274,7 @@ impl Source for Pod {
             grace_seconds: spec.optional_i64("terminationGracePeriodSeconds")?.unwrap_or(DEFAULT_GRACE_SECONDS),
             deletion_grace_seconds: metadata.optional_i64("deletionGracePeriodSeconds")?,
             placement: Placement::of(&spec)?,
+            violations: Violations::of(&metadata, &spec)?,
             requests: Resources::requested_by(&spec).ok(),
             restarts_always: spec.optional_str("restartPolicy")? == Some("Always"),
             diagnosis: Diagnosis::of(&status)?,

@@ -153,6 +153,11 @@ impl<'a> Fields<'a> {
         self.get(key).map(|value| self.child(self.path_of(key), value)).transpose()
     }
 
+    /// Whether one of these objects is set.
+    pub fn has_any_object(&self, keys: &[&str]) -> Result<bool, Malformed> {
+        keys.iter().try_fold(false, |found, key| Ok(found || self.optional_object(key)?.is_some()))
+    }
+
     /// Reads a required object.
     pub fn object(&self, key: &str) -> Result<Fields<'a>, Malformed> {
         self.required(key, self.optional_object(key))

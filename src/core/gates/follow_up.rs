@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use super::support::other_pods::{is_small_cluster, may_have_failing_replica, needs_capacity};
+use super::support::other_pods::{is_small_cluster, may_have_failing_replica, needs_capacity, would_move};
 use super::support::storage::other_engine_images;
 use crate::api::{SourceId, names};
 use crate::config::Settings;
@@ -32,7 +32,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
     let lacking_pods = || facts.daemon_sets.valid().filter(|set| set.lacks_pods());
     let needs_labels = |webhook: &FailClosedWebhook| webhook.affects_pods() && webhook.needs_namespace_labels();
     let selected = match source {
-        SourceId::Namespaces if webhooks().any(needs_labels) => everything(),
+        SourceId::Namespaces if pods().any(would_move) || webhooks().any(needs_labels) => everything(),
         SourceId::DaemonPods => {
             let is_small = is_small_cluster(facts, settings);
             lacking_pods().filter(|set| is_small || is_node_service(set)).map(pods_of).collect()

@@ -1,8 +1,12 @@
 //! Gate `workloads`: the drain loses no pod, leaves no pod behind, and the workloads recover. Verify and settle apply
-//! to all scopes. Start and handover apply only to strategy drain, except for the first check.
+//! to all scopes. Start and handover apply only to strategy drain, except for the first two checks.
 //!
 //! Checks:
-//! - Start: a pod that is evicted or goes down with the node blocks if its claim, volume or controller is being deleted.
+//! - Start: a pod that is evicted or goes down with the node blocks if its claim, volume, controller or namespace is
+//!   being deleted.
+//! - Handover: so does a pod that goes down with the node, if its claim is being deleted.
+//! - Start: an evicted pod warns if it violates its namespace's Pod Security level, shares a `ReadWriteOnce` claim, or
+//!   can be scheduled on a node without its CSI driver. It blocks if it can be scheduled only on such nodes.
 //! - Start: a running pod that no controller would recreate blocks, unless a rule or the annotation `maint.dev/evict:
 //!   "true"` allows its eviction. A skipped pod blocks if kured drains the node, because kured skips nothing.
 //! - Start: a StatefulSet that is short of members blocks if it has no budget and would be left without a majority.
@@ -29,7 +33,8 @@
 //! `DaemonSetPodNotReady.md`, `PodPinnedToNode.md`, `GraceTooLong.md`, `NoRoomElsewhere.md`, `JobRunningOnTarget.md`,
 //! `WebhookOnlyOnTarget.md`, `IdentityProviderOnlyOnTarget.md`, `WorkloadNotRecovered.md`,
 //! `StatefulSetDegraded.md`, `PodReturnsToNode.md`, `OwnPodCannotRestart.md`, `ClaimBeingDeleted.md`,
-//! `VolumeBeingDeleted.md`, `ControllerBeingDeleted.md`
+//! `VolumeBeingDeleted.md`, `ControllerBeingDeleted.md`, `VolumeDriverMissing.md`, `ClaimShared.md`,
+//! `PodSecurityViolated.md`
 
 mod capacity;
 mod impact;
@@ -66,12 +71,17 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::OtherPods,
         SourceId::StatefulSets,
         SourceId::ReplicaSets,
+        SourceId::Jobs,
+        SourceId::Namespaces,
     ],
     reasons: &[
         Reason::PodWithoutController,
         Reason::ClaimBeingDeleted,
         Reason::VolumeBeingDeleted,
         Reason::ControllerBeingDeleted,
+        Reason::VolumeDriverMissing,
+        Reason::ClaimShared,
+        Reason::PodSecurityViolated,
         Reason::PodSkippedWithKured,
         Reason::PodPinnedToNode,
         Reason::PodReturnsToNode,
@@ -97,20 +107,26 @@ fn unused_at(moment: Moment) -> &'static [SourceId] {
         Moment::Start => &[],
         // At settle, only a run with workloads to recover reads anything. See `recovery::READS`.
         Moment::Settle => GATE.reads,
-        _ => AT_START_ONLY,
+        Moment::Handover => AT_START_ONLY,
+        _ => BEFORE_ACTION,
     }
 }
 
 /// Sources that only the checks at the start need.
-const AT_START_ONLY: &[SourceId] = &[
-    SourceId::PersistentVolumes,
+const AT_START_ONLY: &[SourceId] = BEFORE_ACTION.split_at(1).1;
+
+/// Sources that only the checks before the action need. The hand-over needs only the first.
+const BEFORE_ACTION: &[SourceId] = &[
     SourceId::PersistentVolumeClaims,
+    SourceId::PersistentVolumes,
     SourceId::ValidatingWebhooks,
     SourceId::MutatingWebhooks,
     SourceId::WebhookEndpoints,
     SourceId::OtherPods,
     SourceId::StatefulSets,
     SourceId::ReplicaSets,
+    SourceId::Jobs,
+    SourceId::Namespaces,
 ];
 
 /// Maximum number of DaemonSets recorded at the start.
@@ -124,9 +140,8 @@ fn check(input: &GateInput<'_>) -> Finding {
             recovery::check(&mut draft, input);
             return draft.finish(format!("the workloads of {} have recovered", input.target));
         }
-        (moment, Strategy::CordonOnly) => {
-            if moment == Moment::Start
-                && input.scope.reboots
+        (_, Strategy::CordonOnly) => {
+            if input.scope.reboots
                 && let Some(view) = drain::classify_pods(&mut draft, input)
             {
                 obstacles::report(&mut draft, input, &view);
@@ -145,6 +160,8 @@ fn check(input: &GateInput<'_>) -> Finding {
             draft.block(Reason::PodsRemaining, format!("pod {name} is still on {}", input.target), evidence);
         }
         left_running::check_handover(&mut draft, input, &view);
+        obstacles::report(&mut draft, input, &view);
+        obstacles::require_sources(&mut draft, input, &view);
         return draft.finish(format!("no pods are left to evict on {}", input.target));
     }
     obstacles::report(&mut draft, input, &view);

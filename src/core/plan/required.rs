@@ -176,7 +176,11 @@ mod tests {
             maintenance.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
             let required = required_facts(&maintenance, &settings, awaits.as_ref());
             assert_eq!(required.sources.contains(&SourceId::UnscheduledPods), read, "{row}");
-            assert_eq!(required.sources.contains(&SourceId::PersistentVolumeClaims), phase == Phase::Draining, "{row}");
+            assert_eq!(
+                required.sources.contains(&SourceId::PersistentVolumeClaims),
+                phase != Phase::Cordoning,
+                "{row}"
+            );
         }
     }
 }

@@ -9,14 +9,20 @@ use serde_json::{Value, json};
 
 use crate::api::names;
 use crate::facts::{
-    CiliumConfig, ConfigMap, Container, DaemonSet, Fields, Item, Metadata, Pod, Source, SourceSpec, cnpg, fields_read,
+    CiliumConfig, ConfigMap, Container, DaemonSet, Fields, Item, Metadata, Node, Pod, Source, SourceSpec, Violations,
+    cnpg, fields_read,
 };
 use crate::kured;
 use crate::text::{REDACTED, redact_urls};
 
-/// The annotations that decoders read in addition to [`Metadata::RETAINED_ANNOTATIONS`].
-const ANNOTATIONS: [&str; 4] =
-    [Pod::MIRROR_ANNOTATION, "cnpg.io/fencedInstances", "cnpg.io/hibernation", cnpg::Cluster::RECONCILIATION_ANNOTATION];
+/// The annotations that decoders read in addition to [`Metadata::RETAINED_ANNOTATIONS`] and [`Violations::ANNOTATIONS`].
+const ANNOTATIONS: [&str; 5] = [
+    Pod::MIRROR_ANNOTATION,
+    Node::CSI_ANNOTATION,
+    "cnpg.io/fencedInstances",
+    "cnpg.io/hibernation",
+    cnpg::Cluster::RECONCILIATION_ANNOTATION,
+];
 /// maint's ConfigMaps.
 const CONFIG_MAPS: [&str; 2] = [names::CONTROL_CONFIG_MAP, names::STATE_CONFIG_MAP];
 /// The variable with the API server's address, which the `network-agent` gate reads.
@@ -96,7 +102,8 @@ pub(super) fn urls(value: &mut Value) {
 fn annotations(object: &mut Value, also: &BTreeSet<String>) {
     let Some(all) = object.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut) else { return };
     all.retain(|key, _| {
-        let is_retained = Metadata::RETAINED_ANNOTATIONS.iter().any(|prefix| key.starts_with(prefix));
+        let is_retained =
+            Metadata::RETAINED_ANNOTATIONS.iter().chain(&Violations::ANNOTATIONS).any(|prefix| key.starts_with(prefix));
         is_retained || ANNOTATIONS.contains(&key.as_str()) || also.contains(key)
     });
 }

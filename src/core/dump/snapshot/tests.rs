@@ -117,3 +117,18 @@ fn a_taint_of_an_older_snapshot_matches_any_value() {
         assert_eq!(json!(facts.alerts), description["alerts"]);
     }
 }
+
+#[test]
+fn pod_security_is_not_checked_in_an_older_snapshot() {
+    let namespace = json!({"metadata": {"name": "shop", "labels": {"pod-security.kubernetes.io/enforce": "baseline"}}});
+    let at = Timestamp::UNIX_EPOCH;
+    let current = json!(Snapshot::new(Facts::default(), &[], &Settings::default(), None, at));
+    let mut older = current.clone();
+    older.as_object_mut().expect("an object").remove("hasSecurityContexts");
+    for (description, is_checked) in [(current, true), (older, false)] {
+        let mut facts =
+            Facts { namespaces: Observation::Known { value: vec![Source::item(&namespace)], at }, ..Facts::default() };
+        serde_json::from_value::<Snapshot>(description).expect("a description").restore(&mut facts);
+        assert_eq!(facts.namespaces.named("shop").expect("the namespace").enforces.is_some(), is_checked);
+    }
+}

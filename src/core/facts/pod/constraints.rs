@@ -55,6 +55,12 @@ impl Facts {
             self.persistent_volumes.valid().find(|volume| volume.claim.as_ref().is_some_and(is_claim))
         })
     }
+
+    /// The volumes that the pod uses now, including ephemeral ones.
+    pub fn volumes_in_use<'a>(&'a self, pod: &'a Pod) -> impl Iterator<Item = &'a PersistentVolume> {
+        let all = (!pod.placement.claims.is_empty()).then(|| self.persistent_volumes.valid());
+        all.into_iter().flatten().filter(|volume| volume.is_used_by(pod))
+    }
 }
 
 #[cfg(test)]

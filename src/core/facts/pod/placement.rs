@@ -15,6 +15,10 @@ pub struct Placement {
     pub claims: Vec<String>,
     /// The positions of the `ephemeral` volumes in `claims`.
     ephemeral: Box<[usize]>,
+    /// The drivers of the inline CSI volumes.
+    pub inline_drivers: Box<[String]>,
+    /// The pods whose node it must share: the terms of its required pod affinity on the host name.
+    pub companions: Box<[LabelSelector]>,
     /// The only nodes that the pod can run on, according to `nodeSelector` or required node affinity on the host name
     /// or node name. Empty if it is not pinned.
     pub pinned_to: Vec<String>,
@@ -70,6 +74,7 @@ impl Placement {
     /// Fails if a field has the wrong type.
     pub(super) fn of(spec: &Fields<'_>) -> Result<Self, Malformed> {
         let (mut empty_dirs, mut claims, mut ephemeral) = (Vec::new(), Vec::new(), Vec::new());
+        let mut drivers = Vec::new();
         for volume in spec.objects("volumes")? {
             let name = volume.optional_str("name")?.unwrap_or_default();
             if let Some(empty_dir) = volume.optional_object("emptyDir")? {
@@ -78,6 +83,9 @@ impl Placement {
             }
             if let Some(claim) = volume.optional_object("persistentVolumeClaim")? {
                 claims.push(claim.optional_str("claimName")?.unwrap_or_default().to_owned());
+            }
+            if let Some(csi) = volume.optional_object("csi")? {
+                drivers.extend(csi.optional_str("driver")?.map(str::to_owned));
             }
             if volume.optional_object("ephemeral")?.is_some() {
                 ephemeral.push(claims.len());
@@ -89,7 +97,18 @@ impl Placement {
         let node_selector = Labels::from(spec.string_map("nodeSelector")?);
         let pinned_to = pins(&node_selector, &terms)?;
         let (ephemeral, tolerations) = (ephemeral.into(), tolerations(spec)?.into());
-        Ok(Self { empty_dirs, claims, ephemeral, pinned_to, node_terms, node_selector, tolerations })
+        let (inline_drivers, companions) = (drivers.into(), companions(spec)?.into());
+        Ok(Self {
+            empty_dirs,
+            claims,
+            ephemeral,
+            inline_drivers,
+            companions,
+            pinned_to,
+            node_terms,
+            node_selector,
+            tolerations,
+        })
     }
 
     /// The claims that the pod's replacement would also use. It gets new ephemeral volumes.
@@ -119,6 +138,20 @@ fn required_terms<'a>(spec: &Fields<'a>) -> Result<Vec<Fields<'a>>, Malformed> {
     let Some(node) = affinity.optional_object("nodeAffinity")? else { return Ok(Vec::new()) };
     let required = node.optional_object("requiredDuringSchedulingIgnoredDuringExecution")?;
     required.map_or(Ok(Vec::new()), |required| required.objects("nodeSelectorTerms"))
+}
+
+fn companions(spec: &Fields<'_>) -> Result<Vec<LabelSelector>, Malformed> {
+    let Some(affinity) = spec.optional_object("affinity")? else { return Ok(Vec::new()) };
+    let Some(pods) = affinity.optional_object("podAffinity")? else { return Ok(Vec::new()) };
+    let mut found = Vec::new();
+    for term in pods.objects("requiredDuringSchedulingIgnoredDuringExecution")? {
+        if term.optional_str("topologyKey")? == Some(HOST_NAME)
+            && let Some(selector) = term.optional_object("labelSelector")?
+        {
+            found.push(LabelSelector::of(&selector)?);
+        }
+    }
+    Ok(found)
 }
 
 fn pins(node_selector: &Labels, terms: &[Fields<'_>]) -> Result<Vec<String>, Malformed> {

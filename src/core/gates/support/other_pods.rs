@@ -21,10 +21,15 @@ pub(crate) fn is_small_cluster(facts: &Facts, settings: &Settings) -> bool {
 
 /// Whether a pod would be recreated on another node and may request resources there.
 pub(crate) fn needs_capacity(pod: &Pod) -> bool {
+    would_move(pod) && pod.requests != Some(Resources::default())
+}
+
+/// Whether a pod would be recreated on another node.
+pub(crate) fn would_move(pod: &Pod) -> bool {
     let moves = pod.controller.is_some()
         && !pod.is_controlled_by("DaemonSet")
         && !pod.is_controlled_by("InstanceManager")
         && !pod.mirror;
     let runs = !pod.is_finished() && !pod.is_terminating();
-    moves && runs && pod.requests != Some(Resources::default())
+    moves && runs
 }

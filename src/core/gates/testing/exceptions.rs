@@ -30,7 +30,7 @@ pub(super) const NOT_REQUIRED: &[(GateId, &[SourceId])] = &[
     (GateId::Attachments, &[LonghornVolumes, TargetPods, PersistentVolumes]),
     (GateId::DisruptionBudgets, &[Nodes, DaemonSets]),
     (GateId::Workloads, &[Nodes, PodDisruptionBudgets, PersistentVolumes]),
-    (GateId::Workloads, &[ValidatingWebhooks, MutatingWebhooks, WebhookEndpoints, OtherPods]),
+    (GateId::Workloads, &[ValidatingWebhooks, MutatingWebhooks, WebhookEndpoints, OtherPods, Jobs, Namespaces]),
     (GateId::Replacements, &[PodDisruptionBudgets, WebhookServices, ReplicaSets, OtherPods]),
     (GateId::Databases, &[DatabasePods, PersistentVolumes]),
     (GateId::Gitops, &[Nodes, DaemonSets]),
@@ -209,7 +209,7 @@ pub(super) const OPTIONAL: &[Optional] = &[
     (GateId::VirtualMachines, VirtualMachineInstances, &[],
         &["spec.evictionStrategy", "status.migrationState", "status.migrationState.targetNode"]),
     // The object that is being deleted is not the pod's.
-    (GateId::Workloads, TargetPods, &["a deleted claim", "a deleted volume"], &["spec.volumes*"]),
+    (GateId::Workloads, TargetPods, &["a deleted claim", "a deleted volume", "a claim deleted during a cordon-only run"], &["spec.volumes*"]),
     (GateId::Workloads, TargetPods, &["a deleted controller"], &["metadata.ownerReferences.0.*"]),
     (GateId::Workloads, PersistentVolumes, &["a deleted volume"], &["spec.claimRef"]),
     (GateId::Workloads, ReplicaSets, &["a deleted controller"], &["metadata.uid"]),

@@ -3,12 +3,15 @@
 #[cfg(test)]
 pub(super) mod tests;
 
-use crate::api::{Evidence, Reason, SourceId, Strategy};
-use crate::drain::{Disposition, DrainView, PodEntry};
-use crate::facts::{FailureKind, Observation};
+use crate::api::{Evidence, Moment, Reason, SourceId, Status, Strategy};
+use crate::drain::{Disposition, DrainView, Obstacle, PodEntry};
+use crate::facts::{FailureKind, Observation, Pod};
 use crate::gates::support::listing::read_built_in;
+use crate::gates::support::other_pods::{is_small_cluster, would_move};
 use crate::gates::support::reading::{may_be_a_dump, require_readable};
 use crate::gates::{Draft, GateInput};
+
+const FORBIDDEN: &str = "listing them is forbidden; apply the roles of this version";
 
 /// The pods that are evicted or go down with the node. Kubernetes can replace a pod that a reboot has stopped, and the
 /// kubelet does not mount a claim that is being deleted.
@@ -18,13 +21,23 @@ fn stopped<'v, 'a>(input: &GateInput<'_>, view: &'v DrainView<'a>) -> Vec<&'v Po
     view.entries.iter().filter(|entry| input.scope.reboots || is_evicted(entry)).collect()
 }
 
-/// Blocks for each pod that cannot come back.
+/// Blocks for each pod that cannot come back, and warns for each that may not. The hand-over checks only for a loss of
+/// data, which cannot be undone.
 pub(super) fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
+    let (facts, is_start) = (input.facts, input.moment == Moment::Start);
+    let others = is_small_cluster(facts, input.settings).then(|| facts.other_pods.valid()).into_iter().flatten();
+    let elsewhere: Vec<&Pod> = others.filter(|pod| pod.node_name.as_deref() != Some(input.target)).collect();
     for entry in stopped(input, view) {
-        let Some(obstacle) = &entry.obstacle else { continue };
-        let name = entry.pod.metadata.full_name();
-        let evidence = Evidence::new(format!("Pod {name}"), obstacle.object(), "being deleted", "not being deleted");
-        draft.block(obstacle.reason(), format!("pod {name} {obstacle}; {}", obstacle.remedy()), evidence);
+        let obstacles = match &entry.obstacle {
+            Some(deletion) if is_start || deletion.destroys_data() => vec![deletion.clone()],
+            None if is_start && input.strategy == Strategy::Drain => Obstacle::of_replacement(view, entry, &elsewhere),
+            _ => continue,
+        };
+        for obstacle in obstacles {
+            let status = if obstacle.is_certain() { Status::Block } else { Status::Warn };
+            let message = format!("pod {} {obstacle}; {}", entry.pod.metadata.full_name(), obstacle.remedy());
+            draft.add(status, obstacle.reason(), message, None, vec![obstacle.evidence(entry.pod)]);
+        }
     }
 }
 
@@ -35,13 +48,26 @@ pub(super) fn require_sources<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a
     }
     let (facts, entries) = (input.facts, stopped(input, view));
     let pods = || entries.iter().map(|entry| entry.pod).filter(|pod| !pod.is_terminating());
+    let has_claims = pods().any(|pod| pod.placement.lasting_claims().next().is_some());
+    if input.moment != Moment::Start {
+        if has_claims {
+            require_claims(draft, input);
+        }
+        return;
+    }
     if pods().any(|pod| pod.is_controlled_by("ReplicaSet")) {
         require_readable(draft, SourceId::ReplicaSets, &facts.replica_sets);
     }
     if pods().any(|pod| pod.is_controlled_by("StatefulSet")) {
         require_readable(draft, SourceId::StatefulSets, &facts.stateful_sets);
     }
-    if pods().all(|pod| pod.placement.lasting_claims().next().is_none()) {
+    if pods().any(|pod| pod.is_controlled_by("Job")) {
+        require_readable(draft, SourceId::Jobs, &facts.jobs);
+    }
+    if pods().any(would_move) {
+        require_namespaces(draft, input);
+    }
+    if !has_claims {
         return;
     }
     if may_be_a_dump(input) {
@@ -52,14 +78,23 @@ pub(super) fn require_sources<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a
     require_claims(draft, input);
 }
 
+/// Earlier roles cannot list Namespaces. That only warns, because it would block every node.
+fn require_namespaces<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
+    let (source, namespaces) = (SourceId::Namespaces, &input.facts.namespaces);
+    if matches!(namespaces, Observation::Failed { kind: FailureKind::Forbidden, .. }) {
+        let message = format!("Namespaces were not checked for Pod Security levels or a pending deletion: {FORBIDDEN}");
+        draft.warn(Reason::ObservationFailed, message, Evidence::new(source.as_str(), "read", "forbidden", "a list"));
+    } else {
+        require_readable(draft, source, namespaces);
+    }
+}
+
 /// Earlier roles and dumps do not cover claims. That only warns, because it would block every node with a volume.
 fn require_claims<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     let (source, claims) = (SourceId::PersistentVolumeClaims, &input.facts.persistent_volume_claims);
     let (reason, value, why) = match claims {
-        Observation::Failed { kind: FailureKind::Forbidden, .. } => {
-            (Reason::ObservationFailed, "forbidden", "listing them is forbidden; apply the roles of this version")
-        }
-        Observation::NotQueried if may_be_a_dump(input) => (Reason::NotAsked, "not queried", "the input contains none"),
+        Observation::Failed { kind: FailureKind::Forbidden, .. } => (Reason::ObservationFailed, "forbidden", FORBIDDEN),
+        Observation::NotQueried if input.run.is_none() => (Reason::NotAsked, "not queried", "the input contains none"),
         _ => {
             read_built_in(draft, source, claims);
             return;

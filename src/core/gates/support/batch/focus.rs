@@ -109,7 +109,10 @@ fn controller(pod: &Pod) -> Vec<String> {
 }
 
 fn claims(pod: &Pod) -> Vec<String> {
-    pod.placement.claims.iter().map(|claim| format!("{}/{claim}", pod.metadata.namespace)).collect()
+    let Metadata { namespace, name, .. } = &pod.metadata;
+    // The claim of an ephemeral volume is named after the pod.
+    let names = |claim: &String| [format!("{namespace}/{claim}"), format!("{namespace}/{name}-{claim}")];
+    pod.placement.claims.iter().flat_map(names).collect()
 }
 
 /// An [`IndexedList`] of any item type.

@@ -59,10 +59,18 @@ fn extra_sources_are_read_only_when_needed() {
     // The pod of a ReplicaSet would need its other replicas.
     let case = with(&world(), TargetPods, "/metadata/ownerReferences/0/kind", json!("StatefulSet")).case();
     for source in AT_START_ONLY {
-        assert_eq!(selections(*source, &case.facts, &case.settings), []);
+        // The replacement of any pod needs its Namespace.
+        let expected = usize::from(*source == SourceId::Namespaces);
+        assert_eq!(selections(*source, &case.facts, &case.settings).len(), expected, "{source}");
         for moment in Moment::ALL {
             assert_eq!(GATE.reads_at(*moment).any(|read| read == *source), *moment == Moment::Start);
         }
+    }
+    let claims = SourceId::PersistentVolumeClaims;
+    assert_eq!(selections(claims, &case.facts, &case.settings), []);
+    for moment in Moment::ALL {
+        let is_needed = matches!(moment, Moment::Start | Moment::Handover);
+        assert_eq!(GATE.reads_at(*moment).any(|read| read == claims), is_needed);
     }
 }
 

@@ -28,6 +28,57 @@ fn deleted_claim(world: &mut World) {
     delete(world, PersistentVolumeClaims);
 }
 
+/// The volume's driver runs on `worker1` and `worker2`.
+fn without_driver(world: &mut World) {
+    world.of(PersistentVolumes)[0]["spec"]["csi"] = json!({"driver": "disk.example.com"});
+    for node in &mut world.of(Nodes)[..2] {
+        node["metadata"]["annotations"]["csi.volume.kubernetes.io/nodeid"] = json!(r#"{"disk.example.com":"id"}"#);
+    }
+}
+
+/// A second replica on the node uses the claim.
+fn shared(world: &mut World) {
+    world.of(PersistentVolumes)[0]["spec"]["accessModes"] = json!(["ReadWriteOnce"]);
+    let mut second = world.of(TargetPods)[0].clone();
+    second["metadata"]["name"] = json!("web-b");
+    world.of(TargetPods).push(second);
+}
+
+/// The namespace got its level an hour ago.
+fn tightened(world: &mut World) {
+    world.of(TargetPods)[0]["spec"]["hostNetwork"] = json!(true);
+    let fields = json!({"f:metadata": {"f:labels": {"f:pod-security.kubernetes.io/enforce": {}}}});
+    world
+        .of(Namespaces)
+        .push(json!({"metadata": {"name": "shop", "managedFields": [{"time": ago(3600), "fieldsV1": fields}],
+        "labels": {"pod-security.kubernetes.io/enforce": "baseline"}}}));
+}
+
+/// The status and reason for a snapshot of the world.
+fn verdict(mut world: World) -> (Status, Reason) {
+    for (source, documents) in &mut world.0 {
+        let spec = crate::facts::spec_of(*source).expect("a listed source");
+        for document in documents {
+            *document = crate::dump::snapshot::reduced(spec, document);
+        }
+    }
+    let finding = world.case().evaluate(&GATE);
+    (finding.status, finding.reason)
+}
+
+/// A change to the cluster, and the status that it leads to.
+type Variant = (fn(&mut World), Status);
+
+#[track_caller]
+fn check_variants(fault: fn(&mut World), reason: Reason, variants: &[Variant]) {
+    for (row, (change, status)) in variants.iter().enumerate() {
+        let mut world = world();
+        fault(&mut world);
+        change(&mut world);
+        assert_eq!(verdict(world), (*status, if *status == Pass { Passed } else { reason }), "row {row}");
+    }
+}
+
 pub(in crate::gates) fn table() -> Table {
     fn forbidden(case: &mut Case) {
         case.facts.persistent_volume_claims = failed(FailureKind::Forbidden);
@@ -39,6 +90,16 @@ pub(in crate::gates) fn table() -> Table {
         not_queried(case);
         case.run = Some(RunContext::default());
     }
+    fn before_reboot(case: &mut Case) {
+        handover(case);
+        cordon_only(case);
+    }
+    fn dump_before_reboot(case: &mut Case) {
+        before_reboot(case);
+        not_queried(case);
+        case.run = None;
+    }
+    let driver = "pod shop/web-a needs CSI driver disk.example.com, which is missing on worker3, where it can be";
     let claim = "pod shop/web-a uses PersistentVolumeClaim shop/data, which is being deleted, so its data can be lost \
                  when the pod stops; copy the data";
     let rows: &[Row] = &[
@@ -49,6 +110,12 @@ pub(in crate::gates) fn table() -> Table {
         ("earlier roles", same, forbidden, Warn, ObservationFailed, "apply the roles"),
         ("an earlier dump", same, not_queried, Warn, NotAsked, "the input contains none"),
         ("a run without claims", same, not_queried_in_a_run, Unknown, NotAsked, "persistent-volume-claims"),
+        ("a claim deleted during a cordon-only run", deleted_claim, before_reboot, Block, ClaimBeingDeleted, claim),
+        ("a controller deleted during it", |w| delete(w, ReplicaSets), before_reboot, NotApplicable, Passed, ""),
+        ("an earlier dump of it", same, dump_before_reboot, Warn, NotAsked, "the input contains none"),
+        ("a node without the driver", without_driver, start, Warn, VolumeDriverMissing, driver),
+        ("a shared claim", shared, start, Warn, ClaimShared, "shop/web-a shares claim shop/data with pod shop/web-b"),
+        ("a tightened level", tightened, start, Warn, PodSecurityViolated, "level baseline (hostNetwork)"),
     ];
     Table::new(world, rows)
 }
@@ -113,4 +180,120 @@ fn deleted_stateful_set_blocks() {
     world.of(TargetPods)[0]["metadata"]["ownerReferences"][0]["kind"] = json!("StatefulSet");
     let finding = world.case().evaluate(&GATE);
     assert!(finding.blocks() && finding.message.contains("belongs to StatefulSet shop/web-1"), "{finding:?}");
+}
+
+#[test]
+#[rustfmt::skip]
+fn missing_driver_counts_only_where_the_pod_can_be_scheduled() {
+    fn ephemeral(world: &mut World) {
+        world.of(TargetPods)[0]["spec"]["volumes"] = json!([{"name": "tmp", "ephemeral": {}}]);
+        world.of(PersistentVolumes)[0]["spec"]["claimRef"]["name"] = json!("web-a-tmp");
+    }
+    check_variants(without_driver, VolumeDriverMissing, &[
+        (same, Warn),
+        (ephemeral, Warn),
+        (|w| w.of(TargetPods)[0]["spec"]["volumes"] = json!([{"csi": {"driver": "disk.example.com"}}]), Warn),
+        (|w| w.of(Nodes)[0]["metadata"]["annotations"] = json!({}), Block),
+        (|w| w.of(Nodes)[0]["spec"]["unschedulable"] = json!(true), Block),
+        (|w| w.of(Nodes)[2]["spec"]["unschedulable"] = json!(true), Pass),
+        (|w| w.of(Nodes)[2]["spec"]["taints"] = json!([{"key": "edge", "effect": "NoSchedule"}]), Pass),
+        (|w| w.of(PersistentVolumes)[0]["spec"]["csi"]["driver"] = json!("unlisted.example.com"), Pass),
+        (|w| w.of(TargetPods)[0]["metadata"]["labels"]["cluster.x-k8s.io/drain"] = json!("skip"), Pass),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn shared_claim_counts_only_if_the_pods_can_part() {
+    fn follows(world: &mut World) {
+        let term = json!({"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": "web"}}});
+        world.of(TargetPods)[1]["spec"]["affinity"] =
+            json!({"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}});
+    }
+    fn waits(world: &mut World, owner: &str) {
+        world.of(PersistentVolumes)[0]["spec"]["accessModes"] = json!(["ReadWriteOncePod"]);
+        let mut waiting = world.of(TargetPods).remove(1);
+        waiting["spec"]["nodeName"] = Value::Null;
+        waiting["status"] = json!({"phase": "Pending"});
+        waiting["metadata"]["ownerReferences"][0]["name"] = json!(owner);
+        world.of(OtherPods).push(waiting);
+    }
+    fn one_destination(world: &mut World) {
+        world.of(Nodes).remove(2);
+    }
+    fn stays(world: &mut World) {
+        one_destination(world);
+        world.of(TargetPods)[1]["metadata"]["labels"]["cluster.x-k8s.io/drain"] = json!("skip");
+    }
+    check_variants(shared, ClaimShared, &[
+        (same, Warn),
+        (stays, Warn),
+        (|w| waits(w, "other"), Warn),
+        (|w| waits(w, "web-1"), Pass),
+        (one_destination, Pass),
+        (follows, Pass),
+        (|w| w.of(PersistentVolumes)[0]["spec"]["accessModes"] = json!(["ReadWriteOnce", "ReadWriteMany"]), Pass),
+        (|w| w.of(PersistentVolumes)[0]["spec"]["nfs"] = json!({"path": "/data"}), Pass),
+        (|w| w.of(TargetPods)[1]["status"]["phase"] = json!("Succeeded"), Pass),
+        (|w| w.of(TargetPods)[1]["metadata"]["namespace"] = json!("other"), Pass),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn pod_security_counts_unless_the_pod_was_admitted_under_it() {
+    fn label(world: &mut World, key: &str, value: &str) {
+        world.of(Namespaces)[0]["metadata"]["labels"][format!("pod-security.kubernetes.io/{key}")] = json!(value);
+    }
+    /// Baseline restricts the host of a probe since 1.34.
+    fn probe(world: &mut World, kubelet: &str, version: &str) {
+        world.of(TargetPods)[0]["spec"]["hostNetwork"] = json!(false);
+        world.of(TargetPods)[0]["spec"]["containers"] = json!([{"startupProbe": {"httpGet": {"host": "a"}}}]);
+        world.of(Nodes)[1]["status"]["nodeInfo"]["kubeletVersion"] = json!(kubelet);
+        label(world, "enforce-version", version);
+    }
+    check_variants(tightened, PodSecurityViolated, &[
+        (|w| w.of(TargetPods)[0]["metadata"]["creationTimestamp"] = json!(ago(7200)), Warn),
+        (|w| w.of(TargetPods)[0]["metadata"]["creationTimestamp"] = json!(ago(60)), Pass),
+        (|w| label(w, "enforce", "privileged"), Pass),
+        (|w| label(w, "enforce", "misspelled"), Warn),
+        (|w| probe(w, "v1.34.1+k3s1", "latest"), Warn),
+        (|w| probe(w, "v1.34.1+k3s1", "v1.33"), Pass),
+        (|w| probe(w, "v1.33.5", "latest"), Pass),
+    ]);
+}
+
+/// The pod belongs to a Job.
+fn of_job(world: &mut World) {
+    *world.of(Jobs) = std::mem::take(world.of(ReplicaSets));
+    world.of(TargetPods)[0]["metadata"]["ownerReferences"][0]["kind"] = json!("Job");
+}
+
+#[test]
+fn deleted_job_or_namespace_blocks() {
+    let fault: fn(&mut World) = |world| {
+        of_job(world);
+        world.of(Namespaces).push(json!({"metadata": {"name": "shop"}}));
+    };
+    let variants: &[Variant] = &[(same, Pass), (|w| delete(w, Jobs), Block), (|w| delete(w, Namespaces), Block)];
+    check_variants(fault, ControllerBeingDeleted, variants);
+}
+
+#[test]
+fn job_with_a_node_name_returns() {
+    let bound: Variant = (|w| w.of(Jobs)[0]["spec"] = json!({"template": {"spec": {"nodeName": "worker2"}}}), Warn);
+    check_variants(of_job, PodReturnsToNode, &[bound]);
+}
+
+#[test]
+fn unreadable_namespaces_block_unless_the_roles_or_the_dump_lack_them() {
+    for (namespaces, expected) in [
+        (failed(FailureKind::Timeout), Unknown),
+        (failed(FailureKind::Forbidden), Warn),
+        (Observation::NotQueried, Pass),
+    ] {
+        let mut case = world().case();
+        case.facts.namespaces = namespaces;
+        assert_eq!(case.evaluate(&GATE).status, expected);
+    }
 }
