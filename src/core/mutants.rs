@@ -81,6 +81,7 @@ mutants! {
     EvictsDaemonSets, "evicts-daemon-sets", "the pods of DaemonSets are evicted too";
     EvictsWithoutGrace, "evicts-without-grace", "pods are evicted without a grace period";
     EvictsLastReplica, "evicts-last-replica", "the last Ready replica of a workload is evicted without waiting";
+    OverlooksOtherDrain, "overlooks-other-drain", "a drain counts the replica of a run that it last saw in Cordoning";
     AsksAgainAtOnce, "asks-again-at-once", "a refused eviction is retried immediately";
     // After commit.
     RedTunnelPasses, "red-tunnel-passes", "a broken path does not keep the node cordoned";

@@ -24,6 +24,7 @@ pub mod scenario;
 #[cfg(test)]
 mod tests;
 mod transport;
+mod two_drains;
 pub mod year;
 
 use std::time::Duration;

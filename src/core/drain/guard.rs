@@ -96,12 +96,7 @@ pub(super) fn wait(
     } else if others.is_empty() && i64::try_from(returned.count()).is_ok_and(|count| count >= desired) {
         return Some(WaitReason::Returned { why: total_loss(name, desired), is_lasting: true });
     }
-    // An earlier drain may be evicting the replicas on its cordoned node.
-    let is_drained = |other: &Pod| {
-        let is_its_node = |name: &String| other.node_name.as_ref() == Some(name) && name != view.node;
-        let mut cordoned = view.facts.nodes.valid().filter(|node| node.is_cordoned());
-        view.earlier_drain.is_some() && cordoned.any(|node| is_its_node(&node.metadata.name))
-    };
+    let is_drained = |other: &Pod| other.node_name.as_deref().is_some_and(|node| view.preceding_nodes.contains(&node));
     let has_no_place = |other: &&Pod| {
         let is_old = |created: Timestamp| now.duration_since(created).as_secs() >= UNSCHEDULABLE_SECONDS;
         other.unschedulable().is_some() && other.metadata.created.is_some_and(is_old)

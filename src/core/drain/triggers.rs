@@ -29,6 +29,8 @@ pub struct DrainTriggers {
     pub guarded: bool,
     /// Such a pod is waiting for a replacement.
     pub last_replica: bool,
+    /// A pod of a ReplicaSet or StatefulSet is not terminating yet, so its eviction can depend on other runs.
+    pub replicas: bool,
     /// Only Longhorn's budgets hold the drain, so its volumes show what it waits for.
     pub storage: bool,
 }
@@ -48,6 +50,10 @@ impl DrainTriggers {
         for (entry, why) in waiting {
             let of_a_set = entry.pod.controller.as_ref().is_some_and(|owner| owner.kind == "StatefulSet");
             triggers.stateful_sets |= of_a_set || matches!(entry.queue, EvictionQueue::StatefulSet(_));
+            // An eviction that fails is sent again.
+            if !entry.pod.is_terminating() {
+                triggers.replicas |= of_a_set || entry.pod.is_controlled_by("ReplicaSet");
+            }
             if why.is_leaving() {
                 triggers.leaving.insert(entry.pod.metadata.uid.clone());
                 continue;

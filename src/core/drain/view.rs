@@ -49,6 +49,8 @@ pub struct DrainView<'a> {
     /// Another node whose drain started earlier. For a StatefulSet without a budget, that node's pods are evicted
     /// first, because the StatefulSet's status does not reflect an eviction immediately.
     pub earlier_drain: Option<String>,
+    /// The nodes whose runs may stop their pods without waiting for this one. A replica there does not count.
+    pub preceding_nodes: Vec<&'a str>,
     pub(super) facts: &'a Facts,
     pub(super) workloads: Workloads<'a>,
     /// Unschedulable pods of any controller. Empty if unknown.
@@ -370,6 +372,7 @@ impl<'a> DrainView<'a> {
             budgets_at,
             kubelet_unresponsive,
             earlier_drain: None,
+            preceding_nodes: Vec::new(),
             facts,
             workloads,
             unscheduled,

@@ -14,6 +14,7 @@ use crate::drain::{
     WaitingPod, Warning, WarningKind, cutoff, next_step,
 };
 use crate::facts::Maintenance as Summary;
+use crate::mutant;
 
 /// Maximum number of remaining pods that the status lists.
 const MAX_WAITING: usize = 20;
@@ -48,15 +49,25 @@ fn view<'a>(run: &Run<'a>) -> Result<DrainView<'a>, String> {
         now: run.input.now,
     };
     let mut view = DrainView::of(run.input.facts, &question, |pod| run.is_helper_pod(pod))?;
-    view.earlier_drain = preceding_drain(run);
+    // Gate `exclusive` handles unreadable Maintenances in every step.
+    let (maintenances, now) = (&run.input.facts.maintenances, run.input.now);
+    let started = run.status.step_started_at.as_ref().and_then(Time::instant);
+    view.earlier_drain = earliest_drain(started, run.uid(), maintenances.valid(), now);
+    let others = maintenances.valid().filter(|other| other.node_name != view.node);
+    let preceding = others.filter(|other| may_stop_pods_first(other, started, run.uid(), now));
+    view.preceding_nodes = preceding.map(|other| other.node_name.as_str()).collect();
     Ok(view)
 }
 
-/// The node of another run whose drain takes precedence. Gate `exclusive` handles unreadable Maintenances in every
-/// step.
-fn preceding_drain(run: &Run<'_>) -> Option<String> {
-    let started = run.status.step_started_at.as_ref().and_then(Time::instant);
-    earliest_drain(started, run.uid(), run.input.facts.maintenances.valid(), run.input.now)
+/// Whether another run may stop the pods on its node without waiting for the drain that began at `started`.
+fn may_stop_pods_first(other: &Summary, started: Option<Timestamp>, uid: &str, now: Timestamp) -> bool {
+    mutant!(OverlooksOtherDrain if other.phase == Phase::Cordoning => return false);
+    // The status with an earlier start of its drain may be on its way to the API server.
+    other.phase == Phase::Cordoning
+        // The action stops the pods that have stayed, and they appear Ready for a while after it.
+        || other.phase == Phase::Acting
+        || other.phase == Phase::Returning
+        || earliest_drain(started, uid, std::iter::once(other), now).is_some()
 }
 
 /// Orders drains by start time, then by uid. Status times have a resolution of one second, so neither of two drains is
@@ -320,6 +331,19 @@ mod tests {
         for (row, maintenances, now, expected) in rows {
             let found = earliest_drain(Some(at(10)), "m", maintenances.iter(), at(now));
             assert_eq!(found.as_deref(), expected, "{row}");
+        }
+        let rows = [
+            ("Pending", 1, false),
+            ("Cordoning", 11, true),
+            ("Draining", 9, true),
+            ("Draining", 11, false),
+            ("Acting", 11, true),
+            ("Returning", 11, true),
+            ("Settling", 1, false),
+        ];
+        for (phase, started, expected) in rows {
+            let other = maintenance("a", "n2", phase, Some(started));
+            assert_eq!(may_stop_pods_first(&other, Some(at(10)), "m", at(60)), expected, "{phase} since {started}");
         }
     }
 

@@ -11,6 +11,7 @@ use crate::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use crate::api::{Action, Moment, Phase, SourceId, Time, after};
 use crate::config::{RunSettings, Settings};
 use crate::facts::{Facts, spec_of};
+use crate::mutant;
 
 /// Seconds between the steps of a soak, while every gate passes and the run waits for a sweep or for its end.
 const SOAK_POLL_SECONDS: i64 = 15;
@@ -77,6 +78,7 @@ impl ReadPolicy {
             fresh.extend([SourceId::PodDisruptionBudgets, SourceId::StatefulSets, SourceId::ReplicaPods]);
             let is_storage = |id: &SourceId| spec_of(*id).is_some_and(|spec| spec.group == "longhorn.io");
             fresh.extend(super::storage::sources(settings).filter(is_storage));
+            fresh.extend(drain_order_source(settings));
         }
         let due = status.and_then(|status| soak_due(status, &settings.run)).map(|due| (due, now >= due));
         Self { stage, due, fresh, lasting: if matches!(due, Some((_, false))) { LASTING } else { &[] } }
@@ -97,6 +99,13 @@ impl ReadPolicy {
     pub fn is_outdated(&self, now: Timestamp) -> bool {
         self.due.is_some_and(|(due, was_due)| !was_due && now >= due)
     }
+}
+
+/// The source that orders concurrent drains, if there can be any. Each drain reads it after its own phase was stored, so
+/// at least one of two sees the other.
+pub(super) fn drain_order_source(settings: &Settings) -> Option<SourceId> {
+    mutant!(OverlooksOtherDrain => return None);
+    settings.is_parallel().then_some(SourceId::Maintenances)
 }
 
 /// While every gate passes: when the next sweep counts, or the cluster has settled.

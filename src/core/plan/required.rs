@@ -30,9 +30,9 @@ pub(super) const fn moment_of(phase: Phase) -> Option<Moment> {
 }
 
 /// The sources of a partial refresh before the next evictions. It covers the pods, their budgets, StatefulSets that are
-/// evicted one pod at a time, the halt, and the target node, which may have been uncordoned. Other facts may be a few
-/// seconds old.
-pub fn required_drain_facts(maintenance: &Maintenance, awaits: &DrainTriggers) -> RequiredFacts {
+/// evicted one pod at a time, the runs that may evict other replicas, the halt, and the target node, which may have been
+/// uncordoned. Other facts may be a few seconds old.
+pub fn required_drain_facts(maintenance: &Maintenance, settings: &Settings, awaits: &DrainTriggers) -> RequiredFacts {
     let mut sources =
         BTreeSet::from([SourceId::Nodes, SourceId::TargetPods, SourceId::PodDisruptionBudgets, SourceId::ConfigMaps]);
     if awaits.stateful_sets {
@@ -40,6 +40,9 @@ pub fn required_drain_facts(maintenance: &Maintenance, awaits: &DrainTriggers) -
     }
     if awaits.last_replica {
         sources.insert(SourceId::ReplicaPods);
+    }
+    if let Some(runs) = super::reads::drain_order_source(settings).filter(|_| awaits.replicas) {
+        sources.extend([runs, SourceId::ReplicaPods]);
     }
     RequiredFacts { sources, node: maintenance.spec.node_name.clone() }
 }
@@ -142,6 +145,23 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
 mod tests {
     use super::*;
     use crate::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
+
+    #[test]
+    fn concurrent_drains_read_each_other_before_a_replica_is_evicted() {
+        let mut maintenance = Maintenance::new("a", MaintenanceSpec::default());
+        maintenance.status = Some(MaintenanceStatus { phase: Phase::Draining.into(), ..MaintenanceStatus::default() });
+        for (limit, replicas) in [(1, true), (2, false), (2, true)] {
+            let mut settings = Settings::default();
+            settings.limits.max_unavailable = limit;
+            let awaits = DrainTriggers { replicas, ..DrainTriggers::default() };
+            let partial = required_drain_facts(&maintenance, &settings, &awaits).sources;
+            for source in [SourceId::Maintenances, SourceId::ReplicaPods] {
+                assert_eq!(partial.contains(&source), limit > 1 && replicas, "{source} with limit {limit}");
+            }
+            let policy = crate::plan::ReadPolicy::of(&maintenance, &settings, crate::testing::now());
+            assert_eq!(policy.fresh.contains(&SourceId::Maintenances), limit > 1);
+        }
+    }
 
     #[test]
     fn replacements_are_read_only_while_awaited() {

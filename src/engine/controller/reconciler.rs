@@ -446,7 +446,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
     /// do more than that, it cancels the unsent evictions and returns `None` to request a full refresh.
     async fn decide_from_cache(&mut self, maintenance: &Maintenance) -> Option<Step> {
         let mut cached = self.cached.take().filter(|cached| cached.is_usable(maintenance, self.clock.instant()))?;
-        let wanted = wanted(plan::required_drain_facts(maintenance, &cached.awaits));
+        let wanted = wanted(plan::required_drain_facts(maintenance, &self.settings, &cached.awaits));
         cached.facts.overlay(self.ports.observe.observe_around(&wanted).await, &maintenance.spec.node_name);
         let mut step = self.step(maintenance, &cached.facts);
         match &step.awaits {

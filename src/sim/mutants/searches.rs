@@ -55,6 +55,7 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::EvictsWithoutGrace, Plain("drain"), 1),
     search(Mutant::AsksAgainAtOnce, Plain("webhook-refuses-always"), 1),
     search(Mutant::EvictsLastReplica, Sweep(Family::Drains), 1),
+    search(Mutant::OverlooksOtherDrain, Plain("last-two-replicas"), 1),
     // After commit.
     search(Mutant::RedTunnelPasses, Plain("held"), 1),
     search(Mutant::TimeOutPasses, Plain("held"), 1),

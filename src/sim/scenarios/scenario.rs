@@ -62,6 +62,7 @@ impl Scenario {
             .chain(UNATTENDED)
             .chain(super::DRAINS)
             .chain(super::HOOKS)
+            .chain([&super::two_drains::LAST_TWO_REPLICAS])
             .find(|scenario| scenario.name == name)
     }
 }

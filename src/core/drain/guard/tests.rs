@@ -20,10 +20,10 @@ fn facts(pods: Vec<Value>, others: &[Value]) -> Facts {
     Facts { replica_pods: known(others), ..cluster.facts(now()) }
 }
 
-fn decide(facts: &Facts, rules: &str, earlier_drain: Option<&str>) -> String {
+fn decide(facts: &Facts, rules: &str, preceding_node: Option<&'static str>) -> String {
     with_view(facts, &settings(rules), now(), |view| {
         let mut view = view.clone();
-        view.earlier_drain = earlier_drain.map(str::to_owned);
+        view.preceding_nodes.extend(preceding_node);
         let step = next_step(&view, &EvictionHistory::default(), now());
         let sent: Vec<&str> = step.send.iter().map(|eviction| eviction.name.as_str()).collect();
         let waiting = step.waiting.iter().filter(|pod| !pod.why.is_leaving());

@@ -195,6 +195,15 @@ fn drains_two_workers_concurrently() {
     }
 }
 
+#[test]
+fn concurrent_drains_keep_one_of_the_last_two_replicas() {
+    let result =
+        run_scenario(Scenario::named("last-two-replicas").expect("a scenario"), &Plan { seed: 1, ..Plan::default() });
+    assert_eq!(result.violations, Vec::new(), "{}", details(&result));
+    let (first, other) = (drain_interval(&result, MAINTENANCE), drain_interval(&result, "w2-too"));
+    assert!(first.0 < other.1 && other.0 < first.1, "{first:?} {other:?}\n{}", details(&result));
+}
+
 fn is_finished(maintenance: &serde_json::Value) -> bool {
     matches!(object::text(maintenance, "/status/phase"), "Succeeded" | "Failed" | "Cancelled")
 }
