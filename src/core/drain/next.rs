@@ -14,11 +14,11 @@ use super::obstacle::unknown_claims;
 use super::operator::{Operator, database_cluster};
 use super::returns;
 use super::triggers::DrainTriggers;
-use super::view::{DrainView, PodEntry, StatefulSetLookup};
+use super::view::{DrainView, PodEntry, StatefulSetLookup, current};
 use super::wait::{BlockedBy, WaitReason, WaitingPod};
 use super::waves::{Wave, WaveKind};
 use crate::config::Then;
-use crate::facts::Pod;
+use crate::facts::{Observation, PersistentVolumeClaim, Pod, Source as _};
 use crate::mutant;
 
 /// Seconds after its grace period ends at which a pod counts as stuck.
@@ -149,7 +149,7 @@ fn eligibility<'v, 'a>(
     if let Some(why) = history.pod_wait(uid(entry), view.pods_at, now) {
         return Eligibility::Waiting(why);
     }
-    if let Some(why) = unknown_claims(pod, view.facts) {
+    if let Some(why) = unknown_claims(pod, view.facts).or_else(|| outdated_claims(pod, view, now)) {
         return Eligibility::Waiting(WaitReason::ClaimsUnknown(why));
     }
     let check = check_eviction(entry);
@@ -172,6 +172,15 @@ fn eligibility<'v, 'a>(
         return Eligibility::Waiting(why);
     }
     Eligibility::Eligible(entry, check)
+}
+
+/// Why the pod's claims were not read recently enough for its eviction. [`unknown_claims`] judges a read that failed.
+fn outdated_claims(pod: &Pod, view: &DrainView<'_>, now: Timestamp) -> Option<String> {
+    pod.placement.lasting_claims().next()?;
+    match &view.facts.persistent_volume_claims {
+        Observation::Failed { .. } => None,
+        claims => current(claims, now, PersistentVolumeClaim::SPEC.max_age_seconds).err(),
+    }
 }
 
 fn unscheduled(held_by: BlockedBy, replacement: &str, message: &str) -> WaitReason {

@@ -123,6 +123,7 @@ impl Cluster {
             stateful_sets: known::<StatefulSet>(&self.stateful_sets, at),
             replica_sets: known::<ReplicaSet>(&self.replica_sets, at),
             daemon_sets: known::<DaemonSet>(&[], at),
+            persistent_volume_claims: known(&[], at),
             ..Facts::default()
         }
     }

@@ -31,6 +31,8 @@ pub struct DrainTriggers {
     pub last_replica: bool,
     /// A pod of a ReplicaSet or StatefulSet is not terminating yet, so its eviction can depend on other runs.
     pub replicas: bool,
+    /// A pod with a claim is not terminating yet, so the claims must be read before its eviction.
+    pub claims: bool,
     /// Only Longhorn's budgets hold the drain, so its volumes show what it waits for.
     pub storage: bool,
 }
@@ -53,6 +55,7 @@ impl DrainTriggers {
             // An eviction that fails is sent again.
             if !entry.pod.is_terminating() {
                 triggers.replicas |= of_a_set || entry.pod.is_controlled_by("ReplicaSet");
+                triggers.claims |= entry.pod.placement.lasting_claims().next().is_some();
             }
             if why.is_leaving() {
                 triggers.leaving.insert(entry.pod.metadata.uid.clone());

@@ -29,14 +29,17 @@ pub(super) const fn moment_of(phase: Phase) -> Option<Moment> {
     }
 }
 
-/// The sources of a partial refresh before the next evictions. It covers the pods, their budgets, StatefulSets that are
-/// evicted one pod at a time, the runs that may evict other replicas, the halt, and the target node, which may have been
-/// uncordoned. Other facts may be a few seconds old.
+/// The sources of a partial refresh before the next evictions. It covers the pods, their budgets and claims,
+/// StatefulSets that are evicted one pod at a time, the runs that may evict other replicas, the halt, and the target
+/// node, which may have been uncordoned. Other facts may be a few seconds old.
 pub fn required_drain_facts(maintenance: &Maintenance, settings: &Settings, awaits: &DrainTriggers) -> RequiredFacts {
     let mut sources =
         BTreeSet::from([SourceId::Nodes, SourceId::TargetPods, SourceId::PodDisruptionBudgets, SourceId::ConfigMaps]);
     if awaits.stateful_sets {
         sources.insert(SourceId::StatefulSets);
+    }
+    if awaits.claims {
+        sources.insert(SourceId::PersistentVolumeClaims);
     }
     if awaits.last_replica {
         sources.insert(SourceId::ReplicaPods);
@@ -160,6 +163,18 @@ mod tests {
             }
             let policy = crate::plan::ReadPolicy::of(&maintenance, &settings, crate::testing::now());
             assert_eq!(policy.fresh.contains(&SourceId::Maintenances), limit > 1);
+        }
+    }
+
+    #[test]
+    fn claims_are_read_in_each_step_that_can_evict_their_pod() {
+        let (settings, source) = (Settings::default(), SourceId::PersistentVolumeClaims);
+        let mut maintenance = Maintenance::new("a", MaintenanceSpec::default());
+        maintenance.status = Some(MaintenanceStatus { phase: Phase::Draining.into(), ..MaintenanceStatus::default() });
+        assert!(crate::plan::ReadPolicy::of(&maintenance, &settings, crate::testing::now()).fresh.contains(&source));
+        for claims in [false, true] {
+            let awaits = DrainTriggers { claims, ..DrainTriggers::default() };
+            assert_eq!(required_drain_facts(&maintenance, &settings, &awaits).sources.contains(&source), claims);
         }
     }
 

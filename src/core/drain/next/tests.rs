@@ -509,6 +509,24 @@ fn concurrent_drains_evict_stateful_set_pods_in_turn() {
     }
 }
 
+#[test]
+fn pod_with_a_claim_is_evicted_only_on_a_recent_read_of_the_claims() {
+    let pod = pod_document("a", json!({"spec": {"volumes": [{"persistentVolumeClaim": {"claimName": "data"}}]}}));
+    let mut facts = cluster(vec![pod, web("b")], vec![]).facts(now());
+    let waits = "[b] a is waiting because its claims are unknown";
+    let rows = [
+        (Observation::Known { value: Vec::new(), at: now() }, "[a b] ".to_owned()),
+        (Observation::Known { value: Vec::new(), at: later(-60) }, format!("{waits}: the last response is 1m old")),
+        (Observation::NotQueried, format!("{waits}: not requested")),
+    ];
+    for (claims, expected) in rows {
+        facts.persistent_volume_claims = claims;
+        let found = with_view(&facts, &settings(""), now(), |view| next_step(view, &EvictionHistory::default(), now()));
+        assert_eq!(describe(&found), expected);
+        assert!(found.triggers.claims && found.triggers.replicas, "an eviction can fail and be sent again");
+    }
+}
+
 /// This applies whether a budget or the StatefulSet blocks the next pod.
 #[test]
 fn reports_an_unschedulable_replacement() {
