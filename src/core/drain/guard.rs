@@ -42,6 +42,11 @@ fn elsewhere<'p>(view: &DrainView<'_>, pod: &Pod, pods: impl Iterator<Item = &'p
     .collect()
 }
 
+/// The pods that are known before a drain. A reader may list the pods of all nodes as `target_pods`.
+fn listed_pods<'a>(view: &DrainView<'a>) -> impl Iterator<Item = &'a Pod> + use<'a> {
+    view.facts.other_pods.valid().chain(view.facts.target_pods.valid())
+}
+
 fn total_loss(workload: &str, replicas: i64) -> String {
     format!("the reboot would stop all {replicas} replicas of {workload}")
 }
@@ -55,15 +60,23 @@ pub(super) fn predicted_loss(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Opti
     let all_return = here().all(|other| other.returns.is_some())
         && i64::try_from(here().count()).is_ok_and(|count| count >= desired);
     // During a rollout, another ReplicaSet can have a pod elsewhere.
-    let others = || elsewhere(view, pod, view.facts.other_pods.valid().chain(view.facts.target_pods.valid()));
+    let others = || elsewhere(view, pod, listed_pods(view));
     let name = workload_name(pod)?;
     (all_return && !others().iter().any(|other| other.is_ready())).then(|| total_loss(name, desired))
 }
 
+/// Before a drain: the wait of [`wait`]. The pods of other nodes may not be listed, so the ReplicaSet's status must also
+/// show that none of them is Ready.
+pub(super) fn predicted_wait(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<WaitReason> {
+    let ready = view.workloads.ready_replicas(entry.pod).filter(|_| entry.guarded)?;
+    let here = view.entries.iter().filter(|other| other.pod.controller == entry.pod.controller && other.pod.is_ready());
+    if i64::try_from(here.count()).is_ok_and(|here| here < ready) {
+        return None;
+    }
+    wait_among(view, entry, Ok(listed_pods(view)), |other| other.pod.is_terminating(), view.pods_at)
+}
+
 /// Returns the wait if the pod is the last Ready replica of its workload.
-///
-/// The pod that stays is the last in eviction order. That choice is the same in every step, even while evictions of
-/// earlier steps are still being sent.
 pub(super) fn wait(
     view: &DrainView<'_>,
     entry: &PodEntry<'_>,
@@ -71,6 +84,22 @@ pub(super) fn wait(
     now: Timestamp,
 ) -> Option<WaitReason> {
     mutant!(EvictsLastReplica => return None);
+    let listed = &view.facts.replica_pods;
+    let pods = current(listed, now, Pod::REPLICAS.max_age_seconds).map(|_| listed.valid());
+    wait_among(view, entry, pods, is_leaving, now)
+}
+
+/// `pods` include the other replicas, or say why those are unknown.
+///
+/// The pod that stays is the last in eviction order. That choice is the same in every step, even while evictions of
+/// earlier steps are still being sent.
+fn wait_among<'p>(
+    view: &DrainView<'_>,
+    entry: &PodEntry<'_>,
+    pods: Result<impl Iterator<Item = &'p Pod>, String>,
+    is_leaving: impl Fn(&PodEntry<'_>) -> bool,
+    now: Timestamp,
+) -> Option<WaitReason> {
     let pod = entry.pod;
     let stays = |other: &&PodEntry<'_>| other.guarded && is_same_workload(pod, other.pod) && !is_leaving(other);
     if !is_replaceable(view, entry) || view.entries.iter().rfind(stays)?.pod.metadata != pod.metadata {
@@ -85,10 +114,10 @@ pub(super) fn wait(
     if desired < 2 {
         return None;
     }
-    if let Err(why) = current(&view.facts.replica_pods, now, Pod::REPLICAS.max_age_seconds) {
-        return wait(format!("cannot read its other pods: {why}"));
-    }
-    let mut others = elsewhere(view, pod, view.facts.replica_pods.valid());
+    let mut others: Vec<&Pod> = match pods {
+        Ok(pods) => elsewhere(view, pod, pods),
+        Err(why) => return wait(format!("cannot read its other pods: {why}")),
+    };
     let returned = view.returned().map(|other| other.pod).filter(|other| is_same_workload(pod, other));
     if !entry.has_returned() {
         // A replacement on this node serves until the reboot.
@@ -145,8 +174,7 @@ pub fn failing_sibling<'a>(view: &DrainView<'a>, entry: &PodEntry<'_>, now: Time
     if !is_replaceable(view, entry) || here().count() > 1 {
         return None;
     }
-    // A reader may list the pods of all nodes as `target_pods`.
-    let others = elsewhere(view, pod, view.facts.other_pods.valid().chain(view.facts.target_pods.valid()));
+    let others = elsewhere(view, pod, listed_pods(view));
     let is_replica = |other: &&Pod| other.controller == pod.controller && other.node_name.is_some();
     others.iter().copied().find(is_replica).filter(|_| others.iter().all(|other| is_failing(other, now)))
 }

@@ -9,6 +9,7 @@ use serde::Serialize;
 use super::budgets::{self, BudgetSummary, BudgetVerdict, EvictionCheck, Refusal, check_eviction};
 use super::classify::{Disposition, UnevictableReason};
 use super::eviction::EvictionQueue;
+use super::guard;
 use super::returns;
 use super::view::{DrainView, PodEntry};
 use super::warnings::{self, Warning, grace_of};
@@ -71,6 +72,9 @@ pub struct PlannedPod {
     /// Why the pod cannot be evicted right now.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held: Option<String>,
+    /// The other pods that the eviction waits for, as an explanation that follows the pod's name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub waits: Option<String>,
 }
 
 /// A pod that stays.
@@ -201,31 +205,34 @@ fn waves_of(view: &DrainView<'_>, budgets: &[BudgetSummary]) -> Vec<PlannedWave>
     }
     let planned = by_wave.into_iter().map(|(wave, entries)| PlannedWave {
         wave,
-        estimate_seconds: estimate(&entries),
-        pods: entries.iter().map(|entry| planned(entry)).collect(),
+        estimate_seconds: estimate(view, &entries),
+        pods: entries.iter().map(|entry| planned(view, entry)).collect(),
     });
     planned.collect()
 }
 
-fn planned(entry: &PodEntry<'_>) -> PlannedPod {
+fn planned(view: &DrainView<'_>, entry: &PodEntry<'_>) -> PlannedPod {
     let metadata = &entry.pod.metadata;
     let (uses_budget, held) = match check_eviction(entry) {
         EvictionCheck::Unrestricted | EvictionCheck::Unhealthy => (false, None),
         EvictionCheck::UsesBudget => (true, None),
         EvictionCheck::Refused(why) => (true, Some(format!("{}: {}", why.summary(), why.detail()))),
     };
+    let last_replica =
+        guard::predicted_wait(view, entry).map(|why| format!("{}, and waits until another is Ready", why.summary()));
     PlannedPod {
         namespace: metadata.namespace.clone(),
         name: metadata.name.clone(),
         grace_seconds: grace_of(entry),
         budget: entry.budgets.first().filter(|_| uses_budget).map(|budget| budget.metadata.full_name()),
         held,
+        waits: last_replica,
     }
 }
 
 /// A wave takes as long as its slowest queue. Each round waits for its pods to terminate and their replacements to be
-/// Ready. The last round waits only for termination.
-fn estimate(entries: &[&PodEntry<'_>]) -> i64 {
+/// Ready. The last round waits only for termination. A last replica first waits for a replacement.
+fn estimate(view: &DrainView<'_>, entries: &[&PodEntry<'_>]) -> i64 {
     let mut queues: BTreeMap<&EvictionQueue, (i64, i64, i64)> = BTreeMap::new();
     for entry in entries {
         let takes = check_eviction(entry) == EvictionCheck::UsesBudget;
@@ -237,7 +244,8 @@ fn estimate(entries: &[&PodEntry<'_>]) -> i64 {
         let queue = queues.entry(&entry.queue).or_insert((0, i64::MAX, 0));
         queue.0 += i64::from(at_once != i64::MAX);
         queue.1 = queue.1.min(at_once);
-        queue.2 = queue.2.max(grace_of(entry));
+        let delay = guard::predicted_wait(view, entry).map_or(0, |_| STARTUP_SECONDS);
+        queue.2 = queue.2.max(grace_of(entry).saturating_add(delay));
     }
     let of_lane = |&(counted, at_once, grace): &(i64, i64, i64)| {
         let rounds = if at_once == i64::MAX { 1 } else { ((counted - 1) / at_once + 1).max(1) };

@@ -195,6 +195,7 @@ impl<'a> Workloads<'a> {
                 Some(Controller {
                     metadata: &set.metadata,
                     replicas: set.replicas,
+                    ready_replicas: set.ready_replicas,
                     node_name: set.node_name.as_deref(),
                 })
             }
@@ -203,6 +204,7 @@ impl<'a> Workloads<'a> {
                 Some(Controller {
                     metadata: &set.metadata,
                     replicas: set.replicas,
+                    ready_replicas: set.ready_replicas,
                     node_name: set.node_name.as_deref(),
                 })
             }
@@ -214,6 +216,11 @@ impl<'a> Workloads<'a> {
     pub(super) fn replicas(&self, pod: &Pod) -> Option<i64> {
         Some(self.controller(pod)?.replicas)
     }
+
+    /// Returns the number of Ready pods in the status of the pod's controller, if known.
+    pub(super) fn ready_replicas(&self, pod: &Pod) -> Option<i64> {
+        Some(self.controller(pod)?.ready_replicas)
+    }
 }
 
 /// What StatefulSets and ReplicaSets have in common.
@@ -221,6 +228,7 @@ impl<'a> Workloads<'a> {
 struct Controller<'a> {
     metadata: &'a Metadata,
     replicas: i64,
+    ready_replicas: i64,
     /// The `nodeName` in its template.
     node_name: Option<&'a str>,
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::drain::testing::{
     Cluster, budget_document, merge, now, pod_document, settings, status, with_view, workload,
 };
-use crate::drain::{EvictionHistory, WaitReason, next_step};
+use crate::drain::{DrainPlan, EvictionHistory, WaitReason, next_step};
 use crate::facts::{Facts, Listed, Observation, PersistentVolume, Source};
 
 const HELD: &str = "[] b is the last Ready replica of web";
@@ -32,6 +32,10 @@ fn decide(facts: &Facts, rules: &str, preceding_node: Option<&'static str>) -> S
         let waiting: Vec<String> = waiting.map(|pod| format!("{} {}", pod.name, pod.why)).collect();
         format!("[{}] {}", sent.join(" "), waiting.concat())
     })
+}
+
+fn preview(facts: &Facts) -> String {
+    with_view(facts, &settings(""), now(), |view| DrainPlan::of(view, 1800).to_string())
 }
 
 fn web(name: &str) -> Value {
@@ -102,9 +106,29 @@ fn guard_applies_only_where_it_can_prevent_an_outage() {
         change(&mut facts);
         let found = decide(&facts, "", None);
         assert!(found.starts_with(expected), "{row}: {found}");
+        if !row.starts_with("unreadable") {
+            assert_eq!(preview(&facts).contains("last Ready replica"), !found.starts_with("[a b]"), "{row}");
+        }
     }
     let off = "[[drain.rules]]\nname = \"off\"\nnamespaces = [\"shop\"]\nkeep_last_replica = false\n";
     assert_eq!(decide(&facts(vec![web("a"), web("b")], &[]), off, None), "[a b] ");
+}
+
+#[test]
+fn preview_shows_the_wait_for_the_last_replica() {
+    let expected = "n1 has 2 pods to evict in 1 wave, about 1m\nwave 1 (ordinary): 2 pods, about 1m\n  shop/a (grace 30s)\n  \
+        shop/b (grace 30s) is the last Ready replica of web, and waits until another is Ready\n";
+    assert_eq!(preview(&facts(vec![web("a"), web("b")], &[])), expected);
+    let rows = [
+        ("the other is Ready and not listed", 2, vec![], false),
+        ("the other is starting", 1, vec![replacement(json!({"status": {"conditions": []}}))], true),
+        ("the status lags", 1, vec![replacement(json!({}))], false),
+    ];
+    for (row, ready, others, waits) in rows {
+        let mut facts = facts(vec![web("b")], &[]);
+        (facts.replica_sets, facts.other_pods) = (known(&[workload("web", 2, ready)]), known(&others));
+        assert_eq!(preview(&facts).contains("last Ready replica"), waits, "{row}");
+    }
 }
 
 #[test]

@@ -77,9 +77,14 @@ impl fmt::Display for DrainPlan {
 
 fn line(pod: &PlannedPod) -> String {
     let name = format!("{}/{}", pod.namespace, pod.name);
-    match (&pod.held, &pod.budget) {
+    let line = match (&pod.held, &pod.budget) {
         (Some(held), _) => format!("{name} {held}"),
         (None, Some(budget)) => format!("{name} (grace {}, budget {budget})", crate::text::duration(pod.grace_seconds)),
         (None, None) => format!("{name} (grace {})", crate::text::duration(pod.grace_seconds)),
+    };
+    match (&pod.waits, &pod.held) {
+        (None, _) => line,
+        (Some(waits), None) => format!("{line} {waits}"),
+        (Some(waits), Some(_)) => format!("{line}; it also {waits}"),
     }
 }
