@@ -48,6 +48,7 @@ mod stateful_set;
 mod trace;
 pub mod upgrade;
 mod volume_attachment;
+mod volume_server;
 mod webhooks;
 
 pub use alert::Alert;
@@ -87,6 +88,7 @@ pub use source::{InDump, LiveRead, Namespaces, Source, SourceSpec, spec_of};
 pub use stateful_set::StatefulSet;
 pub use trace::fields_read;
 pub use volume_attachment::VolumeAttachment;
+pub use volume_server::{Host, VolumeServer};
 pub use webhooks::{FailClosedWebhook, Webhooks};
 
 use crate::api::source_table;

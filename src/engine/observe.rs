@@ -118,10 +118,14 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
 
     /// Reads the lists whose selectors depend on other facts.
     async fn follow_up(&self, sources: &BTreeSet<SourceId>, sharing: Option<&Sharing<'_>>, facts: &mut Facts) {
-        let selected = sources.iter().map(|id| (*id, follow_up::selections(*id, facts, &self.settings))).collect();
-        let mut lists = FollowUps { reader: &self.reader, clock: &self.clock, sharing, selected, reads: Vec::new() };
-        facts.visit_lists(&mut lists);
-        join_in_order(lists.reads).await;
+        for is_last in [false, true] {
+            let due = sources.iter().filter(|id| follow_up::is_read_last(**id) == is_last);
+            let selected = due.map(|id| (*id, follow_up::selections(*id, facts, &self.settings))).collect();
+            let mut lists =
+                FollowUps { reader: &self.reader, clock: &self.clock, sharing, selected, reads: Vec::new() };
+            facts.visit_lists(&mut lists);
+            join_in_order(lists.reads).await;
+        }
     }
 
     /// Checks the expected API servers, and sweeps the matrix if requested.

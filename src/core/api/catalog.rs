@@ -321,6 +321,8 @@ macro_rules! reason_table {
         OwnPodCannotRestart: Target, No, "a single replica of maint that tolerates the cordon";
         /// A pod's grace period is longer than the drain timeout.
         GraceTooLong: Target, No, "a shorter grace period, or a longer drain_timeout_seconds";
+        /// A pod serves a volume to other pods on the node.
+        VolumeServerOnTarget: Target, No, "the volume's server and its clients to run on different nodes";
         /// A pod does not fit on any other node.
         NoRoomElsewhere: Target, Perhaps, "capacity for the pod on another node";
         /// A Job that should not be interrupted is running on the node.

@@ -85,6 +85,8 @@ macro_rules! source_table {
         WebhookEndpoints = "webhook-endpoints", webhook_endpoints: EndpointSlice, OF_WEBHOOKS, FollowUp, Required;
         /// Services in the namespaces of webhooks that fail closed and can affect a drain.
         WebhookServices = "webhook-services", webhook_services: Service, OF_WEBHOOKS, FollowUp, Optional;
+        /// Services in all namespaces. Read only if there are network volumes, whose servers they may select.
+        VolumeServices = "volume-services", volume_services: Service, OF_VOLUMES, FollowUp, Optional;
         /// Namespaces. Read only if a pod on the target would be replaced, or a webhook for pods selects them by label.
         Namespaces = "namespaces", namespaces: Namespace, SPEC, FollowUp, Optional;
         /// The pods of DaemonSets that have fewer Ready pods than desired.

@@ -13,6 +13,7 @@ use super::history::EvictionHistory;
 use super::obstacle::unknown_claims;
 use super::operator::{Operator, database_cluster};
 use super::returns;
+use super::servers;
 use super::triggers::DrainTriggers;
 use super::view::{DrainView, PodEntry, StatefulSetLookup, current};
 use super::wait::{BlockedBy, WaitReason, WaitingPod};
@@ -152,6 +153,11 @@ fn eligibility<'v, 'a>(
     if let Some(why) = unknown_claims(pod, view.facts).or_else(|| outdated_claims(pod, view, now)) {
         return Eligibility::Waiting(WaitReason::ClaimsUnknown(why));
     }
+    if let Some(why) =
+        servers::wait(entry).or_else(|| servers::unknown_clients(view, pod).map(WaitReason::ClientsUnknown))
+    {
+        return Eligibility::Waiting(why);
+    }
     let check = check_eviction(entry);
     if let EvictionCheck::Refused(Refusal::NoneAllowed { operator: Some(operator), .. }) = &check
         && operator.moves_on_eviction()
@@ -202,8 +208,10 @@ fn current_wave(to_evict: &[&PodEntry<'_>], states: &[Eligibility<'_, '_>]) -> O
     let mut last_but_own: Option<Wave> = None;
     for (entry, state) in to_evict.iter().zip(states) {
         // An unevictable pod blocks the waves after the one it would belong to.
-        let wave = entry.wave().unwrap_or_else(|| Wave::of(entry.pod, &entry.treatment, ""));
-        let held = matches!(state, Eligibility::Waiting(why) if why.is_budget());
+        let wave = entry.position();
+        // The clients of a server hold an earlier wave, unless they wait for a budget too.
+        let held =
+            matches!(state, Eligibility::Waiting(why) if why.is_budget() || matches!(why, WaitReason::Clients(_)));
         if !held {
             first = Some(first.map_or(wave, |first| first.min(wave)));
         }

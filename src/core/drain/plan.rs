@@ -11,6 +11,7 @@ use super::classify::{Disposition, UnevictableReason};
 use super::eviction::EvictionQueue;
 use super::guard;
 use super::returns;
+use super::servers;
 use super::view::{DrainView, PodEntry};
 use super::warnings::{self, Warning, grace_of};
 use super::waves::Wave;
@@ -226,7 +227,11 @@ fn planned(view: &DrainView<'_>, entry: &PodEntry<'_>) -> PlannedPod {
         grace_seconds: grace_of(entry),
         budget: entry.budgets.first().filter(|_| uses_budget).map(|budget| budget.metadata.full_name()),
         held,
-        waits: last_replica,
+        waits: servers::wait(entry)
+            .map(|why| why.to_string())
+            .into_iter()
+            .chain(last_replica)
+            .reduce(|first, other| format!("{first}; it also {other}")),
     }
 }
 

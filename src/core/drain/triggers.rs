@@ -83,6 +83,10 @@ impl DrainTriggers {
         };
         triggers.groups.push(leaving().filter(before).map(uid).collect());
         triggers.groups.extend(leaving().filter(one_by_one).map(|entry| BTreeSet::from([uid(entry)])));
+        for (server, _) in waiting.iter().filter(|(_, why)| matches!(why, WaitReason::Clients(_))) {
+            let clients = server.awaited_clients().map(|pod| &pod.metadata.uid);
+            triggers.groups.push(clients.filter(|uid| triggers.leaving.contains(*uid)).cloned().collect());
+        }
         triggers.groups.retain(|group| !group.is_empty());
         triggers
     }

@@ -11,6 +11,7 @@ use super::obstacle::Obstacle;
 use super::operator::Operator;
 use super::pinning::{ReturnCause, can_share_volumes, has_returned, is_only_node, is_pinned};
 use super::rules::Treatment;
+use super::servers::{self, VolumeClient};
 use super::waves::Wave;
 use crate::api::Action;
 use crate::config::{Settings, Then};
@@ -87,6 +88,8 @@ pub struct PodEntry<'a> {
     pub guarded: bool,
     /// The pod serves cluster DNS and is not evicted together with another one.
     pub dns: bool,
+    /// The pods on the node that mount a volume from this one.
+    pub clients: Vec<VolumeClient<'a>>,
 }
 
 impl PodEntry<'_> {
@@ -98,6 +101,16 @@ impl PodEntry<'_> {
     /// Whether maint leaves the pod running although `kubectl drain` would evict it, as kured's drain does.
     pub const fn is_left_running(&self) -> bool {
         matches!(self.disposition, Disposition::Stays(StayReason::Returned | StayReason::Own | StayReason::Dns))
+    }
+
+    /// The clients that must be gone before the pod is evicted.
+    pub(super) fn awaited_clients(&self) -> impl Iterator<Item = &Pod> {
+        self.clients.iter().filter(|client| client.leaves_first).map(|client| client.pod)
+    }
+
+    /// Returns the pod's wave, or the one that it would belong to if it could be evicted.
+    pub(super) fn position(&self) -> Wave {
+        self.wave().unwrap_or_else(|| Wave::of(self.pod, &self.treatment, ""))
     }
 
     /// Returns the pod's wave, or `None` if the pod is not evicted.
@@ -363,8 +376,10 @@ impl<'a> DrainView<'a> {
                 scalable: is_replaced && !pinned && can_share_volumes(pod, facts),
                 guarded,
                 dns,
+                clients: Vec::new(),
             });
         }
+        servers::order(&mut entries, facts, input.node);
         entries.sort_by(|a, b| sort_key(a).cmp(&sort_key(b)));
         let kubelet_unresponsive = facts.nodes.named(input.node).is_some_and(|node| !node.is_ready());
         let unscheduled = current(&facts.unscheduled_pods, now, Pod::UNSCHEDULED.max_age_seconds).map_or_else(

@@ -7,6 +7,9 @@ use super::budgets::Refusal;
 use super::classify::UnevictableReason;
 use super::waves::Wave;
 
+/// Maximum number of clients that a wait names.
+const MAX_NAMED_CLIENTS: usize = 5;
+
 /// A pod that must leave the node and is still there.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WaitingPod {
@@ -63,6 +66,10 @@ pub enum WaitReason {
     Unevictable(UnevictableReason),
     /// The claims could not be read, so one of them may be being deleted.
     ClaimsUnknown(String),
+    /// These pods on the node, as `namespace/name`, mount a volume from this one.
+    Clients(Vec<String>),
+    /// The volumes or Services could not be read, so the pod may serve a volume.
+    ClientsUnknown(String),
     /// The drain waits for the pod to complete.
     Completion,
     /// A budget blocks the eviction.
@@ -173,6 +180,8 @@ impl WaitReason {
             Self::Wave { first } => format!("waits for the pods before it ({first})"),
             Self::Unevictable(why) => format!("is not evicted: it {why}"),
             Self::ClaimsUnknown(_) => "is waiting because its claims are unknown".to_owned(),
+            Self::Clients(_) => "waits for the pods that mount its volumes".to_owned(),
+            Self::ClientsUnknown(_) => "is waiting because it may serve a volume".to_owned(),
             Self::Completion => "is left to run to completion".to_owned(),
             Self::Budget(refusal) => refusal.summary(),
             Self::Refused { budget: Some(budget), .. } => format!("was refused by budget {budget}"),
@@ -216,7 +225,9 @@ impl WaitReason {
             Self::StatefulSet { why, .. }
             | Self::LastReplica { why, .. }
             | Self::Returned { why, .. }
+            | Self::ClientsUnknown(why)
             | Self::ClaimsUnknown(why) => why.clone(),
+            Self::Clients(names) => crate::text::list(names, MAX_NAMED_CLIENTS),
             Self::Unscheduled { replacement, message, .. } => {
                 format!("its replacement {replacement} cannot be scheduled: {}", message.trim_end_matches('.'))
             }

@@ -27,7 +27,7 @@ crate::api::names! {
 /// The lowest priority of a system-critical pod (`SystemCriticalPriority` in Kubernetes).
 const SYSTEM_CRITICAL: i64 = 2_000_000_000;
 
-/// A position in the eviction order. Waves are sorted by `own`, then `order`, then `kind`.
+/// A position in the eviction order. Waves are sorted by `own`, `order`, `kind` and `depth`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Wave {
     /// Whether this is maint's own pod, which is always last.
@@ -37,6 +37,14 @@ pub struct Wave {
     pub order: i32,
     /// The kind of pods in the wave.
     pub kind: WaveKind,
+    /// 1 for the pods that serve volumes to those of this order and kind, 2 for their servers, and so on.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub depth: usize,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+const fn is_zero(depth: &usize) -> bool {
+    *depth == 0
 }
 
 impl Wave {
@@ -44,12 +52,15 @@ impl Wave {
     pub fn of(pod: &Pod, treatment: &Treatment, own_namespace: &str) -> Self {
         let own = pod.is_own(own_namespace);
         let kind = if own { WaveKind::Own } else { kind_of(pod) };
-        Self { own, order: treatment.order, kind }
+        Self { own, order: treatment.order, kind, depth: 0 }
     }
 }
 
 impl std::fmt::Display for Wave {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if self.depth > 0 {
+            f.write_str("volume servers after ")?;
+        }
         match self.order {
             0 => write!(f, "{}", self.kind),
             order => write!(f, "{} (order {order})", self.kind),

@@ -1,7 +1,7 @@
 //! PersistentVolumes and the nodes that can mount them.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed, Pod};
+use super::{Fields, Malformed, Pod, VolumeServer};
 use crate::api::SourceId;
 use crate::meta::selector::LabelSelector;
 
@@ -17,6 +17,10 @@ pub struct PersistentVolume {
     pub nodes: Vec<LabelSelector>,
     /// `spec.csi.driver`
     pub csi_driver: Option<String>,
+    /// `spec.csi.volumeHandle` if the driver is Longhorn's.
+    pub longhorn_volume: Option<String>,
+    /// The servers of a network volume.
+    pub servers: Vec<VolumeServer>,
     /// Whether `spec.accessModes` lets only one node mount it at a time.
     pub exclusive: bool,
     /// Whether `spec.accessModes` is `ReadWriteOncePod`.
@@ -69,6 +73,9 @@ impl Source for PersistentVolume {
         let nodes = terms.iter().map(LabelSelector::of_node_term).collect::<Result<_, _>>()?;
         let csi_driver =
             spec.optional_object("csi")?.map_or(Ok(None), |csi| csi.optional_str("driver"))?.map(str::to_owned);
+        let longhorn = spec.optional_object("csi")?.filter(|_| csi_driver.as_deref() == Some(Self::LONGHORN_DRIVER));
+        let longhorn_volume = longhorn.map_or(Ok(None), |csi| csi.optional_str("volumeHandle"))?.map(str::to_owned);
+        let servers = VolumeServer::list(&spec)?;
         let modes = spec.strings("accessModes")?;
         let exclusive = !modes.is_empty() && modes.iter().all(|mode| mode.starts_with("ReadWriteOnce"));
         let is_for_one_pod = modes == ["ReadWriteOncePod"];
@@ -82,6 +89,8 @@ impl Source for PersistentVolume {
             claim,
             nodes,
             csi_driver,
+            longhorn_volume,
+            servers,
             exclusive,
             is_for_one_pod,
             is_file_share,

@@ -8,7 +8,7 @@ mod security;
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, Metadata, OwnerReference, Resources, TriState};
+use super::{Condition, Fields, Malformed, Metadata, OwnerReference, Resources, TriState, VolumeServer};
 use crate::api::{Lenient, SourceId, names};
 
 pub use constraints::{Constraints, Taints};
@@ -75,6 +75,10 @@ pub struct Pod {
     pub placement: Placement,
     /// The controls of the Pod Security Standards that the pod violates.
     pub violations: Violations,
+    /// The servers of its inline network volumes.
+    pub volume_servers: Box<[VolumeServer]>,
+    /// The ports of the node on which it listens.
+    pub host_ports: Box<[i64]>,
     /// The pod's effective requests. `None` if they cannot be parsed.
     pub requests: Option<Resources>,
     /// Whether `spec.restartPolicy` is `Always`, as for a long-running service.
@@ -275,6 +279,8 @@ impl Source for Pod {
             deletion_grace_seconds: metadata.optional_i64("deletionGracePeriodSeconds")?,
             placement: Placement::of(&spec)?,
             violations: Violations::of(&metadata, &spec)?,
+            volume_servers: VolumeServer::of_pod(&spec)?,
+            host_ports: super::volume_server::host_ports(&spec)?,
             requests: Resources::requested_by(&spec).ok(),
             restarts_always: spec.optional_str("restartPolicy")? == Some("Always"),
             diagnosis: Diagnosis::of(&status)?,

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Metadata};
 use crate::api::SourceId;
+use crate::meta::selector::Labels;
 
 /// A Service.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,6 +16,12 @@ pub struct Service {
     pub selector: BTreeMap<String, String>,
     /// `spec.clusterIP`; empty if not set.
     pub cluster_ip: String,
+    /// `spec.clusterIPs`, falling back to `spec.clusterIP`.
+    pub cluster_ips: Vec<String>,
+    /// `spec.externalIPs`, and the IP addresses and host names of its load balancer.
+    pub external_addresses: Vec<String>,
+    /// `spec.ports[].port`
+    pub ports: Vec<i64>,
     /// Whether `spec.type` is `ExternalName`. Such a Service is a DNS alias and has no endpoints.
     pub is_external_name: bool,
 }
@@ -23,6 +30,13 @@ impl Service {
     /// The source for the Services of webhooks. [`crate::gates::follow_up`] narrows it.
     pub const OF_WEBHOOKS: SourceSpec =
         SourceSpec { id: SourceId::WebhookServices, namespaces: Namespaces::All, ..<Self as Source>::SPEC };
+    /// The source for the Services that may serve volumes.
+    pub const OF_VOLUMES: SourceSpec = SourceSpec { id: SourceId::VolumeServices, ..Self::OF_WEBHOOKS };
+
+    /// Whether the Service selects the pods in its namespace that have these labels.
+    pub fn selects(&self, labels: &Labels) -> bool {
+        !self.selector.is_empty() && self.selector.iter().all(|(key, value)| labels.get(key) == Some(value))
+    }
 }
 
 impl Source for Service {
@@ -40,11 +54,37 @@ impl Source for Service {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let spec = root.object("spec")?;
+        let mut cluster_ips = spec.strings("clusterIPs")?;
+        if cluster_ips.is_empty() {
+            cluster_ips.extend(spec.optional_str("clusterIP")?.map(str::to_owned));
+        }
+        let mut ports = Vec::new();
+        for port in spec.objects("ports")? {
+            ports.extend(port.optional_i64("port")?);
+        }
         Ok(Self {
             metadata: Metadata::of(root)?,
             selector: spec.string_map("selector")?,
             cluster_ip: spec.optional_str("clusterIP")?.unwrap_or_default().to_owned(),
+            cluster_ips,
+            external_addresses: external_addresses(root, &spec)?,
+            ports,
             is_external_name: spec.optional_str("type")? == Some("ExternalName"),
         })
     }
+}
+
+fn external_addresses(root: &Fields<'_>, spec: &Fields<'_>) -> Result<Vec<String>, Malformed> {
+    let mut found = spec.strings("externalIPs")?;
+    found.extend(spec.optional_str("loadBalancerIP")?.map(str::to_owned));
+    if let Some(status) = root.optional_object("status")?
+        && let Some(balancer) = status.optional_object("loadBalancer")?
+    {
+        for ingress in balancer.objects("ingress")? {
+            found.extend(
+                ingress.optional_str("ip")?.into_iter().chain(ingress.optional_str("hostname")?).map(str::to_owned),
+            );
+        }
+    }
+    Ok(found)
 }

@@ -13,6 +13,11 @@ use crate::facts::{DaemonSet, Facts, FailClosedWebhook, MirrorPod, Node, PodSele
 use crate::gates::replacements::controllers::ATTACHER;
 use crate::gates::replacements::node_services::{is_node_service, serves_volumes};
 
+/// Whether the selection of a source depends on another follow-up, which must be read first.
+pub const fn is_read_last(source: SourceId) -> bool {
+    matches!(source, SourceId::VolumeServices)
+}
+
 /// The namespaces and label selectors to list for a source. An empty string matches everything, and the result is empty
 /// if no gate needs the source. The target's pods, the nodes, DaemonSets and webhooks must be read first.
 pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(String, String)> {
@@ -44,6 +49,10 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         SourceId::PersistentVolumes if lacking_pods().any(serves_volumes) => everything(),
         SourceId::PersistentVolumes if pods().any(|pod| !pod.placement.claims.is_empty()) => everything(),
         SourceId::PersistentVolumeClaims if pods().any(|pod| pod.placement.lasting_claims().next().is_some()) => {
+            everything()
+        }
+        SourceId::VolumeServices if pods().any(|pod| !pod.volume_servers.is_empty()) => everything(),
+        SourceId::VolumeServices if facts.persistent_volumes.valid().any(|volume| !volume.servers.is_empty()) => {
             everything()
         }
         SourceId::OtherPods => {

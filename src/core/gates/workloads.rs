@@ -14,6 +14,7 @@
 //!   node can mount, pods that fit on no other node, selected running Jobs, and fail-closed webhooks or identity
 //!   providers that run only on the target.
 //! - Start: a pod that can return to the cordoned node warns, and blocks if the run could then not finish.
+//! - Start: a pod that serves a volume to others on the node warns.
 //! - Handover: only pods that stay remain, and the budgets of those that have returned allow their loss.
 //! - Verify: each DaemonSet that had a Ready pod on the target at the start has one again.
 //! - Settle: each other workload that had a Ready pod on the target has recovered. If the node stays cordoned, the run
@@ -34,7 +35,7 @@
 //! `WebhookOnlyOnTarget.md`, `IdentityProviderOnlyOnTarget.md`, `WorkloadNotRecovered.md`,
 //! `StatefulSetDegraded.md`, `PodReturnsToNode.md`, `OwnPodCannotRestart.md`, `ClaimBeingDeleted.md`,
 //! `VolumeBeingDeleted.md`, `ControllerBeingDeleted.md`, `VolumeDriverMissing.md`, `ClaimShared.md`,
-//! `PodSecurityViolated.md`
+//! `PodSecurityViolated.md`, `VolumeServerOnTarget.md`
 
 mod capacity;
 mod impact;
@@ -44,6 +45,7 @@ mod obstacles;
 pub(crate) mod recovery;
 #[cfg(test)]
 pub(super) mod tests;
+mod volume_servers;
 
 use std::collections::BTreeSet;
 
@@ -69,6 +71,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::MutatingWebhooks,
         SourceId::WebhookEndpoints,
         SourceId::OtherPods,
+        SourceId::VolumeServices,
         SourceId::StatefulSets,
         SourceId::ReplicaSets,
         SourceId::Jobs,
@@ -87,6 +90,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::PodReturnsToNode,
         Reason::OwnPodCannotRestart,
         Reason::GraceTooLong,
+        Reason::VolumeServerOnTarget,
         Reason::NoRoomElsewhere,
         Reason::JobRunningOnTarget,
         Reason::WebhookOnlyOnTarget,
@@ -123,6 +127,7 @@ const BEFORE_ACTION: &[SourceId] = &[
     SourceId::MutatingWebhooks,
     SourceId::WebhookEndpoints,
     SourceId::OtherPods,
+    SourceId::VolumeServices,
     SourceId::StatefulSets,
     SourceId::ReplicaSets,
     SourceId::Jobs,
@@ -145,6 +150,9 @@ fn check(input: &GateInput<'_>) -> Finding {
                 && let Some(view) = drain::classify_pods(&mut draft, input)
             {
                 obstacles::report(&mut draft, input, &view);
+                if input.moment == Moment::Start {
+                    volume_servers::report(&mut draft, input, &view);
+                }
                 obstacles::require_sources(&mut draft, input, &view);
             }
             return draft.not_applicable(Reason::Passed, "cordon-only evicts no pods, so none is lost");
@@ -182,6 +190,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     for warning in &plan.warnings {
         warn(&mut draft, input, warning);
     }
+    volume_servers::report(&mut draft, input, &view);
     members::check(&mut draft, input, &view);
     let note = if impact::report(&mut draft, input, &view) { "" } else { "; capacity on other nodes was not checked" };
     obstacles::require_sources(&mut draft, input, &view);

@@ -88,6 +88,8 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
         sources.extend([SourceId::PodDisruptionBudgets, SourceId::StatefulSets]);
         // Pods with a local volume are evicted last.
         sources.insert(SourceId::PersistentVolumes);
+        // A pod that serves a volume is evicted after its clients.
+        sources.insert(SourceId::VolumeServices);
         // A pod is not evicted if its claim is being deleted.
         sources.insert(SourceId::PersistentVolumeClaims);
         if awaits.is_none_or(DrainTriggers::awaits_replacements) {

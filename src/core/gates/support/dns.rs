@@ -168,10 +168,7 @@ pub(crate) fn deployments<'a>(
     }
     let behind = |deployment: &&&Deployment| {
         let labels = &deployment.pod_labels;
-        let selected = |service: &&Service| {
-            !service.selector.is_empty() && service.selector.iter().all(|(key, value)| labels.get(key) == Some(value))
-        };
-        is_dns(labels) || services.items.iter().any(selected)
+        is_dns(labels) || services.items.iter().any(|service| service.selects(labels))
     };
     let dns = all.items.iter().filter(behind).copied().collect();
     Some((dns, all.items))

@@ -30,7 +30,10 @@ pub(super) const NOT_REQUIRED: &[(GateId, &[SourceId])] = &[
     (GateId::Attachments, &[LonghornVolumes, TargetPods, PersistentVolumes]),
     (GateId::DisruptionBudgets, &[Nodes, DaemonSets]),
     (GateId::Workloads, &[Nodes, PodDisruptionBudgets, PersistentVolumes]),
-    (GateId::Workloads, &[ValidatingWebhooks, MutatingWebhooks, WebhookEndpoints, OtherPods, Jobs, Namespaces]),
+    (
+        GateId::Workloads,
+        &[ValidatingWebhooks, MutatingWebhooks, WebhookEndpoints, OtherPods, VolumeServices, Jobs, Namespaces],
+    ),
     (GateId::Replacements, &[PodDisruptionBudgets, WebhookServices, ReplicaSets, OtherPods]),
     (GateId::Databases, &[DatabasePods, PersistentVolumes]),
     (GateId::Gitops, &[Nodes, DaemonSets]),

@@ -354,6 +354,7 @@ pub(in crate::gates) fn tables() -> Vec<Table> {
         returning_daemon_sets(),
         degraded_stateful_sets(),
         returning_pods(),
+        super::volume_servers::tests::table(),
         super::obstacles::tests::table(),
     ]
 }

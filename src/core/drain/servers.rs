@@ -1,0 +1,165 @@
+//! Orders a pod that serves a volume, such as an NFS server, after its clients on the node.
+//!
+//! A client cannot unmount the volume without the server, so it would not terminate, and the node might not shut down.
+
+use std::collections::BTreeSet;
+
+use super::classify::Disposition;
+use super::eviction::EvictionQueue;
+use super::view::{DrainView, PodEntry};
+use super::wait::WaitReason;
+use super::waves::{Wave, WaveKind};
+use crate::facts::{Facts, FailureKind, Host, Listed, Observation, PersistentVolume, Pod, Service, VolumeServer};
+
+/// The label with which a Longhorn share manager names its volume (`GetShareManagerLabels`).
+const SHARE_MANAGER_LABEL: &str = "longhorn.io/share-manager";
+
+/// A pod on the node that mounts a volume from another.
+#[derive(Debug, Clone)]
+pub struct VolumeClient<'a> {
+    /// The pod.
+    pub pod: &'a Pod,
+    /// Whether a drain removes it before the server stops.
+    pub leaves_first: bool,
+}
+
+/// Finds the clients of each pod, and moves each server to a wave after theirs.
+pub(super) fn order(entries: &mut [PodEntry<'_>], facts: &Facts, node: &str) {
+    // The positions of a client and its server. They form no cycle.
+    let mut ordered: Vec<(usize, usize)> = Vec::new();
+    for (client, server) in pairs(entries, facts, node) {
+        let leaves_first = can_precede(&entries[client], &entries[server]) && !precedes(&ordered, server, client);
+        if leaves_first {
+            ordered.push((client, server));
+        }
+        let pod = entries[client].pod;
+        entries[server].clients.push(VolumeClient { pod, leaves_first });
+    }
+    // Each pass settles one more link of every chain.
+    for _ in &ordered {
+        for &(client, server) in &ordered {
+            let first = entries[client].position();
+            if let Disposition::Evict(wave) = &mut entries[server].disposition {
+                *wave = (*wave).max(Wave { depth: first.depth + 1, ..first });
+            }
+        }
+    }
+}
+
+/// Returns the wait of a server whose clients are still on the node.
+pub(super) fn wait(entry: &PodEntry<'_>) -> Option<WaitReason> {
+    let names: Vec<String> = entry.awaited_clients().map(|pod| pod.metadata.full_name()).collect();
+    (!names.is_empty()).then_some(WaitReason::Clients(names))
+}
+
+/// Why it is unknown whether the pod has clients. A missing permission does not count, because waiting would never end.
+pub(super) fn unknown_clients(view: &DrainView<'_>, pod: &Pod) -> Option<String> {
+    fn failure<T>(listed: &Listed<T>) -> Option<&String> {
+        match listed {
+            Observation::Failed { kind, detail, .. } if *kind != FailureKind::Forbidden => Some(detail),
+            _ => None,
+        }
+    }
+    let why = failure(&view.facts.persistent_volumes).or_else(|| failure(&view.facts.volume_services))?;
+    let mut others = view.to_evict().map(|entry| entry.pod).filter(|other| other.metadata != pod.metadata);
+    others.any(|other| !other.placement.claims.is_empty() || !other.volume_servers.is_empty()).then(|| why.clone())
+}
+
+/// The positions of each client and its server.
+fn pairs(entries: &[PodEntry<'_>], facts: &Facts, node: &str) -> BTreeSet<(usize, usize)> {
+    let running = || entries.iter().map(|entry| entry.pod).enumerate().filter(|(_, pod)| !pod.is_finished());
+    let shares: Vec<(usize, &String)> =
+        running().filter_map(|(at, pod)| Some((at, pod.metadata.labels.get(SHARE_MANAGER_LABEL)?))).collect();
+    let is_served = |volume: &&PersistentVolume| !volume.servers.is_empty() || !shares.is_empty();
+    let volumes: Vec<&PersistentVolume> = facts.persistent_volumes.valid().filter(is_served).collect();
+    let mut found = BTreeSet::new();
+    for (client, pod) in running() {
+        let mounted = || volumes.iter().filter(|volume| volume.is_used_by(pod));
+        for address in mounted().flat_map(|volume| &volume.servers).chain(pod.volume_servers.iter()) {
+            let backends = Backends::of(address, pod, facts, node);
+            found.extend(running().filter(|(_, other)| backends.include(other)).map(|(server, _)| (client, server)));
+        }
+        for name in mounted().filter_map(|volume| volume.longhorn_volume.as_ref()) {
+            found.extend(shares.iter().filter(|(_, share)| *share == name).map(|(server, _)| (client, *server)));
+        }
+    }
+    found.retain(|(client, server)| client != server);
+    found
+}
+
+/// The pods behind the address of a volume's server.
+struct Backends<'a> {
+    address: &'a VolumeServer,
+    /// The address is the node's, which all pods on the host network have.
+    is_node: bool,
+    /// The Services with the address, each with the host name of one pod if the address has one.
+    services: Vec<(&'a Service, Option<&'a str>)>,
+}
+
+impl<'a> Backends<'a> {
+    fn of(address: &'a VolumeServer, client: &Pod, facts: &'a Facts, node: &str) -> Self {
+        let host = &address.host;
+        let is_node =
+            *host == Host::of(node) || facts.nodes.named(node).is_some_and(|node| host.is_among(&node.addresses()));
+        let labels: Vec<&str> = match host {
+            Host::Name(name) if !is_node => name.split('.').collect(),
+            _ => Vec::new(),
+        };
+        let client_namespace = client.metadata.namespace.as_str();
+        let named = match labels[..] {
+            [name] => Some((None, name, client_namespace)),
+            [name, namespace] | [name, namespace, "svc", ..] => Some((None, name, namespace)),
+            [pod, name, namespace] | [pod, name, namespace, "svc", ..] => Some((Some(pod), name, namespace)),
+            _ => None,
+        };
+        let matching = |service: &'a Service| {
+            // Several Services can share an external address, which can also be that of a node.
+            let is_external = host.is_among(&service.external_addresses)
+                && (service.ports.is_empty() || address.may_use(&service.ports));
+            if is_external || host.is_among(&service.cluster_ips) {
+                return Some((service, None));
+            }
+            let (pod, name, namespace) = named?;
+            (service.metadata.name == name && service.metadata.namespace == namespace).then_some((service, pod))
+        };
+        Self { address, is_node, services: facts.volume_services.valid().filter_map(matching).collect() }
+    }
+
+    fn include(&self, pod: &Pod) -> bool {
+        let is_direct =
+            if self.is_node { self.address.may_use(&pod.host_ports) } else { self.address.host.is_among(&pod.ips) };
+        // The host name of a StatefulSet's pod is its name. Other pods set their own.
+        let is_named = |name: &str| name == pod.metadata.name || !pod.is_controlled_by("StatefulSet");
+        is_direct
+            || self.services.iter().any(|(service, name)| {
+                service.metadata.namespace == pod.metadata.namespace
+                    && service.selects(&pod.metadata.labels)
+                    && name.is_none_or(is_named)
+            })
+    }
+}
+
+/// Whether the client leaves, and does not have to wait for the server in turn.
+fn can_precede(client: &PodEntry<'_>, server: &PodEntry<'_>) -> bool {
+    let stays = |entry: &PodEntry<'_>| matches!(entry.disposition, Disposition::Stays(_));
+    let is_last = matches!(client.position().kind, WaveKind::Storage | WaveKind::Own);
+    let is_sibling = client.pod.controller.is_some() && client.pod.controller == server.pod.controller;
+    // The budget would wait for the client's replacement, which needs the node.
+    let exhausts_budget =
+        client.pinned && matches!(client.queue, EvictionQueue::Budget(_)) && client.queue == server.queue;
+    !stays(client) && (stays(server) || !(is_last || is_sibling || exhausts_budget))
+}
+
+/// Whether a chain of clients and their servers leads from one pod to another.
+fn precedes(ordered: &[(usize, usize)], from: usize, to: usize) -> bool {
+    let (mut seen, mut open) = (BTreeSet::from([from]), vec![from]);
+    while let Some(pod) = open.pop() {
+        open.extend(
+            ordered.iter().filter(|(client, server)| *client == pod && seen.insert(*server)).map(|pair| pair.1),
+        );
+    }
+    seen.contains(&to)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,56 @@
+//! Tests for pods that serve a volume.
+
+use crate::gates::follow_up::selections;
+use crate::gates::testing::prelude::*;
+
+/// Pod `web-a` mounts a volume from the Service of pod `nfs-a`.
+fn world() -> World {
+    let (mut world, mut server, mut client) = (World::healthy(), pod("nfs-a"), pod("web-a"));
+    server["metadata"]["labels"] = json!({"app": "nfs"});
+    server["metadata"]["ownerReferences"][0]["name"] = json!("nfs-1");
+    client["spec"]["volumes"] = json!([{"nfs": {"server": "10.43.0.5"}}]);
+    world.set(TargetPods, &[server, client]);
+    let spec = json!({"selector": {"app": "nfs"}, "clusterIP": "10.43.0.5"});
+    world.set(VolumeServices, &[json!({"metadata": {"name": "nfs", "namespace": "shop"}, "spec": spec})]);
+    world
+}
+
+fn skip(world: &mut World, name: &str) {
+    world.named(TargetPods, name)["metadata"]["labels"]["cluster.x-k8s.io/drain"] = json!("skip");
+}
+
+pub(in crate::gates) fn table() -> Table {
+    use Reason::VolumeServerOnTarget as Serves;
+    fn restart(case: &mut Case) {
+        cordon_only(case);
+        case.scope.reboots = false;
+    }
+    fn unreadable(case: &mut Case) {
+        case.facts.volume_services = failed(FailureKind::Timeout);
+    }
+    let ordered = "pod shop/nfs-a serves a volume to shop/web-a on worker2; it is evicted once these clients are gone";
+    let rows: &[Row] = &[
+        ("a server and its client", same, start, Warn, Serves, ordered),
+        ("the client stays", |w| skip(w, "web-a"), start, Warn, Serves, "shop/web-a on worker2; the server can stop"),
+        ("the server stays", |w| skip(w, "nfs-a"), start, Pass, Passed, ""),
+        ("both go down with the node", same, cordon_only, Warn, Serves, "the server can stop first"),
+        ("both keep running", same, restart, NotApplicable, Passed, ""),
+        ("a server outside the cluster", |w| w.of(VolumeServices).clear(), start, Pass, Passed, ""),
+        ("unreadable Services", same, unreadable, Warn, ObservationFailed, "volume-services"),
+    ];
+    Table::new(world, rows)
+}
+
+#[test]
+fn services_are_read_only_for_network_volumes() {
+    let is_read = |world: &mut World| {
+        let case = world.case();
+        !selections(VolumeServices, &case.facts, &case.settings).is_empty()
+    };
+    let mut world = world();
+    assert!(is_read(&mut world));
+    world.of(TargetPods).pop();
+    assert!(!is_read(&mut world));
+    world.set(PersistentVolumes, &[json!({"metadata": {"name": "pv"}, "spec": {"nfs": {"server": "nas"}}})]);
+    assert!(is_read(&mut world));
+}
