@@ -268,6 +268,11 @@ impl Prober {
     ) -> (PathResult, Option<Timestamp>) {
         let ProbedPath { column, milliseconds, outcome } = probed;
         let (verdict, detail) = match &outcome {
+            // A server that counts as down excuses its broken paths, so that verdict must not outlast its failure.
+            Outcome::Backoff(path) if path.verdict == PathVerdict::ServerDown && *readiness == Readiness::Ready => {
+                let detail = format!("not probed since the API server recovered; before that: {}", path.detail);
+                return (PathResult { verdict: PathVerdict::Unknown, detail, ..path.clone() }, None);
+            }
             Outcome::Backoff(path) => return (path.clone(), None),
             Outcome::Log(result) | Outcome::RateLimited { result, .. } => classify::pod_log(result, readiness),
             Outcome::Proxy { dial, health } => {

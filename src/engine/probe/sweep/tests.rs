@@ -229,6 +229,17 @@ async fn a_server_lost_during_the_sweep_is_reported_as_down() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_server_that_has_recovered_is_not_down_during_the_backoff() {
+    let fakes = FakeServers::default().with("a", |_: &Request| no_response());
+    let (env, _owner) = env();
+    let (prober, servers) = (Prober::new(env.clock.clone()), [server(&fakes, "a")]);
+    assert_eq!(verdicts(&sweep(&prober, &servers, &["c"]).await), [PathVerdict::ServerDown]);
+    // The next sweep also starts with the server as ready.
+    assert_eq!(verdicts(&sweep(&prober, &servers, &["c"]).await), [PathVerdict::Unknown]);
+    assert_eq!(fakes.count("nodes/c/"), 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn limits_concurrent_probes_per_server() {
     let (env, _owner) = env();
     let (fakes, most) = counting(&env.clock, 5);
