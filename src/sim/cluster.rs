@@ -338,12 +338,14 @@ impl World {
                     } else {
                         inner.kubelets_down.insert(node);
                     }
+                    inner.record_network(now);
                 }
                 Write::Servers(node, up) => {
                     for server in inner.servers.iter_mut().filter(|server| server.node.as_deref() == Some(&*node)) {
                         server.down = !up;
                         server.watch_epoch += 1;
                     }
+                    inner.record_network(now);
                     inner.store.wake_all();
                 }
                 Write::Later(delay, due) => self.schedule(now, delay, due),

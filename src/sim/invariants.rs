@@ -39,6 +39,7 @@ pub use unattended::Breaker;
 
 use crate::apiserver::ObjectKey;
 use crate::trace::{Step, Trace};
+use crate::truth::Truth;
 
 /// Only window occurrences within this distance of the start matter to a simulation.
 const HORIZON: SignedDuration = SignedDuration::from_hours(24);
@@ -171,12 +172,14 @@ pub struct History {
     pub steps: Vec<Step>,
     /// The ID and text of each delivered notification, in order.
     pub notifications: Vec<(String, String)>,
+    /// What no object shows.
+    pub truth: Truth,
 }
 
 impl History {
     /// Builds a history from a trace. `initial` is the store's snapshot before the first step.
     pub fn of(initial: Objects, trace: &Trace) -> Self {
-        Self { initial, steps: trace.steps().to_vec(), notifications: Vec::new() }
+        Self { initial, steps: trace.steps().to_vec(), notifications: Vec::new(), truth: trace.truth.clone() }
     }
 
     /// The objects after the last step.
@@ -442,6 +445,7 @@ mod tests {
             history.edit("world", "n1", |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
             history.record("n1", |status| status["phase"] = json!("Verifying"));
             history.uncordon("n1");
+            history.mark_verified("n1", "second");
             history.record("n1", |status| status["phase"] = json!("Succeeded"));
             history.start("n2");
         });

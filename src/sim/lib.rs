@@ -21,4 +21,5 @@ pub mod random;
 mod sample;
 pub mod scenarios;
 pub mod trace;
+pub mod truth;
 pub mod typed;

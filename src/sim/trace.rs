@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use crate::apiserver::Change;
 use crate::apiserver::request::{Request, Target};
+use crate::truth::Truth;
 
 /// One request, or one action of the world.
 #[derive(Debug, Clone)]
@@ -109,6 +110,8 @@ pub struct Read {
 pub struct Trace {
     /// The typed reads, once a test has set this to count them.
     pub reads: Option<Vec<Read>>,
+    /// What no step shows. It is not part of the hash.
+    pub truth: Truth,
     hash: u64,
     number: u64,
     keep: bool,
@@ -117,7 +120,7 @@ pub struct Trace {
 
 impl Default for Trace {
     fn default() -> Self {
-        Self { reads: None, hash: FNV_OFFSET, number: 0, keep: true, steps: Vec::new() }
+        Self { reads: None, truth: Truth::default(), hash: FNV_OFFSET, number: 0, keep: true, steps: Vec::new() }
     }
 }
 

@@ -17,6 +17,7 @@ use super::{ObjectKey, Resource, Store, object};
 use crate::clock::Clock;
 use crate::faults::{FaultKind, Faults};
 use crate::trace::{Step, Trace};
+use crate::truth::{Network, ServerFailure};
 
 /// How an API server is cut off.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -55,6 +56,10 @@ impl Server {
     /// Whether the server is unreachable.
     pub fn is_cut(&self) -> bool {
         self.down || self.cut != Cut::No
+    }
+
+    fn failure(&self) -> Option<ServerFailure> {
+        if self.is_cut() { Some(ServerFailure::Unreachable) } else { (!self.ready).then_some(ServerFailure::NotReady) }
     }
 }
 
@@ -99,6 +104,20 @@ impl Inner {
         if self.store.all("maint.dev", "maintenances").any(|maintenance| !over(maintenance)) {
             self.faults.count_fault(kind);
         }
+    }
+
+    /// Records the state of the API servers and paths for the invariants. It must follow every change of them.
+    pub(crate) fn record_network(&mut self, now: Timestamp) {
+        let servers = self.servers.iter().filter_map(|server| server.failure().zip(server.node.clone()));
+        let paths = self.paths.iter().filter_map(|((server, node), path)| {
+            Some(((self.servers.get(*server)?.node.clone()?, node.clone()), *path))
+        });
+        let network = Network {
+            servers: servers.map(|(failure, node)| (node, failure)).collect(),
+            paths: paths.collect(),
+            kubelets_down: self.kubelets_down.clone(),
+        };
+        self.trace.truth.record_network(now, network);
     }
 
     /// Queues one request and returns the delay until it is served.
@@ -175,6 +194,7 @@ impl Cluster {
             server.cut = cut;
             server.watch_epoch += 1;
         }
+        inner.record_network(self.clock.now());
         inner.store.wake_all();
     }
 

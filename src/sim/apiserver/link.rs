@@ -11,6 +11,9 @@ use super::error::StatusError;
 use super::http::{Cluster, Cut, Inner};
 use crate::faults::{Fault, FaultKind};
 
+/// The longest time that a client waits before it repeats a read that was rejected with 429.
+const THROTTLED_WAIT: Duration = Duration::from_secs(2);
+
 /// A request to an API server, in any transport's representation.
 pub trait ServerCall {
     /// The response type.
@@ -21,6 +24,11 @@ pub trait ServerCall {
 
     /// Whether it is an eviction.
     fn is_eviction(&self) -> bool {
+        false
+    }
+
+    /// Whether it asks for the API server's readiness.
+    fn is_readiness_check(&self) -> bool {
         false
     }
 
@@ -53,10 +61,26 @@ pub struct ServerLink<'a> {
     pub user: &'a str,
 }
 
+/// Records how long a client waited for a request, even if it gives up.
+struct RequestTimer<'a> {
+    link: ServerLink<'a>,
+    sent: Timestamp,
+}
+
+impl Drop for RequestTimer<'_> {
+    fn drop(&mut self) {
+        let now = self.link.now();
+        if now > self.sent {
+            self.link.cluster.lock().trace.truth.record_wait(self.link.client, self.sent..=now);
+        }
+    }
+}
+
 impl ServerLink<'_> {
     /// Sends a request, applying any injected fault.
     /// Fails if the connection is refused or reset.
     pub async fn send<S: ServerCall>(self, request: &S) -> Result<S::Response, ErrorKind> {
+        let _timer = RequestTimer { link: self, sent: self.now() };
         self.wait_while_frozen().await;
         let queue = self.cluster.lock().queue(self.now());
         if !queue.is_zero() {
@@ -81,6 +105,7 @@ impl ServerLink<'_> {
                 fault.or_else(|| request.is_eviction().then(|| inner.faults.next_eviction(self.client)).flatten())
             }
         };
+        self.record_truth(fault, request);
         let response = self.serve_with_fault(fault, request).await?;
         match S::delay(&response) {
             None => pending::<()>().await,
@@ -92,6 +117,22 @@ impl ServerLink<'_> {
 
     fn now(&self) -> Timestamp {
         self.cluster.clock().now()
+    }
+
+    /// Records what a request's fault means for the invariants.
+    fn record_truth(&self, fault: Option<Fault>, request: &impl ServerCall) {
+        let mut inner = self.cluster.lock();
+        let is_initializing = inner.initializing.iter().any(|(server, _)| *server == self.server);
+        if is_initializing || matches!(fault, Some(Fault::Refuse(429))) {
+            let now = self.now();
+            inner.trace.truth.record_wait(self.client, now..=now + THROTTLED_WAIT);
+        }
+        if fault.is_some()
+            && request.is_readiness_check()
+            && let Some(node) = inner.servers.get(self.server).and_then(|server| server.node.clone())
+        {
+            inner.trace.truth.record_failed_check(self.client, node, self.now());
+        }
     }
 
     /// Delays the requests of a frozen client until it resumes. This also blocks futures that run in the same poll as

@@ -103,6 +103,10 @@ impl ServerCall for Request {
         Self::is_eviction(self)
     }
 
+    fn is_readiness_check(&self) -> bool {
+        self.path == "/readyz"
+    }
+
     fn trace_without_effect(&self, inner: &mut Inner, link: &ServerLink<'_>, code: u16, at: Timestamp) {
         let mut step = Step::of(self, link.client, at);
         step.code = code;

@@ -63,7 +63,7 @@ impl<'a> Start<'a> {
 
     /// The other nodes whose run is in flight and not Held.
     fn active(&self) -> impl Iterator<Item = &'a str> {
-        self.others().filter(|maintenance| in_flight(maintenance) && phase(maintenance) != "Held").map(node_of)
+        self.others().filter(|maintenance| views::is_active(maintenance)).map(node_of)
     }
 
     /// The runs of the same pool that started in the same window occurrence.

@@ -122,7 +122,9 @@ impl ScriptedController {
         loop {
             self.lead().await;
             let node = self.get(NODE).await;
-            if object::is_true(&node, "Ready") && object::text(&node, "/status/nodeInfo/bootID") != boot_id {
+            let servers = self.get("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes").await;
+            let is_back = object::is_true(&node, "Ready") && servers.pointer("/endpoints/2").is_some();
+            if is_back && object::text(&node, "/status/nodeInfo/bootID") != boot_id {
                 return self.status(json!({"phase": "Uncordoning"})).await;
             }
             crate::clock::sleep(Duration::from_secs(5)).await;
@@ -135,7 +137,9 @@ impl ScriptedController {
             let patch = json!({"spec": {"template": {"metadata": {"annotations": {"restartedAt": "now"}}}}});
             self.request("PATCH", workload, Some(patch)).await;
         }
-        let patch = json!({"metadata": {"annotations": {"maint.dev/owner": null}}, "spec": {"unschedulable": null}});
+        let mark = json!({"bootID": self.get(NODE).await["status"]["nodeInfo"]["bootID"]}).to_string();
+        let annotations = json!({"maint.dev/owner": null, "maint.dev/proven": mark});
+        let patch = json!({"metadata": {"annotations": annotations}, "spec": {"unschedulable": null}});
         self.request("PATCH", &format!("{NODE}?fieldManager=maint"), Some(patch)).await;
         self.status(json!({"phase": "Succeeded"})).await;
     }

@@ -9,6 +9,7 @@ use super::{Breaker, History, Invariant, Occurrence, Rules};
 use crate::apiserver::{Context, ObjectKey, Store, object};
 use crate::cluster::{ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE, fixture};
 use crate::trace::{Step, Trace};
+use crate::truth::Truth;
 
 /// A test case: its name, whether it violates the invariant, and its steps.
 pub type Row = (&'static str, bool, fn(&mut HistoryBuilder));
@@ -126,6 +127,7 @@ impl HistoryBuilder {
             initial: history.initial,
             steps: history.trace.steps().to_vec(),
             notifications: history.notifications,
+            truth: history.trace.truth,
         }
     }
 
@@ -194,6 +196,11 @@ impl HistoryBuilder {
     /// The time of the next step.
     pub const fn now(&self) -> Timestamp {
         self.now
+    }
+
+    /// What no object shows.
+    pub const fn truth(&mut self) -> &mut Truth {
+        &mut self.trace.truth
     }
 
     /// Advances time.
@@ -280,6 +287,12 @@ impl HistoryBuilder {
                 annotations.remove(OWNER);
             }
         });
+    }
+
+    /// Marks a boot of a node as verified.
+    pub fn mark_verified(&mut self, node: &str, boot_id: &str) {
+        let (client, mark) = (self.client.clone(), json!({"bootID": boot_id}).to_string());
+        self.edit(&client, node, |node| object::annotate(node, "maint.dev/proven", &mark));
     }
 
     /// Persists the intent, the hand-over findings and a notification.

@@ -77,6 +77,11 @@ pub fn in_flight(maintenance: &Value) -> bool {
     !matches!(phase(maintenance), "Pending" | "Succeeded" | "Failed" | "Cancelled")
 }
 
+/// Whether a run is in flight and not Held.
+pub fn is_active(maintenance: &Value) -> bool {
+    in_flight(maintenance) && phase(maintenance) != "Held"
+}
+
 pub fn maintenances(objects: &Objects) -> impl Iterator<Item = &Value> {
     all(objects, "maint.dev", "maintenances").map(|(_, maintenance)| maintenance)
 }

@@ -134,9 +134,11 @@ async fn cut(sim: &Simulation, server: usize, how: Cut, duration: Duration) {
 }
 
 fn set_ready(sim: &Simulation, server: usize, ready: bool) {
-    if let Some(server) = sim.cluster.lock().servers.get_mut(server) {
-        server.ready = ready;
-    }
+    sim.with(|_, inner, _| {
+        if let Some(server) = inner.servers.get_mut(server) {
+            server.ready = ready;
+        }
+    });
 }
 
 fn freeze_cache(sim: &Simulation, server: usize, frozen: bool) {

@@ -237,6 +237,7 @@ impl Simulation {
         for (client, k, fault) in &plan.script {
             inner.faults.on_write(client, *k, *fault);
         }
+        inner.record_network(self.cluster.clock().now());
         drop(inner);
         self.baseline()
     }
@@ -288,7 +289,8 @@ impl Simulation {
         end: impl FnOnce(&History) -> E,
     ) -> SimulationResult<E> {
         let steps = self.cluster.lock().trace.take();
-        let history = History { initial: baseline.objects, steps, notifications: self.mail.notifications() };
+        let truth = self.cluster.lock().trace.truth.take();
+        let history = History { initial: baseline.objects, steps, notifications: self.mail.notifications(), truth };
         let rules = Rules {
             kured_queries: self.kureds.is_some(),
             notice: self.timing.notice,
@@ -333,6 +335,7 @@ impl Simulation {
         let (mut inner, now) = (self.cluster.lock(), self.cluster.clock().now());
         let (revision, steps) = (inner.store.revision(), inner.trace.steps().len());
         let result = act(&mut world, &mut inner, now);
+        inner.record_network(now);
         if inner.store.revision() != revision && inner.trace.steps().len() == steps {
             let mut step = Step::act("outside", now);
             step.changes = inner.store.changes_after(revision).unwrap_or_default();

@@ -89,6 +89,10 @@ impl ServerCall for ProbeRequest<'_> {
         false
     }
 
+    fn is_readiness_check(&self) -> bool {
+        matches!(self, Self::Readyz)
+    }
+
     fn trace_without_effect(&self, inner: &mut Inner, passage: &ServerLink<'_>, code: u16, at: Timestamp) {
         trace_read(inner, passage, probe_name(self), code, at);
     }

@@ -1,0 +1,119 @@
+//! What only the simulator knows, because no object shows it: the real state of the API servers and of their paths to
+//! the kubelets, and how long it kept each client waiting.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+use jiff::{SignedDuration, Timestamp};
+
+use crate::apiserver::proxy::KubeletPath;
+
+/// How an API server has failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ServerFailure {
+    /// It responds, but `/readyz` fails.
+    NotReady,
+    /// It does not respond.
+    Unreachable,
+}
+
+/// The failures of API servers and paths at one moment. An API server has the name of its node.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Network {
+    /// The API servers that have failed.
+    pub servers: BTreeMap<String, ServerFailure>,
+    /// The unhealthy paths, by API server and node.
+    pub paths: BTreeMap<(String, String), KubeletPath>,
+    /// The nodes whose kubelet is down.
+    pub kubelets_down: BTreeSet<String>,
+}
+
+impl Network {
+    /// Whether an API server responds.
+    pub fn responds(&self, server: &str) -> bool {
+        self.servers.get(server) != Some(&ServerFailure::Unreachable)
+    }
+
+    /// The state of the path from an API server to a node's kubelet.
+    pub fn path(&self, server: &str, node: &str) -> KubeletPath {
+        if !self.responds(server) || self.kubelets_down.contains(node) {
+            return KubeletPath::Cut;
+        }
+        self.paths.get(&(server.to_owned(), node.to_owned())).copied().unwrap_or_default()
+    }
+
+    /// Whether an API server can open a new connection to a healthy kubelet.
+    pub fn reaches(&self, server: &str, node: &str) -> bool {
+        self.path(server, node) == KubeletPath::Healthy
+    }
+}
+
+/// The part of a history that is outside the store.
+#[derive(Debug, Clone, Default)]
+pub struct Truth {
+    /// Each state of the network, with its start. The first applies from the beginning.
+    networks: Vec<(Timestamp, Network)>,
+    /// The periods in which a client waited for a response.
+    waits: Vec<(String, RangeInclusive<Timestamp>)>,
+    /// The client, API server and time of each readiness check that met an injected fault.
+    failed_checks: Vec<(String, String, Timestamp)>,
+}
+
+impl Truth {
+    /// Records the current state of the network.
+    pub fn record_network(&mut self, now: Timestamp, network: Network) {
+        if self.networks.is_empty() {
+            self.networks.push((Timestamp::MIN, Network::default()));
+        }
+        if self.networks.last().is_some_and(|(_, last)| *last != network) {
+            self.networks.push((now, network));
+        }
+    }
+
+    /// Records that a client had to wait.
+    pub fn record_wait(&mut self, client: &str, period: RangeInclusive<Timestamp>) {
+        self.waits.push((client.to_owned(), period));
+    }
+
+    /// Records that a client's readiness check of an API server met a fault.
+    pub fn record_failed_check(&mut self, client: &str, server: String, now: Timestamp) {
+        self.failed_checks.push((client.to_owned(), server, now));
+    }
+
+    /// Takes everything. Only the current state of the network remains.
+    #[must_use]
+    pub fn take(&mut self) -> Self {
+        let networks = self.networks.last().cloned().into_iter().collect();
+        std::mem::replace(self, Self { networks, ..Self::default() })
+    }
+
+    /// The time that is `duration` before `at`, if the time in which the client waited does not count.
+    pub fn before(&self, client: &str, at: Timestamp, duration: SignedDuration) -> Timestamp {
+        let mut waits: Vec<_> = self.waits.iter().filter(|(other, _)| other == client).map(|(_, wait)| wait).collect();
+        waits.sort_by_key(|wait| std::cmp::Reverse(*wait.end()));
+        let (mut since, mut left) = (at, duration);
+        for wait in waits {
+            let gap = since.duration_since(*wait.end()).max(SignedDuration::ZERO);
+            if gap > left {
+                break;
+            }
+            (since, left) = (since.min(*wait.start()), left - gap);
+        }
+        since - left
+    }
+
+    /// Whether a condition was true at any moment of a period.
+    pub fn was_ever(&self, period: &RangeInclusive<Timestamp>, condition: impl Fn(&Network) -> bool) -> bool {
+        if self.networks.is_empty() {
+            return condition(&Network::default());
+        }
+        let first = self.networks.partition_point(|(since, _)| since < period.start()).saturating_sub(1);
+        let states = self.networks.iter().skip(first).take_while(|(since, _)| since <= period.end());
+        states.map(|(_, network)| network).any(condition)
+    }
+
+    /// Whether a client's readiness check of an API server met a fault in a period.
+    pub fn has_failed_check(&self, client: &str, server: &str, period: &RangeInclusive<Timestamp>) -> bool {
+        self.failed_checks.iter().any(|(by, of, at)| by == client && of == server && period.contains(at))
+    }
+}
