@@ -112,15 +112,23 @@ fn rewritten(before: &Value, after: &Value) -> Option<String> {
     })
 }
 
-/// The notifications of all Maintenances and reports, each with the name of its object.
-fn notifications(objects: &Objects) -> impl Iterator<Item = (&str, &Value)> {
+/// The notifications of all Maintenances and reports, each with its object.
+fn notifications(objects: &Objects) -> impl Iterator<Item = (&Value, &Value)> {
     let reports = views::all(objects, "maint.dev", "maintenancereports").map(|(_, report)| report);
     let all = views::maintenances(objects).chain(reports);
-    all.flat_map(|object| list(object, "/status/outbox").iter().map(move |entry| (object::name(object), entry)))
+    all.flat_map(|object| views::outbox(object).iter().map(move |entry| (object, entry)))
 }
 
-/// `notifications-delivered`: at the end, every notification older than [`DELIVERY_GRACE`] is delivered or recorded as
-/// abandoned. The recorded deliveries match the real ones, and no notification is repeated too often.
+/// Whether a notification may be skipped: it is an instruction, which expires, or a later one follows it. While a run is
+/// Held, only another `held` notification replaces one.
+fn is_replaced(owner: &Value, entry: &Value) -> bool {
+    let is_of_hold = phase(owner) == "Held" && entry["kind"] == "held";
+    let mut later = views::outbox(owner).iter().skip_while(|other| other["id"] != entry["id"]).skip(1);
+    entry["kind"] == "go" || later.any(|other| !is_of_hold || other["kind"] == "held")
+}
+
+/// `notifications-delivered`: at the end, every notification older than [`DELIVERY_GRACE`] is delivered, replaced or
+/// recorded as abandoned. The recorded deliveries match the real ones, and no notification is repeated too often.
 pub fn notifications_delivered(_: &Rules, history: &History) -> Vec<Violation> {
     let objects = history.last();
     let mut deliveries: BTreeMap<&str, usize> = BTreeMap::new();
@@ -138,13 +146,16 @@ pub fn notifications_delivered(_: &Rules, history: &History) -> Vec<Violation> {
         let given_up = list(entry, "/pending")
             .iter()
             .any(|delivery| delivery.at("/givenUp").and_then(Value::as_bool) == Some(true));
+        let is_obsolete = entry.at("/pending/0/obsolete").is_some();
         let what = match (marked, deliveries.contains_key(id)) {
             (true, true) => continue,
             (true, false) => "is marked as delivered but was never received",
+            (false, false) if is_obsolete && !is_replaced(owner, entry) => "was skipped although nothing replaced it",
             (false, _) if given_up && !object::text(entry, "/lastError").is_empty() => continue,
             (false, true) => "was delivered but is not marked as delivered",
             (false, false) => "was not delivered",
         };
+        let owner = object::name(owner);
         found.push(history.at_end("notifications-delivered", format!("notification {id} of {owner} {what}")));
     }
     let often = deliveries.into_iter().filter(|(_, times)| *times > MAX_DELIVERIES);
@@ -238,7 +249,22 @@ pub(super) mod tests {
         history.notifications.extend(std::iter::repeat_n((id.to_owned(), "text".to_owned()), times));
     }
 
+    /// Marks a notification as obsolete. One of kind `next` follows it and is delivered.
+    fn skip(history: &mut HistoryBuilder, phase: &str, kind: &str, next: Option<&str>) {
+        let pending = json!([{"receiver": "mail", "givenUp": true, "obsolete": true}]);
+        let skipped = json!({"id": "a", "kind": kind, "pending": pending, "lastError": "mail: not sent"});
+        let next = next.map(|kind| json!({"id": "b", "kind": kind, "deliveredTo": ["mail"]}));
+        let outbox: Value = std::iter::once(skipped).chain(next).collect();
+        history.record("n1", |status| *status = json!({"phase": phase, "outbox": outbox}));
+        receive(history, "b", 1);
+    }
+
     pub(crate) const NOTIFICATIONS_DELIVERED: &[Row] = &[
+        ("an expired instruction", false, |history| skip(history, "Returning", "go", None)),
+        ("overtaken", false, |history| skip(history, "Held", "started", Some("held"))),
+        ("a hold that its reminder replaces", false, |history| skip(history, "Held", "held", Some("held"))),
+        ("a hold that still applies", true, |history| skip(history, "Held", "held", Some("incident"))),
+        ("skipped without a successor", true, |history| skip(history, "Succeeded", "finished", None)),
         ("delivered", false, |history| {
             history.record("n1", |status| *status = json!({"outbox": [message("a", "x", &["mail"])]}));
             receive(history, "a", 2);

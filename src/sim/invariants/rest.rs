@@ -69,11 +69,15 @@ fn is_retained_for_unreadable_lock(objects: &Objects, maintenance: &Value) -> bo
         && views::all(objects, "apps", "daemonsets").any(|(_, set)| unreadable(set))
 }
 
-/// Whether the outbox has a `held` notification for the current hold.
-fn has_held_notification(maintenance: &Value) -> bool {
-    let held = object::time(maintenance, "/status/heldAt");
-    let outbox = maintenance.at("/status/outbox").and_then(Value::as_array).into_iter().flatten();
-    outbox.filter(|entry| object::text(entry, "/kind") == "held").any(|entry| object::time(entry, "/createdAt") >= held)
+/// Whether the receiver has a `held` notification that was queued when the run last entered Held, or later.
+fn has_received_hold(history: &History, maintenance: &Value) -> bool {
+    let written = history.steps.iter().flat_map(|step| changes(step, "maint.dev", "maintenances"));
+    let states = written.filter_map(|change| change.before.as_deref());
+    let before = states.filter(|run| object::uid(run) == object::uid(maintenance) && phase(run) != "Held").last();
+    let is_earlier = |id: &Value| before.into_iter().flat_map(views::outbox).any(|entry| entry["id"] == *id);
+    let mut current =
+        views::outbox(maintenance).iter().filter(|entry| entry["kind"] == "held" && !is_earlier(&entry["id"]));
+    current.any(|entry| history.notifications.iter().any(|(id, _)| entry["id"] == *id))
 }
 
 /// `runs-finish`: at the end, every run is finished without a finalizer, Held with a delivered notification, or Pending
@@ -81,8 +85,7 @@ fn has_held_notification(maintenance: &Value) -> bool {
 pub fn runs_finish(_: &Rules, history: &History) -> Vec<Violation> {
     let objects = history.last();
     let left = views::maintenances(&objects).filter_map(|maintenance| {
-        let outbox = maintenance.at("/status/outbox").and_then(Value::as_array);
-        let notified = outbox.is_some_and(|all| !all.is_empty() && all.iter().all(views::is_notified));
+        let notified = views::outbox(maintenance).iter().all(views::is_notified);
         let why = match phase(maintenance) {
             "Succeeded" | "Failed" | "Cancelled" if is_retained_for_unreadable_lock(&objects, maintenance) => {
                 return None;
@@ -91,7 +94,7 @@ pub fn runs_finish(_: &Rules, history: &History) -> Vec<Violation> {
                 "has finished but still has its finalizer"
             }
             "Succeeded" | "Failed" | "Cancelled" => return None,
-            "Held" if notified && has_held_notification(maintenance) => return None,
+            "Held" if notified && has_received_hold(history, maintenance) => return None,
             "Held" => "is held, but no notification was delivered",
             "Pending" if !object::text(maintenance, "/status/message").is_empty() => return None,
             "Pending" => "is waiting without a reason",
@@ -154,6 +157,19 @@ pub(super) mod tests {
     use super::*;
     use serde_json::json;
 
+    /// Moves the only run to a phase and queues a notification. It is delivered, or else marked as obsolete.
+    fn notify(history: &mut HistoryBuilder, phase: &str, (id, kind): (&str, &str), is_delivered: bool) {
+        let mut entry = json!({"id": id, "kind": kind, "pending": [{"receiver": "mail", "obsolete": true}]});
+        if is_delivered {
+            entry = json!({"id": id, "kind": kind, "deliveredTo": ["mail"]});
+            history.notifications.push((id.to_owned(), "text".to_owned()));
+        }
+        history.record("n1", |status| {
+            let outbox: Value = status["outbox"].as_array().into_iter().flatten().cloned().chain([entry]).collect();
+            *status = json!({"phase": phase, "outbox": outbox});
+        });
+    }
+
     pub(crate) const RUNS_FINISH: &[Row] = &[
         ("finished", false, |history| {
             history.keep_only("n1");
@@ -162,11 +178,22 @@ pub(super) mod tests {
         }),
         ("held and notified", false, |history| {
             history.keep_only("n1");
-            history.start("n1");
-            history.record("n1", |status| {
-                *status = json!({"phase": "Held", "heldAt": "2026-11-30T02:00:00Z", "outbox": [
-                    {"id": "a", "kind": "held", "createdAt": "2026-11-30T02:00:00Z", "deliveredTo": ["mail"]}]});
-            });
+            notify(history, "Held", ("a", "held"), true);
+        }),
+        ("held, and only the reminder was sent", false, |history| {
+            history.keep_only("n1");
+            notify(history, "Held", ("a", "held"), false);
+            notify(history, "Held", ("b", "held"), true);
+        }),
+        ("held, and the notification was dropped as obsolete", true, |history| {
+            history.keep_only("n1");
+            notify(history, "Held", ("a", "held"), false);
+            notify(history, "Held", ("b", "incident"), true);
+        }),
+        ("held, and notified only according to the status", true, |history| {
+            history.keep_only("n1");
+            notify(history, "Held", ("a", "held"), true);
+            history.notifications.clear();
         }),
         ("pending with a reason", false, |history| {
             history.keep_only("n1");
@@ -175,12 +202,9 @@ pub(super) mod tests {
         }),
         ("held with only an earlier notification", true, |history| {
             history.keep_only("n1");
-            history.start("n1");
-            history.record("n1", |status| {
-                *status = json!({"phase": "Held", "heldAt": "2026-11-30T02:00:00Z", "outbox": [
-                    {"id": "a", "kind": "held", "createdAt": "2026-11-30T01:00:00Z", "deliveredTo": ["mail"]},
-                    {"id": "b", "kind": "started", "createdAt": "2026-11-30T02:00:00Z", "deliveredTo": ["mail"]}]});
-            });
+            notify(history, "Held", ("a", "held"), true);
+            notify(history, "Verifying", ("b", "incident"), true);
+            notify(history, "Held", ("c", "incident"), true);
         }),
         ("settling before the deadline", false, |history| {
             history.keep_only("n1");

@@ -36,6 +36,11 @@ pub fn node<'a>(objects: &'a Objects, name: &str) -> Option<&'a Value> {
     objects.get(&ObjectKey::node(name)).map(Arc::as_ref)
 }
 
+/// The notifications of a Maintenance or a report.
+pub fn outbox(object: &Value) -> &[Value] {
+    object.at("/status/outbox").and_then(Value::as_array).map_or(&[], Vec::as_slice)
+}
+
 /// Whether an outbox entry was delivered, or was skipped because it no longer applied.
 pub fn is_notified(entry: &Value) -> bool {
     entry.at("/deliveredTo/0").is_some() || entry.at("/pending/0/obsolete").is_some()
