@@ -15,8 +15,8 @@ use crate::trace::Step;
 /// How long after a halt a write may still arrive: the age of the facts plus the latency of the write.
 const HALT_LATENCY: SignedDuration = SignedDuration::from_secs(20);
 
-/// `halt-respected`: once maint can know of a halt, it starts no run, evicts no pod, offers or runs no action, and
-/// writes to no node. A canceled run is still rolled back.
+/// `halt-respected`: once maint can know of a halt, it starts no run, evicts no pod, offers or runs no action, starts
+/// no hook and writes to no node. A canceled run is still rolled back, which includes its post-hooks.
 pub fn halt_respected(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     let mut since: Option<Timestamp> = None;
@@ -51,19 +51,31 @@ fn effects(objects: &Objects, step: &Step) -> Vec<String> {
     if is_eviction(step) && step.code != 0 {
         found.push(format!("pod {}/{} was evicted", step.namespace, step.name));
     }
-    let cancelled = |node: &str| {
-        let of_it = |maintenance: &&Value| object::text(maintenance, "/spec/nodeName") == node;
-        views::maintenances(objects)
-            .filter(of_it)
-            .any(|maintenance| maintenance.at("/spec/cancel").is_some_and(|cancel| !cancel.is_null()))
-    };
     // Conditions report on a run, as its status does, and continue during a halt.
     let nodes = changes(step, "", "nodes")
         .filter(|change| !sets_only_own_conditions(change))
-        .map(|change| change.key.name.as_str())
-        .filter(|node| !cancelled(node));
-    found.extend(nodes.map(|node| format!("node {node} was written")));
+        .filter(|change| !is_rollback(objects, change));
+    found.extend(nodes.map(|change| format!("node {} was written", change.key.name)));
+    let created = changes(step, "batch", "jobs").filter(|change| change.before.is_none());
+    for job in created.filter_map(|change| change.after.as_deref()) {
+        let Some(stage) = views::label(job, "maint.dev/hook-step") else { continue };
+        let is_its = |run: &Value| views::label(job, "maint.dev/maintenance") == Some(object::uid(run));
+        if stage != "post" || !views::maintenances(objects).any(|run| is_its(run) && is_rolled_back(run)) {
+            found.push(format!("the {stage}-hook {} started", object::name(job)));
+        }
+    }
     found
+}
+
+/// Whether a run that a user canceled is being rolled back.
+fn is_rolled_back(maintenance: &Value) -> bool {
+    views::phase(maintenance) == "BackingOut" && !maintenance["spec"]["cancel"].is_null()
+}
+
+/// Whether a change to a node can belong to the rollback of a canceled run.
+fn is_rollback(objects: &Objects, change: &Change) -> bool {
+    let [was, is] = [&change.before, &change.after].map(|node| node.as_deref().is_some_and(views::is_cordoned));
+    (was || !is) && views::maintenance_of(objects, &change.key.name).is_some_and(is_rolled_back)
 }
 
 /// Whether a change to a node affects nothing but the conditions that maint reports.
@@ -127,6 +139,22 @@ pub(super) mod tests {
         });
     }
 
+    /// Cancels the run of n1 a minute after a halt, and moves it to a phase.
+    fn cancel(history: &mut HistoryBuilder, phase: &str) {
+        history.start("n1");
+        history.halt();
+        history.wait(60);
+        history.spec("n1", |spec| spec["cancel"] = json!({"by": "person"}));
+        history.record("n1", |status| status["phase"] = json!(phase));
+    }
+
+    fn start_hook(history: &mut HistoryBuilder, node: &str, stage: &str) {
+        let labels = json!({"maint.dev/maintenance": format!("uid-{node}"), "maint.dev/hook-step": stage});
+        let metadata = json!({"name": stage, "namespace": maint_core::api::names::HOOKS, "labels": labels});
+        history
+            .seed("maint-1", vec![json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": {}})]);
+    }
+
     pub(crate) const HALT_RESPECTED: &[Row] = &[
         ("no halt", false, |history| {
             history.wait(60);
@@ -151,11 +179,31 @@ pub(super) mod tests {
             history.record("n1", |status| status["message"] = json!("halted"));
         }),
         ("canceled and rolled back", false, |history| {
-            history.start("n1");
-            history.halt();
-            history.wait(60);
-            history.spec("n1", |spec| spec["cancel"] = json!({"by": "person"}));
+            cancel(history, "BackingOut");
             history.uncordon("n1");
+            start_hook(history, "n1", "post");
+        }),
+        ("uncordoned after a cancel that came too late", true, |history| {
+            cancel(history, "Uncordoning");
+            history.uncordon("n1");
+        }),
+        ("written after the canceled run has ended", true, |history| {
+            cancel(history, "Cancelled");
+            history.mark_verified("n1", "boot-n1");
+        }),
+        ("cordoned during the rollback", true, |history| {
+            cancel(history, "BackingOut");
+            history.uncordon("n1");
+            history.edit("maint-1", "n1", |node| node["spec"]["unschedulable"] = json!(true));
+        }),
+        ("a pre-hook of the canceled run", true, |history| {
+            cancel(history, "BackingOut");
+            start_hook(history, "n1", "pre");
+        }),
+        ("a post-hook of another run", true, |history| {
+            history.start("n2");
+            cancel(history, "BackingOut");
+            start_hook(history, "n2", "post");
         }),
         ("started", true, |history| {
             history.halt();
