@@ -333,6 +333,9 @@ impl World {
                 Write::End(key) => delete(&mut inner.store, &key, Some(0), now),
                 Write::Delete(key) => delete(&mut inner.store, &key, None, now),
                 Write::Kubelet(node, up) => {
+                    if matches!(due, ClusterEvent::Act(..)) {
+                        inner.trace.record_reboot(&node);
+                    }
                     if up {
                         inner.kubelets_down.remove(&node);
                     } else {

@@ -143,6 +143,11 @@ impl Trace {
         }
     }
 
+    /// Records that an action pod reboots its node.
+    pub fn record_reboot(&mut self, node: &str) {
+        self.truth.reboots.push((node.to_owned(), self.number));
+    }
+
     /// Sets the send time of all steps from this index on.
     pub fn set_sent(&mut self, from: usize, at: Timestamp) {
         self.steps.iter_mut().skip(from).for_each(|step| step.sent = at);

@@ -1,5 +1,5 @@
 //! What only the simulator knows, because no object shows it: the real state of the API servers and of their paths to
-//! the kubelets, and how long it kept each client waiting.
+//! the kubelets, how long it kept each client waiting, and which reboots maint caused.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -51,6 +51,8 @@ impl Network {
 /// The part of a history that is outside the store.
 #[derive(Debug, Clone, Default)]
 pub struct Truth {
+    /// Each node that an action pod really rebooted, with the number of the last step before that.
+    pub reboots: Vec<(String, u64)>,
     /// Each state of the network, with its start. The first applies from the beginning.
     networks: Vec<(Timestamp, Network)>,
     /// The periods in which a client waited for a response.

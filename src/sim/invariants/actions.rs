@@ -87,9 +87,10 @@ fn missing_intent(objects: &Objects, step: &Step, node: &str) -> Option<String> 
 }
 
 /// `no-second-reboot`: the boot IDs of the action, the node and the intent must match. The exception is a node
-/// that reports a new boot while its first action pod is being created. That pod expects the old boot and does nothing.
+/// that reports a new boot while its first action pod is being created. That pod expects the old boot and must do nothing:
+/// no action pod really reboots a node that has booted since its run started.
 pub fn no_second_reboot(rules: &Rules, history: &History) -> Vec<Violation> {
-    let mut found = Vec::new();
+    let mut found: Vec<Violation> = repeated_reboots(history).collect();
     let mut booted_at: BTreeMap<String, Timestamp> = BTreeMap::new();
     let mut acted_on: BTreeSet<(String, String)> = BTreeSet::new();
     history.replay(|objects, step| {
@@ -123,6 +124,21 @@ pub fn no_second_reboot(rules: &Rules, history: &History) -> Vec<Violation> {
         }
     });
     found
+}
+
+/// The reboots by an action pod of a node that had already booted during its run.
+fn repeated_reboots(history: &History) -> impl Iterator<Item = Violation> {
+    history.truth.reboots.iter().filter_map(|(node, number)| {
+        let earlier = history.steps.iter().rev().skip_while(|step| step.number > *number);
+        let of_run = earlier.take_while(|step| !views::started(step).any(|run| views::node_of(run) == node));
+        let written = of_run.flat_map(|step| changes(step, "", "nodes")).filter(|change| change.key.name == *node);
+        let mut updates = written.filter_map(|change| change.before.as_deref().zip(change.after.as_deref()));
+        updates.any(|(before, after)| views::boot_id(before) != views::boot_id(after)).then(|| Violation {
+            invariant: "no-second-reboot",
+            step: *number,
+            what: format!("node {node}: an action pod rebooted it although it had booted since its run started"),
+        })
+    })
 }
 
 /// Whether a lock belongs to another holder and is still valid. An unreadable lock counts as both.
@@ -267,6 +283,27 @@ pub(super) mod tests {
             history.intend("n1");
             history.edit("world", "n1", |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
             history.act("n1", "boot-n1");
+        }),
+        ("and the pod reboots it anyway", true, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.edit("world", "n1", |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
+            history.act("n1", "boot-n1");
+            history.reboot_by_pod("n1", "third");
+        }),
+        ("twice with a rewritten intent", true, |history| {
+            history.start("n1");
+            history.reboot_by_pod("n1", "second");
+            history.record("n1", |status| status["intent"] = json!({"bootId": "second"}));
+            history.act("n1", "second");
+            history.reboot_by_pod("n1", "third");
+        }),
+        ("once in each of two runs", false, |history| {
+            for boot_id in ["second", "third"] {
+                history.record("n1", |status| *status = json!({"phase": "Pending"}));
+                history.record("n1", |status| status["phase"] = json!("Acting"));
+                history.reboot_by_pod("n1", boot_id);
+            }
         }),
         ("the node booted before", true, |history| {
             history.start("n1");

@@ -357,6 +357,12 @@ impl HistoryBuilder {
         });
     }
 
+    /// Lets an action pod reboot a node, which returns with this boot ID.
+    pub fn reboot_by_pod(&mut self, node: &str, boot_id: &str) {
+        self.trace.record_reboot(node);
+        self.edit("world", node, |node| node["status"]["nodeInfo"]["bootID"] = json!(boot_id));
+    }
+
     /// Evicts a pod in the default namespace.
     pub fn evict(&mut self, pod: &str, uid: Option<&str>) {
         let client = self.client.clone();
