@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
 use super::views::{self, acted_on, boot_id, changes, in_flight, is_manual, node_of, offers, overrides_gate, phase};
@@ -39,66 +39,85 @@ pub fn blackout_respected(rules: &Rules, history: &History) -> Vec<Violation> {
     found
 }
 
-/// A model of the circuit breaker. A success clears only the failures from before its start.
+/// Writes that are sent this close together may have been decided in either order. maint stores times in seconds, and a
+/// write waits up to a second for its turn.
+const SAME_TIME: SignedDuration = SignedDuration::from_secs(2);
+
+/// A result of an unattended run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum RunResult {
+    /// The run with this UID failed or was held.
+    Failure(String),
+    /// A run that started at this time was verified without being held.
+    Success(Timestamp),
+}
+
+/// A model of the circuit breaker, on the times at which the simulator saw the writes. A success clears only the
+/// failures from before its start.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Breaker {
     /// `max_failed_runs`; 0 disables it.
     pub limit: usize,
-    /// The unattended runs that failed or were held in a row, each with its UID and the time.
-    failed: Vec<(String, Timestamp)>,
-    /// When each unattended run started, by UID. A success removes its entry.
+    /// The results since the last reset.
+    results: Vec<(Timestamp, RunResult)>,
+    /// When each unattended run that has no result yet started, by UID.
     starts: BTreeMap<String, Timestamp>,
-    /// When it opened, if it is open.
+    /// Since when it may be open. A failure counts here if its order with a success is uncertain.
     pub opened: Option<Timestamp>,
 }
 
 impl Breaker {
     /// A closed breaker.
     pub const fn new(limit: usize) -> Self {
-        Self { limit, failed: Vec::new(), starts: BTreeMap::new(), opened: None }
+        Self { limit, results: Vec::new(), starts: BTreeMap::new(), opened: None }
     }
 
     /// Applies a step.
     pub fn observe(&mut self, step: &Step) {
         for change in changes(step, "maint.dev", "maintenances") {
-            let Some(after) = change.after.as_deref().filter(|run| !is_manual(run) && self.opened.is_none()) else {
-                continue;
-            };
-            // A write arrives some time after its decision, and it is the decisions whose order counts.
-            let at = object::time(after, "/status/stepStartedAt").unwrap_or(step.at);
+            let Some(after) = change.after.as_deref().filter(|run| !is_manual(run)) else { continue };
             if views::starts_run(change) {
-                self.starts.insert(object::uid(after).to_owned(), at);
-            } else if let Some(before) = change.before.as_deref().filter(|run| in_flight(run)) {
-                self.count(before, after, at);
-                self.opened = (self.limit > 0 && self.failed.len() >= self.limit).then_some(step.at);
+                self.starts.insert(object::uid(after).to_owned(), step.sent);
+            } else if let Some(result) = self.result_of(change, after) {
+                self.results.push((step.sent, result));
+                self.opened = self.opening(-SAME_TIME);
             }
         }
         if changes(step, "", "configmaps").any(is_reset) {
-            *self = Self::new(self.limit);
+            (self.results, self.opened) = (Vec::new(), None);
         }
     }
 
-    /// Applies a change to a run in flight.
-    fn count(&mut self, before: &Value, after: &Value, at: Timestamp) {
+    fn result_of(&mut self, change: &Change, after: &Value) -> Option<RunResult> {
         let uid = object::uid(after);
-        let held_at = |run: &Value| object::time(run, "/status/heldAt");
-        let has_failed = |run: &Value| matches!(phase(run), "Failed" | "Held") || held_at(run).is_some();
-        if has_failed(before) {
-            // A run that is held again counts once, from the later time.
-            if held_at(before) != held_at(after) {
-                self.failed.retain(|(other, _)| other != uid);
-                self.failed.push((uid.to_owned(), at));
+        if views::fails_run(change) {
+            // A run that was held does not fail again when it ends.
+            let is_first = self.starts.remove(uid).is_some();
+            (is_first || phase(after) == "Held").then(|| RunResult::Failure(uid.to_owned()))
+        } else if in_flight(after) {
+            None
+        } else {
+            let start = self.starts.remove(uid)?;
+            (object::text(after, "/status/outcome") == "Proven").then_some(RunResult::Success(start))
+        }
+    }
+
+    /// When the failures reached the limit, if each success had started later and ended earlier by `margin`.
+    fn opening(&self, margin: SignedDuration) -> Option<Timestamp> {
+        let mut results: Vec<_> = self.results.iter().collect();
+        results.sort_by_key(|(at, result)| if matches!(result, RunResult::Success(_)) { *at - margin } else { *at });
+        // A run that is held again counts once, from the later time.
+        let mut failed: BTreeMap<&str, Timestamp> = BTreeMap::new();
+        for (at, result) in results {
+            match result {
+                RunResult::Failure(uid) => failed.extend([(uid.as_str(), *at)]),
+                RunResult::Success(start) => failed.retain(|_, failed_at| *failed_at > *start + margin),
             }
-        } else if has_failed(after) {
-            self.failed.push((uid.to_owned(), at));
-        } else if phase(after) == "Succeeded" && object::text(after, "/status/outcome") == "Proven" {
-            // A run whose timeline has lost its start clears nothing.
-            let mut timeline = after.at("/status/timeline").and_then(Value::as_array).into_iter().flatten();
-            let shows_start = timeline.any(|entry| object::text(entry, "/phase") == "Cordoning");
-            if let Some(start) = self.starts.remove(uid).filter(|_| shows_start) {
-                self.failed.retain(|(_, failed_at)| *failed_at >= start);
+            if self.limit > 0 && failed.len() >= self.limit {
+                return Some(*at);
             }
         }
+        None
     }
 }
 
@@ -112,15 +131,13 @@ fn is_reset(change: &Change) -> bool {
 pub fn breaker_respected(rules: &Rules, history: &History) -> Vec<Violation> {
     let (mut found, mut breaker) = (Vec::new(), rules.breaker.clone());
     for step in &history.steps {
-        if let Some(opened) = breaker.opened.filter(|opened| step.at >= *opened + rules.notice) {
-            found.extend(started(step).map(|maintenance| Violation {
-                invariant: "breaker-respected",
-                step: step.number,
-                what: format!(
-                    "a run on {} started although the breaker has been open since {opened}",
-                    node_of(maintenance)
-                ),
-            }));
+        for maintenance in started(step) {
+            // Only a breaker that is open in either order of simultaneous events counts.
+            if let Some(opened) = breaker.opening(SAME_TIME).filter(|opened| step.at >= *opened + rules.notice) {
+                let node = node_of(maintenance);
+                let what = format!("a run on {node} started although the breaker has been open since {opened}");
+                found.push(Violation { invariant: "breaker-respected", step: step.number, what });
+            }
         }
         breaker.observe(step);
     }
@@ -161,7 +178,7 @@ pub(super) mod tests {
     use serde_json::json;
 
     use super::super::testing::{BLACKOUT, HistoryBuilder, Row};
-    use crate::apiserver::object;
+    use crate::apiserver::{ObjectKey, object};
 
     fn manual(history: &mut HistoryBuilder, node: &str) {
         history.spec(node, |spec| spec["trigger"] = json!("manual"));
@@ -195,22 +212,26 @@ pub(super) mod tests {
         }),
     ];
 
-    /// Moves the run of a node through these phases, a second apart.
+    /// Moves the run of a node through these phases, five seconds apart.
     fn enter(history: &mut HistoryBuilder, node: &str, phases: &[&str]) {
         for phase in phases {
-            history.wait(1);
-            let outcome = if *phase == "Succeeded" { "Proven" } else { "" };
-            let held_at = (*phase == "Held").then(|| object::seconds(history.now()));
-            history.record(node, |status| {
-                *status =
-                    json!({"phase": phase, "outcome": outcome, "heldAt": held_at, "timeline": [{"phase": "Cordoning"}]});
-            });
+            history.wait(5);
+            enter_now(history, node, phase);
         }
     }
 
-    /// Repeats the run of n1 with each of these ends. The limit is two.
+    /// The status claims that every phase was entered at the same time.
+    fn enter_now(history: &mut HistoryBuilder, node: &str, phase: &str) {
+        let outcome = if phase == "Succeeded" { "Proven" } else { "" };
+        let new = json!({"phase": phase, "outcome": outcome, "stepStartedAt": "2026-11-30T02:00:00Z"});
+        history.record(node, |status| *status = new);
+    }
+
+    /// Makes a new run of n1 for each of these ends. The limit is two.
     fn runs(history: &mut HistoryBuilder, ends: &[&str]) {
         for end in ends {
+            let (key, uid) = (ObjectKey::new("maint.dev", "maintenances", "", "n1-a"), history.now().to_string());
+            history.change("person", &key, |run| run["metadata"]["uid"] = json!(uid));
             enter(history, "n1", &["Pending", "Cordoning", end]);
         }
     }
@@ -228,20 +249,35 @@ pub(super) mod tests {
             enter(history, "n2", &["Succeeded"]);
             runs(history, &["Failed", "Succeeded"]);
         }),
-        ("a success whose timeline has lost its start", true, |history| {
-            runs(history, &["Failed"]);
+        ("a success that started in the second of the failure", false, |history| {
+            enter(history, "n1", &["Cordoning"]);
             enter(history, "n2", &["Cordoning"]);
-            history.record("n2", |status| *status = json!({"phase": "Succeeded", "outcome": "Proven"}));
+            enter_now(history, "n1", "Failed");
+            enter(history, "n2", &["Succeeded"]);
             runs(history, &["Failed", "Succeeded"]);
         }),
+        ("a success that ends after the limit is reached", true, |history| {
+            runs(history, &["Failed"]);
+            enter(history, "n2", &["Cordoning"]);
+            runs(history, &["Failed"]);
+            enter(history, "n2", &["Succeeded"]);
+            runs(history, &["Succeeded"]);
+        }),
+        ("a success that ends in that second", false, |history| {
+            runs(history, &["Failed"]);
+            enter(history, "n2", &["Cordoning"]);
+            runs(history, &["Failed"]);
+            enter_now(history, "n2", "Succeeded");
+            runs(history, &["Succeeded"]);
+        }),
         ("a run that is held twice counts once", false, |history| {
-            enter(history, "n2", &["Cordoning", "Held", "Held"]);
+            enter(history, "n2", &["Cordoning", "Held", "Verifying", "Held"]);
             runs(history, &["Succeeded"]);
         }),
         ("a run that is held again after a success", true, |history| {
             enter(history, "n2", &["Cordoning", "Held"]);
             runs(history, &["Succeeded"]);
-            enter(history, "n2", &["Held"]);
+            enter(history, "n2", &["Verifying", "Held"]);
             runs(history, &["Failed", "Succeeded"]);
         }),
         ("manual runs do not count", false, |history| {

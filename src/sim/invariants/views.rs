@@ -185,6 +185,12 @@ pub fn starts_run(change: &Change) -> bool {
     before == "Pending" && change.after.as_ref().is_some_and(|maintenance| in_flight(maintenance))
 }
 
+/// Whether a change to a Maintenance moves its run to Failed or Held.
+pub fn fails_run(change: &Change) -> bool {
+    let (Some(before), Some(after)) = (&change.before, &change.after) else { return false };
+    in_flight(before) && phase(before) != phase(after) && matches!(phase(after), "Failed" | "Held")
+}
+
 /// The Maintenances whose run a step starts, as it wrote them.
 pub fn started(step: &Step) -> impl Iterator<Item = &Value> {
     let starts = changes(step, "maint.dev", "maintenances").filter(|change| starts_run(change));
