@@ -37,6 +37,8 @@ fn stored_findings(status: &str) -> Value {
 const START: &str = "2026-11-30T02:00:00Z";
 /// The window occurrence of every test history. It lasts from 10 minutes before the start to 20 minutes after.
 pub const OCCURRENCE: &str = "night-2026-11-30";
+/// When a later window closes and another opens for two days, in seconds after the start.
+pub const BORDER: i64 = 20_000;
 /// The blackout of every test history, in seconds after the start.
 pub const BLACKOUT: std::ops::Range<i64> = 7200..9000;
 /// A secret that must never be written.
@@ -91,6 +93,12 @@ impl HistoryBuilder {
     /// Asserts that each row violates the invariant or not, as expected.
     pub fn assert_rows(invariant: &Invariant, rows: &[Row]) {
         let blackout = Self::at(BLACKOUT.start)..Self::at(BLACKOUT.end);
+        let occurrence = |id: &str, starts, ends| Occurrence {
+            id: id.to_owned(),
+            window: "night".to_owned(),
+            starts: Self::at(starts),
+            ends: Self::at(ends),
+        };
         let rules = Rules {
             max_nodes_per_window: 2,
             pools: Settings::parse(super::fleet::tests::POOLS, "test").expect("settings").pools,
@@ -98,12 +106,11 @@ impl HistoryBuilder {
             breaker: Breaker::new(2),
             needs_approval: true,
             kured_queries: true,
-            occurrences: vec![Occurrence {
-                id: OCCURRENCE.to_owned(),
-                window: "night".to_owned(),
-                starts: Self::at(-600),
-                ends: Self::at(1200),
-            }],
+            occurrences: vec![
+                occurrence(OCCURRENCE, -600, 1200),
+                occurrence("before-border", BORDER - 600, BORDER),
+                occurrence("after-border", BORDER, BORDER + 200_000),
+            ],
             expected: SignedDuration::from_secs(300),
             secrets: vec![SECRET.to_owned()],
             ..Rules::default()

@@ -1,4 +1,4 @@
-//! Invariants on what keeps unattended runs from starting: blackouts, the circuit breaker and a missing approval.
+//! Invariants on what keeps unattended runs from starting: blackouts, failures, the breaker and a missing approval.
 
 use std::collections::BTreeMap;
 
@@ -121,6 +121,57 @@ impl Breaker {
     }
 }
 
+/// How long a failure stops windows that never close.
+const MAX_STOP: SignedDuration = SignedDuration::from_hours(24);
+
+/// Whether any window was open at every moment of a period.
+fn stayed_open(rules: &Rules, from: Timestamp, until: Timestamp) -> bool {
+    let mut occurrences: Vec<_> = rules.occurrences.iter().collect();
+    occurrences.sort_by_key(|occurrence| occurrence.starts);
+    let closes = occurrences.iter().fold(from, |end, next| if next.starts <= end { end.max(next.ends) } else { end });
+    until < closes
+}
+
+/// `failure-stops-window`: after an unattended run has failed or was held, none starts until all windows have closed or
+/// a day has passed. A user who deletes the Maintenance of that run ends the stop.
+pub fn failure_stops_window(rules: &Rules, history: &History) -> Vec<Violation> {
+    let mut found = Vec::new();
+    let mut starts: BTreeMap<&str, Timestamp> = BTreeMap::new();
+    // By UID: the node, and the earliest and latest time at which the run can have failed.
+    let mut failures: BTreeMap<&str, (&str, Timestamp, Timestamp)> = BTreeMap::new();
+    for step in &history.steps {
+        for maintenance in started(step) {
+            starts.insert(object::uid(maintenance), step.at);
+            let stop = failures.values().find(|(_, earliest, latest)| {
+                (*latest + rules.notice.max(SAME_TIME)..*earliest + MAX_STOP).contains(&step.at)
+                    && stayed_open(rules, *earliest, step.at)
+            });
+            if let Some((failed, _, at)) = stop.filter(|_| !overrides_gate(maintenance, "window")) {
+                let node = node_of(maintenance);
+                let what =
+                    format!("a run on {node} started although no window has closed since {failed} failed at {at}");
+                found.push(Violation { invariant: "failure-stops-window", step: step.number, what });
+            }
+        }
+        for change in changes(step, "maint.dev", "maintenances") {
+            let Some(before) = change.before.as_deref() else { continue };
+            let uid = object::uid(before);
+            if !rules.is_by_maint(step) && change.after.as_deref().is_none_or(object::is_deleting) {
+                starts.remove(uid);
+                failures.remove(uid);
+            } else if let Some(start) =
+                starts.get(uid).filter(|_| views::fails_run(change) && !object::is_deleting(before))
+            {
+                // A run that was held does not fail again when it ends.
+                if !failures.contains_key(uid) || change.after.as_deref().map(phase) == Some("Held") {
+                    failures.insert(uid, (node_of(before), (step.sent - SAME_TIME).max(*start), step.at));
+                }
+            }
+        }
+    }
+    found
+}
+
 fn is_reset(change: &Change) -> bool {
     let [before, after] = [&change.before, &change.after].map(|map| map.as_ref()?.at("/data/breaker-reset"));
     change.key.name == "maint-control" && after.is_some() && before != after
@@ -177,7 +228,7 @@ pub fn approval_respected(rules: &Rules, history: &History) -> Vec<Violation> {
 pub(super) mod tests {
     use serde_json::json;
 
-    use super::super::testing::{BLACKOUT, HistoryBuilder, Row};
+    use super::super::testing::{BLACKOUT, BORDER, HistoryBuilder, Row};
     use crate::apiserver::{ObjectKey, object};
 
     fn manual(history: &mut HistoryBuilder, node: &str) {
@@ -300,6 +351,52 @@ pub(super) mod tests {
         ("after a failed and a held run", true, |history| runs(history, &["Failed", "Held", "Succeeded"])),
         ("a cancelled run does not restart the count", true, |history| {
             runs(history, &["Failed", "Cancelled", "Failed", "Succeeded"]);
+        }),
+    ];
+
+    /// Starts n2 this long after the run of n1 has ended.
+    fn start_after(history: &mut HistoryBuilder, ends: &[&str], seconds: i64) {
+        enter(history, "n1", &["Cordoning"]);
+        enter(history, "n1", ends);
+        history.wait(seconds);
+        history.start("n2");
+    }
+
+    pub(crate) const FAILURE_STOPS_WINDOW: &[Row] = &[
+        ("after a success", false, |history| start_after(history, &["Succeeded"], 60)),
+        ("after a canceled run", false, |history| start_after(history, &["Cancelled"], 60)),
+        ("after a failure", true, |history| start_after(history, &["Failed"], 60)),
+        ("after a hold that has ended", true, |history| start_after(history, &["Held", "Succeeded"], 60)),
+        ("in the second of the failure", false, |history| start_after(history, &["Failed"], 0)),
+        ("after the windows have closed", false, |history| start_after(history, &["Failed"], BORDER)),
+        ("in an adjacent window", true, |history| {
+            history.wait(BORDER - 60);
+            start_after(history, &["Failed"], 120);
+        }),
+        ("after a run that crossed the border", true, |history| {
+            history.wait(BORDER - 6);
+            start_after(history, &["Failed"], 120);
+        }),
+        ("within a day in a window that stays open", true, |history| {
+            history.wait(BORDER);
+            start_after(history, &["Failed"], 86_000);
+        }),
+        ("after that day", false, |history| {
+            history.wait(BORDER);
+            start_after(history, &["Failed"], 86_400);
+        }),
+        ("a manual run fails", false, |history| {
+            manual(history, "n1");
+            start_after(history, &["Failed"], 60);
+        }),
+        ("a manual run starts", false, |history| {
+            manual(history, "n2");
+            start_after(history, &["Failed"], 60);
+        }),
+        ("a user has deleted the failed run", false, |history| {
+            runs(history, &["Failed"]);
+            history.keep_only("n2");
+            enter(history, "n2", &["Cordoning"]);
         }),
     ];
 
