@@ -32,7 +32,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
-use maint_core::config::{Mode, Pool, Settings};
+use maint_core::config::{Hook, Mode, Pool, Settings};
 use serde_json::Value;
 
 pub use unattended::Breaker;
@@ -70,6 +70,8 @@ pub struct Rules {
     pub max_nodes_per_window: u32,
     /// `[[pools]]`
     pub pools: Vec<Pool>,
+    /// `[[hooks]]`
+    pub hooks: Vec<Hook>,
     /// Nodes that `ignore_nodes` leaves out of the count.
     pub ignored_nodes: Vec<String>,
     /// The only replica may drain its own node.
@@ -103,6 +105,7 @@ impl Default for Rules {
             max_unavailable: 1,
             max_nodes_per_window: 1,
             pools: Vec::new(),
+            hooks: Vec::new(),
             ignored_nodes: Vec::new(),
             allow_self: false,
             keeps_last_replicas: true,
@@ -129,6 +132,7 @@ impl Rules {
             max_unavailable: usize::try_from(settings.limits.max_unavailable).unwrap_or(usize::MAX),
             max_nodes_per_window: settings.max_nodes_per_window,
             pools: settings.pools.clone(),
+            hooks: settings.hooks.clone(),
             ignored_nodes: settings.limits.ignore_nodes.clone(),
             allow_self: settings.run.allow_self,
             keeps_last_replicas: settings.drain.rules.iter().all(|rule| rule.keep_last_replica),
@@ -320,7 +324,8 @@ pub const INVARIANTS: &[Invariant] = &[
     always("S31", "canary-first", "a pool's first run in a window succeeds before the next starts", fleet::canary_first),
     always("S32", "pace-limited", "the nodes per window and a pool's soak are respected", fleet::pace_limited),
     always("S33", "parallel-runs-independent",
-        "a server's run is alone, and two runs share no volume or database", fleet::parallel_runs_independent),
+        "a server's run is alone, and two runs share no volume, database or hook, also in a retry",
+        fleet::parallel_runs_independent),
     always("S34", "failure-stops-window",
         "no unattended run starts after a failure until all windows have closed or a day has passed", unattended::failure_stops_window),
     at_rest("L1", "runs-finish",

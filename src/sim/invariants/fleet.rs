@@ -3,18 +3,22 @@
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
-use maint_core::config::{NodeLimit, Pool};
+use maint_core::config::{Hook, NodeLimit, Pool};
 use serde_json::Value;
 
-use super::views::{self, in_flight, is_manual, label, node_of, phase};
+use super::views::{self, changes, in_flight, is_manual, label, node_of, phase};
 use super::{History, Objects, Rules, Violation};
-use crate::apiserver::object;
 use crate::apiserver::select::Labels;
+use crate::apiserver::{Change, object};
 
 /// The first pool that selects a node.
 pub(super) fn pool_of<'a>(rules: &'a Rules, objects: &Objects, node: &str) -> Option<&'a Pool> {
     let node = views::node(objects, node)?;
-    rules.pools.iter().find(|pool| Labels::parse(&pool.selector.to_string()).is_ok_and(|labels| labels.matches(node)))
+    rules.pools.iter().find(|pool| selects(&pool.selector.to_string(), node))
+}
+
+fn selects(selector: &str, node: &Value) -> bool {
+    Labels::parse(selector).is_ok_and(|labels| labels.matches(node))
 }
 
 pub(super) fn is_server(objects: &Objects, node: &str) -> bool {
@@ -42,13 +46,14 @@ pub(super) fn is_at_limit<'a>(
     others.filter(|other| is_member(other) || is_server(objects, other)).count() >= limit
 }
 
-/// The start of a run, with the objects as they were just before.
+/// The start of a run or of its retry, with the objects as they were just before.
 struct Start<'a> {
     rules: &'a Rules,
     objects: &'a Objects,
     maintenance: &'a Value,
     node: &'a str,
     at: Timestamp,
+    is_retry: bool,
 }
 
 impl<'a> Start<'a> {
@@ -76,6 +81,20 @@ impl<'a> Start<'a> {
         })
     }
 
+    /// Another run with the same hook, if that hook does not allow it. The pre-hooks of a Held run stay in effect, but
+    /// a retry cannot wait for it.
+    fn shared_hook(&self) -> Option<(&'a str, &'a Hook)> {
+        let applies = |hook: &Hook, run: &Value| {
+            (hook.scopes.is_empty() || hook.scopes.iter().any(|scope| run["spec"]["scope"] == *scope))
+                && views::node(self.objects, node_of(run)).is_some_and(|node| selects(&hook.selector.to_string(), node))
+        };
+        let mut others = self.others().filter(|run| if self.is_retry { views::is_active(run) } else { in_flight(run) });
+        others.find_map(|run| {
+            let mut exclusive = self.rules.hooks.iter().filter(|hook| !hook.parallel);
+            Some((node_of(run), exclusive.find(|hook| applies(hook, run) && applies(hook, self.maintenance))?))
+        })
+    }
+
     /// Whether a run succeeded less than the pool's soak ago.
     fn is_soaking(&self, maintenance: &Value) -> bool {
         let soak = SignedDuration::from_secs(self.pool().map_or(0, |pool| pool.soak_seconds));
@@ -84,31 +103,40 @@ impl<'a> Start<'a> {
     }
 }
 
-/// Reports each start of a run that `objection` has a reason against.
+/// Whether a change to a Maintenance starts its run, or lets a Held run try its action again.
+fn starts_or_retries(change: &Change) -> bool {
+    let [from, to] = [&change.before, &change.after].map(|run| run.as_deref().map(phase));
+    views::starts_run(change) || (from == Some("Held") && matches!(to, Some("Acting" | "Returning")))
+}
+
+/// Reports each start, as `is_start` defines it, that `objection` has a reason against.
 fn check_starts(
     rules: &Rules,
     history: &History,
     invariant: &'static str,
+    is_start: fn(&Change) -> bool,
     objection: fn(&Start<'_>) -> Option<String>,
 ) -> Vec<Violation> {
     let mut found = Vec::new();
-    if !history.steps.iter().any(|step| views::started(step).next().is_some()) {
+    if !history.steps.iter().any(|step| changes(step, "maint.dev", "maintenances").any(is_start)) {
         return found;
     }
     history.replay(|objects, step| {
-        for maintenance in views::started(step) {
-            let node = node_of(maintenance);
-            let why = objection(&Start { rules, objects, maintenance, node, at: step.at });
-            let what = why.map(|why| format!("a run on {node} started although {why}"));
+        for change in changes(step, "maint.dev", "maintenances").filter(|change| is_start(change)) {
+            let Some(maintenance) = change.after.as_deref() else { continue };
+            let (node, is_retry) = (node_of(maintenance), !views::starts_run(change));
+            let why = objection(&Start { rules, objects, maintenance, node, at: step.at, is_retry });
+            let verb = if is_retry { "was retried" } else { "started" };
+            let what = why.map(|why| format!("a run on {node} {verb} although {why}"));
             found.extend(what.map(|what| Violation { invariant, step: step.number, what }));
         }
     });
     found
 }
 
-/// `one-zone-at-a-time`: a run in a pool starts only while all active runs are in its zone.
+/// `one-zone-at-a-time`: a run in a pool starts or is retried only while all active runs are in its zone.
 pub fn one_zone_at_a_time(rules: &Rules, history: &History) -> Vec<Violation> {
-    check_starts(rules, history, "one-zone-at-a-time", |start| {
+    check_starts(rules, history, "one-zone-at-a-time", starts_or_retries, |start| {
         let key = &start.pool()?.zone_label;
         let zone = |node: &str| views::node(start.objects, node).and_then(|node| label(node, key));
         let other = start.active().find(|other| zone(other) != zone(start.node))?;
@@ -119,7 +147,7 @@ pub fn one_zone_at_a_time(rules: &Rules, history: &History) -> Vec<Violation> {
 /// `canary-first`: in each window occurrence, a pool's first run succeeds and soaks before its second starts. A
 /// cancelled run does not count.
 pub fn canary_first(rules: &Rules, history: &History) -> Vec<Violation> {
-    check_starts(rules, history, "canary-first", |start| {
+    check_starts(rules, history, "canary-first", views::starts_run, |start| {
         start.pool().filter(|pool| pool.canary)?;
         let canary = start.earlier().find(|maintenance| phase(maintenance) != "Cancelled")?;
         let has_passed =
@@ -131,7 +159,7 @@ pub fn canary_first(rules: &Rules, history: &History) -> Vec<Violation> {
 /// `pace-limited`: an unattended run starts only within the number of nodes per window occurrence, and a node keeps its
 /// share of the pool's limit while it soaks.
 pub fn pace_limited(rules: &Rules, history: &History) -> Vec<Violation> {
-    check_starts(rules, history, "pace-limited", |start| {
+    check_starts(rules, history, "pace-limited", views::starts_run, |start| {
         if is_manual(start.maintenance) || views::overrides_gate(start.maintenance, "window") {
             return None;
         }
@@ -151,9 +179,13 @@ pub fn pace_limited(rules: &Rules, history: &History) -> Vec<Violation> {
     })
 }
 
-/// `parallel-runs-independent`: a server's run is alone, and two runs share no Longhorn volume and no database.
+/// `parallel-runs-independent`: a server's run is alone, and two runs share no Longhorn volume, no database and no
+/// hook that forbids it. This also applies when a Held run retries its action.
 pub fn parallel_runs_independent(rules: &Rules, history: &History) -> Vec<Violation> {
-    check_starts(rules, history, "parallel-runs-independent", |start| {
+    check_starts(rules, history, "parallel-runs-independent", starts_or_retries, |start| {
+        if let Some((other, hook)) = start.shared_hook() {
+            return Some(format!("{other} was under maintenance and shares hook {}", hook.name));
+        }
         let objects = start.objects;
         start.active().find_map(|other| {
             if let Some(server) = [start.node, other].into_iter().find(|node| is_server(objects, node)) {
@@ -182,10 +214,14 @@ pub(super) mod tests {
     use crate::apiserver::object;
     use crate::cluster::fixture;
 
-    /// The pools of all test histories. No node is in one until [`join`] labels it.
+    /// The pools and hooks of all test histories. None selects a node until a test labels it.
     pub(crate) const POOLS: &str = r#"pools = [
         { name = "two", selector = "pool=two", max_unavailable = "67%", soak_seconds = 60 },
         { name = "once", selector = "pool=once", windows = ["day"], max_nodes_per_window = 1, canary = false },
+    ]
+    hooks = [
+        { name = "alone", selector = "hook=alone", pre = { job = { image = "tools", command = ["true"] } } },
+        { name = "together", selector = "hook=together", parallel = true, pre = { job = { image = "tools", command = ["true"] } } },
     ]
     windows = [{ name = "day", days = ["mon"], start = "12:00", end = "13:00", zone = "UTC" }]"#;
 
@@ -218,6 +254,13 @@ pub(super) mod tests {
         run_until(history, "n1", phase);
         history.wait(seconds);
         start(history, "n2");
+    }
+
+    /// Resumes the Held run of n1 after the run of n2 has reached a phase.
+    fn resume(history: &mut HistoryBuilder, other: &str, to: &str) {
+        run_until(history, "n1", "Held");
+        run_until(history, "n2", other);
+        history.record("n1", |status| status["phase"] = json!(to));
     }
 
     pub(crate) const POOL_LIMIT: &[Row] = &[
@@ -255,6 +298,10 @@ pub(super) mod tests {
         ("a Held run reserves no zone", false, |history| {
             join(history, "two", ["a", "b", "b"]);
             second(history, "Held", 0);
+        }),
+        ("a retry beside the other zone", true, |history| {
+            join(history, "two", ["a", "b", "b"]);
+            resume(history, "Draining", "Acting");
         }),
         ("while the other zone settles", true, |history| {
             join(history, "two", ["a", "b", "b"]);
@@ -319,7 +366,25 @@ pub(super) mod tests {
         second(history, "Draining", 0);
     }
 
+    fn with_hook(history: &mut HistoryBuilder, hook: &str, nodes: &[&str], phase: &str) {
+        workers(history);
+        for node in nodes {
+            history.edit("person", node, |node| node["metadata"]["labels"]["hook"] = json!(hook));
+        }
+        second(history, phase, 0);
+    }
+
     pub(crate) const PARALLEL_RUNS_INDEPENDENT: &[Row] = &[
+        ("a retry after a server", false, |history| resume(history, "Succeeded", "Acting")),
+        ("a retry beside a Held server", false, |history| resume(history, "Held", "Acting")),
+        ("a verification beside a server", false, |history| resume(history, "Draining", "Verifying")),
+        ("a retry beside a server", true, |history| resume(history, "Draining", "Acting")),
+        ("a retry by kured beside a server", true, |history| resume(history, "Draining", "Returning")),
+        ("a hook on one of two workers", false, |history| with_hook(history, "alone", &["n1"], "Draining")),
+        ("a hook in sequence", false, |history| with_hook(history, "alone", &["n1", "n2"], "Succeeded")),
+        ("a hook that allows it", false, |history| with_hook(history, "together", &["n1", "n2"], "Draining")),
+        ("a hook on both", true, |history| with_hook(history, "alone", &["n1", "n2"], "Settling")),
+        ("the hook of a Held run", true, |history| with_hook(history, "alone", &["n1", "n2"], "Held")),
         ("servers in sequence", false, |history| second(history, "Succeeded", 0)),
         ("a volume on one of two workers", false, |history| with_volume(history, &["n1", "n3"])),
         ("a volume on both", true, |history| with_volume(history, &["n1", "n2", "n3"])),

@@ -99,9 +99,11 @@ impl HistoryBuilder {
             starts: Self::at(starts),
             ends: Self::at(ends),
         };
+        let settings = Settings::parse(super::fleet::tests::POOLS, "test").expect("settings");
         let rules = Rules {
             max_nodes_per_window: 2,
-            pools: Settings::parse(super::fleet::tests::POOLS, "test").expect("settings").pools,
+            pools: settings.pools,
+            hooks: settings.hooks,
             blackouts: vec![blackout],
             breaker: Breaker::new(2),
             needs_approval: true,
