@@ -61,7 +61,11 @@ mutants! {
     IgnoresBlackouts, "ignores-blackouts", "a blackout closes no window";
     IgnoresBreaker, "ignores-breaker", "an unattended run starts while the circuit breaker is open";
     IgnoresApproval, "ignores-approval", "in mode approve, a run starts without an approval";
+    StopsOneOccurrence, "stops-one-occurrence", "a failure stops only the window occurrence in which its run started";
+    SuccessClearsAll, "success-clears-all", "a success also clears the failures of the runs beside it";
     // Pools.
+    RetriesBesideOthers, "retries-beside-others", "a resumed run retries its action regardless of the other runs";
+    SharesHooks, "shares-hooks", "runs that share a hook may always overlap";
     MixesZones, "mixes-zones", "the nodes of a pool count as one zone";
     SkipsCanaryNode, "skips-canary-node", "a pool does not wait for its canary node";
     OverfillsWindows, "overfills-windows", "any number of nodes start in a window";
@@ -85,6 +89,7 @@ mutants! {
     AsksAgainAtOnce, "asks-again-at-once", "a refused eviction is retried immediately";
     // After commit.
     RedTunnelPasses, "red-tunnel-passes", "a broken path does not keep the node cordoned";
+    ToleratesLostPaths, "tolerates-lost-paths", "a path that a rebooted server has lost counts as a failed worker";
     TimeOutPasses, "time-out-passes", "a verification timeout counts as a pass";
     TakesOldBoot, "takes-old-boot", "a Ready node counts as rebooted regardless of its boot ID";
     RebootsAgain, "reboots-again", "the node of a Held run is rebooted again";

@@ -10,6 +10,7 @@
 //!   `kured-by-chance` or `sweep plain`.
 
 mod cases;
+mod fleets;
 mod searches;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -157,7 +158,7 @@ fn of_sweep((invariant, what): (&'static str, String)) -> Violation {
 }
 
 fn named(name: &str) -> &'static Scenario {
-    let own = cases::SCENARIOS.iter().find(|scenario| scenario.name == name);
+    let own = cases::SCENARIOS.iter().chain(fleets::SCENARIOS).find(|scenario| scenario.name == name);
     own.or_else(|| Scenario::named(name)).unwrap_or_else(|| panic!("no scenario {name}"))
 }
 
@@ -243,7 +244,7 @@ fn every_planted_mutant_has_one_search() {
 #[test]
 fn scenarios_pass_without_a_planted_mutant() {
     plant(None);
-    for scenario in cases::SCENARIOS {
+    for scenario in cases::SCENARIOS.iter().chain(fleets::SCENARIOS) {
         let result = crate::sample::block_on(scenarios::simulate(
             Transport::Typed,
             scenario,

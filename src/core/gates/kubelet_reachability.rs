@@ -27,6 +27,7 @@ use crate::facts::{Facts, Node, Observation};
 use crate::matrix::classify::DialFailure;
 use crate::matrix::diagnosis::{Context, Shape, diagnose};
 use crate::matrix::{self, ApiServer, Matrix, PathResult, PathVerdict, Readiness};
+use crate::mutant;
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::KubeletReachability,
@@ -268,6 +269,7 @@ fn mark_exemptions(input: &GateInput<'_>, paths: &mut [ExpectedPath<'_>]) {
     let unreachable = unreachable_from_others(paths, input.target);
     // Unless something shows that the worker has failed, the target's API server has lost the path with its reboot.
     let is_lost_by_target = |path: &ExpectedPath<'_>| {
+        mutant!(ToleratesLostPaths => return false);
         let has_failed = path.node.is_down()
             || path.verdict() == PathVerdict::Unhealthy
             || unreachable.contains(path.node.metadata.name.as_str());

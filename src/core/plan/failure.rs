@@ -7,6 +7,7 @@ use crate::api::{Action, MessageKind, Moment, Outcome, Phase, Time, after};
 use crate::config::{Settings, Severity};
 use crate::facts::{Cause, Diagnosis, Node, Pod, PodPhase};
 use crate::gates;
+use crate::mutant;
 use crate::notification::Notification;
 use crate::text::{duration, tail};
 
@@ -179,6 +180,7 @@ pub fn is_retry_due(maintenance: &Maintenance, settings: &Settings) -> bool {
 /// Held: whether the run stays Held, because it may not overlap with an active run. It drops the resume after the time
 /// that the phases of one run may take together.
 fn waits_for_other_runs(run: &mut Run<'_>, by: &str) -> bool {
+    mutant!(RetriesBesideOthers => return false);
     if !run.input.settings.is_parallel() {
         return false;
     }

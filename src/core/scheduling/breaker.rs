@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use crate::api::{Document, NextStep, Outcome, Phase, after, names};
 use crate::config::{BreakerSettings, Settings};
 use crate::facts::{Facts, Item, Listed, Maintenance};
+use crate::mutant;
 use crate::text::{count, hash, list};
 
 /// A time further ahead than this is invalid. Counting from it would disable the breaker.
@@ -142,6 +143,7 @@ impl Breaker {
     /// that started after all of them still clears them: it could start only because the breaker was not enabled yet.
     /// The failures must be sorted.
     fn apply(&mut self, success: Success, limit: usize) {
+        mutant!(SuccessClearsAll => self.counts_from = self.counts_from.max(Some(success.ended)));
         let up_to = |at: Option<Timestamp>| self.failed_runs.partition_point(|run| Some(run.at) <= at);
         let counted = self.failed_runs.get(up_to(self.counts_from)..up_to(Some(success.ended))).unwrap_or_default();
         if counted.len() < limit || counted.last().is_some_and(|run| run.at < success.started) {

@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use crate::api::{Phase, after};
 use crate::config::Settings;
 use crate::facts::Maintenance;
+use crate::mutant;
 use crate::windows::{Open, WindowState};
 
 /// The longest time for which a failure stops the windows that follow its own.
@@ -29,5 +30,6 @@ pub(crate) fn stops_until(run: &Maintenance, open: &Open, settings: &Settings, n
     };
     let in_period = failed_at.filter(|at| (since..open.ends_at).contains(at));
     let of_period = in_period.map(|at| after(at, MAX_STOP_SECONDS).min(open.ends_at));
+    mutant!(StopsOneOccurrence => let of_period = None);
     of_occurrence.max(of_period).filter(|until| now < *until)
 }

@@ -244,6 +244,7 @@ impl<'a> Fleet<'a> {
     /// A hook that keeps two runs from overlapping, each given by its node and scope. The post step of one would undo
     /// what the other still needs. Every hook may apply to an unknown node.
     pub fn shared_hook(&self, runs: [(&str, &str); 2]) -> Option<&'a Hook> {
+        mutant!(SharesHooks => return None);
         let applies = |hook: &Hook, (node, scope): (&str, &str)| {
             self.facts.nodes.named(node).is_none_or(|node| hook.applies(scope, &node.metadata.labels))
         };

@@ -21,7 +21,7 @@ use crate::scenarios::{MAINTENANCE, Person, Scenario, Simulation, TARGET};
 const OBSERVATION_TIME: Duration = Duration::from_secs(150);
 
 /// A request that never starts and that the user later cancels.
-const CANCELED: Scenario = Scenario {
+pub(super) const CANCELED: Scenario = Scenario {
     ends: ("Cancelled", "Cancelled"),
     boots: 0,
     evicts: false,

@@ -31,7 +31,11 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::IgnoresBlackouts, Year(ThreeNodes, 3, 3), 1),
     search(Mutant::IgnoresBreaker, Year(ThreeNodes, 1, 3), 1),
     search(Mutant::IgnoresApproval, Year(ThreeNodes, 6, 6), 1),
+    search(Mutant::StopsOneOccurrence, Plain("adjacent-windows"), 1),
+    search(Mutant::SuccessClearsAll, Plain("success-beside-failure"), 1),
     // Pools.
+    search(Mutant::RetriesBesideOthers, Plain("retry-beside-server"), 1),
+    search(Mutant::SharesHooks, Plain("shared-hook"), 1),
     search(Mutant::MixesZones, Year(NineNodes, 3, 5), 1),
     search(Mutant::SkipsCanaryNode, Year(NineNodes, 3, 5), 1),
     search(Mutant::OverfillsWindows, Year(ThreeNodes, 3, 3), 1),
@@ -58,6 +62,7 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::OverlooksOtherDrain, Plain("last-two-replicas"), 1),
     // After commit.
     search(Mutant::RedTunnelPasses, Plain("held"), 1),
+    search(Mutant::ToleratesLostPaths, Plain("server-loses-worker"), 1),
     search(Mutant::TimeOutPasses, Plain("held"), 1),
     search(Mutant::TakesOldBoot, Plain("drain"), 1),
     search(Mutant::RebootsAgain, Plain("held"), 1),

@@ -37,6 +37,18 @@ pub fn healthy(inner: &mut Inner, seed: u64, now: Timestamp) {
     }
 }
 
+/// Adds workers. Pods stay on the servers.
+#[cfg(test)]
+pub(crate) fn add_workers(inner: &mut Inner, workers: &[&str], now: Timestamp) {
+    for (name, host) in workers.iter().zip(10..) {
+        let mut node = fixture::node(name, &format!("10.0.0.{host}"), false, &format!("boot-of-{name}"), now);
+        node["metadata"]["labels"]["topology.kubernetes.io/zone"] = json!(&name[..1]);
+        node["spec"]["taints"] = json!([{"key": "dedicated", "effect": "NoSchedule"}]);
+        inner.store.seed(node, now);
+    }
+    mark_verified(inner, workers, now);
+}
+
 /// Marks the current boots of these nodes as verified, as if maint had already been running.
 pub(super) fn mark_verified(inner: &mut Inner, nodes: &[&str], now: Timestamp) {
     for name in nodes {

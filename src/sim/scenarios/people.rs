@@ -56,7 +56,7 @@ impl<'a> Person<'a> {
         self.create_request((MAINTENANCE, TARGET), Trigger::Unattended, scope, action, false).await;
     }
 
-    pub(super) async fn create_request(
+    pub(crate) async fn create_request(
         &self,
         (name, node): (&str, &str),
         trigger: Trigger,

@@ -2,9 +2,9 @@
 
 use maint_engine::request::Field;
 
-use super::with_kured::fleets::add_workers;
 use super::*;
 use crate::invariants::views::{changes, node_of, phase};
+use crate::scenarios::defaults::add_workers;
 use crate::scenarios::kured::maintenance_key;
 use crate::scenarios::scenario::SUCCESS;
 

@@ -6,23 +6,13 @@ use serde_json::json;
 
 use super::*;
 use crate::cluster::fixture;
+use crate::scenarios::defaults::add_workers;
 use crate::scenarios::kured::KuredSimulation;
 use crate::scenarios::kured::scenario::SUCCESS;
 
 /// The first letter is the zone.
 const WORKERS: [&str; 7] = ["a1", "a2", "a3", "a4", "a5", "b1", "b2"];
 const SOAK_SECONDS: i64 = 45;
-
-/// Adds workers. Pods stay on the servers.
-pub(in crate::scenarios::tests) fn add_workers(inner: &mut Inner, workers: &[&str], now: Timestamp) {
-    for (name, host) in workers.iter().zip(10..) {
-        let mut node = fixture::node(name, &format!("10.0.0.{host}"), false, &format!("boot-of-{name}"), now);
-        node["metadata"]["labels"]["topology.kubernetes.io/zone"] = json!(&name[..1]);
-        node["spec"]["taints"] = json!([{"key": "dedicated", "effect": "NoSchedule"}]);
-        inner.store.seed(node, now);
-    }
-    crate::scenarios::defaults::mark_verified(inner, workers, now);
-}
 
 /// Adds all workers, and a volume with replicas on `b1` and `b2`.
 fn add_zones(inner: &mut Inner, now: Timestamp) {
