@@ -33,8 +33,13 @@ pub struct Metadata {
 
 impl Metadata {
     /// Prefixes of the annotations that are retained. Other annotations can take tens of kilobytes per object.
-    pub const RETAINED_ANNOTATIONS: &'static [&'static str] =
-        &["maint.dev/", "weave.works/kured", "k3s.io/internal-ip", "etcd.k3s.cattle.io/node-name"];
+    pub const RETAINED_ANNOTATIONS: &'static [&'static str] = &[
+        "maint.dev/",
+        "weave.works/kured",
+        "k3s.io/internal-ip",
+        "etcd.k3s.cattle.io/node-name",
+        "etcd.rke2.cattle.io/node-name",
+    ];
 
     /// Reads `metadata` of a document.
     /// Fails if the name is missing or a field has the wrong type.

@@ -8,6 +8,11 @@ use crate::api::{Document, Lenient, Owner, SourceId, names};
 use crate::config::Settings;
 use crate::meta::selector::LabelSelector;
 
+/// The annotations in which k3s and RKE2 name a node's etcd member.
+const ETCD_NAME_ANNOTATIONS: [&str; 2] = ["etcd.k3s.cattle.io/node-name", "etcd.rke2.cattle.io/node-name"];
+/// Seconds by which the kubelet's heartbeat must outlast etcd's on a former member. Both are written every 5 minutes.
+const FORMER_MEMBER_SECONDS: i64 = 600;
+
 /// A Node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Node {
@@ -152,9 +157,21 @@ impl Node {
         self.metadata.labels.contains_key(names::LABEL_ETCD)
     }
 
-    /// Whether k3s or RKE2 reports the status of an etcd member on the node.
+    /// Whether k3s or RKE2 reports the status of an etcd member on the node. The condition of a former member does not
+    /// count.
     pub fn has_voter_condition(&self) -> bool {
-        self.condition(Self::VOTER_CONDITION).is_some()
+        self.condition(Self::VOTER_CONDITION).is_some_and(|voter| !self.has_left_etcd(voter))
+    }
+
+    /// With `--disable-etcd`, k3s removes the member's label and annotations but fails to remove the condition, and the
+    /// leader then stops renewing it (`handleSelf` and `getETCDNodes` in `pkg/etcd`). A running member restores its label,
+    /// so the kubelet must have kept reporting. Both heartbeats of a member that is down stop together.
+    fn has_left_etcd(&self, voter: &Condition) -> bool {
+        let is_named = ETCD_NAME_ANNOTATIONS.iter().any(|key| self.metadata.annotations.contains_key(*key));
+        let heartbeats = self.condition("Ready").and_then(|ready| ready.last_heartbeat).zip(voter.last_heartbeat);
+        !self.is_etcd()
+            && !is_named
+            && heartbeats.is_some_and(|(kubelet, etcd)| kubelet.duration_since(etcd).as_secs() > FORMER_MEMBER_SECONDS)
     }
 
     /// Whether it is a control-plane node, or an etcd member by its label, its condition or the settings.
@@ -302,6 +319,31 @@ mod tests {
             assert!(!node.is_ignored(&settings));
             settings.limits.ignore_nodes = vec!["n1".to_owned()];
             assert_eq!((node.is_server(&settings), node.is_ignored(&settings)), (is_server, !is_server), "{node:?}");
+        }
+    }
+
+    #[test]
+    fn a_former_etcd_member_is_no_server() {
+        use crate::testing::ago;
+        // The labels, an annotation, and the ages of the heartbeats of the kubelet and of etcd.
+        let rows = [
+            ("it has left", json!({}), "other", Some(60), 661, false),
+            ("it has left and is down now", json!({}), "other", Some(7_200), 90_000, false),
+            ("it is still a control-plane node", json!({names::LABEL_CONTROL_PLANE: ""}), "other", Some(60), 661, true),
+            ("the label was just removed", json!({}), "other", Some(60), 660, true),
+            ("labeled", json!({names::LABEL_ETCD: "true"}), "other", Some(60), 90_000, true),
+            ("named by k3s", json!({}), ETCD_NAME_ANNOTATIONS[0], Some(60), 90_000, true),
+            ("named by RKE2", json!({}), ETCD_NAME_ANNOTATIONS[1], Some(60), 90_000, true),
+            ("down and without its label", json!({}), "other", Some(90_000), 90_100, true),
+            ("no heartbeat of the kubelet", json!({}), "other", None, 90_000, true),
+        ];
+        for (row, labels, annotation, kubelet, etcd, is_server) in rows {
+            let document = json!({"metadata": {"name": "n1", "labels": labels, "annotations": {annotation: "n1-a"}},
+                "spec": {}, "status": {"nodeInfo": {"bootID": "b"}, "conditions": [
+                    {"type": "Ready", "status": "True", "lastHeartbeatTime": kubelet.map(ago)},
+                    {"type": "EtcdIsVoter", "status": "True", "lastHeartbeatTime": ago(etcd)}]}});
+            let Item::Valid(node) = Node::item(&document) else { panic!("a valid node") };
+            assert_eq!(node.is_server(&Settings::default()), is_server, "{row}");
         }
     }
 

@@ -157,6 +157,28 @@ const AFTER: &[Row] = &[
 ];
 
 #[test]
+fn a_stale_condition_blocks_only_on_a_member() {
+    let rows = [
+        ("a former member", json!({}), vec![], Pass),
+        ("a member", json!({LABEL_ETCD: "true"}), vec![], Block),
+        ("a declared member", json!({}), vec!["worker4".to_owned()], Block),
+    ];
+    for (row, labels, declared, status) in rows {
+        let mut world = World::healthy();
+        world.of(Nodes).push(crate::testing::node("worker4"));
+        world.of(Leases).push(node_lease("worker4", 5));
+        node(&mut world, "worker4")["metadata"]["labels"] = labels;
+        node(&mut world, "worker4")["status"]["conditions"][0]["lastHeartbeatTime"] = json!(ago(60));
+        voter(&mut world, "worker4")["lastHeartbeatTime"] = json!(ago(90_000));
+        let mut case = world.case();
+        case.settings.control_plane.etcd_members = declared;
+        let finding = case.evaluate(&GATE);
+        assert_eq!(finding.status, status, "{row}: {}", finding.message);
+        assert!(finding.message.contains(if status == Pass { PASS_MESSAGE } else { "worker4 has no recent" }), "{row}");
+    }
+}
+
+#[test]
 fn a_dump_uses_the_endpoint_slice() {
     let rows: [(&str, &[&str], Status); 9] = [
         ("all listed", &["10.0.0.1", "10.0.0.2", "10.0.0.3"], Pass),

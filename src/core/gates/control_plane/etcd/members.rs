@@ -50,6 +50,10 @@ pub(super) fn find<'a>(
     let is_stacked = nodes.items.iter().any(|node| node.is_control_plane() && pod_on(node).is_some());
     let signal = |node: &Node| match pod_on(node) {
         _ if node.has_voter_condition() => Some(Signal::Condition),
+        // A former member that is still declared must not pass as a healthy one.
+        _ if declared.contains(&node.metadata.name) && node.condition(Node::VOTER_CONDITION).is_some() => {
+            Some(Signal::Condition)
+        }
         Some(pod) => Some(Signal::StaticPod(Some(pod))),
         None if !declared.is_empty() => declared.contains(&node.metadata.name).then_some(if pods.is_empty() {
             Signal::NodeOnly
