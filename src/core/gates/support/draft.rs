@@ -1,6 +1,7 @@
 //! Builds a finding. A draft reads facts, records every failed read, collects problems and reports the worst one.
 
 mod exemptions;
+mod explained;
 
 use jiff::Timestamp;
 
@@ -45,12 +46,21 @@ pub struct Draft<'a> {
     problems: Vec<Problem>,
     observed_at: Option<Timestamp>,
     exemptions: Exemptions<'a>,
+    /// The sources that failed or are stale. Each has an unknown among the problems.
+    unreadable: Vec<SourceId>,
 }
 
 impl<'a> Draft<'a> {
     /// Creates a draft without problems.
     pub fn new(gate: GateId, input: &'a GateInput<'a>) -> Self {
-        Self { input, gate, problems: Vec::new(), observed_at: None, exemptions: Exemptions::default() }
+        Self {
+            input,
+            gate,
+            problems: Vec::new(),
+            observed_at: None,
+            exemptions: Exemptions::default(),
+            unreadable: Vec::new(),
+        }
     }
 
     /// Reads a list and returns its valid items. Each malformed item adds an unknown.
@@ -94,6 +104,7 @@ impl<'a> Draft<'a> {
                     format!("data for {source} is stale: {age} old (limit {limit})"),
                     Evidence::new(source.as_str(), "age", age, format!("<= {limit}")),
                 );
+                self.unreadable.push(source);
                 return Read::Unreadable;
             }
         }
@@ -111,6 +122,7 @@ impl<'a> Draft<'a> {
                 if *kind == FailureKind::Forbidden {
                     self.set_self_resolving(SelfResolving::No, None);
                 }
+                self.unreadable.push(source);
                 Read::Unreadable
             }
         }
@@ -185,6 +197,10 @@ impl<'a> Draft<'a> {
     }
 
     fn build(mut self, status: Status, reason: Reason, message: String) -> Finding {
+        self.problems.retain(|problem| {
+            problem.status != Status::Block
+                || !explained::may_explain(&self.unreadable, self.gate, self.input.moment, problem.reason)
+        });
         // The sort is stable, so the first problem wins a tie.
         self.problems.sort_by_key(|problem| std::cmp::Reverse(problem.status));
         let (status, reason, message, since) = match self.problems.split_first() {
@@ -298,6 +314,25 @@ mod tests {
             Observation::Failed { kind: FailureKind::Forbidden, detail: "no".into(), at: input.now };
         let _ = draft.read(SourceId::Nodes, &refused);
         assert_eq!(heals(&draft), Some(SelfResolving::No));
+    }
+
+    #[test]
+    fn unreadable_source_withdraws_only_the_blocks_that_it_could_explain() {
+        let case = Case::default();
+        let input = case.input();
+        let failed: Listed<u8> = crate::testing::failed(FailureKind::Timeout);
+        for (source, reason, status) in [
+            (SourceId::Maintenances, Reason::KuredLockHeldByMaint, Status::Unknown),
+            (SourceId::Maintenances, Reason::TooManyUnavailable, Status::Block),
+            (SourceId::Nodes, Reason::KuredLockHeldByMaint, Status::Block),
+        ] {
+            let mut draft = Draft::new(GateId::Exclusive, &input);
+            draft.block(reason, "advice", Evidence::new("Node a", "f", "v", "w"));
+            let _ = draft.read(source, &failed);
+            let finding = draft.finish("fine");
+            assert_eq!(finding.status, status, "{source} {reason}");
+            assert_eq!(finding.evidence.len(), if status == Status::Block { 2 } else { 1 }, "{source} {reason}");
+        }
     }
 
     #[test]

@@ -39,27 +39,6 @@ pub(super) const NOT_REQUIRED: &[(GateId, &[SourceId])] = &[
     (GateId::Gitops, &[Nodes, DaemonSets]),
 ];
 
-/// The rows that pass only because a source explains a problem. If that source fails, the gate reports the failure and
-/// the problem, so it blocks instead of being unknown.
-#[rustfmt::skip]
-pub(super) const EXPLAINED_BY: &[(GateId, SourceId, &[&str])] = &[
-    (GateId::Exclusive, Maintenances,
-        &["multi: the entry of a concurrent run", "multi: kured's slot for a concurrent run"]),
-    (GateId::Kured, Maintenances, &["its query", "its metric"]),
-    (GateId::CorednsSpread, Nodes, &["a single node, drained"]),
-    (GateId::LonghornVolumes, Nodes,
-        &["after a drain: the target's replicas have failed, the others are healthy", "with a replacement that has no place", "a rebuild on the target is given up anyway"]),
-    (GateId::LonghornVolumes, LonghornReplicas,
-        &["after a drain: the target's replicas have failed, the others are healthy", "with a replacement that has no place", "a rebuild on the target is given up anyway"]),
-    (GateId::LonghornSystem, LonghornSettings,
-        &["only data engine v2, and a node that is kept from it", "Longhorn detaches manually attached volumes"]),
-    (GateId::LonghornSystem, LonghornInstanceManagers,
-        &["block-for-eviction-if-contains-last-replica, and none is the last", "block-for-eviction with room elsewhere", "block-for-eviction where the replica is one too many", "block-for-eviction where replicas may share a node", "replicas may share a node", "a spare node", "it is in its own zone"]),
-    (GateId::Replacements, Nodes, &["a leftover on k3s with SQLite"]),
-    (GateId::Backups, LonghornVolumes,
-        &["a backup of a volume that is not here", "a backup of a volume that is gone", "handover: Velero is active on other nodes"]),
-];
-
 /// A gate, a source, the rows (all if empty), and the patterns. A pattern is a path, or a prefix that ends with `*`. It
 /// allows deletion and null, or only the mutation that follows it, as in `data.halt deleted`.
 type Optional = (GateId, SourceId, &'static [&'static str], &'static [&'static str]);

@@ -8,7 +8,7 @@ use jiff::SignedDuration;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use super::exceptions::{EXPLAINED_BY, NOT_REQUIRED, reporter};
+use super::exceptions::{NOT_REQUIRED, reporter};
 use super::table::{Table, of_all_gates};
 use super::{Case, World};
 use crate::api::{GateId, Moment, Policy, Reason, SourceId, Status, Strategy, Trigger, source_table};
@@ -140,16 +140,13 @@ fn unreadable_source_never_passes() {
                 let kinds = if is_complete { FailureKind::ALL } else { &[FailureKind::Forbidden] };
                 let others = [Change::Age(SignedDuration::from_hours(1)), Change::AddMalformed];
                 let reporter = reporter(gate.id, source, &case).filter(|_| !read.contains(&source));
-                let is_explained = EXPLAINED_BY
-                    .iter()
-                    .any(|entry| (entry.0, entry.1) == (gate.id, source) && entry.2.contains(&row.as_str()));
                 for change in kinds.iter().copied().map(Change::Fail).chain(others) {
                     if is_tolerated(gate.id, source, change) || !apply(change, source, &mut case.facts) {
                         continue;
                     }
                     let finding = case.evaluate(gate);
                     let is_closed = if matches!(change, Change::Fail(_)) && !before.blocks() {
-                        finding.status == if is_explained { Status::Block } else { Status::Unknown }
+                        finding.status == Status::Unknown
                     } else {
                         finding.blocks() || reporter.is_some_and(|other| case.evaluate(other).blocks())
                     };
