@@ -16,13 +16,15 @@ use crate::facts::{
     Facts, FailureKind, Item, ListVisitor, Listed, LiveRead, Metadata, Observation, Pod, Source, SourceSpec,
 };
 use crate::gates::follow_up;
+use crate::gates::other_pods::is_small_cluster;
 use crate::text;
 
 /// An object younger than this many seconds may have been created after the pods were listed.
 const SKEW_SECONDS: i64 = 120;
 
 /// The sources that [`select_pods`] fills. Each would otherwise be another copy of all pods.
-pub const SELECTED_PODS: [SourceId; 3] = [SourceId::OtherPods, SourceId::DaemonPods, SourceId::DatabasePods];
+pub const SELECTED_PODS: [SourceId; 4] =
+    [SourceId::OtherPods, SourceId::DaemonPods, SourceId::DatabasePods, SourceId::WorkloadPods];
 
 /// Distributes the pods of all nodes, which are in `target_pods`, to that source and to the [`SELECTED_PODS`].
 pub fn select_pods(facts: &mut Facts, settings: &Settings, target: Option<&str>) {
@@ -37,6 +39,10 @@ pub fn select_pods(facts: &mut Facts, settings: &Settings, target: Option<&str>)
     });
     let all = on_all_nodes.as_ref().unwrap_or(&facts.target_pods);
     let selected = SELECTED_PODS.map(|source| {
+        // In a large cluster, only a run reads them.
+        if source == SourceId::WorkloadPods && !is_small_cluster(facts, settings) {
+            return Observation::NotQueried;
+        }
         let selections = follow_up::selections(source, facts, settings).into_iter();
         let selections: Vec<(String, PodSelection)> =
             selections.map(|(namespace, labels)| (namespace, labels.parse().unwrap_or_default())).collect();
@@ -50,7 +56,7 @@ pub fn select_pods(facts: &mut Facts, settings: &Settings, target: Option<&str>)
             })
         })
     });
-    [facts.other_pods, facts.daemon_pods, facts.database_pods] = selected;
+    [facts.other_pods, facts.daemon_pods, facts.database_pods, facts.workload_pods] = selected;
 }
 
 /// Marks every list of pods as partial if the dump lacks pods that its other objects count.

@@ -14,6 +14,7 @@ mod config_map;
 pub mod custom;
 mod daemon_set;
 mod deployment;
+mod devices;
 mod endpoint_slice;
 pub mod flux;
 mod horizontal_pod_autoscaler;
@@ -58,6 +59,7 @@ pub use common::{Condition, Metadata, MinimalMetadata, OwnerReference, SmallMap,
 pub use config_map::{CiliumConfig, ConfigMap};
 pub use daemon_set::{Container, DaemonSet};
 pub use deployment::Deployment;
+pub use devices::{Device, Devices};
 pub use endpoint_slice::{Endpoint, EndpointSlice};
 pub use horizontal_pod_autoscaler::HorizontalPodAutoscaler;
 pub use job::Job;

@@ -34,7 +34,7 @@ mod virtual_machines;
 mod window;
 mod workloads;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
@@ -56,7 +56,7 @@ pub use support::draft::{Draft, Read};
 pub(crate) use support::drain::is_action_pod;
 pub use support::regressions::regressions;
 pub(crate) use support::storage::is_instance_manager;
-pub(crate) use support::{clocks, nodes, parallel, reading};
+pub(crate) use support::{clocks, nodes, other_pods, parallel, reading};
 pub use workloads::daemon_sets_of;
 pub(crate) use workloads::recovery;
 
@@ -162,6 +162,8 @@ pub struct RunContext {
     pub boot_id_before: Option<String>,
     /// IP addresses that the node had at the start.
     pub addresses_before: Vec<String>,
+    /// The devices that the node offered at the start.
+    pub devices_before: BTreeMap<String, i64>,
     /// Whether the node was already cordoned when a manual run started.
     pub was_unschedulable: bool,
     /// The [cutoff](crate::drain::cutoff) of the run's drain, once that has begun.

@@ -1,15 +1,17 @@
 //! The post-check: evaluates whether the cluster is healthy after a power-on, power loss or upgrade. It changes
 //! nothing.
 //!
-//! It evaluates the gates of moment `settle` without a target node, and also checks DaemonSets, cordons, clocks and
-//! unverified boots.
+//! It evaluates the gates of moment `settle` without a target node, and also checks DaemonSets, other workloads, devices,
+//! cordons, clocks and unverified boots.
 //!
 //! Three gates are skipped: `control` (a planned power-off starts with a halt), `kured` (`maint doctor` checks its
 //! setup) and `workloads` (it needs data from a run).
 
 mod checks;
 mod cordons;
-mod old_failures;
+mod devices;
+mod onset;
+mod pods;
 #[cfg(test)]
 mod tests;
 mod wait;
@@ -89,6 +91,11 @@ impl PostCheck {
         }
     }
 
+    /// The warnings about workloads and devices that a boot may have cost.
+    pub fn possible_losses(&self) -> impl Iterator<Item = &CheckEntry> {
+        self.lines.iter().filter(|line| line.status == Status::Warn && [PODS, DEVICES].contains(&line.id.as_str()))
+    }
+
     /// Summarizes the blocking results, as in `2 block, 1 unknown: nodes-ready (NodeNotReady): ...`. `None` if there
     /// are none.
     pub fn summary(&self) -> Option<String> {
@@ -122,6 +129,9 @@ impl From<String> for PassResult {
     }
 }
 
+const PODS: &str = "pods";
+const DEVICES: &str = "devices";
+
 /// The additional checks, which follow the gates in the output.
 const EXTRA_CHECKS: &[ExtraCheck] = &[
     ExtraCheck { id: "nodes", reads: &[SourceId::Nodes], evaluate: checks::nodes },
@@ -129,6 +139,16 @@ const EXTRA_CHECKS: &[ExtraCheck] = &[
         id: "daemon-sets",
         reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::DaemonPods, SourceId::Leases],
         evaluate: checks::daemon_sets,
+    },
+    ExtraCheck {
+        id: PODS,
+        reads: &[SourceId::Nodes, SourceId::WorkloadPods, SourceId::ReplicaSets, SourceId::StatefulSets],
+        evaluate: pods::pods,
+    },
+    ExtraCheck {
+        id: DEVICES,
+        reads: &[SourceId::Nodes, SourceId::Maintenances, SourceId::WorkloadPods],
+        evaluate: devices::devices,
     },
     ExtraCheck {
         id: "cordons",

@@ -1212,6 +1212,14 @@ spec:
                     items:
                       type: string
                     type: array
+                  devicesBefore:
+                    additionalProperties:
+                      format: int64
+                      type: integer
+                    description: >-
+                      The allocatable amount of each extended resource and size of huge pages at the
+                      start.
+                    type: object
                   kernelAfter:
                     description: Kernel version after the node returned.
                     type: string

@@ -30,10 +30,10 @@ Examples:
   maint post-check -o markdown > post-check.md   write a report for a ticket
   maint post-check --from DUMP                   check a dump
 
-Checks nodes, API servers, etcd voters, every path from an API server to a kubelet, DaemonSets, CoreDNS, Longhorn,
-volume attachments, databases, cordons and their owners, and clocks. It needs a kubeconfig but no running service, and
-falls back to the other known API servers if the kubeconfig's server is down. Progress goes to stderr. It never
-restarts, uncordons or writes anything.
+Checks nodes, API servers, etcd voters, every path from an API server to a kubelet, workloads, devices, CoreDNS,
+Longhorn, volume attachments, databases, cordons and their owners, and clocks. It needs a kubeconfig but no running
+service, and falls back to the other known API servers if the kubeconfig's server is down. Progress goes to stderr. It
+never restarts, uncordons or writes anything.
 
 Exits with 0 if the cluster stayed healthy for the settle time, 3 if something is broken at the timeout, 4 if nothing is
 broken but something could not be checked, and 7 if no API server responded or the settle time was not reached.";

@@ -337,6 +337,8 @@ macro_rules! reason_table {
         DaemonSetPodNotReady: Target, Perhaps, "a Ready pod of the DaemonSet on the node";
         /// A workload has fewer Ready pods than before the run.
         WorkloadNotRecovered: Target, Perhaps, "as many Ready pods as before the run";
+        /// A node offers fewer GPUs, other devices or huge pages than before, or than its pods need.
+        DeviceMissing: Target, Perhaps, "the device, its driver and its device plugin to work on the node";
         /// A StatefulSet with a pod on the node is already short of Ready members.
         StatefulSetDegraded: Target, Perhaps, "all pods of the StatefulSet to be Ready";
 

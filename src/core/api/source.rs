@@ -99,8 +99,8 @@ macro_rules! source_table {
         StaticPods = "static-pods", static_pods: MirrorPod, SPEC, FollowUp, Required;
         /// The static pods of the control plane.
         ControlPlanePods = "control-plane-pods", control_plane_pods: MirrorPod, CONTROL_PLANE, FollowUp, Required;
-        /// The pods of the workloads that a run affects, on all nodes.
-        WorkloadPods = "workload-pods", workload_pods: Pod, WORKLOADS, FollowUp, Never;
+        /// The pods of the workloads that a run affects, on all nodes. In a small cluster, all pods.
+        WorkloadPods = "workload-pods", workload_pods: Pod, WORKLOADS, FollowUp, Required;
         /// Pods in the namespaces of workloads whose last Ready replica a drain keeps. Read only during a drain.
         ReplicaPods = "replica-pods", replica_pods: Pod, REPLICAS, FollowUp, Never;
         /// Network agent pods (Cilium, Calico, flannel and others) on all nodes.

@@ -391,6 +391,9 @@ pub struct NodeStatus {
     /// Internal and external IP addresses at the start.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub addresses_before: Vec<String>,
+    /// The allocatable amount of each extended resource and size of huge pages at the start.
+    #[serde(skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub devices_before: std::collections::BTreeMap<String, i64>,
     /// The node was already cordoned when a manual run started. maint leaves that cordon in place.
     pub was_unschedulable: bool,
     /// `namespace/name` of the first 100 DaemonSets that had a Ready pod on the node at the start.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Item, Listed, Malformed, Metadata, Resources, Shared, TriState};
+use super::{Condition, Devices, Fields, Item, Listed, Malformed, Metadata, Resources, Shared, TriState};
 use crate::api::{Document, Lenient, Owner, SourceId, names};
 use crate::config::Settings;
 use crate::meta::selector::LabelSelector;
@@ -42,6 +42,8 @@ pub struct Node {
     pub pod_cidrs: Vec<String>,
     /// `status.allocatable`. `None` if it is missing or invalid.
     pub allocatable: Option<Resources>,
+    /// Its extended resources and huge pages. Empty if they are invalid.
+    pub devices: Devices,
     /// The manager that owns `spec.unschedulable` (`metadata.managedFields`), if the document shows it.
     pub unschedulable_manager: Option<String>,
 }
@@ -234,6 +236,7 @@ impl Source for Node {
             external_ips: addresses(&status, "ExternalIP")?,
             pod_cidrs: spec.strings("podCIDRs")?,
             allocatable: status.object("allocatable").and_then(|all| Resources::of(&all)).ok(),
+            devices: Devices::of(&status).unwrap_or_default(),
             unschedulable_manager: unschedulable_manager(&root.object("metadata")?)?,
         })
     }

@@ -81,6 +81,8 @@ pub struct Pod {
     pub host_ports: Box<[i64]>,
     /// The pod's effective requests. `None` if they cannot be parsed.
     pub requests: Option<Resources>,
+    /// The extended resources and huge pages that the pod requests. Empty if they cannot be parsed.
+    pub devices: Box<[String]>,
     /// Whether `spec.restartPolicy` is `Always`, as for a long-running service.
     pub restarts_always: bool,
     /// Why the pod is not running, or why it failed before.
@@ -282,6 +284,7 @@ impl Source for Pod {
             volume_servers: VolumeServer::of_pod(&spec)?,
             host_ports: super::volume_server::host_ports(&spec)?,
             requests: Resources::requested_by(&spec).ok(),
+            devices: super::devices::requested_by(&spec).unwrap_or_default(),
             restarts_always: spec.optional_str("restartPolicy")? == Some("Always"),
             diagnosis: Diagnosis::of(&status)?,
         })

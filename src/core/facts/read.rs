@@ -211,6 +211,11 @@ impl<'a> Fields<'a> {
         map.map.keys().map(|name| Ok((name.clone(), map.i64(name)?))).collect()
     }
 
+    /// The keys of this object.
+    pub fn keys(&self) -> impl Iterator<Item = &'a str> + use<'a> {
+        self.map.keys().map(String::as_str)
+    }
+
     /// The members of this object, which must all be objects, in key order.
     pub fn all_members(&self) -> Result<Vec<(&'a str, Fields<'a>)>, Malformed> {
         let member =

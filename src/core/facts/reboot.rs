@@ -1,5 +1,7 @@
 //! The fields of a Maintenance that say which boot it ends and which one follows.
 
+use std::collections::BTreeMap;
+
 use super::{Fields, Malformed};
 
 /// The reboot of a run.
@@ -13,6 +15,8 @@ pub struct Reboot {
     pub boot_id_before: String,
     /// `status.node.bootIdAfter`; empty until the node has returned.
     pub boot_id_after: String,
+    /// `status.node.devicesBefore`
+    pub devices_before: BTreeMap<String, i64>,
 }
 
 impl Reboot {
@@ -24,6 +28,11 @@ impl Reboot {
             is_committed: status.optional_str("committedAt")?.is_some(),
             boot_id_before: boot_id("bootIdBefore")?.unwrap_or_default().to_owned(),
             boot_id_after: boot_id("bootIdAfter")?.unwrap_or_default().to_owned(),
+            devices_before: node
+                .as_ref()
+                .map(|node| node.integer_map("devicesBefore"))
+                .transpose()?
+                .unwrap_or_default(),
         })
     }
 }

@@ -64,7 +64,7 @@ impl fmt::Display for Resources {
     clippy::cast_sign_loss,
     reason = "the value is not negative, and the cast saturates"
 )]
-fn parse_quantity(text: &str, scale: f64) -> Option<u64> {
+pub(super) fn parse_quantity(text: &str, scale: f64) -> Option<u64> {
     let number = text.trim_end_matches(|sign: char| sign.is_ascii_alphabetic());
     let suffix = text.strip_prefix(number)?;
     let power = |all: &[&str], first: i32| all.iter().zip(first..).find(|(unit, _)| **unit == suffix).map(|(_, at)| at);

@@ -98,6 +98,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::PodsRemaining,
         Reason::DaemonSetPodNotReady,
         Reason::WorkloadNotRecovered,
+        Reason::DeviceMissing,
         Reason::StatefulSetDegraded,
     ],
     default_policy: Policy::Require,

@@ -121,7 +121,8 @@ fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckStatus, hea
         let passed = Notification::new(MessageKind::PostCheck, Severity::Info, headline("post-check passed", check))
             .lines(had_failed.then(|| "resolved: the post-check had failed".to_owned()))
             .line(format!("trigger: {}", check.cause))
-            .line(format!("all checks passed for {period}{paths}"));
+            .line(format!("all checks passed for {period}{paths}"))
+            .lines(found.possible_losses().map(|line| format!("warning: {}", line.message)));
         reports::queue(update, advise_gating(passed, check, input), input);
     }
     None

@@ -269,6 +269,7 @@ impl<'a> Run<'a> {
             action: self.action().ok(),
             boot_id_before: self.status.node.as_ref().map(|node| node.boot_id_before.clone()),
             addresses_before: self.status.node.as_ref().map(|node| node.addresses_before.clone()).unwrap_or_default(),
+            devices_before: self.status.node.as_ref().map(|node| node.devices_before.clone()).unwrap_or_default(),
             was_unschedulable: self.was_unschedulable(),
             drain_cutoff: self.drain_cutoff(),
             committed_at: self.status.committed_at.as_ref().and_then(Time::instant),

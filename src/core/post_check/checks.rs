@@ -1,6 +1,7 @@
 //! The additional checks that are not gates: named nodes, DaemonSets, clocks and boots.
 
-use super::{PassResult, PostCheckInput, old_failures};
+use super::onset::{self, Onset};
+use super::{PassResult, PostCheckInput};
 use crate::api::names::ANNOTATION_PROVEN;
 use crate::api::{Evidence, Policy, Reason, SourceId, Status, VerifiedBoot};
 use crate::facts::{DaemonSet, Lease, Node};
@@ -16,6 +17,12 @@ const CONTROLLER_SECONDS: i64 = 40;
 pub(super) fn checked_nodes<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Vec<&'a Node>> {
     let all = required(draft, SourceId::Nodes, &input.facts.nodes)?;
     Some(nodes_of::others(input, &all))
+}
+
+/// The status of a workload that a boot has broken, which follows the policy of gate `workloads`.
+pub(super) fn severity(input: &GateInput<'_>) -> Status {
+    let policy = crate::gates::spec_of(crate::api::GateId::Workloads).map(|gate| gate.policy(input.settings));
+    if policy == Some(Policy::Require) { Status::Block } else { Status::Warn }
 }
 
 /// Checks that the named nodes exist and that the cluster has at least one node.
@@ -56,28 +63,29 @@ pub(super) fn daemon_sets<'a>(
         return String::new().into();
     };
     check_controller_manager(draft, request);
-    let policy = crate::gates::spec_of(crate::api::GateId::Workloads).map(|gate| gate.policy(input.settings));
-    let severity = if policy == Some(Policy::Require) { Status::Block } else { Status::Warn };
     // Each ignored node that is not Ready excuses one missing pod per DaemonSet. The counts allow no finer check.
     let is_away = |node: &&Node| !node.is_ready() && node.is_ignored(input.settings);
     let excused = i64::try_from(request.facts.nodes.valid().filter(is_away).count()).unwrap_or(0);
     for set in &all {
         let is_unrelated = set.lacks_pods() && set.metadata.namespace != input.settings.longhorn.namespace;
-        let old = if is_unrelated { old_failures::count(request.facts, set, request.now) } else { 0 };
+        let onsets = if is_unrelated { onset::of_daemon_set(request.facts, set, request.now) } else { Vec::new() };
+        let old: i64 = onsets.iter().map(|onset| i64::from(*onset == Onset::Unrelated)).sum();
+        let mut note = if old > 0 { format!(" ({old} failing regardless of the boot)") } else { String::new() };
+        if onsets.contains(&Onset::Unknown) && !onsets.contains(&Onset::AtBoot) {
+            note.extend(["; ", onset::UNKNOWN]);
+        }
         let is_excused = set.desired.saturating_sub(set.ready) <= excused + old;
-        daemon_set(draft, set, if is_excused { Status::Warn } else { severity }, old);
+        daemon_set(draft, set, if is_excused { Status::Warn } else { severity(input) }, &note);
     }
     let pods: i64 = all.iter().map(|set| set.ready).sum();
     let (sets, pods) = (crate::text::count(all.len(), "DaemonSet"), crate::text::count(pods, "pod"));
     format!("{sets} Ready on every scheduled node ({pods})").into()
 }
 
-fn daemon_set(draft: &mut Draft<'_>, set: &DaemonSet, severity: Status, old_failures: i64) {
+fn daemon_set(draft: &mut Draft<'_>, set: &DaemonSet, severity: Status, note: &str) {
     let name = format!("{}/{}", set.metadata.namespace, set.metadata.name);
     let object = format!("DaemonSet {name}");
     if set.ready < set.desired {
-        let note =
-            if old_failures > 0 { format!(" ({old_failures} failing regardless of the boot)") } else { String::new() };
         let message = format!("DaemonSet {name} has {} of {} pods Ready{note}", set.ready, set.desired);
         let evidence = Evidence::new(object, "status.numberReady", set.ready.to_string(), set.desired.to_string());
         draft.add(severity, Reason::DaemonSetPodNotReady, message, None, vec![evidence]);

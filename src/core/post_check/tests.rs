@@ -1,5 +1,7 @@
 //! Table tests of the post-check. Each row introduces one fault into a healthy cluster.
 
+mod losses;
+
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! Checks that the workloads that a run disrupts get their Ready pods back.
+//! Checks that the workloads that a run disrupts get their Ready pods back, and that its node keeps its devices.
 //!
 //! Pods are counted directly. This works for any controller, and a controller's status is stale while the controller
 //! manager is down. The ReplicaSets of one Deployment are counted together, so a rollout during the run has no effect.
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use crate::api::v1alpha1::WorkloadStatus;
 use crate::api::{Evidence, GateId, Reason, SourceId};
 use crate::drain::is_failing;
-use crate::facts::{Metadata, Pod, ReplicaSet};
+use crate::facts::{Metadata, Node, Pod, ReplicaSet, StatefulSet};
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::parallel::OtherRuns;
 use crate::gates::{Draft, GateInput};
@@ -25,23 +25,23 @@ pub(crate) const READS: [SourceId; 4] =
 const SCALED_KINDS: [&str; 3] = ["Deployment", "ReplicaSet", "StatefulSet"];
 
 /// Namespace, kind and name of a controller.
-type Key<'a> = (&'a str, &'a str, &'a str);
+pub(crate) type Key<'a> = (&'a str, &'a str, &'a str);
 
 /// The current state of a workload.
 #[derive(Default)]
-struct Workload<'a> {
-    pods: Vec<&'a Pod>,
+pub(crate) struct Workload<'a> {
+    pub pods: Vec<&'a Pod>,
     /// None for a controller that maint does not read.
-    desired: Option<i64>,
-    create_failure: Option<&'a str>,
+    pub desired: Option<i64>,
+    pub create_failure: Option<&'a str>,
 }
 
 impl Workload<'_> {
-    fn count(&self, counts: impl Fn(&Pod) -> bool) -> i64 {
+    pub fn count(&self, counts: impl Fn(&Pod) -> bool) -> i64 {
         self.pods.iter().map(|pod| i64::from(counts(pod))).sum()
     }
 
-    fn shortfall_cause(&self) -> String {
+    pub fn shortfall_cause(&self) -> String {
         let failing = self.pods.iter().filter(|pod| !pod.is_ready());
         match (self.create_failure, failing.min_by_key(|pod| (pod.is_finished(), pod.is_terminating()))) {
             (Some(message), _) => format!("its pods cannot be created ({})", excerpt(message)),
@@ -72,31 +72,40 @@ const fn desired(controller: &Metadata, replicas: i64) -> i64 {
 }
 
 /// Reads all workloads. If a list is incomplete, records an unknown in the draft and returns `None`.
-fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTreeMap<Key<'a>, Workload<'a>>> {
+pub(crate) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTreeMap<Key<'a>, Workload<'a>>> {
     let facts = input.facts;
     let pods = read_built_in(draft, SourceId::WorkloadPods, &facts.workload_pods).filter(|list| list.complete)?;
     let replica_sets = read_built_in(draft, SourceId::ReplicaSets, &facts.replica_sets).filter(|list| list.complete)?;
     let stateful_sets =
         read_built_in(draft, SourceId::StatefulSets, &facts.stateful_sets).filter(|list| list.complete)?;
+    Some(group(pods.items, replica_sets.items, stateful_sets.items))
+}
+
+/// Groups the pods by workload.
+pub(crate) fn group<'a>(
+    pods: Vec<&'a Pod>,
+    replica_sets: Vec<&'a ReplicaSet>,
+    stateful_sets: Vec<&'a StatefulSet>,
+) -> BTreeMap<Key<'a>, Workload<'a>> {
     let mut workloads: BTreeMap<Key<'a>, Workload<'a>> = BTreeMap::new();
     let mut owners: BTreeMap<Key<'a>, Key<'a>> = BTreeMap::new();
-    for set in replica_sets.items {
+    for set in replica_sets {
         owners.insert((&set.metadata.namespace, "ReplicaSet", &set.metadata.name), key_of(set));
         let workload = workloads.entry(key_of(set)).or_default();
         workload.desired = Some(workload.desired.unwrap_or(0).saturating_add(desired(&set.metadata, set.replicas)));
         workload.create_failure = workload.create_failure.or(set.failure.as_deref());
     }
-    for set in stateful_sets.items {
+    for set in stateful_sets {
         workloads.entry((&set.metadata.namespace, "StatefulSet", &set.metadata.name)).or_default().desired =
             Some(desired(&set.metadata, set.replicas));
     }
-    for pod in pods.items {
+    for pod in pods {
         if let Some(owner) = pod.controller.as_ref().filter(|_| is_replaced(pod)) {
             let key: Key<'a> = (&pod.metadata.namespace, &owner.kind, &owner.name);
             workloads.entry(owners.get(&key).copied().unwrap_or(key)).or_default().pods.push(pod);
         }
     }
-    Some(workloads)
+    workloads
 }
 
 /// The workloads with a Ready pod on the target, or why they could not be read.
@@ -141,8 +150,34 @@ fn is_of_other_run(input: &GateInput<'_>, other_runs: &OtherRuns<'_>, pod: &Pod)
     !pod.is_ready() && !is_replaced && node != input.target && (is_new || other_runs.has(node))
 }
 
-/// Blocks for each recorded workload that has fewer Ready pods than before, unless it was scaled down.
+/// Warns about each kind of device of which the node offers less than before its maintenance, and returns their names.
+pub(crate) fn check_devices<'b>(draft: &mut Draft<'_>, node: &Node, before: &'b BTreeMap<String, i64>) -> Vec<&'b str> {
+    let (name, mut lost) = (&node.metadata.name, Vec::new());
+    for (device, before) in before {
+        let now = node.devices.allocatable(device);
+        if now < *before {
+            let message =
+                format!("node {name} offered {before} of {device} before its maintenance and offers {now} now");
+            draft.warn(Reason::DeviceMissing, message, device_evidence(node, device, *before));
+            lost.push(device.as_str());
+        }
+    }
+    lost
+}
+
+/// The evidence that a node offers too few of a device.
+pub(crate) fn device_evidence(node: &Node, device: &str, expected: i64) -> Evidence {
+    let (object, field) = (format!("Node {}", node.metadata.name), format!("status.allocatable[{device}]"));
+    Evidence::new(object, field, node.devices.allocatable(device).to_string(), format!(">= {expected}"))
+}
+
+/// Blocks for each recorded workload that has fewer Ready pods than before, unless it was scaled down. A lost device
+/// only warns.
 pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
+    // Gate `nodes-ready` reports a failure to read the nodes.
+    if let Some((run, node)) = input.run.zip(input.facts.nodes.named(input.target)) {
+        check_devices(draft, node, &run.devices_before);
+    }
     let Some(run) = input.run.filter(|run| !run.workloads.is_empty()) else { return };
     let Some(mut workloads) = read(draft, input) else { return };
     let other_runs = OtherRuns::of(input);

@@ -120,6 +120,35 @@ fn cordoned_node_tolerates_only_unschedulable_pods() {
     }
 }
 
+#[test]
+fn a_lost_device_is_a_regression() {
+    let before = json!({"cpu": "8", "nvidia.com/gpu": "2", "hugepages-2Mi": "1Gi", "hugepages-1Gi": "0"});
+    let rows = [
+        (json!({"cpu": "4", "nvidia.com/gpu": "3", "hugepages-2Mi": "1024Mi"}), None),
+        (
+            json!({"nvidia.com/gpu": "1", "hugepages-2Mi": "1Gi"}),
+            Some("2 of nvidia.com/gpu before its maintenance and offers 1"),
+        ),
+        (json!({"nvidia.com/gpu": "0", "hugepages-2Mi": "1Gi"}), Some("2 of nvidia.com/gpu")),
+        (json!({"hugepages-2Mi": "1Gi"}), Some("2 of nvidia.com/gpu")),
+        (json!({"nvidia.com/gpu": "2", "hugepages-2Mi": "0"}), Some("of hugepages-2Mi")),
+    ];
+    let offering = |allocatable: &Value| {
+        let mut world = World::healthy();
+        world.named(SourceId::Nodes, "worker2")["status"]["allocatable"] = allocatable.clone();
+        case_of(&mut world)
+    };
+    for (after, problem) in rows {
+        let mut case = offering(&after);
+        case.run.as_mut().unwrap().devices_before =
+            offering(&before).facts.nodes.named("worker2").unwrap().devices.offered();
+        let findings = [case.evaluate(&GATE)];
+        let found = crate::gates::regressions(&case.settings, &[], None, &findings);
+        assert_eq!(found.len(), usize::from(problem.is_some()), "{after}");
+        assert!(findings[0].message.contains(problem.unwrap_or("have recovered")), "{findings:?}");
+    }
+}
+
 fn with_unsettled_run() -> Case {
     let mut world = World::healthy();
     world.of(SourceId::Nodes).iter_mut().for_each(crate::testing::make_worker);

@@ -1,0 +1,127 @@
+//! Tells pods that a boot broke from those that were failing regardless of it.
+//!
+//! The API has no boot time, so the time at which a node became Ready stands in for it.
+
+use jiff::Timestamp;
+
+use crate::facts::{DaemonSet, Facts, Node, Pod, PodPhase, TriState};
+
+/// Seconds before a node became Ready in which a failure may belong to its boot.
+const BEFORE_BOOT_SECONDS: i64 = 600;
+/// The same for the time after it became Ready.
+const AFTER_BOOT_SECONDS: i64 = 3_600;
+/// Minimum age of a failure that began after the boot, in seconds. A node can stay Ready through a short reboot. It is
+/// also the longest time that a node is assumed to have been drained or down.
+const OLD_SECONDS: i64 = 86_400;
+/// Restarts, in addition to one per minute since the boot, that show a crash loop older than the boot.
+const OLD_RESTARTS: i64 = 100;
+/// The restarts of a container before the kubelet's back-off reaches its limit, and that limit in minutes.
+const EARLY_RESTARTS: i64 = 10;
+const BACK_OFF_MINUTES: i64 = 5;
+/// Seconds in which a new DaemonSet gets its first pods.
+const FIRST_PODS_SECONDS: i64 = 60;
+
+/// How the failure of a pod relates to the last boot of a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Onset {
+    /// It began well before or long after the boot.
+    Unrelated,
+    /// The facts do not tell.
+    Unknown,
+    /// The pod worked until the boot.
+    AtBoot,
+}
+
+/// The end of a message about a problem whose onset is unknown.
+pub(super) const UNKNOWN: &str = "whether this predates the last boot is unknown";
+
+/// Relates a pod that is not Ready to the last boot of this node.
+pub(super) fn at(node: &Node, pod: &Pod, now: Timestamp) -> Onset {
+    // A pod that has ended does not say when the kubelet rejected it.
+    let Some(booted) = booted(node).filter(|_| !pod.is_finished()) else { return Onset::Unknown };
+    let minutes = now.duration_since(booted).as_mins().max(0);
+    // A crashing container without a readiness probe is briefly Ready after each restart, which resets the time.
+    if pod.restarts > OLD_RESTARTS + minutes {
+        return Onset::Unrelated;
+    }
+    let Some(since) = failing_since(pod) else { return Onset::Unknown };
+    let after_boot = since.duration_since(booted).as_secs();
+    // The replacement of a pod is created when its node is drained or goes down, which can be hours before the boot.
+    let may_be_replacement = !pod.is_controlled_by("DaemonSet") && pod.node_name.is_none();
+    let lead = if may_be_replacement { OLD_SECONDS } else { BEFORE_BOOT_SECONDS };
+    if after_boot < -lead || (after_boot > AFTER_BOOT_SECONDS && now.duration_since(since).as_secs() > OLD_SECONDS) {
+        Onset::Unrelated
+    } else if is_near(since, booted)
+        && predates(pod, booted)
+        && pod.restarts <= EARLY_RESTARTS + minutes / BACK_OFF_MINUTES
+    {
+        Onset::AtBoot
+    } else {
+        Onset::Unknown
+    }
+}
+
+/// Whether no boot explains why the pod is not Ready. An unscheduled pod may be waiting for any node that it names, or
+/// for any node at all.
+pub(super) fn is_unrelated(facts: &Facts, pod: &Pod, now: Timestamp) -> bool {
+    let named = if pod.node_name.is_some() { pod.node_name.as_slice() } else { pod.placement.pinned_to.as_slice() };
+    let is_old = |node: &Node| at(node, pod, now) == Onset::Unrelated;
+    match named {
+        [] => facts.nodes.valid().filter(|node| node.is_ready()).all(is_old),
+        names => names.iter().all(|name| facts.nodes.named(name).is_some_and(is_old)),
+    }
+}
+
+/// Whether `successor` has failed since the boot of a node that had `pod` before, and has rejected it.
+pub(super) fn was_lost_at(node: &Node, pod: &Pod, successor: &Pod) -> bool {
+    let is_at = |booted| predates(pod, booted) && successor.metadata.created.is_some_and(|at| is_near(at, booted));
+    is_rejected(pod) && booted(node).is_some_and(is_at)
+}
+
+/// Whether the kubelet refused to run the pod, as with `UnexpectedAdmissionError` or `OutOfcpu`, or ended it at a
+/// shutdown.
+pub(super) fn is_rejected(pod: &Pod) -> bool {
+    let cause = pod.diagnosis.as_ref().and_then(|diagnosis| diagnosis.ended.as_ref());
+    pod.phase == PodPhase::Failed
+        && cause.is_some_and(|cause| !matches!(cause.reason.as_str(), "Evicted" | "DeadlineExceeded"))
+}
+
+/// The onset of each failing pod of a DaemonSet.
+pub(super) fn of_daemon_set(facts: &Facts, set: &DaemonSet, now: Timestamp) -> Vec<Onset> {
+    let has_never_run = |pod: &Pod| {
+        let created = pod.metadata.created.zip(set.metadata.created);
+        pod.unschedulable().is_some()
+            && created.is_some_and(|(pod, set)| pod.duration_since(set).as_secs() <= FIRST_PODS_SECONDS)
+    };
+    let failing = set.pods_by_node(facts.daemon_pods.valid()).into_iter().filter(|(_, pod)| !pod.is_ready());
+    let onset = |(name, pod): (&str, &Pod)| {
+        let node = facts.nodes.named(name).filter(|node| node.is_ready())?;
+        Some(if has_never_run(pod) { Onset::Unrelated } else { at(node, pod, now) })
+    };
+    failing.filter_map(onset).collect()
+}
+
+fn booted(node: &Node) -> Option<Timestamp> {
+    node.condition("Ready").filter(|_| node.is_ready())?.last_transition
+}
+
+fn is_near(time: Timestamp, booted: Timestamp) -> bool {
+    (-BEFORE_BOOT_SECONDS..=AFTER_BOOT_SECONDS).contains(&time.duration_since(booted).as_secs())
+}
+
+/// Whether the pod was on its node well before the boot.
+fn predates(pod: &Pod, booted: Timestamp) -> bool {
+    pod.node_name.is_some() && pod.arrived().is_some_and(|at| booted.duration_since(at).as_secs() > BEFORE_BOOT_SECONDS)
+}
+
+/// When an unscheduled pod was created, or when the kubelet saw the containers fail. The node controller also clears
+/// `Ready` when a node goes down (`MarkPodsNotReady`), but it leaves `ContainersReady` alone.
+fn failing_since(pod: &Pod) -> Option<Timestamp> {
+    let find = |kind: &str| pod.conditions.iter().find(|condition| condition.kind == kind);
+    if pod.node_name.is_none() {
+        return pod.metadata.created.or_else(|| find("PodScheduled")?.last_transition);
+    }
+    let condition =
+        find("ContainersReady").or_else(|| find("Ready").filter(|condition| condition.reason == "ContainersNotReady"));
+    condition.filter(|condition| condition.status == TriState::False)?.last_transition
+}
