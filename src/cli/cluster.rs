@@ -18,8 +18,8 @@ use maint_core::state::installation::Installation;
 use maint_core::text::sanitize;
 use maint_engine::client::{Exchange, api, send_with_retries};
 use maint_engine::controller::{KubeMaintenances, KubeWatches, MaintenanceChanges, MaintenanceStore as _};
-use maint_engine::execute::{KubeReports, WriteError};
-use maint_engine::observe::{KubeReader, LiveObserver, was_unauthorized};
+use maint_engine::execute::{KubeReports, ReportList, WriteError};
+use maint_engine::observe::{History, KubeReader, LiveObserver, was_unauthorized};
 use maint_engine::ports::{Observe as _, Wanted};
 use maint_engine::probe::ProbeServers;
 use maint_engine::request::Requests;
@@ -28,6 +28,8 @@ use maint_engine::runtime::{Clock, Rng};
 use super::live::observe_when_ready;
 use super::{Common, Exit, Failure, terminal};
 
+/// How many of the newest runs are searched for a node's latest run, or for a similar name.
+const MAX_SEARCHED: usize = 500;
 /// The timeout for reading the leader's Lease.
 const LEASE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum size of the Lease in bytes.
@@ -176,6 +178,17 @@ impl Session {
         }
     }
 
+    /// Uses a history that outlives the session.
+    #[must_use]
+    pub fn with_history(self, history: Arc<History>) -> Self {
+        Self { observer: self.observer.with_history(history), ..self }
+    }
+
+    /// What the session remembers of a long history.
+    pub fn history(&self) -> &History {
+        self.observer.history()
+    }
+
     /// Watches one Maintenance.
     pub fn changes_of(&self, name: &str) -> MaintenanceChanges {
         KubeWatches::new(self.client.clone()).changes_of(name)
@@ -282,35 +295,46 @@ impl Session {
         }
     }
 
-    /// Lists the unfinished Maintenances, or all of them with `include_finished`.
+    /// Lists the unfinished Maintenances.
     /// Fails if they cannot be read. If the CRDs are missing, the message shows how to install them.
-    pub async fn list(&self, include_finished: bool) -> anyhow::Result<Vec<Maintenance>> {
-        self.maintenances.list(include_finished).await.map_err(|error| explain(error, Permission::READ))
+    pub async fn unfinished(&self) -> anyhow::Result<Vec<Maintenance>> {
+        self.maintenances.unfinished().await.map_err(|error| explain(error, Permission::READ))
     }
 
-    /// Lists all Maintenances, and the errors for those that cannot be parsed.
+    /// Lists the newest Maintenances, optionally of one node.
     ///
     /// # Errors
-    /// See [`Session::list`].
-    pub async fn all(&self) -> anyhow::Result<(Vec<Maintenance>, Vec<String>)> {
-        self.maintenances.all(true).await.map_err(|error| explain(error, Permission::READ))
+    /// See [`Session::unfinished`].
+    pub async fn newest(&self, node: Option<&str>, limit: usize) -> anyhow::Result<Newest> {
+        // Any other text is no node's name, and would change the selector.
+        let is_plain = |name: &&str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
+        let selector = node.filter(is_plain).map(|node| format!("spec.nodeName={node}"));
+        let (mut runs, mut left_out) = (Vec::<Maintenance>::new(), 0);
+        let keep = |page: Vec<Maintenance>| {
+            runs.extend(page.into_iter().filter(|run| node.is_none_or(|node| run.spec.node_name == node)));
+            runs.sort_by(|one, other| (other.created(), one.name()).cmp(&(one.created(), other.name())));
+            left_out += runs.len().saturating_sub(limit);
+            runs.truncate(limit);
+        };
+        let listed = self.maintenances.visit(selector.as_deref(), keep).await;
+        Ok(Newest { runs, left_out, malformed: listed.map_err(|error| explain(error, Permission::READ))? })
     }
 
-    /// Lists all reports, and the errors for those that cannot be parsed.
+    /// Lists the reports. Of a long list, only the current and the wanted ones are kept.
     ///
     /// # Errors
-    /// See [`Session::list`].
-    pub async fn reports(&self) -> anyhow::Result<(Vec<MaintenanceReport>, Vec<String>)> {
+    /// See [`Session::unfinished`].
+    pub async fn reports(&self, is_wanted: &(dyn Fn(&MaintenanceReport) -> bool + Sync)) -> anyhow::Result<ReportList> {
         let reports = KubeReports::new(self.client.clone(), self.clock.clone());
-        reports.all().await.map_err(|error| explain(error, Permission::REPORTS))
+        reports.read(is_wanted).await.map_err(|error| explain(error, Permission::REPORTS))
     }
 
     /// Lists a node's unfinished Maintenances.
     ///
     /// # Errors
-    /// See [`Session::list`].
+    /// See [`Session::unfinished`].
     pub async fn active_of(&self, node: &str) -> anyhow::Result<Vec<Maintenance>> {
-        let mut maintenances = self.list(false).await?;
+        let mut maintenances = self.unfinished().await?;
         maintenances.retain(|maintenance| maintenance.spec.node_name == node && !maintenance.phase().is_terminal());
         Ok(maintenances)
     }
@@ -323,19 +347,22 @@ impl Session {
             return Ok(run);
         }
         // A missing CRD also returns 404. Listing distinguishes the two cases.
-        let mut maintenances = self.list(true).await?;
-        maintenances.sort_by_key(|run| std::cmp::Reverse(run.metadata.creation_timestamp.as_ref().map(|at| at.0)));
-        let of_node = maintenances.iter().filter(|run| run.spec.node_name == name);
+        let mut maintenances = self.active_of(name).await?;
+        maintenances.sort_by_key(|run| std::cmp::Reverse(run.created()));
+        if maintenances.is_empty() {
+            maintenances = self.newest(Some(name), MAX_SEARCHED).await?.runs;
+        }
         let precedence = |run: &&Maintenance| {
             let phase = run.phase();
             (!phase.is_in_flight(), phase.is_terminal(), run.spec.superseded_by.is_some())
         };
-        if let Some(run) = of_node.min_by_key(precedence) {
+        if let Some(run) = maintenances.iter().min_by_key(precedence) {
             return Ok(run.clone());
         }
         if self.node(name).await.is_ok() {
             return Err(Failure::usage(format!("node {name} has no runs\n  hint: maint history")).into());
         }
+        let maintenances = self.newest(None, MAX_SEARCHED).await?.runs;
         let mut unknown = UnknownName::new(
             "run",
             name,
@@ -360,6 +387,16 @@ impl Session {
             ..OperatorCommand::default()
         }
     }
+}
+
+/// The result of [`Session::newest`].
+pub struct Newest {
+    /// The Maintenances, newest first.
+    pub runs: Vec<Maintenance>,
+    /// The number of older ones.
+    pub left_out: usize,
+    /// The errors for those that cannot be parsed.
+    pub malformed: Vec<String>,
 }
 
 /// The nodes of the facts.

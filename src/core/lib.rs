@@ -18,6 +18,7 @@ pub mod election;
 pub mod facts;
 pub mod gates;
 pub mod health;
+pub mod history;
 pub mod kured;
 pub mod matrix;
 pub mod meta;

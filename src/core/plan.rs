@@ -114,6 +114,12 @@ use run::{Run, Target};
 /// commit.
 pub const FINALIZER: &str = "maint.dev/in-flight";
 
+/// Whether a run has finished and is cleaned up.
+pub fn is_complete(maintenance: &Maintenance) -> bool {
+    maintenance.phase().is_terminal()
+        && !maintenance.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == FINALIZER)
+}
+
 /// The input of a step.
 #[derive(Debug, Clone, Copy)]
 pub struct StepInput<'a> {

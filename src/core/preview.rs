@@ -32,6 +32,7 @@ use crate::state::{FindingTimes, fill_since_from_request};
 pub use action::{Reboot, Route, Routes};
 pub use all::{Options, nodes};
 pub use clock::TIME_DEPENDENT_GATES;
+pub(crate) use night::ESTIMATE_RUNS;
 pub use night::{
     Basis, Entry, Estimate, LeftOut, NewRequest, Night, NightRun, NightWindow, Obstacle, add_queue_delays, night,
 };

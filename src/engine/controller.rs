@@ -22,6 +22,7 @@ mod reconciler;
 mod recorder;
 mod report_outboxes;
 mod reporter;
+mod review;
 mod run_reads;
 mod run_state;
 mod state_writer;
@@ -30,7 +31,7 @@ mod waiting;
 mod watch;
 mod write_pace;
 
-pub use maintenances::{KubeMaintenances, MaintenanceStore, UNFINISHED};
+pub use maintenances::{CurrentRuns, KubeMaintenances, MaintenanceStore};
 pub use manager::{Controller, ControllerEnd};
 pub use monitor::Monitor;
 pub use outbox::Dispatcher;

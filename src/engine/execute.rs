@@ -11,6 +11,7 @@ mod eviction;
 mod hook_job;
 mod kured_lock;
 mod node;
+mod pages;
 mod pod;
 mod port;
 pub(crate) mod preflight_pod;
@@ -30,14 +31,16 @@ use maint_core::mutant;
 use maint_core::plan::{Effect, FINALIZER};
 use serde_json::{Value, json};
 
+pub(crate) use call::decode;
 use call::fenced;
 pub use call::{Calls, KubeCalls, Reply, WRITE_LIMIT};
-pub(crate) use call::{decode, list_all};
 pub use error::WriteError;
 pub use eviction::{EVICTION_LIMIT, PodPresence, classify_eviction};
 pub(crate) use kured_lock::request as lock_request;
+pub use pages::ObjectPage;
+pub(crate) use pages::{read_page, visit_pages};
 pub use port::Fenced;
-pub use report::{KubeReports, Reports};
+pub use report::{KubeReports, ReportList, Reports};
 pub use state::StateWrite;
 
 use crate::client::api::{self, ApiRequest, patch_as, post_as};

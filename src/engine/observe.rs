@@ -8,12 +8,14 @@ mod alerts;
 mod api_servers;
 pub mod custom;
 mod expected;
+mod history;
 pub mod installation;
 mod list;
 mod reader;
 mod shared;
 mod snapshot;
 
+use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
@@ -26,7 +28,8 @@ use maint_core::config::Settings;
 use maint_core::facts::log_pod::{LogPod, Logs};
 use maint_core::facts::network;
 use maint_core::facts::{
-    Facts, KuredPod, ListVisitor, Listed, LiveRead, Namespaces, Node, Observation, Pod, Source, SourceSpec,
+    Facts, KuredPod, ListVisitor, Listed, LiveRead, Maintenance, MaintenanceReport, Namespaces, Node, Observation, Pod,
+    Source, SourceSpec,
 };
 use maint_core::gates::follow_up;
 use maint_core::kured;
@@ -36,7 +39,7 @@ use tokio::sync::Semaphore;
 
 use crate::client::{AccessOptions, ClientError, Fetch, HttpFetch, connect};
 use crate::execute::KubeCalls;
-use crate::ports::{Observe, Reader, Servers, Wanted};
+use crate::ports::{Observe, Reader, Servers, UNFINISHED, Wanted};
 use crate::probe::{ProbeServers, Prober};
 use crate::runtime::Clock;
 use list::NodeFilter;
@@ -44,6 +47,7 @@ use list::NodeFilter;
 pub(crate) use api_servers::{READYZ_LIMIT, readyz, recheck_server};
 pub use api_servers::{ServerClient, check_servers};
 pub use expected::{ExpectedServer, Origin, expected};
+pub use history::History;
 pub use reader::{KubeReader, PAGE_LIMIT, was_unauthorized};
 pub use shared::{Freshness, Mark, SharedReads, Sharing};
 
@@ -65,13 +69,23 @@ pub struct Observer<R, S, F = HttpFetch> {
     fetch: F,
     /// The leader's results, which replace all requests outside the Kubernetes API.
     results: Option<QueryResults>,
+    history: Arc<History>,
 }
 
 impl<R: Reader, S: Servers> Observer<R, S> {
     /// Creates an observer. Reuse it, because its prober remembers which paths hung.
     pub fn new(reader: R, servers: S, settings: Arc<Settings>, clock: Clock) -> Self {
         let prober = Prober::with_period(clock.clone(), settings.matrix.period());
-        Self { reader, servers, settings, clock, prober, fetch: HttpFetch::default(), results: None }
+        Self {
+            reader,
+            servers,
+            settings,
+            clock,
+            prober,
+            fetch: HttpFetch::default(),
+            results: None,
+            history: Arc::default(),
+        }
     }
 
     /// Uses the leader's results, if given, in place of requests outside the Kubernetes API.
@@ -82,8 +96,19 @@ impl<R: Reader, S: Servers> Observer<R, S> {
 
     /// Replaces the client for requests outside the Kubernetes API.
     pub fn with_fetch<F: Fetch>(self, fetch: F) -> Observer<R, S, F> {
-        let Self { reader, servers, settings, clock, prober, results, .. } = self;
-        Observer { reader, servers, settings, clock, prober, fetch, results }
+        let Self { reader, servers, settings, clock, prober, results, history, .. } = self;
+        Observer { reader, servers, settings, clock, prober, fetch, results, history }
+    }
+
+    /// Shares a history with other observers of the same cluster, so that it is scanned only once.
+    #[must_use]
+    pub fn with_history(self, history: Arc<History>) -> Self {
+        Self { history, ..self }
+    }
+
+    /// What the observer remembers of a long history.
+    pub fn history(&self) -> &History {
+        &self.history
     }
 }
 
@@ -100,6 +125,33 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         let selection = node.map(|node| (String::new(), node.to_owned())).into_iter().collect();
         let read = Box::pin(list::read(&self.reader, &self.clock, &self.settings, request));
         shared::list(sharing, &self.reader, spec, selection, read).await
+    }
+
+    /// Reads the Maintenances. With `may_omit`, only the unfinished ones while a long history has not been scanned.
+    async fn runs(&self, sharing: Option<&Sharing<'_>>, may_omit: bool) -> Listed<Maintenance> {
+        let (Self { reader, clock, history, .. }, spec) = (self, &Maintenance::SPEC);
+        let omits = || may_omit && history.is_missing();
+        if !omits() {
+            let listed = shared::list(sharing, reader, spec, Vec::new(), Box::pin(history.runs(reader, clock))).await;
+            if listed.known().is_some() || !omits() {
+                return listed;
+            }
+        }
+        // The selection keeps this result from the steps that need the finished runs.
+        let selection = vec![(String::new(), UNFINISHED.to_owned())];
+        shared::list(sharing, reader, spec, selection, Box::pin(list::read_by_fields(reader, clock, UNFINISHED))).await
+    }
+
+    /// Reads the reports. With `may_omit`, only if they are few.
+    async fn reports(&self, sharing: Option<&Sharing<'_>>, may_omit: bool) -> Listed<MaintenanceReport> {
+        let Self { reader, clock, history, .. } = self;
+        let omits = || may_omit && history.has_many_reports();
+        if omits() {
+            return Observation::NotQueried;
+        }
+        let read = Box::pin(history.reports(reader, clock, may_omit));
+        let listed = shared::list(sharing, reader, &MaintenanceReport::SPEC, Vec::new(), read).await;
+        if omits() { Observation::NotQueried } else { listed }
     }
 
     /// Reads `sources` into the facts and leaves the other facts unchanged.
@@ -180,7 +232,28 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         self.prober.sweep_with_logs(Some(&logs), servers, nodes, target, settings.full_matrix_limit).await
     }
 
+    /// Scans a long history before the other reads, which would otherwise be stale when it ends.
     async fn read(&self, wanted: &Wanted, sharing: Option<&Sharing<'_>>) -> Facts {
+        let needs_history =
+            wanted.sources.contains(&SourceId::Maintenances) && !sharing.is_some_and(Sharing::has_started);
+        let prepare = || Box::pin(self.history.prepare(&self.reader, &self.clock, &self.settings, sharing.is_none()));
+        let was_long = self.history.is_long();
+        if needs_history && was_long {
+            prepare().await;
+        }
+        let facts = Box::pin(self.read_once(wanted, sharing)).await;
+        if !needs_history || was_long || !self.history.is_long() {
+            return facts;
+        }
+        drop(facts);
+        prepare().await;
+        if let Some(sharing) = sharing {
+            sharing.invalidate(SourceId::Maintenances);
+        }
+        Box::pin(self.read_once(wanted, sharing)).await
+    }
+
+    async fn read_once(&self, wanted: &Wanted, sharing: Option<&Sharing<'_>>) -> Facts {
         // Custom gates go first, so that a slow external server does not age the cluster facts.
         let mut facts = Facts { custom: Box::pin(self.custom(wanted)).await, ..Facts::default() };
         let mut sources = wanted.with_dependencies();
@@ -271,6 +344,14 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
         self.follow_up(&wanted.sources, None, &mut facts).await;
         facts
     }
+
+    fn start_term(&self) {
+        self.history.start_term();
+    }
+
+    fn track_run(&self, name: &str) {
+        self.history.track(name);
+    }
 }
 
 /// An observer of a live cluster, configured by a kubeconfig or a pod's service account.
@@ -314,9 +395,22 @@ impl<'a, R: Reader, S: Servers, F: Fetch> ListVisitor<'a> for Lists<'a, R, S, F>
         self.reads.push(Box::pin(async move {
             // The semaphore is never closed. The source would be read even without a permit.
             let _permit = permits.acquire().await.ok();
-            *into = observer.list(list::ListRequest { spec, filter }, sharing).await;
+            let may_omit = filter.this_node_only || sharing.is_some_and(Sharing::has_started);
+            if let Some(runs) = list_of::<T, Maintenance>(into) {
+                *runs = Box::pin(observer.runs(sharing, may_omit)).await;
+            } else if let Some(reports) = list_of::<T, MaintenanceReport>(into) {
+                *reports = Box::pin(observer.reports(sharing, may_omit)).await;
+            } else {
+                *into = observer.list(list::ListRequest { spec, filter }, sharing).await;
+            }
         }));
     }
+}
+
+/// The list, if its source is `U`.
+fn list_of<T: Source, U: Source>(listed: &mut Listed<T>) -> Option<&mut Listed<U>> {
+    let listed: &mut dyn Any = listed;
+    listed.downcast_mut()
 }
 
 /// Collects the reads of the follow-up sources.

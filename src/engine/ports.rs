@@ -17,6 +17,13 @@ use crate::client::ClientError;
 use crate::observe::Sharing;
 use crate::runtime::Clock;
 
+/// The field selector for unfinished Maintenances.
+pub const UNFINISHED: &str = "status.phase!=Succeeded,status.phase!=Failed,status.phase!=Cancelled";
+/// The page size for complete Maintenances and reports. A Maintenance takes up to 64 KiB, and a response up to 4 MiB.
+pub(crate) const FULL_OBJECT_PAGE: u32 = 50;
+/// Ends a list of Maintenances or reports that a faulty server continues for ever. etcd cannot hold that many.
+pub(crate) const MAX_HISTORY_PAGES: usize = 100_000;
+
 /// Selects what an observation reads.
 #[derive(Debug, Clone, Default)]
 pub struct Wanted {
@@ -68,10 +75,16 @@ pub trait Observe: Send + Sync {
     }
 
     /// Like [`Observe::observe`], but may read only the target node instead of all nodes. This keeps frequent checks
-    /// cheap in large clusters.
+    /// cheap in large clusters. It may also omit finished runs and reports.
     fn observe_around(&self, wanted: &Wanted) -> impl Future<Output = Facts> + Send {
         self.observe(wanted)
     }
+
+    /// Announces that this process has become the leader, and will call [`Observe::track_run`].
+    fn start_term(&self);
+
+    /// Announces that the leader works on a run or has changed it, so that the facts show its end.
+    fn track_run(&self, name: &str);
 }
 
 /// Lists objects page by page.

@@ -121,6 +121,8 @@ pub struct Store {
     wakers: Vec<Waker>,
     /// Webhooks that refuse evictions.
     pub webhooks: Webhooks,
+    /// The most objects of maint's kinds in a page that has a limit. A small value makes a short history long.
+    pub history_page: usize,
 }
 
 impl Store {
@@ -138,6 +140,7 @@ impl Store {
             history_limit: Self::DEFAULT_HISTORY_LIMIT,
             random: Random::new(seed),
             wakers: Vec::new(),
+            history_page: usize::MAX,
             webhooks: Webhooks::default(),
         };
         for name in ["default", "kube-system", "kube-public", "kube-node-lease"] {

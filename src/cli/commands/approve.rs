@@ -75,7 +75,7 @@ impl Approve {
     async fn requests(&self, session: &Session) -> anyhow::Result<Vec<Maintenance>> {
         let mode = session.settings.mode;
         if self.all {
-            let mut maintenances = session.list(false).await?;
+            let mut maintenances = session.unfinished().await?;
             maintenances.retain(|maintenance| {
                 refusal(maintenance, mode).is_none() && maintenance.approval().is_none_or(|approval| !approval.valid)
             });

@@ -79,6 +79,7 @@ async fn inspect(session: &Session, facts: &Facts, stage: Stage) -> Live {
         tokio::join!(Observed::read(session), requests.kubernetes_version(), requests.installed_crds(), denied);
     Live {
         health: health::assess(&observed.input(settings)),
+        stored: observed.stored_runs + observed.stored_reports,
         kubernetes,
         crds,
         leader_version: installation.source.leader_version.clone(),

@@ -49,7 +49,7 @@ impl Halt {
             )))?;
         }
         // The halt is already stored. The list only shows the affected runs.
-        let mut maintenances = session.list(false).await;
+        let mut maintenances = session.unfinished().await;
         let confirmation = match &mut maintenances {
             Ok(maintenances) => Some(confirm(&session, maintenances).await),
             Err(_) => None,

@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use crate::cli::cluster::{Session, warn_skipped};
+use crate::cli::cluster::{Newest, Session, warn_skipped};
 use crate::cli::{Common, Exit, output};
 
 /// Arguments of `history`.
@@ -24,13 +24,9 @@ impl History {
     /// Fails if the Maintenances cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
-        let (maintenances, malformed) = session.all().await?;
-        let history = output::History::new(
-            &maintenances,
-            self.node.as_deref().or(self.name.as_deref()),
-            self.limit,
-            session.now(),
-        );
+        let node = self.node.as_deref().or(self.name.as_deref());
+        let Newest { runs, left_out, malformed } = session.newest(node, self.limit).await?;
+        let history = output::History { left_out, ..output::History::new(&runs, node, self.limit, session.now()) };
         common.print(&history, |history, _| output::history(history))?;
         warn_skipped(&malformed)?;
         Ok(if malformed.is_empty() { Exit::Success } else { Exit::Unknown })

@@ -5,7 +5,10 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use maint_core::api::SourceId;
+use maint_core::api::v1alpha1::Maintenance;
+use maint_core::plan;
 use maint_core::setup::uninstall::{self, AUTHOR, HaltChange, Progress};
+use maint_engine::controller::MaintenanceStore as _;
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 
@@ -57,7 +60,9 @@ impl PreDelete {
 async fn advance(session: &Session) -> anyhow::Result<Progress> {
     let facts = session.facts(&[SourceId::ConfigMaps]).await;
     let halt = facts.halt(&session.settings, session.now()).map_err(|unknown| anyhow!("{unknown}"))?;
-    let (maintenances, malformed) = match session.maintenances.all(true).await {
+    let mut maintenances = Vec::new();
+    let keep = |page: Vec<Maintenance>| maintenances.extend(page.into_iter().filter(|run| !plan::is_complete(run)));
+    let malformed = match session.maintenances.visit(None, keep).await {
         // Without the CRD there are no runs.
         Err(WriteError::NotFound(_)) => return Ok(Progress::Ready),
         listed => listed.context("cannot list the runs")?,

@@ -6,6 +6,7 @@ use maint_core::api::{Acceptance, ReportKind, Time, Verdict};
 use maint_core::health::{self, Health, Level};
 use maint_core::monitor::{acceptance, is_monitor_report, verdict_of};
 use maint_core::report::WindowVerdict;
+use maint_engine::execute::ReportList;
 
 use crate::cli::cluster::{Permission, Requester, Session, conflict, explain, warn_skipped};
 use crate::cli::health::Observed;
@@ -35,7 +36,7 @@ impl Report {
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session =
             if self.accept.is_some() { Session::open_for_writes(common).await? } else { Session::open(common).await? };
-        let (reports, malformed) = session.reports().await?;
+        let ReportList { reports, malformed, .. } = session.reports(&|report| self.names(report)).await?;
         warn_skipped(&malformed)?;
         let mut report = match self.choose(reports) {
             // The requested report may be one of the malformed ones.
@@ -98,6 +99,12 @@ impl Report {
         Some(printed.map(|()| Exit::Success))
     }
 
+    /// Whether the argument is the name of this report or of its window.
+    fn names(&self, report: &MaintenanceReport) -> bool {
+        let occurrence = report.spec.window.as_ref().map(|window| &window.occurrence);
+        self.name.is_some() && (self.name == report.metadata.name || self.name.as_ref() == occurrence)
+    }
+
     fn choose(&self, mut reports: Vec<MaintenanceReport>) -> Result<MaintenanceReport, Failure> {
         // An unresolved report counts as the latest, regardless of timestamps.
         let is_open =
@@ -106,10 +113,7 @@ impl Report {
         let name = |report: &MaintenanceReport| report.metadata.name.clone().unwrap_or_default();
         let newest: Vec<String> = reports.iter().rev().take(MAX_NAMES_IN_ERROR).map(name).collect();
         let wanted = |report: &MaintenanceReport| match &self.name {
-            Some(wanted) => {
-                let is_occurrence = report.spec.window.as_ref().is_some_and(|window| window.occurrence == *wanted);
-                name(report) == *wanted || report.spec.kind == *wanted || is_occurrence
-            }
+            Some(wanted) => self.names(report) || report.spec.kind == *wanted,
             None => report.spec.window.is_some(),
         };
         reports.into_iter().rfind(wanted).ok_or_else(|| match &self.name {

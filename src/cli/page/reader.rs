@@ -10,7 +10,7 @@ use maint_core::gates::sources_of;
 use maint_core::state::installation::{Choice, Installation};
 use maint_core::state::{data_of, parse_api_servers};
 use maint_engine::client::{Access, AccessOptions, connect_any};
-use maint_engine::observe::{KubeReader, LiveObserver};
+use maint_engine::observe::{History, KubeReader, LiveObserver};
 use maint_engine::ports::{Observe as _, Wanted};
 use maint_engine::runtime::{Clock, Rng};
 use tokio::sync::watch;
@@ -26,6 +26,8 @@ use crate::cli::output::{self, CheckReport, Origin, StatusReport};
 
 /// The timeout for the status, and again for the gates.
 const TIMEOUT: Duration = Duration::from_secs(25);
+/// The further time for the status while a long history is scanned.
+const SCAN_TIMEOUT: Duration = Duration::from_secs(300);
 /// The gates read much more than the status, so they are evaluated less often.
 const CHECK_SECONDS: i64 = 60;
 /// In a larger cluster, the gates are evaluated for one node.
@@ -56,11 +58,13 @@ pub struct Reader {
     servers: Vec<String>,
     /// The time and result of the last evaluation of the gates.
     check: Option<(Timestamp, Option<Arc<CheckReport>>)>,
+    history: Arc<History>,
 }
 
 impl Reader {
     pub fn new(source: Source) -> Self {
-        Self { servers: source.settings.control_plane.api_servers.values().cloned().collect(), source, check: None }
+        let servers = source.settings.control_plane.api_servers.values().cloned().collect();
+        Self { source, servers, check: None, history: Arc::default() }
     }
 
     /// Reads the cluster and renders the page.
@@ -79,10 +83,17 @@ impl Reader {
         let (access, client) = clock.timeout(TIMEOUT, connect_any(access, &self.servers, clock)).await??;
         let choice = Choice { namespace: None, file: Some((String::new(), settings.clone())) };
         let installation = Installation::unknown(&choice, "the service uses its own settings");
-        let session = Session::new(installation, clock.clone(), Rng::from_os(), access.clone(), client.clone());
-        let observed = clock.timeout(TIMEOUT, Box::pin(Observed::read(&session))).await?;
+        let session = Session::new(installation, clock.clone(), Rng::from_os(), access.clone(), client.clone())
+            .with_history(Arc::clone(&self.history));
+        let observed = match clock.timeout(TIMEOUT, Box::pin(Observed::read(&session))).await {
+            Err(_) if self.history.is_long() => clock.timeout(SCAN_TIMEOUT, Box::pin(Observed::read(&session))).await?,
+            read => read?,
+        };
         let cluster = observed.input(settings);
         let mut snapshot = Snapshot::new(&session.source(), cluster);
+        if self.history.is_long() {
+            snapshot.left_out = observed.stored_runs.saturating_sub(snapshot.maintenances.len());
+        }
         let stored = data_of(cluster.facts, settings).and_then(|data| data.get(names::STATE_API_SERVERS_KEY));
         if let Some(Ok(servers)) = stored.map(|text| parse_api_servers(text)) {
             self.servers = servers.into_values().collect();
@@ -92,7 +103,8 @@ impl Reader {
         let is_recent = |at: Timestamp| (0..CHECK_SECONDS).contains(&snapshot.now().duration_since(at).as_secs());
         if !self.check.as_ref().is_some_and(|(at, _)| is_recent(*at)) {
             let reader = KubeReader::new(client, clock.clone());
-            let observer = LiveObserver::new(reader, access.into(), Arc::new(settings.clone()), clock.clone());
+            let observer = LiveObserver::new(reader, access.into(), Arc::new(settings.clone()), clock.clone())
+                .with_history(Arc::clone(&self.history));
             let check = clock.timeout(TIMEOUT, Box::pin(check(&observer, &snapshot.status, settings, clock))).await;
             self.check = Some((snapshot.now(), check.ok().flatten().map(Arc::new)));
         }

@@ -61,7 +61,8 @@ fn check(read: &Snapshot) -> Option<Response> {
 }
 
 fn history(read: &Snapshot) -> Option<Response> {
-    Some(Json(History::new(&read.maintenances, None, HISTORY_LIMIT, read.now())).into_response())
+    let history = History::new(&read.maintenances, None, HISTORY_LIMIT, read.now());
+    Some(Json(History { left_out: history.left_out + read.left_out, ..history }).into_response())
 }
 
 fn latest_report(read: &Snapshot) -> Option<Response> {

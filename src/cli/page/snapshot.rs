@@ -20,6 +20,8 @@ pub struct Snapshot {
     pub grid: Option<Grid>,
     pub maintenances: Vec<Maintenance>,
     pub reports: Vec<MaintenanceReport>,
+    /// The number of finished runs that `maintenances` lacks.
+    pub left_out: usize,
 }
 
 impl Snapshot {
@@ -32,6 +34,7 @@ impl Snapshot {
             grid: data_of(cluster.facts, cluster.settings).and_then(Grid::read),
             maintenances: cluster.maintenances.to_vec(),
             reports: cluster.reports.to_vec(),
+            left_out: 0,
         }
     }
 

@@ -65,7 +65,7 @@ async fn cancel_reports_what_the_leader_did() {
     ];
     for (leading, statuses, expected, may_reboot) in rows {
         let session = cluster(statuses).leading(leading).session(Settings::default());
-        let maintenance: Maintenance = session.list(false).await.expect("a list").remove(0);
+        let maintenance: Maintenance = session.unfinished().await.expect("a list").remove(0);
         let command = session.command("anna", &maintenance);
         let (text, confirmed) = operator::confirm_cancel(&session, maintenance, &command, "it ends").await;
         assert!(text.starts_with(expected), "{expected}: {text}");
@@ -88,7 +88,7 @@ async fn halt_reports_what_the_leader_did() {
     ];
     for (cluster, expected) in rows {
         let session = cluster.session(Settings::default());
-        let mut maintenances = session.list(false).await.expect("a list");
+        let mut maintenances = session.unfinished().await.expect("a list");
         let confirmation = halt::confirm(&session, &mut maintenances).await;
         let text = halt::describe_effects(&maintenances, &confirmation, "maint");
         assert!(text.contains(expected), "{expected}: {text}");

@@ -96,9 +96,14 @@ impl Maintenance {
         self.started && self.trigger != Trigger::Manual
     }
 
+    /// Whether it is in a terminal phase.
+    pub fn is_finished(&self) -> bool {
+        self.phase.get().is_ok_and(Phase::is_terminal)
+    }
+
     /// When it entered a terminal phase, if it has.
     pub fn ended(&self) -> Option<Timestamp> {
-        self.step_started.filter(|_| self.phase.get().is_ok_and(Phase::is_terminal))
+        self.step_started.filter(|_| self.is_finished())
     }
 }
 

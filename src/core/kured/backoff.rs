@@ -12,7 +12,7 @@ use crate::facts::{self, Node};
 /// The wait per attempt in the same boot.
 const PER_ATTEMPT: SignedDuration = SignedDuration::from_mins(10);
 /// Further attempts do not lengthen the wait.
-const MAX_ATTEMPTS: i32 = 12;
+pub(crate) const MAX_ATTEMPTS: u8 = 12;
 
 /// What the backoff needs to know of a Maintenance.
 #[derive(Debug, Clone, Copy)]
@@ -26,6 +26,13 @@ pub struct Attempt<'a> {
     created: Option<Timestamp>,
     ended: Option<Timestamp>,
     last_query: Option<&'a String>,
+}
+
+impl Attempt<'_> {
+    /// Whether it was meant to reboot the node, and no other request superseded it.
+    pub(crate) fn is_for_reboot(&self) -> bool {
+        (self.scope == Scope::DEFAULT || self.reboots) && self.outcome != Outcome::Superseded.as_str()
+    }
 }
 
 impl<'a> From<&'a Maintenance> for Attempt<'a> {
@@ -75,14 +82,10 @@ impl<'a> Backoff<'a> {
     /// The backoff after the node's finished Maintenances. A run that was not meant to reboot the node is no attempt,
     /// and neither is a request that another one superseded.
     pub fn of(node: &Node, runs: impl IntoIterator<Item = impl Into<Attempt<'a>>>, now: Timestamp) -> Option<Self> {
-        let counts = |run: &Attempt<'_>| {
-            run.boot_id == Some(node.boot_id.as_str())
-                && (run.scope == Scope::DEFAULT || run.reboots)
-                && run.outcome != Outcome::Superseded.as_str()
-        };
+        let counts = |run: &Attempt<'_>| run.boot_id == Some(node.boot_id.as_str()) && run.is_for_reboot();
         let attempts: Vec<Attempt<'a>> = runs.into_iter().map(Into::into).filter(counts).collect();
         let last = *attempts.iter().max_by_key(|run| (run.created, run.name))?;
-        let times = i32::try_from(attempts.len()).unwrap_or(MAX_ATTEMPTS).min(MAX_ATTEMPTS);
+        let times = i32::from(u8::try_from(attempts.len()).unwrap_or(MAX_ATTEMPTS).min(MAX_ATTEMPTS));
         let until = last.created?.checked_add(PER_ATTEMPT.saturating_mul(times)).ok()?;
         (now < until).then_some(Self { until, last })
     }

@@ -156,11 +156,23 @@ fn last_query(
     LastQuery { at, response: decision.message(), epoch, source, reboot_required }
 }
 
+/// Whether a Maintenance of this node affects a new request or the record of a query. The others need not be kept.
+pub fn affects_requests(node: &Node, maintenance: &Maintenance) -> bool {
+    query::tracks_queries(maintenance)
+        || still_has_sentinel(maintenance)
+        || Attempt::from(maintenance).boot_id == Some(node.boot_id.as_str())
+        || maintenance.name().contains(&format!("-{}-", boot_in_name(&node.boot_id)))
+}
+
+fn boot_in_name(boot: &str) -> String {
+    let characters = boot.chars().filter(char::is_ascii_alphanumeric).take(BOOT_ID_CHARS);
+    characters.map(|character| character.to_ascii_lowercase()).collect()
+}
+
 /// Builds the DNS subdomain `<node>-<8 characters of the boot ID>-<n>`. `n` is the attempt number in this boot,
 /// incremented while the name is taken.
 fn maintenance_name(node: &str, boot: &str, attempts: usize, maintenances: &[Maintenance]) -> Option<String> {
-    let characters = boot.chars().filter(char::is_ascii_alphanumeric).take(BOOT_ID_CHARS);
-    let boot: String = characters.map(|character| character.to_ascii_lowercase()).collect();
+    let boot = boot_in_name(boot);
     if boot.is_empty() {
         return None;
     }

@@ -16,6 +16,7 @@ use super::{Input, Preview};
 use crate::api::{Action, Finding, GateId, Reason, Trigger, Verdict};
 use crate::config::{Mode, Zone};
 
+pub(crate) use durations::ESTIMATE_RUNS;
 pub use durations::{Basis, Estimate};
 pub use requested::{NewRequest, add_queue_delays};
 

@@ -123,6 +123,19 @@ pub fn is_ready_to_report(input: &WindowInput<'_>) -> bool {
     })
 }
 
+/// Whether the report of an occurrence depends on this Maintenance.
+pub fn affects_report(span: &WindowSpan, maintenance: &Maintenance) -> bool {
+    !maintenance.phase().is_terminal() || belongs_to(span, maintenance) || was_evaluated_in(span, maintenance)
+}
+
+/// Whether the request started or waited in this occurrence.
+fn was_evaluated_in(span: &WindowSpan, maintenance: &Maintenance) -> bool {
+    maintenance.status.as_ref().is_some_and(|status| {
+        status.window.as_ref().is_some_and(|window| window.occurrence == span.occurrence)
+            || status.waited.as_ref().is_some_and(|waited| waited.occurrence == span.occurrence)
+    })
+}
+
 /// Builds the report status. It includes the queued notification, so that one write stores both.
 pub fn window_report(input: &WindowInput<'_>, report: &MaintenanceReport) -> MaintenanceReportStatus {
     let results = Results { runs: runs(input), skipped: skipped::find(input) };

@@ -133,8 +133,9 @@ impl Breaker {
         }
         let (runs, from) = (&mut breaker.failed_runs, breaker.counts_from);
         runs.retain(|run| Some(run.at) > from);
-        let decisive = runs.get(settings.breaker.max_failed_runs - 1).map(|run| run.at);
         runs.drain(..runs.len().saturating_sub(BreakerSettings::MAX_FAILED_RUNS));
+        // Only the failures that are stored decide, because a long history omits the others.
+        let decisive = runs.get(settings.breaker.max_failed_runs - 1).map(|run| run.at);
         breaker.opened_at = breaker.opened_at.or(decisive);
         Ok(breaker)
     }
@@ -221,12 +222,20 @@ pub(crate) fn update(breaker: &Breaker, facts: &Facts, settings: &Settings, now:
     Some(Update { resource_version, text: serde_json::to_string(breaker).ok()? })
 }
 
+/// When an unattended run failed or was held, if it did.
+pub(crate) fn failed_at(run: &Maintenance) -> Option<Timestamp> {
+    run.held_at.or_else(|| run.ended().filter(|_| run.phase == Phase::Failed)).filter(|_| run.is_unattended_run())
+}
+
+/// Whether an unattended run was verified and never held.
+pub(crate) fn is_success(run: &Maintenance) -> bool {
+    run.is_unattended_run() && run.outcome == Outcome::Proven.as_str() && run.held_at.is_none()
+}
+
 fn failed_runs(facts: &Facts, now: Timestamp) -> impl Iterator<Item = FailedRun> {
-    facts.maintenances.valid().filter(|run| run.is_unattended_run()).filter_map(move |run| {
-        let (at, outcome) = match run.held_at {
-            Some(at) => (at, Phase::Held.to_string()),
-            None => (run.ended().filter(|_| run.phase == Phase::Failed)?, run.outcome.clone()),
-        };
+    facts.maintenances.valid().filter_map(move |run| {
+        let at = failed_at(run)?;
+        let outcome = if run.held_at.is_some() { Phase::Held.to_string() } else { run.outcome.clone() };
         let (maintenance, uid, node) = (run.metadata.name.clone(), run.metadata.uid.clone(), run.node_name.clone());
         is_plausible(Some(at), now).then_some(FailedRun { at, maintenance, uid, node, outcome })
     })
@@ -234,11 +243,8 @@ fn failed_runs(facts: &Facts, now: Timestamp) -> impl Iterator<Item = FailedRun>
 
 /// The successes whose start is known, in the order in which they ended.
 fn successes(facts: &Facts, now: Timestamp) -> Vec<Success> {
-    let is_success = |run: &&Maintenance| {
-        run.is_unattended_run() && run.outcome == Outcome::Proven.as_str() && run.held_at.is_none()
-    };
     let times = |run: &Maintenance| Some(Success { started: run.started_at?, ended: run.ended()? });
-    let mut found: Vec<Success> = facts.maintenances.valid().filter(is_success).filter_map(times).collect();
+    let mut found: Vec<Success> = facts.maintenances.valid().filter(|run| is_success(run)).filter_map(times).collect();
     found.retain(|run| run.started <= run.ended && is_plausible(Some(run.ended), now));
     found.sort_by_key(|run| (run.ended, run.started));
     found

@@ -17,6 +17,8 @@ use crate::facts::{Facts, Maintenance};
 const SOON_SECONDS: i64 = 86_400;
 /// A node repeats after this many runs in vain in a row.
 const MIN_RUNS: usize = 2;
+/// Runs in vain are counted up to this number, so that the result does not depend on the length of the history.
+pub(crate) const MAX_COUNTED: usize = 10;
 
 /// The first part of a request's place in the queue. The default sorts first. Nodes that repeat follow, the one with
 /// the oldest attempt first.
@@ -66,6 +68,7 @@ impl<'a> Repeats<'a> {
     /// What is wrong with the node, as a phrase that follows its name. `None` unless it repeats.
     pub fn describe(&self, node: &str) -> Option<String> {
         let (latest, runs) = (self.latest(node)?, self.runs(node).len());
+        let runs = if runs < MAX_COUNTED { runs.to_string() } else { format!("{MAX_COUNTED} or more") };
         Some(if latest.phase == Phase::Succeeded {
             format!("requests a reboot again after each of its last {runs} runs")
         } else {

@@ -80,6 +80,8 @@ pub struct Live {
     pub leader_version: Option<String>,
     /// What RBAC denies of [`service_access`], or before the installation of [`install_access`].
     pub denied: Observation<Vec<Access>>,
+    /// The number of stored Maintenances and reports.
+    pub stored: usize,
     /// Whether the checks run in a pod, and so can reach the cluster's Services.
     pub is_in_cluster: bool,
 }

@@ -2,31 +2,88 @@
 
 use std::future::Future;
 
-use kube::api::{GetParams, ListParams};
+use kube::api::GetParams;
 use maint_core::api::v1alpha1::Maintenance;
 use serde::Deserialize as _;
 
 use crate::client::api;
-use crate::execute::{Calls as _, KubeCalls, WriteError, list_all};
+use crate::execute::{Calls as _, KubeCalls, ObjectPage, WriteError, read_page, visit_pages};
+use crate::ports::UNFINISHED;
 use crate::request::Requests;
 use crate::runtime::Clock;
 
-/// Page size of a list.
-const PAGE: u32 = 200;
-/// Maximum number of pages in one list. A longer list is an error.
-const MAX_PAGES: usize = 100;
-/// The field selector for unfinished Maintenances.
-pub const UNFINISHED: &str = "status.phase!=Succeeded,status.phase!=Failed,status.phase!=Cancelled";
-
-/// Reads Maintenances.
+/// Reads Maintenances. No method returns all of them, because a long history does not fit in memory.
 pub trait MaintenanceStore: Send + Sync {
     /// Returns the latest version of a Maintenance, or `None` if it does not exist.
     /// Fails if the read failed. The caller must not assume that the Maintenance is gone.
     fn get(&self, name: &str) -> impl Future<Output = Result<Option<Maintenance>, WriteError>> + Send;
 
-    /// Lists the Maintenances, optionally including finished ones. Malformed ones are logged and skipped.
+    /// Reads one page of the Maintenances that match a field selector.
+    /// Fails if the read failed.
+    fn page(
+        &self,
+        selector: Option<&str>,
+        token: Option<String>,
+    ) -> impl Future<Output = Result<ObjectPage<Maintenance>, WriteError>> + Send;
+
+    /// Passes each page to `visit`, and returns an error message for each malformed Maintenance.
     /// Fails if the list failed.
-    fn list(&self, include_finished: bool) -> impl Future<Output = Result<Vec<Maintenance>, WriteError>> + Send;
+    fn visit(
+        &self,
+        selector: Option<&str>,
+        visit: impl FnMut(Vec<Maintenance>) + Send,
+    ) -> impl Future<Output = Result<Vec<String>, WriteError>> + Send {
+        visit_pages(move |token| self.page(selector, token), visit)
+    }
+
+    /// Lists the Maintenances that `keep` accepts. Malformed ones are logged and skipped.
+    /// Fails if the list failed.
+    fn filter(
+        &self,
+        selector: Option<&str>,
+        keep: &(dyn Fn(&Maintenance) -> bool + Sync),
+    ) -> impl Future<Output = Result<Vec<Maintenance>, WriteError>> + Send {
+        async move {
+            let mut kept = Vec::new();
+            let malformed = self.visit(selector, |page| kept.extend(page.into_iter().filter(keep))).await?;
+            log_skipped(&malformed);
+            Ok(kept)
+        }
+    }
+
+    /// Lists the unfinished Maintenances. Malformed ones are logged and skipped.
+    /// Fails if the list failed.
+    fn unfinished(&self) -> impl Future<Output = Result<Vec<Maintenance>, WriteError>> + Send {
+        self.filter(Some(UNFINISHED), &|_| true)
+    }
+
+    /// Lists all Maintenances if they fit in one page, and otherwise the unfinished ones.
+    /// Fails if a list failed.
+    fn current(&self) -> impl Future<Output = Result<CurrentRuns, WriteError>> + Send {
+        async move {
+            let page = self.page(None, None).await?;
+            if page.next.is_some() {
+                return Ok(CurrentRuns { runs: self.unfinished().await?, is_complete: false });
+            }
+            log_skipped(&page.malformed);
+            Ok(CurrentRuns { runs: page.objects, is_complete: true })
+        }
+    }
+}
+
+/// The result of [`MaintenanceStore::current`].
+#[derive(Debug)]
+pub struct CurrentRuns {
+    /// The Maintenances.
+    pub runs: Vec<Maintenance>,
+    /// Whether they include the finished ones.
+    pub is_complete: bool,
+}
+
+fn log_skipped(malformed: &[String]) {
+    for why in malformed {
+        tracing::error!(why, "skipped a malformed Maintenance");
+    }
 }
 
 /// Reads Maintenances through a kube client.
@@ -43,13 +100,6 @@ impl KubeMaintenances {
     pub(super) fn requests(&self) -> Requests {
         Requests::with_calls(self.0.clone(), self.0.clock().clone(), String::new())
     }
-
-    /// Lists the Maintenances, optionally including finished ones, with an error message for each malformed one.
-    /// Fails if the list failed.
-    pub async fn all(&self, include_finished: bool) -> Result<(Vec<Maintenance>, Vec<String>), WriteError> {
-        let field_selector = (!include_finished).then(|| UNFINISHED.to_owned());
-        list_all(&self.0, ListParams { field_selector, limit: Some(PAGE), ..ListParams::default() }, MAX_PAGES).await
-    }
 }
 
 impl MaintenanceStore for KubeMaintenances {
@@ -63,12 +113,8 @@ impl MaintenanceStore for KubeMaintenances {
         }
     }
 
-    async fn list(&self, include_finished: bool) -> Result<Vec<Maintenance>, WriteError> {
-        let (maintenances, malformed) = self.all(include_finished).await?;
-        for why in malformed {
-            tracing::error!(why, "skipped a malformed Maintenance");
-        }
-        Ok(maintenances)
+    async fn page(&self, selector: Option<&str>, token: Option<String>) -> Result<ObjectPage<Maintenance>, WriteError> {
+        read_page(&self.0, selector, token).await
     }
 }
 
@@ -84,8 +130,10 @@ mod tests {
             let page = serde_json::json!({"kind": kind, "metadata": {"continue": "more"}, "items": []});
             testing::client(move |_| testing::json(200, &page))
         };
-        let maintenances = KubeMaintenances::new(endless("MaintenanceList"), Clock::real()).all(true).await.map(drop);
-        let reports = KubeReports::new(endless("MaintenanceReportList"), Clock::real()).all().await.map(drop);
+        let maintenances =
+            KubeMaintenances::new(endless("MaintenanceList"), Clock::real()).visit(None, drop).await.map(drop);
+        let reports =
+            KubeReports::new(endless("MaintenanceReportList"), Clock::real()).read(&|_| false).await.map(drop);
         for result in [maintenances, reports] {
             assert!(result.expect_err("truncated").to_string().contains("does not end"));
         }

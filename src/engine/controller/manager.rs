@@ -7,7 +7,7 @@ use std::time::Duration;
 use maint_core::api::names;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
-use maint_core::plan::{self, LeaderPlacement};
+use maint_core::plan::LeaderPlacement;
 use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinHandle;
 use tracing::Instrument as _;
@@ -15,16 +15,17 @@ use tracing::Instrument as _;
 use super::dns::DnsWatch;
 use super::evictions::Evictions;
 use super::hook_calls::HookCalls;
-use super::maintenances::MaintenanceStore;
+use super::maintenances::{CurrentRuns, MaintenanceStore};
 use super::outbox::{Dispatcher, Outbox};
 use super::pods::PodWatch;
 use super::recorder::{Recorder, Sinks};
+use super::review::{Leftovers, Review, Uncounted};
 use super::run_reads::RunReads;
 use super::run_state::SharedRunState;
 use super::triggers::RequeueTriggers;
 use super::watch::{WatchEvent, WatchTarget, Watches, watch};
 use super::{Ports, Reconciler, ReconcilerEnd};
-use crate::execute::Fenced;
+use crate::execute::{Fenced, WriteError};
 use crate::leader::LeaseGuard;
 use crate::ports::Observe;
 use crate::runtime::Env;
@@ -92,6 +93,7 @@ where
         let (changed, mut changes) = mpsc::channel::<String>(256);
         let watching = [self.watch_maintenances(changed), self.watch_locks(Arc::clone(&run_state))];
         let (mut include_finished, mut is_first) = (true, true);
+        let (leftovers, mut review) = (Arc::new(Leftovers::default()), None::<JoinHandle<Option<()>>>);
         let mut next_list = self.env.clock.instant();
         let ended = loop {
             if running.len() > 1 && self.env.clock.instant() < next_list {
@@ -99,19 +101,22 @@ where
             }
             next_list = self.env.clock.instant() + MIN_LIST_INTERVAL;
             include_finished |= self.dispatcher.delivery.has_room_again();
+            let wants_all = include_finished && review.as_ref().is_none_or(JoinHandle::is_finished);
             let listed = tokio::select! {
                 biased;
                 () = lost.cancelled() => break ControllerEnd::LeaseLost,
                 () = stopping.cancelled() => break ControllerEnd::Stopped,
-                listed = self.ports.maintenances.list(include_finished) => listed,
+                listed = self.list(wants_all) => listed,
             };
             let wait = match listed {
-                Ok(maintenances) => {
-                    include_finished = false;
-                    if std::mem::take(&mut is_first) {
-                        self.sinks.metrics.update_runs(|runs| runs.restore(&maintenances));
+                Ok(CurrentRuns { mut runs, is_complete }) => {
+                    let uncounted = std::mem::take(&mut is_first).then(|| self.restore_metrics(&runs, is_complete));
+                    include_finished &= !wants_all;
+                    if wants_all && !is_complete {
+                        review = Some(self.start_review(&leftovers, &finished_signal, uncounted));
                     }
-                    self.start_reconcilers(&maintenances, &mut running, &run_state, &finished_signal);
+                    runs.extend(leftovers.take());
+                    self.start_reconcilers(&runs, &mut running, &run_state, &finished_signal);
                     RESYNC_INTERVAL
                 }
                 Err(error) => {
@@ -133,7 +138,7 @@ where
                 () = self.env.clock.sleep(wait) => {}
             }
         };
-        for watching in watching.into_iter().flatten() {
+        for watching in watching.into_iter().flatten().chain(review) {
             watching.abort();
         }
         for reconciler in running.into_values() {
@@ -147,6 +152,40 @@ where
         ended
     }
 
+    async fn list(&self, wants_all: bool) -> Result<CurrentRuns, WriteError> {
+        if wants_all {
+            return self.ports.maintenances.current().await;
+        }
+        Ok(CurrentRuns { runs: self.ports.maintenances.unfinished().await?, is_complete: false })
+    }
+
+    /// Records the first list of a term, and describes the runs that it may lack.
+    fn restore_metrics(&self, listed: &[Maintenance], is_complete: bool) -> Uncounted {
+        self.sinks.metrics.update_runs(|runs| {
+            runs.is_incomplete = !is_complete;
+            runs.restore(listed)
+        });
+        let except = listed.iter().map(|run| run.name().to_owned()).collect();
+        Uncounted { before: self.env.clock.now(), except, after: String::new() }
+    }
+
+    fn start_review(
+        &self,
+        leftovers: &Arc<Leftovers>,
+        found: &Arc<Notify>,
+        uncounted: Option<Uncounted>,
+    ) -> JoinHandle<Option<()>> {
+        let review = Review {
+            ports: Arc::clone(&self.ports),
+            clock: self.env.clock.clone(),
+            dispatcher: Arc::clone(&self.dispatcher),
+            metrics: Arc::clone(&self.sinks.metrics),
+            leftovers: Arc::clone(leftovers),
+            found: Arc::clone(found),
+        };
+        self.env.tasks.spawn(review.run(uncounted))
+    }
+
     fn start_reconcilers(
         &self,
         maintenances: &[Maintenance],
@@ -156,21 +195,10 @@ where
     ) {
         for maintenance in maintenances {
             let Some(name) = maintenance.metadata.name.clone() else { continue };
-            if running.contains_key(&name) {
+            if running.contains_key(&name) || self.dispatcher.adopt_if_complete(maintenance) {
                 continue;
             }
-            if is_complete(maintenance) {
-                if !self.dispatcher.is_settled(maintenance) {
-                    self.dispatcher.delivery.adopt(&name, &maintenance.spec.node_name);
-                } else if let Some(status) = &maintenance.status {
-                    self.dispatcher.delivery.repeat_resolutions(
-                        &name,
-                        Some(&maintenance.spec.node_name),
-                        &status.outbox,
-                    );
-                }
-                continue;
-            }
+            self.ports.observe.track_run(&name);
             run_state.on_request();
             let (wake, evictions) = (Arc::new(Notify::new()), Evictions::default());
             let reconciler = Reconciler {
@@ -201,8 +229,10 @@ where
             let (run_state, finished_signal) = (Arc::clone(run_state), Arc::clone(finished_signal));
             let (node, term) = (&maintenance.spec.node_name, self.guard.term().0);
             let span = tracing::info_span!(parent: None, "run", maintenance = name, node, term);
+            let (ports, ended) = (Arc::clone(&self.ports), name.clone());
             let handle = self.env.tasks.spawn(async move {
                 let end = reconciler.run().instrument(span).await;
+                ports.observe.track_run(&ended);
                 run_state.on_end();
                 // Wake the manager, so that it removes this task or restarts it.
                 finished_signal.notify_one();
@@ -221,11 +251,14 @@ where
             watch(&*watches, &clock, &WatchTarget::Maintenances, |event| {
                 // Ignore the reconciler's own status writes. Each would cause a full refresh, which could write again
                 // and loop forever. The annotation for kured's query does count, because another replica may write it.
-                let WatchEvent { name, revision, mut annotations, .. } = event;
+                let WatchEvent { name, gone, revision, mut annotations, .. } = event;
                 let seen = (revision, annotations.remove(names::ANNOTATION_LAST_QUERY));
                 // A full queue means that the manager is already awake. The next watch reports the name again.
                 if known.get(&name) != Some(&seen) && changed.try_send(name.clone()).is_ok() {
-                    known.insert(name, seen);
+                    known.insert(name.clone(), seen);
+                }
+                if gone {
+                    known.remove(&name);
                 }
             })
             .await;
@@ -287,12 +320,6 @@ async fn wake_until_unknown(changes: &mut mpsc::Receiver<String>, running: &BTre
             None => is_unknown = true,
         }
     }
-}
-
-/// Whether the run has finished and is cleaned up.
-fn is_complete(maintenance: &Maintenance) -> bool {
-    maintenance.phase().is_terminal()
-        && !maintenance.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == plan::FINALIZER)
 }
 
 /// Waits for the next tick, or forever if there are no ticks.

@@ -101,7 +101,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, 
         }
     }
 
-    /// Lists all reports, and records the delivery results of the monitor's.
+    /// Lists the reports, and records the delivery results of the monitor's.
     async fn reports(&self, outboxes: &mut ReportOutboxes) -> Result<Vec<MaintenanceReport>, WriteError> {
         let mut reports = self.context.reports.list().await?;
         outboxes.retain_existing(&reports);
@@ -163,6 +163,9 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, 
         // A run that the breaker has not stored must stay.
         let runs = if is_stored { retention::expired_runs(&facts, settings, now) } else { Vec::new() };
         housekeeping.delete(&self.context, &runs, &expired).await;
+        for run in &runs {
+            self.ports.observe.track_run(&run.metadata.name);
+        }
         Ok(if has_conflict || !is_stored { step.next_poll_in.min(CONFLICT_DELAY) } else { step.next_poll_in })
     }
 

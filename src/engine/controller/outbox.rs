@@ -57,6 +57,19 @@ impl Dispatcher {
         }
     }
 
+    /// Returns whether a run has finished and is cleaned up. If so, its undelivered notifications are submitted.
+    pub(super) fn adopt_if_complete(&self, run: &Maintenance) -> bool {
+        if !plan::is_complete(run) {
+            return false;
+        }
+        if !self.is_settled(run) {
+            self.delivery.adopt(run.name(), &run.spec.node_name);
+        } else if let Some(status) = &run.status {
+            self.delivery.repeat_resolutions(run.name(), Some(&run.spec.node_name), &status.outbox);
+        }
+        true
+    }
+
     /// Whether every notification of a run was delivered or given up for every receiver.
     pub fn is_settled(&self, record: &Maintenance) -> bool {
         record.status.as_ref().is_none_or(|status| self.delivery.is_settled(&status.outbox))

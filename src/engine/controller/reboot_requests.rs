@@ -1,16 +1,18 @@
 //! Creates the pending Maintenances that [`maint_core::scheduling::requests`] finds due, from the facts that the monitor has read.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use jiff::Timestamp;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
 use maint_core::facts::Facts;
+use maint_core::kured::request::affects_requests;
 use maint_core::scheduling::requests;
 
-use super::maintenances::{KubeMaintenances, MaintenanceStore};
+use super::maintenances::{CurrentRuns, KubeMaintenances, MaintenanceStore};
 use super::{Ports, ReportContext};
 use crate::execute::WriteError;
 use crate::ports::{Observe, Wanted};
@@ -99,6 +101,32 @@ async fn write_marks(
     (unmarked, last_error)
 }
 
+/// Reads the Maintenances for these requests. A long history is not read for those that a backoff holds back, which
+/// are removed.
+async fn read_for<R: MaintenanceStore>(
+    store: &R,
+    due: &mut Vec<requests::Due<'_>>,
+    facts: &Facts,
+    settings: &Settings,
+    now: Timestamp,
+) -> Result<Vec<Maintenance>, WriteError> {
+    let CurrentRuns { runs, is_complete } = store.current().await?;
+    if is_complete {
+        return Ok(runs);
+    }
+    let held_back = requests::held_back(facts, settings, now);
+    due.retain(|request| !held_back.contains_key(&request.node.metadata.name));
+    let selector = match due.as_slice() {
+        [] => return Ok(runs),
+        [only] => Some(format!("spec.nodeName={}", only.node.metadata.name)),
+        _ => None,
+    };
+    let nodes: BTreeMap<_, _> = due.iter().map(|request| (request.node.metadata.name.as_str(), request.node)).collect();
+    let is_needed =
+        |run: &Maintenance| nodes.get(run.spec.node_name.as_str()).is_some_and(|node| affects_requests(node, run));
+    store.filter(selector.as_deref(), &is_needed).await
+}
+
 async fn create<R: MaintenanceStore + RebootRequests>(
     maintenances: &R,
     context: &ReportContext,
@@ -114,7 +142,8 @@ async fn create<R: MaintenanceStore + RebootRequests>(
     let needs_action = due.iter().any(requests::Due::is_trigger);
     due.retain(|request| action.is_ok() || !request.is_trigger());
     if !due.is_empty() {
-        let all = maintenances.list(true).await.map_err(|error| error.to_string())?;
+        let all =
+            read_for(maintenances, &mut due, facts, settings, clock.now()).await.map_err(|error| error.to_string())?;
         let until = clock.instant() + TIME_LIMIT;
         for maintenance in requests::maintenances(&due, &all, action.as_ref().ok().copied(), clock.now()) {
             if clock.instant() < until

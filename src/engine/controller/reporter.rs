@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use maint_core::api::SourceId;
-use maint_core::api::v1alpha1::{MaintenanceReport, WindowSpan};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, WindowSpan};
 use maint_core::config::Settings;
 use maint_core::report::schedule;
-use maint_core::report::{WindowInput, window_report, window_report_name};
+use maint_core::report::{WindowInput, affects_report, window_report, window_report_name};
 use maint_core::state;
 
 use super::Ports;
-use super::maintenances::MaintenanceStore;
+use super::maintenances::{CurrentRuns, MaintenanceStore};
 use super::outbox::Dispatcher;
 use super::report_outboxes::ReportOutboxes;
 use crate::execute::{Reports, WriteError};
@@ -92,7 +92,7 @@ impl<O: Observe, F, R: MaintenanceStore> Reporter<O, F, R> {
             if !coverage.is_complete && spans.iter().any(|span| span.ends_at.instant() < Some(coverage.since)) {
                 self.read_coverage(coverage).await;
             }
-            let maintenances = self.ports.maintenances.list(true).await?;
+            let maintenances = self.maintenances(&mut spans).await?;
             for span in &spans {
                 let (term, now) = (self.context.guard.term().0, self.context.clock.now());
                 let input = WindowInput { span, settings: &self.settings, maintenances: &maintenances, term, now };
@@ -107,6 +107,22 @@ impl<O: Observe, F, R: MaintenanceStore> Reporter<O, F, R> {
             outboxes.deliver(&self.context, report).await?;
         }
         Ok(())
+    }
+
+    /// Reads the Maintenances for these reports. A long history is read only for those that are due, and the others
+    /// are removed.
+    async fn maintenances(&self, spans: &mut Vec<WindowSpan>) -> Result<Vec<Maintenance>, WriteError> {
+        let CurrentRuns { runs, is_complete } = self.ports.maintenances.current().await?;
+        if is_complete {
+            return Ok(runs);
+        }
+        let (settings, term, now) = (&*self.settings, self.context.guard.term().0, self.context.clock.now());
+        spans.retain(|span| schedule::is_due(&WindowInput { span, settings, maintenances: &runs, term, now }));
+        if spans.is_empty() {
+            return Ok(runs);
+        }
+        let is_needed = |run: &Maintenance| spans.iter().any(|span| affects_report(span, run));
+        self.ports.maintenances.filter(None, &is_needed).await
     }
 
     /// Reads since when earlier leaders have run with these windows. After a failure, the next poll tries again.

@@ -57,7 +57,8 @@ impl RunReads {
         } else {
             (self.since, MAX_RUN_AGE.min(SINGLE_RUN_AGE + 2 * slack))
         };
-        let freshness = Freshness { since, max_age, fresh: policy.fresh.clone(), lasting: policy.lasting };
+        let (fresh, lasting) = (policy.fresh.clone(), policy.lasting);
+        let freshness = Freshness { since, max_age, fresh, lasting, has_started: !is_pending };
         self.policy = Some(policy);
         Sharing::new(&run_state.reads, clock, freshness)
     }

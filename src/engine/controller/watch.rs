@@ -18,6 +18,7 @@ use maint_core::facts::{EndpointSlice, Item, Source};
 use serde_json::Value;
 
 use crate::client::api;
+use crate::ports::UNFINISHED;
 use crate::runtime::Clock;
 
 /// The server ends a watch after this time. Restarting it also detects dead connections.
@@ -69,7 +70,7 @@ pub struct NodeState {
 /// The objects to watch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WatchTarget {
-    /// All Maintenances.
+    /// The unfinished Maintenances. Each restart of a watch sends every object that it selects.
     Maintenances,
     /// The EndpointSlice in which API servers list themselves.
     ApiServers,
@@ -200,7 +201,7 @@ impl Watches for KubeWatches {
     fn open(&self, watched: &WatchTarget, limit: Duration) -> BoxFuture<'static, Result<WatchEvents, String>> {
         let slices_in = |namespace: &str| api::of_source(&EndpointSlice::SPEC, Some(namespace));
         let (objects, field_selector) = match watched {
-            WatchTarget::Maintenances => (api::all::<Maintenance>(), None),
+            WatchTarget::Maintenances => (api::all::<Maintenance>(), Some(UNFINISHED.to_owned())),
             WatchTarget::ApiServers => (slices_in("default"), Some("metadata.name=kubernetes".to_owned())),
             WatchTarget::Node(name) => (api::all::<Node>(), Some(format!("metadata.name={name}"))),
             WatchTarget::PodsOn(node) => (api::all::<Pod>(), Some(format!("spec.nodeName={node}"))),

@@ -4,13 +4,12 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use kube::api::ListParams;
-use kube::core::{Resource, Status};
+use kube::core::Status;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::WriteError;
-use crate::client::api::{self, ApiRequest};
+use crate::client::api::ApiRequest;
 use crate::client::{Exchange, send_with_retries};
 use crate::leader::LeaseGuard;
 use crate::metrics::Metrics;
@@ -187,32 +186,6 @@ fn reply_of(exchange: Exchange) -> Result<Reply, WriteError> {
 /// Decodes the object that a write returned.
 pub(crate) fn decode<K: DeserializeOwned>(response: &Value) -> Result<K, WriteError> {
     K::deserialize(response).map_err(|error| WriteError::Server(format!("invalid response: {error}")))
-}
-
-/// Lists a kind in the entire cluster, with an error message for each malformed object.
-/// Fails if a page cannot be read, or if there are more than `max_pages`.
-pub(crate) async fn list_all<K: Resource<DynamicType = ()> + DeserializeOwned>(
-    calls: &impl Calls,
-    mut parameters: ListParams,
-    max_pages: usize,
-) -> Result<(Vec<K>, Vec<String>), WriteError> {
-    let (kind, mut objects, mut malformed) = (K::kind(&()), Vec::new(), Vec::new());
-    for _ in 0..max_pages {
-        let page = calls.read(api::all::<K>().list(&parameters)?).await?;
-        let (items, token) = page_of(&page, &format!("{kind}List"))?;
-        for item in items {
-            let name = item.pointer("/metadata/name").and_then(Value::as_str).unwrap_or("without a name");
-            match K::deserialize(item) {
-                Ok(object) => objects.push(object),
-                Err(error) => malformed.push(format!("{kind} {name}: {error}")),
-            }
-        }
-        if token.is_empty() {
-            return Ok((objects, malformed));
-        }
-        parameters = parameters.continue_token(token);
-    }
-    Err(WriteError::Server(format!("the list of {kind}s does not end after {max_pages} pages")))
 }
 
 /// Returns the items of a list page and the continue token, which is empty on the last page.

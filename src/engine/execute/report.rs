@@ -2,28 +2,35 @@
 
 use futures_util::future::BoxFuture;
 use k8s_openapi::api::core::v1::Node;
-use kube::api::{ListParams, Patch};
+use kube::api::Patch;
 use kube::core::Request;
 use maint_core::api::names::FIELD_MANAGER;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, MaintenanceReportStatus};
 use maint_core::facts::Metadata;
+use maint_core::history::thin_reports;
 use maint_core::monitor::{ConditionChange, VerifiedBoot};
 use maint_core::scheduling::requests::TriggerMarks;
 use serde_json::Value;
 
-use super::{Calls, KubeCalls, WriteError, decode, fenced, list_all, node};
+use super::{Calls, KubeCalls, WriteError, decode, fenced, node, read_page, visit_pages};
 use crate::client::api::{self, patch_as, post_as};
 use crate::leader::LeaseGuard;
 use crate::runtime::Clock;
 
-/// Page size of a list.
-const PAGE: u32 = 100;
-/// Maximum number of pages in one list.
-const MAX_PAGES: usize = 50;
+/// The reports that were kept of a list.
+#[derive(Debug, Default)]
+pub struct ReportList {
+    /// The reports. See [`thin_reports`].
+    pub reports: Vec<MaintenanceReport>,
+    /// An error message for each malformed report.
+    pub malformed: Vec<String>,
+    /// The number of stored reports that are not malformed.
+    pub total: usize,
+}
 
 /// Reads and writes reports. It is used as a trait object, so that callers need no type parameter for it.
 pub trait Reports: Send + Sync {
-    /// Lists all reports. Malformed ones are logged and skipped.
+    /// Lists the reports that [`thin_reports`] keeps. Malformed ones are logged and skipped.
     /// Fails if the list failed.
     fn list(&self) -> BoxFuture<'_, Result<Vec<MaintenanceReport>, WriteError>>;
 
@@ -110,14 +117,24 @@ impl<C: Calls> KubeReports<C> {
         fenced(&self.calls, guard, objects.delete(name, &api::if_uid(uid))?).await.map(drop)
     }
 
-    /// Lists all reports, with an error message for each malformed one.
+    /// Lists the reports that [`thin_reports`] keeps, including the wanted ones.
     /// Fails if the list failed.
-    pub async fn all(&self) -> Result<(Vec<MaintenanceReport>, Vec<String>), WriteError> {
-        list_all(&self.calls, ListParams::default().limit(PAGE), MAX_PAGES).await
+    pub async fn read(
+        &self,
+        is_wanted: &(dyn Fn(&MaintenanceReport) -> bool + Sync),
+    ) -> Result<ReportList, WriteError> {
+        let (mut reports, mut total) = (Vec::new(), 0);
+        let keep = |page: Vec<MaintenanceReport>| {
+            total += page.len();
+            reports.extend(page);
+            thin_reports(&mut reports, is_wanted);
+        };
+        let malformed = visit_pages(|token| read_page(&self.calls, None, token), keep).await?;
+        Ok(ReportList { reports, malformed, total })
     }
 
     async fn list_valid(&self) -> Result<Vec<MaintenanceReport>, WriteError> {
-        let (reports, malformed) = self.all().await?;
+        let ReportList { reports, malformed, .. } = self.read(&|_| false).await?;
         for why in malformed {
             tracing::error!(why, "skipped a malformed report");
         }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use maint_core::api::SourceId;
+use maint_core::api::{SourceId, names};
 use maint_core::config::Settings;
 use maint_core::facts::{FailureKind, Item, Listed, Namespaces, Observation, Source, SourceSpec};
 
@@ -17,6 +17,8 @@ const PAGE_LIMIT: u32 = 500;
 const MAX_PAGES: usize = 1_000;
 /// Timeout for all pages of one source, in seconds.
 const SOURCE_SECONDS: u64 = 60;
+/// The same for all Maintenances or reports, which only a snapshot lists in this way.
+const HISTORY_SECONDS: u64 = 600;
 /// How often a list is restarted after its continue token expires.
 const MAX_RESTARTS: usize = 1;
 
@@ -57,6 +59,32 @@ pub(super) async fn read<S: Source>(
     read_parts(reader, clock, spec, parts, None).await
 }
 
+/// Reads the objects of a cluster-scoped source that match a field selector.
+pub(super) async fn read_by_fields<S: Source>(reader: &impl Reader, clock: &Clock, fields: &str) -> Listed<S> {
+    read_parts(reader, clock, &S::SPEC, vec![(None, Selectors { labels: None, fields: Some(fields) })], None).await
+}
+
+/// Reads one page of a cluster-scoped source.
+pub(super) async fn page<S: Source>(
+    reader: &impl Reader,
+    clock: &Clock,
+    continue_token: Option<&str>,
+) -> Observation<Page<S>> {
+    let (at, spec, limit) = (clock.now(), &S::SPEC, PAGE_LIMIT);
+    let request =
+        PageRequest { spec, namespace: None, label_selector: None, field_selector: None, continue_token, limit };
+    let read = read_page::<S>(reader, clock, super::PAGE_LIMIT, &request);
+    let error = match clock.timeout(Duration::from_secs(SOURCE_SECONDS), read).await {
+        Ok(Ok(page)) if continue_token.is_some() && page.continue_token.as_deref() == continue_token => {
+            ReadError::Server("the list does not end".to_owned())
+        }
+        Ok(Ok(value)) => return Observation::Known { value, at },
+        Ok(Err(error)) => error,
+        Err(elapsed) => ReadError::Timeout(elapsed.to_string()),
+    };
+    Failure { error, location: format!("listing {}", spec.resource), read_before: None }.observation(at)
+}
+
 /// A namespace and a label selector. An empty string matches everything.
 pub(super) type Selected = (String, String);
 
@@ -85,6 +113,7 @@ async fn read_parts<S: Source>(
     everywhere: Option<&str>,
 ) -> Listed<S> {
     let at = clock.now();
+    let is_history = spec.group == names::GROUP && parts.iter().all(|(_, selectors)| selectors.fields.is_none());
     let all = async {
         let mut items = Vec::new();
         for (index, (namespace, selectors)) in parts.into_iter().enumerate() {
@@ -99,7 +128,7 @@ async fn read_parts<S: Source>(
         items.shrink_to_fit();
         Ok::<Vec<Item<S>>, Failure>(items)
     };
-    match clock.timeout(Duration::from_secs(SOURCE_SECONDS), all).await {
+    match clock.timeout(Duration::from_secs(if is_history { HISTORY_SECONDS } else { SOURCE_SECONDS }), all).await {
         Ok(Ok(value)) => Observation::Known { value, at },
         Ok(Err(failure)) => failure.observation(at),
         Err(elapsed) => {

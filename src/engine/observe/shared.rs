@@ -113,6 +113,8 @@ pub struct Freshness {
     pub fresh: BTreeSet<SourceId>,
     /// The sources that may be 20 seconds old.
     pub lasting: &'static [SourceId],
+    /// The step belongs to a run that has started. It needs no finished runs or reports, and does not wait for them.
+    pub has_started: bool,
 }
 
 /// One step's access to the shared reads.
@@ -139,6 +141,16 @@ impl<'a> Sharing<'a> {
     /// When the oldest read started, if any was from before the step.
     pub fn oldest_read(&self) -> Option<Instant> {
         self.reused().values().min().copied()
+    }
+
+    /// See [`Freshness::has_started`].
+    pub(super) const fn has_started(&self) -> bool {
+        self.freshness.has_started
+    }
+
+    /// See [`SharedReads::invalidate`].
+    pub(super) fn invalidate(&self, source: SourceId) {
+        self.reads.invalidate(source);
     }
 
     /// Whether the source came from a read before the step.
@@ -182,7 +194,7 @@ impl<'a> Sharing<'a> {
             // The observer reads some sources again after a slow sweep.
             return age <= Duration::from_secs(REUSE_SECONDS);
         }
-        let Freshness { since, max_age, fresh, lasting } = &self.freshness;
+        let Freshness { since, max_age, fresh, lasting, .. } = &self.freshness;
         let max_age = if lasting.contains(&source) { LASTING_AGE } else { *max_age };
         read.mark > *since && age <= max_age && !read.failed && !fresh.contains(&source)
     }

@@ -184,6 +184,7 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         let clock = self.env.clock.clone();
         drop(self.env.tasks.spawn(async move {
             let _permit = permit;
+            let view = this.with_finished(&node, view).await;
             let written = this.write(&node, address.as_deref(), &response, view);
             match clock.timeout(WRITE_TIMEOUT, written).await {
                 Ok(Ok(())) => {}
@@ -194,6 +195,24 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         }));
     }
 
+    /// Adds the finished runs that the response did not wait for. A run that was unfinished then stays as it was read,
+    /// because the query must not count for a later state.
+    async fn with_finished(&self, node: &str, mut view: QuerySnapshot) -> QuerySnapshot {
+        let (true, Ok(Some(target)), Ok(runs)) =
+            (view.lacks_finished, query::node_of(&view.facts, node), &mut view.maintenances)
+        else {
+            return view;
+        };
+        match Box::pin(self.port.finished(target, !runs.is_empty())).await {
+            Ok(mut finished) => {
+                finished.retain(|run| runs.iter().all(|known| known.name() != run.name()));
+                runs.extend(finished);
+            }
+            Err(why) => view.maintenances = Err(why),
+        }
+        view
+    }
+
     async fn write(
         &self,
         node: &str,
@@ -201,7 +220,7 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         response: &QueryDecision,
         view: QuerySnapshot,
     ) -> Result<(), String> {
-        let QuerySnapshot { mut facts, maintenances } = view;
+        let QuerySnapshot { mut facts, maintenances, .. } = view;
         let maintenances = maintenances?;
         let now = self.env.clock.now();
         let is_planned = query::active(&maintenances).next().is_some();

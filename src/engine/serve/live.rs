@@ -172,8 +172,9 @@ async fn api_endpoints(env: &Env, access: &Access, settings: &Arc<Settings>) -> 
         env.clock.clone(),
     );
     let sources = [SourceId::Nodes, SourceId::ConfigMaps, SourceId::EndpointSlices, SourceId::Maintenances];
-    let facts =
-        observer.observe(&Wanted { sources: sources.into_iter().collect(), target: None, all_paths: false }).await;
+    let wanted = Wanted { sources: sources.into_iter().collect(), target: None, all_paths: false };
+    // Without a target this reads all nodes, but it does not wait for a long history.
+    let facts = observer.observe_around(&wanted).await;
     if matches!(facts.maintenances, maint_core::facts::Observation::Absent { .. }) {
         return Err(ServeError::NoCrds);
     }

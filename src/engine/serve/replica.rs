@@ -178,6 +178,7 @@ where
 {
     /// Runs the leader's tasks. When this returns, no task that depends on the lease is still running.
     async fn lead(&self, guard: &LeaseGuard, placement: Option<LeaderPlacement>) -> ControllerEnd {
+        self.ports.observe.start_term();
         let (events, event_task) = match self.events.clone() {
             Some(poster) => {
                 let (events, task) = Events::start(&self.env, poster);
@@ -322,7 +323,7 @@ async fn update_abstention<O, F, R: MaintenanceStore>(
 /// Whether a run on this replica's node is active, or `None` if the Maintenances cannot be read.
 async fn declines_lease<O, F, R: MaintenanceStore>(ports: &Ports<O, F, R>, node: Option<&str>) -> Option<bool> {
     let Some(node) = node else { return Some(false) };
-    Some(plan::declines_lease(&ports.maintenances.list(false).await.ok()?, node))
+    Some(plan::declines_lease(&ports.maintenances.unfinished().await.ok()?, node))
 }
 
 /// Passes the highest stored term to the election, because a deleted Lease would restart at a low term. If the terms
@@ -334,10 +335,8 @@ async fn restore_term<O: Observe, F, R: MaintenanceStore>(
 ) {
     let expected = Wanted { sources: BTreeSet::from([SourceId::ConfigMaps]), target: None, all_paths: false };
     let persisted = state::term_of(&ports.observe.observe(&expected).await, settings);
-    let in_records = match ports.maintenances.list(true).await {
-        Ok(maintenances) => {
-            maintenances.iter().filter_map(|maintenance| maintenance.status.as_ref()).map(|status| status.term).max()
-        }
+    let in_records = match ports.maintenances.current().await {
+        Ok(current) => current.runs.iter().filter_map(|run| run.status.as_ref()).map(|status| status.term).max(),
         Err(error) => {
             tracing::warn!(%error, "cannot read the terms of the Maintenances");
             None

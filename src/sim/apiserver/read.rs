@@ -68,10 +68,11 @@ impl Store {
                 && options.labels.matches(object)
                 && options.fields.matches(object)
         };
+        let limit = if kind.group == "maint.dev" { options.limit.min(self.history_page) } else { options.limit };
         let mut items = Vec::new();
         let (mut last, mut remaining) = (None, 0usize);
         for (position, object) in objects.iter().filter(wanted) {
-            if options.limit > 0 && items.len() == options.limit {
+            if limit > 0 && items.len() == limit {
                 remaining += 1;
                 continue;
             }

@@ -6,6 +6,7 @@ mod delivery;
 mod drain_speed;
 mod drains;
 mod frozen;
+mod history;
 mod hooks;
 mod metrics;
 mod plain_drain;

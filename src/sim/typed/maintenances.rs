@@ -6,8 +6,8 @@ use kube::api::GetParams;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::facts::{self, Source as _};
 use maint_engine::client::api;
-use maint_engine::controller::{MaintenanceStore, RebootRequests, UNFINISHED};
-use maint_engine::execute::{Calls as _, WRITE_LIMIT, WriteError};
+use maint_engine::controller::{MaintenanceStore, RebootRequests};
+use maint_engine::execute::{Calls as _, ObjectPage, WRITE_LIMIT, WriteError};
 use maint_engine::request::Requests;
 
 use super::calls::write_error;
@@ -43,28 +43,26 @@ impl MaintenanceStore for TypedMaintenances {
         }
     }
 
-    async fn list(&self, include_finished: bool) -> Result<Vec<Maintenance>, WriteError> {
+    async fn page(&self, selector: Option<&str>, _: Option<String>) -> Result<ObjectPage<Maintenance>, WriteError> {
         let list = List {
             spec: &facts::Maintenance::SPEC,
             namespace: "",
             label_selector: "",
-            field_selector: if include_finished { "" } else { UNFINISHED },
+            field_selector: selector.unwrap_or_default(),
         };
         let objects = match self.endpoints.clock.timeout(WRITE_LIMIT, self.endpoints.send(&list)).await {
             Ok(Ok(response)) => response.map_err(|refusal| write_error(&refusal))?,
             Ok(Err(broken)) => return Err(WriteError::Transport(broken).for_read()),
             Err(timeout) => return Err(WriteError::TimedOut { limit: timeout.limit }.for_read()),
         };
-        let mut maintenances = Vec::with_capacity(objects.len());
+        let mut page = ObjectPage { objects: Vec::with_capacity(objects.len()), malformed: Vec::new(), next: None };
         for found in &objects {
             match self.decoded.maintenance(found) {
-                Ok(maintenance) => maintenances.push(maintenance),
-                Err(error) => {
-                    tracing::error!(record = object::name(found), %error, "skipped a malformed Maintenance");
-                }
+                Ok(maintenance) => page.objects.push(maintenance),
+                Err(error) => page.malformed.push(format!("Maintenance {}: {error}", object::name(found))),
             }
         }
-        Ok(maintenances)
+        Ok(page)
     }
 }
 

@@ -197,7 +197,7 @@ async fn reboot_request_is_created_once() {
     ] {
         assert_eq!(created, Ok(expected), "{row}");
     }
-    let (typed, real) = (typed.list(true).await, real.list(true).await);
+    let (typed, real) = (typed.page(None, None).await, real.page(None, None).await);
     assert_eq!(typed.map(|all| format!("{all:?}")), real.map(|all| format!("{all:?}")));
 }
 

@@ -9,6 +9,7 @@ use futures_util::Stream;
 use futures_util::future::BoxFuture;
 use jiff::Timestamp;
 use maint_engine::controller::{WatchEvent, WatchEvents, WatchTarget, Watches};
+use maint_engine::ports::UNFINISHED;
 
 use super::{ApiEndpoints, trace_read};
 use crate::apiserver::StatusError;
@@ -87,9 +88,8 @@ impl OpenWatch {
         let (group, version, resource) = self.resource();
         let kind = inner.store.kinds().find(group, version, resource).cloned().ok_or(StatusError::UnknownPath)?;
         let fields = match &self.watched {
-            WatchTarget::Maintenances | WatchTarget::DaemonSets | WatchTarget::Budgets | WatchTarget::SlicesIn(_) => {
-                String::new()
-            }
+            WatchTarget::Maintenances => UNFINISHED.to_owned(),
+            WatchTarget::DaemonSets | WatchTarget::Budgets | WatchTarget::SlicesIn(_) => String::new(),
             WatchTarget::PodsOn(node) => format!("spec.nodeName={node}"),
             WatchTarget::ApiServers => "metadata.name=kubernetes".to_owned(),
             WatchTarget::Node(name) => format!("metadata.name={name}"),

@@ -1,4 +1,5 @@
-//! Benchmarks maint's drain, matrix and rolling reboot on a real control plane. All cells share one cluster and run one at a time.
+//! Benchmarks maint's drain, matrix, rolling reboot and takeover on a real control plane.
+//! All cells share one cluster and run one at a time.
 
 #![allow(
     clippy::disallowed_methods,
@@ -10,6 +11,7 @@
 )]
 
 mod fleet;
+mod history;
 mod matrix;
 
 use std::future::Future;
@@ -43,6 +45,7 @@ fn main() -> ExitCode {
     trials.push(trial(&cluster, "growth".to_string(), true, |c| Box::pin(memory::growth(c))));
     trials.push(trial(&cluster, "matrix-3x1000".to_string(), true, |c| Box::pin(matrix::thousand_nodes(c))));
     trials.push(trial(&cluster, "fleet".to_string(), true, |c| Box::pin(fleet::roll(c))));
+    trials.push(trial(&cluster, "history".to_string(), true, |c| Box::pin(history::takeover(c))));
     // Runs last and without a reset, which would take longer than shutting the cluster down.
     trials.push(trial(&cluster, "large-cluster".to_string(), false, |c| Box::pin(memory::large_cluster(c))));
     trials::run(arguments, &cluster, trials, || {})

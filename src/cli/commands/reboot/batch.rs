@@ -40,7 +40,7 @@ pub(super) async fn run(
     let mut nodes = select(args, &facts)?;
     let leader = session.leader_node(&facts).await;
     sort_for_roll(&mut nodes, session.leader_settings(), leader.as_deref());
-    let active = session.list(false).await?;
+    let active = session.unfinished().await?;
     let named = args.action.or(session.leader_settings().requests.action.filter(|_| args.tonight));
     let mut targets = Vec::with_capacity(nodes.len());
     for node in nodes {

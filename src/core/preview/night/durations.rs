@@ -11,7 +11,7 @@ use crate::preview::Input;
 use crate::scheduling::fleet::Fleet;
 
 /// An estimate uses at most this many of the latest runs.
-const MAX_RUNS: usize = 9;
+pub(crate) const ESTIMATE_RUNS: usize = 9;
 
 crate::api::names! {
     /// Where an expected duration comes from.
@@ -67,7 +67,7 @@ impl<'a> Durations<'a> {
             };
             for key in keys(fleet, &run.node_name, &run.scope) {
                 let known = seconds.entry(key).or_default();
-                if known.len() < MAX_RUNS {
+                if known.len() < ESTIMATE_RUNS {
                     known.push(end.duration_since(start).as_secs());
                 }
             }

@@ -21,6 +21,8 @@ type Decision = (&'static str, &'static str);
 /// What the leader knows about the Maintenances.
 #[derive(Debug, Default)]
 pub struct Runs {
+    /// The finished runs are still being restored. Their totals are left out, because they would seem to increase.
+    pub is_incomplete: bool,
     unfinished: BTreeMap<String, Unfinished>,
     requested: FirstRequests,
     /// By node, the name of its pool.
@@ -113,18 +115,22 @@ impl Runs {
         let entered = phases.iter().filter_map(|phase| {
             Some((label("phase", phase), in_phase(*phase).filter_map(|run| run.entered).min()?.as_second()))
         });
-        let mut metrics = vec![
-            Metric::gauge("decisions", "Changes of the decision whether to start a request", decisions).counter(),
+        let totals = [
             Metric::gauge("runs", "Finished runs and requests", results).counter(),
             Metric::single("evictions", "Pods that finished runs evicted", Some(self.evicted)).counter(),
             Metric::time("run_last_success_timestamp_seconds", "When a run last succeeded", self.last_success),
+        ];
+        let mut metrics =
+            vec![Metric::gauge("decisions", "Changes of the decision whether to start a request", decisions).counter()];
+        metrics.extend(totals.into_iter().filter(|_| !self.is_incomplete));
+        metrics.extend([
             Metric::gauge(
                 "run_phase",
                 "Runs and requests in each phase",
                 phases.iter().map(|phase| (label("phase", phase), count(in_phase(*phase)))),
             ),
             Metric::gauge("run_phase_since_timestamp_seconds", "When the oldest of them entered the phase", entered),
-        ];
+        ]);
         metrics.extend(self.gates(settings));
         metrics.extend(self.backlog(settings, now));
         metrics

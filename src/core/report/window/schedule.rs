@@ -2,7 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::{WindowInput, is_ready_to_report, window_report_name};
+use super::{WindowInput, is_ready_to_report, was_evaluated_in, window_report_name};
 use crate::api::v1alpha1::{MaintenanceReport, MaintenanceReportSpec, WindowSpan};
 use crate::api::{ReportKind, Time};
 use crate::config::Settings;
@@ -37,12 +37,8 @@ pub fn new_report(span: &WindowSpan) -> MaintenanceReport {
 /// Whether maint was responsible for the occurrence: it ended after `since`, when the configured windows took effect,
 /// or a request was evaluated in it. An occurrence before the installation, or before its window was added, is not.
 pub fn was_covered(input: &WindowInput<'_>, since: Timestamp) -> bool {
-    let occurrence = &input.span.occurrence;
     input.span.ends_at.instant().is_some_and(|ended| ended >= since)
-        || input.maintenances.iter().filter_map(|maintenance| maintenance.status.as_ref()).any(|status| {
-            status.window.as_ref().is_some_and(|window| window.occurrence == *occurrence)
-                || status.waited.as_ref().is_some_and(|waited| waited.occurrence == *occurrence)
-        })
+        || input.maintenances.iter().any(|maintenance| was_evaluated_in(input.span, maintenance))
 }
 
 /// Whether the report for this window occurrence is due.

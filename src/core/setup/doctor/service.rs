@@ -21,6 +21,8 @@ pub(super) const FAMILY: Family = Family {
 
 const APPLY_CRDS: &str = "maint crds | kubectl apply --server-side --force-conflicts -f -";
 const MAX_LISTED: usize = 5;
+/// From this many Maintenances and reports on, a history without retention gets a warning.
+const LONG_HISTORY: usize = 2_000;
 
 fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let mut results = Vec::new();
@@ -43,7 +45,18 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let severity = if is_same_version { Status::Block } else { Status::Warn };
     results.push(check_crds(input, live, severity));
     results.push(check_access(input, live, severity));
+    results.extend(check_history(input, live));
     results
+}
+
+fn check_history(input: &Input<'_>, live: &Live) -> Option<CheckResult> {
+    (live.stored >= LONG_HISTORY && input.settings.retention.days == 0).then(|| {
+        let message = format!(
+            "{} runs and reports are stored and retention is off, so they fill etcd and slow down subcommands",
+            live.stored
+        );
+        CheckResult::new(Status::Warn, None, message).help("set [retention] days = 90")
+    })
 }
 
 /// A dump has the pods of all namespaces.

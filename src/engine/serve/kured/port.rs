@@ -10,14 +10,15 @@ use maint_core::facts::{
     ConfigMap, DaemonSet, Facts, FailureKind, Fields, Item, Listed, Maintenance, Malformed, Node, Observation, Pod,
     Source, SourceSpec,
 };
+use maint_core::kured::request::affects_requests;
 
 use crate::client::retry_throttled;
 use crate::execute::{Calls, KubeCalls, WriteError};
-use crate::ports::{PageRequest, ReadError, Reader};
+use crate::ports::{FULL_OBJECT_PAGE, MAX_HISTORY_PAGES, Page, PageRequest, ReadError, Reader, UNFINISHED};
 use crate::request::Requests;
 use crate::runtime::Clock;
 
-/// The page size and the maximum number of pages. This allows 10,000 DaemonSets, or Maintenances of one node.
+/// The page size and the maximum number of pages. This allows 10,000 DaemonSets.
 const PAGE: (u32, usize) = (500, 20);
 
 /// The cluster state that was read for one query.
@@ -25,11 +26,13 @@ const PAGE: (u32, usize) = (500, 20);
 pub struct QuerySnapshot {
     /// The node (if it exists), the DaemonSets and maint's control ConfigMap.
     pub facts: Facts,
-    /// All Maintenances of the node.
+    /// The Maintenances of the node.
     pub maintenances: NodeMaintenances,
+    /// The node has too many finished runs to read in time, so they were omitted. They never decide a response.
+    pub lacks_finished: bool,
 }
 
-/// All Maintenances of a node, or why they are unknown. A single malformed one is an error, because it may be the one
+/// The Maintenances of a node, or why they are unknown. A single malformed one is an error, because it may be the one
 /// that matters.
 pub type NodeMaintenances = Result<Vec<Resource>, String>;
 
@@ -38,8 +41,12 @@ pub trait QueryPort: Send + Sync + 'static {
     /// Reads the most recent state that concerns a node, never from a cache.
     fn snapshot(&self, node: &str) -> impl Future<Output = QuerySnapshot> + Send;
 
-    /// Reads only the Maintenances of a node.
+    /// Reads only the Maintenances of a node. The finished ones may be omitted.
     fn maintenances(&self, node: &str) -> impl Future<Output = NodeMaintenances> + Send;
+
+    /// Reads the finished runs of a node that affect a request or the record of a query, however long that takes. The
+    /// successful ones matter only for a new request, and so not while the node `is_planned`.
+    fn finished(&self, node: &Node, is_planned: bool) -> impl Future<Output = NodeMaintenances> + Send;
 
     /// The pods of a node.
     fn pods(&self, node: &str) -> impl Future<Output = Listed<Pod>> + Send;
@@ -106,8 +113,7 @@ impl<R: Reader, C: Calls> ApiQueryPort<R, C> {
             let continue_token = token.as_deref();
             let limit = PAGE.0;
             let request = PageRequest { spec, namespace, field_selector, label_selector: None, continue_token, limit };
-            let read = || self.reader.list_page::<S>(&request);
-            let page = retry_throttled(&self.clock, super::BUDGET, read, early_retry).await?;
+            let page = self.page::<S>(&request).await?;
             items.extend(page.items);
             match page.continue_token {
                 None => return Ok(items),
@@ -115,6 +121,52 @@ impl<R: Reader, C: Calls> ApiQueryPort<R, C> {
             }
         }
         Err(ReadError::Server(format!("the list of {} has too many pages", spec.resource)))
+    }
+
+    async fn page<S: Source>(&self, request: &PageRequest<'_>) -> Result<Page<S>, ReadError> {
+        retry_throttled(&self.clock, super::BUDGET, || self.reader.list_page::<S>(request), early_retry).await
+    }
+
+    /// Reads at most `max_pages` of the node's Maintenances that match `phases`. Returns those that `keep` accepts, or
+    /// `None` if there are more pages.
+    async fn runs(
+        &self,
+        node: &str,
+        phases: Option<&str>,
+        max_pages: usize,
+        keep: &(dyn Fn(&Resource) -> bool + Sync),
+    ) -> Result<Option<Vec<Resource>>, String> {
+        let selector = format!("spec.nodeName={node}{}", phases.map(|phases| format!(",{phases}")).unwrap_or_default());
+        let (mut kept, mut token) = (Vec::new(), None::<String>);
+        for _ in 0..max_pages {
+            let request = PageRequest {
+                spec: &FullMaintenance::SPEC,
+                namespace: None,
+                label_selector: None,
+                field_selector: Some(&selector),
+                continue_token: token.as_deref(),
+                limit: FULL_OBJECT_PAGE,
+            };
+            let page = self.page(&request).await.map_err(|error| format!("cannot read Maintenances: {error}"))?;
+            for item in page.items {
+                // Filter again in case the server ignores the field selector.
+                kept.extend(Some(maintenance(item)?).filter(|run| run.spec.node_name == node && keep(run)));
+            }
+            match page.continue_token {
+                None => return Ok(Some(kept)),
+                next if next == token => break,
+                next => token = next,
+            }
+        }
+        Ok(None)
+    }
+
+    /// The node's Maintenances, and whether the finished ones were omitted.
+    async fn current(&self, node: &str) -> (NodeMaintenances, bool) {
+        if let Some(all) = self.runs(node, None, 1, &|_| true).await.transpose() {
+            return (all, false);
+        }
+        (self.runs(node, Some(UNFINISHED), PAGE.1, &|_| true).await.and_then(complete), true)
     }
 }
 
@@ -137,6 +189,10 @@ impl Source for FullMaintenance {
     }
 }
 
+fn complete(runs: Option<Vec<Resource>>) -> NodeMaintenances {
+    runs.ok_or_else(|| "cannot read Maintenances: the list has too many pages".to_owned())
+}
+
 fn maintenance(item: Item<FullMaintenance>) -> Result<Resource, String> {
     match item {
         Item::Valid(FullMaintenance(maintenance)) => Ok(*maintenance),
@@ -148,25 +204,25 @@ impl<R: Reader + 'static, C: Calls + 'static> QueryPort for ApiQueryPort<R, C> {
     async fn snapshot(&self, node: &str) -> QuerySnapshot {
         let (of_node, control) = (format!("metadata.name={node}"), format!("metadata.name={CONTROL_CONFIG_MAP}"));
         let mut facts = Facts::default();
-        let maintenances;
-        (facts.nodes, facts.daemon_sets, facts.config_maps, maintenances) = tokio::join!(
+        let current;
+        (facts.nodes, facts.daemon_sets, facts.config_maps, current) = tokio::join!(
             biased;
             self.list::<Node>(&Node::SPEC, None, Some(&of_node)),
             self.list::<DaemonSet>(&DaemonSet::SPEC, None, None),
             self.list::<ConfigMap>(&ConfigMap::SPEC, Some(&self.namespace), Some(&control)),
-            self.maintenances(node),
+            self.current(node),
         );
-        QuerySnapshot { facts, maintenances }
+        QuerySnapshot { facts, maintenances: current.0, lacks_finished: current.1 }
     }
 
     async fn maintenances(&self, node: &str) -> NodeMaintenances {
-        let selector = format!("spec.nodeName={node}");
-        let items = self.items::<FullMaintenance>(&FullMaintenance::SPEC, None, Some(&selector)).await;
-        let items = items.map_err(|error| format!("cannot read Maintenances: {error}"))?;
-        let mut found = items.into_iter().map(maintenance).collect::<Result<Vec<Resource>, String>>()?;
-        // Filter again in case the server ignores the field selector.
-        found.retain(|maintenance| maintenance.spec.node_name == node);
-        Ok(found)
+        self.current(node).await.0
+    }
+
+    async fn finished(&self, node: &Node, is_planned: bool) -> NodeMaintenances {
+        let keep = |run: &Resource| run.phase().is_terminal() && affects_requests(node, run);
+        let phases = is_planned.then_some("status.phase!=Succeeded");
+        self.runs(&node.metadata.name, phases, MAX_HISTORY_PAGES, &keep).await.and_then(complete)
     }
 
     async fn pods(&self, node: &str) -> Listed<Pod> {

@@ -92,7 +92,11 @@ impl QueryPort for Arc<Fake> {
             .iter()
             .map(|maintenance| serde_json::from_value(maintenance.clone()).expect("a record"))
             .collect();
-        QuerySnapshot { facts, maintenances: Ok(maintenances) }
+        QuerySnapshot { facts, maintenances: Ok(maintenances), lacks_finished: false }
+    }
+
+    async fn finished(&self, _: &maint_core::facts::Node, _: bool) -> NodeMaintenances {
+        Err("the snapshot has them".to_owned())
     }
 
     async fn maintenances(&self, _: &str) -> NodeMaintenances {

@@ -82,7 +82,7 @@ impl Process {
 }
 
 /// Three nodes and kured, which has pods on `n1` and `n2`.
-fn cluster() -> Arc<Cluster> {
+pub(super) fn cluster() -> Arc<Cluster> {
     let clock = Clock::starting_at(START.parse().expect("a time"));
     let cluster = Cluster::new(1, clock, 3);
     let now = clock.now();
@@ -203,6 +203,33 @@ fn concurrent_queries_to_two_replicas_create_one_maintenance() {
                 .expect("JSON");
         assert_eq!((&last_query["source"], &last_query["epoch"]), (&json!("kured"), &json!(0)));
         assert_eq!(last_query["answer"], first);
+    });
+}
+
+#[test]
+fn a_long_history_delays_no_response_and_prevents_no_request() {
+    run(async {
+        let cluster = cluster();
+        let now = cluster.clock().now();
+        history::long_history(&mut cluster.lock(), now);
+        let process = Process::new(Transport::Api, &cluster, 0, "one");
+        let mut created = Vec::new();
+        // The first request is cancelled, and holds back the second for ten minutes.
+        for minutes in [0, 1, 10] {
+            sleep(Duration::from_secs(60 * minutes)).await;
+            assert!(process.query("n1", KURED).await.contains("no run is planned"));
+            process.settle().await;
+            let new = maintenances(&cluster).into_iter().filter(|run| run["spec"]["requestedBy"] == "kured");
+            let names: Vec<String> = new.map(|run| object::name(&run).to_owned()).collect();
+            for name in &names {
+                cluster.lock().store.edit(&maintenance_key(name), |run| run["status"] = json!({"phase": "Cancelled"}));
+            }
+            created.push(names.len());
+        }
+        assert_eq!(created, [1, 1, 2]);
+        grant(&cluster);
+        sleep(CACHE_EXPIRY).await;
+        assert_eq!(process.query("n1", KURED).await, "go");
     });
 }
 

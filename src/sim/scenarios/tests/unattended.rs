@@ -10,7 +10,7 @@ use crate::scenarios::kured::maintenance_key;
 use crate::scenarios::scenario::{SUCCESS, add_blocked_database, unblock_pod};
 
 /// The windows `a` from 02:00 to 02:03, `b` from 02:04 to 02:07, and `c` from 02:08 on.
-fn three_windows(settings: &mut Settings, mode: Mode) {
+pub(super) fn three_windows(settings: &mut Settings, mode: Mode) {
     let window = |(name, start, end)| {
         format!("[[windows]]\nname = '{name}'\ndays = ['mon']\nstart = '{start}'\nend = '{end}'\nzone = 'UTC'\n")
     };

@@ -40,6 +40,7 @@ impl Setup {
         facts.own_pods = known(&[replica("True")]);
         (facts.maintenances, facts.maintenance_reports) = (known(&[]), known(&[]));
         let live = Live {
+            stored: 0,
             health: Health { level: Level::Ok, problems: Vec::new() },
             kubernetes: read("v1.31.0+k3s1".to_owned()),
             crds: read(crds().expect("schemas")),
@@ -80,7 +81,9 @@ impl Setup {
 
 #[test]
 fn a_healthy_installation_passes() {
-    let found = Setup::healthy().examine(Stage::Installed);
+    let mut setup = Setup::healthy();
+    (setup.live.stored, setup.settings.retention.days) = (50_000, 90);
+    let found = setup.examine(Stage::Installed);
     for (family, results) in found.iter().filter(|(family, _)| OF_MAINT.contains(&family.id)) {
         assert!(
             !results.is_empty() && results.iter().all(|result| result.status == Status::Pass),
@@ -106,6 +109,7 @@ fn reports_each_fault_of_the_installation() {
         (|s| s.facts.maintenance_reports = Observation::Absent { at: now() }, Block, "CRDs are not installed"),
         (Setup::drop_crd_field, Block, "drops Maintenance.status.outbox.lastError"),
         (|s| { s.drop_crd_field(); s.live.leader_version = Some("0.0.1".into()); }, Warn, "the CRDs are outdated"),
+        (|s| s.live.stored = 2_000, Warn, "2000 runs and reports are stored and retention is off"),
         (Setup::deny_evictions, Block, "the service may not create pods/eviction"),
         (|s| s.live.denied = failed(FailureKind::Forbidden), Warn, "RBAC was not checked"),
         (|s| s.live.denied = failed(FailureKind::Server), Unknown, "RBAC could not be checked"),
