@@ -83,12 +83,13 @@ impl<'a> ClusterCheck<'a> {
         self.check_pinned(draft);
     }
 
-    /// With a budget, the drain of the primary would hang. Without one, nothing would replace the evicted primary.
+    /// With a budget, the drain of the primary would hang. Nothing would replace an evicted instance, and the
+    /// hand-over would then block.
     fn report_not_reconciled(&self, draft: &mut Draft<'_>, has_primary: bool) {
         let (target, key) = (self.input.target, Cluster::RECONCILIATION_ANNOTATION);
         let (status, effect) = match (self.input.strategy, has_primary) {
             (Strategy::Drain, true) => (Status::Block, format!("its primary cannot leave {target}")),
-            (Strategy::Drain, false) => (Status::Warn, format!("its instance on {target} would not be recreated")),
+            (Strategy::Drain, false) => (Status::Block, format!("its instance on {target} would not be recreated")),
             (Strategy::CordonOnly, _) => (Status::Warn, format!("nothing repairs it while {target} is down")),
         };
         let Metadata { namespace, name, .. } = &self.cluster.metadata;

@@ -413,7 +413,7 @@ fn reconciliation() -> Table {
         ("disabled", |w| set(w, "disabled"), start, Block, OFF, "db/pg is disabled, so its primary cannot leave worker2"),
         ("another value", |w| set(w, "enabled"), start, Pass, Passed, "can tolerate"),
         ("disabled, without a drain", |w| set(w, "disabled"), cordon_only, Warn, OFF, "nothing repairs it"),
-        ("disabled, with a replica here", |w| disabled(w, &["worker1", "worker2"]), start, Warn, OFF, "would not be recreated"),
+        ("disabled, with a replica here", |w| disabled(w, &["worker1", "worker2", "worker3"]), start, Block, OFF, "would not be recreated"),
         ("disabled, with nothing here", |w| disabled(w, &["worker1", "worker3"]), start, Pass, Passed, "can tolerate"),
     ];
     Table::new(three, ROWS)
