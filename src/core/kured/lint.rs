@@ -246,14 +246,17 @@ pub fn lint_alert_filter(flags: &Flags, facts: &Facts) -> Option<ConfigIssue> {
         return None;
     }
     let issue = filter_issue(flags)?;
-    Some(if filters_alerts(facts) {
+    Some(if !filters_alerts(facts) {
+        issue
+    } else if issue.status == Status::Unknown {
+        // kured does not start with an invalid expression, but Go accepts some that maint cannot evaluate.
+        ConfigIssue { status: Status::Warn, ..issue }
+    } else {
         let description = format!(
             "has --alert-filter-regexp `{}`, which has no effect, because maint sends its denials as errors",
             flags.format_value(Flag::AlertFilterRegexp)
         );
         ConfigIssue { status: Status::Warn, description, ..issue }
-    } else {
-        issue
     })
 }
 

@@ -79,6 +79,7 @@ fn pod_on_the_target() -> Table {
         ("the process is right, whatever the template says", |w| w.named(DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0]["args"] = json!([]), start, Pass, Passed, ""),
         ("kured on another node is ignored", |w| w.named(KuredPods, "kured-worker1")["spec"]["containers"][0]["args"] = json!([]), start, Pass, Passed, ""),
         ("a filter that the template has too", |w| { args(w, &["--alert-filter-regexp=RebootRequired"]); w.named(DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["--alert-filter-regexp=RebootRequired"]); }, start, Warn, KuredFilterHidesAnswer, "`RebootRequired`, which has no effect"),
+        ("an invalid filter that the template has too", |w| { args(w, &["--alert-filter-regexp=("]); w.named(DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["--alert-filter-regexp=("]); }, start, Warn, KuredFilterHidesAnswer, "cannot evaluate: --alert-filter-regexp `(`"),
         ("a filter that only the pod has", |w| args(w, &["--alert-filter-regexp=maint"]), start, Block, KuredFilterHidesAnswer, "can ignore maint's denials"),
         ("a version that locks before it queries", |w| pod(w)["spec"]["containers"][0]["image"] = json!("ghcr.io/kubereboot/kured:1.13.1"), start, Block, KuredVersionUnsupported, "kured on worker2 is version 1.13.1"),
         ("too slow", |w| args(w, &["--period=1h"]), start, Block, KuredPeriodTooLong, "queries only every 1h"),
