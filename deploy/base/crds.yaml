@@ -1235,6 +1235,11 @@ spec:
                       The number of the node's pods in each workload, budget and database at the
                       start. Set only if runs may overlap.
                     type: object
+                  sharedAddresses:
+                    description: The addresses that another node also had at the start, as behind NAT.
+                    items:
+                      type: string
+                    type: array
                   staticPods:
                     description: "`namespace/name` of the static pods that were Ready at the start."
                     items:

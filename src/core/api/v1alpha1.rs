@@ -391,6 +391,9 @@ pub struct NodeStatus {
     /// Internal and external IP addresses at the start.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub addresses_before: Vec<String>,
+    /// The addresses that another node also had at the start, as behind NAT.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub shared_addresses: Vec<String>,
     /// The allocatable amount of each extended resource and size of huge pages at the start.
     #[serde(skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub devices_before: std::collections::BTreeMap<String, i64>,

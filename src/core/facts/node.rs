@@ -203,6 +203,13 @@ impl Listed<Node> {
     pub fn named(&self, name: &str) -> Option<&Node> {
         self.find_by_name(name, |node| &node.metadata.name)
     }
+
+    /// The node's addresses that another node also has.
+    pub fn shared_addresses(&self, node: &Node) -> Vec<String> {
+        let others = self.valid().filter(|other| other.metadata.name != node.metadata.name);
+        let taken: Vec<String> = others.flat_map(Node::addresses).collect();
+        node.addresses().into_iter().filter(|address| super::Host::of(address).is_among(&taken)).collect()
+    }
 }
 
 impl Source for Node {

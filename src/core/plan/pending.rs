@@ -309,6 +309,7 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[Finding]) {
         uid: node.metadata.uid.clone(),
         boot_id_before: node.boot_id.clone(),
         addresses_before: node.addresses(),
+        shared_addresses: facts.nodes.shared_addresses(node),
         devices_before: node.devices.offered(),
         kernel_before: node.kernel_version.clone(),
         // Use the field only, because the taint lags behind it. This run's own cordon does not count.

@@ -49,7 +49,7 @@ pub enum Change {
 pub struct Target {
     /// Its name.
     pub name: String,
-    /// Its addresses at the start of the run.
+    /// The addresses that only this node had at the start of the run.
     pub addresses: Vec<IpAddr>,
 }
 
@@ -57,7 +57,9 @@ impl Target {
     /// The node of a run.
     pub fn of(maintenance: &Maintenance) -> Self {
         let node = maintenance.status.as_ref().and_then(|status| status.node.as_ref());
-        let stored = node.into_iter().flat_map(|node| &node.addresses_before);
+        let stored = node
+            .into_iter()
+            .flat_map(|node| node.addresses_before.iter().filter(|address| !node.shared_addresses.contains(address)));
         let addresses = stored.filter_map(|address| address.parse().ok()).collect();
         Self { name: maintenance.spec.node_name.clone(), addresses }
     }
@@ -184,6 +186,22 @@ mod tests {
         maintenance.status = Some(MaintenanceStatus { node, ..MaintenanceStatus::default() });
         let expected = r"n1(:[0-9]+)?|10\.0\.0\.2(:[0-9]+)?|fd00::2|\[fd00::2\](:[0-9]+)?";
         assert_eq!(Target::of(&maintenance).pattern(), expected);
+    }
+
+    #[test]
+    fn an_address_of_several_nodes_is_not_silenced() {
+        let node = |name: &str, internal: &str| {
+            let addresses =
+                json!([{"type": "InternalIP", "address": internal}, {"type": "ExternalIP", "address": "192.0.2.1"}]);
+            json!({"metadata": {"name": name}, "spec": {}, "status": {"nodeInfo": {"bootID": "b"}, "addresses": addresses}})
+        };
+        let nodes = crate::testing::known::<crate::facts::Node>(&[node("n1", "10.0.0.1"), node("n2", "10.0.0.2")]);
+        let own = nodes.named("n1").expect("a node");
+        let (addresses_before, shared_addresses) = (own.addresses(), nodes.shared_addresses(own));
+        let node = Some(NodeStatus { addresses_before, shared_addresses, ..NodeStatus::default() });
+        let mut maintenance = Maintenance::new("a", MaintenanceSpec::default());
+        maintenance.status = Some(MaintenanceStatus { node, ..MaintenanceStatus::default() });
+        assert_eq!(Target::of(&maintenance).addresses, [IpAddr::from([10, 0, 0, 1])]);
     }
 
     #[test]
