@@ -230,6 +230,11 @@ impl Pod {
         self.controller.as_ref().is_some_and(|controller| controller.kind == kind)
     }
 
+    /// Whether a controller would create another pod if this one were stopped.
+    pub fn is_recreated(&self) -> bool {
+        self.controller.is_some() && !self.mirror && !self.is_finished() && !self.is_terminating()
+    }
+
     /// The name of the pod's Deployment, which names each ReplicaSet after itself and the template hash.
     #[must_use]
     pub fn deployment(&self) -> Option<&str> {

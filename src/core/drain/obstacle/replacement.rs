@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Obstacle;
+use crate::config::Then;
 use crate::drain::{Disposition, DrainView, PodEntry, ReturnCause};
 use crate::facts::{Constraints, Node, Pod, Taints};
 
@@ -19,7 +20,8 @@ impl Obstacle {
 }
 
 fn is_replaced(entry: &PodEntry<'_>) -> bool {
-    matches!(entry.disposition, Disposition::Evict(_)) && entry.pod.controller.is_some() && !entry.pod.is_terminating()
+    let is_evicted = matches!(entry.disposition, Disposition::Evict(_)) && entry.treatment.then == Then::Evict;
+    is_evicted && entry.pod.is_recreated()
 }
 
 /// The other nodes on which the scheduler may place the pod's replacement now.
@@ -57,7 +59,11 @@ fn missing_driver<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obst
     Some(Obstacle::MissingDriver {
         driver: driver.clone(),
         nodes: nodes.iter().filter(|node| !has(node, driver)).map(|node| node.metadata.name.clone()).collect(),
-        is_certain: !can_work && entry.returns.is_none() && pod.placement.companions.is_empty(),
+        // `force` accepts the loss of the pod.
+        is_certain: !can_work
+            && !entry.treatment.force
+            && entry.returns.is_none()
+            && pod.placement.companions.is_empty(),
     })
 }
 

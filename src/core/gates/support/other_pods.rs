@@ -26,10 +26,5 @@ pub(crate) fn needs_capacity(pod: &Pod) -> bool {
 
 /// Whether a pod would be recreated on another node.
 pub(crate) fn would_move(pod: &Pod) -> bool {
-    let moves = pod.controller.is_some()
-        && !pod.is_controlled_by("DaemonSet")
-        && !pod.is_controlled_by("InstanceManager")
-        && !pod.mirror;
-    let runs = !pod.is_finished() && !pod.is_terminating();
-    moves && runs
+    pod.is_recreated() && !pod.is_controlled_by("DaemonSet") && !pod.is_controlled_by("InstanceManager")
 }

@@ -204,6 +204,20 @@ fn missing_driver_counts_only_where_the_pod_can_be_scheduled() {
 
 #[test]
 #[rustfmt::skip]
+fn missing_driver_blocks_only_for_an_eviction_that_is_not_forced() {
+    fn only_here(world: &mut World) {
+        without_driver(world);
+        world.of(Nodes)[0]["metadata"]["annotations"] = json!({});
+    }
+    check_variants(only_here, VolumeDriverMissing, &[
+        (same, Block),
+        (|w| w.of(TargetPods)[0]["metadata"]["annotations"] = json!({"maint.dev/evict": "true"}), Warn),
+        (|w| w.of(TargetPods)[0]["metadata"]["labels"]["cluster.x-k8s.io/drain"] = json!("wait-completed"), Pass),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
 fn shared_claim_counts_only_if_the_pods_can_part() {
     fn follows(world: &mut World) {
         let term = json!({"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": "web"}}});
