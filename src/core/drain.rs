@@ -41,7 +41,7 @@ pub use guard::{failing_sibling, is_failing};
 pub use guarded::guarded_namespaces;
 pub use history::EvictionHistory;
 pub use next::{DrainStep, MAX_EVICTIONS_PER_STEP, next_step};
-pub use obstacle::Obstacle;
+pub use obstacle::{Obstacle, ReplacementCheck};
 pub use operator::Operator;
 pub use pinning::{ReturnCause, is_only_node, is_pinned};
 pub use plan::{DrainPlan, PlannedPod, PlannedWave, StayingPod, UnevictablePod};

@@ -2,6 +2,8 @@
 
 mod replacement;
 
+pub use replacement::ReplacementCheck;
+
 use super::rules::Treatment;
 use crate::api::{Evidence, Reason};
 use crate::facts::{Facts, FailureKind, Item, Metadata, Observation, PersistentVolumeClaim, Pod, SecurityLevel};
@@ -38,6 +40,8 @@ pub enum Obstacle {
         level: SecurityLevel,
         /// The controls that the pod violates.
         controls: Vec<&'static str>,
+        /// The pod is not evicted, and only the reboot can cause a replacement.
+        stays: bool,
     },
 }
 
@@ -140,11 +144,12 @@ impl std::fmt::Display for Obstacle {
                     "shares claim {claim} with pod {other}, and its access mode can keep one from starting"
                 );
             }
-            Self::PodSecurity { level, controls } => {
+            Self::PodSecurity { level, controls, stays } => {
                 let controls = text::list(controls, 4);
+                let condition = if *stays { " if the reboot ends the pod" } else { "" };
                 return write!(
                     f,
-                    "violates Pod Security level {level} ({controls}), so its replacement can be refused"
+                    "violates Pod Security level {level} ({controls}), so its replacement can be refused{condition}"
                 );
             }
         };
@@ -170,7 +175,7 @@ fn deleted_volume(pod: &Pod, facts: &Facts) -> Option<Obstacle> {
 fn deleted_controller(pod: &Pod, controller: Option<&Metadata>, facts: &Facts) -> Option<Obstacle> {
     let kind = pod.controller.as_ref().filter(|_| !pod.mirror)?.kind.as_str();
     let controller = controller.or_else(|| facts.jobs.controlling(pod).map(|job| &job.metadata));
-    // The pod of a DaemonSet restarts in place, and needs no admission.
+    // The pod of a DaemonSet can restart in place, without admission.
     let namespace = facts.namespaces.named(&pod.metadata.namespace).filter(|_| kind != "DaemonSet");
     let owners = [(kind, controller), ("Namespace", namespace.map(|namespace| &namespace.metadata))];
     owners.into_iter().find_map(|(kind, owner)| {

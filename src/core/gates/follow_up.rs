@@ -9,7 +9,7 @@ use super::support::storage::other_engine_images;
 use crate::api::{SourceId, names};
 use crate::config::Settings;
 use crate::facts::network::is_cilium;
-use crate::facts::{DaemonSet, Facts, FailClosedWebhook, MirrorPod, Node, PodSelector};
+use crate::facts::{DaemonSet, Facts, FailClosedWebhook, MirrorPod, Node, Pod, PodSelector};
 use crate::gates::replacements::controllers::ATTACHER;
 use crate::gates::replacements::node_services::{is_node_service, serves_volumes};
 
@@ -37,7 +37,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
     let lacking_pods = || facts.daemon_sets.valid().filter(|set| set.lacks_pods());
     let needs_labels = |webhook: &FailClosedWebhook| webhook.affects_pods() && webhook.needs_namespace_labels();
     let selected = match source {
-        SourceId::Namespaces if pods().any(would_move) || webhooks().any(needs_labels) => everything(),
+        SourceId::Namespaces if pods().any(Pod::is_recreated) || webhooks().any(needs_labels) => everything(),
         SourceId::DaemonPods => {
             let is_small = is_small_cluster(facts, settings);
             lacking_pods().filter(|set| is_small || is_node_service(set)).map(pods_of).collect()

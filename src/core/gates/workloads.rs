@@ -7,6 +7,7 @@
 //! - Handover: so does a pod that goes down with the node, if its claim is being deleted.
 //! - Start: an evicted pod warns if it violates its namespace's Pod Security level, shares a `ReadWriteOnce` claim, or
 //!   can be scheduled on a node without its CSI driver. It blocks if it can be scheduled only on such nodes.
+//! - Start: a pod that goes down with the node also warns if it violates its Pod Security level.
 //! - Start: a running pod that no controller would recreate blocks, unless a rule or the annotation `maint.dev/evict:
 //!   "true"` allows its eviction. A skipped pod blocks if kured drains the node, because kured skips nothing.
 //! - Start: a StatefulSet that is short of members blocks if it has no budget and would be left without a majority.

@@ -1,5 +1,6 @@
-//! Finds what can keep the replacement of an evicted pod from starting.
+//! Finds what can keep the replacement of a stopped pod from starting.
 
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use super::Obstacle;
@@ -7,15 +8,40 @@ use crate::config::Then;
 use crate::drain::{Disposition, DrainView, PodEntry, ReturnCause};
 use crate::facts::{Constraints, Node, Pod, Taints};
 
-impl Obstacle {
-    /// Returns the obstacles to the pod's replacement. They do not change the drain, so a view does not store them.
+/// Finds the obstacles to the replacements of a node's pods. They do not change the drain, so a view does not store them.
+#[derive(Debug)]
+pub struct ReplacementCheck<'v, 'a> {
+    view: &'v DrainView<'a>,
+    /// The known pods that are not on the node.
+    elsewhere: Vec<&'v Pod>,
+    /// The nodes that lack one of this node's CSI drivers. They are found once for all pods.
+    lacking_drivers: OnceCell<Vec<&'a Node>>,
+}
+
+impl<'v, 'a> ReplacementCheck<'v, 'a> {
     /// `elsewhere` are the known pods that are not on the node.
-    pub fn of_replacement(view: &DrainView<'_>, entry: &PodEntry<'_>, elsewhere: &[&Pod]) -> Vec<Self> {
+    pub const fn new(view: &'v DrainView<'a>, elsewhere: Vec<&'v Pod>) -> Self {
+        Self { view, elsewhere, lacking_drivers: OnceCell::new() }
+    }
+
+    /// Returns the obstacles for a pod that the drain removes.
+    pub fn after_drain(&self, entry: &PodEntry<'a>) -> Vec<Obstacle> {
         if !is_replaced(entry) {
             return Vec::new();
         }
-        let found = [missing_driver(view, entry), pod_security(view, entry.pod), shared_claim(view, entry, elsewhere)];
+        let view = self.view;
+        let found = [
+            missing_driver(view, entry, &self.lacking_drivers),
+            pod_security(view, entry.pod, false),
+            shared_claim(view, entry, &self.elsewhere),
+        ];
         found.into_iter().flatten().collect()
+    }
+
+    /// Returns the obstacles for a pod that goes down with the node. A graceful node shutdown ends the pod, and its
+    /// controller creates another.
+    pub fn after_reboot(&self, pod: &Pod) -> Vec<Obstacle> {
+        pod_security(self.view, pod, true).filter(|_| pod.is_recreated()).into_iter().collect()
     }
 }
 
@@ -24,23 +50,29 @@ fn is_replaced(entry: &PodEntry<'_>) -> bool {
     is_evicted && entry.pod.is_recreated()
 }
 
-/// The other nodes on which the scheduler may place the pod's replacement now.
-fn destinations<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<&'a Node> {
-    if entry.returns == Some(ReturnCause::NodeName) {
-        return Vec::new();
-    }
+/// Those of `nodes`, other than its own, on which the scheduler may place the pod's replacement now.
+fn destinations<'a>(
+    view: &DrainView<'a>,
+    entry: &PodEntry<'a>,
+    nodes: impl Iterator<Item = &'a Node>,
+) -> impl Iterator<Item = &'a Node> {
+    let (own, is_bound) = (view.node, entry.returns == Some(ReturnCause::NodeName));
     let constraints = Constraints::of(entry.pod, view.facts);
-    let admits = |node: &&Node| {
-        node.metadata.name != view.node
+    nodes.filter(move |node| {
+        !is_bound
+            && node.metadata.name != own
             && !node.is_cordoned()
             && !node.is_down()
             && constraints.allow(node, Taints::All)
-    };
-    view.facts.nodes.valid().filter(admits).collect()
+    })
 }
 
 /// The scheduler does not check that a node has a volume's driver, and a pod stays on the node that it was bound to.
-fn missing_driver<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obstacle> {
+fn missing_driver<'a>(
+    view: &DrainView<'a>,
+    entry: &PodEntry<'a>,
+    lacking: &OnceCell<Vec<&'a Node>>,
+) -> Option<Obstacle> {
     let (facts, pod) = (view.facts, entry.pod);
     // Unless the pod's own node lists a driver, the input does not show where it runs.
     let here = facts.nodes.named(view.node).filter(|node| !node.csi_drivers.is_empty())?;
@@ -49,13 +81,16 @@ fn missing_driver<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obst
     let of_volumes = facts.volumes_of(pod).chain(anywhere).filter_map(|volume| volume.csi_driver.as_ref());
     let mut drivers: BTreeSet<&String> = of_volumes.chain(&pod.placement.inline_drivers).collect();
     let has = |node: &Node, driver: &String| node.csi_drivers.contains(driver);
-    drivers.retain(|driver| has(here, driver) && facts.nodes.valid().any(|node| !has(node, driver)));
+    drivers.retain(|driver| has(here, driver));
     if drivers.is_empty() {
         return None;
     }
-    let nodes = destinations(view, entry);
+    let lacks_any = |node: &&Node| here.csi_drivers.iter().any(|driver| !has(node, driver));
+    let lacking = lacking.get_or_init(|| facts.nodes.valid().filter(lacks_any).collect());
+    let nodes: Vec<&Node> = destinations(view, entry, lacking.iter().copied()).collect();
     let driver = *drivers.iter().find(|driver| nodes.iter().any(|node| !has(node, driver)))?;
-    let can_work = nodes.iter().any(|node| drivers.iter().all(|driver| has(node, driver)));
+    let can_work =
+        destinations(view, entry, facts.nodes.valid()).any(|node| drivers.iter().all(|driver| has(node, driver)));
     Some(Obstacle::MissingDriver {
         driver: driver.clone(),
         nodes: nodes.iter().filter(|node| !has(node, driver)).map(|node| node.metadata.name.clone()).collect(),
@@ -68,7 +103,7 @@ fn missing_driver<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obst
 }
 
 /// Admission checks a pod only when it is created, so a running pod can violate the level of its namespace.
-fn pod_security(view: &DrainView<'_>, pod: &Pod) -> Option<Obstacle> {
+fn pod_security(view: &DrainView<'_>, pod: &Pod, stays: bool) -> Option<Obstacle> {
     let namespace = view.facts.namespaces.named(&pod.metadata.namespace)?;
     let policy = namespace.enforces?;
     // A pod that was admitted under this policy is exempt from it.
@@ -76,7 +111,7 @@ fn pod_security(view: &DrainView<'_>, pod: &Pod) -> Option<Obstacle> {
         return None;
     }
     let controls = pod.violations.under(policy, view.facts.nodes.named(view.node).and_then(|node| node.minor_version));
-    (!controls.is_empty()).then_some(Obstacle::PodSecurity { level: policy.level, controls })
+    (!controls.is_empty()).then_some(Obstacle::PodSecurity { level: policy.level, controls, stays })
 }
 
 /// A `ReadWriteOnce` volume serves the pods of one node. The first pod that gets it keeps the others waiting.
@@ -114,7 +149,7 @@ fn shared_claim<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, elsewhere: &[&Po
 /// Whether both replacements have the same single node to go to, or none.
 fn land_together<'a>(view: &DrainView<'a>, first: &PodEntry<'a>, second: &PodEntry<'a>) -> bool {
     let names = |entry: &PodEntry<'a>| -> Vec<&str> {
-        let others = destinations(view, entry).into_iter().map(|node| node.metadata.name.as_str());
+        let others = destinations(view, entry, view.facts.nodes.valid()).map(|node| node.metadata.name.as_str());
         others.chain(entry.returns.map(|_| view.node)).collect()
     };
     let nodes = names(first);

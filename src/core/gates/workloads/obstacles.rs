@@ -4,10 +4,10 @@
 pub(super) mod tests;
 
 use crate::api::{Evidence, Moment, Reason, SourceId, Status, Strategy};
-use crate::drain::{Disposition, DrainView, Obstacle, PodEntry};
+use crate::drain::{Disposition, DrainView, PodEntry, ReplacementCheck};
 use crate::facts::{FailureKind, Observation, Pod};
 use crate::gates::support::listing::read_built_in;
-use crate::gates::support::other_pods::{is_small_cluster, would_move};
+use crate::gates::support::other_pods::is_small_cluster;
 use crate::gates::support::reading::{may_be_a_dump, require_readable};
 use crate::gates::{Draft, GateInput};
 
@@ -16,21 +16,31 @@ const FORBIDDEN: &str = "listing them is forbidden; apply the roles of this vers
 /// The pods that are evicted or go down with the node. Kubernetes can replace a pod that a reboot has stopped, and the
 /// kubelet does not mount a claim that is being deleted.
 fn stopped<'v, 'a>(input: &GateInput<'_>, view: &'v DrainView<'a>) -> Vec<&'v PodEntry<'a>> {
-    let is_evicted =
-        |entry: &PodEntry<'_>| input.strategy == Strategy::Drain && !matches!(entry.disposition, Disposition::Stays(_));
-    view.entries.iter().filter(|entry| input.scope.reboots || is_evicted(entry)).collect()
+    view.entries.iter().filter(|entry| input.scope.reboots || is_evicted(input, entry)).collect()
+}
+
+/// Whether the maintenance has a drain that removes the pod.
+pub(super) fn is_evicted(input: &GateInput<'_>, entry: &PodEntry<'_>) -> bool {
+    input.strategy == Strategy::Drain && !matches!(entry.disposition, Disposition::Stays(_))
+}
+
+/// The pods that are not on the target. Only a small cluster lists them all.
+pub(super) fn pods_elsewhere<'a>(input: &GateInput<'a>) -> Vec<&'a Pod> {
+    let facts = input.facts;
+    let others = is_small_cluster(facts, input.settings).then(|| facts.other_pods.valid()).into_iter().flatten();
+    others.filter(|pod| pod.node_name.as_deref() != Some(input.target)).collect()
 }
 
 /// Blocks for each pod that cannot come back, and warns for each that may not. The hand-over checks only for a loss of
 /// data, which cannot be undone.
 pub(super) fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
-    let (facts, is_start) = (input.facts, input.moment == Moment::Start);
-    let others = is_small_cluster(facts, input.settings).then(|| facts.other_pods.valid()).into_iter().flatten();
-    let elsewhere: Vec<&Pod> = others.filter(|pod| pod.node_name.as_deref() != Some(input.target)).collect();
+    let is_start = input.moment == Moment::Start;
+    let replacements = ReplacementCheck::new(view, pods_elsewhere(input));
     for entry in stopped(input, view) {
         let obstacles = match &entry.obstacle {
             Some(deletion) if is_start || deletion.destroys_data() => vec![deletion.clone()],
-            None if is_start && input.strategy == Strategy::Drain => Obstacle::of_replacement(view, entry, &elsewhere),
+            None if is_start && is_evicted(input, entry) => replacements.after_drain(entry),
+            None if is_start => replacements.after_reboot(entry.pod),
             _ => continue,
         };
         for obstacle in obstacles {
@@ -64,7 +74,7 @@ pub(super) fn require_sources<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a
     if pods().any(|pod| pod.is_controlled_by("Job")) {
         require_readable(draft, SourceId::Jobs, &facts.jobs);
     }
-    if pods().any(would_move) {
+    if pods().any(Pod::is_recreated) {
         require_namespaces(draft, input);
     }
     if !has_claims {

@@ -1,10 +1,11 @@
 //! Tests for pods that cannot come back.
 
 use crate::api::Action;
+use crate::gates::follow_up::selections;
 use crate::gates::testing::prelude::*;
 use crate::gates::workloads::GATE;
 
-/// A field of the pod and its value, a change to the gate's input, and whether the gate blocks.
+/// A field of the pod and its value, a change to the gate's input, and whether the gate reports the pod.
 type Change = (&'static str, &'static str, Value, fn(&mut Case), bool);
 
 /// A pod of ReplicaSet `web-1` with claim `data` on volume `pv`.
@@ -275,6 +276,30 @@ fn pod_security_counts_unless_the_pod_was_admitted_under_it() {
         (|w| probe(w, "v1.34.1+k3s1", "v1.33"), Pass),
         (|w| probe(w, "v1.33.5", "latest"), Pass),
     ]);
+}
+
+#[test]
+fn pod_security_counts_for_a_pod_that_goes_down_with_the_node() {
+    let skip = || json!({"cluster.x-k8s.io/drain": "skip"});
+    let daemon = json!([{"apiVersion": "apps/v1", "kind": "DaemonSet", "name": "agent", "controller": true}]);
+    let rows: [Change; 6] = [
+        ("metadata", "ownerReferences", daemon, start, true),
+        ("metadata", "labels", skip(), start, true),
+        ("metadata", "labels", skip(), |case| case.scope.reboots = false, false),
+        ("status", "phase", json!("Running"), cordon_only, true),
+        ("metadata", "annotations", json!({"kubernetes.io/config.mirror": "x"}), start, false),
+        ("status", "phase", json!("Succeeded"), start, false),
+    ];
+    for (row, (part, key, value, configure, warns)) in rows.into_iter().enumerate() {
+        let mut world = world();
+        tightened(&mut world);
+        world.of(TargetPods)[0][part][key] = value;
+        let mut case = world.case();
+        configure(&mut case);
+        let finding = case.evaluate(&GATE);
+        assert_eq!(finding.message.contains("can be refused if the reboot ends the pod"), warns, "{row}: {finding:?}");
+        assert!(!warns || !selections(Namespaces, &case.facts, &case.settings).is_empty(), "{row}");
+    }
 }
 
 /// The pod belongs to a Job.
