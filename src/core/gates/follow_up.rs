@@ -57,7 +57,9 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         }
         SourceId::OtherPods => {
             let related = related_pods(facts, settings);
-            let is_needed = !related.is_empty() || pods().any(needs_capacity);
+            // Another pod may use the same claim.
+            let has_claim = |pod: &Pod| would_move(pod) && pod.placement.lasting_claims().next().is_some();
+            let is_needed = !related.is_empty() || pods().any(|pod| needs_capacity(pod) || has_claim(pod));
             if is_needed && is_small_cluster(facts, settings) { everything() } else { related }
         }
         SourceId::WebhookServices => webhooks()

@@ -255,6 +255,21 @@ fn shared_claim_counts_only_if_the_pods_can_part() {
 }
 
 #[test]
+fn small_cluster_lists_the_other_users_of_a_claim() {
+    for (has_claim, max_nodes, expected) in [(true, 10, true), (true, 1, false), (false, 10, false)] {
+        let mut world = world();
+        world.of(TargetPods)[0]["metadata"]["ownerReferences"][0]["kind"] = json!("StatefulSet");
+        if !has_claim {
+            world.of(TargetPods)[0]["spec"]["volumes"] = json!([]);
+        }
+        let mut case = world.case();
+        case.settings.workloads.capacity_max_nodes = max_nodes;
+        let is_listed = selections(OtherPods, &case.facts, &case.settings).contains(&(String::new(), String::new()));
+        assert_eq!(is_listed, expected, "{has_claim} {max_nodes}");
+    }
+}
+
+#[test]
 #[rustfmt::skip]
 fn pod_security_counts_unless_the_pod_was_admitted_under_it() {
     fn label(world: &mut World, key: &str, value: &str) {
