@@ -101,7 +101,7 @@ macro_rules! source_table {
         ControlPlanePods = "control-plane-pods", control_plane_pods: MirrorPod, CONTROL_PLANE, FollowUp, Required;
         /// The pods of the workloads that a run affects, on all nodes. In a small cluster, all pods.
         WorkloadPods = "workload-pods", workload_pods: Pod, WORKLOADS, FollowUp, Required;
-        /// Pods in the namespaces of workloads whose last Ready replica a drain keeps. Read only during a drain.
+        /// Pods in the namespaces of workloads whose replicas a drain counts. Read only during a drain.
         ReplicaPods = "replica-pods", replica_pods: Pod, REPLICAS, FollowUp, Never;
         /// Network agent pods (Cilium, Calico, flannel and others) on all nodes.
         NetworkAgentPods = "network-agent-pods", network_agent_pods: Pod, NETWORK_AGENTS, Dependent, Required;

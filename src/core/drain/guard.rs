@@ -42,6 +42,28 @@ fn elsewhere<'p>(view: &DrainView<'_>, pod: &Pod, pods: impl Iterator<Item = &'p
     .collect()
 }
 
+/// The pod's node, if another run may stop the pods there without waiting for this one.
+fn preceding_node<'a>(view: &DrainView<'a>, pod: &Pod) -> Option<&'a str> {
+    view.preceding_nodes.iter().copied().find(|node| pod.node_name.as_deref() == Some(*node))
+}
+
+/// While other runs precede this one, counts the workload's Ready pods on other nodes, because its status does not reflect
+/// their evictions immediately. Fails with a preceding node that has or may have one of its pods.
+pub(super) fn count_during_other_runs<'a>(
+    view: &DrainView<'a>,
+    pod: &Pod,
+    now: Timestamp,
+) -> Result<Option<usize>, &'a str> {
+    let Some(first) = view.preceding_nodes.first() else { return Ok(None) };
+    let listed = &view.facts.replica_pods;
+    current(listed, now, Pod::REPLICAS.max_age_seconds).map_err(|_| *first)?;
+    let others = elsewhere(view, pod, listed.valid());
+    match others.iter().find_map(|other| preceding_node(view, other)) {
+        Some(node) => Err(node),
+        None => Ok(Some(others.iter().filter(|other| other.is_ready()).count())),
+    }
+}
+
 /// The pods that are known before a drain. A reader may list the pods of all nodes as `target_pods`.
 fn listed_pods<'a>(view: &DrainView<'a>) -> impl Iterator<Item = &'a Pod> + use<'a> {
     view.facts.other_pods.valid().chain(view.facts.target_pods.valid())
@@ -125,7 +147,7 @@ fn wait_among<'p>(
     } else if others.is_empty() && i64::try_from(returned.count()).is_ok_and(|count| count >= desired) {
         return Some(WaitReason::Returned { why: total_loss(name, desired), is_lasting: true });
     }
-    let is_drained = |other: &Pod| other.node_name.as_deref().is_some_and(|node| view.preceding_nodes.contains(&node));
+    let is_drained = |other: &Pod| preceding_node(view, other).is_some();
     let has_no_place = |other: &&Pod| {
         let is_old = |created: Timestamp| now.duration_since(created).as_secs() >= UNSCHEDULABLE_SECONDS;
         other.unschedulable().is_some() && other.metadata.created.is_some_and(is_old)

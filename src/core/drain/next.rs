@@ -397,9 +397,18 @@ impl<'v, 'a> Queues<'v, 'a> {
                 let (count, ready) =
                     here.fold((0, 0), |(count, ready), other| (count + 1, ready + i64::from(other.pod.is_ready())));
                 let healthy = set.ready_replicas.min(set.non_terminating_replicas);
-                let (expected, found) = (set.replicas - count, healthy - ready);
-                if let Some(node) = self.view.earlier_drain.as_ref().filter(|_| expected > 0) {
-                    return wait(format!("{node} is also being drained, and its pods are evicted first"));
+                let (expected, mut found) = (set.replicas - count, healthy - ready);
+                match guard::count_during_other_runs(self.view, entry.pod, self.now) {
+                    Err(node) if expected > 0 => {
+                        return wait(format!("{node} is also being drained, and its pods are evicted first"));
+                    }
+                    Ok(Some(listed)) => {
+                        let returned = self.view.returned().filter(|other| {
+                            !entry.has_returned() && other.queue == entry.queue && other.pod.is_ready()
+                        });
+                        found = found.min(i64::try_from(listed + returned.count()).unwrap_or(i64::MAX));
+                    }
+                    _ => {}
                 }
                 // On a single node, no replacement can start before the drain ends.
                 if found >= expected || self.view.is_only_node() {

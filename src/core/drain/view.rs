@@ -47,9 +47,6 @@ pub struct DrainView<'a> {
     pub budgets_at: Option<Timestamp>,
     /// The node's Ready condition is known not to be True.
     pub kubelet_unresponsive: bool,
-    /// Another node whose drain started earlier. For a StatefulSet without a budget, that node's pods are evicted
-    /// first, because the StatefulSet's status does not reflect an eviction immediately.
-    pub earlier_drain: Option<String>,
     /// The nodes whose runs may stop their pods without waiting for this one. A replica there does not count.
     pub preceding_nodes: Vec<&'a str>,
     pub(super) facts: &'a Facts,
@@ -394,7 +391,6 @@ impl<'a> DrainView<'a> {
             pods_at,
             budgets_at,
             kubelet_unresponsive,
-            earlier_drain: None,
             preceding_nodes: Vec::new(),
             facts,
             workloads,

@@ -86,9 +86,13 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         SourceId::CnpgOperators if facts.cnpg_clusters.valid().next().is_some() => {
             BTreeSet::from([(String::new(), "app.kubernetes.io/name=cloudnative-pg".to_owned())])
         }
-        SourceId::ReplicaPods => crate::drain::guarded_namespaces(pods(), facts, settings)
-            .map(|namespace| (namespace.clone(), String::new()))
-            .collect(),
+        SourceId::ReplicaPods => {
+            // Concurrent drains also count the pods of StatefulSets.
+            let members = pods().filter(|pod| settings.is_parallel() && pod.is_controlled_by("StatefulSet"));
+            let guarded = crate::drain::guarded_namespaces(pods(), facts, settings);
+            let namespaces = guarded.chain(members.map(|pod| &pod.metadata.namespace));
+            namespaces.map(|namespace| (namespace.clone(), String::new())).collect()
+        }
         SourceId::DatabasePods => {
             settings.databases.iter().map(|database| (database.namespace.clone(), database.pods.to_string())).collect()
         }

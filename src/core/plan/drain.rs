@@ -52,7 +52,6 @@ fn view<'a>(run: &Run<'a>) -> Result<DrainView<'a>, String> {
     // Gate `exclusive` handles unreadable Maintenances in every step.
     let (maintenances, now) = (&run.input.facts.maintenances, run.input.now);
     let started = run.status.step_started_at.as_ref().and_then(Time::instant);
-    view.earlier_drain = earliest_drain(started, run.uid(), maintenances.valid(), now);
     let others = maintenances.valid().filter(|other| other.node_name != view.node);
     let preceding = others.filter(|other| may_stop_pods_first(other, started, run.uid(), now));
     view.preceding_nodes = preceding.map(|other| other.node_name.as_str()).collect();

@@ -100,6 +100,10 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
             // The last Ready replica of a workload stays until another one is Ready.
             sources.extend([SourceId::ReplicaSets, SourceId::ReplicaPods]);
         }
+        if settings.is_parallel() && awaits.is_some_and(|awaits| awaits.stateful_sets) {
+            // Another run may have a member of the same StatefulSet.
+            sources.insert(SourceId::ReplicaPods);
+        }
         if maintenance.status.as_ref().is_none_or(|status| status.drain.is_none()) {
             // Needed once, to report the workloads that will have no replica.
             sources.insert(SourceId::ReplicaSets);

@@ -10,6 +10,7 @@ use super::super::testing::{
 use super::*;
 use crate::config::Settings;
 
+mod concurrent;
 mod order;
 mod rescheduled;
 
@@ -474,39 +475,6 @@ fn evicts_stateful_set_pods_one_at_a_time() {
         json!({"spec": {"selector": {"matchLabels": {"app": "db"}}}, "status": {"disruptionsAllowed": 2}}),
     )];
     assert_eq!(describe(&decide(&budgeted, &EvictionHistory::default(), 0)), "[db-0 db-1] ");
-}
-
-#[test]
-fn concurrent_drains_evict_stateful_set_pods_in_turn() {
-    let of = |replicas: i64, budgets: Vec<Value>| Cluster {
-        pods: vec![stateful_pod("db", 0), web("web-0")],
-        stateful_sets: vec![workload("db", replicas, replicas)],
-        budgets,
-        ..Cluster::default()
-    };
-    let selects = json!({"spec": {"selector": {"matchLabels": {"app": "db"}}}});
-    let force = "[[drain.rules]]\nname = \"db\"\npods = \"app=db\"\nforce = true\n";
-    let rows = [
-        ("no other drain", None, "", of(2, vec![]), "[db-0 web-0] "),
-        (
-            "another one",
-            Some("n2"),
-            "",
-            of(2, vec![]),
-            "[web-0] db-0 waits for StatefulSet db: n2 is also being drained, and its pods are evicted first",
-        ),
-        ("all of it are here", Some("n2"), "", of(1, vec![]), "[db-0 web-0] "),
-        ("a budget counts for both", Some("n2"), "", of(2, vec![budget_document("db", selects)]), "[db-0 web-0] "),
-        ("a rule lets them go together", Some("n2"), force, of(2, vec![]), "[db-0 web-0] "),
-    ];
-    for (row, first, rule, cluster, expected) in rows {
-        let found = with_view(&cluster.facts(now()), &settings(rule), now(), |view| {
-            let mut view = view.clone();
-            view.earlier_drain = first.map(str::to_owned);
-            next_step(&view, &EvictionHistory::default(), now())
-        });
-        assert_eq!(describe(&found), expected, "{row}");
-    }
 }
 
 #[test]
