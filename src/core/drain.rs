@@ -47,7 +47,7 @@ pub use pinning::{ReturnCause, is_only_node, is_pinned};
 pub use plan::{DrainPlan, PlannedPod, PlannedWave, StayingPod, UnevictablePod};
 pub use returns::{BudgetConflict, budget_conflict, cordon_cutoff, cutoff};
 pub use rules::{Treatment, TreatmentSource};
-pub use servers::VolumeClient;
+pub use servers::{VolumeClient, remote_clients};
 pub use triggers::DrainTriggers;
 pub use view::{DrainInput, DrainView, PodEntry};
 pub use wait::{BlockedBy, WaitReason, WaitingPod};

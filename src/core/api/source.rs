@@ -73,7 +73,7 @@ macro_rules! source_table {
         CnpgPods = "cnpg-pods", cnpg_pods: Pod, CNPG, Dependent, Required;
         /// The ReplicaSets of the CloudNativePG operator. Read only if a CloudNativePG cluster exists.
         CnpgOperators = "cnpg-operators", cnpg_operators: ReplicaSet, CNPG_OPERATORS, FollowUp, Required;
-        /// PersistentVolumes. Read only if a pod on the target has a claim, or a CSI plugin lacks pods.
+        /// PersistentVolumes. Read only if a pod on the target has a claim or may serve one, or a CSI plugin lacks pods.
         PersistentVolumes = "persistent-volumes", persistent_volumes: PersistentVolume, SPEC, FollowUp, Required;
         /// PersistentVolumeClaims. Read only if a pod on the target has one.
         PersistentVolumeClaims = "persistent-volume-claims", persistent_volume_claims: PersistentVolumeClaim, SPEC, FollowUp, Optional;
@@ -87,6 +87,8 @@ macro_rules! source_table {
         WebhookServices = "webhook-services", webhook_services: Service, OF_WEBHOOKS, FollowUp, Optional;
         /// Services in all namespaces. Read only if there are network volumes, whose servers they may select.
         VolumeServices = "volume-services", volume_services: Service, OF_VOLUMES, FollowUp, Optional;
+        /// The EndpointSlices of Services without a selector. Read only if there are network volumes.
+        VolumeEndpoints = "volume-endpoints", volume_endpoints: EndpointSlice, OF_VOLUMES, FollowUp, Optional;
         /// Namespaces. Read only if a pod on the target would be replaced, or a webhook for pods selects them by label.
         Namespaces = "namespaces", namespaces: Namespace, SPEC, FollowUp, Optional;
         /// The pods of DaemonSets that have fewer Ready pods than desired.

@@ -2,14 +2,16 @@
 //!
 //! A client cannot unmount the volume without the server, so it would not terminate, and the node might not shut down.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::classify::Disposition;
 use super::eviction::EvictionQueue;
 use super::view::{DrainView, PodEntry};
 use super::wait::WaitReason;
 use super::waves::{Wave, WaveKind};
-use crate::facts::{Facts, FailureKind, Host, Listed, Observation, PersistentVolume, Pod, Service, VolumeServer};
+use crate::facts::{
+    Facts, FailureKind, Host, Listed, Metadata, Observation, PersistentVolume, Pod, Service, VolumeServer,
+};
 
 /// The label with which a Longhorn share manager names its volume (`GetShareManagerLabels`).
 const SHARE_MANAGER_LABEL: &str = "longhorn.io/share-manager";
@@ -60,7 +62,9 @@ pub(super) fn unknown_clients(view: &DrainView<'_>, pod: &Pod) -> Option<String>
             _ => None,
         }
     }
-    let why = failure(&view.facts.persistent_volumes).or_else(|| failure(&view.facts.volume_services))?;
+    let why = failure(&view.facts.persistent_volumes)
+        .or_else(|| failure(&view.facts.volume_services))
+        .or_else(|| failure(&view.facts.volume_endpoints))?;
     let mut others = view.to_evict().map(|entry| entry.pod).filter(|other| other.metadata != pod.metadata);
     others.any(|other| !other.placement.claims.is_empty() || !other.volume_servers.is_empty()).then(|| why.clone())
 }
@@ -76,7 +80,7 @@ fn pairs(entries: &[PodEntry<'_>], facts: &Facts, node: &str) -> BTreeSet<(usize
     for (client, pod) in running() {
         let mounted = || volumes.iter().filter(|volume| volume.is_used_by(pod));
         for address in mounted().flat_map(|volume| &volume.servers).chain(pod.volume_servers.iter()) {
-            let backends = Backends::of(address, pod, facts, node);
+            let backends = Backends::of(address, &pod.metadata.namespace, facts, node);
             found.extend(running().filter(|(_, other)| backends.include(other)).map(|(server, _)| (client, server)));
         }
         for name in mounted().filter_map(|volume| volume.longhorn_volume.as_ref()) {
@@ -87,25 +91,57 @@ fn pairs(entries: &[PodEntry<'_>], facts: &Facts, node: &str) -> BTreeSet<(usize
     found
 }
 
+/// Returns the pods on the node that serve a volume to some of `elsewhere`, each with those clients.
+pub fn remote_clients<'v, 'a>(
+    view: &'v DrainView<'a>,
+    elsewhere: &[&Pod],
+) -> Vec<(&'v PodEntry<'a>, BTreeSet<String>)> {
+    let running = || elsewhere.iter().copied().filter(|pod| pod.node_name.is_some() && !pod.is_finished());
+    if running().next().is_none() {
+        return Vec::new();
+    }
+    let servers_at = |address: &VolumeServer, namespace: &str| -> Vec<usize> {
+        let backends = Backends::of(address, namespace, view.facts, view.node);
+        let here = view.entries.iter().map(|entry| entry.pod).enumerate();
+        here.filter(|(_, pod)| !pod.is_finished() && backends.include(pod)).map(|(at, _)| at).collect()
+    };
+    let mut found: BTreeMap<usize, BTreeSet<String>> = BTreeMap::new();
+    for volume in view.facts.persistent_volumes.valid() {
+        let Some((namespace, _)) = &volume.claim else { continue };
+        for server in volume.servers.iter().flat_map(|address| servers_at(address, namespace)) {
+            let clients = running().filter(|pod| volume.is_used_by(pod));
+            found.entry(server).or_default().extend(clients.map(|pod| pod.metadata.full_name()));
+        }
+    }
+    for pod in running() {
+        for server in pod.volume_servers.iter().flat_map(|address| servers_at(address, &pod.metadata.namespace)) {
+            found.entry(server).or_default().insert(pod.metadata.full_name());
+        }
+    }
+    let served = found.into_iter().filter(|(_, clients)| !clients.is_empty());
+    served.map(|(server, clients)| (&view.entries[server], clients)).collect()
+}
+
 /// The pods behind the address of a volume's server.
 struct Backends<'a> {
     address: &'a VolumeServer,
-    /// The address is the node's, which all pods on the host network have.
-    is_node: bool,
+    /// The address, and those behind a Service without a selector. Each is marked if it is the node's, which all pods on
+    /// the host network have.
+    hosts: Vec<(Host, bool)>,
     /// The Services with the address, each with the host name of one pod if the address has one.
     services: Vec<(&'a Service, Option<&'a str>)>,
 }
 
 impl<'a> Backends<'a> {
-    fn of(address: &'a VolumeServer, client: &Pod, facts: &'a Facts, node: &str) -> Self {
+    fn of(address: &'a VolumeServer, client_namespace: &str, facts: &'a Facts, node: &str) -> Self {
         let host = &address.host;
-        let is_node =
-            *host == Host::of(node) || facts.nodes.named(node).is_some_and(|node| host.is_among(&node.addresses()));
+        let is_node = |host: &Host| {
+            *host == Host::of(node) || facts.nodes.named(node).is_some_and(|node| host.is_among(&node.addresses()))
+        };
         let labels: Vec<&str> = match host {
-            Host::Name(name) if !is_node => name.split('.').collect(),
+            Host::Name(name) if !is_node(host) => name.split('.').collect(),
             _ => Vec::new(),
         };
-        let client_namespace = client.metadata.namespace.as_str();
         let named = match labels[..] {
             [name] => Some((None, name, client_namespace)),
             [name, namespace] | [name, namespace, "svc", ..] => Some((None, name, namespace)),
@@ -122,12 +158,24 @@ impl<'a> Backends<'a> {
             let (pod, name, namespace) = named?;
             (service.metadata.name == name && service.metadata.namespace == namespace).then_some((service, pod))
         };
-        Self { address, is_node, services: facts.volume_services.valid().filter_map(matching).collect() }
+        let services: Vec<_> = facts.volume_services.valid().filter_map(matching).collect();
+        let mut hosts = vec![(host.clone(), is_node(host))];
+        for (service, _) in services.iter().filter(|(service, _)| service.selector.is_empty()) {
+            let Metadata { namespace, name, .. } = &service.metadata;
+            let slices = facts.volume_endpoints.valid().filter(|slice| slice.belongs_to(namespace, name));
+            for text in slices.flat_map(|slice| &slice.endpoints).flat_map(|endpoint| &endpoint.addresses) {
+                let host = Host::of(text);
+                let is_own = is_node(&host);
+                hosts.push((host, is_own));
+            }
+        }
+        Self { address, hosts, services }
     }
 
     fn include(&self, pod: &Pod) -> bool {
-        let is_direct =
-            if self.is_node { self.address.may_use(&pod.host_ports) } else { self.address.host.is_among(&pod.ips) };
+        let is_direct = self.hosts.iter().any(|(host, is_node)| {
+            if *is_node { self.address.may_use(&pod.host_ports) } else { host.is_among(&pod.ips) }
+        });
         // The host name of a StatefulSet's pod is its name. Other pods set their own.
         let is_named = |name: &str| name == pod.metadata.name || !pod.is_controlled_by("StatefulSet");
         is_direct

@@ -2,7 +2,7 @@
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Metadata};
-use crate::api::SourceId;
+use crate::api::{SourceId, names};
 
 /// An EndpointSlice.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,6 +38,17 @@ impl EndpointSlice {
     /// The source for the slices of webhook Services. [`crate::gates::follow_up`] narrows it.
     pub const OF_WEBHOOKS: SourceSpec =
         SourceSpec { id: SourceId::WebhookEndpoints, namespaces: Namespaces::All, ..<Self as Source>::SPEC };
+    /// The source for the slices of Services that may serve volumes.
+    pub const OF_VOLUMES: SourceSpec = SourceSpec { id: SourceId::VolumeEndpoints, ..Self::OF_WEBHOOKS };
+    /// Selects the slices that Kubernetes does not derive from a Service's selector.
+    pub const WITHOUT_SELECTOR: &'static str =
+        "endpointslice.kubernetes.io/managed-by!=endpointslice-controller.k8s.io";
+
+    /// Whether the slice lists endpoints of this Service.
+    pub fn belongs_to(&self, namespace: &str, service: &str) -> bool {
+        self.metadata.namespace == namespace
+            && self.metadata.labels.get(names::LABEL_SERVICE_NAME).is_some_and(|name| name == service)
+    }
 }
 
 impl Source for EndpointSlice {

@@ -42,7 +42,12 @@ pub struct VolumeServer {
 impl VolumeServer {
     /// Whether the server could listen on one of these ports.
     pub fn may_use(&self, ports: &[i64]) -> bool {
-        ports.iter().any(|port| self.port.map_or_else(|| DEFAULT_PORTS.contains(port), |own| own == *port))
+        self.port.map_or_else(|| Self::has_default_port(ports), |own| ports.contains(&own))
+    }
+
+    /// Whether one of these ports is the default of a volume protocol.
+    pub fn has_default_port(ports: &[i64]) -> bool {
+        ports.iter().any(|port| DEFAULT_PORTS.contains(port))
     }
 
     /// Reads the `spec` of a PersistentVolume, or an entry of a pod's `volumes`.

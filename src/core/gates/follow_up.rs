@@ -8,14 +8,17 @@ use super::support::other_pods::{is_small_cluster, may_have_failing_replica, nee
 use super::support::storage::other_engine_images;
 use crate::api::{SourceId, names};
 use crate::config::Settings;
+use crate::drain::{is_only_node, is_pinned};
 use crate::facts::network::is_cilium;
-use crate::facts::{DaemonSet, Facts, FailClosedWebhook, MirrorPod, Node, Pod, PodSelector};
+use crate::facts::{
+    DaemonSet, EndpointSlice, Facts, FailClosedWebhook, MirrorPod, Node, Pod, PodSelector, VolumeServer,
+};
 use crate::gates::replacements::controllers::ATTACHER;
 use crate::gates::replacements::node_services::{is_node_service, serves_volumes};
 
 /// Whether the selection of a source depends on another follow-up, which must be read first.
 pub const fn is_read_last(source: SourceId) -> bool {
-    matches!(source, SourceId::VolumeServices)
+    matches!(source, SourceId::VolumeServices | SourceId::VolumeEndpoints)
 }
 
 /// The namespaces and label selectors to list for a source. An empty string matches everything, and the result is empty
@@ -51,15 +54,18 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         SourceId::PersistentVolumeClaims if pods().any(|pod| pod.placement.lasting_claims().next().is_some()) => {
             everything()
         }
-        SourceId::VolumeServices if pods().any(|pod| !pod.volume_servers.is_empty()) => everything(),
-        SourceId::VolumeServices if facts.persistent_volumes.valid().any(|volume| !volume.servers.is_empty()) => {
-            everything()
+        SourceId::PersistentVolumes if may_strand_clients(facts, settings) => everything(),
+        SourceId::VolumeServices if has_network_volumes(facts) => everything(),
+        SourceId::VolumeEndpoints if has_network_volumes(facts) => {
+            BTreeSet::from([(String::new(), EndpointSlice::WITHOUT_SELECTOR.to_owned())])
         }
         SourceId::OtherPods => {
             let related = related_pods(facts, settings);
             // Another pod may use the same claim.
             let has_claim = |pod: &Pod| would_move(pod) && pod.placement.lasting_claims().next().is_some();
-            let is_needed = !related.is_empty() || pods().any(|pod| needs_capacity(pod) || has_claim(pod));
+            let is_needed = !related.is_empty()
+                || pods().any(|pod| needs_capacity(pod) || has_claim(pod))
+                || may_strand_clients(facts, settings);
             if is_needed && is_small_cluster(facts, settings) { everything() } else { related }
         }
         SourceId::WebhookServices => webhooks()
@@ -109,6 +115,21 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         _ => BTreeSet::new(),
     };
     selected.into_iter().collect()
+}
+
+/// Whether a pod that was read, or a PersistentVolume, names a volume's server.
+fn has_network_volumes(facts: &Facts) -> bool {
+    facts.target_pods.valid().chain(facts.other_pods.valid()).any(|pod| !pod.volume_servers.is_empty())
+        || facts.persistent_volumes.valid().any(|volume| !volume.servers.is_empty())
+}
+
+/// Whether a pod that cannot leave the target could serve a volume to other nodes. Only a small cluster checks that.
+fn may_strand_clients(facts: &Facts, settings: &Settings) -> bool {
+    let cannot_move = |pod: &Pod| {
+        VolumeServer::has_default_port(&pod.host_ports)
+            || (would_move(pod) && pod.node_name.as_deref().is_some_and(|node| is_pinned(pod, node, facts)))
+    };
+    is_small_cluster(facts, settings) && !is_only_node(facts) && facts.target_pods.valid().any(cannot_move)
 }
 
 /// The pods on other nodes that the pods of the target depend on.

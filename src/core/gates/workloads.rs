@@ -15,7 +15,8 @@
 //!   node can mount, pods that fit on no other node, selected running Jobs, and fail-closed webhooks or identity
 //!   providers that run only on the target.
 //! - Start: a pod that can return to the cordoned node warns, and blocks if the run could then not finish.
-//! - Start: a pod that serves a volume to others on the node warns.
+//! - Start: a pod that serves a volume to others on the node warns. So does one that cannot move and has clients
+//!   on other nodes.
 //! - Handover: only pods that stay remain, and the budgets of those that have returned allow their loss.
 //! - Verify: each DaemonSet that had a Ready pod on the target at the start has one again.
 //! - Settle: each other workload that had a Ready pod on the target has recovered. If the node stays cordoned, the run
@@ -73,6 +74,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::WebhookEndpoints,
         SourceId::OtherPods,
         SourceId::VolumeServices,
+        SourceId::VolumeEndpoints,
         SourceId::StatefulSets,
         SourceId::ReplicaSets,
         SourceId::Jobs,
@@ -130,6 +132,7 @@ const BEFORE_ACTION: &[SourceId] = &[
     SourceId::WebhookEndpoints,
     SourceId::OtherPods,
     SourceId::VolumeServices,
+    SourceId::VolumeEndpoints,
     SourceId::StatefulSets,
     SourceId::ReplicaSets,
     SourceId::Jobs,

@@ -89,7 +89,7 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
         // Pods with a local volume are evicted last.
         sources.insert(SourceId::PersistentVolumes);
         // A pod that serves a volume is evicted after its clients.
-        sources.insert(SourceId::VolumeServices);
+        sources.extend([SourceId::VolumeServices, SourceId::VolumeEndpoints]);
         // A pod is not evicted if its claim is being deleted.
         sources.insert(SourceId::PersistentVolumeClaims);
         if awaits.is_none_or(DrainTriggers::awaits_replacements) {

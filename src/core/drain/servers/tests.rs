@@ -88,6 +88,20 @@ fn finds_the_server_behind_each_kind_of_address() {
 }
 
 #[test]
+fn follows_the_endpoints_of_a_service_without_a_selector() {
+    let rows =
+        [("files", "10.42.0.1", "user"), ("files", "192.0.2.9", "server user"), ("other", "10.42.0.1", "server user")];
+    for (service, address, expected) in rows {
+        let mut facts = facts(vec![mounting("server", 1, &[], json!({})), mounting("user", 2, &[7], json!({}))]);
+        facts.volume_services =
+            known(&[json!({"metadata": {"name": "files", "namespace": "shop"}, "spec": {"clusterIP": "10.42.0.7"}})]);
+        facts.volume_endpoints = known(&[json!({"endpoints": [{"addresses": [address]}],
+            "metadata": {"name": "a", "namespace": "shop", "labels": {"kubernetes.io/service-name": service}}})]);
+        assert_eq!(evicted(&facts), expected, "{service} {address}");
+    }
+}
+
+#[test]
 fn server_on_the_host_is_no_pod_on_the_host_network() {
     let on_host = |port: u16| json!({"spec": {"hostNetwork": true, "containers": [{"ports": [{"containerPort": port}]}]}, "status": {"podIP": "10.42.0.1"}});
     for (port, expected) in [(8123, "host user"), (2049, "user")] {
@@ -186,6 +200,7 @@ fn possible_server_waits_while_volumes_or_services_cannot_be_read() {
     for (kind, expected) in [(FailureKind::Timeout, "user"), (FailureKind::Forbidden, "server user")] {
         assert_eq!(evicted(&Facts { persistent_volumes: failed(kind), ..healthy.clone() }), expected);
         assert_eq!(evicted(&Facts { volume_services: failed(kind), ..healthy.clone() }), expected);
+        assert_eq!(evicted(&Facts { volume_endpoints: failed(kind), ..healthy.clone() }), expected);
     }
     assert_eq!(evicted(&Facts { volume_services: Observation::NotQueried, ..healthy }), "server user");
 }

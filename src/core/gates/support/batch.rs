@@ -15,6 +15,7 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
+use super::other_pods::is_small_cluster;
 use crate::api::{Finding, GateId, Moment, Policy, SourceId, Trigger};
 use crate::config::{Scope, Settings};
 use crate::facts::Facts;
@@ -74,7 +75,8 @@ impl<'a> BatchEvaluation<'a> {
                 self.enabled_gates().filter(|gate| !done.contains(&gate.id) && gate.reads.contains(&source));
             self.moment == Moment::Start && readers.all(|gate| DRAIN_GATES.contains(&gate.id))
         };
-        let focus = Focus::take(facts, is_for_drain);
+        let is_small = is_small_cluster(facts, self.settings);
+        let focus = Focus::take(facts, is_small, is_for_drain);
         let mut converted = Vec::with_capacity(targets.len());
         for (position, (mut findings, target)) in results.into_iter().zip(targets).enumerate() {
             focus.show(facts, target);

@@ -30,10 +30,8 @@ pub(super) const NOT_REQUIRED: &[(GateId, &[SourceId])] = &[
     (GateId::Attachments, &[LonghornVolumes, TargetPods, PersistentVolumes]),
     (GateId::DisruptionBudgets, &[Nodes, DaemonSets]),
     (GateId::Workloads, &[Nodes, PodDisruptionBudgets, PersistentVolumes]),
-    (
-        GateId::Workloads,
-        &[ValidatingWebhooks, MutatingWebhooks, WebhookEndpoints, OtherPods, VolumeServices, Jobs, Namespaces],
-    ),
+    (GateId::Workloads, &[ValidatingWebhooks, MutatingWebhooks, WebhookEndpoints, OtherPods]),
+    (GateId::Workloads, &[VolumeServices, VolumeEndpoints, Jobs, Namespaces]),
     (GateId::Replacements, &[PodDisruptionBudgets, WebhookServices, ReplicaSets, OtherPods]),
     (GateId::Databases, &[DatabasePods, PersistentVolumes]),
     (GateId::Gitops, &[Nodes, DaemonSets]),

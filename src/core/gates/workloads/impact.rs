@@ -6,7 +6,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::capacity;
-use crate::api::{Evidence, GateId, Reason, SourceId, Status, names};
+use crate::api::{Evidence, GateId, Reason, SourceId, Status};
 use crate::config::Then;
 use crate::drain::{DrainView, ReturnCause};
 use crate::facts::{Listed, Node, Pod};
@@ -69,10 +69,7 @@ fn webhooks<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, target_pods: &[
     }
     let Some(slices) = read_or_warn(draft, input, SourceId::WebhookEndpoints, &facts.webhook_endpoints) else { return };
     for ((namespace, service), name) in services {
-        let service_slices = slices.iter().filter(|slice| {
-            slice.metadata.namespace == *namespace
-                && slice.metadata.labels.get(names::LABEL_SERVICE_NAME) == Some(service)
-        });
+        let service_slices = slices.iter().filter(|slice| slice.belongs_to(namespace, service));
         let ready = service_slices
             .flat_map(|slice| &slice.endpoints)
             .filter(|endpoint| endpoint.ready && !endpoint.terminating);

@@ -1,12 +1,13 @@
-//! Warns about pods that serve a volume to other pods on the node.
+//! Warns about pods that serve a volume to other pods.
 
 #[cfg(test)]
 pub(super) mod tests;
 
 use super::impact::read_or_warn;
+use super::obstacles::{is_evicted, pods_elsewhere};
 use crate::api::{Evidence, Reason, SourceId, Strategy};
-use crate::drain::{Disposition, DrainView, Operator};
-use crate::facts::{FailureKind, Observation};
+use crate::drain::{DrainView, Operator, remote_clients};
+use crate::facts::{FailureKind, Listed, Observation};
 use crate::gates::{Draft, GateInput};
 use crate::text::list;
 
@@ -14,15 +15,12 @@ use crate::text::list;
 const MAX_CLIENTS: usize = 20;
 
 pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'_>) {
-    let services = &input.facts.volume_services;
-    // A dump may have only some of the Services.
-    if matches!(services, Observation::Failed { kind, .. } if *kind != FailureKind::Partial) {
-        read_or_warn(draft, input, SourceId::VolumeServices, services);
-    }
+    warn_if_failed(draft, input, SourceId::VolumeServices, &input.facts.volume_services);
+    warn_if_failed(draft, input, SourceId::VolumeEndpoints, &input.facts.volume_endpoints);
     let drains = input.strategy == Strategy::Drain;
     // Gate `longhorn-system` reports share managers.
     for server in view.entries.iter().filter(|entry| entry.operator != Some(Operator::Longhorn)) {
-        let is_evicted = drains && !matches!(server.disposition, Disposition::Stays(_));
+        let is_evicted = is_evicted(input, server);
         let outcomes = [
             (false, is_evicted || input.scope.reboots, "the server can stop first, and its clients would then hang"),
             (true, is_evicted, "it is evicted once these clients are gone"),
@@ -37,5 +35,24 @@ pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: 
                 draft.warn(Reason::VolumeServerOnTarget, message, evidence);
             }
         }
+    }
+    for (server, clients) in remote_clients(view, &pods_elsewhere(input)) {
+        let is_down_with_node = if is_evicted(input, server) { server.pinned } else { input.scope.reboots };
+        if is_down_with_node {
+            let (name, clients) = (server.pod.metadata.full_name(), list(clients, MAX_CLIENTS));
+            let message = format!(
+                "pod {name} serves a volume to {clients} on other nodes, and does not move; they hang until it runs on {} again",
+                input.target
+            );
+            let evidence = Evidence::new(format!("Pod {name}"), "volume clients on other nodes", clients, "none");
+            draft.warn(Reason::VolumeServerOnTarget, message, evidence);
+        }
+    }
+}
+
+/// A dump may have only a part of the list, or none of it.
+fn warn_if_failed<'a, T>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, source: SourceId, listed: &'a Listed<T>) {
+    if matches!(listed, Observation::Failed { kind, .. } if *kind != FailureKind::Partial) {
+        read_or_warn(draft, input, source, listed);
     }
 }

@@ -15,7 +15,8 @@ pub(super) struct Focus(Vec<Box<dyn Narrow>>);
 
 impl Focus {
     /// Takes the lists out of the facts. `is_for_drain` says whether only the drain of the node's pods reads a source.
-    pub(super) fn take(facts: &mut Facts, is_for_drain: impl Fn(SourceId) -> bool) -> Self {
+    /// `is_small` says whether the gates also look at the pods of other nodes.
+    pub(super) fn take(facts: &mut Facts, is_small: bool, is_for_drain: impl Fn(SourceId) -> bool) -> Self {
         let mut focus = Self(Vec::new());
         // The pods come first, because they select from the other lists.
         focus.add(facts, |facts| &mut facts.target_pods, |pod| pod.node_name.iter().cloned().collect(), |_| Vec::new());
@@ -47,6 +48,10 @@ impl Focus {
         }
         if is_for_drain(SourceId::PersistentVolumes) {
             let claim = |volume: &PersistentVolume| {
+                // Any node can have the volume's server.
+                if is_small && !volume.servers.is_empty() {
+                    return Vec::new();
+                }
                 let claim = volume.claim.as_ref().map(|(namespace, name)| format!("{namespace}/{name}"));
                 vec![claim.unwrap_or_default()]
             };

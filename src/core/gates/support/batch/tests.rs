@@ -130,6 +130,14 @@ const ROWS: &[(&str, fn(&mut World))] = &[
         second["metadata"]["name"] = json!("second");
         w.of(TargetPods).push(second);
     }),
+    ("a pinned server with a client on another node", |w| {
+        w1(w, TargetPods)["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": "w1"});
+        let mut client = on("w2", pod("client"));
+        client["spec"]["volumes"] = json!([{"persistentVolumeClaim": {"claimName": "data"}}]);
+        w.of(OtherPods).push(client);
+        w.of(PersistentVolumes).push(json!({"metadata": {"name": "pv"}, "spec": {"nfs": {"server": "nfs"}, "claimRef": {"namespace": "shop", "name": "data"}}}));
+        w.of(VolumeServices).push(json!({"metadata": {"name": "nfs", "namespace": "shop"}, "spec": {"selector": {"app": "web"}}}));
+    }),
     ("a database", |w| {
         w.of(CnpgClusters).push(json!({"metadata": {"name": "db", "namespace": "shop"}, "spec": {"instances": 1}, "status": {"currentPrimary": "db-1"}}));
         w.of(CnpgPods).push(on("w1", pod("db-1")));

@@ -19,6 +19,47 @@ fn skip(world: &mut World, name: &str) {
     world.named(TargetPods, name)["metadata"]["labels"]["cluster.x-k8s.io/drain"] = json!("skip");
 }
 
+/// The client runs on another node.
+fn remote(world: &mut World) {
+    let mut client = world.of(TargetPods).remove(1);
+    client["spec"]["nodeName"] = json!("worker1");
+    world.of(OtherPods).push(client);
+}
+
+fn pinned(world: &mut World) {
+    remote(world);
+    world.named(TargetPods, "nfs-a")["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": "worker2"});
+}
+
+#[test]
+fn names_the_remote_clients_of_a_server_that_does_not_move() {
+    fn by_claim(world: &mut World) {
+        pinned(world);
+        let client = world.named(OtherPods, "web-a");
+        client["spec"]["volumes"] = json!([{"persistentVolumeClaim": {"claimName": "data"}}]);
+        let spec = json!({"nfs": {"server": "nfs"}, "claimRef": {"namespace": "shop", "name": "data"}});
+        world.set(PersistentVolumes, &[json!({"metadata": {"name": "pv"}, "spec": spec})]);
+    }
+    type Variant = (fn(&mut World), fn(&mut Case), bool);
+    let rows: [Variant; 4] =
+        [(remote, start, false), (remote, cordon_only, true), (pinned, start, true), (by_claim, start, true)];
+    for (row, (change, configure, warns)) in rows.into_iter().enumerate() {
+        let mut world = world();
+        change(&mut world);
+        let mut case = world.case();
+        configure(&mut case);
+        let finding = case.evaluate(&crate::gates::workloads::GATE);
+        let named = finding.evidence.iter().any(|found| found.field == "volume clients on other nodes");
+        assert_eq!(named, warns, "{row}: {finding:?}");
+    }
+    let mut world = world();
+    pinned(&mut world);
+    let case = world.case();
+    for source in [PersistentVolumes, OtherPods, VolumeServices, VolumeEndpoints] {
+        assert!(!selections(source, &case.facts, &case.settings).is_empty(), "{source}");
+    }
+}
+
 pub(in crate::gates) fn table() -> Table {
     use Reason::VolumeServerOnTarget as Serves;
     fn restart(case: &mut Case) {
