@@ -2,10 +2,11 @@
 //! size of the cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 
 use crate::api::SourceId;
 use crate::facts::longhorn::Volume;
-use crate::facts::{Facts, Item, Listed, Metadata, Observation, PersistentVolume, Pod, PodDisruptionBudget};
+use crate::facts::{Facts, Item, Listed, Metadata, Observation, PersistentVolume, Pod, PodDisruptionBudget, Service};
 
 /// The label that the budget of a Longhorn instance manager uses to select its pod.
 const LONGHORN_NODE: &str = "longhorn.io/node";
@@ -45,6 +46,15 @@ impl Focus {
         }
         if is_for_drain(SourceId::StatefulSets) {
             focus.add(facts, |facts| &mut facts.stateful_sets, |set| identity(&set.metadata), controller);
+        }
+        if is_for_drain(SourceId::Jobs) {
+            focus.add(facts, |facts| &mut facts.jobs, |job| identity(&job.metadata), controller);
+        }
+        if is_for_drain(SourceId::VolumeServices) {
+            // A pod that a Service selects has every label of the selector, so any of them serves as the key.
+            let first = |service: &Service| label_keys(&service.metadata.namespace, service.selector.iter().take(1));
+            let labels = |pod: &Pod| label_keys(&pod.metadata.namespace, pod.metadata.labels.entries());
+            focus.add(facts, |facts| &mut facts.volume_services, first, labels);
         }
         if is_for_drain(SourceId::PersistentVolumes) {
             let claim = |volume: &PersistentVolume| {
@@ -111,6 +121,10 @@ fn identity(metadata: &Metadata) -> Vec<String> {
 
 fn controller(pod: &Pod) -> Vec<String> {
     pod.controller.iter().flat_map(|owner| [owner.name.clone(), owner.uid.clone()]).collect()
+}
+
+fn label_keys(namespace: &str, labels: impl Iterator<Item = (impl Display, impl Display)>) -> Vec<String> {
+    labels.map(|(key, value)| format!("{namespace}/{key}={value}")).collect()
 }
 
 fn claims(pod: &Pod) -> Vec<String> {

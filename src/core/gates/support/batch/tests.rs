@@ -204,3 +204,19 @@ fn cluster_wide_gates_are_evaluated_together() {
 fn only_complete_names_are_replaced() {
     assert_eq!(replace_node_name("w1, w10 and kured-w1 (w1): w1", "w1", "n"), "n, w10 and kured-w1 (n): n");
 }
+
+#[test]
+fn a_node_sees_only_the_jobs_and_services_of_its_pods() {
+    let mut world = world();
+    w1(&mut world, TargetPods)["metadata"]["ownerReferences"][0]["kind"] = json!("Job");
+    for (job, app) in [("web-1", "web"), ("other", "other")] {
+        let metadata = json!({"name": job, "namespace": "shop", "uid": format!("uid-{job}")});
+        world.of(Jobs).push(json!({"metadata": metadata, "spec": {}, "status": {}}));
+        world.of(VolumeServices).push(json!({"metadata": metadata, "spec": {"selector": {"app": app}}}));
+    }
+    let Case { facts, settings, scope, moment, trigger, now, .. } = &mut case(&mut world, PathVerdict::Reachable);
+    let batch = BatchEvaluation { settings, scope, moment: *moment, trigger: *trigger, now: *now };
+    let count = |facts: &Facts| (facts.jobs.valid().count(), facts.volume_services.valid().count());
+    assert_eq!(batch.map(facts, &targets(), |facts, _, _| count(facts))[NODES.len()], (1, 1));
+    assert_eq!(count(facts), (2, 2));
+}
