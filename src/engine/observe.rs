@@ -204,11 +204,28 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
             let columns = BuildHasherDefault::<DefaultHasher>::default().hash_one(&nodes);
             selection.push((target.unwrap_or_default().to_owned(), columns.to_string()));
             let sweep = Box::pin(self.sweep(&checked, &nodes, target, facts));
-            let matrix = shared::probe(sharing, SourceId::Matrix, selection, sweep).await;
+            let started = self.clock.instant();
+            let mut matrix = shared::probe(sharing, SourceId::Matrix, selection, sweep).await;
+            // A worker that no API server reaches excuses the target's own path to it. That needs current verdicts.
+            if let Some(known) = matrix.known()
+                && let Some(own) =
+                    checked.iter().find(|own| own.server.node.is_some() && own.server.node == wanted.target)
+                && self.prober.expire_excuses(known, &own.server.name, self.tolerable_workers(facts), started)
+            {
+                matrix = Box::pin(self.sweep(&checked, &nodes, target, facts)).await;
+            }
             facts.matrix = matrix;
         }
         let value = checked.into_iter().map(|server| server.server).collect();
         facts.api_servers = Observation::Known { value, at };
+    }
+
+    /// The workers that only the probes can show to have failed, if the limits can tolerate a failed worker.
+    fn tolerable_workers(&self, facts: &Facts) -> BTreeSet<String> {
+        let tolerates = self.settings.limits.max_unavailable > 1 || !self.settings.pools.is_empty();
+        let workers =
+            facts.nodes.valid().filter(|node| tolerates && !node.is_down() && !node.is_server(&self.settings));
+        workers.map(|node| node.metadata.name.clone()).collect()
     }
 
     /// Sweeps the matrix with the configured probe.

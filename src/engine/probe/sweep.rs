@@ -1,6 +1,6 @@
 //! Runs a sweep: probes the selected matrix cells and classifies the results.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -72,6 +72,7 @@ struct PathState {
 
 #[derive(Debug, Clone)]
 struct PathBackoff {
+    since: Instant,
     until: Instant,
     duration: Duration,
     /// The verdict of the probe that timed out.
@@ -153,6 +154,34 @@ impl Prober {
             probe: if logs.is_some() { Probe::PodLog } else { Probe::NodeProxy },
         };
         Observation::Known { value: matrix, at }
+    }
+
+    /// Ends the backoff of the paths whose repeated verdict would excuse a broken path from `server`: those from the
+    /// other API servers to one of the `workers` that no server reaches. `started` is the start of the sweep. Returns
+    /// whether there are any, in which case the sweep must be repeated.
+    pub(crate) fn expire_excuses(
+        &self,
+        matrix: &Matrix,
+        server: &str,
+        mut workers: BTreeSet<String>,
+        started: Instant,
+    ) -> bool {
+        for path in matrix.paths.iter().filter(|path| path.verdict == PathVerdict::Reachable) {
+            workers.remove(&path.node);
+        }
+        let is_excuse = |path: &&PathResult| {
+            path.verdict == PathVerdict::Broken && path.server != server && workers.contains(&path.node)
+        };
+        let (mut states, mut has_expired) = (self.paths(), false);
+        for path in matrix.paths.iter().filter(is_excuse) {
+            let state = states.get_mut(&(path.server.clone(), path.node.clone()));
+            if let Some(backoff) = state.and_then(|state| state.backoff.as_mut())
+                && (backoff.since..backoff.until).contains(&started)
+            {
+                (backoff.until, has_expired) = (started, true);
+            }
+        }
+        has_expired
     }
 
     /// Probes one API server's cells. A cell that repeats an earlier response comes with that response's time.
@@ -337,7 +366,8 @@ impl Prober {
             let first = Duration::from_secs(INITIAL_BACKOFF_SECONDS);
             let longest = Duration::from_secs(MAX_BACKOFF_SECONDS);
             let duration = before.map_or(first, |before| before.duration.saturating_mul(2).min(longest));
-            PathBackoff { until: self.clock.instant() + duration, duration, path: path.clone() }
+            let since = self.clock.instant();
+            PathBackoff { since, until: since + duration, duration, path: path.clone() }
         });
         if in_flight || backoff.is_some() {
             pairs.insert(pair, PathState { in_flight, backoff });

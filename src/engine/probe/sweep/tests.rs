@@ -240,6 +240,36 @@ async fn a_server_that_has_recovered_is_not_down_during_the_backoff() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_repeated_verdict_that_would_excuse_a_path_is_probed_anew() {
+    use PathVerdict::{Broken, Reachable};
+    let hangs = Arc::new(AtomicBool::new(true));
+    let fault = Arc::clone(&hangs);
+    let fakes = FakeServers::default()
+        .with("a", |request: &Request| if is_for(request, "c") { no_response() } else { healthy(request) })
+        .with("b", move |request: &Request| {
+            if is_for(request, "c") && fault.load(Ordering::Relaxed) { no_response() } else { healthy(request) }
+        });
+    let (env, _owner) = env();
+    let (prober, servers) = (Prober::new(env.clock.clone()), [server(&fakes, "a"), server(&fakes, "b")]);
+    let rows = [
+        ("first probe", true, [Broken, Broken], false),
+        ("repeated", true, [Broken, Broken], true),
+        ("probed anew, and still hanging", true, [Broken, Broken], false),
+        ("repeated after the recovery", false, [Broken, Broken], true),
+        ("probed anew, and recovered", false, [Broken, Reachable], false),
+    ];
+    for (row, is_hanging, expected, expires) in rows {
+        hangs.store(is_hanging, Ordering::Relaxed);
+        let started = env.clock.instant();
+        let matrix = sweep(&prober, &servers, &["c"]).await;
+        assert_eq!(verdicts(&matrix), expected, "{row}");
+        assert!(!prober.expire_excuses(&matrix, "a", BTreeSet::new(), started), "{row}");
+        assert_eq!(prober.expire_excuses(&matrix, "a", ["c".to_owned()].into(), started), expires, "{row}");
+    }
+    assert_eq!(fakes.count("a /api/v1/nodes/c/"), 1, "the server's own path keeps its backoff");
+}
+
+#[tokio::test(start_paused = true)]
 async fn limits_concurrent_probes_per_server() {
     let (env, _owner) = env();
     let (fakes, most) = counting(&env.clock, 5);
