@@ -32,7 +32,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
-use maint_core::config::{Hook, Mode, Pool, Settings};
+use maint_core::config::{Hook, Mode, Pool, Scope, Settings};
 use serde_json::Value;
 
 pub use unattended::Breaker;
@@ -72,6 +72,8 @@ pub struct Rules {
     pub pools: Vec<Pool>,
     /// `[[hooks]]`
     pub hooks: Vec<Hook>,
+    /// The built-in and configured scopes in which the boot ID need not change.
+    pub scopes_without_reboot: Vec<String>,
     /// Nodes that `ignore_nodes` leaves out of the count.
     pub ignored_nodes: Vec<String>,
     /// The only replica may drain its own node.
@@ -106,6 +108,7 @@ impl Default for Rules {
             max_nodes_per_window: 1,
             pools: Vec::new(),
             hooks: Vec::new(),
+            scopes_without_reboot: scopes_without_reboot(&Settings::default()),
             ignored_nodes: Vec::new(),
             allow_self: false,
             keeps_last_replicas: true,
@@ -122,6 +125,12 @@ impl Default for Rules {
     }
 }
 
+fn scopes_without_reboot(settings: &Settings) -> Vec<String> {
+    let names = Scope::BUILT_IN.iter().map(|(name, ..)| *name).chain(settings.scopes.keys().map(String::as_str));
+    let scopes = names.filter_map(|name| Scope::find(settings, name).ok());
+    scopes.filter(|scope| !scope.reboots).map(|scope| scope.name).collect()
+}
+
 impl Rules {
     /// Derives the rules from the settings and the start time of a simulation.
     pub fn of(settings: &Settings, start: Timestamp) -> Self {
@@ -133,6 +142,7 @@ impl Rules {
             max_nodes_per_window: settings.max_nodes_per_window,
             pools: settings.pools.clone(),
             hooks: settings.hooks.clone(),
+            scopes_without_reboot: scopes_without_reboot(settings),
             ignored_nodes: settings.limits.ignore_nodes.clone(),
             allow_self: settings.run.allow_self,
             keeps_last_replicas: settings.drain.rules.iter().all(|rule| rule.keep_last_replica),

@@ -212,6 +212,11 @@ impl HistoryBuilder {
         &mut self.trace.truth
     }
 
+    /// Makes the current objects the initial ones, and drops the steps so far.
+    pub fn begin_here(&mut self) {
+        (self.initial, self.trace) = (self.store.snapshot(), Trace::default());
+    }
+
     /// Advances time.
     pub fn wait(&mut self, seconds: i64) {
         self.now += SignedDuration::from_secs(seconds);

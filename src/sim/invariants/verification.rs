@@ -24,7 +24,10 @@ const MAX_PROBE_AGE: SignedDuration = SignedDuration::from_secs(7);
 /// it is Held. A user may accept an unverified node.
 pub fn timeout_never_passes(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
-    let mut runs: BTreeMap<String, Run> = BTreeMap::new();
+    let in_flight = views::maintenances(&history.initial).filter(|maintenance| views::in_flight(maintenance));
+    let mut runs: BTreeMap<String, Run> = in_flight
+        .map(|maintenance| (object::uid(maintenance).to_owned(), Run::initial(history, maintenance)))
+        .collect();
     history.replay(|objects, step| {
         for change in changes(step, "maint.dev", "maintenances") {
             let (Some(before), Some(after)) = (change.before.as_deref(), change.after.as_deref()) else { continue };
@@ -57,6 +60,8 @@ fn probe_period(truth: &Truth, step: &Step) -> RangeInclusive<Timestamp> {
 /// What has happened to a run.
 struct Run {
     node: String,
+    /// The UID of the Node at the start.
+    node_uid: String,
     /// The node's boot at the start.
     boot_id: String,
     /// The period of the probes for its start.
@@ -71,10 +76,24 @@ impl Run {
     fn start(truth: &Truth, objects: &Objects, step: &Step, node: &str) -> Self {
         Self {
             node: node.to_owned(),
+            node_uid: views::node(objects, node).map_or("", object::uid).to_owned(),
             boot_id: views::node(objects, node).map_or("", boot_id).to_owned(),
             probed: probe_period(truth, step),
             active_until: Timestamp::MAX,
             has_accept: false,
+        }
+    }
+
+    /// A run that is in flight before the first step. Only its initial status knows the node at its start.
+    fn initial(history: &History, maintenance: &Value) -> Self {
+        let node = node_of(maintenance);
+        Self {
+            node: node.to_owned(),
+            node_uid: object::text(maintenance, "/status/node/uid").to_owned(),
+            boot_id: object::text(maintenance, "/status/node/bootIdBefore").to_owned(),
+            probed: Timestamp::MIN..=history.steps.first().map_or(Timestamp::MIN, |step| step.at),
+            active_until: if views::is_active(maintenance) { Timestamp::MAX } else { Timestamp::MIN },
+            has_accept: has_accept(maintenance),
         }
     }
 
@@ -84,8 +103,12 @@ impl Run {
         } else if views::is_active(before) {
             self.active_until = now;
         }
-        self.has_accept |= ["resume", "cancel"].iter().any(|command| after["spec"][*command]["accept"] == true);
+        self.has_accept |= has_accept(after);
     }
+}
+
+fn has_accept(maintenance: &Value) -> bool {
+    ["resume", "cancel"].iter().any(|command| maintenance["spec"][*command]["accept"] == true)
 }
 
 /// A change of the phase of a run in flight.
@@ -111,12 +134,14 @@ impl Transition<'_> {
         let (from, to, after) = (phase(self.before), phase(self.after), self.after);
         let outcome = object::text(after, "/status/outcome");
         let is_accepted = self.run.has_accept && (is_set(after, "/status/acceptedBy") || outcome == "AcceptedUnproven");
+        let node = views::node(self.objects, self.node);
         // A replaced Node leaves nothing to verify.
-        if is_accepted || outcome == "NodeReplaced" {
+        let is_replaced = node.is_none_or(|node| object::uid(node) != self.run.node_uid);
+        if is_accepted || (outcome == "NodeReplaced" && is_replaced) {
             return None;
         }
-        let node = views::node(self.objects, self.node);
-        let (boot, reboots) = (node.map_or("", boot_id), after["status"]["reboots"] == true);
+        let boot = node.map_or("", boot_id);
+        let reboots = !self.rules.scopes_without_reboot.iter().any(|scope| after["spec"]["scope"] == *scope);
         // A node that reboots before the commit is verified in the same way.
         let needs_verification =
             is_set(after, "/status/committedAt") || matches!(from, "Verifying" | "Uncordoning" | "Settling" | "Held");
@@ -253,7 +278,6 @@ pub(super) mod tests {
         history.record("n1", |status| {
             status["phase"] = json!(phase);
             status["committedAt"] = json!("2026-11-30T02:00:00Z");
-            status["reboots"] = json!(true);
         });
         history.wait(1);
     }
@@ -352,6 +376,21 @@ pub(super) mod tests {
         enter(history, next);
     }
 
+    fn end_as_replaced(history: &mut HistoryBuilder) {
+        history.record("n1", |status| (status["phase"], status["outcome"]) = (json!("Failed"), json!("NodeReplaced")));
+    }
+
+    /// Leaves Returning in a history that begins with the run in flight.
+    fn return_in_flight(history: &mut HistoryBuilder, has_rebooted: bool) {
+        committed(history, "Returning");
+        history.record("n1", |status| status["node"] = json!({"bootIdBefore": "boot-n1"}));
+        if has_rebooted {
+            reboot(history);
+        }
+        history.begin_here();
+        enter(history, "Verifying");
+    }
+
     pub(crate) const TIMEOUT_NEVER_PASSES: &[Row] = &[
         ("verified", false, |history| {
             committed(history, "Returning");
@@ -383,6 +422,26 @@ pub(super) mod tests {
             committed(history, "Returning");
             enter(history, "Verifying");
         }),
+        ("the same boot ID in a scope without a reboot", false, |history| {
+            history.spec("n1", |spec| spec["scope"] = json!("service-restart"));
+            committed(history, "Returning");
+            enter(history, "Verifying");
+        }),
+        ("no reboot only according to the status", true, |history| {
+            committed(history, "Returning");
+            history.record("n1", |status| (status["phase"], status["reboots"]) = (json!("Verifying"), json!(false)));
+        }),
+        ("replaced", false, |history| {
+            committed(history, "Returning");
+            history.edit("world", "n1", |node| node["metadata"]["uid"] = json!("another"));
+            end_as_replaced(history);
+        }),
+        ("replaced only according to the status", true, |history| {
+            committed(history, "Returning");
+            end_as_replaced(history);
+        }),
+        ("in flight from the beginning", false, |history| return_in_flight(history, true)),
+        ("in flight from the beginning, with the same boot ID", true, |history| return_in_flight(history, false)),
         ("a broken path that the status omits", true, |history| uncordon(history, without(&[("n2", "n1")]))),
         ("a path that broke after the probe", false, |history| {
             verify(history, without(&[("n2", "n1")]), 6);
