@@ -6,6 +6,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use maint_engine::ports::ProbeRequest;
 
 use super::error::StatusError;
 use super::http::{Cluster, Cut, Inner};
@@ -105,7 +106,7 @@ impl ServerLink<'_> {
                 fault.or_else(|| request.is_eviction().then(|| inner.faults.next_eviction(self.client)).flatten())
             }
         };
-        self.record_truth(fault, request);
+        self.record_truth(fault, queue, request);
         let response = self.serve_with_fault(fault, request).await?;
         match S::delay(&response) {
             None => pending::<()>().await,
@@ -120,14 +121,14 @@ impl ServerLink<'_> {
     }
 
     /// Records what a request's fault means for the invariants.
-    fn record_truth(&self, fault: Option<Fault>, request: &impl ServerCall) {
+    fn record_truth(&self, fault: Option<Fault>, queue: Duration, request: &impl ServerCall) {
         let mut inner = self.cluster.lock();
         let is_initializing = inner.initializing.iter().any(|(server, _)| *server == self.server);
         if is_initializing || matches!(fault, Some(Fault::Refuse(429))) {
             let now = self.now();
             inner.trace.truth.record_wait(self.client, now..=now + THROTTLED_WAIT);
         }
-        if fault.is_some()
+        if fault.is_some_and(|fault| fails_readiness_check(fault, queue))
             && request.is_readiness_check()
             && let Some(node) = inner.servers.get(self.server).and_then(|server| server.node.clone())
         {
@@ -193,6 +194,11 @@ impl ServerLink<'_> {
     }
 }
 
+/// Whether a fault can fail a readiness check that has already waited in the server's queue.
+fn fails_readiness_check(fault: Fault, queue: Duration) -> bool {
+    !matches!(fault, Fault::Delay(delay) if queue + delay < ProbeRequest::Readyz.timeout())
+}
+
 /// The error for an injected status code.
 fn injected_error(code: u16) -> StatusError {
     match code {
@@ -204,5 +210,19 @@ fn injected_error(code: u16) -> StatusError {
         503 => StatusError::new(503, "ServiceUnavailable", "the server is currently unable to handle the request"),
         504 => StatusError::new(504, "Timeout", "Timeout: request did not complete within the allotted timeout"),
         code => StatusError::new(code, "InternalError", "Internal error occurred: etcdserver: request timed out"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_delay_fails_a_readiness_check_only_at_its_timeout() {
+        let (timeout, second) = (ProbeRequest::Readyz.timeout(), Duration::from_secs(1));
+        assert!(!fails_readiness_check(Fault::Delay(second), second));
+        assert!(fails_readiness_check(Fault::Delay(timeout), Duration::ZERO));
+        assert!(fails_readiness_check(Fault::Delay(second), timeout));
+        assert!(fails_readiness_check(Fault::Refuse(503), Duration::ZERO));
     }
 }
