@@ -33,7 +33,7 @@ pub struct Rejection {
 
 /// How a pod failed, or why it cannot start.
 fn of_pod(run: &Run<'_>, pod: &Pod) -> Option<ActionFailure> {
-    let Diagnosis { ended, waiting, exit } = pod.diagnosis.as_deref().cloned().unwrap_or_default();
+    let Diagnosis { ended, waiting, exit, .. } = pod.diagnosis.as_deref().cloned().unwrap_or_default();
     let is_overdue = pod.metadata.created.is_some_and(|created| run.input.now >= after(created, START_SECONDS));
     let (exit_code, cause) = match (pod.phase.known()?, exit) {
         (PodPhase::Failed, Some(exit)) => {

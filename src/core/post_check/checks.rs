@@ -68,13 +68,18 @@ pub(super) fn daemon_sets<'a>(
     let excused = i64::try_from(request.facts.nodes.valid().filter(is_away).count()).unwrap_or(0);
     for set in &all {
         let is_unrelated = set.lacks_pods() && set.metadata.namespace != input.settings.longhorn.namespace;
-        let onsets = if is_unrelated { onset::of_daemon_set(request.facts, set, request.now) } else { Vec::new() };
-        let old: i64 = onsets.iter().map(|onset| i64::from(*onset == Onset::Unrelated)).sum();
+        let onsets = if is_unrelated {
+            onset::of_daemon_set(request.facts, input.settings, set, request.now)
+        } else {
+            Vec::new()
+        };
+        let count = |kind: Onset| -> i64 { onsets.iter().map(|onset| i64::from(*onset == kind)).sum() };
+        let (old, may_be_old) = (count(Onset::Unrelated), count(Onset::MayBeOld));
         let mut note = if old > 0 { format!(" ({old} failing regardless of the boot)") } else { String::new() };
-        if onsets.contains(&Onset::Unknown) && !onsets.contains(&Onset::AtBoot) {
+        if may_be_old + count(Onset::Unknown) > 0 && !onsets.contains(&Onset::AtBoot) {
             note.extend(["; ", onset::UNKNOWN]);
         }
-        let is_excused = set.desired.saturating_sub(set.ready) <= excused + old;
+        let is_excused = set.desired.saturating_sub(set.ready) <= excused + old + may_be_old;
         daemon_set(draft, set, if is_excused { Status::Warn } else { severity(input) }, &note);
     }
     let pods: i64 = all.iter().map(|set| set.ready).sum();

@@ -16,11 +16,16 @@ pub(super) fn devices<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: 
     nodes.retain(|node| node.is_ready());
     require_readable(draft, SourceId::Maintenances, &input.facts.maintenances);
     let runs = last_runs(input);
+    let zeroes = nodes.iter().flat_map(|node| node.devices.listed()).filter(|device| device.allocatable == 0);
+    let zeroes: BTreeSet<&str> = zeroes.map(|device| device.name.as_str()).collect();
+    // The pod can be much older than the boot, because the node can have been down for any length of time.
+    let may_wait_for_node =
+        |pod: &Pod| pod.node_name.is_none() && pod.devices.iter().any(|device| zeroes.contains(device.as_str()));
     let is_waiting = |pod: &&Pod| {
         !pod.devices.is_empty()
             && !pod.is_ready()
             && (pod.phase == PodPhase::Pending || pod.phase == PodPhase::Running || onset::is_rejected(pod))
-            && !onset::is_unrelated(input.facts, pod, input.now)
+            && (may_wait_for_node(pod) || !onset::is_unrelated(input.facts, pod, input.now))
     };
     // Check `pods` reports a failure to read them.
     let waiting: Vec<&Pod> = input.facts.workload_pods.valid().filter(is_waiting).collect();
@@ -54,7 +59,7 @@ pub(super) fn devices<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: 
     match absent.as_slice() {
         [] => "no device is known to be missing".to_owned(),
         // Some plugins list a device on nodes that have never had one.
-        _ => format!("no pod waits for a device; listed with 0: {}; {}", list(&absent, SHOWN), onset::UNKNOWN),
+        _ => format!("no device is known to be missing; listed with 0: {}; {}", list(&absent, SHOWN), onset::UNKNOWN),
     }
     .into()
 }

@@ -4,6 +4,7 @@
 
 use jiff::Timestamp;
 
+use crate::config::Settings;
 use crate::facts::{DaemonSet, Facts, Node, Pod, PodPhase, TriState};
 
 /// Seconds before a node became Ready in which a failure may belong to its boot.
@@ -20,12 +21,16 @@ const EARLY_RESTARTS: i64 = 10;
 const BACK_OFF_MINUTES: i64 = 5;
 /// Seconds in which a new DaemonSet gets its first pods.
 const FIRST_PODS_SECONDS: i64 = 60;
+/// The reasons that the kubelet gives to a pod that it ends or rejects at a shutdown.
+const SHUTDOWN_REASONS: &[&str] = &["Terminated", "NodeShutdown", "Shutdown"];
 
 /// How the failure of a pod relates to the last boot of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Onset {
     /// It began well before or long after the boot.
     Unrelated,
+    /// The pod last failed near the boot, but it has restarted so often before that it may never have worked.
+    MayBeOld,
     /// The facts do not tell.
     Unknown,
     /// The pod worked until the boot.
@@ -42,7 +47,7 @@ pub(super) fn at(node: &Node, pod: &Pod, now: Timestamp) -> Onset {
     let minutes = now.duration_since(booted).as_mins().max(0);
     // A crashing container without a readiness probe is briefly Ready after each restart, which resets the time.
     if pod.restarts > OLD_RESTARTS + minutes {
-        return Onset::Unrelated;
+        return if has_failed_near(pod, booted) { Onset::MayBeOld } else { Onset::Unrelated };
     }
     let Some(since) = failing_since(pod) else { return Onset::Unknown };
     let after_boot = since.duration_since(booted).as_secs();
@@ -75,7 +80,22 @@ pub(super) fn is_unrelated(facts: &Facts, pod: &Pod, now: Timestamp) -> bool {
 /// Whether `successor` has failed since the boot of a node that had `pod` before, and has rejected it.
 pub(super) fn was_lost_at(node: &Node, pod: &Pod, successor: &Pod) -> bool {
     let is_at = |booted| predates(pod, booted) && successor.metadata.created.is_some_and(|at| is_near(at, booted));
-    is_rejected(pod) && booted(node).is_some_and(is_at)
+    is_rejected(pod) && booted(node).is_some_and(|booted| is_at(booted) && !is_from_other_shutdown(pod, booted))
+}
+
+/// Whether a shutdown ended the pod, and nothing shows that it was the one before this boot. The times of a pod that
+/// was rejected at admission say nothing, because its containers can have finished long before.
+fn is_from_other_shutdown(pod: &Pod, booted: Timestamp) -> bool {
+    pod.diagnosis.as_ref().is_some_and(|diagnosis| {
+        diagnosis.ended.as_ref().is_some_and(|cause| SHUTDOWN_REASONS.contains(&cause.reason.as_str()))
+            && !diagnosis.ended_at.or_else(|| failing_since(pod)).is_some_and(|at| is_near(at, booted))
+    })
+}
+
+/// Whether the node's boot is old, and another checked node has booted since. What such a boot broke only warns.
+pub(super) fn is_superseded(facts: &Facts, settings: &Settings, node: &Node, now: Timestamp) -> bool {
+    let mut boots = facts.nodes.valid().filter(|other| !other.is_ignored(settings)).filter_map(booted);
+    booted(node).is_some_and(|at| now.duration_since(at).as_secs() > OLD_SECONDS && boots.any(|other| other > at))
 }
 
 /// Whether the kubelet refused to run the pod, as with `UnexpectedAdmissionError` or `OutOfcpu`, or ended it at a
@@ -87,7 +107,7 @@ pub(super) fn is_rejected(pod: &Pod) -> bool {
 }
 
 /// The onset of each failing pod of a DaemonSet.
-pub(super) fn of_daemon_set(facts: &Facts, set: &DaemonSet, now: Timestamp) -> Vec<Onset> {
+pub(super) fn of_daemon_set(facts: &Facts, settings: &Settings, set: &DaemonSet, now: Timestamp) -> Vec<Onset> {
     let has_never_run = |pod: &Pod| {
         let created = pod.metadata.created.zip(set.metadata.created);
         pod.unschedulable().is_some()
@@ -96,7 +116,9 @@ pub(super) fn of_daemon_set(facts: &Facts, set: &DaemonSet, now: Timestamp) -> V
     let failing = set.pods_by_node(facts.daemon_pods.valid()).into_iter().filter(|(_, pod)| !pod.is_ready());
     let onset = |(name, pod): (&str, &Pod)| {
         let node = facts.nodes.named(name).filter(|node| node.is_ready())?;
-        Some(if has_never_run(pod) { Onset::Unrelated } else { at(node, pod, now) })
+        let is_old =
+            booted(node).is_some_and(|at| has_failed_near(pod, at)) && is_superseded(facts, settings, node, now);
+        Some(if is_old || has_never_run(pod) { Onset::Unrelated } else { at(node, pod, now) })
     };
     failing.filter_map(onset).collect()
 }
@@ -107,6 +129,10 @@ fn booted(node: &Node) -> Option<Timestamp> {
 
 fn is_near(time: Timestamp, booted: Timestamp) -> bool {
     (-BEFORE_BOOT_SECONDS..=AFTER_BOOT_SECONDS).contains(&time.duration_since(booted).as_secs())
+}
+
+fn has_failed_near(pod: &Pod, booted: Timestamp) -> bool {
+    failing_since(pod).is_some_and(|since| is_near(since, booted))
 }
 
 /// Whether the pod was on its node well before the boot.

@@ -1,19 +1,19 @@
 //! Check `pods`: the workloads and the pods without a controller have survived the boots.
 //!
-//! A workload that a boot has broken blocks. One that was failing regardless of it is only counted, and any other that
+//! A workload that a boot has broken blocks. One that was failing regardless of it is only named, and any other that
 //! lacks Ready pods warns. DaemonSets and static pods have their own checks.
 
 use std::collections::BTreeMap;
 
 use super::onset::{self, Onset};
-use super::{PassResult, PostCheckInput, checks};
+use super::{PassResult, PostCheckInput, SHOWN, checks};
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::facts::{Facts, Node, Pod};
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::reading::require_readable;
 use crate::gates::recovery::{self, Key, Workload};
 use crate::gates::{Draft, GateInput};
-use crate::text::count;
+use crate::text::{count, list};
 
 pub(super) fn pods<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
     if checks::checked_nodes(draft, input).is_none() {
@@ -35,16 +35,21 @@ pub(super) fn pods<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inpu
             Workload { pods: vec![pod], desired: Some(1), create_failure: None },
         )
     });
-    let mut excused = 0;
+    let mut excused = Vec::new();
     for (object, workload) in controlled.chain(bare) {
-        excused += usize::from(is_excused(draft, input, object, &workload));
+        if is_excused(draft, input, &object, &workload) {
+            excused.push(object);
+        }
     }
     let has_controllers = input.facts.replica_sets.known().is_some() && input.facts.stateful_sets.known().is_some();
     let note =
         if has_controllers { "" } else { "; only existing pods were checked, because the dump lacks controllers" };
-    match excused {
+    match excused.len() {
         0 => format!("no workload lacks Ready pods{note}"),
-        _ => format!("no boot has broken a workload ({} failing for other reasons){note}", count(excused, "workload")),
+        failing => {
+            let (failing, names) = (count(failing, "workload"), list(&excused, SHOWN));
+            format!("no boot is known to have broken a workload ({failing} failing for other reasons: {names}){note}")
+        }
     }
     .into()
 }
@@ -64,7 +69,7 @@ fn read_dump<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTre
 }
 
 /// Reports a workload that lacks Ready pods. Returns true instead if that is not due to the boot of a checked node.
-fn is_excused(draft: &mut Draft<'_>, input: &GateInput<'_>, object: String, workload: &Workload<'_>) -> bool {
+fn is_excused(draft: &mut Draft<'_>, input: &GateInput<'_>, object: &str, workload: &Workload<'_>) -> bool {
     let is_live = |pod: &Pod| !pod.is_finished() && !pod.is_terminating();
     let (ready, desired) = (workload.count(Pod::is_ready), workload.desired.unwrap_or_else(|| workload.count(is_live)));
     if ready >= desired {
@@ -89,9 +94,10 @@ fn is_excused(draft: &mut Draft<'_>, input: &GateInput<'_>, object: String, work
         [] => workload.shortfall_cause(),
         _ => Workload { pods: new.clone(), ..*workload }.shortfall_cause(),
     };
-    let (status, message) = match workload.pods.iter().find_map(broken_by) {
+    let is_superseded = |node: &Node| onset::is_superseded(input.facts, input.settings, node, input.now);
+    let (status, message) = match workload.pods.iter().filter_map(broken_by).min_by_key(|node| is_superseded(node)) {
         Some(node) => (
-            checks::severity(input),
+            if is_superseded(node) { Status::Warn } else { checks::severity(input) },
             format!(
                 "{object} has not recovered from the boot of {} ({ready}/{desired} Ready): {cause}",
                 node.metadata.name

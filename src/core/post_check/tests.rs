@@ -440,7 +440,9 @@ fn daemon_set_pod_that_fails_regardless_of_the_boot_only_warns() {
     for (row, name, booted, failed, reason, restarts, verdict) in rows {
         let mut world = world();
         world.of(SourceId::DaemonSets).push(daemon_set(name, 0, 1, (1, 1)));
-        world.named(SourceId::Nodes, "worker3")["status"]["conditions"][0]["lastTransitionTime"] = json!(ago(booted));
+        for (node, age) in [("worker1", booted + 600), ("worker2", booted + 600), ("worker3", booted)] {
+            world.named(SourceId::Nodes, node)["status"]["conditions"][0]["lastTransitionTime"] = json!(ago(age));
+        }
         world.of(SourceId::DaemonPods).push(json!({
             "metadata": {"name": "a", "namespace": "kube-system",
                 "ownerReferences": [{"kind": "DaemonSet", "name": name, "controller": true}]},

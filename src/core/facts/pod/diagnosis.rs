@@ -14,6 +14,8 @@ const STARTING: &[&str] = &["", "ContainerCreating", "PodInitializing"];
 pub struct Diagnosis {
     /// Why the kubelet rejected or ended the pod, such as `DeadlineExceeded`.
     pub ended: Option<Cause>,
+    /// When the last container of such a pod finished, with any exit code.
+    pub ended_at: Option<Timestamp>,
     /// Why a container cannot start, such as `ImagePullBackOff`.
     pub waiting: Option<Cause>,
     /// The latest exit of a container with a code other than 0.
@@ -60,6 +62,7 @@ impl Diagnosis {
         if let Some(terminated) = state.optional_object("terminated")? {
             let (code, at) =
                 (terminated.optional_i64("exitCode")?.unwrap_or(0), terminated.optional_time("finishedAt")?);
+            self.ended_at = self.ended_at.max(at.filter(|_| self.ended.is_some()));
             if code != 0 && self.exit.as_ref().is_none_or(|known| at > known.at) {
                 self.exit = Some(Exit { code, cause: Cause::of(&terminated)?, at });
             }

@@ -45,6 +45,13 @@ fn ended(reason: &str) -> Value {
     pod
 }
 
+fn shut_down(finished: i64) -> Value {
+    let mut pod = ended("Terminated");
+    pod["status"]["containerStatuses"] =
+        json!([{"restartCount": 0, "state": {"terminated": {"exitCode": 0, "finishedAt": ago(finished)}}}]);
+    pod
+}
+
 /// Gives the pods a controller of this kind with one replica, or none.
 fn with_pods(kind: Option<&str>, pods: &[Value]) -> World {
     let mut world = rebooted();
@@ -79,12 +86,17 @@ fn a_workload_blocks_only_if_the_boot_broke_it() {
         ("rejected without a successor", vec![rejected()], Warn, "UnexpectedAdmissionError"),
         ("rejected at an earlier boot", vec![rejected(), pending(WEEK - 60)], Pass, old),
         ("evicted for another reason", vec![ended("Evicted"), pending(BOOT)], Warn, unknown),
+        ("ended by this shutdown", vec![shut_down(BOOT + 120), pending(BOOT)], Block, lost),
+        ("ended by an earlier shutdown", vec![shut_down(WEEK - 60), pending(BOOT)], Warn, unknown),
         ("Pending for a week", vec![pending(WEEK)], Pass, old),
+        ("an excused workload is named", vec![pending(WEEK)], Pass, " shop/web)"),
         ("Pending since the node may have gone down", vec![pending(BOOT + 7_200)], Warn, unknown),
         ("Pending since the boot", vec![pending(BOOT)], Warn, unknown),
         ("failing since the boot", vec![failing(WEEK, BOOT, 8)], Block, lost),
         ("failing before the boot", vec![failing(WEEK, BOOT + 7_200, 8)], Pass, old),
-        ("an old crash loop", vec![failing(WEEK, 20, 2_000)], Pass, old),
+        ("an old crash loop", vec![failing(WEEK, BOOT + 7_200, 2_000)], Pass, old),
+        ("an old crash loop that failed again after the boot", vec![failing(WEEK, 20, 2_000)], Warn, unknown),
+        ("many restarts, and failing since the boot", vec![failing(WEEK, BOOT - 10, 130)], Warn, unknown),
         ("a crash loop that may be older", vec![failing(WEEK, 20, 40)], Warn, unknown),
         ("a new pod fails", vec![failing(BOOT, BOOT, 3)], Warn, unknown),
         ("no pod", vec![], Warn, "has created no replacement"),
@@ -102,6 +114,23 @@ fn a_workload_blocks_only_if_the_boot_broke_it() {
     ];
     for (pod, status, part) in bare {
         assert_line("without a controller", &mut with_pods(None, &[pod]), "pods", status, part);
+    }
+}
+
+#[test]
+fn an_old_boot_only_warns_once_another_node_has_booted() {
+    for (other_boot, status) in [(BOOT, Warn), (4 * WEEK, Block)] {
+        let mut world = with_pods(Some("ReplicaSet"), &[failing(3 * WEEK, WEEK, 8)]);
+        for (name, age) in [("worker1", other_boot), ("worker2", WEEK)] {
+            world.named(Nodes, name)["status"]["conditions"][0]["lastTransitionTime"] = json!(ago(age));
+        }
+        assert_line("a workload", &mut world, "pods", status, "from the boot of worker2");
+        let mut pod = failing(3 * WEEK, WEEK, 8);
+        pod["metadata"]["namespace"] = json!("kube-system");
+        pod["metadata"]["ownerReferences"] = json!([{"kind": "DaemonSet", "name": "svclb", "controller": true}]);
+        world.of(DaemonSets).push(daemon_set("svclb", 0, 1, (1, 1)));
+        world.of(DaemonPods).push(pod);
+        assert_line("a DaemonSet", &mut world, "daemon-sets", status, "svclb");
     }
 }
 
@@ -159,6 +188,7 @@ fn a_missing_device_is_named() {
         ("listed with 0", gpus(0), gpus(0), None, vec![], Pass, "listed with 0: gpu.intel.com/i915 on worker2"),
         ("its pod was rejected", none(), none(), None, vec![ended("OutOfgpu")], Warn, "which its pod shop/a requests"),
         ("a pod waits", gpus(0), gpus(0), None, vec![pending(BOOT)], Warn, "no node offers gpu.intel.com/i915 to pod"),
+        ("the node was down for long", gpus(0), gpus(0), None, vec![pending(WEEK)], Warn, "no node offers"),
         ("a pod has always waited", none(), none(), None, vec![pending(WEEK)], Pass, "no device is known"),
     ];
     for (row, capacity, allocatable, before, pods, status, part) in rows {
