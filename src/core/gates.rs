@@ -57,6 +57,7 @@ pub(crate) use support::drain::is_action_pod;
 pub use support::regressions::regressions;
 pub(crate) use support::storage::is_instance_manager;
 pub(crate) use support::{clocks, nodes, other_pods, parallel, reading};
+pub(crate) use window::MAX_RUNS_PER_NODE;
 pub use workloads::daemon_sets_of;
 pub(crate) use workloads::recovery;
 

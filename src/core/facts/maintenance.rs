@@ -96,6 +96,11 @@ impl Maintenance {
         self.started && self.trigger != Trigger::Manual
     }
 
+    /// Whether its duration suits an estimate: it succeeded without being Held, which includes the wait for an operator.
+    pub fn is_typical(&self) -> bool {
+        self.phase == Phase::Succeeded && self.held_at.is_none() && self.started_at.is_some()
+    }
+
     /// Whether it is in a terminal phase.
     pub fn is_finished(&self) -> bool {
         self.phase.get().is_ok_and(Phase::is_terminal)

@@ -72,7 +72,7 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
 }
 
 /// How often a node is maintained in one window. One that asks again after every reboot would otherwise reboot all night.
-const MAX_RUNS_PER_NODE: usize = 3;
+pub(crate) const MAX_RUNS_PER_NODE: usize = 3;
 
 /// The object that this gate's evidence refers to.
 const SETTINGS: &str = "the configuration";

@@ -8,6 +8,7 @@ use super::{Selection, newest, oldest};
 use crate::api::{Outcome, Phase, RequestCause, Trigger, after};
 use crate::config::{BreakerSettings, Settings};
 use crate::facts::{Facts, Maintenance};
+use crate::gates::MAX_RUNS_PER_NODE;
 use crate::kured::backoff::{Attempt, MAX_ATTEMPTS};
 use crate::preview::ESTIMATE_RUNS;
 use crate::scheduling::{breaker, repeats};
@@ -22,7 +23,7 @@ const NEWEST: usize = 100;
 /// The size of a series that covers the cluster, besides one run for each node.
 const OF_CLUSTER: usize = 2 * BreakerSettings::MAX_FAILED_RUNS;
 /// The runs of a node that are kept for each result in a window occurrence. It exceeds the limit for one node.
-const PER_OCCURRENCE: usize = 4;
+const PER_OCCURRENCE: usize = MAX_RUNS_PER_NODE + 1;
 /// The number of old runs that retention can delete before the history is read again.
 const OLDEST: usize = 1_000;
 /// The most runs that [`FinishedRuns::may_change`] returns.
@@ -55,8 +56,8 @@ enum Series<'a> {
     Failures,
     /// What clears the circuit breaker's count.
     Successes,
-    /// The next runs to expire.
-    Oldest,
+    /// The next runs to expire. Each node has its own, because retention keeps all runs after a node's last success.
+    Oldest(&'a str),
 }
 
 /// The finished runs that decisions depend on.
@@ -85,6 +86,11 @@ impl FinishedRuns {
     /// Forgets a deleted run.
     pub fn remove(&mut self, name: &str) {
         self.runs.remove(name);
+    }
+
+    /// The run of this name, if it is kept.
+    pub fn get(&self, name: &str) -> Option<&Maintenance> {
+        self.runs.get(name)
     }
 
     /// The runs that are kept, by name.
@@ -137,15 +143,19 @@ impl FinishedRuns {
 
     fn of_cluster<'a>(&self, run: &'a Maintenance) -> Vec<Member<'a>> {
         let (ended, failed_at) = (newest(run.ended()), breaker::failed_at(run));
-        let many = OF_CLUSTER + self.nodes.as_ref().map_or(0, BTreeSet::len);
+        let nodes = self.nodes.as_ref().map_or(0, BTreeSet::len);
+        let many = OF_CLUSTER + nodes;
+        let node =
+            Some(run.node_name.as_str()).filter(|node| self.nodes.as_ref().is_some_and(|all| all.contains(*node)));
+        let expiring = node.map_or(OLDEST, |_| (OLDEST / nodes).max(repeats::MIN_RUNS + 1));
         let members = [
             (true, (Series::Created(""), NEWEST, newest(run.created))),
             (true, (ended_series("", run), 1, ended)),
             (run.is_unattended_run(), (Series::Unattended(""), many, ended)),
-            (is_typical(run), (Series::Durations("", &run.scope), ESTIMATE_RUNS, ended)),
+            (run.is_typical(), (Series::Durations("", &run.scope), ESTIMATE_RUNS, ended)),
             (failed_at.is_some(), (Series::Failures, OF_CLUSTER, newest(failed_at))),
             (breaker::is_success(run), (Series::Successes, many, ended)),
-            (self.has_retention, (Series::Oldest, OLDEST, oldest(run.ended()))),
+            (self.has_retention, (Series::Oldest(node.unwrap_or_default()), expiring, oldest(run.ended()))),
         ];
         members.into_iter().filter_map(|(applies, member)| applies.then_some(member)).collect()
     }
@@ -161,7 +171,7 @@ fn of_node(run: &Maintenance, is_recent: bool, is_latest_boot: bool) -> impl Ite
         (true, (Series::Created(node), repeats::MAX_COUNTED + 2, created)),
         (true, (ended_series(node, run), 1, ended)),
         (run.is_unattended_run(), (Series::Unattended(node), repeats::MAX_COUNTED, created)),
-        (is_typical(run), (Series::Durations(node, &run.scope), ESTIMATE_RUNS, ended)),
+        (run.is_typical(), (Series::Durations(node, &run.scope), ESTIMATE_RUNS, ended)),
         (is_recent, (of_window, PER_OCCURRENCE, ended)),
         (Attempt::from(run).is_for_reboot(), (Series::Attempts(node), usize::from(MAX_ATTEMPTS), created)),
         (is_latest_boot, (Series::FirstRequest(node), 1, oldest(run.created))),
@@ -175,10 +185,6 @@ fn of_node(run: &Maintenance, is_recent: bool, is_latest_boot: bool) -> impl Ite
 fn ended_series<'a>(node: &'a str, run: &'a Maintenance) -> Series<'a> {
     let is_accepted = run.outcome == Outcome::AcceptedUnproven.as_str();
     Series::Ended(node, run.phase.as_str(), run.trigger == Trigger::Manual, is_accepted)
-}
-
-fn is_typical(run: &Maintenance) -> bool {
-    run.phase == Phase::Succeeded && run.held_at.is_none() && run.started_at.is_some()
 }
 
 /// The finished runs of a long history that the health verdict and the status page read in full: the new ones, a

@@ -126,6 +126,23 @@ fn the_size_does_not_depend_on_the_history_and_retention_deletes_only_what_it_wo
 }
 
 #[test]
+fn a_node_that_never_succeeds_does_not_stop_retention() {
+    let mut case = case();
+    case.settings.retention.days = 100;
+    let mut runs = history(1, 2_400);
+    let old = crate::api::after(now(), -150 * 24 * HOUR);
+    for run in &mut runs {
+        let is_old = run.ended() < Some(old);
+        run.node_name = if is_old { "worker1" } else { "worker2" }.to_owned();
+        run.phase = if is_old { "Failed" } else { "Succeeded" }.into();
+    }
+    let finished = thinned(&runs, &case.settings);
+    set_runs(&mut case, finished.runs());
+    let expired = retention::expired_runs(&case.facts, &case.settings, now());
+    assert_eq!(expired.iter().map(|run| run.node_name.as_str()).collect::<Vec<_>>(), ["worker2"; 20]);
+}
+
+#[test]
 fn the_health_verdict_reads_new_runs_last_failures_and_first_requests() {
     let stored = |name: &str, node: &str, phase: &str, boot: &str, days: i64| {
         json!({"metadata": {"name": name, "creationTimestamp": ago(days * 24 * HOUR)},

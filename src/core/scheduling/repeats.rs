@@ -16,7 +16,7 @@ use crate::facts::{Facts, Maintenance};
 /// A run was in vain if its node has another request within this many seconds.
 const SOON_SECONDS: i64 = 86_400;
 /// A node repeats after this many runs in vain in a row.
-const MIN_RUNS: usize = 2;
+pub(crate) const MIN_RUNS: usize = 2;
 /// Runs in vain are counted up to this number, so that the result does not depend on the length of the history.
 pub(crate) const MAX_COUNTED: usize = 10;
 

@@ -191,6 +191,13 @@ impl History {
         tracing::debug!(kept, left_out, "read the finished runs");
         let mut state = self.state();
         let since_scan = std::mem::take(&mut state.since_scan);
+        // A read in progress has already passed these runs, and the scan may have seen them unfinished.
+        for name in &since_scan {
+            match state.scanned.as_ref().and_then(|earlier| earlier.finished.get(name)) {
+                Some(run) => result.finished.insert(run.clone()),
+                None => result.finished.remove(name),
+            }
+        }
         state.tracked.extend(others.into_iter().chain(since_scan));
         (state.is_long, state.failure) = (token.is_some(), None);
         state.scanned = state.is_long.then_some(Scanned { at: clock.instant(), ..result });

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use maint_core::api::SourceId;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
 use maint_core::election::{InvalidTiming, Lost, Term};
 use maint_core::plan::{self, LeaderPlacement};
@@ -335,14 +336,19 @@ async fn restore_term<O: Observe, F, R: MaintenanceStore>(
 ) {
     let expected = Wanted { sources: BTreeSet::from([SourceId::ConfigMaps]), target: None, all_paths: false };
     let persisted = state::term_of(&ports.observe.observe(&expected).await, settings);
-    let in_records = match ports.maintenances.current().await {
-        Ok(current) => current.runs.iter().filter_map(|run| run.status.as_ref()).map(|status| status.term).max(),
-        Err(error) => {
-            tracing::warn!(%error, "cannot read the terms of the Maintenances");
-            None
-        }
+    let mut highest = persisted;
+    let mut note = |runs: Vec<Maintenance>| {
+        highest = highest.max(runs.iter().filter_map(|run| run.status.as_ref()).map(|status| status.term).max());
     };
-    if let Some(highest) = persisted.max(in_records) {
+    // A long history delays the start, so it is read only if maint's state is gone too.
+    let read = match persisted {
+        Some(_) => ports.maintenances.current().await.map(|current| note(current.runs)),
+        None => ports.maintenances.visit(None, note).await.map(drop),
+    };
+    if let Err(error) = read {
+        tracing::warn!(%error, "cannot read the terms of the Maintenances");
+    }
+    if let Some(highest) = highest {
         let _ = candidacy.known_term(Term(highest)).await;
     }
 }

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::api::Phase;
 use crate::facts::Maintenance;
 use crate::preview::Input;
 use crate::scheduling::fleet::Fleet;
@@ -55,10 +54,9 @@ fn keys<'a>(fleet: &Fleet<'a>, node: &'a str, scope: &'a str) -> impl Iterator<I
 }
 
 impl<'a> Durations<'a> {
-    /// Collects the runs that succeeded without being Held, because a Held run includes the wait for an operator.
+    /// Collects the typical runs.
     pub(super) fn of(input: &Input<'a>, fleet: &Fleet<'a>) -> Self {
-        let is_typical = |run: &&Maintenance| run.phase == Phase::Succeeded && run.held_at.is_none();
-        let mut runs: Vec<&Maintenance> = input.facts.maintenances.valid().filter(is_typical).collect();
+        let mut runs: Vec<&Maintenance> = input.facts.maintenances.valid().filter(|run| run.is_typical()).collect();
         runs.sort_by_key(|run| Reverse(run.ended()));
         let mut seconds: BTreeMap<Key<'a>, Vec<i64>> = BTreeMap::new();
         for run in runs {

@@ -120,6 +120,24 @@ fn new_leaders_continue_a_run_deliver_its_notifications_and_count_the_history() 
 }
 
 #[test]
+fn a_term_on_the_last_page_is_restored_without_maints_state() {
+    fn prepare(inner: &mut Inner, now: Timestamp) {
+        long_history(inner, now);
+        let run = json!({"apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance", "metadata": {"name": "old-5"},
+            "spec": {"nodeName": "n1"}, "status": {"phase": "Cancelled", "term": 40}});
+        inner.store.seed(run, now).expect("a known kind");
+    }
+    async fn script(sim: &Simulation) {
+        Person::new(sim, "person").request("reboot", "pod", false).await;
+        sim.until_phase(&["Returning"]).await;
+        assert_eq!(sim.maintenance().and_then(|run| run.status).map(|status| status.term), Some(41));
+    }
+    let scenario = Scenario { prepare, script: |sim| Box::pin(script(sim)), ..SUCCESS };
+    let result = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
+    assert_eq!((result.end.outcome.as_str(), &result.violations), ("Proven", &Vec::new()), "{}", details(&result));
+}
+
+#[test]
 fn failures_on_the_last_page_open_the_breaker() {
     async fn script(sim: &Simulation) {
         let person = Person::new(sim, "person");
