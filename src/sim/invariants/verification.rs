@@ -465,7 +465,7 @@ pub(super) mod tests {
         ("an API server that failed its check earlier", true, |history| uncordon_after_failed_check(history, 15)),
         ("settled while another node is down", true, |history| succeed(history, with_kubelet_down("n2"))),
         ("settled while another API server is not ready", true, |history| {
-            succeed(history, with_server("n2", NotReady))
+            succeed(history, with_server("n2", NotReady));
         }),
         ("settled while another run has its worker down", false, |history| {
             join_pool(history, &["n3"]);
@@ -499,7 +499,7 @@ pub(super) mod tests {
             });
         }),
         ("rebooted before the commit", false, |history| {
-            reboot_before_commit(history, Network::default(), "Uncordoning")
+            reboot_before_commit(history, Network::default(), "Uncordoning");
         }),
         ("rebooted before the commit, with a broken path", true, |history| {
             reboot_before_commit(history, without(&[("n2", "n1")]), "Uncordoning");

@@ -125,12 +125,13 @@ fn shared_claim<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, elsewhere: &[&Po
     volumes.find_map(|volume| {
         let competes = |other: &Pod| volume.is_used_by(other) && !other.is_finished() && !other.is_terminating();
         let may_part = |other: &&PodEntry<'a>| {
-            other.pod.metadata.name != pod.metadata.name
-                && competes(other.pod)
-                && !entry.pinned
-                && !follows(pod, other.pod)
-                && !(is_replaced(other) && follows(other.pod, pod))
-                && !land_together(view, entry, other)
+            let stay_together = || {
+                entry.pinned
+                    || follows(pod, other.pod)
+                    || (is_replaced(other) && follows(other.pod, pod))
+                    || land_together(view, entry, other)
+            };
+            other.pod.metadata.name != pod.metadata.name && competes(other.pod) && !stay_together()
         };
         // A waiting replica of the same workload serves in the pod's place. Only one node can mount a local volume.
         let takes_over = |other: &&Pod| {
