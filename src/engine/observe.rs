@@ -222,7 +222,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
 
     /// The workers that only the probes can show to have failed, if the limits can tolerate a failed worker.
     fn tolerable_workers(&self, facts: &Facts) -> BTreeSet<String> {
-        let tolerates = self.settings.limits.max_unavailable > 1 || !self.settings.pools.is_empty();
+        let tolerates = self.settings.is_parallel();
         let workers =
             facts.nodes.valid().filter(|node| tolerates && !node.is_down() && !node.is_server(&self.settings));
         workers.map(|node| node.metadata.name.clone()).collect()

@@ -29,7 +29,8 @@ const SHUTDOWN_REASONS: &[&str] = &["Terminated", "NodeShutdown", "Shutdown"];
 pub(super) enum Onset {
     /// It began well before or long after the boot.
     Unrelated,
-    /// The pod last failed near the boot, but it has restarted so often before that it may never have worked.
+    /// The pod last failed near the boot, but it has restarted so often before that it may never have worked, or that
+    /// boot is old and not the cluster's last.
     MayBeOld,
     /// The facts do not tell.
     Unknown,
@@ -86,16 +87,21 @@ pub(super) fn was_lost_at(node: &Node, pod: &Pod, successor: &Pod) -> bool {
 /// Whether a shutdown ended the pod, and nothing shows that it was the one before this boot. The times of a pod that
 /// was rejected at admission say nothing, because its containers can have finished long before.
 fn is_from_other_shutdown(pod: &Pod, booted: Timestamp) -> bool {
+    let is_before = |at: Timestamp| (-OLD_SECONDS..=AFTER_BOOT_SECONDS).contains(&at.duration_since(booted).as_secs());
     pod.diagnosis.as_ref().is_some_and(|diagnosis| {
         diagnosis.ended.as_ref().is_some_and(|cause| SHUTDOWN_REASONS.contains(&cause.reason.as_str()))
-            && !diagnosis.ended_at.or_else(|| failing_since(pod)).is_some_and(|at| is_near(at, booted))
+            && !diagnosis.ended_at.or_else(|| failing_since(pod)).is_some_and(is_before)
     })
 }
 
-/// Whether the node's boot is old, and another checked node has booted since. What such a boot broke only warns.
+/// Whether the node's boot is old, and another checked node has booted since, rather than with it. What such a
+/// boot broke only warns.
 pub(super) fn is_superseded(facts: &Facts, settings: &Settings, node: &Node, now: Timestamp) -> bool {
     let mut boots = facts.nodes.valid().filter(|other| !other.is_ignored(settings)).filter_map(booted);
-    booted(node).is_some_and(|at| now.duration_since(at).as_secs() > OLD_SECONDS && boots.any(|other| other > at))
+    booted(node).is_some_and(|at| {
+        now.duration_since(at).as_secs() > OLD_SECONDS
+            && boots.any(|other| other.duration_since(at).as_secs() > AFTER_BOOT_SECONDS)
+    })
 }
 
 /// Whether the kubelet refused to run the pod, as with `UnexpectedAdmissionError` or `OutOfcpu`, or ended it at a
@@ -118,7 +124,11 @@ pub(super) fn of_daemon_set(facts: &Facts, settings: &Settings, set: &DaemonSet,
         let node = facts.nodes.named(name).filter(|node| node.is_ready())?;
         let is_old =
             booted(node).is_some_and(|at| has_failed_near(pod, at)) && is_superseded(facts, settings, node, now);
-        Some(if is_old || has_never_run(pod) { Onset::Unrelated } else { at(node, pod, now) })
+        Some(match at(node, pod, now) {
+            _ if has_never_run(pod) => Onset::Unrelated,
+            Onset::AtBoot | Onset::Unknown if is_old => Onset::MayBeOld,
+            onset => onset,
+        })
     };
     failing.filter_map(onset).collect()
 }

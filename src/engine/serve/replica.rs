@@ -335,15 +335,17 @@ async fn restore_term<O: Observe, F, R: MaintenanceStore>(
     candidacy: &Candidacy,
 ) {
     let expected = Wanted { sources: BTreeSet::from([SourceId::ConfigMaps]), target: None, all_paths: false };
-    let persisted = state::term_of(&ports.observe.observe(&expected).await, settings);
-    let mut highest = persisted;
+    let facts = ports.observe.observe(&expected).await;
+    let mut highest = state::term_of(&facts, settings);
+    let is_gone = highest.is_none() && facts.config_maps.known().is_some();
     let mut note = |runs: Vec<Maintenance>| {
         highest = highest.max(runs.iter().filter_map(|run| run.status.as_ref()).map(|status| status.term).max());
     };
     // A long history delays the start, so it is read only if maint's state is gone too.
-    let read = match persisted {
-        Some(_) => ports.maintenances.current().await.map(|current| note(current.runs)),
-        None => ports.maintenances.visit(None, note).await.map(drop),
+    let read = if is_gone {
+        ports.maintenances.visit(None, note).await.map(drop)
+    } else {
+        ports.maintenances.current().await.map(|current| note(current.runs))
     };
     if let Err(error) = read {
         tracing::warn!(%error, "cannot read the terms of the Maintenances");

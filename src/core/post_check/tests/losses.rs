@@ -87,6 +87,7 @@ fn a_workload_blocks_only_if_the_boot_broke_it() {
         ("rejected at an earlier boot", vec![rejected(), pending(WEEK - 60)], Pass, old),
         ("evicted for another reason", vec![ended("Evicted"), pending(BOOT)], Warn, unknown),
         ("ended by this shutdown", vec![shut_down(BOOT + 120), pending(BOOT)], Block, lost),
+        ("ended before a long downtime", vec![shut_down(BOOT + 7_200), pending(BOOT)], Block, lost),
         ("ended by an earlier shutdown", vec![shut_down(WEEK - 60), pending(BOOT)], Warn, unknown),
         ("Pending for a week", vec![pending(WEEK)], Pass, old),
         ("an excused workload is named", vec![pending(WEEK)], Pass, " shop/web)"),
@@ -119,7 +120,7 @@ fn a_workload_blocks_only_if_the_boot_broke_it() {
 
 #[test]
 fn an_old_boot_only_warns_once_another_node_has_booted() {
-    for (other_boot, status) in [(BOOT, Warn), (4 * WEEK, Block)] {
+    for (other_boot, status) in [(BOOT, Warn), (WEEK - 5, Block), (4 * WEEK, Block)] {
         let mut world = with_pods(Some("ReplicaSet"), &[failing(3 * WEEK, WEEK, 8)]);
         for (name, age) in [("worker1", other_boot), ("worker2", WEEK)] {
             world.named(Nodes, name)["status"]["conditions"][0]["lastTransitionTime"] = json!(ago(age));
