@@ -133,9 +133,14 @@ pub enum ReadError {
     /// The API server does not serve the kind.
     #[error("the API server does not serve this kind")]
     Absent,
-    /// The continue token expired (410), so the list must be restarted.
-    #[error("the continue token expired: {0}")]
-    Expired(String),
+    /// The continue token expired (410), so a consistent list must be restarted.
+    #[error("the continue token expired: {detail}")]
+    Expired {
+        /// The server's response.
+        detail: String,
+        /// A token that continues the list at the latest revision.
+        rest: Option<String>,
+    },
     /// 429: the server is busy, or the kind's storage is initializing because its CRD is new or the server just started.
     #[error("{detail}")]
     Throttled {
@@ -166,7 +171,7 @@ impl ReadError {
             Self::Forbidden(_) => Some(FailureKind::Forbidden),
             Self::Timeout(_) => Some(FailureKind::Timeout),
             Self::Transport(_) => Some(FailureKind::Transport),
-            Self::Server(_) | Self::Expired(_) | Self::Throttled { .. } => Some(FailureKind::Server),
+            Self::Server(_) | Self::Expired { .. } | Self::Throttled { .. } => Some(FailureKind::Server),
         }
     }
 

@@ -125,6 +125,29 @@ mod tests {
     use crate::testing;
 
     #[tokio::test(start_paused = true)]
+    async fn a_history_is_continued_after_its_revision_has_expired() {
+        use serde_json::json;
+
+        let client = testing::client(|request| {
+            let page = |name: &str, next: &str| {
+                let run = json!({"apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance", "metadata": {"name": name},
+                    "spec": {"nodeName": "n1", "scope": "reboot", "action": "pod", "trigger": "manual"},
+                    "status": {"phase": "Failed"}});
+                testing::json(200, &json!({"kind": "MaintenanceList", "metadata": {"continue": next}, "items": [run]}))
+            };
+            match request.uri().query().unwrap_or_default() {
+                query if query.contains("continue=old") => {
+                    testing::json(410, &json!({"kind": "Status", "metadata": {"continue": "rest"}}))
+                }
+                query if query.contains("continue=rest") => page("b", ""),
+                _ => page("a", "old"),
+            }
+        });
+        let runs = KubeMaintenances::new(client, Clock::real()).filter(None, &|_| true).await.expect("listed");
+        assert_eq!(runs.iter().map(Maintenance::name).collect::<Vec<_>>(), ["a", "b"]);
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn a_list_that_does_not_end_is_an_error() {
         let endless = |kind: &str| {
             let page = serde_json::json!({"kind": kind, "metadata": {"continue": "more"}, "items": []});

@@ -115,7 +115,11 @@ where
                     if wants_all && !is_complete {
                         review = Some(self.start_review(&leftovers, &finished_signal, uncounted));
                     }
-                    runs.extend(leftovers.take());
+                    // After the Lease and maint's state were deleted, a finished run can have a higher term. The
+                    // election has not seen it, so it would end every leader until their terms reach it.
+                    let term = self.guard.term().0;
+                    let is_ours = |run: &Maintenance| run.status.as_ref().is_none_or(|status| status.term <= term);
+                    runs.extend(leftovers.take().into_iter().filter(is_ours));
                     self.start_reconcilers(&runs, &mut running, &run_state, &finished_signal);
                     RESYNC_INTERVAL
                 }

@@ -7,7 +7,7 @@ use kube::core::Resource;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::call::page_of;
+use super::call::{WRITE_LIMIT, page_of};
 use super::{Calls, WriteError};
 use crate::client::api;
 use crate::ports::{FULL_OBJECT_PAGE, MAX_HISTORY_PAGES};
@@ -34,7 +34,13 @@ pub(crate) async fn read_page<K: Resource<DynamicType = ()> + DeserializeOwned>(
 ) -> Result<ObjectPage<K>, WriteError> {
     let (field_selector, limit) = (field_selector.map(str::to_owned), Some(FULL_OBJECT_PAGE));
     let parameters = ListParams { field_selector, limit, continue_token, ..ListParams::default() };
-    let page = calls.read(api::all::<K>().list(&parameters)?).await?;
+    let reply = calls.exchange(api::all::<K>().list(&parameters)?, WRITE_LIMIT).await.map_err(WriteError::for_read)?;
+    // A long history can take longer than a revision is kept. The server then offers the rest at the latest one.
+    let rest = reply.document.as_ref().and_then(|status| status.pointer("/metadata/continue")?.as_str());
+    if let Some(rest) = rest.filter(|rest| reply.code == 410 && !rest.is_empty()) {
+        return Ok(ObjectPage { objects: Vec::new(), malformed: Vec::new(), next: Some(rest.to_owned()) });
+    }
+    let page = reply.into_document().map_err(WriteError::for_read)?;
     let (kind, mut objects, mut malformed) = (K::kind(&()), Vec::new(), Vec::new());
     let (items, token) = page_of(&page, &format!("{kind}List"))?;
     for item in items {

@@ -155,7 +155,8 @@ impl History {
         if !self.needs_scan(clock, may_refresh) {
             return;
         }
-        if progress.as_ref().is_none_or(|scan| clock.instant().duration_since(scan.result.at) > SCAN_AGE) {
+        let max_age = if self.state().is_leader { LEADER_SCAN_AGE } else { SCAN_AGE };
+        if progress.as_ref().is_none_or(|scan| clock.instant().duration_since(scan.result.at) > max_age) {
             self.state().since_scan.clear();
             *progress = Some(start_scan(reader, clock, settings).await);
         }

@@ -79,6 +79,10 @@ pub(super) async fn page<S: Source>(
             ReadError::Server("the list does not end".to_owned())
         }
         Ok(Ok(value)) => return Observation::Known { value, at },
+        // A long history can take longer than a revision is kept, and its readers need no consistent list.
+        Ok(Err(ReadError::Expired { rest: Some(rest), .. })) if continue_token.is_some_and(|token| token != rest) => {
+            return Observation::Known { value: Page { items: Vec::new(), continue_token: Some(rest) }, at };
+        }
         Ok(Err(error)) => error,
         Err(elapsed) => ReadError::Timeout(elapsed.to_string()),
     };
@@ -208,7 +212,7 @@ async fn one_namespace<S: Source>(
         let page = match read_page(reader, clock, super::PAGE_LIMIT, &request).await {
             Ok(page) => page,
             // The pages so far belong to an older state. Restart, a limited number of times.
-            Err(ReadError::Expired(_)) if token.is_some() && restarts < MAX_RESTARTS => {
+            Err(ReadError::Expired { .. }) if token.is_some() && restarts < MAX_RESTARTS => {
                 restarts += 1;
                 token = None;
                 items.truncate(first);

@@ -119,6 +119,7 @@ struct ListMetadata {
 #[serde(default)]
 struct Status {
     kind: String,
+    metadata: ListMetadata,
     message: String,
     reason: String,
     details: Option<StatusDetails>,
@@ -141,7 +142,10 @@ fn page<S: Source>(request: &PageRequest<'_>, head: &http::response::Parts, body
     Err(match status {
         401 | 403 => ReadError::Forbidden(text),
         404 if is_absent(request.spec, object.as_ref(), body) => ReadError::Absent,
-        410 => ReadError::Expired(text),
+        410 => {
+            let rest = object.and_then(|status| status.metadata.continue_token).filter(|token| !token.is_empty());
+            ReadError::Expired { detail: text, rest }
+        }
         429 => ReadError::Throttled { detail: text, retry_after: retry_after(head) },
         _ => ReadError::Server(text),
     })

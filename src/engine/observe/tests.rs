@@ -135,7 +135,7 @@ async fn joins_pages_and_keeps_malformed_objects() {
 
 #[tokio::test(start_paused = true)]
 async fn restarts_an_expired_list_once() {
-    let expired = || fail(ReadError::Expired("too old".to_owned()));
+    let expired = || fail(ReadError::Expired { detail: "too old".to_owned(), rest: Some("rest".to_owned()) });
     let script = Script::default().with(
         "nodes -",
         [

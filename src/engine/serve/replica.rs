@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use maint_core::api::SourceId;
-use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
 use maint_core::election::{InvalidTiming, Lost, Term};
 use maint_core::plan::{self, LeaderPlacement};
@@ -335,22 +334,15 @@ async fn restore_term<O: Observe, F, R: MaintenanceStore>(
     candidacy: &Candidacy,
 ) {
     let expected = Wanted { sources: BTreeSet::from([SourceId::ConfigMaps]), target: None, all_paths: false };
-    let facts = ports.observe.observe(&expected).await;
-    let mut highest = state::term_of(&facts, settings);
-    let is_gone = highest.is_none() && facts.config_maps.known().is_some();
-    let mut note = |runs: Vec<Maintenance>| {
-        highest = highest.max(runs.iter().filter_map(|run| run.status.as_ref()).map(|status| status.term).max());
+    let persisted = state::term_of(&ports.observe.observe(&expected).await, settings);
+    let in_records = match ports.maintenances.current().await {
+        Ok(current) => current.runs.iter().filter_map(|run| run.status.as_ref()).map(|status| status.term).max(),
+        Err(error) => {
+            tracing::warn!(%error, "cannot read the terms of the Maintenances");
+            None
+        }
     };
-    // A long history delays the start, so it is read only if maint's state is gone too.
-    let read = if is_gone {
-        ports.maintenances.visit(None, note).await.map(drop)
-    } else {
-        ports.maintenances.current().await.map(|current| note(current.runs))
-    };
-    if let Err(error) = read {
-        tracing::warn!(%error, "cannot read the terms of the Maintenances");
-    }
-    if let Some(highest) = highest {
+    if let Some(highest) = persisted.max(in_records) {
         let _ = candidacy.known_term(Term(highest)).await;
     }
 }

@@ -72,7 +72,7 @@ fn read_error(spec: &SourceSpec, refusal: &StatusError) -> ReadError {
     let text = format!("HTTP {code}: {text}");
     match code {
         401 | 403 => ReadError::Forbidden(text),
-        410 => ReadError::Expired(text),
+        410 => ReadError::Expired { detail: text, rest: None },
         429 => ReadError::Throttled {
             detail: text,
             retry_after: Duration::from_secs(refusal.retry_after().unwrap_or_default()),

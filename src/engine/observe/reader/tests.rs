@@ -152,3 +152,13 @@ fn builds_list_paths_without_a_resource_version() {
         assert_eq!(list_request(&request).expect("a request").uri(), expected);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_scan_continues_after_its_revision_has_expired() {
+    let status = json!({"kind": "Status", "metadata": {"continue": "rest"}});
+    let reader = KubeReader::new(client(move |_| response(410, &status)), Clock::real());
+    for (token, next) in [(Some("old"), Some("rest")), (Some("rest"), None), (None, None)] {
+        let page = crate::observe::list::page::<Node>(&reader, &Clock::real(), token).await;
+        assert_eq!(page.known().and_then(|page| page.continue_token.as_deref()), next, "{token:?}");
+    }
+}

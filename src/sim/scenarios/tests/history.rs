@@ -120,17 +120,23 @@ fn new_leaders_continue_a_run_deliver_its_notifications_and_count_the_history() 
 }
 
 #[test]
-fn a_term_on_the_last_page_is_restored_without_maints_state() {
+fn a_finished_run_of_a_lost_term_does_not_end_the_leader() {
     fn prepare(inner: &mut Inner, now: Timestamp) {
         long_history(inner, now);
-        let run = json!({"apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance", "metadata": {"name": "old-5"},
-            "spec": {"nodeName": "n1"}, "status": {"phase": "Cancelled", "term": 40}});
+        let run = json!({"apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance",
+            "metadata": {"name": "old-5", "finalizers": [maint_core::plan::FINALIZER]},
+            "spec": {"nodeName": "n1", "scope": "reboot", "action": "pod", "trigger": "manual"},
+            "status": {"phase": "Cancelled", "term": 40}});
         inner.store.seed(run, now).expect("a known kind");
     }
     async fn script(sim: &Simulation) {
         Person::new(sim, "person").request("reboot", "pod", false).await;
         sim.until_phase(&["Returning"]).await;
-        assert_eq!(sim.maintenance().and_then(|run| run.status).map(|status| status.term), Some(41));
+        let term = || sim.maintenance().and_then(|run| run.status).map(|status| status.term);
+        let before = term();
+        sim.until_phase(&["Settling"]).await;
+        assert_eq!(term(), before);
+        sim.cluster.lock().store.remove(&maintenance_key("old-5"));
     }
     let scenario = Scenario { prepare, script: |sim| Box::pin(script(sim)), ..SUCCESS };
     let result = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
