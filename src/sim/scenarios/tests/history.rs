@@ -136,11 +136,13 @@ fn a_finished_run_of_a_lost_term_does_not_end_the_leader() {
         let before = term();
         sim.until_phase(&["Settling"]).await;
         assert_eq!(term(), before);
-        sim.cluster.lock().store.remove(&maintenance_key("old-5"));
     }
     let scenario = Scenario { prepare, script: |sim| Box::pin(script(sim)), ..SUCCESS };
     let result = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
-    assert_eq!((result.end.outcome.as_str(), &result.violations), ("Proven", &Vec::new()), "{}", details(&result));
+    // The finalizer stays until a leader has that term (decision 0033).
+    let left = "Maintenance old-5 (Cancelled) has finished but still has its finalizer";
+    let found: Vec<_> = result.violations.iter().map(|violation| violation.what.as_str()).collect();
+    assert_eq!((result.end.outcome.as_str(), found), ("Proven", vec![left]), "{}", details(&result));
 }
 
 #[test]
