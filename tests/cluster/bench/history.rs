@@ -93,11 +93,11 @@ async fn measure(cluster: &Arc<Cluster>, runs: usize) -> Result<()> {
         Ok(metrics.contains(&series).then_some(()))
     })
     .await?;
-    subcommands(cluster, &maint, runs).await?;
+    let printed = subcommands(cluster, &maint, runs).await;
     let peak = resident(maint.id(REPLICAS[1]).context("no leader")?, "VmHWM")?.max(first_peak);
     println!("figure history.rss_mib {peak:.1} MiB");
     ensure!(peak < LIMIT_MIB, "a leader needed {peak:.0} MiB");
-    Ok(())
+    printed
 }
 
 async fn subcommands(cluster: &Cluster, maint: &Maint, runs: usize) -> Result<()> {
