@@ -1,6 +1,7 @@
 //! Invariants on leader election. Only the holder of a valid Lease writes, and only in its own term.
 
 use jiff::{SignedDuration, Timestamp};
+use maint_engine::execute::WRITE_LIMIT;
 use serde_json::Value;
 
 use super::views::{self, KURED_LOCK, changes};
@@ -71,7 +72,9 @@ pub fn only_the_leader_writes(rules: &Rules, history: &History) -> Vec<Violation
         if holder != step.client && !holder.starts_with(&format!("{}_", step.client)) {
             return report(format!("while {holder} held the lease"));
         }
-        if expiry(lease).is_none_or(|end| step.at >= end) {
+        // No client can recall a request that is in transit for longer than its timeout. If another leader has taken
+        // over by then, the check above applies.
+        if expiry(lease).is_none_or(|end| step.at.min(step.sent + WRITE_LIMIT) >= end) {
             return report("after its lease had expired".to_owned());
         }
         let term = lease.at("/spec/leaseTransitions").and_then(Value::as_i64).unwrap_or(0);
@@ -209,6 +212,23 @@ pub(super) mod tests {
             history.start("n1");
             history.wait(31);
             history.uncordon("n1");
+        }),
+        ("sent too shortly before the lease expires", true, |history| {
+            history.start("n1");
+            history.wait(25);
+            history.in_transit(6, |history| history.uncordon("n1"));
+        }),
+        ("sent in time by a process that then froze", false, |history| {
+            history.start("n1");
+            history.in_transit(75, |history| history.uncordon("n1"));
+        }),
+        ("and applied after another leader took over", true, |history| {
+            history.start("n1");
+            history.in_transit(75, |history| {
+                history.leader("maint-2", 4);
+                history.client = "maint-1".to_owned();
+                history.uncordon("n1");
+            });
         }),
         ("a renewed lease", false, |history| {
             history.start("n1");

@@ -155,10 +155,21 @@ pub fn safe_evictions(rules: &Rules, history: &History) -> Vec<Violation> {
     found
 }
 
+/// The nodes whose run with the strategy `drain` ends in this step.
+fn drain_ends(step: &Step) -> impl Iterator<Item = &str> {
+    changes(step, "maint.dev", "maintenances")
+        .filter(|change| !change.after.as_deref().is_some_and(views::in_flight))
+        .filter_map(|change| change.before.as_deref())
+        .filter(|run| views::in_flight(run) && object::text(run, "/status/strategy") == "drain")
+        .map(|run| object::text(run, "/spec/nodeName"))
+}
+
 /// `cordon-only-no-evictions`: maint requests no eviction unless the strategy is `drain`.
 pub fn cordon_only_evicts_nothing(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
+    let mut ended_at: BTreeMap<String, Timestamp> = BTreeMap::new();
     history.replay(|objects, step| {
+        ended_at.extend(drain_ends(step).map(|node| (node.to_owned(), step.at)));
         if !rules.is_by_maint(step) || !is_eviction(step) {
             return;
         }
@@ -175,7 +186,8 @@ pub fn cordon_only_evicts_nothing(rules: &Rules, history: &History) -> Vec<Viola
                     return;
                 }
                 let strategy = views::maintenance_of(objects, node).map_or_else(String::new, strategy);
-                if strategy != "drain" {
+                let was_sent_by_drain = ended_at.get(node).is_some_and(|end| step.sent < *end);
+                if strategy != "drain" && !was_sent_by_drain {
                     report(node, &strategy);
                 }
             }
@@ -361,6 +373,18 @@ pub(super) mod tests {
             history.record("n1", |status| status["strategy"] = json!("cordon-only"));
             history.add_budget("web-n1", 0);
             history.evict("web-n1", Some("uid-web-n1"));
+        }),
+        ("sent by a drain that has ended since", false, |history| {
+            history.start("n1");
+            history.in_transit(3, |history| {
+                history.record("n1", |status| status["phase"] = json!("Failed"));
+                history.evict("web-n1", Some("uid-web-n1"));
+            });
+        }),
+        ("sent after the drain has ended", true, |history| {
+            history.start("n1");
+            history.record("n1", |status| status["phase"] = json!("Failed"));
+            history.in_transit(3, |history| history.evict("web-n1", Some("uid-web-n1")));
         }),
         ("the strategy was lost", true, |history| {
             history.start("n1");

@@ -153,6 +153,14 @@ impl HistoryBuilder {
         self.trace.push(step);
     }
 
+    /// Records requests that were sent now and arrive `seconds` later.
+    pub fn in_transit(&mut self, seconds: i64, act: impl FnOnce(&mut Self)) {
+        let (first, sent) = (self.trace.steps().len(), self.now);
+        self.wait(seconds);
+        act(self);
+        self.trace.set_sent(first, sent);
+    }
+
     /// Creates objects.
     pub fn seed(&mut self, client: &str, objects: Vec<Value>) {
         let step = Step::act(client, self.now);
