@@ -69,13 +69,13 @@ nothing_is_left() {
   assert_equal "$(kubectl -n maint-actions get pods -o name)" ""
   assert_equal "$(kured_lock)" null
 }
-kured_lock() { kubectl -n kube-system get daemonset kured -o json | jq '.metadata.annotations["weave.works/kured-node-lock"]'; }
+kured_lock() { kubectl -n "$KURED_NAMESPACE" get daemonset kured -o json | jq '.metadata.annotations["weave.works/kured-node-lock"]'; }
 
 # No role, binding, namespace for pods, cordon, lock entry or finalizer of maint is left.
 maint_is_gone() {
   nothing_is_left
   expect 1 "" grep maint <<<"$(kubectl get clusterroles,clusterrolebindings,roles,rolebindings,namespaces -A -o name | grep -vx namespace/maint)"
-  expect 1 no kubectl auth can-i patch daemonset/kured -n kube-system --as "system:serviceaccount:$NAMESPACE:maint"
+  expect 1 no kubectl auth can-i patch daemonset/kured -n "$KURED_NAMESPACE" --as "system:serviceaccount:$NAMESPACE:maint"
   expect 1 "" grep -E "maint.dev/(owner|in-flight)" <<<"$(kubectl get nodes -o yaml && kubectl get maintenances -o yaml 2>&1)"
 }
 

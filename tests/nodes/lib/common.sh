@@ -9,6 +9,7 @@ NODES=("${ALL_NODES[@]}")
 [[ ! -r $STATE/nodes ]] || read -ra NODES <"$STATE/nodes"
 # Where maint is installed. It is not the default namespace, so that a hard-coded name fails.
 NAMESPACE=ops
+KURED_NAMESPACE=kube-system
 # Nothing of the caller's environment, such as a proxy or a kubeconfig, reaches the cluster.
 readonly CLEAN_ENV=(env -i "PATH=$STATE/bin:/usr/sbin:/usr/bin" "HOME=$STATE/home" USER=tester LANG=C.UTF-8 "KUBECONFIG=$STATE/admin.conf")
 readonly DROP_CAPABILITIES=(setpriv --bounding-set "-sys_boot,-sys_module,-sys_time")

@@ -58,9 +58,11 @@ install_kured() {
   cp "$HERE/manifests/kured-rbac.yaml" "$overlay"
   cp "$ROOT/tests/fixtures/kured-raw/kured.yaml" "$overlay/kured-ds.yaml"
   documented kured/README.md components | cat - "$HERE/manifests/kured-overlay.yaml" >"$overlay/kustomization.yaml"
-  kubectl kustomize "$overlay" | sed "s/maint.maint.svc/maint.$NAMESPACE.svc/" |
+  [[ $KURED_NAMESPACE == kube-system ]] ||
+    echo "      - {op: add, path: /spec/template/spec/containers/0/args/-, value: --ds-namespace=$KURED_NAMESPACE}" >>"$overlay/kustomization.yaml"
+  kubectl kustomize "$overlay" | sed "s/maint.maint.svc/maint.$NAMESPACE.svc/; s/namespace: kube-system/namespace: $KURED_NAMESPACE/" |
     kubectl apply --server-side --force-conflicts -l '!app.kubernetes.io/part-of' -f -
-  kubectl -n kube-system rollout status daemonset/kured --timeout=120s
+  kubectl -n "$KURED_NAMESPACE" rollout status daemonset/kured --timeout=120s
 }
 
 install_all() {
