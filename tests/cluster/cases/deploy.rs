@@ -95,7 +95,6 @@ async fn manifests_are_accepted(cluster: Arc<Cluster>) -> Result<()> {
 const UNUSED: &[(&str, &str, &str, &str)] = &[
     ("list", "persistentvolumes", "", "a pod with a claim on the node, of which this cluster has none"),
     ("list", "persistentvolumeclaims", "", "a pod with a claim on the node, of which this cluster has none"),
-    ("list", "namespaces", "", "a webhook for pods that selects namespaces by label"),
     ("list", "configmaps", "", "Cilium's ConfigMap; maint's own ConfigMaps are listed in every run"),
     ("create", "maintenances", "", "kured's reboot requests: `kured::a_night_by_the_manifests`"),
     ("list", "backingimages", "", "a Longhorn volume with a backing image"),
