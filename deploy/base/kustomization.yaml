@@ -1,4 +1,4 @@
-# maint itself: namespace, CRDs, service accounts, RBAC and two replicas. See README.md.
+# maint itself: namespace, CRDs, service accounts, RBAC, admission policies and two replicas. See README.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -6,6 +6,8 @@ resources:
   - crds.yaml
   - serviceaccounts.yaml
   - rbac.yaml
+  - policies.yaml
+  - policies-usernames.yaml
   - deployment.yaml
   - service.yaml
   - poddisruptionbudget.yaml
@@ -16,6 +18,11 @@ configMapGenerator:
     namespace: maint
     files:
       - maint.toml
+    options:
+      annotations:
+        maint.dev/image: maint
+configurations:
+  - references.yaml
 labels:
   - pairs:
       app.kubernetes.io/part-of: maint

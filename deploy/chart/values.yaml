@@ -86,6 +86,21 @@ monitoring:
   # The labels by which your Prometheus selects them, such as {release: kube-prometheus-stack}.
   labels: {}
 
+# Limits what the service's account may write. See "Admission policies" in deploy/README.md.
+admissionPolicies:
+  enabled: true
+  # Patterns for the keys of kured's --post-reboot-node-labels, such as ['example.com/.*']. Without any, maint may set
+  # every label outside the prefixes of Kubernetes.
+  nodeLabels: []
+  # More patterns for the path of kured's sentinel on the node.
+  sentinelPaths: []
+  # More keys of kured's lock, if it is on a DaemonSet without the flag --lock-annotation.
+  lockAnnotations: []
+  # Prefixes that a mutating webhook gives to images, such as [mirror.example/]. maint may run any image below them.
+  imagePrefixes: []
+  # Environment variables that a mutating webhook adds to maint's pods.
+  injectedEnv: []
+
 # RBAC subjects for the user roles, such as [{kind: Group, name: ops}].
 access:
   viewers: []

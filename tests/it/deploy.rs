@@ -68,6 +68,32 @@ fn the_chart_has_the_rules_and_the_dashboard() {
     }
 }
 
+#[test]
+fn the_chart_has_the_admission_policies() {
+    for name in ["policies.yaml", "policies-usernames.yaml"] {
+        let text = read_text(&root().join("deploy/base").join(name));
+        assert_or_bless(&root().join("deploy/chart/generated").join(name), &text);
+    }
+}
+
+/// Without the condition, a policy would deny the writes of every user and controller.
+#[test]
+fn the_policies_of_the_service_match_only_its_account() {
+    let all = documents(&root().join("deploy/base/policies.yaml"));
+    let expected = &all[0]["spec"]["matchConditions"];
+    assert_eq!(expected[0]["name"], "is-the-service");
+    for [policy, binding] in all.as_chunks().0 {
+        let (name, spec) = (&policy["metadata"]["name"], &policy["spec"]);
+        assert_eq!((&spec["matchConditions"], spec["failurePolicy"].as_str()), (expected, Some("Fail")), "{name}");
+        assert_eq!(&binding["spec"]["policyName"], name);
+        // maint takes 422, the default, for a conflict over kured's lock.
+        assert!(
+            spec["validations"].as_array().expect("a list").iter().all(|rule| rule["reason"] == "Forbidden"),
+            "{name}"
+        );
+    }
+}
+
 /// The `spec` of the PrometheusRule, which is also a rule file.
 pub fn alert_rules() -> Value {
     documents(&root().join("deploy/monitoring/prometheusrule.yaml"))[0]["spec"].take()

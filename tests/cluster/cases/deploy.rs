@@ -47,10 +47,9 @@ pub async fn apply(cluster: &Cluster, folder: &str, flags: &[&str]) -> Result<()
     Ok(())
 }
 
-/// Installs maint with action `pod`.
+/// Installs maint with action `pod`, and with the images of the harness in its configuration.
 pub async fn install(cluster: &Cluster) -> Result<()> {
-    apply(cluster, "deploy/base", &[]).await?;
-    apply(cluster, "deploy/actions", &[]).await?;
+    apply(cluster, "tests/fixtures/deploy-cluster", &[]).await?;
     wait_served(cluster).await
 }
 
@@ -60,7 +59,7 @@ async fn manifests_are_accepted(cluster: Arc<Cluster>) -> Result<()> {
     apply(&cluster, "tests/fixtures/kured-raw", &[]).await?;
     apply(&cluster, "deploy/coredns-floor", &[]).await?;
     // Applying again causes no errors or warnings.
-    apply(&cluster, "deploy/base", &[]).await?;
+    install(&cluster).await?;
     let client = cluster.any_client().await?;
     // The critical-pod quota, Pod Security and the scheduler must allow two replicas on two nodes.
     let pods = wait::until(wait::CONTROLLERS, "two ready replicas", || async {

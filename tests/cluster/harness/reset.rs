@@ -132,7 +132,10 @@ async fn remove_installation(client: &Client, immediately: &Value) -> Result<()>
     client.delete("/apis/apps/v1/namespaces/kube-system/daemonsets/kured", Some(immediately)).await?;
     let rbac = "/apis/rbac.authorization.k8s.io/v1";
     let mut kinds: Vec<String> = ["clusterrolebindings", "clusterroles"].map(|kind| format!("{rbac}/{kind}")).to_vec();
-    for namespace in ["maint", "maint-actions", "maint-canary", "maint-probe", "kube-system", "default"] {
+    let policies = ["validatingadmissionpolicybindings", "validatingadmissionpolicies"];
+    kinds.extend(policies.map(|kind| format!("/apis/admissionregistration.k8s.io/v1/{kind}")));
+    for namespace in ["maint", "maint-actions", "maint-canary", "maint-hooks", "maint-probe", "kube-system", "default"]
+    {
         kinds.extend(["rolebindings", "roles"].map(|kind| format!("{rbac}/namespaces/{namespace}/{kind}")));
     }
     for kind in kinds {
