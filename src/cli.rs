@@ -2,6 +2,7 @@
 //! diagnostics go to stderr.
 
 mod action;
+mod author;
 mod claim;
 mod cluster;
 mod commands;
@@ -196,7 +197,7 @@ enum Command {
     Halt(halt::Halt),
     /// Resume maintenance after a halt
     #[command(alias = "unpause")]
-    Unhalt(cluster::Requester),
+    Unhalt(author::Requester),
     /// Show or reset the circuit breaker, which stops unattended runs after failures
     #[command(subcommand)]
     Breaker(commands::breaker::Breaker),

@@ -56,7 +56,7 @@ spec:
                     description: When the command was issued, RFC 3339 UTC.
                     type: string
                   by:
-                    description: Who issued the command.
+                    description: Who issued the command. It is free text, and changes only together with `at`.
                     type: string
                   exitCode:
                     description: "For `actionDone`: the exit code of the failed command."
@@ -66,6 +66,22 @@ spec:
                   failed:
                     description: "For `actionDone`: the external command failed."
                     type: boolean
+                  verified:
+                    description: The API server's name for the user, if the client recorded it.
+                    nullable: true
+                    properties:
+                      at:
+                        description: >-
+                          The `at` of that command. If it differs, a client has replaced the command and
+                          left this field behind.
+                        type: string
+                      username:
+                        description: The name that `kubectl auth whoami` shows.
+                        type: string
+                    required:
+                    - at
+                    - username
+                    type: object
                 required:
                 - at
                 - by
@@ -81,7 +97,7 @@ spec:
                     description: When the command was issued, RFC 3339 UTC.
                     type: string
                   by:
-                    description: Who issued the command.
+                    description: Who issued the command. It is free text, and changes only together with `at`.
                     type: string
                   exitCode:
                     description: "For `actionDone`: the exit code of the failed command."
@@ -91,6 +107,22 @@ spec:
                   failed:
                     description: "For `actionDone`: the external command failed."
                     type: boolean
+                  verified:
+                    description: The API server's name for the user, if the client recorded it.
+                    nullable: true
+                    properties:
+                      at:
+                        description: >-
+                          The `at` of that command. If it differs, a client has replaced the command and
+                          left this field behind.
+                        type: string
+                      username:
+                        description: The name that `kubectl auth whoami` shows.
+                        type: string
+                    required:
+                    - at
+                    - username
+                    type: object
                 required:
                 - at
                 - by
@@ -112,7 +144,7 @@ spec:
                     description: When the command was issued, RFC 3339 UTC.
                     type: string
                   by:
-                    description: Who issued the command.
+                    description: Who issued the command. It is free text, and changes only together with `at`.
                     type: string
                   exitCode:
                     description: "For `actionDone`: the exit code of the failed command."
@@ -122,6 +154,22 @@ spec:
                   failed:
                     description: "For `actionDone`: the external command failed."
                     type: boolean
+                  verified:
+                    description: The API server's name for the user, if the client recorded it.
+                    nullable: true
+                    properties:
+                      at:
+                        description: >-
+                          The `at` of that command. If it differs, a client has replaced the command and
+                          left this field behind.
+                        type: string
+                      username:
+                        description: The name that `kubectl auth whoami` shows.
+                        type: string
+                    required:
+                    - at
+                    - username
+                    type: object
                 required:
                 - at
                 - by
@@ -141,7 +189,7 @@ spec:
                     description: When the command was issued, RFC 3339 UTC.
                     type: string
                   by:
-                    description: Who issued the command.
+                    description: Who issued the command. It is free text, and changes only together with `at`.
                     type: string
                   exitCode:
                     description: "For `actionDone`: the exit code of the failed command."
@@ -151,6 +199,22 @@ spec:
                   failed:
                     description: "For `actionDone`: the external command failed."
                     type: boolean
+                  verified:
+                    description: The API server's name for the user, if the client recorded it.
+                    nullable: true
+                    properties:
+                      at:
+                        description: >-
+                          The `at` of that command. If it differs, a client has replaced the command and
+                          left this field behind.
+                        type: string
+                      username:
+                        description: The name that `kubectl auth whoami` shows.
+                        type: string
+                    required:
+                    - at
+                    - username
+                    type: object
                 required:
                 - at
                 - by
@@ -170,7 +234,9 @@ spec:
                   description: A gate that a user has overridden.
                   properties:
                     by:
-                      description: The user who set the override.
+                      description: >-
+                        The user who set the override. It is free text; `spec.requestedByUsername` has
+                        the real name.
                       type: string
                     gate:
                       description: ID of the gate.
@@ -190,7 +256,13 @@ spec:
                 type: string
               requestedBy:
                 default: ""
-                description: Who requested the maintenance, if known.
+                description: Who requested the maintenance, if known. It is free text.
+                type: string
+              requestedByUsername:
+                description: >-
+                  The API server's name for the user who created the Maintenance, if the client
+                  recorded it.
+                nullable: true
                 type: string
               resume:
                 description: >-
@@ -205,7 +277,7 @@ spec:
                     description: When the command was issued, RFC 3339 UTC.
                     type: string
                   by:
-                    description: Who issued the command.
+                    description: Who issued the command. It is free text, and changes only together with `at`.
                     type: string
                   exitCode:
                     description: "For `actionDone`: the exit code of the failed command."
@@ -215,6 +287,22 @@ spec:
                   failed:
                     description: "For `actionDone`: the external command failed."
                     type: boolean
+                  verified:
+                    description: The API server's name for the user, if the client recorded it.
+                    nullable: true
+                    properties:
+                      at:
+                        description: >-
+                          The `at` of that command. If it differs, a client has replaced the command and
+                          left this field behind.
+                        type: string
+                      username:
+                        description: The name that `kubectl auth whoami` shows.
+                        type: string
+                    required:
+                    - at
+                    - username
+                    type: object
                 required:
                 - at
                 - by
@@ -279,12 +367,30 @@ spec:
               rule: >-
                 has(self.cause) == has(oldSelf.cause) && (!has(self.cause) || self.cause ==
                 oldSelf.cause)
+            - message: spec.requestedBy is immutable
+              rule: >-
+                has(self.requestedBy) == has(oldSelf.requestedBy) && (!has(self.requestedBy) ||
+                self.requestedBy == oldSelf.requestedBy)
+            - message: spec.requestedByUsername is immutable
+              rule: >-
+                has(self.requestedByUsername) == has(oldSelf.requestedByUsername) &&
+                (!has(self.requestedByUsername) || self.requestedByUsername == oldSelf.requestedByUsername)
+            - message: spec.overrides is immutable
+              rule: >-
+                has(self.overrides) == has(oldSelf.overrides) && (!has(self.overrides) ||
+                self.overrides == oldSelf.overrides)
             - message: spec.claimed can be set only once
               rule: "!has(oldSelf.claimed) || (has(self.claimed) && self.claimed == oldSelf.claimed)"
             - message: spec.actionDone can be set only once
               rule: "!has(oldSelf.actionDone) || (has(self.actionDone) && self.actionDone == oldSelf.actionDone)"
             - message: spec.supersededBy can be set only once
               rule: "!has(oldSelf.supersededBy) || (has(self.supersededBy) && self.supersededBy == oldSelf.supersededBy)"
+            - message: the author of spec.approved is immutable; a new command needs a new time
+              rule: "!has(self.approved) || !has(oldSelf.approved) || self.approved.at != oldSelf.approved.at || (self.approved.by == oldSelf.approved.by && has(self.approved.verified) == has(oldSelf.approved.verified) && (!has(self.approved.verified) || self.approved.verified == oldSelf.approved.verified))"
+            - message: the author of spec.resume is immutable; a new command needs a new time
+              rule: "!has(self.resume) || !has(oldSelf.resume) || self.resume.at != oldSelf.resume.at || (self.resume.by == oldSelf.resume.by && has(self.resume.verified) == has(oldSelf.resume.verified) && (!has(self.resume.verified) || self.resume.verified == oldSelf.resume.verified))"
+            - message: the author of spec.cancel is immutable; a new command needs a new time
+              rule: "!has(self.cancel) || !has(oldSelf.cancel) || self.cancel.at != oldSelf.cancel.at || (self.cancel.by == oldSelf.cancel.by && has(self.cancel.verified) == has(oldSelf.cancel.verified) && (!has(self.cancel.verified) || self.cancel.verified == oldSelf.cancel.verified))"
           status:
             description: The observed state of a run. Only the leader writes it.
             nullable: true
@@ -338,7 +444,7 @@ spec:
                         description: When the command was issued, RFC 3339 UTC.
                         type: string
                       by:
-                        description: Who issued the command.
+                        description: Who issued the command. It is free text, and changes only together with `at`.
                         type: string
                       exitCode:
                         description: "For `actionDone`: the exit code of the failed command."
@@ -348,6 +454,22 @@ spec:
                       failed:
                         description: "For `actionDone`: the external command failed."
                         type: boolean
+                      verified:
+                        description: The API server's name for the user, if the client recorded it.
+                        nullable: true
+                        properties:
+                          at:
+                            description: >-
+                              The `at` of that command. If it differs, a client has replaced the command and
+                              left this field behind.
+                            type: string
+                          username:
+                            description: The name that `kubectl auth whoami` shows.
+                            type: string
+                        required:
+                        - at
+                        - username
+                        type: object
                     required:
                     - at
                     - by
@@ -843,7 +965,7 @@ spec:
                     description: When the command was issued, RFC 3339 UTC.
                     type: string
                   by:
-                    description: Who issued the command.
+                    description: Who issued the command. It is free text, and changes only together with `at`.
                     type: string
                   exitCode:
                     description: "For `actionDone`: the exit code of the failed command."
@@ -853,6 +975,22 @@ spec:
                   failed:
                     description: "For `actionDone`: the external command failed."
                     type: boolean
+                  verified:
+                    description: The API server's name for the user, if the client recorded it.
+                    nullable: true
+                    properties:
+                      at:
+                        description: >-
+                          The `at` of that command. If it differs, a client has replaced the command and
+                          left this field behind.
+                        type: string
+                      username:
+                        description: The name that `kubectl auth whoami` shows.
+                        type: string
+                    required:
+                    - at
+                    - username
+                    type: object
                 required:
                 - at
                 - by
@@ -870,7 +1008,7 @@ spec:
                     description: When the command was issued, RFC 3339 UTC.
                     type: string
                   by:
-                    description: Who issued the command.
+                    description: Who issued the command. It is free text, and changes only together with `at`.
                     type: string
                   exitCode:
                     description: "For `actionDone`: the exit code of the failed command."
@@ -880,6 +1018,22 @@ spec:
                   failed:
                     description: "For `actionDone`: the external command failed."
                     type: boolean
+                  verified:
+                    description: The API server's name for the user, if the client recorded it.
+                    nullable: true
+                    properties:
+                      at:
+                        description: >-
+                          The `at` of that command. If it differs, a client has replaced the command and
+                          left this field behind.
+                        type: string
+                      username:
+                        description: The name that `kubectl auth whoami` shows.
+                        type: string
+                    required:
+                    - at
+                    - username
+                    type: object
                 required:
                 - at
                 - by
@@ -1625,7 +1779,9 @@ spec:
                     description: When the post-check was accepted, RFC 3339 UTC.
                     type: string
                   by:
-                    description: The user who accepted the post-check.
+                    description: >-
+                      The user who accepted the post-check. It is free text, and changes only
+                      together with `at`.
                     type: string
                   reason:
                     description: The reason given by the user.
@@ -1636,6 +1792,22 @@ spec:
                       covered.
                     format: int64
                     type: integer
+                  verified:
+                    description: The API server's name for the user, if the client recorded it.
+                    nullable: true
+                    properties:
+                      at:
+                        description: >-
+                          The `at` of that command. If it differs, a client has replaced the command and
+                          left this field behind.
+                        type: string
+                      username:
+                        description: The name that `kubectl auth whoami` shows.
+                        type: string
+                    required:
+                    - at
+                    - username
+                    type: object
                 required:
                 - at
                 - by
@@ -1666,6 +1838,9 @@ spec:
             required:
             - kind
             type: object
+            x-kubernetes-validations:
+            - message: the author of spec.accepted is immutable; a new command needs a new time
+              rule: "!has(self.accepted) || !has(oldSelf.accepted) || self.accepted.at != oldSelf.accepted.at || (self.accepted.by == oldSelf.accepted.by && has(self.accepted.verified) == has(oldSelf.accepted.verified) && (!has(self.accepted.verified) || self.accepted.verified == oldSelf.accepted.verified))"
           status:
             description: The content of a report. Only the leader writes it.
             nullable: true

@@ -35,10 +35,10 @@ pub fn evaluate_claim(maintenance: &Maintenance, by: &str, boot_id: Option<&str>
             let in_time = matches!(phase, Phase::Acting | Phase::Returning);
             return if in_time { Claim::Owned } else { never(format!("the run is already {phase}")) };
         }
-        return Claim::Never { why: format!("claimed by {}", command.by), taken: true };
+        return Claim::Never { why: format!("claimed by {}", command.author()), taken: true };
     }
     if let Some(command) = &spec.cancel {
-        return never(format!("cancelled by {}", command.by));
+        return never(format!("cancelled by {}", command.author()));
     }
     if let Some(newer) = &spec.superseded_by {
         return never(format!("superseded by {newer}"));
@@ -131,7 +131,12 @@ mod tests {
                 Some("b1"),
                 never("the run is Held", false),
             ),
-            ("claimed", acting(|r| r.spec.claimed = command()), Some("b1"), never("claimed by ben", true)),
+            (
+                "claimed",
+                acting(|r| r.spec.claimed = command()),
+                Some("b1"),
+                never("claimed by ben (name not verified)", true),
+            ),
             (
                 "own claim whose response was lost",
                 acting(|r| r.spec.claimed = Some(OperatorCommand { by: "anna".into(), ..OperatorCommand::default() })),
@@ -147,7 +152,12 @@ mod tests {
                 None,
                 never("the run is already Held", false),
             ),
-            ("cancelled", acting(|r| r.spec.cancel = command()), Some("b1"), never("cancelled by ben", false)),
+            (
+                "cancelled",
+                acting(|r| r.spec.cancel = command()),
+                Some("b1"),
+                never("cancelled by ben (name not verified)", false),
+            ),
             (
                 "superseded",
                 acting(|r| r.spec.superseded_by = Some("m".into())),

@@ -1,15 +1,13 @@
-//! Shared by the subcommands that work with a cluster: the connection, Maintenance lookups, the user's name and error
-//! messages.
+//! Shared by the subcommands that work with a cluster: the connection, Maintenance lookups and error messages.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use clap::Args;
 use kube::api::GetParams;
-use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, OperatorCommand};
-use maint_core::api::{Phase, SourceId, Time, UnknownName, names};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport};
+use maint_core::api::{Phase, SourceId, UnknownName, names};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, FailureKind, Fields, Item, Lease, Node, Observation, Source as _};
 use maint_core::jiff::Timestamp;
@@ -37,38 +35,6 @@ const LEASE_BYTES: usize = 256 * 1024;
 /// The hint for an API server that responds with errors.
 const UNHEALTHY_SERVER_HINT: &str = "check the API server with `kubectl get --raw '/readyz?verbose'`, then try again";
 const MAX_NAMES_IN_ERROR: usize = 10;
-
-/// The user who issues a command.
-#[derive(Debug, Clone, Args)]
-pub struct Requester {
-    /// Name to record as the requester [default: USER@host]
-    #[arg(long = "as", value_name = "NAME")]
-    person: Option<String>,
-}
-
-impl Requester {
-    /// The user's name, which is never empty.
-    /// Fails if `--as` is empty.
-    pub fn name(&self) -> Result<String, Failure> {
-        match &self.person {
-            Some(name) if name.trim().is_empty() => Err(Failure::usage("--as must not be empty")),
-            Some(name) => Ok(name.trim().to_owned()),
-            None => {
-                let user = variable("USER").or_else(|| variable("LOGNAME")).unwrap_or_else(|| "unknown".to_owned());
-                Ok(host().map_or(user.clone(), |host| format!("{user}@{host}")))
-            }
-        }
-    }
-}
-
-fn variable(name: &str) -> Option<String> {
-    std::env::var(name).ok().map(|value| value.trim().to_owned()).filter(|value| !value.is_empty())
-}
-
-fn host() -> Option<String> {
-    let file = || std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
-    variable("HOSTNAME").or_else(file).map(|name| name.trim().to_owned()).filter(|name| !name.is_empty())
-}
 
 /// An RBAC permission that a call needs, for the error that reports it as missing.
 #[derive(Debug, Clone, Copy)]
@@ -374,19 +340,6 @@ impl Session {
         }
         Err(Failure::usage(unknown.to_string()).into())
     }
-
-    /// Builds an operator command. It is never dated before the start of the current phase, because the leader ignores
-    /// older commands and the local clock may be behind the leader's.
-    pub fn command(&self, by: &str, maintenance: &Maintenance) -> OperatorCommand {
-        let started =
-            maintenance.status.as_ref().and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant);
-        let now = self.now();
-        OperatorCommand {
-            by: by.to_owned(),
-            at: Time::from(started.map_or(now, |started| started.max(now))),
-            ..OperatorCommand::default()
-        }
-    }
 }
 
 /// The result of [`Session::newest`].
@@ -514,16 +467,6 @@ mod tests {
         assert!(text.contains("no maint role grants it to users"), "{text}");
         let text = forbidden(Permission::READ, "HTTP 401: Unauthorized").to_string();
         assert!(text.starts_with("the API server rejected your credentials: "), "{text}");
-    }
-
-    #[test]
-    fn the_requester_name_is_never_empty() {
-        let rows = [("given", Some(" anna "), Some("anna")), ("empty", Some(" "), None)];
-        for (row, given, expected) in rows {
-            let who = Requester { person: given.map(str::to_owned) };
-            assert_eq!(who.name().ok().as_deref(), expected, "{row}");
-        }
-        assert!(!Requester { person: None }.name().expect("a name").is_empty());
     }
 
     #[test]

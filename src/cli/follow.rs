@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
-use maint_core::api::{Outcome, Phase};
+use maint_core::api::{Author, Outcome, Phase};
 use maint_core::jiff::Timestamp;
 use maint_core::report::Follow;
 use maint_core::text::sanitize;
@@ -242,7 +242,7 @@ pub async fn conclude(
     session: &Session,
     common: &Common,
     name: &str,
-    by: &str,
+    by: &Author,
     ended: WatchEnd,
 ) -> anyhow::Result<Exit> {
     match ended {
@@ -294,7 +294,7 @@ fn held_hints(maintenance: &Maintenance, name: &str) -> String {
 }
 
 /// Cancels a run that no leader picked up, so that it does not start unexpectedly later. Returns the message to print.
-async fn give_up(session: &Session, name: &str, by: &str) -> String {
+async fn give_up(session: &Session, name: &str, by: &Author) -> String {
     let seconds = LEADER_TIMEOUT.as_secs();
     let maintenance = match session.maintenances.get(name).await {
         Ok(Some(maintenance)) => maintenance,

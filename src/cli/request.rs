@@ -14,7 +14,8 @@ use maint_core::preview::{self, ActionChoice};
 use maint_core::text::{duration, sanitize};
 use maint_engine::execute::WriteError;
 
-use super::cluster::{Permission, Requester, Session, conflict, explain, name_and_phase};
+use super::author::Requester;
+use super::cluster::{Permission, Session, conflict, explain, name_and_phase};
 use super::commands::check::unread_sources;
 use super::input::quoted;
 use super::live::ConnectError;
@@ -59,7 +60,8 @@ pub struct RequestArgs {
 }
 
 impl RequestArgs {
-    /// Builds the spec and validates what needs no cluster. If `action` is `None`, the caller chooses one later.
+    /// Builds the spec without its author, and validates what needs no cluster. If `action` is `None`, the caller
+    /// chooses one later.
     ///
     /// # Errors
     /// A usage error for an unknown or non-overridable gate, a strategy weaker than the scope's, or no way to confirm.
@@ -71,15 +73,14 @@ impl RequestArgs {
         action: Option<Action>,
         waits: bool,
     ) -> Result<MaintenanceSpec, Failure> {
-        let by = self.who.name()?;
+        self.who.name()?;
         if self.strategy == Some(Strategy::CordonOnly) && scope.strategy == Strategy::Drain {
             return Err(Failure::usage(format!(
                 "scope `{}` requires a drain; --strategy cannot be weaker than the scope's strategy",
                 scope.name
             )));
         }
-        let overrides =
-            self.overrides.iter().map(|text| parse_override(text, &by, settings)).collect::<Result<_, _>>()?;
+        let overrides = self.overrides.iter().map(|text| parse_override(text, settings)).collect::<Result<_, _>>()?;
         if !self.yes && !self.dry_run && !can_prompt() {
             return Err(Failure::usage("cannot ask for confirmation without a terminal; use --yes to confirm"));
         }
@@ -89,7 +90,6 @@ impl RequestArgs {
             scope: scope.name.clone(),
             action: action.map(Into::into).unwrap_or_default(),
             trigger: Trigger::Manual.into(),
-            requested_by: by,
             reason: self.reason.clone(),
             strategy: self.strategy.map(Into::into),
             command_waits: waits,
@@ -97,6 +97,13 @@ impl RequestArgs {
             overrides,
             ..MaintenanceSpec::default()
         })
+    }
+
+    /// Records the caller as the author of the request and of its overrides.
+    /// Fails if `--as` is empty.
+    pub async fn set_author(&self, session: &Session, spec: &mut MaintenanceSpec) -> Result<(), Failure> {
+        spec.set_author(&session.author(self.who.name()?).await);
+        Ok(())
     }
 
     /// Shows what the run would do and asks the user to confirm. With `--dry-run`, returns the exit code instead.
@@ -248,7 +255,7 @@ fn maintenance_name(node: &str, suffix: &str) -> String {
 }
 
 /// Parses `GATE=REASON`.
-fn parse_override(text: &str, by: &str, settings: &Settings) -> Result<Override, Failure> {
+fn parse_override(text: &str, settings: &Settings) -> Result<Override, Failure> {
     let (gate, reason) = text.split_once('=').unwrap_or((text, ""));
     let id: GateId =
         gate.parse().map_err(|unknown: maint_core::api::UnknownName| Failure::usage(unknown.to_string()))?;
@@ -266,7 +273,7 @@ fn parse_override(text: &str, by: &str, settings: &Settings) -> Result<Override,
     if reason.trim().is_empty() {
         return Err(Failure::usage(format!("--override {id} needs a reason: --override '{id}=REASON'")));
     }
-    Ok(Override { gate: id.as_str().to_owned(), reason: reason.trim().to_owned(), by: by.to_owned() })
+    Ok(Override { gate: id.as_str().to_owned(), reason: reason.trim().to_owned(), ..Override::default() })
 }
 
 fn can_prompt() -> bool {
@@ -331,9 +338,9 @@ mod tests {
             ("control-plane=x", Err("gate control-plane cannot be overridden")),
         ];
         for (text, expected) in rows {
-            match (parse_override(text, "anna", &settings), expected) {
+            match (parse_override(text, &settings), expected) {
                 (Ok(gate_override), Ok(reason)) => {
-                    assert_eq!((gate_override.reason.as_str(), gate_override.by.as_str()), (reason, "anna"), "{text}");
+                    assert_eq!(gate_override.reason, reason, "{text}");
                 }
                 (Err(error), Err(expected)) => assert!(error.text.starts_with(expected), "{text}: {error}"),
                 (got, _) => panic!("{text}: {got:?}"),

@@ -2,6 +2,7 @@
 //!
 //! Changing a serialized name is a breaking change for configuration files, dashboards and scripts.
 
+mod author;
 mod catalog;
 mod crds;
 mod custom;
@@ -18,6 +19,7 @@ mod time;
 pub mod v1alpha1;
 mod verdict;
 
+pub use author::{Author, Verified};
 pub(crate) use catalog::gate_table;
 pub use catalog::{Extent, GateId, Reason};
 pub use crds::crds;

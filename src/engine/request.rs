@@ -8,8 +8,11 @@ mod dry_run;
 mod events;
 mod inspect;
 
+use std::time::Duration;
+
+use k8s_openapi::api::authentication::v1::SelfSubjectReview;
 use k8s_openapi::api::core::v1::{ConfigMap, Node};
-use kube::api::Patch;
+use kube::api::{Patch, PostParams};
 use kube::core::Request;
 use maint_core::api::names::FIELD_MANAGER;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, OperatorCommand};
@@ -23,6 +26,8 @@ use crate::runtime::Clock;
 
 /// The field manager of a user's writes.
 const USER_MANAGER: &str = "maint-cli";
+/// The timeout for reading the caller's name.
+const REVIEW_TIMEOUT: Duration = Duration::from_secs(3);
 
 maint_core::api::names! {
     /// The spec fields that may change after creation.
@@ -38,6 +43,16 @@ maint_core::api::names! {
         /// Report that the external action has finished.
         ActionDone = "actionDone",
     }
+}
+
+/// Sets the `optional` fields that a command lacks to null. A merge patch would keep those of the previous command.
+fn replacing(mut command: Value, optional: &[&str]) -> Value {
+    if let Some(fields) = command.as_object_mut() {
+        for field in optional {
+            fields.entry(*field).or_insert(Value::Null);
+        }
+    }
+    command
 }
 
 /// Sends operator writes through a kube client or another [`Calls`] implementation.
@@ -66,6 +81,19 @@ impl<C: Calls> Requests<C> {
     /// Sends a merge patch on behalf of a user.
     async fn patch(&self, objects: &Request, name: &str, patch: Value) -> Result<(), WriteError> {
         self.calls.call(objects.patch(name, &patch_as(USER_MANAGER), &Patch::Merge(patch))?).await.map(drop)
+    }
+
+    /// The API server's name for the caller.
+    ///
+    /// # Errors
+    /// See [`WriteError`]. It times out early, so that it cannot delay a halt for long.
+    pub async fn username(&self) -> Result<String, WriteError> {
+        let body = api::body(&SelfSubjectReview::default())?;
+        let request = api::all::<SelfSubjectReview>().create(&PostParams::default(), body)?;
+        let response = self.clock.timeout(REVIEW_TIMEOUT, self.calls.call(request)).await;
+        let review = response.map_err(|_| WriteError::NotRead(format!("no response within {REVIEW_TIMEOUT:?}")))??;
+        let username = review["status"]["userInfo"]["username"].as_str().filter(|name| !name.is_empty());
+        username.map(str::to_owned).ok_or_else(|| WriteError::Server("the response has no username".to_owned()))
     }
 
     /// Creates a Maintenance.
@@ -110,7 +138,7 @@ impl<C: Calls> Requests<C> {
     /// # Errors
     /// See [`WriteError`].
     pub async fn accept(&self, report: &str, command: &Acceptance) -> Result<MaintenanceReport, WriteError> {
-        let patch = Patch::Merge(json!({"spec": {"accepted": command}}));
+        let patch = Patch::Merge(json!({"spec": {"accepted": replacing(json!(command), &["verified"])}}));
         decode(
             &*self.calls.call(api::all::<MaintenanceReport>().patch(report, &patch_as(USER_MANAGER), &patch)?).await?,
         )
@@ -128,6 +156,7 @@ impl<C: Calls> Requests<C> {
         command: &OperatorCommand,
         resource_version: Option<&str>,
     ) -> Result<(), WriteError> {
+        let command = replacing(json!(command), &["verified", "accept", "failed", "exitCode"]);
         let mut body = json!({"spec": {field.as_str(): command}});
         if let Some(version) = resource_version {
             body["metadata"] = json!({"resourceVersion": version});

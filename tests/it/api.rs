@@ -50,7 +50,7 @@ impl Api {
     /// A cluster with maint's CRDs and the nodes worker1 and worker2, but no runs, halt or leader.
     pub fn new() -> Self {
         let mut nodes = ["worker1", "worker2"].map(|name| fixture::node(name, "127.0.0.1", false, "b1", created()));
-        object::annotate(&mut nodes[1], "maint.dev/hold", r#"{"by":"ben","reason":"disk swap"}"#);
+        object::annotate(&mut nodes[1], "maint.dev/hold", r#"{"by":"ben","username":"ben","reason":"disk swap"}"#);
         Self::default().with_objects(nodes).with_objects([config_map("maint", "maint-control", json!({}))])
     }
 
@@ -110,7 +110,7 @@ impl Api {
         cluster
     }
 
-    /// Runs maint against it, as anna on the host `desk`.
+    /// Runs maint against it, as anna on the host `desk`, whom the API server knows as `oidc:anna`.
     pub fn maint(&self, arguments: &[&str]) -> Run {
         self.with(|kubeconfig| {
             let environment = [("LANG", "C.UTF-8"), ("USER", "anna"), ("HOSTNAME", "desk"), ("KUBECONFIG", kubeconfig)];
@@ -134,7 +134,7 @@ impl Api {
         let kubeconfig = json!({
             "apiVersion": "v1", "kind": "Config", "current-context": "fake",
             "clusters": [{"name": "fake", "cluster": {"server": format!("http://{address}")}}],
-            "users": [{"name": "fake", "user": {}}],
+            "users": [{"name": "fake", "user": {"token": "oidc:anna"}}],
             "contexts": [{"name": "fake", "context": {"cluster": "fake", "user": "fake"}}],
         });
         std::fs::write(&path, kubeconfig.to_string()).expect("written");

@@ -34,7 +34,7 @@ fn approve_writes_each_approval_once() {
         assert!(run.code == 0 && run.stdout.starts_with("worker1 (worker1-a): recorded, but not confirmed"), "{run}");
         let [(line, body)] = &api.writes()[..] else { panic!("{:?}", api.writes()) };
         assert_eq!(*line, format!("PATCH {MAINTENANCES}/worker1-a"));
-        assert_eq!(body["spec"]["approved"]["by"], "anna@desk");
+        assert_eq!(body["spec"]["approved"]["by"], "oidc:anna");
     }
     let document: Value =
         serde_json::from_str(&requests().maint(&["approve", "--all", "-o", "json"]).stdout).expect("JSON");

@@ -11,6 +11,7 @@
 mod api;
 mod api_failures;
 mod approval;
+mod authors;
 mod canary;
 mod check;
 mod config;

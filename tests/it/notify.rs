@@ -11,7 +11,7 @@ fn a_test_without_a_leader_times_out() {
     let writes = api.writes();
     let [(line, body)] = writes.as_slice() else { panic!("{writes:?}") };
     assert_eq!(*line, format!("PATCH {CONFIG_MAPS}/maint-control"));
-    assert!(body["data"]["notify-test"].as_str().is_some_and(|request| request.contains("anna@desk")), "{body}");
+    assert!(body["data"]["notify-test"].as_str().is_some_and(|request| request.contains("oidc:anna")), "{body}");
 }
 
 #[test]

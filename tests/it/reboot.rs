@@ -14,9 +14,9 @@ pub fn assert_requests_are_queued(kubeconfig: &str) {
         (&["reboot", "n1", "--all", "-y"], 2, "cannot be used with"),
         (&["status"], 0, "IDLE"),
         (&["reboot", "n1", "--tonight", "-y", "--as", "anna", "--reason", "new disk"], 0, "QUEUED 1 node"),
-        (&["status"], 0, "n1 requested by anna: new disk"),
-        (&["plan"], 3, "unattended, by anna: new disk"),
-        (&["plan", "n1"], 3, "requested by anna: new disk"),
+        (&["status"], 0, "n1 requested by person (as anna): new disk"),
+        (&["plan"], 3, "unattended, by person (as anna): new disk"),
+        (&["plan", "n1"], 3, "requested by person (as anna): new disk"),
         (&["cancel", "n1"], 0, "the run ended Cancelled"),
     ];
     for (arguments, code, part) in rows {

@@ -242,7 +242,7 @@ fn status_output_and_exit_codes() {
             4,
             "? UNKNOWN: some data could not be read\n",
         ),
-        ("halted", Api::new().with_leader().with_objects([halt]), 0, "‼ HALTED by ben: storm\n"),
+        ("halted", Api::new().with_leader().with_objects([halt]), 0, "‼ HALTED by ben (name not verified): storm\n"),
     ];
     for (name, api, code, expected) in rows {
         let run = api.maint(&["status"]);
@@ -270,7 +270,7 @@ halted until 2999-01-01T00:00:00Z: no runs start, no pods are evicted and no reb
     let halt: Value = serde_json::from_str(writes[0].1["data"]["halt"].as_str().expect("a text")).expect("JSON");
     assert_eq!(
         (&halt["by"], &halt["reason"], &halt["until"]),
-        (&json!("anna@desk"), &json!("storm"), &json!("2999-01-01T00:00:00Z"))
+        (&json!("oidc:anna"), &json!("storm"), &json!("2999-01-01T00:00:00Z"))
     );
 
     let run = api.maint(&["unhalt"]);
@@ -286,7 +286,7 @@ worker2 is on hold until `maint release worker2`: maint starts no runs on it and
     assert_eq!((run.code, run.stdout.as_str()), (0, expected), "{run}");
     assert_eq!(run.stderr, "replaced the hold set by ben: disk swap\n", "{run}");
     let hold = api.writes()[0].1["metadata"]["annotations"]["maint.dev/hold"].clone();
-    assert_eq!(hold, r#"{"by":"carl","reason":"disk"}"#);
+    assert_eq!(hold, r#"{"by":"carl","reason":"disk","username":"oidc:anna"}"#);
 
     let run = api.maint(&["release", "worker2"]);
     assert_eq!(
@@ -353,7 +353,7 @@ fn operator_commands_depend_on_the_phase() {
         assert!(text.starts_with(expected), "{phase}: {run}");
         assert_eq!(api.writes().len(), usize::from(*code == 0), "{phase}: {run}");
         if let Some((_, body)) = api.writes().first() {
-            assert_eq!(body["spec"][arguments[0]]["by"], "anna@desk", "{phase}");
+            assert_eq!(body["spec"][arguments[0]]["by"], "oidc:anna", "{phase}");
             assert_eq!(body["spec"][arguments[0]]["accept"], true, "{phase}");
         }
     }
@@ -392,9 +392,10 @@ fn a_detached_reboot_prints_its_name() {
     assert_eq!(request, format!("POST {MAINTENANCES}"));
     let spec = &body["spec"];
     let expected = json!({
-        "nodeName": "worker1", "scope": "reboot", "action": "external", "trigger": "manual", "requestedBy": "anna@desk",
+        "nodeName": "worker1", "scope": "reboot", "action": "external", "trigger": "manual", "requestedBy": "oidc:anna",
+        "requestedByUsername": "oidc:anna",
         "reason": "kernel", "commandWaits": false, "startTimeoutSeconds": 3600,
-        "overrides": [{"gate": "longhorn-volumes", "reason": "backed up", "by": "anna@desk"}],
+        "overrides": [{"gate": "longhorn-volumes", "reason": "backed up", "by": "oidc:anna"}],
     });
     assert_eq!(spec, &expected);
     let run = Api::new().with_run(&maintenance("Draining")).maint(&["reboot", "worker2", "--action", "pod", "--yes"]);

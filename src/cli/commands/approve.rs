@@ -11,7 +11,8 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::operator::send;
-use crate::cli::cluster::{Requester, Session, conflict};
+use crate::cli::author::Requester;
+use crate::cli::cluster::{Session, conflict};
 use crate::cli::confirmation::await_leader;
 use crate::cli::{Common, Exit, terminal};
 
@@ -45,18 +46,20 @@ impl Approve {
     /// Runs the subcommand. Exits with 6 if the leader finds an approval invalid.
     /// Fails, before it writes anything, if a named request does not exist or needs no approval.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let by = self.who.name()?;
+        let given = self.who.name()?;
         let session = Session::open_for_writes(common).await?;
+        let author = session.author(given).await;
         let mut maintenances = self.requests(&session).await?;
         let mut commands: BTreeMap<String, OperatorCommand> = BTreeMap::new();
         for maintenance in &maintenances {
-            let command = session.command(&by, maintenance);
+            let command = session.command(&author, maintenance);
             send(&session, maintenance.name(), Field::Approved, &command).await?;
             commands.insert(maintenance.name().to_owned(), command);
         }
         let is_handled = |maintenance: &Maintenance| {
             let handled = maintenance.approval().and_then(|approval| approval.handled.as_ref());
-            maintenance.phase() != Phase::Pending || handled == commands.get(maintenance.name())
+            maintenance.phase() != Phase::Pending
+                || commands.get(maintenance.name()).is_some_and(|command| command.is_handled(handled))
         };
         let unconfirmed = await_leader(&session, &mut maintenances, &is_handled).await.err().map(|why| why.to_string());
         let results: Vec<Approved> = maintenances
@@ -68,7 +71,11 @@ impl Approve {
         };
         let lines: String = results.iter().map(line).collect();
         let text = if results.is_empty() { "no request waits for an approval\n" } else { &lines };
-        common.print_result(text, "Approvals", json!({"by": by, "items": results}))?;
+        common.print_result(
+            text,
+            "Approvals",
+            json!({"by": author.by, "username": author.username, "items": results}),
+        )?;
         Ok(if results.iter().any(|result| result.valid == Some(false)) { Exit::Conflict } else { Exit::Success })
     }
 

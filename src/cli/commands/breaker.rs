@@ -7,7 +7,8 @@ use maint_core::scheduling::breaker::{self, Breaker as State, Reset, Unreadable}
 use maint_core::text::count;
 use serde_json::json;
 
-use crate::cli::cluster::{Permission, Requester, Session, explain};
+use crate::cli::author::Requester;
+use crate::cli::cluster::{Permission, Session, explain};
 use crate::cli::{Common, Exit, Failure, terminal};
 
 /// The subcommands of `breaker`.
@@ -70,11 +71,12 @@ const fn classify(state: &Result<State, Unreadable>, limit: usize) -> (&'static 
 }
 
 /// Writes the reset even if the breaker seems closed or off, because the leader's settings may differ from these.
-async fn reset(by: String, common: &Common) -> anyhow::Result<Exit> {
+async fn reset(given: Option<&str>, common: &Common) -> anyhow::Result<Exit> {
     let session = Session::open_for_writes(common).await?;
+    let author = session.author(given).await;
     let (facts, settings, now) = (read(&session).await?, &session.settings, session.now());
     let (was, ..) = classify(&State::of(&facts, settings, now), settings.breaker.max_failed_runs);
-    let reset = json!(Reset::new(&facts, settings, by, now));
+    let reset = json!(Reset::new(&facts, settings, author, now));
     let written = session.requests.set_control(names::CONTROL_BREAKER_RESET_KEY, Some(&reset)).await;
     written.map_err(|error| explain(error, Permission::HALT))?;
     let fields = json!({"was": was, "reset": reset});

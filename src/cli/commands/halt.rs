@@ -4,12 +4,14 @@ use std::fmt::Write as _;
 
 use clap::Args;
 use maint_core::api::v1alpha1::Maintenance;
-use maint_core::api::{Halt as HaltDocument, Phase, SourceId, Unhalt};
+use maint_core::api::{Author, Halt as HaltDocument, Phase, SourceId, Unhalt};
 use maint_core::facts::Restriction;
 use maint_core::jiff::Timestamp;
+use maint_engine::execute::WriteError;
 use serde_json::json;
 
-use crate::cli::cluster::{Permission, Requester, Session, explain, is_before_commit, name_and_phase};
+use crate::cli::author::{Requester, warn_unverified};
+use crate::cli::cluster::{Permission, Session, explain, is_before_commit, name_and_phase};
 use crate::cli::confirmation::{MAY_STILL_ACT, Unconfirmed, await_leader, may_still_act};
 use crate::cli::time::Until;
 use crate::cli::{Common, Exit, Failure, terminal};
@@ -32,20 +34,22 @@ impl Halt {
     /// Runs the subcommand.
     /// Fails if `--until` is in the past, or the API server rejects the write.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let by = self.who.name()?;
+        let given = self.who.name()?;
         if self.reason.trim().is_empty() {
             return Err(Failure::usage("--reason must not be empty").into());
         }
         let session = Session::open_for_writes(common).await?;
         let since = session.now();
         let until = self.until.map(|until| until.instant(since)).transpose().map_err(Failure::usage)?;
-        let before = current_halt(&session).await;
-        let halt = HaltDocument { by, reason: self.reason.clone(), since, until };
-        write(&session, &halt).await?;
+        let (before, Author { by, username }) = tokio::join!(current_halt(&session), session.author(given));
+        let mut halt = HaltDocument { by, username, reason: self.reason.clone(), since, until };
+        write(&session, &mut halt).await?;
         if let Some(Restriction::Active(old)) = before {
             terminal::stderr(&terminal::line(&format!(
                 "replaced the halt set by {} at {}: {}",
-                old.by, old.since, old.reason
+                old.author(),
+                old.since,
+                old.reason
             )))?;
         }
         // The halt is already stored. The list only shows the affected runs.
@@ -71,17 +75,20 @@ impl Halt {
 /// Runs `maint unhalt`.
 /// Fails if the API server rejects the write.
 pub async fn unhalt(who: &Requester, common: &Common) -> anyhow::Result<Exit> {
-    let by = who.name()?;
+    let given = who.name()?;
     let session = Session::open_for_writes(common).await?;
     let before = current_halt(&session).await;
-    let unhalt = Unhalt { by, at: session.now() };
+    let Author { by, username } = session.author(given).await;
+    let unhalt = Unhalt { by, username, at: session.now() };
     session.requests.unhalt(&unhalt).await.map_err(|error| explain(error, Permission::HALT))?;
     let (was, text) = match before {
         Some(Restriction::None | Restriction::Expired(_)) => (None, "maintenance was not halted\n".to_owned()),
         Some(Restriction::Active(halt)) => {
             let text = terminal::line(&format!(
                 "resumed; removed the halt set by {} at {}: {}",
-                halt.by, halt.since, halt.reason
+                halt.author(),
+                halt.since,
+                halt.reason
             ));
             (Some(halt), text)
         }
@@ -92,11 +99,18 @@ pub async fn unhalt(who: &Requester, common: &Common) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-async fn write(session: &Session, halt: &HaltDocument) -> anyhow::Result<()> {
-    let document = serde_json::to_value(halt)?;
-    session.requests.halt(Some(&document)).await.map_err(|error| match error {
+/// Stores the halt. If an admission policy rejects it, the halt matters more than its username.
+async fn write(session: &Session, halt: &mut HaltDocument) -> anyhow::Result<()> {
+    let mut written = session.requests.halt(Some(&json!(halt))).await;
+    if let Err(WriteError::Invalid(why)) = &written
+        && halt.username.take().is_some()
+    {
+        warn_unverified(why);
+        written = session.requests.halt(Some(&json!(halt))).await;
+    }
+    written.map_err(|error| match error {
         // A missing ConfigMap is created, so NotFound refers to the namespace.
-        maint_engine::execute::WriteError::NotFound(detail) => anyhow::anyhow!(
+        WriteError::NotFound(detail) => anyhow::anyhow!(
             "namespace {} does not exist: {detail}\n  hint: specify maint's namespace with -n NAME",
             session.settings.namespace
         ),
@@ -177,7 +191,7 @@ mod tests {
             maintenance
         };
         let since: Timestamp = "2026-11-30T01:00:00Z".parse().expect("a time");
-        let halt = HaltDocument { by: "anna".into(), reason: "disk".into(), since, until: None };
+        let halt = HaltDocument { by: "anna".into(), username: None, reason: "disk".into(), since, until: None };
         let maintenances = [
             maintenance("a", "Pending"),
             maintenance("b", "Draining"),

@@ -4,12 +4,13 @@ use std::fmt::Write as _;
 
 use clap::Args;
 use maint_core::api::v1alpha1::Maintenance;
-use maint_core::api::{Hold as HoldDocument, Phase};
+use maint_core::api::{Author, Hold as HoldDocument, Phase};
 use maint_core::facts::Restriction;
 use maint_engine::execute::WriteError;
 use serde_json::json;
 
-use crate::cli::cluster::{Permission, Requester, Session, conflict, explain, is_before_commit, name_and_phase};
+use crate::cli::author::Requester;
+use crate::cli::cluster::{Permission, Session, conflict, explain, is_before_commit, name_and_phase};
 use crate::cli::time::Until;
 use crate::cli::{Common, Exit, Failure, terminal};
 
@@ -40,17 +41,18 @@ impl Hold {
     /// Runs the subcommand.
     /// Fails if the node does not exist, `--until` is in the past, or the API server rejects the write.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let by = self.who.name()?;
+        let given = self.who.name()?;
         if self.reason.trim().is_empty() {
             return Err(Failure::usage("--reason must not be empty").into());
         }
         let session = Session::open_for_writes(common).await?;
         let until = self.until.map(|until| until.instant(session.now())).transpose().map_err(Failure::usage)?;
         let node = session.node(&self.node).await?;
-        let hold = HoldDocument { by, reason: self.reason.clone(), until };
+        let Author { by, username } = session.author(given).await;
+        let hold = HoldDocument { by, username, reason: self.reason.clone(), until };
         write(&session, &self.node, Some(&hold)).await?;
         if let Restriction::Active(old) | Restriction::Expired(old) = node.hold(session.now()) {
-            terminal::stderr(&terminal::line(&format!("replaced the hold set by {}: {}", old.by, old.reason)))?;
+            terminal::stderr(&terminal::line(&format!("replaced the hold set by {}: {}", old.author(), old.reason)))?;
         }
         let maintenances = session.active_of(&self.node).await;
         let fields = json!({
@@ -76,8 +78,11 @@ impl Release {
         let (was, text) = match node.hold(session.now()) {
             Restriction::None => (None, format!("{name} was not on hold\n")),
             Restriction::Active(hold) | Restriction::Expired(hold) => {
-                let text =
-                    terminal::line(&format!("released {name}; removed the hold set by {}: {}", hold.by, hold.reason));
+                let text = terminal::line(&format!(
+                    "released {name}; removed the hold set by {}: {}",
+                    hold.author(),
+                    hold.reason
+                ));
                 (Some(hold), text)
             }
             Restriction::Unreadable { .. } => (None, format!("released {name}; removed an unreadable hold\n")),
@@ -135,7 +140,7 @@ mod tests {
             ("Returning", "already committed; after verification the run is Held"),
             ("Settling", "already uncordoned"),
         ];
-        let hold = HoldDocument { by: "anna".into(), reason: "disk".into(), until: None };
+        let hold = HoldDocument { by: "anna".into(), username: None, reason: "disk".into(), until: None };
         for (phase, expected) in rows {
             let mut maintenance = Maintenance::new("r", MaintenanceSpec::default());
             maintenance.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use maint_core::api::{SourceId, Time, names};
+use maint_core::api::{Author, SourceId, Time, names};
 use maint_core::jiff::SignedDuration;
 use maint_core::state::receivers::{ReceiverKeys, TestRequest, TestResult};
 use serde_json::json;
 
-use crate::cli::cluster::{Permission, Requester, Session, explain};
+use crate::cli::author::Requester;
+use crate::cli::cluster::{Permission, Session, explain};
 use crate::cli::time::parse_duration;
 use crate::cli::{Common, Exit, Failure, output, terminal};
 
@@ -45,9 +46,10 @@ impl Notify {
     /// Fails if the request is rejected, the leader does not respond, or it has no receiver.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let Self::Test(test) = self;
-        let by = test.who.name()?;
+        let given = test.who.name()?;
         let session = Session::open_for_writes(common).await?;
-        let request = TestRequest { id: session.rng.suffix(12), by, at: Time::from(session.now()) };
+        let Author { by, username } = session.author(given).await;
+        let request = TestRequest { id: session.rng.suffix(12), by, username, at: Time::from(session.now()) };
         let written = session.requests.set_control(names::NOTIFY_TEST_KEY, Some(&json!(request))).await;
         written.map_err(|error| explain(error, Permission::HALT))?;
         terminal::stderr("waiting for the leader, which checks for this request once a minute\n")?;

@@ -9,7 +9,8 @@ use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 use serde_json::json;
 
-use crate::cli::cluster::{Permission, Requester, Session, conflict, explain, is_before_commit};
+use crate::cli::author::Requester;
+use crate::cli::cluster::{Permission, Session, conflict, explain, is_before_commit};
 use crate::cli::confirmation::{MAY_STILL_ACT, await_leader, may_still_act};
 use crate::cli::follow::{Watcher, conclude};
 use crate::cli::interrupt::Interrupts;
@@ -64,12 +65,13 @@ impl Done {
     /// Runs the subcommand.
     /// Fails if the run does not exist or is not waiting for `done`.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let by = self.who.name()?;
+        let given = self.who.name()?;
         let session = Session::open_for_writes(common).await?;
         let maintenance = session.maintenance(&self.name).await?;
         let name = maintenance.name().to_owned();
         let effect = done_effect(&maintenance).map_err(conflict)?;
-        let command = OperatorCommand { failed: self.failed, ..session.command(&by, &maintenance) };
+        let author = session.author(given).await;
+        let command = OperatorCommand { failed: self.failed, ..session.command(&author, &maintenance) };
         send(&session, &name, Field::ActionDone, &command).await?;
         print_result(common, &name, Field::ActionDone, &command, effect, None)?;
         Ok(Exit::Success)
@@ -91,11 +93,12 @@ impl Resume {
         common: &Common,
         interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
     ) -> anyhow::Result<Exit> {
-        let by = self.who.name()?;
+        let given = self.who.name()?;
         let maintenance = session.maintenance(&self.name).await?;
         let name = maintenance.name().to_owned();
         let effect = resume_effect(&maintenance, self.accept).map_err(conflict)?;
-        let command = OperatorCommand { accept: self.accept, ..session.command(&by, &maintenance) };
+        let author = session.author(given).await;
+        let command = OperatorCommand { accept: self.accept, ..session.command(&author, &maintenance) };
         if !self.wait {
             send(session, &name, Field::Resume, &command).await?;
             print_result(common, &name, Field::Resume, &command, effect, None)?;
@@ -105,7 +108,7 @@ impl Resume {
         send(session, &name, Field::Resume, &command).await?;
         terminal::stderr(&format!("{effect}\n"))?;
         let ended = Watcher::for_resumed(session, &maintenance, interrupts).watch(None).await?;
-        conclude(session, common, &name, &by, ended).await
+        conclude(session, common, &name, &author, ended).await
     }
 }
 
@@ -113,12 +116,13 @@ impl Cancel {
     /// Runs the subcommand.
     /// Fails if the run does not exist or cannot be cancelled.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let by = self.who.name()?;
+        let given = self.who.name()?;
         let session = Session::open_for_writes(common).await?;
         let maintenance = session.maintenance(&self.name).await?;
         let name = maintenance.name().to_owned();
         let effect = cancel_effect(&maintenance, self.accept).map_err(conflict)?;
-        let command = OperatorCommand { accept: self.accept, ..session.command(&by, &maintenance) };
+        let author = session.author(given).await;
+        let command = OperatorCommand { accept: self.accept, ..session.command(&author, &maintenance) };
         send(&session, &name, Field::Cancel, &command).await?;
         let (message, confirmed) = confirm_cancel(&session, maintenance, &command, effect).await;
         print_result(common, &name, Field::Cancel, &command, &message, Some(confirmed))?;
@@ -136,7 +140,7 @@ pub async fn confirm_cancel(
 ) -> (String, bool) {
     let is_handled = |maintenance: &Maintenance| {
         let acknowledged =
-            maintenance.status.as_ref().is_some_and(|status| status.heard_cancel.as_ref() == Some(command));
+            maintenance.status.as_ref().is_some_and(|status| command.is_handled(status.heard_cancel.as_ref()));
         acknowledged || maintenance.phase() == Phase::BackingOut || maintenance.phase().is_terminal()
     };
     let mut runs = [maintenance];
@@ -200,7 +204,7 @@ fn done_effect(maintenance: &Maintenance) -> Result<&'static str, String> {
         let how = if command.failed { " as failed" } else { "" };
         return Err(format!(
             "{} already reported the action at {}{how}; it can be reported only once",
-            sanitize(&command.by),
+            sanitize(&command.author().to_string()),
             command.at
         ));
     }
@@ -349,7 +353,7 @@ mod tests {
         check(
             "already reported",
             done_effect(&reported),
-            Err("ben already reported the action at 2026-11-30T01:00:00Z as failed"),
+            Err("ben (name not verified) already reported the action at 2026-11-30T01:00:00Z as failed"),
         );
         check(
             "too early",

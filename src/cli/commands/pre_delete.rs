@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
-use maint_core::api::SourceId;
 use maint_core::api::v1alpha1::Maintenance;
+use maint_core::api::{Author, Halt, SourceId};
 use maint_core::plan;
 use maint_core::setup::uninstall::{self, AUTHOR, HaltChange, Progress};
 use maint_engine::controller::MaintenanceStore as _;
@@ -30,10 +30,12 @@ impl PreDelete {
     /// Fails if a run needs the user, or does not end in time.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
+        let author = session.author(Some(AUTHOR)).await;
         let (mut was_ready, mut reported) = (false, String::new());
         for _ in 0..=self.timeout_seconds / POLL_SECONDS {
             // The API may be unreachable while a node reboots.
-            let progress = advance(&session).await.unwrap_or_else(|error| Progress::Waiting(format!("{error:#}")));
+            let progress =
+                advance(&session, &author).await.unwrap_or_else(|error| Progress::Waiting(format!("{error:#}")));
             let is_ready = progress == Progress::Ready;
             match progress {
                 // The second poll finds a run that the leader started just before the halt.
@@ -57,7 +59,7 @@ impl PreDelete {
 }
 
 /// Reads the halt and the runs, and performs one step.
-async fn advance(session: &Session) -> anyhow::Result<Progress> {
+async fn advance(session: &Session, author: &Author) -> anyhow::Result<Progress> {
     let facts = session.facts(&[SourceId::ConfigMaps]).await;
     let halt = facts.halt(&session.settings, session.now()).map_err(|unknown| anyhow!("{unknown}"))?;
     let mut maintenances = Vec::new();
@@ -69,14 +71,17 @@ async fn advance(session: &Session) -> anyhow::Result<Progress> {
     };
     ensure!(malformed.is_empty(), "cannot read {}", malformed.join("; "));
     let step = uninstall::step(&maintenances, &halt, session.now());
-    match &step.halt {
-        Some(HaltChange::Set(halt)) => session.requests.halt(Some(&serde_json::to_value(halt)?)).await?,
+    match step.halt {
+        Some(HaltChange::Set(halt)) => {
+            let halt = Halt { username: author.username.clone(), ..halt };
+            session.requests.halt(Some(&serde_json::to_value(halt)?)).await?;
+        }
         Some(HaltChange::Lift) => session.requests.halt(None).await?,
         None => {}
     }
     for maintenance in step.cancel {
         let name = maintenance.metadata.name.as_deref().unwrap_or_default();
-        session.requests.send_command(name, Field::Cancel, &session.command(AUTHOR, maintenance), None).await?;
+        session.requests.send_command(name, Field::Cancel, &session.command(author, maintenance), None).await?;
         terminal::stderr(&format!("cancelled run {name}\n"))?;
     }
     Ok(step.progress)

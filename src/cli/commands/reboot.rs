@@ -96,6 +96,7 @@ impl Reboot {
         scope: &Scope,
         interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
     ) -> anyhow::Result<Exit> {
+        self.request.set_author(session, &mut spec).await?;
         if self.tonight || self.only_node().is_none() {
             return Box::pin(batch::run(self, session, common, &spec, scope, interrupts)).await;
         }
@@ -109,7 +110,6 @@ impl Reboot {
         }
         // Install the handlers only now, so that Ctrl-C at the prompt exits.
         let interrupts = interrupts()?;
-        let by = spec.requested_by.clone();
         let maintenance = create(session, &spec, &node, &pending).await?;
         let name = maintenance.name().to_owned();
         if self.detach {
@@ -125,7 +125,7 @@ impl Reboot {
             session.source()
         ))?;
         let ended = Watcher::for_new(session, &maintenance, interrupts).watch(None).await?;
-        conclude(session, common, &name, &by, ended).await
+        conclude(session, common, &name, &spec.author(), ended).await
     }
 
     /// Resolves the scope and checks that it reboots.

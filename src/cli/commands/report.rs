@@ -8,7 +8,8 @@ use maint_core::monitor::{acceptance, is_monitor_report, verdict_of};
 use maint_core::report::WindowVerdict;
 use maint_engine::execute::ReportList;
 
-use crate::cli::cluster::{Permission, Requester, Session, conflict, explain, warn_skipped};
+use crate::cli::author::Requester;
+use crate::cli::cluster::{Permission, Session, conflict, explain, warn_skipped};
 use crate::cli::health::Observed;
 use crate::cli::output::{ReportDocument, problems, report_text};
 use crate::cli::{Common, Exit, Failure};
@@ -132,7 +133,7 @@ impl Report {
 async fn accept(
     session: &Session,
     report: &MaintenanceReport,
-    by: String,
+    given: Option<&str>,
     reason: &str,
 ) -> anyhow::Result<MaintenanceReport> {
     let name = report.metadata.name.as_deref().unwrap_or_default();
@@ -142,7 +143,14 @@ async fn accept(
     if report.spec.kind != ReportKind::PostCheck.as_str() || verdict_of(report) == Some(Verdict::Clear) {
         return Err(conflict(format!("{name} does not block any run, so there is nothing to accept")));
     }
-    let accepted = Acceptance { by, at: Time::from(session.now()), reason: reason.to_owned(), round: report.round() };
+    let (author, at) = (session.author(given).await, Time::from(session.now()));
+    let accepted = Acceptance {
+        verified: author.verified(&at),
+        by: author.by,
+        at,
+        reason: reason.to_owned(),
+        round: report.round(),
+    };
     let written = session.requests.accept(name, &accepted).await.map_err(|error| explain(error, Permission::ACCEPT))?;
     if acceptance(&written).is_none() {
         return Err(conflict(format!(

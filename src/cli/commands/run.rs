@@ -7,7 +7,7 @@ use std::process::Stdio;
 
 use clap::Args;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, OperatorCommand};
-use maint_core::api::{Action, Time};
+use maint_core::api::{Action, Author, Time};
 use maint_core::config::{Scope, Settings};
 use maint_core::preview::ActionChoice;
 use maint_engine::controller::MaintenanceStore as _;
@@ -70,10 +70,11 @@ impl Run {
         &self,
         session: &Session,
         common: &Common,
-        spec: MaintenanceSpec,
+        mut spec: MaintenanceSpec,
         scope: &Scope,
         interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
     ) -> anyhow::Result<Exit> {
+        self.request.set_author(session, &mut spec).await?;
         let (node, pending) = load_target(session, &self.node).await?;
         let action =
             ActionChoice { action: Some(Action::External), reason: "your command runs on this machine".into() };
@@ -85,7 +86,7 @@ impl Run {
         // Install the handlers only now, so that Ctrl-C at the prompt exits.
         let interrupts = interrupts()?;
         // A unique name, so that two processes of the same user cannot confuse their claims.
-        let by = format!("{} (maint run {})", spec.requested_by, session.rng.suffix(8));
+        let by = spec.author().for_process(&session.rng.suffix(8));
         let maintenance = create(session, &spec, &node, &pending).await?;
         let name = maintenance.name().to_owned();
         terminal::stderr(&format!("requested {name}; the command runs once the node is cordoned or drained\n"))?;
@@ -122,7 +123,12 @@ impl Run {
     }
 
     /// Runs the command and returns its result as the `actionDone` value.
-    async fn execute(&self, watcher: &mut Watcher<'_>, common: &Common, by: &str) -> std::io::Result<OperatorCommand> {
+    async fn execute(
+        &self,
+        watcher: &mut Watcher<'_>,
+        common: &Common,
+        by: &Author,
+    ) -> std::io::Result<OperatorCommand> {
         let line = self.command.iter().map(|part| part.to_string_lossy()).collect::<Vec<_>>().join(" ");
         watcher.print(&format!("claimed; running: {line}"))?;
         let (code, text) = match self.start(common) {
@@ -139,11 +145,9 @@ impl Run {
         watcher.print(&text)?;
         let at = Time::from(watcher.session.now());
         Ok(OperatorCommand {
-            by: by.to_owned(),
-            at,
             failed: code != Some(0),
             exit_code: code.filter(|code| *code != 0).map(i64::from),
-            ..OperatorCommand::default()
+            ..OperatorCommand::new(by, at)
         })
     }
 
@@ -176,7 +180,7 @@ impl Run {
 }
 
 /// Waits for the grant, then claims the action by compare-and-swap.
-async fn claim(watcher: &mut Watcher<'_>, name: &str, by: &str) -> std::io::Result<ClaimOutcome> {
+async fn claim(watcher: &mut Watcher<'_>, name: &str, by: &Author) -> std::io::Result<ClaimOutcome> {
     // The node is idle from the grant until the claim, so a change ends the wait for the next poll.
     let mut changes = watcher.session.changes_of(name);
     loop {
@@ -208,10 +212,10 @@ async fn try_claim(
     watcher: &mut Watcher<'_>,
     maintenance: &Maintenance,
     name: &str,
-    by: &str,
+    by: &Author,
 ) -> std::io::Result<Option<ClaimOutcome>> {
     let session = watcher.session;
-    let boot_id = if evaluate_claim(maintenance, by, None, session.clock.now()) == Claim::NeedsBootId {
+    let boot_id = if evaluate_claim(maintenance, &by.by, None, session.clock.now()) == Claim::NeedsBootId {
         // Read the node after the Maintenance, so that the compare-and-swap below covers both.
         match session.node(&maintenance.spec.node_name).await {
             Ok(node) => Some(node.boot_id),
@@ -223,7 +227,7 @@ async fn try_claim(
     } else {
         None
     };
-    match evaluate_claim(maintenance, by, boot_id.as_deref(), session.clock.now()) {
+    match evaluate_claim(maintenance, &by.by, boot_id.as_deref(), session.clock.now()) {
         Claim::Wait | Claim::NeedsBootId => Ok(None),
         Claim::Owned => Ok(Some(ClaimOutcome::Owned)),
         Claim::Never { why, taken } => Ok(Some(ClaimOutcome::Never { why, exit: taken.then_some(Exit::Conflict) })),
@@ -253,7 +257,7 @@ async fn try_claim(
 }
 
 /// Cancels a run whose action this process will not claim. Returns whether it was cancelled.
-async fn cancel_run(watcher: &mut Watcher<'_>, name: &str, by: &str) -> anyhow::Result<bool> {
+async fn cancel_run(watcher: &mut Watcher<'_>, name: &str, by: &Author) -> anyhow::Result<bool> {
     let session = watcher.session;
     let result = match session.maintenances.get(name).await {
         Ok(Some(maintenance)) => {

@@ -100,7 +100,7 @@ pub fn details(maintenance: &Maintenance, style: Style, now: Timestamp) -> Strin
     let empty = MaintenanceStatus::default();
     let status = maintenance.status.as_ref().unwrap_or(&empty);
     let strategy = if status.strategy.is_empty() { String::new() } else { format!(", strategy {}", status.strategy) };
-    let by = if spec.requested_by.is_empty() { "unknown" } else { &spec.requested_by };
+    let by = spec.requester().unwrap_or_else(|| "unknown".to_owned());
     let why = if spec.reason.is_empty() { String::new() } else { format!(": {}", spec.reason) };
     let context = format!(
         "node {}, scope {}{strategy}, action {}, {}, requested by {by}{why}",
@@ -236,8 +236,13 @@ fn progress(text: &mut String, status: &MaintenanceStatus) {
 
 /// Prints the operator commands and overrides in the spec.
 fn operator_commands(text: &mut String, spec: &MaintenanceSpec) {
-    let commands =
-        [("resume", &spec.resume), ("cancel", &spec.cancel), ("claimed", &spec.claimed), ("done", &spec.action_done)];
+    let commands = [
+        ("approved", &spec.approved),
+        ("resume", &spec.resume),
+        ("cancel", &spec.cancel),
+        ("claimed", &spec.claimed),
+        ("done", &spec.action_done),
+    ];
     let mut rows: Vec<Vec<String>> = commands
         .into_iter()
         .filter_map(|(what, command)| {
@@ -247,14 +252,18 @@ fn operator_commands(text: &mut String, spec: &MaintenanceSpec) {
                 (_, true) => ", as failed",
                 _ => "",
             };
-            Some(vec![what.to_owned(), sanitize(command.at.as_str()), sanitize(&format!("by {}{how}", command.by))])
+            Some(vec![
+                what.to_owned(),
+                sanitize(command.at.as_str()),
+                sanitize(&format!("by {}{how}", command.author())),
+            ])
         })
         .collect();
     for entry in &spec.overrides {
         rows.push(vec![
             "override".to_owned(),
             sanitize(&entry.gate),
-            sanitize(&format!("by {}: {}", entry.by, entry.reason)),
+            sanitize(&format!("by {}: {}", spec.author_of(entry), entry.reason)),
         ]);
     }
     if let Some(newer) = &spec.superseded_by {
@@ -458,7 +467,7 @@ mod tests {
             Some(OperatorCommand { by: "ben".into(), at: "2026-11-30T01:21:00Z".into(), ..OperatorCommand::default() });
         let wanted = "\
 × worker2-x7k2m HELD (KubeletUnreachable) for 10m (01:20:00Z): worker1 cannot reach the kubelet of worker2
-  node worker2, scope reboot, strategy drain, action pod, manual, requested by anna@desk: kernel update
+  node worker2, scope reboot, strategy drain, action pod, manual, requested by anna@desk (name not verified): kernel update
 
 action required
   Fix the cause; see:
@@ -500,7 +509,7 @@ dns
   2026-11-30T01:10:30Z  end of measurement
 
 operator commands
-  cancel  2026-11-30T01:21:00Z  by ben
+  cancel  2026-11-30T01:21:00Z  by ben (name not verified)
 
 warnings
   odd
@@ -516,7 +525,10 @@ notifications
         let mut run = maintenance("Pending", |_| {});
         run.status = None;
         let text = details(&run, Style::PLAIN, at("01:30:00"));
-        assert!(text.ends_with("requested by anna@desk: kernel update\n\naction required: none\n"), "{text}");
+        assert!(
+            text.ends_with("requested by anna@desk (name not verified): kernel update\n\naction required: none\n"),
+            "{text}"
+        );
         let document = serde_json::to_value(RunDocument::new(&run, at("01:30:00"))).expect("JSON");
         assert_eq!(document["kind"], "MaintenanceResult");
         assert_eq!(document["metadata"]["name"], "worker2-x7k2m");

@@ -43,6 +43,9 @@ pub struct HistoryEntry {
     pub seconds: Option<i64>,
     /// Who requested it.
     pub requested_by: String,
+    /// The API server's name for that user, if it was recorded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub requested_by_username: Option<String>,
     /// The status message.
     pub message: String,
 }
@@ -84,6 +87,7 @@ impl HistoryEntry {
             outcome: status.map(|status| status.outcome.clone()).unwrap_or_default(),
             seconds,
             requested_by: maintenance.spec.requested_by.clone(),
+            requested_by_username: maintenance.spec.requested_by_username.clone(),
             message: status.map(|status| status.message.clone()).unwrap_or_default(),
         }
     }

@@ -32,7 +32,9 @@ pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
     push_lines(&mut text, &check.findings.iter().map(line).collect::<Vec<_>>(), style, now);
     if report.spec.kind == ReportKind::PostCheck.as_str() && severity != Status::Pass && !check.routine {
         let remedy = match acceptance(report) {
-            Some(word) => format!("accepted by {} at {}, so it does not block runs: {}", word.by, word.at, word.reason),
+            Some(word) => {
+                format!("accepted by {} at {}, so it does not block runs: {}", word.author(), word.at, word.reason)
+            }
             None => format!(
                 "this resolves by itself when all checks pass; to allow runs before then: maint report {name} \
                  --accept REASON"

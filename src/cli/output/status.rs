@@ -211,7 +211,7 @@ fn hold(node: &Node, now: Timestamp) -> Option<String> {
         Restriction::None | Restriction::Expired(_) => None,
         Restriction::Active(hold) => {
             let until = hold.until.map(|until| format!(" until {until}")).unwrap_or_default();
-            Some(format!("{}{until}: {}", hold.by, hold.reason))
+            Some(format!("{}{until}: {}", hold.author(), hold.reason))
         }
         Restriction::Unreadable { .. } => Some("unreadable, treated as on hold".to_owned()),
     }

@@ -214,6 +214,9 @@ impl Cluster {
 
 impl Script {
     fn before(&mut self, inner: &mut Inner, request: &Request) {
+        if request.is_self_review() {
+            return;
+        }
         let name = request.path.strip_prefix(MAINTENANCES).map(|rest| rest.trim_start_matches('/'));
         let mut line = format!("{} {}", request.method, name.unwrap_or(&request.path));
         if request.method == "PATCH" {

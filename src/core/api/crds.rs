@@ -10,9 +10,12 @@ use super::{Action, Strategy, Trigger};
 /// Fails if a generated schema cannot be serialized as JSON.
 pub fn crds() -> Result<Vec<Value>, serde_json::Error> {
     let mut maintenance = serde_json::to_value(Maintenance::crd())?;
-    let report = serde_json::to_value(MaintenanceReport::crd())?;
+    let mut report = serde_json::to_value(MaintenanceReport::crd())?;
     if let Some(spec) = maintenance.pointer_mut(SPEC_SCHEMA) {
         spec["x-kubernetes-validations"] = Value::Array(rules());
+    }
+    if let Some(spec) = report.pointer_mut(SPEC_SCHEMA) {
+        spec["x-kubernetes-validations"] = json!([author_rule("accepted")]);
     }
     Ok(vec![maintenance, report])
 }
@@ -22,9 +25,12 @@ const SPEC_SCHEMA: &str = "/spec/versions/0/schema/openAPIV3Schema/properties/sp
 /// Fields that cannot change after creation.
 const IMMUTABLE: &[&str] = &["nodeName", "scope", "action", "trigger"];
 /// Optional fields that cannot be added, changed or removed after creation.
-const IMMUTABLE_OPTIONAL: &[&str] = &["strategy", "startTimeoutSeconds", "bootID", "cause"];
+const IMMUTABLE_OPTIONAL: &[&str] =
+    &["strategy", "startTimeoutSeconds", "bootID", "cause", "requestedBy", "requestedByUsername", "overrides"];
 /// Fields that can be set only once, so that two clients never run the same command.
 const WRITE_ONCE: &[&str] = &["claimed", "actionDone", "supersededBy"];
+/// Commands that a later one may replace.
+const REPLACEABLE: &[&str] = &["approved", "resume", "cancel"];
 
 fn rules() -> Vec<Value> {
     let list =
@@ -50,12 +56,7 @@ fn rules() -> Vec<Value> {
         rules.push(rule(format!("self.{field} == oldSelf.{field}"), &format!("spec.{field} is immutable")));
     }
     for field in IMMUTABLE_OPTIONAL {
-        rules.push(rule(
-            format!(
-                "has(self.{field}) == has(oldSelf.{field}) && (!has(self.{field}) || self.{field} == oldSelf.{field})"
-            ),
-            &format!("spec.{field} is immutable"),
-        ));
+        rules.push(rule(unchanged(field), &format!("spec.{field} is immutable")));
     }
     for field in WRITE_ONCE {
         rules.push(rule(
@@ -63,7 +64,23 @@ fn rules() -> Vec<Value> {
             &format!("spec.{field} can be set only once"),
         ));
     }
+    rules.extend(REPLACEABLE.iter().copied().map(author_rule));
     rules
+}
+
+/// A command is identified by its time, and keeps its author.
+fn author_rule(field: &str) -> Value {
+    let (new, old) = (format!("self.{field}"), format!("oldSelf.{field}"));
+    let verified = unchanged(&format!("{field}.verified"));
+    rule(
+        format!("!has({new}) || !has({old}) || {new}.at != {old}.at || ({new}.by == {old}.by && {verified})"),
+        &format!("the author of spec.{field} is immutable; a new command needs a new time"),
+    )
+}
+
+/// The condition that an optional field was not added, changed or removed.
+fn unchanged(field: &str) -> String {
+    format!("has(self.{field}) == has(oldSelf.{field}) && (!has(self.{field}) || self.{field} == oldSelf.{field})")
 }
 
 fn rule(rule: String, message: &str) -> Value {
@@ -86,7 +103,7 @@ mod tests {
         assert!(spec["x-kubernetes-validations"].as_array().is_some_and(|rules| rules.len() > 8));
         // Every field that a rule names exists.
         let properties = spec["properties"].as_object().expect("properties");
-        for field in IMMUTABLE.iter().chain(IMMUTABLE_OPTIONAL).chain(WRITE_ONCE) {
+        for field in IMMUTABLE.iter().chain(IMMUTABLE_OPTIONAL).chain(WRITE_ONCE).chain(REPLACEABLE) {
             assert!(properties.contains_key(*field), "{field}");
         }
     }

@@ -10,7 +10,7 @@ pub const OUTPUT_API_VERSION: &str = "maint.dev/v1";
 
 /// Node annotation: {maintenance uid, term}, written in the same request as the cordon.
 pub const ANNOTATION_OWNER: &str = "maint.dev/owner";
-/// Node annotation: {by, reason, until}. maint does not change a node that is on hold.
+/// Node annotation: {by, username, reason, until}. maint does not change a node that is on hold.
 pub const ANNOTATION_HOLD: &str = "maint.dev/hold";
 /// Node annotation that requests a reboot. Its value is the reason.
 pub const ANNOTATION_REBOOT_REQUESTED: &str = "maint.dev/reboot-requested";
@@ -40,11 +40,15 @@ pub const ANNOTATION_LAST_QUERY: &str = "maint.dev/asked";
 pub const CONTROL_CONFIG_MAP: &str = "maint-control";
 /// ConfigMap written by the leader: the expected API servers, the last healthy matrix and the start times of findings.
 pub const STATE_CONFIG_MAP: &str = "maint-state";
-/// Key of the document {by, at} of the last `maint unhalt` in [`CONTROL_CONFIG_MAP`].
+/// `spec.requestedBy` of a Maintenance that kured requested.
+pub const REQUESTED_BY_KURED: &str = "kured";
+/// `spec.requestedBy` of a Maintenance that `[requests] max_uptime` requested.
+pub const REQUESTED_BY_UPTIME: &str = "max_uptime";
+/// Key of the document {by, username, at} of the last `maint unhalt` in [`CONTROL_CONFIG_MAP`].
 pub const CONTROL_UNHALT_KEY: &str = "unhalt";
-/// Key of the halt document {by, reason, since, until} in [`CONTROL_CONFIG_MAP`].
+/// Key of the halt document {by, username, reason, since, until} in [`CONTROL_CONFIG_MAP`].
 pub const CONTROL_HALT_KEY: &str = "halt";
-/// Key of the document {by, at, through} of the last `maint breaker reset` in [`CONTROL_CONFIG_MAP`].
+/// Key of the document {by, username, at, through} of the last `maint breaker reset` in [`CONTROL_CONFIG_MAP`].
 pub const CONTROL_BREAKER_RESET_KEY: &str = "breaker-reset";
 /// Key in [`STATE_CONFIG_MAP`] for the circuit breaker: {failedRuns, openedAt, countsFrom}.
 pub const STATE_BREAKER_KEY: &str = "breaker";

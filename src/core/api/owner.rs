@@ -8,6 +8,8 @@ use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::Author;
+
 /// Node annotation `maint.dev/owner`: the run that owns the cordon. It is written in the same request as the cordon.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -24,6 +26,9 @@ pub struct Owner {
 pub struct Hold {
     /// The user who set the hold.
     pub by: String,
+    /// The API server's name for that user, if the client recorded it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub username: Option<String>,
     /// The reason for the hold.
     pub reason: String,
     /// When the hold expires. If unset, it lasts until `maint release`.
@@ -48,6 +53,9 @@ pub struct VerifiedBoot {
 pub struct Halt {
     /// The user who set the halt.
     pub by: String,
+    /// The API server's name for that user, if the client recorded it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub username: Option<String>,
     /// The reason for the halt.
     pub reason: String,
     /// When the halt started.
@@ -63,6 +71,9 @@ pub struct Halt {
 pub struct Unhalt {
     /// The user who removed the halt.
     pub by: String,
+    /// The API server's name for that user, if the client recorded it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub username: Option<String>,
     /// When the halt was removed.
     pub at: Timestamp,
 }
@@ -158,6 +169,13 @@ impl Document for Owner {
     }
 }
 
+impl Hold {
+    /// Who set the hold.
+    pub fn author(&self) -> Author {
+        Author::new(&self.by, self.username.as_deref())
+    }
+}
+
 impl Document for Hold {
     const KIND: &'static str = "hold";
 }
@@ -170,8 +188,22 @@ impl Document for VerifiedBoot {
     }
 }
 
+impl Halt {
+    /// Who set the halt.
+    pub fn author(&self) -> Author {
+        Author::new(&self.by, self.username.as_deref())
+    }
+}
+
 impl Document for Halt {
     const KIND: &'static str = "halt";
+}
+
+impl Unhalt {
+    /// Who removed the halt.
+    pub fn author(&self) -> Author {
+        Author::new(&self.by, self.username.as_deref())
+    }
 }
 
 impl Document for Unhalt {
@@ -200,8 +232,8 @@ mod tests {
         let at: Timestamp = "2026-11-30T01:00:00Z".parse().expect("a time");
         let owner = Owner { maintenance: "u-1".into(), term: 7 };
         let proven = VerifiedBoot { boot_id: "b-1".into(), at };
-        let hold = Hold { by: "anna".into(), reason: "disk".into(), until: None };
-        let halt = Halt { by: "anna".into(), reason: "disk".into(), since: at, until: Some(at) };
+        let hold = Hold { by: "anna".into(), username: None, reason: "disk".into(), until: None };
+        let halt = Halt { by: "anna".into(), username: None, reason: "disk".into(), since: at, until: Some(at) };
         let text = |value: serde_json::Result<String>| value.expect("JSON");
         let rows = [
             (text(serde_json::to_string(&owner)), r#"{"maintenance":"u-1","term":7}"#),

@@ -8,6 +8,7 @@ mod approval;
 mod canary;
 mod cause;
 mod check;
+mod command;
 mod dns;
 mod drain;
 mod hook;
@@ -26,8 +27,9 @@ pub use action::ActionFailure;
 pub use approval::ApprovalStatus;
 pub use canary::{CanaryResult, CanaryStatus, QueryCounts};
 pub use cause::RequestCause;
-pub(crate) use cause::describe_request;
+pub(crate) use cause::{describe_request, describe_requester};
 pub use check::{Acceptance, CheckStatus, ReportKind};
+pub use command::{OperatorCommand, Override};
 pub use dns::{DnsEvent, DnsStatus};
 pub use drain::{DrainStatus, PodWait, RemainingPod};
 pub use hook::{HeldFrom, HookStage, HookState, HookStatus, HookStepStatus};
@@ -96,9 +98,12 @@ pub struct MaintenanceSpec {
     pub action: Lenient<Action>,
     /// How the maintenance was requested: `manual` or `unattended`.
     pub trigger: Lenient<Trigger>,
-    /// Who requested the maintenance, if known.
+    /// Who requested the maintenance, if known. It is free text.
     #[serde(default)]
     pub requested_by: String,
+    /// The API server's name for the user who created the Maintenance, if the client recorded it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub requested_by_username: Option<String>,
     /// The reason given by the requester.
     #[serde(default)]
     pub reason: String,
@@ -140,37 +145,6 @@ pub struct MaintenanceSpec {
     /// Cancelled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub superseded_by: Option<String>,
-}
-
-/// A gate that a user has overridden.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct Override {
-    /// ID of the gate.
-    pub gate: String,
-    /// The reason for the override.
-    pub reason: String,
-    /// The user who set the override.
-    pub by: String,
-}
-
-/// A command from a user or client.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct OperatorCommand {
-    /// Who issued the command.
-    pub by: String,
-    /// When the command was issued, RFC 3339 UTC.
-    pub at: Time,
-    /// For `resume` and `cancel`: continue without verifying the node.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub accept: bool,
-    /// For `actionDone`: the external command failed.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub failed: bool,
-    /// For `actionDone`: the exit code of the failed command.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub exit_code: Option<i64>,
 }
 
 /// The observed state of a run. Only the leader writes it.

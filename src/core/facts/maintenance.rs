@@ -6,7 +6,9 @@ use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, Reboot, Request, TriState};
-use crate::api::{Action, Lenient, Phase, ReportKind, SourceId, Status, Strategy, Trigger, Verdict, names};
+use crate::api::{
+    Action, Author, Lenient, Phase, ReportKind, SourceId, Status, Strategy, Trigger, Verdict, Verified, names,
+};
 
 /// A Maintenance.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -185,8 +187,8 @@ pub struct MaintenanceReport {
     pub verdict: Option<String>,
     /// `status.message`: the verdict line; empty while there is none.
     pub message: String,
-    /// `spec.accepted.by`, if the acceptance is for the current round.
-    pub accepted_by: Option<String>,
+    /// The author of `spec.accepted`, if the acceptance is for the current round.
+    pub accepted_by: Option<Author>,
     /// `status.check.routine`: the only change is that workers joined.
     pub routine: bool,
 }
@@ -199,11 +201,16 @@ impl MaintenanceReport {
     }
 }
 
-fn accepted_by(spec: &Fields<'_>, check: Option<&Fields<'_>>) -> Result<Option<String>, Malformed> {
+fn accepted_by(spec: &Fields<'_>, check: Option<&Fields<'_>>) -> Result<Option<Author>, Malformed> {
     let Some(acceptance) = spec.optional_object("accepted")? else { return Ok(None) };
     let round = check.map_or(Ok(Some(0)), |check| check.optional_i64("round"))?;
     let is_current = round.is_some() && acceptance.optional_i64("round")? == round;
-    Ok(is_current.then_some(acceptance.str("by")?.to_owned()))
+    let verified = match acceptance.optional_object("verified")? {
+        Some(fields) => Some(Verified { username: fields.str("username")?.to_owned(), at: fields.str("at")?.into() }),
+        None => None,
+    };
+    let at = acceptance.optional_str("at")?.unwrap_or_default().into();
+    Ok(is_current.then_some(Author::of_command(acceptance.str("by")?, &at, verified.as_ref())))
 }
 
 impl Source for MaintenanceReport {

@@ -1,8 +1,8 @@
 //! The fields of a Maintenance that say what was requested.
 
 use super::{Fields, Malformed};
-use crate::api::v1alpha1::describe_request;
-use crate::api::{RequestCause, Trigger};
+use crate::api::v1alpha1::{describe_request, describe_requester};
+use crate::api::{Author, RequestCause, Trigger};
 
 /// The request behind a Maintenance.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -27,7 +27,10 @@ impl Request {
         if text("trigger")? != Trigger::Manual.as_str() {
             let by = text("requestedBy")?;
             cause = RequestCause::of(spec.optional_str("cause")?, by);
-            description = cause.map(|_| text("reason").map(|reason| describe_request(by, reason))).transpose()?;
+            if cause.is_some() {
+                let author = Author::new(by, spec.optional_str("requestedByUsername")?);
+                description = Some(describe_request(&describe_requester(&author, cause), text("reason")?));
+            }
         }
         Ok(Self {
             cause,

@@ -106,8 +106,13 @@ fn check_halt<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     let Some(halt) = active(draft, &object, &field, halt) else { return };
     mutant!(IgnoresHalt => return);
     let end = halt.until.map_or_else(|| "until `maint unhalt`".to_owned(), |until| format!("until {until}"));
-    let message =
-        format!("{} halted maint at {} {end}: {}; {}", halt.by, halt.since, halt.reason, consequence(input.moment));
+    let message = format!(
+        "{} halted maint at {} {end}: {}; {}",
+        halt.author(),
+        halt.since,
+        halt.reason,
+        consequence(input.moment)
+    );
     let evidence = Evidence::new(object, field, format!("halted by {}", halt.by), "absent or expired");
     draft.add(Status::Block, Reason::Halted, message, Some(halt.since), vec![evidence]);
     if halt.until.is_some() {
@@ -122,8 +127,13 @@ fn check_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
     let Some(hold) = active(draft, &object, &field, node.hold(input.now)) else { return };
     let release = format!("until `maint release {}`", input.target);
     let end = hold.until.map_or(release, |until| format!("until {until}"));
-    let message =
-        format!("{} put node {} on hold {end}: {}; {}", hold.by, input.target, hold.reason, consequence(input.moment));
+    let message = format!(
+        "{} put node {} on hold {end}: {}; {}",
+        hold.author(),
+        input.target,
+        hold.reason,
+        consequence(input.moment)
+    );
     draft.block(
         Reason::NodeOnHold,
         message,

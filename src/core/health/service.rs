@@ -15,7 +15,7 @@ const START_SECONDS: i64 = 5 * MINUTE;
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     let mut problems: Vec<Problem> = input.facts.maintenance_reports.valid().filter_map(failed_check).collect();
     if let Ok(Restriction::Active(halt)) = input.facts.halt(input.settings, input.now) {
-        let summary = format!("HALTED by {}: {}", halt.by, halt.reason);
+        let summary = format!("HALTED by {}: {}", halt.author(), halt.reason);
         let next = NextStep::optional("To continue", "maint unhalt");
         let until = halt.until.map(|until| format!("until {until}")).unwrap_or_default();
         problems.push(

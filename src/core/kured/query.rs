@@ -145,7 +145,7 @@ fn check_halt(query: &KuredQuery<'_>) -> Result<(), QueryDecision> {
     read(&query.facts.config_maps, &format!("ConfigMap {CONTROL_CONFIG_MAP}"))?;
     Err(match query.facts.halt(query.settings, query.now) {
         Ok(Restriction::None | Restriction::Expired(_)) => return Ok(()),
-        Ok(Restriction::Active(halt)) => QueryDecision::deny(format!("halted by {}: {}", halt.by, halt.reason)),
+        Ok(Restriction::Active(halt)) => QueryDecision::deny(format!("halted by {}: {}", halt.author(), halt.reason)),
         Ok(Restriction::Unreadable { error, .. }) => {
             QueryDecision::error(format!("ConfigMap {CONTROL_CONFIG_MAP}: halt {error}; run `maint unhalt`"))
         }
@@ -159,7 +159,7 @@ fn check_hold(query: &KuredQuery<'_>, node: &Node) -> Result<(), QueryDecision> 
     Err(match node.hold(query.now) {
         Restriction::None | Restriction::Expired(_) => return Ok(()),
         Restriction::Active(hold) => {
-            QueryDecision::deny(format!("{name} was put on hold by {}: {}", hold.by, hold.reason))
+            QueryDecision::deny(format!("{name} was put on hold by {}: {}", hold.author(), hold.reason))
         }
         Restriction::Unreadable { error, .. } => {
             QueryDecision::error(format!("annotation {ANNOTATION_HOLD} of {name} {error}; run `maint release {name}`"))
@@ -195,7 +195,7 @@ fn check_canceled(maintenance: &Maintenance) -> Result<(), QueryDecision> {
         return Ok(());
     }
     if let Some(cancel) = &maintenance.spec.cancel {
-        return Err(QueryDecision::deny(format!("{node}: cancelled by {}", cancel.by)));
+        return Err(QueryDecision::deny(format!("{node}: cancelled by {}", cancel.author())));
     }
     if let Some(newer) = &maintenance.spec.superseded_by {
         return Err(QueryDecision::deny(format!("{node}: superseded by {newer}")));

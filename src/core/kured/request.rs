@@ -19,7 +19,7 @@ use crate::config::Scope;
 use crate::facts::{Facts, Item, Node, Observation, Pod};
 
 /// The `requestedBy` value of a Maintenance that kured requested.
-pub const REQUESTED_BY: &str = "kured";
+pub const REQUESTED_BY: &str = crate::api::names::REQUESTED_BY_KURED;
 /// Minimum interval between annotation writes that carry no new information.
 const REFRESH_INTERVAL: SignedDuration = SignedDuration::from_mins(10);
 /// Maximum characters of the node name in a Maintenance name. With the boot ID, the counter and an action pod's

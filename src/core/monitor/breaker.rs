@@ -64,7 +64,7 @@ fn closed(input: &Input<'_>) -> Option<Update> {
     let mut update = reports::open_or_new(input, ReportKind::Breaker);
     let how = match Reset::last(input.facts, input.settings, input.now) {
         _ if input.settings.breaker.is_off() => "the breaker is disabled".to_owned(),
-        Ok(Some(reset)) => format!("{} reset the breaker", reset.by),
+        Ok(Some(reset)) => format!("{} reset the breaker", reset.author()),
         _ => "the breaker's state was changed".to_owned(),
     };
     update.1.check.get_or_insert_default();

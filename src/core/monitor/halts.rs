@@ -22,7 +22,7 @@ pub(super) fn step(input: &Input<'_>) -> Option<Update> {
             let unhalt = map.and_then(|map| Unhalt::parse(map.data.get(names::CONTROL_UNHALT_KEY)?).ok());
             // A halt that was removed without `maint unhalt` leaves the document of an earlier one.
             ended(input, |since| match unhalt.filter(|unhalt| Some(unhalt.at) >= since.instant()) {
-                Some(unhalt) => format!("{} removed the halt", unhalt.by),
+                Some(unhalt) => format!("{} removed the halt", unhalt.author()),
                 None => "the halt was removed".to_owned(),
             })
         }
@@ -31,7 +31,7 @@ pub(super) fn step(input: &Input<'_>) -> Option<Update> {
 
 fn started(input: &Input<'_>, halt: &Result<Halt, UnreadableDocument>) -> Option<Update> {
     let (cause, since, until) = match halt {
-        Ok(halt) => (format!("halted by {}: {}", halt.by, halt.reason), Some(halt.since), halt.until),
+        Ok(halt) => (format!("halted by {}: {}", halt.author(), halt.reason), Some(halt.since), halt.until),
         Err(error) => (format!("the halt {error}"), None, None),
     };
     let mut update = reports::open_or_new(input, ReportKind::Halt);

@@ -51,7 +51,7 @@ fn notify_acceptance(input: &Input<'_>, update: &mut Update) {
         && notification::open(&update.1.outbox).any(needs_action)
     {
         let accepted = Notification::new(MessageKind::PostCheck, Severity::Info, "post-check was accepted")
-            .line(format!("accepted by {}: {}", accepted.by, accepted.reason))
+            .line(format!("accepted by {}: {}", accepted.author(), accepted.reason))
             .line("it has not passed, but it no longer blocks runs");
         reports::queue(update, accepted, input);
     }

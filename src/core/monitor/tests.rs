@@ -256,7 +256,7 @@ fn acceptance_covers_only_the_current_round() {
         (leader.poll_times(3, BROKEN_PATH).as_str(), leader.control(), leader.notifications().len()),
         ("rrb", Status::Block, 3)
     );
-    assert!(leader.notifications()[1].starts_with("post-check was accepted\n- accepted by ops"));
+    assert!(leader.notifications()[1].starts_with("post-check was accepted\n- accepted by ops (name not verified)"));
 }
 
 #[test]
@@ -366,11 +366,11 @@ fn failed_post_check_is_repeated_until_it_passes() {
 
 #[test]
 fn halt_and_unhalt_are_announced_once_across_leaders() {
-    let halt = json!({"by": "anna", "reason": "disk swap", "since": ago(60)}).to_string();
+    let halt = json!({"by": "anna", "username": "ci", "reason": "disk swap", "since": ago(60)}).to_string();
     let unhalt = |seconds_ago| json!({"unhalt": json!({"by": "bert", "at": ago(seconds_ago)}).to_string()});
     let expired = json!({"by": "anna", "reason": "disk swap", "since": ago(60), "until": ago(1)}).to_string();
     let rows = [
-        (unhalt(0), "bert removed the halt"),
+        (unhalt(0), "bert (name not verified) removed the halt"),
         (unhalt(600), "the halt was removed"),
         (json!({"halt": expired}), "the halt expired"),
     ];
@@ -385,7 +385,7 @@ fn halt_and_unhalt_are_announced_once_across_leaders() {
             assert_eq!(leader.open().len(), open);
         }
         let [halted, resumed] = leader.notifications()[..] else { panic!("{:?}", leader.notifications()) };
-        assert!(halted.starts_with("maintenance is halted\n- halted by anna: disk swap"), "{halted}");
+        assert!(halted.starts_with("maintenance is halted\n- halted by ci (as anna): disk swap"), "{halted}");
         assert!(resumed.starts_with(&format!("maintenance is no longer halted\n- {how}\n")), "{resumed}");
     }
 }

@@ -47,14 +47,14 @@ pub(super) fn update(run: &mut Run<'_>, node: &Node) -> Option<NextWindow> {
     let id = window.map(Occurrence::id).unwrap_or_default();
     let mut approval = ApprovalStatus { window: window.map(span_of), ..before.clone() };
     let command = run.input.maintenance.spec.approved.as_ref();
-    let is_new = command.is_some() && command != before.handled.as_ref();
+    let is_new = command.is_some_and(|command| !command.is_handled(before.handled.as_ref()));
     if let Some(command) = command.filter(|_| is_new) {
         approval.approved_for = if is_current(&schedule, command, run.input.now) { id.clone() } else { String::new() };
         (approval.handled, approval.boot_id) = (Some(command.clone()), node.boot_id.clone());
     }
     let has_window = window.is_some() && approval.approved_for == id;
     approval.valid = command.is_some() && has_window && approval.boot_id == node.boot_id;
-    let by = approval.handled.as_ref().map(|handled| handled.by.clone()).unwrap_or_default();
+    let by = approval.handled.as_ref().map(OperatorCommand::author).unwrap_or_default();
     if let Some(window) = window.filter(|_| approval.valid) {
         if is_new || !before.valid {
             run.note(format!("approved by {by} for window {id}"));
@@ -143,7 +143,7 @@ pub(super) fn request(run: &mut Run<'_>, next: &NextWindow, findings: &[Finding]
         return;
     }
     let (spec, node) = (&run.input.maintenance.spec, run.node_name());
-    let by = if spec.requested_by.is_empty() { String::new() } else { format!(" by {}", spec.requested_by) };
+    let by = spec.requester().map(|by| format!(" by {by}")).unwrap_or_default();
     let reason = if spec.reason.is_empty() { String::new() } else { format!(": {}", spec.reason) };
     let request = Notification::new(MessageKind::Approval, Severity::Warning, format!("{node} needs your approval"))
         .line(format!("{} with action {}, requested{by}{reason}", spec.scope, spec.action))

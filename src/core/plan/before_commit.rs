@@ -260,7 +260,7 @@ fn check_preconditions<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) ->
         return None;
     }
     if let Some(command) = &run.input.maintenance.spec.cancel {
-        let why = format!("cancelled by {}", command.by);
+        let why = format!("cancelled by {}", command.author());
         run.back_out(Outcome::Cancelled, Phase::Cancelled, why);
         return None;
     }

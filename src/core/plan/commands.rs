@@ -5,7 +5,7 @@
 
 use super::run::Run;
 use crate::api::v1alpha1::OperatorCommand;
-use crate::api::{Action, Phase};
+use crate::api::{Action, Author, Halt, Hold, Phase};
 use crate::facts::{ConfigMap, Node, Restriction as Stored, Source, UnknownHalt};
 use crate::mutant;
 
@@ -15,16 +15,16 @@ pub(super) enum Restriction {
     /// Not set, or expired.
     Free,
     /// Set by this user.
-    SetBy(String),
+    SetBy(Author),
     /// Unreadable, so it may be set.
     Unreadable(String),
 }
 
 impl Restriction {
-    fn of<T>(stored: Stored<T>, by: fn(T) -> String) -> Self {
+    fn of<T>(stored: Stored<T>, by: fn(&T) -> Author) -> Self {
         match stored {
             Stored::None | Stored::Expired(_) => Self::Free,
-            Stored::Active(document) => Self::SetBy(by(document)),
+            Stored::Active(document) => Self::SetBy(by(&document)),
             Stored::Unreadable { error, .. } => Self::Unreadable(format!("the {} {error}", error.kind)),
         }
     }
@@ -44,13 +44,13 @@ impl Run<'_> {
             Err(unknown) => return Restriction::Unreadable(unknown.to_string()),
         };
         mutant!(IgnoresHalt => return Restriction::Free);
-        Restriction::of(halt, |halt| halt.by)
+        Restriction::of(halt, Halt::author)
     }
 
     /// The state of the node's hold.
     pub(super) fn hold_on(&self, node: &Node) -> Restriction {
         mutant!(IgnoresHold => return Restriction::Free);
-        Restriction::of(node.hold(self.input.now), |hold| hold.by)
+        Restriction::of(node.hold(self.input.now), Hold::author)
     }
 
     /// Whether a halt prevents writes to the node after commit. If so, updates the status message.
@@ -67,13 +67,13 @@ impl Run<'_> {
     /// A `resume` that is not acknowledged yet.
     pub(super) fn new_resume(&self) -> Option<OperatorCommand> {
         let command = self.input.maintenance.spec.resume.as_ref();
-        command.filter(|command| self.status.heard_resume.as_ref() != Some(command)).cloned()
+        command.filter(|command| !command.is_handled(self.status.heard_resume.as_ref())).cloned()
     }
 
     /// A `cancel` that is not acknowledged yet. Before commit, any cancel applies.
     pub(super) fn new_cancel(&self) -> Option<OperatorCommand> {
         let command = self.input.maintenance.spec.cancel.as_ref();
-        command.filter(|command| self.status.heard_cancel.as_ref() != Some(command)).cloned()
+        command.filter(|command| !command.is_handled(self.status.heard_cancel.as_ref())).cloned()
     }
 
     pub(super) fn acknowledge_resume(&mut self) {
@@ -91,7 +91,7 @@ impl Run<'_> {
         {
             self.acknowledge_resume();
             if phase.is_in_flight() {
-                self.note(format!("ignored a resume by {}: the run is not held", command.by));
+                self.note(format!("ignored a resume by {}: the run is not held", command.author()));
             }
         }
         if !phase.is_committed() {
@@ -108,19 +108,22 @@ impl Run<'_> {
             (Phase::Held, false) => self.warn(format!(
                 "{} cancelled the run while it was held: the node is left unchanged until `maint cancel {} \
                  --accept`",
-                command.by,
+                command.author(),
                 self.name()
             )),
             _ => {
-                self.warn(format!("{} cancelled the run after commit: maint still verifies the node", command.by));
-                self.notify_operator_of_cancel(phase, &command.by);
+                self.warn(format!(
+                    "{} cancelled the run after commit: maint still verifies the node",
+                    command.author()
+                ));
+                self.notify_operator_of_cancel(phase, &command.author());
             }
         }
         self.acknowledge_cancel();
     }
 
     /// Notifies an operator who received the GO that the run was cancelled. They may not have acted yet.
-    fn notify_operator_of_cancel(&mut self, phase: Phase, by: &str) {
+    fn notify_operator_of_cancel(&mut self, phase: Phase, by: &Author) {
         let by_operator = matches!(self.action(), Ok(Action::External)) && !self.input.maintenance.spec.command_waits;
         if by_operator && phase == Phase::Returning {
             self.notify_go_cancelled(by);
@@ -136,7 +139,10 @@ impl Run<'_> {
         }
         let claimed = spec.claimed.as_ref().map(|command| (command, "claimed the command"));
         let (command, what) = claimed.or(spec.action_done.as_ref().map(|command| (command, "reported done")))?;
-        Some(format!("{} {what} before maint allowed the action: check the node and create a new request", command.by))
+        Some(format!(
+            "{} {what} before maint allowed the action: check the node and create a new request",
+            command.author()
+        ))
     }
 
     /// Whether the offered action was claimed or reported as done.

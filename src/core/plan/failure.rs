@@ -3,7 +3,7 @@
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run};
 use super::{Effect, kured_commit};
 use crate::api::v1alpha1::{ActionFailure, Maintenance};
-use crate::api::{Action, MessageKind, Moment, Outcome, Phase, Time, after};
+use crate::api::{Action, Author, MessageKind, Moment, Outcome, Phase, Time, after};
 use crate::config::{Settings, Severity};
 use crate::facts::{Cause, Diagnosis, Node, Pod, PodPhase};
 use crate::gates;
@@ -173,13 +173,13 @@ pub fn can_retry(maintenance: &Maintenance) -> bool {
 /// reads.
 pub fn is_retry_due(maintenance: &Maintenance, settings: &Settings) -> bool {
     let heard = maintenance.status.as_ref().and_then(|status| status.heard_resume.as_ref());
-    let is_resumed = maintenance.spec.resume.as_ref().is_some_and(|resume| !resume.accept && heard != Some(resume));
+    let is_resumed = maintenance.spec.resume.as_ref().is_some_and(|resume| !resume.accept && !resume.is_handled(heard));
     settings.is_parallel() && maintenance.phase() == Phase::Held && is_resumed && can_retry(maintenance)
 }
 
 /// Held: whether the run stays Held, because it may not overlap with an active run. It drops the resume after the time
 /// that the phases of one run may take together.
-fn waits_for_other_runs(run: &mut Run<'_>, by: &str) -> bool {
+fn waits_for_other_runs(run: &mut Run<'_>, by: &Author) -> bool {
     mutant!(RetriesBesideOthers => return false);
     if !run.input.settings.is_parallel() {
         return false;
@@ -227,7 +227,7 @@ pub(super) fn delete_pending_pod(run: &mut Run<'_>) -> bool {
 }
 
 /// Held: deletes the action pod and goes back to Acting, where all gates are evaluated again.
-pub(super) fn retry(run: &mut Run<'_>, by: &str) {
+pub(super) fn retry(run: &mut Run<'_>, by: &Author) {
     if waits_for_other_runs(run, by) {
         return;
     }

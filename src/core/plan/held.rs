@@ -5,7 +5,7 @@
 use super::before_commit::record_return;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use super::{Effect, NodeCleanup, canary, failure, hooks, labels, returning, settle, verify};
-use crate::api::{Action, Moment, Outcome, Phase};
+use crate::api::{Action, Author, Moment, Outcome, Phase};
 use crate::config::{Severity, WhenHealed};
 use crate::facts::Node;
 use crate::mutant;
@@ -34,15 +34,18 @@ pub(super) fn step(run: &mut Run<'_>) {
     }
     let on_hold = !run.hold_on(node).is_free();
     if let Some(command) = run.new_cancel().filter(|command| command.accept) {
-        return accept_cancel(run, node, &command.by);
+        return accept_cancel(run, node, &command.author());
     }
     if let Some(command) = run.new_resume() {
         if !on_hold {
-            return resume(run, node, &command.by, command.accept, unsettled);
+            return resume(run, node, &command.author(), command.accept, unsettled);
         }
         run.acknowledge_resume();
         let node = run.node_name();
-        run.warn(format!("{} resumed the run while the node is on hold: run `maint release {node}` first", command.by));
+        run.warn(format!(
+            "{} resumed the run while the node is on hold: run `maint release {node}` first",
+            command.author()
+        ));
     }
     // Without a new resume, no retry waits.
     run.status.blocked_since = None;
@@ -68,7 +71,7 @@ pub(super) fn step(run: &mut Run<'_>) {
 /// Handles `maint resume`, which retries a reboot that did not happen, or verifies the node again.
 /// With `--accept`, the run continues unverified and the status
 /// records that permanently.
-fn resume(run: &mut Run<'_>, node: &Node, by: &str, accept: bool, unsettled: bool) {
+fn resume(run: &mut Run<'_>, node: &Node, by: &Author, accept: bool, unsettled: bool) {
     let is_same_boot = !node.boot_id.is_empty() && node.boot_id == run.boot_id_before();
     if !accept && failure::can_retry(run.input.maintenance) && node.is_ready() && is_same_boot {
         return failure::retry(run, by);
@@ -114,13 +117,13 @@ fn nothing_to_verify(run: &Run<'_>, node: &Node) -> Option<&'static str> {
 }
 
 /// Continues as if verification had passed.
-pub(super) fn accept_unverified(run: &mut Run<'_>, by: &str) {
+pub(super) fn accept_unverified(run: &mut Run<'_>, by: &Author) {
     run.warn(format!("{by} accepted the node without verification"));
-    by.clone_into(&mut run.status.accepted_by);
+    by.by.clone_into(&mut run.status.accepted_by);
     run.enter(Phase::Uncordoning, format!("{by} accepted the node without verification"));
 }
 
-pub(super) fn accept_cancel(run: &mut Run<'_>, node: &Node, by: &str) {
+pub(super) fn accept_cancel(run: &mut Run<'_>, node: &Node, by: &Author) {
     // A hold takes precedence and keeps the cordon, as it does before commit.
     let keep = !run.hold_on(node).is_free();
     if release_node(run, node, keep) {

@@ -11,7 +11,7 @@ mod load_balancers;
 use super::held;
 use super::run::{FAST_POLL_SECONDS, Run, Target};
 use crate::api::v1alpha1::{HeldFrom, HookStage, HookState, HookStatus, HookStepStatus, MaintenanceStatus};
-use crate::api::{Outcome, Phase};
+use crate::api::{Author, Outcome, Phase};
 use crate::config::{Hook, HookStep, Severity};
 use crate::facts::Node;
 use crate::mutant;
@@ -144,14 +144,14 @@ pub(super) fn step_while_held(run: &mut Run<'_>, from: HeldFrom) {
     if let (Some(command), Some(node)) = (&cancel, node)
         && phase != Phase::BackingOut
     {
-        accept(run, &command.by);
-        return held::accept_cancel(run, node, &command.by);
+        accept(run, &command.author());
+        return held::accept_cancel(run, node, &command.author());
     }
     let Some(command) = cancel.or_else(|| run.new_resume()) else { return };
     run.acknowledge_cancel();
     run.acknowledge_resume();
     let what = if command.accept {
-        accept(run, &command.by);
+        accept(run, &command.author());
         "continuing without the post-hook"
     } else {
         attempt::reset_failed(run);
@@ -159,11 +159,11 @@ pub(super) fn step_while_held(run: &mut Run<'_>, from: HeldFrom) {
     };
     let findings = std::mem::take(&mut run.status.findings);
     run.status.outcome = from.outcome;
-    run.enter(phase, format!("{} resumed the run: {what}", command.by));
+    run.enter(phase, format!("{} resumed the run: {what}", command.author()));
     run.status.findings = findings;
 }
 
-fn accept(run: &mut Run<'_>, by: &str) {
+fn accept(run: &mut Run<'_>, by: &Author) {
     let mut warnings = Vec::new();
     for hook in run.status.hooks.iter_mut().filter(|hook| has_failed(hook)) {
         hook.post.iter_mut().for_each(|post| post.state = HookState::Accepted.into());

@@ -4,7 +4,7 @@
 use super::before_commit::commit;
 use super::lock::{LOCK_HINT, LockNamesTarget};
 use super::run::Run;
-use crate::api::{Outcome, Phase, Time, after};
+use crate::api::{Author, Outcome, Phase, Time, after};
 use crate::facts::Node;
 
 /// Maximum number of grants that kured may use in one run.
@@ -123,7 +123,7 @@ fn void_commit(run: &mut Run<'_>, node: &Node, grants: i64) {
 
 /// Held without a reboot: goes back to Returning, which voids the commit once kured has released its lock. kured waits
 /// for the reboot forever, and releases the lock only when it starts again.
-pub(super) fn allow_another_grant(run: &mut Run<'_>, by: &str) {
+pub(super) fn allow_another_grant(run: &mut Run<'_>, by: &Author) {
     let kured = run.kured_mut();
     kured.grants = kured.grants.min(MAX_GRANTS - 1);
     kured.seen_lock.get_or_insert_default();

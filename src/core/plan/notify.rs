@@ -2,7 +2,7 @@
 
 use super::run::{Run, Target};
 use crate::api::v1alpha1::OutboxEntry;
-use crate::api::{MessageKind, NextStep, Outcome, Phase, Reason, Strategy, Time, Trigger, next_steps};
+use crate::api::{Author, MessageKind, NextStep, Outcome, Phase, Reason, Strategy, Time, Trigger, next_steps};
 use crate::config::Severity;
 use crate::mutant;
 use crate::notification::{self, Notification};
@@ -60,7 +60,7 @@ impl Run<'_> {
 
     pub(super) fn notify_started(&mut self) {
         let (spec, node) = (&self.input.maintenance.spec, self.node_name());
-        let by = if spec.requested_by.is_empty() { String::new() } else { format!(" by {}", spec.requested_by) };
+        let by = spec.requester().map(|by| format!(" by {by}")).unwrap_or_default();
         let reason = spec.reason.trim_end_matches('.');
         let reason = if reason.is_empty() { String::new() } else { format!(": {reason}") };
         let first = match self.strategy() {
@@ -113,7 +113,7 @@ impl Run<'_> {
     }
 
     /// Withdraws the go of a run that was cancelled. The user may not have acted yet.
-    pub(super) fn notify_go_cancelled(&mut self, by: &str) {
+    pub(super) fn notify_go_cancelled(&mut self, by: &Author) {
         let headline = format!("{} was cancelled: do not start", self.node_name());
         let cancelled = Notification::new(MessageKind::Go, Severity::Warning, headline)
             .line(format!("{by} cancelled the run after the go"))

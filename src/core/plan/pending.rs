@@ -34,7 +34,7 @@ pub(super) fn step(run: &mut Run<'_>) {
         return;
     }
     if let Some(command) = &run.input.maintenance.spec.cancel {
-        let why = format!("cancelled by {} before it started", command.by);
+        let why = format!("cancelled by {} before it started", command.author());
         run.end(Phase::Cancelled, Outcome::Cancelled.as_str(), why);
         return;
     }
@@ -327,8 +327,14 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[Finding]) {
     if let Some((before, broken)) = run.matrix_line() {
         run.status.matrix = Some(MatrixStatus { before, broken, ..MatrixStatus::default() });
     }
-    for gate_override in &run.input.maintenance.spec.overrides {
-        run.warn(format!("gate {} overridden by {}: {}", gate_override.gate, gate_override.by, gate_override.reason));
+    let spec = &run.input.maintenance.spec;
+    for gate_override in &spec.overrides {
+        run.warn(format!(
+            "gate {} overridden by {}: {}",
+            gate_override.gate,
+            spec.author_of(gate_override),
+            gate_override.reason
+        ));
     }
     let why = format!(
         "gates passed; strategy {}, scope {}, action {}",

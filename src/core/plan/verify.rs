@@ -29,11 +29,11 @@ pub(super) fn step(run: &mut Run<'_>) {
         run.acknowledge_resume();
         canary::resume(run);
         if command.accept && run.hold_on(node).is_free() {
-            return held::accept_unverified(run, &command.by);
+            return held::accept_unverified(run, &command.author());
         }
         if command.accept {
             let release = format!("run `maint release {}` first", run.node_name());
-            run.warn(format!("{} accepted the node while it is on hold: {release}", command.by));
+            run.warn(format!("{} accepted the node while it is on hold: {release}", command.author()));
         }
     }
     let passes = all_pass(&findings);

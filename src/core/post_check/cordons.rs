@@ -74,7 +74,7 @@ fn check_node(draft: &mut Draft<'_>, request: &PostCheckInput<'_>, node: &Node, 
     let evidence = Evidence::new(format!("Node {name}"), "spec.unschedulable", &by, "not cordoned, or on hold");
     let field = format!("metadata.annotations[{ANNOTATION_HOLD}]");
     if let Some(hold) = active(draft, &evidence.object, &field, node.hold(request.now)) {
-        let message = format!("node {name} is {by}, and {} put it on hold: {}", hold.by, hold.reason);
+        let message = format!("node {name} is {by}, and {} put it on hold: {}", hold.author(), hold.reason);
         return draft.warn(Reason::NodeOnHold, message, evidence);
     }
     let locked = active_entries(request.facts, request.now).unwrap_or_default();

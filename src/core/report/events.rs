@@ -274,12 +274,8 @@ fn entered(maintenance: &Maintenance, status: &MaintenanceStatus) -> Option<Even
     })
 }
 
-fn requester(maintenance: &Maintenance) -> &str {
-    if maintenance.spec.requested_by.is_empty() {
-        maintenance.spec.trigger.as_str()
-    } else {
-        &maintenance.spec.requested_by
-    }
+fn requester(maintenance: &Maintenance) -> String {
+    maintenance.spec.requester().unwrap_or_else(|| maintenance.spec.trigger.to_string())
 }
 
 /// The start time and message of a halt that affects a run in flight. Before commit they are in the status, and after

@@ -15,7 +15,7 @@ use std::fmt;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::api::{Document, NextStep, Outcome, Phase, after, names};
+use crate::api::{Author, Document, NextStep, Outcome, Phase, after, names};
 use crate::config::{BreakerSettings, Settings};
 use crate::facts::{Facts, Item, Listed, Maintenance};
 use crate::mutant;
@@ -78,6 +78,9 @@ impl Document for Breaker {
 pub struct Reset {
     /// The user who reset the breaker.
     pub by: String,
+    /// The API server's name for that user, if the client recorded it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub username: Option<String>,
     /// When, by the user's clock. It is only displayed.
     pub at: Timestamp,
     /// The time of the last failure that the reset covers.
@@ -171,13 +174,19 @@ impl Breaker {
 }
 
 impl Reset {
+    /// Who reset the breaker.
+    pub fn author(&self) -> Author {
+        Author::new(&self.by, self.username.as_deref())
+    }
+
     /// The reset that covers every failure in these facts, and whatever cannot be read.
-    pub fn new(facts: &Facts, settings: &Settings, by: String, now: Timestamp) -> Self {
+    pub fn new(facts: &Facts, settings: &Settings, author: Author, now: Timestamp) -> Self {
         let stored = stored(facts, settings, now).ok();
         let earlier = Self::last(facts, settings, now).ok().flatten().and_then(|reset| reset.through);
         let recorded = failed_runs(facts, now).map(|run| run.at).max();
         let through = recorded.max(earlier).max(stored.as_ref().and_then(Breaker::latest));
-        Self { by, at: now, through, discards: state_hash(facts, settings).filter(|_| stored.is_none()) }
+        let Author { by, username } = author;
+        Self { by, username, at: now, through, discards: state_hash(facts, settings).filter(|_| stored.is_none()) }
     }
 
     /// The last reset, if any.

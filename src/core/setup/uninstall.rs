@@ -73,6 +73,7 @@ pub fn step<'a>(maintenances: &'a [Maintenance], halt: &Restriction<Halt>, now: 
         None if is_halted => None,
         None => Some(HaltChange::Set(Halt {
             by: AUTHOR.to_owned(),
+            username: None,
             reason: "maint is being removed".to_owned(),
             since: now,
             until: Some(after(now, HALT_SECONDS)),
@@ -131,7 +132,8 @@ mod tests {
         let now: Timestamp = "2026-11-30T01:00:00Z".parse().expect("a time");
         let halt = |by: &str, seconds| {
             let until = Some(after(now, seconds));
-            serde_json::to_string(&Halt { by: by.into(), reason: String::new(), since: now, until }).ok()
+            serde_json::to_string(&Halt { by: by.into(), username: None, reason: String::new(), since: now, until })
+                .ok()
         };
         let (own, user) = (halt(AUTHOR, 170), halt("ops", 5000));
         // Runs, the stored halt, and the step as "halt change|cancelled runs|progress".

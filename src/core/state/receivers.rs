@@ -5,7 +5,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::api::v1alpha1::{Content, OutboxEntry};
-use crate::api::{MessageKind, Time, names};
+use crate::api::{Author, Document, MessageKind, Time, names};
 use crate::config::{Settings, Severity};
 use crate::facts::Facts;
 
@@ -31,6 +31,9 @@ pub struct TestRequest {
     pub id: String,
     /// The user who made the request.
     pub by: String,
+    /// The API server's name for that user, if the client recorded it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub username: Option<String>,
     /// When the request was made.
     pub at: Time,
 }
@@ -63,7 +66,9 @@ impl ReceiverKeys {
         facts.config_maps.known()?;
         Some(Self {
             receivers: read(facts, settings, names::STATE_CONFIG_MAP, names::STATE_RECEIVERS_KEY).unwrap_or_default(),
-            request: read(facts, settings, names::CONTROL_CONFIG_MAP, names::NOTIFY_TEST_KEY),
+            request: facts
+                .config_map(settings, names::CONTROL_CONFIG_MAP)
+                .and_then(|map| TestRequest::parse(map.data.get(names::NOTIFY_TEST_KEY)?).ok()),
             result: read(facts, settings, names::STATE_CONFIG_MAP, names::NOTIFY_TEST_KEY),
         })
     }
@@ -82,11 +87,20 @@ fn read<T: DeserializeOwned>(facts: &Facts, settings: &Settings, name: &str, key
     serde_json::from_str(facts.config_map(settings, name)?.data.get(key)?).ok()
 }
 
+impl Document for TestRequest {
+    const KIND: &'static str = names::NOTIFY_TEST_KEY;
+}
+
 impl TestRequest {
+    /// Who made the request.
+    pub fn author(&self) -> Author {
+        Author::new(&self.by, self.username.as_deref())
+    }
+
     /// The notification that the test sends.
     pub fn entry(&self, now: Timestamp) -> OutboxEntry {
         let headline = "test notification".to_owned();
-        let line = format!("{} ran maint notify test", crate::text::excerpt(&self.by));
+        let line = format!("{} ran maint notify test", self.author());
         OutboxEntry {
             id: format!("{:016x}/0/{}", crate::text::hash(&self.id), MessageKind::Test),
             kind: MessageKind::Test.to_string(),
@@ -115,7 +129,7 @@ mod tests {
         for (at, handled, expected) in rows {
             let keys = ReceiverKeys {
                 receivers: Vec::new(),
-                request: Some(TestRequest { id: "a".to_owned(), by: "anna".to_owned(), at: at.into() }),
+                request: Some(TestRequest { id: "a".to_owned(), by: "anna".to_owned(), username: None, at: at.into() }),
                 result: Some(TestResult { id: handled.to_owned(), at: Time::default(), receivers: Vec::new() }),
             };
             assert_eq!(keys.open_request(now).is_some(), expected, "{at} {handled}");

@@ -53,7 +53,7 @@ pub(super) fn of(kind: ReceiverKind) -> &'static dyn Provider {
 
 /// A notification for validating a receiver.
 pub(super) fn sample() -> Notification {
-    let request = TestRequest { id: String::new(), by: "a user".to_owned(), at: Time::default() };
+    let request = TestRequest { id: String::new(), by: "a user".to_owned(), username: None, at: Time::default() };
     Notification::standalone(request.entry(Timestamp::UNIX_EPOCH))
 }
 

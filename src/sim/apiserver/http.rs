@@ -276,6 +276,13 @@ impl Inner {
         {
             return self.proxied(index, name, tail, request.upgrade);
         }
+        if request.is_self_review() {
+            let review = serde_json::json!({
+                "apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview", "metadata": {},
+                "status": {"userInfo": {"username": user, "groups": ["system:authenticated"]}},
+            });
+            return ServerResponse::json(201, &review);
+        }
         match request.path.as_str() {
             "/readyz" | "/livez" | "/healthz" => self.readyz(index),
             _ => {

@@ -17,7 +17,8 @@ use super::service::ApiService;
 /// The maximum number of concurrent connections per API server. Further connections wait.
 const CONNECTIONS: usize = 200;
 
-/// Serves one API server until the future is dropped. The client name is the user agent up to its first slash.
+/// Serves one API server until the future is dropped. The client name is the user agent up to its first slash, and
+/// a bearer token is the user's name.
 /// Fails if accepting a connection fails.
 pub async fn serve(listener: TcpListener, service: ApiService) -> io::Result<()> {
     let mut connections = JoinSet::new();
@@ -56,7 +57,9 @@ async fn serve_connection(stream: impl AsyncRead + AsyncWrite + Unpin, service: 
     let response = service_fn(move |request: http::Request<hyper::body::Incoming>| {
         let agent = request.headers().get(header::USER_AGENT).and_then(|value| value.to_str().ok());
         let client = agent.and_then(|agent| agent.split('/').next()).unwrap_or("unknown").to_owned();
-        service.clone().named(&client).handle(request)
+        let bearer = request.headers().get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
+        let user = bearer.and_then(|bearer| bearer.strip_prefix("Bearer ")).unwrap_or(&client).to_owned();
+        service.clone().named(&client).user(&user).handle(request)
     });
     // The client handles connection errors.
     let _ended = http1::Builder::new().serve_connection(TokioIo::new(stream), response).await;

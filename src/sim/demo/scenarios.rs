@@ -343,6 +343,7 @@ async fn reboot(sim: &KuredSimulation, node: &str) {
         action: "kured".into(),
         trigger: Trigger::Manual.into(),
         requested_by: "person".to_owned(),
+        requested_by_username: Some("person".to_owned()),
         reason: "supervised reboot".to_owned(),
         start_timeout_seconds: Some(600),
         ..MaintenanceSpec::default()
@@ -394,7 +395,7 @@ async fn halt(sim: &KuredSimulation) {
     until_phase(sim, "n1", "Acting").await;
     let requests = operator_client(sim);
     let since = Time::from(sim.base.cluster.clock().now());
-    let command = json!({"by": "person", "reason": "a backup is still running", "since": since});
+    let command = json!({"by": "person", "username": "person", "reason": "a backup is still running", "since": since});
     sim.narrate(
         "The operator runs: maint halt --reason \"a backup is still running\". maint starts no new action and \
          grants no reboot.",
@@ -404,7 +405,8 @@ async fn halt(sim: &KuredSimulation) {
     }
     sleep(Duration::from_secs(180)).await;
     sim.narrate("The backup is complete. The operator runs: maint unhalt");
-    let unhalt = Unhalt { by: "person".to_owned(), at: sim.base.cluster.clock().now() };
+    let unhalt =
+        Unhalt { by: "person".to_owned(), username: Some("person".to_owned()), at: sim.base.cluster.clock().now() };
     while requests.unhalt(&unhalt).await.is_err() {
         sleep(POLL_INTERVAL).await;
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use kube::api::Patch;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, OperatorCommand};
-use maint_core::api::{Time, Trigger};
+use maint_core::api::{Author, Time, Trigger};
 use maint_core::facts::{Node, Source as _};
 use maint_engine::client::api;
 use maint_engine::execute::{Calls as _, WriteError};
@@ -38,7 +38,7 @@ impl<'a> Person<'a> {
 
     fn command(&self) -> OperatorCommand {
         let at = Time::from(self.sim.cluster.clock().now());
-        OperatorCommand { by: self.name.to_owned(), at, ..OperatorCommand::default() }
+        OperatorCommand::new(&Author::new(self.name, Some(self.name)), at)
     }
 
     /// Creates a manual request for the target.
@@ -70,6 +70,7 @@ impl<'a> Person<'a> {
             action: action.into(),
             trigger: trigger.into(),
             requested_by: self.name.to_owned(),
+            requested_by_username: Some(self.name.to_owned()),
             reason: "a new kernel".to_owned(),
             command_waits,
             start_timeout_seconds: Some(3600),

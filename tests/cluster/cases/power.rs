@@ -174,7 +174,7 @@ async fn off_and_on(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(text.contains("BLOCKED by control (PostCheckRed)"), "{text}");
     maint.cli(1, &["report", &name, "--accept", "k3s is restarted next", "--as", "a case"], 0).await?;
     let text = maint.cli(1, &["check", "worker3"], 3).await?;
-    ensure!(!text.contains("BLOCKED by control") && text.contains("(accepted by a case)"), "{text}");
+    ensure!(!text.contains("BLOCKED by control") && text.contains("(accepted by admin (as a case))"), "{text}");
 
     // The cluster is briefly healthy between two faults, and the service must not see that.
     maint.stop(REPLICAS[0]);

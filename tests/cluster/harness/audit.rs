@@ -179,10 +179,11 @@ impl Log {
         self.0.iter().filter(|entry| entry.succeeded() && entry.resource == resource).filter(deletes).collect()
     }
 
-    /// All successful writes. A dry run stores nothing.
+    /// All successful writes. A dry run and a SelfSubjectReview store nothing.
     pub fn writes(&self) -> Vec<&Entry> {
         let writes = |entry: &&Entry| {
             matches!(entry.verb.as_str(), "create" | "update" | "patch" | "delete" | "deletecollection")
+                && entry.resource != "selfsubjectreviews"
         };
         self.0.iter().filter(|entry| entry.succeeded() && !entry.uri.contains("dryRun=All")).filter(writes).collect()
     }

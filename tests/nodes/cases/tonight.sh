@@ -4,7 +4,7 @@ expect 0 "CLEAR: 3 nodes would be rebooted" maint reboot --all --dry-run
 # maint creates kured's sentinel for an unattended request.
 before=$(boot_id worker2)
 expect 0 "QUEUED 1 node" maint reboot worker2 --tonight --yes --as anna --reason "new disk"
-wait_until 300 notified "worker2 is being maintained.*requested by anna: new disk"
+wait_until 300 notified "worker2 is being maintained.*requested by .*as anna.: new disk"
 wait_for_phase worker2 Succeeded
 has_rebooted worker2 "$before"
 assert_equal "$(latest_run worker2 | jq -r '"\(.spec.trigger) \(.spec.cause) \(.spec.action)"')" "unattended user kured"

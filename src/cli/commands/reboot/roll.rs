@@ -96,5 +96,5 @@ async fn reboot(
         WatchEnd::NoLeader => *row = target.row(RebootResult::Stopped, Some(name), "no leader picked up the run"),
         WatchEnd::Interrupted(_) => {}
     }
-    Ok((conclude(session, common, name, &target.spec.requested_by, ended).await?, interrupts))
+    Ok((conclude(session, common, name, &target.spec.author(), ended).await?, interrupts))
 }

@@ -73,7 +73,14 @@ pub(super) fn forecast(session: &Session, facts: &Facts, leader: Option<&str>, t
 }
 
 fn same_request(target: &Target) -> Option<&Maintenance> {
-    target.pending.iter().find(|pending| MaintenanceSpec { approved: None, ..pending.spec.clone() } == target.spec)
+    target.pending.iter().find(|pending| {
+        let mut spec = MaintenanceSpec { approved: None, ..pending.spec.clone() };
+        // An earlier CRD drops the username, and the service repeats a request without it.
+        if spec.requested_by_username.is_none() {
+            spec.requested_by_username.clone_from(&target.spec.requested_by_username);
+        }
+        spec == target.spec
+    })
 }
 
 /// Creates the requests. A node that already has the same one keeps it, and its place in the queue.

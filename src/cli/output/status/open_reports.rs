@@ -21,6 +21,9 @@ pub struct ReportRow {
     pub message: String,
     /// Who accepted the result, which allows runs to start.
     pub accepted_by: Option<String>,
+    /// The API server's name for that user, if it was recorded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accepted_by_username: Option<String>,
     #[serde(skip)]
     is_running: bool,
 }
@@ -31,7 +34,8 @@ pub(super) fn rows(reports: &Listed<MaintenanceReport>) -> Vec<ReportRow> {
         status: if report.verdict.is_some() && report.accepted_by.is_none() { Status::Block } else { Status::Warn },
         since: report.created,
         message: report.message.clone(),
-        accepted_by: report.accepted_by.clone(),
+        accepted_by: report.accepted_by.as_ref().map(|author| author.by.clone()),
+        accepted_by_username: report.accepted_by.as_ref().and_then(|author| author.username.clone()),
         is_running: report.verdict.is_none(),
     };
     let mut rows: Vec<ReportRow> = reports.valid().filter(|report| report.is_open()).map(row).collect();

@@ -102,7 +102,7 @@ impl World {
     }
 }
 
-const HALT: &str = r#"{"by":"anna","reason":"disk","since":"2026-11-30T01:00:00Z"}"#;
+const HALT: &str = r#"{"by":"anna","username":"anna","reason":"disk","since":"2026-11-30T01:00:00Z"}"#;
 
 #[test]
 fn headline_and_verdict() {
@@ -213,7 +213,7 @@ fn node_rows_show_cordon_hold_and_verification() {
         ("no field manager", node("n", cordoned, json!({}), None), ["unknown", "-", "never"]),
         (
             "on hold",
-            node("n", json!({}), json!({"maint.dev/hold": r#"{"by":"anna","reason":"disk"}"#}), None),
+            node("n", json!({}), json!({"maint.dev/hold": r#"{"by":"anna","username":"anna","reason":"disk"}"#}), None),
             ["-", "anna: disk", "never"],
         ),
         (

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{FindingStatus, MaintenanceReport};
-use crate::api::{Time, names};
+use crate::api::{Author, Time, Verified, names};
 
 names! {
     /// `spec.kind` of a report.
@@ -62,14 +62,24 @@ pub struct CheckStatus {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Acceptance {
-    /// The user who accepted the post-check.
+    /// The user who accepted the post-check. It is free text, and changes only together with `at`.
     pub by: String,
+    /// The API server's name for the user, if the client recorded it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verified: Option<Verified>,
     /// When the post-check was accepted, RFC 3339 UTC.
     pub at: Time,
     /// The reason given by the user.
     pub reason: String,
     /// The value of `status.check.round` that the user accepted. Later rounds are not covered.
     pub round: i64,
+}
+
+impl Acceptance {
+    /// Who accepted the post-check.
+    pub fn author(&self) -> Author {
+        Author::of_command(&self.by, &self.at, self.verified.as_ref())
+    }
 }
 
 impl MaintenanceReport {

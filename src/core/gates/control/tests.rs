@@ -57,12 +57,12 @@ fn halts() -> Table {
     let rows: &[Row] = &[
         ("no ConfigMap", same, start, Pass, Passed, "not halted, and node worker2 is not on hold"),
         ("a ConfigMap without the key", |w| w.set(ConfigMaps, &[config_map("maint", "maint-control", &json!({}))]), start, Pass, Passed, "not halted"),
-        ("halted", |w| w.set(ConfigMaps, &[halt(&halt_document().to_string())]), start, Block, Halted, "anna halted maint at 2026-11-29T23:00:00Z until `maint unhalt`: new switch; "),
+        ("halted", |w| w.set(ConfigMaps, &[halt(&halt_document().to_string())]), start, Block, Halted, "anna (name not verified) halted maint at 2026-11-29T23:00:00Z until `maint unhalt`: new switch; "),
         ("halted until later", |w| { let text = json!({"by": "anna", "reason": "x", "since": ago(7_200), "until": ago(-1)}).to_string(); w.set(ConfigMaps, &[halt(&text)]); }, start, Block, Halted, "until 2026-11-30T01:00:01Z: x"),
         ("expires this second", |w| { let text = json!({"by": "anna", "reason": "x", "since": ago(7_200), "until": ago(0)}).to_string(); w.set(ConfigMaps, &[halt(&text)]); }, start, Pass, Passed, "not halted"),
         ("the ConfigMap of another namespace", |w| { let data = json!({"halt": halt_document().to_string()}); w.set(ConfigMaps, &[config_map("other", "maint-control", &data)]); }, start, Pass, Passed, "not halted"),
         ("another maint ConfigMap", |w| { let data = json!({"halt": halt_document().to_string()}); w.set(ConfigMaps, &[config_map("maint", "maint-state", &data)]); }, start, Pass, Passed, "not halted"),
-        ("the configured namespace", |w| { let data = json!({"halt": halt_document().to_string()}); w.set(ConfigMaps, &[config_map("night", "maint-control", &data)]); }, |c| c.settings.namespace = "night".into(), Block, Halted, "anna halted maint"),
+        ("the configured namespace", |w| { let data = json!({"halt": halt_document().to_string()}); w.set(ConfigMaps, &[config_map("night", "maint-control", &data)]); }, |c| c.settings.namespace = "night".into(), Block, Halted, "anna (name not verified) halted maint"),
         ("typed by hand", |w| w.set(ConfigMaps, &[halt("true")]), start, Unknown, ObservationMalformed, "ConfigMap maint/maint-control: data.halt is not a valid halt document: expected a JSON object"),
         ("failed", same, |c| c.facts.config_maps = Observation::Failed { kind: FailureKind::Forbidden, detail: "403".into(), at: now() }, Unknown, ObservationFailed, "cannot read config-maps (forbidden): 403"),
         ("not queried", same, |c| c.facts.config_maps = Observation::NotQueried, Unknown, NotAsked, "no data for config-maps: not queried"),
@@ -90,8 +90,8 @@ fn halt_says_what_it_stops() {
 fn holds() -> Table {
     #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("held", |w| hold(w, r#"{"by":"anna","reason":"disk swap"}"#), start, Block, NodeOnHold, "anna put node worker2 on hold until `maint release worker2`: disk swap"),
-        ("held until later", |w| hold(w, &json!({"by": "anna", "reason": "x", "until": ago(-60)}).to_string()), start, Block, NodeOnHold, "anna put node worker2 on hold until 2026-11-30T01:01:00Z: x"),
+        ("held", |w| hold(w, r#"{"by":"anna","reason":"disk swap"}"#), start, Block, NodeOnHold, "anna (name not verified) put node worker2 on hold until `maint release worker2`: disk swap"),
+        ("held until later", |w| hold(w, &json!({"by": "anna", "reason": "x", "until": ago(-60)}).to_string()), start, Block, NodeOnHold, "anna (name not verified) put node worker2 on hold until 2026-11-30T01:01:00Z: x"),
         ("expired", |w| hold(w, &json!({"by": "anna", "reason": "x", "until": ago(1)}).to_string()), start, Pass, Passed, "not on hold"),
         ("another node's hold", |w| { let other = with(verified_node("worker1"), "maint.dev/hold", r#"{"by":"anna","reason":"x"}"#); w.set(Nodes, &[other, verified_node("worker2"), verified_node("worker3")]); }, start, Pass, Passed, "not on hold"),
         ("typed by hand", |w| hold(w, "yes"), start, Unknown, ObservationMalformed, "Node worker2: metadata.annotations[maint.dev/hold] is not a valid hold document"),

@@ -10,7 +10,14 @@ use crate::api::{Phase, Phase::Pending, names};
 
 fn requested(cause: &str, by: &str) -> MaintenanceSpec {
     let boot_id = Some("boot-worker2".to_owned());
-    MaintenanceSpec { cause: Some(cause.into()), requested_by: by.to_owned(), boot_id, ..by_kured() }
+    let requested_by_username = (cause == "user").then(|| by.to_owned());
+    MaintenanceSpec {
+        cause: Some(cause.into()),
+        requested_by: by.to_owned(),
+        requested_by_username,
+        boot_id,
+        ..by_kured()
+    }
 }
 
 fn tonight() -> MaintenanceSpec {
@@ -23,7 +30,7 @@ fn by_label() -> MaintenanceSpec {
 
 /// As release 0.1.0 stored it.
 fn by_annotation() -> MaintenanceSpec {
-    MaintenanceSpec { requested_by: "annotation".to_owned(), ..reboot() }
+    MaintenanceSpec { requested_by: "annotation".to_owned(), requested_by_username: None, ..reboot() }
 }
 
 fn labeled(scene: &mut Scene) {

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::world::{Scene, TARGET, later};
 use crate::api::v1alpha1::{Maintenance, MaintenanceSpec, MaintenanceStatus, OperatorCommand};
-use crate::api::{Action, Document, LastQuery, Phase, SourceId, Time, names};
+use crate::api::{Action, Author, Document, LastQuery, Phase, SourceId, Time, names};
 use crate::drain::EvictionHistory;
 use crate::facts::Facts;
 use crate::plan::dns::DnsTracker;
@@ -43,7 +43,10 @@ pub(super) struct Simulation {
 #[expect(clippy::unnecessary_wraps, reason = "only assigned to optional fields")]
 pub(super) fn operator_command(accept: bool) -> Option<OperatorCommand> {
     // The timestamp is hours in the past. Commands must apply regardless.
-    Some(OperatorCommand { by: "anna".into(), at: "2026-11-29T20:00:00Z".into(), accept, ..OperatorCommand::default() })
+    Some(OperatorCommand {
+        accept,
+        ..OperatorCommand::new(&Author::new("anna", Some("anna")), "2026-11-29T20:00:00Z".into())
+    })
 }
 
 pub(super) fn spec(scope: &str, action: &str) -> MaintenanceSpec {
@@ -53,6 +56,7 @@ pub(super) fn spec(scope: &str, action: &str) -> MaintenanceSpec {
         action: action.into(),
         trigger: "unattended".into(),
         requested_by: "anna".into(),
+        requested_by_username: Some("anna".into()),
         reason: "kernel".into(),
         command_waits: action == "external",
         ..MaintenanceSpec::default()

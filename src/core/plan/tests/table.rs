@@ -154,7 +154,8 @@ pub(super) fn foreign_cordon(scene: &mut Scene) {
 // --- events ---
 
 pub(super) fn halt(sim: &mut Simulation) {
-    let halt = json!({"by": "anna", "reason": "storm", "since": "2026-11-30T00:00:00Z"}).to_string();
+    let halt =
+        json!({"by": "anna", "username": "anna", "reason": "storm", "since": "2026-11-30T00:00:00Z"}).to_string();
     *sim.scene.world.of(SourceId::ConfigMaps) =
         vec![json!({"metadata": {"name": "maint-control", "namespace": "maint"}, "data": {"halt": halt}})];
 }
@@ -169,7 +170,7 @@ pub(super) fn unhalt(sim: &mut Simulation) {
 }
 
 pub(super) fn hold(sim: &mut Simulation) {
-    let hold = json!({"by": "anna", "reason": "disk"}).to_string();
+    let hold = json!({"by": "anna", "username": "anna", "reason": "disk"}).to_string();
     sim.scene.annotate(TARGET, names::ANNOTATION_HOLD, Some(hold));
 }
 

@@ -14,6 +14,7 @@ fn maintenance() -> Maintenance {
         scope: "reboot".into(),
         action: "pod".into(),
         requested_by: "anna".into(),
+        requested_by_username: Some("anna".into()),
         ..MaintenanceSpec::default()
     };
     let mut maintenance = Maintenance::new("worker2-1", spec);

@@ -161,7 +161,7 @@ fn run_line(WindowRun { reported: run, maintenance }: &WindowRun<'_>) -> String 
         parts.extend(kernel_change(&status));
         parts.extend((!status.warnings.is_empty()).then(|| count(status.warnings.len(), "warning")));
     }
-    parts.extend(maintenance.spec.own_cause().map(|_| format!("requested by {}", maintenance.spec.requested_by)));
+    parts.extend(maintenance.spec.own_cause().and(maintenance.spec.requester()).map(|by| format!("requested by {by}")));
     parts.extend(run.dns.as_ref().filter(|dns| dns.had_outage()).map(ToString::to_string));
     parts.join(", ")
 }

@@ -39,7 +39,8 @@ impl Cluster {
                 'x' => cluster.maintenances.clear(),
                 // The user's clock is an hour behind.
                 '0' => {
-                    let reset = Reset::new(&facts, &settings, "anna".to_owned(), after(now(), -3_600));
+                    let reset =
+                        Reset::new(&facts, &settings, crate::api::Author::new("anna", None), after(now(), -3_600));
                     cluster.reset = Some(json!(reset).to_string());
                 }
                 '?' => cluster.state = Some(format!("{{{}", cluster.hours)),

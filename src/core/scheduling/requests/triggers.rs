@@ -124,7 +124,7 @@ fn uptime(node: &Node, settings: &Settings, now: Timestamp) -> Option<NodeTrigge
     let since = node.metadata.created.map_or(verified.at, |created| created.max(verified.at));
     (verified.boot_id == node.boot_id && now.duration_since(since) >= limit).then(|| NodeTrigger {
         cause: RequestCause::Uptime,
-        name: "max_uptime".to_owned(),
+        name: crate::api::names::REQUESTED_BY_UPTIME.to_owned(),
         reason: format!("the node has been up for more than {}", duration(limit.as_secs())),
     })
 }
