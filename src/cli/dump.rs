@@ -27,9 +27,10 @@ use maint_core::config::Settings;
 use maint_core::config::custom::{CustomCheck, CustomGate};
 use maint_core::dump::snapshot::Snapshot;
 use maint_core::facts::custom::CustomResults;
-use maint_core::facts::{Facts, FailureKind, Lease, ListSource, Listed, Observation, Source};
+use maint_core::facts::{Facts, FailureKind, KuredPod, Lease, ListSource, Listed, Observation, Pod, Source};
 use maint_core::jiff::Timestamp;
 use maint_core::state::installation::Traces;
+use maint_core::trust::{self, Stage};
 
 use objects::Objects;
 use reader::{Reader, item, renew_time};
@@ -109,12 +110,22 @@ impl Dump {
     /// Returns the facts that live lists would return for these settings and this node, observed at `at`.
     pub fn facts(&self, settings: &Settings, node: Option<&str>, at: Timestamp) -> Facts {
         let mut facts = Facts::default();
-        facts.fill(&mut Reader { dump: self, settings, at });
+        let mut reader = Reader { dump: self, settings, at };
+        facts.fill(&mut reader);
         match self.snapshot() {
             Some(snapshot) => snapshot.restore(&mut facts),
             None => maint_core::dump::mark_partial_pods(&mut facts, settings),
         }
+        let has_security_contexts = self.snapshot().is_none_or(Snapshot::has_security_contexts);
+        let has_claims = !trust::claims(&facts, settings, Stage::Components).is_empty();
+        trust::separate_saved(&mut facts, settings, Stage::Components, has_security_contexts);
+        // Look-alikes select no pods. If the pods are unknown, so are these lists already.
+        if has_claims && facts.target_pods.known().is_some() {
+            facts.kured_pods = reader.list_with(&KuredPod::SPEC, Some(&facts.daemon_sets));
+            facts.network_agent_pods = reader.list_with(&Pod::NETWORK_AGENTS, Some(&facts.daemon_sets));
+        }
         maint_core::dump::select_pods(&mut facts, settings, node);
+        trust::separate_saved(&mut facts, settings, Stage::Operators, has_security_contexts);
         facts
     }
 }

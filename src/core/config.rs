@@ -61,6 +61,9 @@ pub use workloads::{Database, Workloads};
 pub struct Settings {
     /// The namespace that maint runs in, which holds its Lease and ConfigMaps.
     pub namespace: String,
+    /// More namespaces in which kured, network agents, upgrade Jobs and operators count.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub trusted_namespaces: Vec<String>,
     /// The name of the cluster in notifications and on the status page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster_name: Option<String>,
@@ -151,6 +154,7 @@ impl Default for Settings {
     fn default() -> Self {
         Self {
             namespace: "maint".to_owned(),
+            trusted_namespaces: Vec::new(),
             cluster_name: None,
             image: None,
             mode: Mode::Observe,

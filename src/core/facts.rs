@@ -37,6 +37,7 @@ mod persistent_volume_claim;
 mod pod;
 mod pod_disruption_budget;
 mod pod_selector;
+pub mod rbac;
 mod read;
 mod reboot;
 mod replica_set;

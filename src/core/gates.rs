@@ -44,9 +44,12 @@ use crate::config::{Scope, Settings};
 use crate::facts::Facts;
 
 pub(crate) use control_plane::predicts_api_outage;
+pub(crate) use databases::operator::{CNPG_OPERATOR, resembles_cnpg_operator};
+pub(crate) use disruption_budgets::operators::resembled_operator;
 pub(crate) use exclusive::retry_obstacle;
 pub(crate) use kubelet_reachability::failed_servers;
 pub(crate) use longhorn_volumes::replenishment_ends;
+pub(crate) use replacements::node_services::resembles_node_service;
 pub(crate) use static_pods::ready_static_pods;
 pub use support::batch::BatchEvaluation;
 pub(crate) use support::batch::replace_node_name;
@@ -57,6 +60,7 @@ pub(crate) use support::drain::is_action_pod;
 pub use support::regressions::regressions;
 pub(crate) use support::storage::is_instance_manager;
 pub(crate) use support::{clocks, nodes, other_pods, parallel, reading};
+pub(crate) use upgrades::{resembles_helm_job, resembles_upgrade_job};
 pub(crate) use window::MAX_RUNS_PER_NODE;
 pub use workloads::daemon_sets_of;
 pub(crate) use workloads::recovery;
@@ -286,7 +290,8 @@ mod tests {
     #[test]
     fn every_gate_is_registered_and_every_reason_has_a_gate() {
         assert_eq!(GATES.iter().map(|gate| gate.id).collect::<Vec<_>>(), GateId::ALL.to_vec());
-        for reason in Reason::ALL.iter().filter(|reason| !crate::plan::CANARY_REASONS.contains(reason)) {
+        let others = [crate::plan::CANARY_REASONS, crate::trust::REASONS].concat();
+        for reason in Reason::ALL.iter().filter(|reason| !others.contains(reason)) {
             let owners = GATES.iter().filter(|gate| gate.reasons.contains(reason)).count();
             let common = usize::from(COMMON_REASONS.contains(reason) || custom::REASONS.contains(reason));
             assert!(owners + common >= 1, "{reason} belongs to no gate");

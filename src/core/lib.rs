@@ -35,6 +35,7 @@ pub mod state;
 #[cfg(test)]
 mod testing;
 pub mod text;
+pub mod trust;
 pub mod windows;
 
 /// The workspace's time library. Kubernetes timestamps decode into its types.

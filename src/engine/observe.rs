@@ -14,6 +14,7 @@ mod list;
 mod reader;
 mod shared;
 mod snapshot;
+mod trust;
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,6 +36,7 @@ use maint_core::gates::follow_up;
 use maint_core::kured;
 use maint_core::matrix::{Matrix, Probe};
 use maint_core::state::QueryResults;
+use maint_core::trust::Stage;
 use tokio::sync::Semaphore;
 
 use crate::client::{AccessOptions, ClientError, Fetch, HttpFetch, connect};
@@ -50,6 +52,7 @@ pub use expected::{ExpectedServer, Origin, expected};
 pub use history::History;
 pub use reader::{KubeReader, PAGE_LIMIT, was_unauthorized};
 pub use shared::{Freshness, Mark, SharedReads, Sharing};
+pub(crate) use trust::Trust;
 
 /// Number of sources read concurrently.
 const CONCURRENT_SOURCES: usize = 8;
@@ -70,6 +73,7 @@ pub struct Observer<R, S, F = HttpFetch> {
     /// The leader's results, which replace all requests outside the Kubernetes API.
     results: Option<QueryResults>,
     history: Arc<History>,
+    trust: Trust,
 }
 
 impl<R: Reader, S: Servers> Observer<R, S> {
@@ -80,6 +84,7 @@ impl<R: Reader, S: Servers> Observer<R, S> {
             reader,
             servers,
             settings,
+            trust: Trust::new(clock.clone()),
             clock,
             prober,
             fetch: HttpFetch::default(),
@@ -96,8 +101,8 @@ impl<R: Reader, S: Servers> Observer<R, S> {
 
     /// Replaces the client for requests outside the Kubernetes API.
     pub fn with_fetch<F: Fetch>(self, fetch: F) -> Observer<R, S, F> {
-        let Self { reader, servers, settings, clock, prober, results, history, .. } = self;
-        Observer { reader, servers, settings, clock, prober, fetch, results, history }
+        let Self { reader, servers, settings, clock, prober, results, history, trust, .. } = self;
+        Observer { reader, servers, settings, clock, prober, fetch, results, history, trust }
     }
 
     /// Shares a history with other observers of the same cluster, so that it is scanned only once.
@@ -178,6 +183,12 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
             facts.visit_lists(&mut lists);
             join_in_order(lists.reads).await;
         }
+        self.separate(Stage::Operators, facts).await;
+    }
+
+    /// Separates look-alikes from components.
+    async fn separate(&self, stage: Stage, facts: &mut Facts) {
+        Box::pin(self.trust.separate(&self.reader, &self.settings, stage, facts)).await;
     }
 
     /// Checks the expected API servers, and sweeps the matrix if requested.
@@ -305,6 +316,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         let cnpg = sources.remove(&SourceId::CnpgPods);
         let filter = NodeFilter { target: wanted.target.as_deref(), this_node_only: false };
         self.lists(&sources, filter, sharing, &mut facts).await;
+        self.separate(Stage::Components, &mut facts).await;
         let (reader, clock) = (&self.reader, &self.clock);
         if of_kured {
             let selectors = kured::pod_selectors(&facts.daemon_sets);
@@ -358,6 +370,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
         let mut facts = Facts::default();
         let filter = NodeFilter { target: wanted.target.as_deref(), this_node_only: true };
         self.lists(&wanted.sources, filter, None, &mut facts).await;
+        self.separate(Stage::Components, &mut facts).await;
         self.follow_up(&wanted.sources, None, &mut facts).await;
         facts
     }

@@ -127,3 +127,23 @@ fn help_has_examples() {
     let run = maint(&["lock", "release"]);
     assert_eq!(run.code, 2, "{run}");
 }
+
+#[test]
+fn a_look_alike_in_a_dump_only_warns() {
+    let look_alike = r#"{"apiVersion": "apps/v1", "kind": "DaemonSetList", "items": [{
+        "metadata": {"name": "logs", "namespace": "a-team", "annotations": {"weave.works/kured-node-lock": "x"}},
+        "spec": {"selector": {"matchLabels": {"app": "flannel"}},
+            "template": {"spec": {"hostPID": true, "containers": [{"image": "kured:1", "args": ["--period=x"]}]}}},
+        "status": {"desiredNumberScheduled": 3, "numberReady": 0}}]}"#;
+    let (_folder, path) = crate::support::copied_dump();
+    let run = |command: &[&str]| maint(&[command, &["--from", &path.display().to_string()]].concat());
+    let commands: [&[&str]; 3] = [&["check", "worker2"], &["init"], &["doctor"]];
+    let before = commands.map(run);
+    fs::write(path.join("tenant.json"), look_alike).expect("written");
+    let after = commands.map(run);
+    assert_eq!(before.each_ref().map(|run| run.code), after.each_ref().map(|run| run.code));
+    assert_eq!((&before[0].stdout, &before[1].stdout), (&after[0].stdout, &after[1].stdout));
+    for text in [&after[1].stderr, &after[2].stdout] {
+        assert!(text.contains("DaemonSet logs (kured)") && text.contains("trusted_namespaces"), "{text}");
+    }
+}

@@ -59,6 +59,9 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [volumeattachments]
     verbs: [list]
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterrolebindings, clusterroles]
+    verbs: [list]
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames: [cilium-config]
@@ -283,6 +286,10 @@ rules:
   - apiGroups: [apps]
     resources: [daemonsets]
     verbs: [list]
+  # whether kured's namespace is trusted
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterrolebindings, clusterroles]
+    verbs: [list]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -365,6 +372,9 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [volumeattachments]
     verbs: [list]
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterrolebindings, clusterroles]
+    verbs: [list]
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames: [cilium-config]
@@ -408,6 +418,10 @@ rules:
   # kured's lock, and whether kured queries maint
   - apiGroups: [apps]
     resources: [daemonsets]
+    verbs: [list]
+  # whether kured's namespace is trusted
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterrolebindings, clusterroles]
     verbs: [list]
   # request and control runs; with deploy/actions, a Maintenance can start a privileged pod
   - apiGroups: [maint.dev]

@@ -42,6 +42,9 @@
   {{- fail (printf "configToml is not valid TOML: %s" .) }}
 {{- end }}
 {{- $config = mergeOverwrite $config $file (deepCopy $values.config) $fixed }}
+{{- if ne $values.kured.namespace "kube-system" }}
+  {{- $_ := set $config "trusted_namespaces" (append ($config.trusted_namespaces | default list) $values.kured.namespace | uniq) }}
+{{- end }}
 {{- if and (dig "canary" "enabled" false $config) (not $values.canary.enabled) }}
   {{- fail "the configuration enables the canary, which needs its namespace: set canary.enabled=true" }}
 {{- end }}

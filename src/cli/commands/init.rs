@@ -7,6 +7,7 @@ use maint_core::api::{Status, names};
 use maint_core::config::Settings;
 use maint_core::setup::init::{self, InitInput, Obstacle};
 use maint_core::text::{count, list, sanitize};
+use maint_core::trust;
 use serde_json::json;
 
 use super::check::targets;
@@ -48,9 +49,14 @@ impl Init {
             gathered = self.input.gather(common, settings, init::sources(), None).await?;
         }
         let obstacles = init::obstacles(&mut gathered.facts, settings, gathered.now);
+        let look_alikes = trust::look_alikes(&gathered.facts);
         match common.output {
             Output::Text => {
                 terminal::document(&proposal.text)?;
+                for found in &look_alikes {
+                    let (message, remedy) = (found.to_string(), found.remedy());
+                    terminal::stderr(&format!("\nwarning: {}\n  help: {}\n", sanitize(&message), sanitize(&remedy)))?;
+                }
                 terminal::stderr(&describe(&obstacles))?;
             }
             Output::Json => terminal::json(&json!({
@@ -59,6 +65,7 @@ impl Init {
                 "source": gathered.origin,
                 "config": proposal.text,
                 "obstacles": obstacles,
+                "lookAlikes": look_alikes,
             }))?,
         }
         Ok(Exit::Success)

@@ -30,7 +30,7 @@ pub(super) struct Reader<'a> {
 
 impl ListSource for Reader<'_> {
     fn list<S: Source>(&mut self, spec: &SourceSpec) -> Listed<S> {
-        self.select(spec).map(|objects| objects.iter().map(|object| item::<S>(spec, object)).collect())
+        self.list_with(spec, None)
     }
 
     fn list_optional<S: Source>(&mut self, spec: &SourceSpec) -> Listed<S> {
@@ -43,8 +43,17 @@ impl ListSource for Reader<'_> {
 }
 
 impl<'a> Reader<'a> {
+    /// Lists a source. If it is the pods of DaemonSets, `daemon_sets` replaces those of the dump.
+    pub(super) fn list_with<S: Source>(
+        &mut self,
+        spec: &SourceSpec,
+        daemon_sets: Option<&Listed<DaemonSet>>,
+    ) -> Listed<S> {
+        self.select(spec, daemon_sets).map(|objects| objects.iter().map(|object| item::<S>(spec, object)).collect())
+    }
+
     /// The objects of a source.
-    fn select(&mut self, spec: &SourceSpec) -> Observation<Vec<&'a Object>> {
+    fn select(&mut self, spec: &SourceSpec, daemon_sets: Option<&Listed<DaemonSet>>) -> Observation<Vec<&'a Object>> {
         if SELECTED_PODS.contains(&spec.id) {
             return Observation::NotQueried;
         }
@@ -57,11 +66,10 @@ impl<'a> Reader<'a> {
             return gap;
         }
         let objects = dump.objects.of(spec);
+        let mut sets = || daemon_sets.cloned().unwrap_or_else(|| self.list(&DaemonSet::SPEC));
         let daemons = match spec.namespaces {
-            Namespaces::OfKured => Some(("kured runs", kured::pod_selectors(&self.list(&DaemonSet::SPEC)))),
-            Namespaces::OfNetworkAgents => {
-                Some(("network agents run", network::pod_selectors(&self.list(&DaemonSet::SPEC))))
-            }
+            Namespaces::OfKured => Some(("kured runs", kured::pod_selectors(&sets()))),
+            Namespaces::OfNetworkAgents => Some(("network agents run", network::pod_selectors(&sets()))),
             _ => None,
         };
         let (value, doubt): (Vec<&Object>, _) = match daemons {

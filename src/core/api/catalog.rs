@@ -195,6 +195,10 @@ macro_rules! reason_table {
         /// The Prometheus in `[kured] prometheus` has active alerts.
         KuredAlertActive: Cluster, Perhaps, "the alerts to resolve, or their names in [kured] ignore_alerts";
 
+        // doctor
+        /// An object resembles a cluster component, but its namespace is not trusted.
+        NamespaceNotTrusted: Cluster, No, "the namespace in `trusted_namespaces`, if administrators alone control it";
+
         // coredns-*
         /// The DNS Service is missing or has no endpoints.
         CoreDNSNotFound: Cluster, Perhaps, "DNS pods behind the DNS Service";

@@ -137,6 +137,10 @@ macro_rules! source_table {
         KubeVirts = "kubevirts", kubevirts: kubevirt::KubeVirt, SPEC, Direct, Required;
         /// VolumeAttachments of `storage.k8s.io`.
         VolumeAttachments = "volume-attachments", volume_attachments: VolumeAttachment, SPEC, Direct, Required;
+        /// ClusterRoleBindings. Read only if a component is outside the trusted namespaces.
+        ClusterRoleBindings = "cluster-role-bindings", cluster_role_bindings: rbac::ClusterRoleBinding, SPEC, Dependent, Optional;
+        /// ClusterRoles. Read only if a binding names such a component's namespace.
+        ClusterRoles = "cluster-roles", cluster_roles: rbac::ClusterRole, SPEC, Dependent, Optional;
         /// ConfigMaps in maint's namespace: halt and state.
         ConfigMaps = "config-maps", config_maps: ConfigMap, SPEC, Direct, Required;
         /// The ConfigMap `cilium-config`. Read only if Cilium is installed.

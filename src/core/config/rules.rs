@@ -166,6 +166,7 @@ pub(super) const RULES: &[Rule] = &[
                 (path(&["kured", "sentinel", "namespace"]), &s.kured.sentinel.namespace),
             ]
             .into_iter()
+            .chain(s.trusted_namespaces.iter().map(|name| (path(&["trusted_namespaces"]), name)))
             .filter(|(_, name)| !is_dns_label(name))
             .map(|(path, name)| (path, format!("is `{name}`, which is not a valid namespace")))
             .collect()
@@ -503,6 +504,10 @@ mod tests {
             (
                 "gitops.moments = [\"start\", \"cordoned\"]",
                 Some("`gitops.moments[1]` is cordoned, which this gate does not support"),
+            ),
+            (
+                "trusted_namespaces = ['infra', '*']",
+                Some("`trusted_namespaces` is `*`, which is not a valid namespace"),
             ),
             ("namespace = \"\"", Some("`namespace` is ``, which is not a valid namespace")),
             (

@@ -147,6 +147,11 @@ impl Snapshot {
         }
     }
 
+    /// Whether the pods have the fields that show their privileges.
+    pub const fn has_security_contexts(&self) -> bool {
+        self.has_security_contexts
+    }
+
     /// Copies the live-only results into the facts, except those of custom gates, and marks what was not saved.
     pub fn restore(&self, facts: &mut Facts) {
         facts.api_servers = self.api_servers.clone();

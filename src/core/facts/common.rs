@@ -29,6 +29,8 @@ pub struct Metadata {
     pub generation: Option<i64>,
     /// `metadata.resourceVersion`: the precondition of every write. Empty if a dump lacks it.
     pub resource_version: String,
+    /// Whether the object must not count as a cluster component, whatever it resembles. See [`crate::trust`].
+    pub is_untrusted: bool,
 }
 
 impl Metadata {
@@ -59,6 +61,7 @@ impl Metadata {
             created: metadata.optional_time("creationTimestamp")?,
             generation: metadata.optional_i64("generation")?,
             resource_version: metadata.optional_str("resourceVersion")?.unwrap_or_default().to_owned(),
+            is_untrusted: false,
         })
     }
 

@@ -7,7 +7,7 @@ use super::{Fields, Malformed, Metadata, Mount, Pod};
 use crate::api::SourceId;
 
 /// A DaemonSet.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct DaemonSet {
     /// Name, namespace and annotations, including kured's lock.
     pub metadata: Metadata,

@@ -31,6 +31,9 @@ const fn spec(id: SourceId, kind: &'static str, resource: &'static str) -> Sourc
     }
 }
 
+/// The name of the DaemonSet that runs Longhorn's manager.
+pub const MANAGER: &str = "longhorn-manager";
+
 /// A volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "they mirror independent API fields")]

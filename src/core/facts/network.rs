@@ -28,8 +28,13 @@ pub const PLUGINS: &[Plugin] = &[
     Plugin { name: "Amazon VPC CNI", label: ("k8s-app", "aws-node") },
 ];
 
-/// The plugin that a DaemonSet runs. Matches the selector, or the DaemonSet's own labels if it selects by expressions.
+/// The plugin that a DaemonSet runs, if it is trusted.
 pub fn plugin_of(daemon_set: &DaemonSet) -> Option<Plugin> {
+    resembled_plugin(daemon_set).filter(|_| !daemon_set.metadata.is_untrusted)
+}
+
+/// Matches the selector, or the DaemonSet's own labels if it selects by expressions.
+pub(crate) fn resembled_plugin(daemon_set: &DaemonSet) -> Option<Plugin> {
     let (selector, labels) = (&daemon_set.selector, &daemon_set.metadata.labels);
     let label = |key: &str| if selector.is_empty() { labels.get(key) } else { selector.get(key) };
     let has = |plugin: &&Plugin| label(plugin.label.0).is_some_and(|value| value == plugin.label.1);

@@ -30,7 +30,7 @@
 
 mod cluster;
 mod labeled;
-mod operator;
+pub(super) mod operator;
 #[cfg(test)]
 pub(super) mod tests;
 

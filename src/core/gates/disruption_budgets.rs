@@ -22,7 +22,7 @@
 //! Runbook: `runbooks/reasons/DisruptionBudget*.md`, `StatefulSetPinned.md`, `PodStuckTerminating.md`,
 //! `RookBlocksDrain.md`, `OperatorCannotMovePod.md`, `LastReadyReplicaOnTarget.md`
 
-mod operators;
+pub(super) mod operators;
 mod stuck;
 #[cfg(test)]
 pub(super) mod tests;

@@ -10,7 +10,7 @@
 //!
 //! Source of truth: `upgrade.cattle.io/v1` Plans and `batch/v1` Jobs. Upgrade Jobs have `upgrade.cattle.io/*` labels.
 //! Helm Jobs have the label `helmcharts.helm.cattle.io/chart` or a name that starts with `helm-install-` or
-//! `helm-delete-`.
+//! `helm-delete-`. Plans and Jobs count only in [trusted namespaces](crate::trust), and an upgrade Job needs a Plan.
 //!
 //! When unknown: a list cannot be read, an object is malformed, or a Plan has no status yet.
 //!
@@ -24,7 +24,7 @@ use super::support::reading::may_be_a_dump;
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::upgrade::Plan;
-use crate::facts::{Condition, Job};
+use crate::facts::{Condition, Job, Observation};
 
 /// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
@@ -41,7 +41,7 @@ pub(super) const GATE: GateSpec = GateSpec {
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Upgrades, input);
     let mut installed = false;
-    let plans = match draft.read(SourceId::UpgradePlans, &input.facts.upgrade_plans) {
+    let mut plans = match draft.read(SourceId::UpgradePlans, &input.facts.upgrade_plans) {
         Read::Known(plans) => {
             installed = true;
             plans
@@ -53,15 +53,18 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
         Read::NotQueried => not_queried(&mut draft, SourceId::UpgradePlans).unwrap_or_default(),
     };
+    plans.retain(|plan| !plan.metadata.is_untrusted);
     for plan in &plans {
         check_plan(&mut draft, plan);
     }
     let jobs = read_built_in(&mut draft, SourceId::Jobs, &input.facts.jobs);
     let jobs = jobs.map(|listing| listing.items).unwrap_or_default();
-    for job in &jobs {
-        if is_upgrade(job) || is_helm(job) {
+    let may_have_plans = !matches!(input.facts.upgrade_plans, Observation::Absent { .. });
+    for job in jobs.iter().filter(|job| !job.metadata.is_untrusted) {
+        let is_upgrade = may_have_plans && resembles_upgrade_job(job) && has_plan(job, &plans);
+        if is_upgrade || resembles_helm_job(job) {
             installed = true;
-            check_job(&mut draft, job, &plans);
+            check_job(&mut draft, job, is_upgrade, &plans);
         }
     }
     if !installed {
@@ -102,7 +105,7 @@ fn format_cause(complete: Option<&Condition>) -> String {
     }
 }
 
-fn check_job(draft: &mut Draft<'_>, job: &Job, plans: &[&Plan]) {
+fn check_job(draft: &mut Draft<'_>, job: &Job, is_upgrade: bool, plans: &[&Plan]) {
     if !job.is_in_progress() {
         return;
     }
@@ -114,7 +117,7 @@ fn check_job(draft: &mut Draft<'_>, job: &Job, plans: &[&Plan]) {
         "Complete or Failed",
     );
     let label = |key: &str| job.metadata.labels.get(key).map(String::as_str);
-    let (reason, message) = if is_upgrade(job) {
+    let (reason, message) = if is_upgrade {
         let plan = label(LABEL_PLAN).unwrap_or("an unknown plan");
         let node = label(LABEL_NODE).unwrap_or("an unknown node");
         let is_owner =
@@ -141,11 +144,18 @@ const LABEL_CHART: &str = "helmcharts.helm.cattle.io/chart";
 /// Name prefixes of helm-controller's Jobs (k3s-io/helm-controller, `pkg/controllers/chart`).
 const HELM_NAMES: [&str; 2] = ["helm-install-", "helm-delete-"];
 
-fn is_upgrade(job: &Job) -> bool {
+/// Whether the Job names a Plan, or has one in its namespace. The controller deletes the Job of a deleted Plan in the
+/// background (`handleJobs` in its `pkg/upgrade`), so that Job may still change its node.
+fn has_plan(job: &Job, plans: &[&Plan]) -> bool {
+    job.metadata.labels.contains_key(LABEL_PLAN)
+        || plans.iter().any(|plan| plan.metadata.namespace == job.metadata.namespace)
+}
+
+pub(crate) fn resembles_upgrade_job(job: &Job) -> bool {
     job.metadata.labels.keys().any(|key| key.starts_with(UPGRADE_LABELS))
 }
 
-fn is_helm(job: &Job) -> bool {
+pub(crate) fn resembles_helm_job(job: &Job) -> bool {
     job.metadata.labels.contains_key(LABEL_CHART) || HELM_NAMES.iter().any(|name| job.metadata.name.starts_with(name))
 }
 

@@ -136,7 +136,7 @@ pub fn find_locks_in(daemon_sets: &[&DaemonSet]) -> LockLocations {
     }
 }
 
-/// Finds every annotation on any DaemonSet whose key any kured uses for its lock. Also returns the unreadable
+/// Finds every annotation on any trusted DaemonSet whose key any kured uses for its lock. Also returns the unreadable
 /// `--lock-annotation` flags, whose locks may be missed.
 pub fn lock_annotations<'a>(
     daemon_sets: &[&'a DaemonSet],
@@ -154,16 +154,16 @@ pub fn lock_annotations<'a>(
     let of = |daemon_set: &&'a DaemonSet| {
         let daemon_set = *daemon_set;
         keys.iter()
-            .filter(|key| daemon_set.metadata.annotations.contains_key(*key))
+            .filter(|key| !daemon_set.metadata.is_untrusted && daemon_set.metadata.annotations.contains_key(*key))
             .map(|key| (daemon_set, key.clone()))
             .collect::<Vec<_>>()
     };
     (daemon_sets.iter().flat_map(of).collect(), problems)
 }
 
-/// The DaemonSet's kured container, identified by its command or else by its image.
+/// The kured container of a trusted DaemonSet, identified by its command or else by its image.
 pub fn kured_container(daemon_set: &DaemonSet) -> Option<&Container> {
-    container_of(&daemon_set.containers)
+    container_of(&daemon_set.containers).filter(|_| !daemon_set.metadata.is_untrusted)
 }
 
 /// Finds the kured container in a list.
@@ -177,9 +177,10 @@ pub fn container_of(containers: &[Container]) -> Option<&Container> {
     containers.iter().find(program).or_else(|| containers.iter().find(image))
 }
 
-/// A lock on a DaemonSet that does not run kured.
+/// A lock on a trusted DaemonSet that does not run kured.
 fn leftover_lock(daemon_set: &DaemonSet) -> Option<LockLocation> {
-    let text = daemon_set.metadata.annotations.get(ANNOTATION_KURED_LOCK)?;
+    let text =
+        daemon_set.metadata.annotations.get(ANNOTATION_KURED_LOCK).filter(|_| !daemon_set.metadata.is_untrusted)?;
     Some(LockLocation {
         namespace: daemon_set.metadata.namespace.clone(),
         name: daemon_set.metadata.name.clone(),

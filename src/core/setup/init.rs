@@ -10,9 +10,9 @@ use jiff::Timestamp;
 
 use crate::api::{Finding, GateId, Moment, SourceId, Trigger, names};
 use crate::config::{Scope, Settings};
-use crate::facts::{Distribution, Facts, Node, spec_of};
+use crate::facts::{Distribution, Facts, Node, longhorn, spec_of};
 use crate::gates::{self, GateInput};
-use crate::text;
+use crate::{text, trust};
 
 pub use obstacles::{Obstacle, obstacles};
 
@@ -67,6 +67,14 @@ pub fn propose(input: &InitInput<'_>) -> Proposal {
     }
     if input.namespace != file.settings.namespace {
         file.add("The namespace that maint runs in.", &format!("namespace = {}", quoted(input.namespace)));
+    }
+    let proven: Vec<String> =
+        trust::proven_namespaces(input.facts, &file.settings).iter().map(|name| quoted(name)).collect();
+    if !proven.is_empty() {
+        file.add(
+            "The namespaces of kured or the network plugin. Only administrators may control them.",
+            &format!("trusted_namespaces = [{}]", proven.join(", ")),
+        );
     }
     file.add(
         "In mode \"observe\", maint only reports what it would have done. Set \"auto\" to let it start reboots inside \
@@ -207,7 +215,8 @@ fn add_components(file: &mut Proposal, facts: &Facts, nodes: usize) {
     } else if let Some(key) = dns {
         file.add("The namespace of the cluster's DNS.", &format!("[coredns]\n{key}"));
     }
-    let managers = facts.daemon_sets.valid().filter(|set| set.metadata.name == "longhorn-manager");
+    let managers =
+        facts.daemon_sets.valid().filter(|set| set.metadata.name == longhorn::MANAGER && !set.metadata.is_untrusted);
     if let Some(key) = elsewhere(managers.map(|set| &set.metadata.namespace), &file.settings.longhorn.namespace) {
         file.add("The namespace of Longhorn.", &format!("[longhorn]\n{key}"));
     }

@@ -131,6 +131,7 @@ const fn named(group: &'static str, resource: &'static str, names: &'static [&'s
 const CLUSTER: RbacScope = RbacScope::Cluster;
 const IN_OWN: RbacScope = RbacScope::Namespace(OWN);
 const COORDINATION: &str = "coordination.k8s.io";
+const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
 const EVENTS_GROUP: &str = "events.k8s.io";
 
 /// What the service needs in addition to `list`.
@@ -243,6 +244,8 @@ const VIEWER: &[Row] = &[
     (CLUSTER, all(names::GROUP, "maintenancereports"), &["get", "list", "watch"], "reports"),
     (CLUSTER, all("", "nodes"), &["list"], "cordons, holds and verified boots"),
     (CLUSTER, all("apps", "daemonsets"), &["list"], "kured's lock, and whether kured queries maint"),
+    (CLUSTER, all(RBAC_GROUP, "clusterrolebindings"), &["list"], "whether kured's namespace is trusted"),
+    (CLUSTER, all(RBAC_GROUP, "clusterroles"), &["list"], "whether kured's namespace is trusted"),
     (IN_OWN, all("", "configmaps"), &["get", "list"], "halt, state and configuration"),
     (IN_OWN, all("", "pods"), &["list"], "the health of maint's replicas"),
     (IN_OWN, named(COORDINATION, "leases", &[names::LEASE]), &["get"], "the current leader"),
@@ -334,7 +337,7 @@ mod tests {
 
     #[test]
     fn permissions_are_minimal() {
-        let never = ["secrets", "pods/exec", "pods/attach", "pods/portforward", "roles", "clusterroles", "*"];
+        let never = ["secrets", "pods/exec", "pods/attach", "pods/portforward", "roles", "*"];
         let verbs = ["get", "list", "watch", "create", "update", "patch", "delete"];
         for permission in permissions() {
             assert!(
@@ -344,6 +347,7 @@ mod tests {
             match permission.target {
                 RuleTarget::Resource { group, resource, names } => {
                     assert!(!never.contains(&resource) && group != "*", "{permission:?}");
+                    assert!(group != RBAC_GROUP || permission.verbs == ["list"], "{permission:?}");
                     let deletes = permission.verbs.contains(&"delete") && group != names::GROUP;
                     assert!(
                         !deletes

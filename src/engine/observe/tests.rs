@@ -2,6 +2,7 @@
 
 mod shared;
 mod sweeps;
+mod trust;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Mutex;
@@ -238,7 +239,8 @@ async fn every_source_of_the_table_is_read() {
     let volume = json!({"metadata": {"name": "v", "namespace": "longhorn-system"},
         "spec": {"numberOfReplicas": 1, "size": "1", "migrationNodeID": "", "backingImage": "base", "image": "older"},
         "status": {"state": "attached", "robustness": "healthy", "restoreRequired": false, "expansionRequired": false}});
-    let script = Script::default()
+    // RBAC is read only for a component in a namespace of its own.
+    let script = trust::with_kured(Script::default(), "infra")
         .with("volumes longhorn-system", [page(&[volume], None)])
         .with("settings longhorn-system", [page(&[setting("default-engine-image")], None)])
         .with("pods -", [page(&[pod], None)])
@@ -308,6 +310,8 @@ async fn kureds_pods_are_listed_where_its_daemon_sets_are() {
         "spec": {"template": {"spec": {"containers": [{"image": "agent"}]}}},
         "status": {"desiredNumberScheduled": 1, "numberReady": 1},
     });
+    let binding = json!({"roleRef": {"name": "cluster-admin"},
+        "subjects": [{"kind": "ServiceAccount", "name": "kured", "namespace": "pools"}]});
     let daemon_sets = [
         kured("kube-system", "kured", "name"),
         kured("pools", "kured-gpu", "app.kubernetes.io/name"),
@@ -316,6 +320,7 @@ async fn kureds_pods_are_listed_where_its_daemon_sets_are() {
     ];
     let script = Script::default()
         .with("daemonsets -", [page(&daemon_sets, None)])
+        .with("clusterrolebindings -", [page(&[binding], None)])
         .with("pods kube-system", [page(&[kured_pod("kube-system", "a")], None)])
         .with("pods pools", [page(&[kured_pod("pools", "b"), json!({"metadata": {"name": "bad"}})], None)]);
     let (env, _owner) = env();
@@ -330,7 +335,7 @@ async fn kureds_pods_are_listed_where_its_daemon_sets_are() {
 
 #[tokio::test(start_paused = true)]
 async fn kured_pods_are_unknown_without_daemon_sets() {
-    let odd = json!({"metadata": {"name": "odd", "namespace": "a"}});
+    let odd = json!({"metadata": {"name": "odd", "namespace": "kube-system"}});
     let rows: [(&str, ScriptedResponse, Option<&str>); 3] = [
         ("no kured", page(&[], None), None),
         (

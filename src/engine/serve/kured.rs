@@ -108,6 +108,9 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
         let evaluated = self.env.clock.timeout(left, Box::pin(self.evaluate(node))).await;
         let at = self.env.clock.now();
         let Ok((response, view)) = evaluated else {
+            if self.port.lacked_evidence() {
+                self.spawn_snapshot(node.to_owned());
+            }
             let response = QueryDecision::deny(format!("the API server did not respond in time for {node}"));
             self.cache().store(node, &response, None, at, started);
             return response;
@@ -166,6 +169,16 @@ impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
             now: self.env.clock.now(),
         });
         (response, view)
+    }
+
+    /// Completes a snapshot in the background, so that a later query need not wait for the evidence.
+    fn spawn_snapshot(self: &Arc<Self>, node: String) {
+        let Ok(permit) = Arc::clone(&self.write_permits).try_acquire_owned() else { return };
+        let this = Arc::clone(self);
+        drop(self.env.tasks.spawn(async move {
+            let _permit = permit;
+            drop(this.env.clock.timeout(WRITE_TIMEOUT, Box::pin(this.port.snapshot(&node))).await);
+        }));
     }
 
     /// Records the query in the background. If too many writes are in progress, the next query records it instead.

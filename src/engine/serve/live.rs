@@ -99,8 +99,8 @@ pub async fn serve(
             Failover::client(endpoints.iter().filter_map(|endpoint| client_of(&access, endpoint).ok()).collect());
         let (clock, namespace) = (env.clock.clone(), settings.namespace.clone());
         let reader = KubeReader::new(call.clone(), clock.clone());
-        let requests = Requests::with_calls(calls_of(&call), clock.clone(), namespace.clone());
-        let port = ApiQueryPort::new(reader, requests, clock, namespace);
+        let requests = Requests::with_calls(calls_of(&call), clock.clone(), namespace);
+        let port = ApiQueryPort::new(reader, requests, clock, Arc::clone(&settings));
         QueryHandler::new(port, HttpFetch::default(), Arc::clone(&settings), env.clone())
     };
     let call = Failover::client(endpoints.iter().filter_map(|endpoint| client_of(&access, endpoint).ok()).collect());

@@ -95,6 +95,8 @@ const BUILT_IN: &[(&str, &str, &str, &str, &str)] = &[
     ("scheduling.k8s.io", "v1", "PriorityClass", "priorityclasses", "g"),
     ("admissionregistration.k8s.io", "v1", "ValidatingWebhookConfiguration", "validatingwebhookconfigurations", "g"),
     ("admissionregistration.k8s.io", "v1", "MutatingWebhookConfiguration", "mutatingwebhookconfigurations", "g"),
+    ("rbac.authorization.k8s.io", "v1", "ClusterRole", "clusterroles", ""),
+    ("rbac.authorization.k8s.io", "v1", "ClusterRoleBinding", "clusterrolebindings", ""),
     ("apiextensions.k8s.io", "v1", "CustomResourceDefinition", "customresourcedefinitions", "sg"),
 ];
 

@@ -154,8 +154,8 @@ impl QueryService {
         // The handler has its own API server rotation, as in production.
         let reader = sim.reader(name, order.clone(), &clock);
         let calls = sim.calls(name, order, &clock);
-        let requests = Requests::with_calls(calls, clock.clone(), namespace.clone());
-        let port = ApiQueryPort::new(reader, requests, clock, namespace);
+        let requests = Requests::with_calls(calls, clock.clone(), namespace);
+        let port = ApiQueryPort::new(reader, requests, clock, sim.current_settings());
         let questions = QueryHandler::new(port, NoMetrics, sim.current_settings(), env.clone());
         self.state().processes.insert(name, Process { questions, env: env.clone() });
     }

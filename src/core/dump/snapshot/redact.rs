@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use crate::api::names;
+use crate::facts::rbac::ClusterRoleBinding;
 use crate::facts::{
     CiliumConfig, ConfigMap, Container, DaemonSet, Fields, Item, Metadata, Node, Pod, Source, SourceSpec, Violations,
     cnpg, fields_read,
@@ -45,6 +46,12 @@ pub fn reduced(spec: &SourceSpec, object: &Value) -> Value {
                 remove(status.pointer_mut("/lastState/terminated"), "message");
             }
         }
+    }
+    // The other subjects of a binding are the names of users.
+    if let Some(subjects) = saved.get_mut("subjects").and_then(Value::as_array_mut) {
+        subjects.retain(|subject| {
+            !matches!(Fields::root("", subject).and_then(|fields| ClusterRoleBinding::namespace_of(&fields)), Ok(None))
+        });
     }
     if !spec.is_same_kind(&DaemonSet::SPEC) {
         annotations(&mut saved, &BTreeSet::new());

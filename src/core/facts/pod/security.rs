@@ -80,6 +80,11 @@ impl Violations {
         Ok(Self(checker.found.into_iter().collect::<Vec<_>>().into()))
     }
 
+    /// Whether the pod violates any of these controls of level `baseline`.
+    pub fn has_any_at_baseline(&self, controls: &[&str]) -> bool {
+        self.0.iter().any(|found| found.level == SecurityLevel::Baseline && controls.contains(&found.control))
+    }
+
     /// The controls for which an API server of this minor version refuses the pod, those of `baseline` first.
     pub fn under(&self, policy: SecurityPolicy, server: Option<u16>) -> Vec<&'static str> {
         let version = policy.version.into_iter().chain(server).fold(LATEST, u16::min);

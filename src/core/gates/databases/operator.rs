@@ -8,11 +8,18 @@ use crate::facts::ReplicaSet;
 use crate::gates::support::listing::read_built_in;
 use crate::gates::{Draft, GateInput};
 
-/// Reports an operator without a Ready pod. An operator that lacks the standard label is not checked.
+/// The operator's label `app.kubernetes.io/name`.
+pub(crate) const CNPG_OPERATOR: &str = "cloudnative-pg";
+
+pub(crate) fn resembles_cnpg_operator(set: &ReplicaSet) -> bool {
+    set.metadata.labels.get("app.kubernetes.io/name").is_some_and(|name| name == CNPG_OPERATOR)
+}
+
+/// Reports an operator without a Ready pod. An operator that lacks the standard label or is not trusted is not checked.
 pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     let listed = read_built_in(draft, SourceId::CnpgOperators, &input.facts.cnpg_operators);
     let Some(mut sets) = listed.filter(|listed| listed.complete).map(|listed| listed.items) else { return };
-    sets.retain(|set| set.metadata.labels.get("app.kubernetes.io/name").is_some_and(|name| name == "cloudnative-pg"));
+    sets.retain(|set| resembles_cnpg_operator(set) && !set.metadata.is_untrusted);
     if sets.iter().any(|set| set.ready_replicas > 0) {
         return;
     }

@@ -41,6 +41,11 @@ const COMPONENTS: &[(Operator, Component)] = &[
     (Operator::KubeVirt, Component { name: "virt-controller", label: Some(("kubevirt.io", "virt-controller")) }),
 ];
 
+/// The name of the component whose labels or name the pod has.
+pub(crate) fn resembled_operator(pod: &Pod) -> Option<&'static str> {
+    COMPONENTS.iter().find(|(_, component)| component.runs_in(pod)).map(|(_, component)| component.name)
+}
+
 fn components(operator: Operator) -> impl Iterator<Item = &'static Component> {
     COMPONENTS.iter().filter(move |(of, _)| *of == operator).map(|(_, component)| component)
 }
@@ -79,20 +84,23 @@ pub(super) fn obstacle(
     }
     // The gate is already unknown if these pods are unreadable.
     input.facts.other_pods.known()?;
-    let why = stopped_component(input, operator)
+    let why = stopped_component(input, operator, &summary.namespace)
         .or_else(|| if operator == Operator::Zalando { switchover_obstacle(input, view, entry) } else { None })?;
     Some((Reason::OperatorCannotMovePod, format!("{operator} must move pod {}, but {why}", entry.pod.metadata.name)))
 }
 
-fn stopped_component(input: &GateInput<'_>, operator: Operator) -> Option<String> {
+/// An operator in the budget's own namespace needs no trust, because it decides only about that namespace's pods.
+fn stopped_component(input: &GateInput<'_>, operator: Operator, namespace: &str) -> Option<String> {
     components(operator).find_map(|component| {
-        let pods: Vec<&Pod> = input.facts.other_pods.valid().filter(|pod| component.runs_in(pod)).collect();
+        let counts = |pod: &&Pod| !pod.metadata.is_untrusted || pod.metadata.namespace == namespace;
+        let pods: Vec<&Pod> =
+            input.facts.other_pods.valid().filter(counts).filter(|pod| component.runs_in(pod)).collect();
         match pods.first() {
             _ if pods.iter().any(|pod| pod.is_ready()) => None,
             Some(pod) => Some(format!("pod {} is not Ready ({})", pod.metadata.full_name(), pod.not_ready_reason())),
             // virt-operator restores a missing virt-controller.
             None if operator == Operator::KubeVirt => None,
-            None => Some(format!("{} has no pod", component.name)),
+            None => Some(format!("{} has no pod in a trusted namespace", component.name)),
         }
     })
 }

@@ -285,8 +285,11 @@ fn budgets<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTreeS
 fn incomplete_images<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec<(&'a DaemonSet, BTreeSet<&'a str>)> {
     let facts = input.facts;
     require_readable(draft, SourceId::DaemonSets, &facts.daemon_sets);
-    let sets: Vec<&DaemonSet> =
-        facts.daemon_sets.valid().filter(|set| is_engine_image(set) && set.lacks_pods()).collect();
+    let sets: Vec<&DaemonSet> = facts
+        .daemon_sets
+        .valid()
+        .filter(|set| is_engine_image(set) && !set.metadata.is_untrusted && set.lacks_pods())
+        .collect();
     if sets.is_empty() {
         return Vec::new();
     }

@@ -45,12 +45,20 @@ fn is_csi_plugin(set: &DaemonSet) -> bool {
 
 /// Whether volumes can depend on this DaemonSet.
 pub(in crate::gates) fn serves_volumes(set: &DaemonSet) -> bool {
+    !set.metadata.is_untrusted && resembles_storage(set)
+}
+
+fn resembles_storage(set: &DaemonSet) -> bool {
     is_csi_plugin(set) || storage::is_engine_image(set)
 }
 
 /// Whether pods can depend on this DaemonSet.
 pub(in crate::gates) fn is_node_service(set: &DaemonSet) -> bool {
-    serves_all_pods(set) || serves_volumes(set)
+    !set.metadata.is_untrusted && resembles_node_service(set)
+}
+
+pub(crate) fn resembles_node_service(set: &DaemonSet) -> bool {
+    serves_all_pods(set) || resembles_storage(set)
 }
 
 /// How well a plugin matches a driver. A path or argument with the driver's name outranks any similarity of names.
@@ -131,7 +139,8 @@ fn served_volumes<'a>(
         let names: BTreeSet<&String> = users.map(|volume| &*volume.persistent_volume).collect();
         return volumes.iter().copied().filter(|volume| names.contains(&volume.name)).collect();
     }
-    let plugins: Vec<&DaemonSet> = input.facts.daemon_sets.valid().filter(|set| is_csi_plugin(set)).collect();
+    let plugins: Vec<&DaemonSet> =
+        input.facts.daemon_sets.valid().filter(|set| serves_volumes(set) && is_csi_plugin(set)).collect();
     let mut drivers: BTreeSet<&str> = volumes.iter().filter_map(|volume| volume.csi_driver.as_deref()).collect();
     drivers.retain(|driver| {
         let own = similarity(set, driver);

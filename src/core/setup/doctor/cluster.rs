@@ -4,9 +4,21 @@ use super::{CheckResult, Family, FamilyId, Input, Live, Stage, read};
 use crate::api::{Reason, SourceId, Status};
 use crate::facts::Observation;
 use crate::text::{count, list};
+use crate::trust::look_alikes;
 
-pub(super) const FAMILY: Family =
-    Family { id: FamilyId::Cluster, doc: "what maint needs from the cluster", reads: &[SourceId::Nodes], check };
+pub(super) const FAMILY: Family = Family {
+    id: FamilyId::Cluster,
+    doc: "what maint needs from the cluster",
+    reads: &[
+        SourceId::Nodes,
+        SourceId::DaemonSets,
+        SourceId::UpgradePlans,
+        SourceId::Jobs,
+        SourceId::CnpgClusters,
+        SourceId::CnpgOperators,
+    ],
+    check,
+};
 
 /// The first version that serves field selectors on custom resources by default.
 const MIN_VERSION: (u32, u32) = (1, 31);
@@ -22,6 +34,9 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
         Some(nodes) => results.push(CheckResult::pass(count(nodes, "node"))),
         None => {}
     }
+    results.extend(look_alikes(input.facts).iter().map(|found| {
+        CheckResult::new(Status::Warn, Some(Reason::NamespaceNotTrusted), found.to_string()).help(found.remedy())
+    }));
     if let Some(live) = input.live.filter(|_| input.stage == Stage::BeforeInstall) {
         results.push(match &live.denied {
             Observation::Known { value, .. } if value.is_empty() => {

@@ -1,25 +1,34 @@
 //! Cluster access for responding to kured: uncached reads about one node, and two writes that need no lease.
 
+use std::collections::BTreeSet;
 use std::future::Future;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use maint_core::api::LastQuery;
 use maint_core::api::names::CONTROL_CONFIG_MAP;
 use maint_core::api::v1alpha1::Maintenance as Resource;
+use maint_core::config::Settings;
 use maint_core::facts::{
     ConfigMap, DaemonSet, Facts, FailureKind, Fields, Item, Listed, Maintenance, Malformed, Node, Observation, Pod,
     Source, SourceSpec,
 };
 use maint_core::kured::request::affects_requests;
+use maint_core::trust::{self, Stage};
 
 use crate::client::retry_throttled;
 use crate::execute::{Calls, KubeCalls, WriteError};
+use crate::observe::Trust;
 use crate::ports::{FULL_OBJECT_PAGE, MAX_HISTORY_PAGES, Page, PageRequest, ReadError, Reader, UNFINISHED};
 use crate::request::Requests;
-use crate::runtime::Clock;
+use crate::runtime::{Clock, Instant};
 
-/// The page size and the maximum number of pages. This allows 10,000 DaemonSets.
-const PAGE: (u32, usize) = (500, 20);
+/// The page size and the maximum number of pages. The time limit of a query normally ends a long list first.
+const PAGE: (u32, usize) = (500, 1_000);
+/// How long a long list of DaemonSets is replaced by those of kured's namespaces. The leader reads all of them, and
+/// gives no grant while it sees another lock.
+const NARROWED_FOR: Duration = Duration::from_secs(300);
 
 /// The cluster state that was read for one query.
 #[derive(Debug, Clone)]
@@ -40,6 +49,11 @@ pub type NodeMaintenances = Result<Vec<Resource>, String>;
 pub trait QueryPort: Send + Sync + 'static {
     /// Reads the most recent state that concerns a node, never from a cache.
     fn snapshot(&self, node: &str) -> impl Future<Output = QuerySnapshot> + Send;
+
+    /// Whether a snapshot that took too long was finding out which namespaces are trusted. A complete one remembers them.
+    fn lacked_evidence(&self) -> bool {
+        false
+    }
 
     /// Reads only the Maintenances of a node. The finished ones may be omitted.
     fn maintenances(&self, node: &str) -> impl Future<Output = NodeMaintenances> + Send;
@@ -74,13 +88,54 @@ pub struct ApiQueryPort<R, C = KubeCalls> {
     reader: R,
     requests: Requests<C>,
     clock: Clock,
-    namespace: String,
+    settings: Arc<Settings>,
+    trust: Trust,
+    /// Whether a snapshot is finding out which namespaces are trusted, or was dropped while it did.
+    is_separating: AtomicBool,
+    /// When more than a page of DaemonSets was last listed, and the namespaces of kured and its locks.
+    narrowed: Mutex<Option<(Instant, BTreeSet<String>)>>,
 }
 
 impl<R: Reader, C: Calls> ApiQueryPort<R, C> {
-    /// Creates a port for maint's namespace.
-    pub const fn new(reader: R, requests: Requests<C>, clock: Clock, namespace: String) -> Self {
-        Self { reader, requests, clock, namespace }
+    /// Creates a port.
+    pub fn new(reader: R, requests: Requests<C>, clock: Clock, settings: Arc<Settings>) -> Self {
+        let trust = Trust::new(clock.clone());
+        Self {
+            reader,
+            requests,
+            clock,
+            settings,
+            trust,
+            is_separating: AtomicBool::new(false),
+            narrowed: Mutex::default(),
+        }
+    }
+
+    /// The namespaces to which the list of DaemonSets is limited, if it is.
+    fn narrowed(&self) -> Option<BTreeSet<String>> {
+        let (at, namespaces) = self.narrowed.lock().unwrap_or_else(PoisonError::into_inner).clone()?;
+        (self.clock.instant().duration_since(at) < NARROWED_FOR).then_some(namespaces)
+    }
+
+    /// Limits later lists if these separated facts have many DaemonSets, so that tenants cannot delay a response.
+    fn narrow(&self, facts: &Facts) {
+        if facts.daemon_sets.known().is_some_and(|all| all.len() > PAGE.0 as usize) {
+            let namespaces = trust::lock_namespaces(facts);
+            *self.narrowed.lock().unwrap_or_else(PoisonError::into_inner) =
+                namespaces.map(|namespaces| (self.clock.instant(), namespaces));
+        }
+    }
+
+    async fn daemon_sets(&self, namespaces: Option<&BTreeSet<String>>) -> Listed<DaemonSet> {
+        let Some(namespaces) = namespaces else { return self.list(&DaemonSet::SPEC, None, None).await };
+        let (mut all, at) = (Vec::new(), self.clock.now());
+        for namespace in namespaces {
+            match self.list(&DaemonSet::SPEC, Some(namespace), None).await {
+                Observation::Known { value, .. } => all.extend(value),
+                unknown => return unknown,
+            }
+        }
+        Observation::Known { value: all, at }
     }
 
     async fn list<S: Source>(
@@ -117,8 +172,10 @@ impl<R: Reader, C: Calls> ApiQueryPort<R, C> {
             items.extend(page.items);
             match page.continue_token {
                 None => return Ok(items),
+                next if next == token => break,
                 next => token = next,
             }
+            self.is_separating.fetch_or(spec.id == DaemonSet::SPEC.id, Ordering::Relaxed);
         }
         Err(ReadError::Server(format!("the list of {} has too many pages", spec.resource)))
     }
@@ -205,14 +262,25 @@ impl<R: Reader + 'static, C: Calls + 'static> QueryPort for ApiQueryPort<R, C> {
         let (of_node, control) = (format!("metadata.name={node}"), format!("metadata.name={CONTROL_CONFIG_MAP}"));
         let mut facts = Facts::default();
         let current;
+        let narrowed = self.narrowed();
         (facts.nodes, facts.daemon_sets, facts.config_maps, current) = tokio::join!(
             biased;
             self.list::<Node>(&Node::SPEC, None, Some(&of_node)),
-            self.list::<DaemonSet>(&DaemonSet::SPEC, None, None),
-            self.list::<ConfigMap>(&ConfigMap::SPEC, Some(&self.namespace), Some(&control)),
+            self.daemon_sets(narrowed.as_ref()),
+            self.list::<ConfigMap>(&ConfigMap::SPEC, Some(&self.settings.namespace), Some(&control)),
             self.current(node),
         );
+        self.is_separating.store(true, Ordering::Relaxed);
+        Box::pin(self.trust.separate(&self.reader, &self.settings, Stage::Kured, &mut facts)).await;
+        self.is_separating.store(false, Ordering::Relaxed);
+        if narrowed.is_none() {
+            self.narrow(&facts);
+        }
         QuerySnapshot { facts, maintenances: current.0, lacks_finished: current.1 }
+    }
+
+    fn lacked_evidence(&self) -> bool {
+        self.is_separating.swap(false, Ordering::Relaxed)
     }
 
     async fn maintenances(&self, node: &str) -> NodeMaintenances {

@@ -57,7 +57,7 @@ impl Process {
             }
         };
         let requests = Requests::with_calls(calls, clock.clone(), "maint".to_owned());
-        let port = ApiQueryPort::new(reader, requests, clock, "maint".to_owned());
+        let port = ApiQueryPort::new(reader, requests, clock, Arc::default());
         let settings = Settings { mode: Mode::Auto, ..Settings::default() };
         let questions = QueryHandler::new(port, Unreachable, Arc::new(settings), env.clone());
         Self { questions, env, _owner: owner }
@@ -352,5 +352,31 @@ fn five_hundred_concurrent_queries_make_few_requests() {
         // Each refresh makes four list requests. There is one refresh for n1 and at most twenty for new names.
         assert!(reads <= 4 * 21 + 3 && writes == 0, "{reads} reads, {writes} writes");
         println!("figure kured.reads_for_500_questions {reads} requests");
+    });
+}
+
+#[test]
+fn many_look_alikes_do_not_change_a_response() {
+    run(async {
+        let cluster = cluster();
+        grant(&cluster);
+        let now = cluster.clock().now();
+        for index in 0..600 {
+            let look_alike = json!({"apiVersion": "apps/v1", "kind": "DaemonSet",
+            "metadata": {"name": format!("kured-{index}"), "namespace": "a-team"},
+            "spec": {"template": {"spec": {"containers": [{"image": "kured:1.23.0", "args": ["--period=x"]}]}}},
+            "status": {"desiredNumberScheduled": 0, "numberReady": 0}});
+            cluster.lock().store.seed(look_alike, now);
+        }
+        let process = Process::new(Transport::Api, &cluster, 0, "maint-0");
+        assert_eq!(process.query("n1", KURED).await, "go");
+        process.settle().await;
+        sleep(CACHE_EXPIRY).await;
+        // The second response lists only kured's namespace, and still sees the lock.
+        cluster.lock().store.edit(&ObjectKey::new("apps", "daemonsets", "kube-system", "kured"), |kured| {
+            kured["metadata"]["annotations"] = json!({"weave.works/kured-node-lock": r#"{"nodeID":"n1"}"#});
+        });
+        let response = process.query("n1", KURED).await;
+        assert!(response.contains("n1 already holds kured's lock"), "{response}");
     });
 }
