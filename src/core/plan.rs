@@ -55,6 +55,7 @@ mod canary;
 mod closing;
 mod commands;
 mod conditions;
+mod denial;
 pub mod dns;
 mod drain;
 mod effect;
@@ -141,7 +142,7 @@ pub struct StepInput<'a> {
     pub dns: Option<&'a DnsStatus>,
     /// The latest outage that this replica has observed.
     pub outage: Option<Outage>,
-    /// The pod that the API server keeps rejecting, if any.
+    /// The pod that the API server keeps rejecting, or by [`Effect::as_str`] another write that a policy keeps denying.
     pub rejection: Option<&'a Rejection>,
     /// The result of this leader's latest HTTP call for a hook of the run.
     pub hook_response: Option<&'a HookResponse>,
@@ -217,6 +218,7 @@ pub fn step(input: &StepInput<'_>) -> Step {
     }
     canary::clean_up(&mut run);
     hooks::delete_failed_jobs(&mut run);
+    denial::report(&mut run);
     run.remind();
     run.finish()
 }

@@ -88,13 +88,40 @@ impl<C: Calls> KubeFenced<C> {
         }
     }
 
-    async fn create_pod(&self, guard: &LeaseGuard, namespace: &str, pod: Pod) -> Result<(), WriteError> {
-        self.create(guard, api::namespaced::<Pod>(namespace), json!(pod)).await
-    }
-
     async fn delete_pod(&self, guard: &LeaseGuard, namespace: &str, name: &str, uid: &str) -> Result<(), WriteError> {
         self.remove(guard, api::namespaced::<Pod>(namespace).delete(name, &api::if_uid(uid).grace_period(5))?).await
     }
+}
+
+/// Builds the pod or Job that an effect creates, and returns it with its collection. The admission policies in
+/// `deploy/base/policies.yaml` must admit it.
+///
+/// # Errors
+/// [`WriteError::Invalid`] if the effect creates nothing, or its hook is not configured as a Job.
+pub fn creation(
+    settings: &Settings,
+    maintenance: &Maintenance,
+    effect: &Effect,
+) -> Result<(Request, Value), WriteError> {
+    let pod = match effect {
+        Effect::CreateActionPod { name, node, boot_id } => {
+            mutant!(ActsOnAnyBoot => let boot_id = "");
+            action_pod::manifest(settings, action_pod::RUN, name, node, boot_id)
+        }
+        Effect::CreateSentinelPod { name, node, path, mark, wanted_on } => {
+            let request = sentinel_pod::SentinelRequest { name, node, path, mark, wanted_on: wanted_on.as_deref() };
+            sentinel_pod::manifest(settings, &request)
+        }
+        Effect::CreatePreflightPod { name, node, of } => preflight_pod::manifest(settings, of, name, node),
+        Effect::CreateCanaryPod { name, node, mark } => canary_pod::manifest(settings, maintenance, name, node, mark),
+        Effect::CreateHookJob(attempt) => {
+            let missing = || WriteError::Invalid(format!("hook {} has no such Job", attempt.hook));
+            let job = hook_job::manifest(settings, maintenance, attempt).ok_or_else(missing)?;
+            return Ok((api::namespaced::<Job>(names::HOOKS), job));
+        }
+        _ => return Err(WriteError::Invalid(format!("{} creates nothing", effect.as_str()))),
+    };
+    Ok((api::namespaced::<Pod>(pod.metadata.namespace.as_deref().unwrap_or_default()), json!(pod)))
 }
 
 /// Builds the patch that adds or removes maint's finalizer.
@@ -151,37 +178,22 @@ impl<C: Calls> Fenced for KubeFenced<C> {
             Effect::RemoveFinalizer => self.remove(guard, set_finalizer(maintenance, false)?).await,
             // Evictions go through `evict`, so that no response is lost.
             Effect::Evict(_) => Err(WriteError::Invalid("evictions must be sent individually".to_owned())),
-            Effect::CreateActionPod { name, node, boot_id } => {
-                mutant!(ActsOnAnyBoot => let boot_id = "");
-                let pod = action_pod::manifest(&self.settings, action_pod::RUN, name, node, boot_id);
-                self.create_pod(guard, &self.settings.action.pod.namespace, pod).await
+            Effect::CreateActionPod { .. }
+            | Effect::CreateSentinelPod { .. }
+            | Effect::CreatePreflightPod { .. }
+            | Effect::CreateCanaryPod { .. }
+            | Effect::CreateHookJob(_) => {
+                let (objects, object) = creation(&self.settings, maintenance, effect)?;
+                self.create(guard, objects, object).await
             }
             Effect::DeleteActionPod { name, uid } => {
                 self.delete_pod(guard, &self.settings.action.pod.namespace, name, uid).await
             }
-            Effect::CreateSentinelPod { name, node, path, mark, wanted_on } => {
-                let request = sentinel_pod::SentinelRequest { name, node, path, mark, wanted_on: wanted_on.as_deref() };
-                let pod = sentinel_pod::manifest(&self.settings, &request);
-                self.create_pod(guard, &self.settings.kured.sentinel.namespace, pod).await
-            }
             Effect::DeleteSentinelPod { name, uid } => {
                 self.delete_pod(guard, &self.settings.kured.sentinel.namespace, name, uid).await
             }
-            Effect::CreatePreflightPod { name, node, of } => {
-                let pod = preflight_pod::manifest(&self.settings, of, name, node);
-                self.create_pod(guard, of.namespace(&self.settings), pod).await
-            }
             Effect::DeletePreflightPod { namespace, name, uid } => self.delete_pod(guard, namespace, name, uid).await,
-            Effect::CreateCanaryPod { name, node, mark } => {
-                let pod = canary_pod::manifest(&self.settings, maintenance, name, node, mark);
-                self.create_pod(guard, names::CANARY, pod).await
-            }
             Effect::DeleteCanaryPod { name, uid } => self.delete_pod(guard, names::CANARY, name, uid).await,
-            Effect::CreateHookJob(attempt) => {
-                let missing = || WriteError::Invalid(format!("hook {} has no such Job", attempt.hook));
-                let job = hook_job::manifest(&self.settings, maintenance, attempt).ok_or_else(missing)?;
-                self.create(guard, api::namespaced::<Job>(names::HOOKS), job).await
-            }
             Effect::DeleteHookJob { name, uid } => {
                 // By default, the pods of a deleted Job keep running.
                 let options =

@@ -23,14 +23,20 @@ pub(super) fn store(run: &mut Run<'_>, phase: Phase) {
 pub(super) fn to_set(run: &mut Run<'_>, node: &Node, stays_cordoned: bool) -> BTreeMap<String, String> {
     let mut labels = run.status.kured.as_ref().map(|kured| kured.post_reboot_labels.clone()).unwrap_or_default();
     labels.retain(|key, value| node.metadata.labels.get(key) != Some(value));
-    if stays_cordoned && !labels.is_empty() {
-        let pairs: Vec<String> =
-            std::mem::take(&mut labels).iter().map(|(key, value)| format!("{key}={value}")).collect();
+    if stays_cordoned {
+        leave_to_user(run, &mut labels);
+    }
+    labels
+}
+
+/// Replaces the labels by a warning with the command that sets them.
+pub(super) fn leave_to_user(run: &mut Run<'_>, labels: &mut BTreeMap<String, String>) {
+    if !labels.is_empty() {
+        let pairs: Vec<String> = std::mem::take(labels).iter().map(|(key, value)| format!("{key}={value}")).collect();
         run.warn(format!(
             "kured's post-reboot labels are not set; after the uncordon, run: kubectl label node {} --overwrite {}",
             run.node_name(),
             pairs.join(" ")
         ));
     }
-    labels
 }

@@ -389,8 +389,11 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
             }
             let result = self.ports.fenced.perform(&self.guard, maintenance, effect).await;
             self.reads.on_effect(effect, &self.run_state);
-            if let Some(pod) = effect.created_pod() {
-                self.count_rejection(pod, result.as_ref().err());
+            match (effect.created_pod(), &result) {
+                (Some(pod), _) => self.count_rejection(pod, result.as_ref().err()),
+                (None, Err(error)) if error.is_policy_denial() => self.count_rejection(effect.as_str(), Some(error)),
+                (None, Ok(())) => drop(self.rejection.take_if(|known| known.pod == effect.as_str())),
+                (None, Err(_)) => {}
             }
             if let Err(error) = result {
                 tracing::info!(effect = effect.as_str(), category = error.category(), %error, "failed to apply effect");

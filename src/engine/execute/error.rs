@@ -93,6 +93,11 @@ impl WriteError {
         }
     }
 
+    /// Whether a ValidatingAdmissionPolicy denied the request. Only the message tells this from a denial by RBAC.
+    pub fn is_policy_denial(&self) -> bool {
+        self.rejection().is_some_and(|message| message.contains("ValidatingAdmissionPolicy '"))
+    }
+
     /// Converts the error for a read, which cannot have changed anything.
     #[must_use]
     pub fn for_read(self) -> Self {

@@ -27,6 +27,23 @@ fn delays_extend_the_return_timeout() {
 }
 
 #[test]
+fn a_denied_label_is_reported_and_leaves_no_cordon() {
+    for (count, label, warnings) in [(4, Some("on"), 0), (5, None, 2)] {
+        let mut sim = with_flags(&["--post-reboot-node-labels=example.com/lb=on"]);
+        sim.run_until(Phase::Verifying, 0);
+        let message = "add it to nodeLabels".to_owned();
+        sim.scene.rejection = Some(crate::plan::Rejection { pod: "uncordon".to_owned(), message, count });
+        sim.run();
+        let expected = ["`uncordon` was denied: add it to nodeLabels", "--overwrite example.com/lb=on"];
+        let warned = expected.iter().filter(|text| sim.status().warnings.iter().any(|known| known.ends_with(**text)));
+        assert_eq!(warned.count(), warnings, "{}", sim.describe());
+        let node = sim.scene.find(TARGET).unwrap().clone();
+        assert_eq!(node["metadata"]["labels"]["example.com/lb"].as_str(), label);
+        assert!(node["spec"]["unschedulable"] != true && sim.status().phase == Phase::Succeeded, "{}", sim.describe());
+    }
+}
+
+#[test]
 fn post_reboot_labels_are_set_when_the_node_returns_to_service() {
     let rows: [(Phase, fn(&mut Simulation), Option<&str>, bool); 4] = [
         (Phase::Returning, |_| {}, Some("on"), false),
