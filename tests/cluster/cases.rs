@@ -14,6 +14,7 @@ mod kured_night;
 mod kured_partner;
 mod matrix;
 mod pod_log;
+mod policies;
 mod power;
 mod reset;
 mod retention;
@@ -69,6 +70,7 @@ pub const PER_COMMIT: &[&str] = &[
     "drain::webhook_refusal_delays_only_its_pod",
     "deploy::manifests_are_accepted_without_a_warning",
     "deploy::user_roles_are_minimal",
+    "policies::bound_the_service",
     "retention::deletes_only_expired_records",
     "pod_log::least_privilege",
     "kured::leader_changes_between_go_and_lock",
@@ -85,6 +87,7 @@ pub fn all() -> Vec<Case> {
         run::cases(),
         drain::cases(),
         deploy::cases(),
+        policies::cases(),
         power::cases(),
         retention::cases(),
         pod_log::cases(),

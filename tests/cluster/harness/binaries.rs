@@ -27,6 +27,11 @@ impl Binaries {
         Ok(provide(&["kwok"])?.join("kwok"))
     }
 
+    /// Helm, which only the case of the admission policies needs.
+    pub fn helm() -> Result<PathBuf> {
+        Ok(provide(&["helm"])?.join("helm"))
+    }
+
     pub fn etcd(&self) -> PathBuf {
         self.provided.join("etcd")
     }
