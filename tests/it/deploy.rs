@@ -116,7 +116,8 @@ fn every_alert_has_a_runbook_and_never_blocks_a_run() {
 fn every_manifest_parses_and_has_a_kind() {
     for path in manifests() {
         for document in documents(&path) {
-            let values = path.ends_with("values.yaml");
+            // These configure Helm and kustomize.
+            let values = path.ends_with("values.yaml") || path.ends_with("references.yaml");
             assert!(values || document["kind"].is_string(), "{} has a document without kind", relative_path(&path));
         }
     }
