@@ -116,6 +116,9 @@ pub struct Common {
     /// List the checks that pass too, and log more to stderr (-v for info, -vv for debug)
     #[arg(short, long, global = true, action = clap::ArgAction::Count, help_heading = "Common options")]
     pub verbose: u8,
+    /// Whether the subcommand writes to maint's namespace, which must then be certain. Set by [`Cli::checked`].
+    #[arg(skip)]
+    writes_to_namespace: bool,
     #[arg(skip)]
     connection: tokio::sync::OnceCell<connection::Connection>,
 }
@@ -311,6 +314,14 @@ impl Cli {
             return Err(Self::command().error(clap::error::ErrorKind::InvalidValue, text));
         }
         self.common.output = if self.common.format == Format::Json { Output::Json } else { Output::Text };
+        self.common.writes_to_namespace = matches!(
+            self.verb,
+            Command::Halt(_)
+                | Command::Unhalt(_)
+                | Command::Breaker(commands::breaker::Breaker::Reset(_))
+                | Command::Notify(_)
+                | Command::PreDelete(_)
+        );
         Ok(self)
     }
 }
@@ -339,7 +350,7 @@ impl Common {
             (None, None) => ProbeIdentity::Own,
         };
         let (context, kubeconfig) = (self.context.clone(), self.kubeconfig.clone());
-        AccessOptions { context, kubeconfig, server: self.server.clone(), probe }
+        AccessOptions { context, kubeconfig, server: self.server.clone(), probe, api_servers: Vec::new() }
     }
 
     /// The local settings: the file or the defaults, with `--namespace` applied. A subcommand that reads a cluster or a

@@ -12,7 +12,7 @@ use maint_core::state::parse_api_servers;
 use maint_core::text::sanitize;
 use maint_engine::client::{Access, ClientError, ProbeIdentity, connect_any, install_crypto_provider};
 use maint_engine::execute::KubeCalls;
-use maint_engine::observe::installation::{api_server_ips, traces};
+use maint_engine::observe::installation::{api_server_ips, bound, search};
 use maint_engine::observe::{KubeReader, LiveObserver};
 use maint_engine::probe::ProbeServers;
 use maint_engine::runtime::Clock;
@@ -48,12 +48,14 @@ impl Connection {
     pub async fn open(common: &Common, known: &[String]) -> anyhow::Result<Self> {
         let choice = common.choice()?;
         install_crypto_provider();
-        let (clock, options) = (Clock::real(), common.access());
+        let (clock, mut options) = (Clock::real(), common.access());
+        if let Some((_, settings)) = &choice.file {
+            options = options.with_own_file(settings);
+        }
         let access = Access::load(&options).await.map_err(ConnectError::from)?;
         let cache = Cache::of(&access);
         let remembered = cache.as_ref().and_then(Cache::read).unwrap_or_default();
-        let configured = choice.file.iter().flat_map(|(_, settings)| settings.control_plane.api_servers.values());
-        let earlier = cache::distinct(configured.chain(known).chain(&remembered.servers).cloned());
+        let earlier = cache::distinct(options.api_servers.iter().chain(known).chain(&remembered.servers).cloned());
         let others = if options.server.is_some() { &[][..] } else { earlier.as_slice() };
         let (access, client) = connect_any(access, others, &clock).await.map_err(ConnectError::from)?;
         if let (Some(address), Output::Text) = (access.fallback(), common.output) {
@@ -62,11 +64,17 @@ impl Connection {
 
         let reader = KubeReader::new(client.clone(), clock.clone());
         let default = Settings::default().namespace;
-        let named = choice.named_namespace().or(remembered.namespace.as_deref());
-        let likely = [named.unwrap_or(&default), access.namespace(), &default];
-        let (traces, ips) = tokio::join!(traces(&reader, &clock, &likely), api_server_ips(&reader, &clock));
-        let installation = Installation::find(&traces, &choice, clock.now())
+        let likely = [remembered.namespace.as_deref().unwrap_or(&default), access.namespace(), &default];
+        let searching = async {
+            let bound = bound(&KubeCalls::new(client.clone(), clock.clone())).await;
+            search(&reader, &clock, bound, choice.named_namespace(), &likely).await
+        };
+        let (found, ips) = tokio::join!(Box::pin(searching), api_server_ips(&reader, &clock));
+        let installation = Installation::find(&found, &choice, clock.now())
             .map_err(|ambiguous| Failure::usage(ambiguous.to_string()))?;
+        if let Some(doubt) = installation.doubt.as_ref().filter(|_| common.writes_to_namespace) {
+            return Err(Failure::usage(doubt.to_string()).into());
+        }
 
         let servers = cache::distinct(addresses(&installation, &ips).into_iter().chain(earlier));
         if let Some(cache) = cache.filter(|_| options.server.is_none()) {
@@ -75,8 +83,6 @@ impl Connection {
             cache.write(&remembered, Remembered { servers: servers.clone(), namespace, ..Remembered::default() });
         }
         let client = if options.server.is_some() { client } else { access.with_failover(client, &servers) };
-        // The cluster's settings must not be able to send the user's credentials to anything but an API server.
-        let access = if installation.is_published() { access.only_api_servers() } else { access };
         common.announce(&installation)?;
         Ok(Self { installation, client, clock, servers, access, probe: options.probe })
     }

@@ -89,7 +89,7 @@ impl Input {
             choice.namespace = dump.snapshot().map(|snapshot| snapshot.namespace.clone());
         }
         let now = self.clock(&dump).map(|(now, _)| now).unwrap_or_default();
-        let installation = Installation::find(&dump.traces(now), &choice, now)
+        let installation = Installation::find(&dump.search(now), &choice, now)
             .map_err(|ambiguous| Failure::usage(ambiguous.to_string()))?;
         common.announce(&installation)?;
         Ok(self.loaded.get_or_init(|| Box::new((dump, installation))))

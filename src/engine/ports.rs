@@ -214,9 +214,10 @@ pub trait Servers: Send + Sync {
     /// A client for one API server.
     type Client: Probes;
 
-    /// Builds an HTTP/1.1 client for the API server at `host:port`. The client verifies the certificate against
-    /// `tls_server_name` if set, otherwise against the address. Each request uses a new connection, because a fresh
-    /// dial closes its connection without notice and must not fail on a reused one.
+    /// Builds an HTTP/1.1 client for the API server at `host:port`. If the user named the address, the client
+    /// verifies the certificate against `tls_server_name` if set, otherwise against the address. Any other server must
+    /// prove to be an API server. Each request uses a new connection, because a fresh dial closes its connection
+    /// without notice and must not fail on a reused one.
     /// Fails if the address is invalid or the client cannot be built. No request is sent.
     fn client(&self, address: &str, tls_server_name: Option<&str>) -> Result<Self::Client, ClientError>;
 }

@@ -130,6 +130,8 @@ pub(crate) struct TlsListener {
     pub root: Vec<u8>,
     /// `127.0.0.1:port`
     pub address: String,
+    /// A client certificate from that CA and its key, in PEM format. The listener asks for one, but requires none.
+    pub identity: (String, String),
     listener: tokio::net::TcpListener,
     acceptor: tokio_rustls::TlsAcceptor,
 }
@@ -147,13 +149,19 @@ impl TlsListener {
         let names: Vec<String> = names.iter().map(|&name| name.to_owned()).collect();
         let leaf = CertificateParams::new(names).expect("parameters").signed_by(&key, &issuer).expect("signed");
         let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(key.serialize_der()));
+        let client_key = KeyPair::generate().expect("a key");
+        let client = CertificateParams::new(vec!["anna".to_owned()]).expect("parameters");
+        let identity = (client.signed_by(&client_key, &issuer).expect("signed").pem(), client_key.serialize_pem());
+        let mut roots = rustls::RootCertStore::empty();
+        roots.add(root.der().clone()).expect("a CA");
+        let clients = rustls::server::WebPkiClientVerifier::builder(Arc::new(roots)).allow_unauthenticated();
         let config = rustls::ServerConfig::builder()
-            .with_no_client_auth()
+            .with_client_cert_verifier(clients.build().expect("a verifier"))
             .with_single_cert(vec![leaf.der().clone()], key)
             .expect("a server");
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address").to_string();
-        Self { root: root.der().to_vec(), address, listener, acceptor: Arc::new(config).into() }
+        Self { root: root.der().to_vec(), address, identity, listener, acceptor: Arc::new(config).into() }
     }
 
     /// Accepts a connection. Returns `None` if the client aborts the handshake, for example because it rejects the

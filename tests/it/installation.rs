@@ -2,12 +2,40 @@
 
 use std::net::TcpListener;
 
+use maint_sim::cluster::fixture;
 use serde_json::{Value, json};
 
 use crate::api::{Api, config_map};
 use crate::support::{Run, copied_dump, folder, maint, maint_with};
 
 const ALL_CONFIG_MAPS: &str = "/api/v1/configmaps";
+const ALL_LEASES: &str = "/apis/coordination.k8s.io/v1/leases";
+const ALL_DEPLOYMENTS: &str = "/apis/apps/v1/deployments";
+/// The path of the service's ClusterRoleBinding.
+pub const BINDING: &str = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/maint";
+
+/// That binding, for an installation in this namespace.
+pub fn binding(namespace: &str) -> Value {
+    json!({
+        "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding", "metadata": {"name": "maint"},
+        "subjects": [{"kind": "ServiceAccount", "name": "maint", "namespace": namespace}],
+    })
+}
+
+fn deployment(namespace: &str, name: &str) -> Value {
+    json!({
+        "apiVersion": "apps/v1", "kind": "Deployment",
+        "metadata": {"name": name, "namespace": namespace, "labels": {"app.kubernetes.io/name": "maint"}},
+        "spec": {"template": {"spec": {"containers": []}}}, "status": {},
+    })
+}
+
+/// The objects of a running service.
+fn running(namespace: &str) -> [Value; 4] {
+    let lease = fixture::lease(namespace, "maint", Some("maint-0"), "2999-01-01T00:00:00Z".parse().expect("a time"));
+    let control = config_map(namespace, "maint-control", json!({}));
+    [state(namespace, night()), lease, deployment(namespace, "maint"), control]
+}
 
 /// The state of a leader in this namespace. Without settings, it is that of release 0.1.0.
 fn state(namespace: &str, settings: Option<Value>) -> Value {
@@ -76,6 +104,78 @@ fn writes_go_only_to_the_installation() {
     let run = two.maint(&["halt"]);
     assert!(run.code == 2 && run.stderr.contains("several namespaces: a, b") && two.writes().is_empty(), "{run}");
     assert!(two.maint(&["history", "-n", "b"]).settings.contains("in namespace b"));
+}
+
+#[test]
+fn a_look_alike_never_receives_the_halt() {
+    let forbid =
+        |api: Api, paths: &[&str]| paths.iter().fold(api, |api, path| api.refuse(&format!("GET {path}"), 403, "no"));
+    let checker = |api: Api| forbid(api, &[BINDING, ALL_CONFIG_MAPS]);
+    let operator = |api: Api| forbid(checker(api), &[ALL_LEASES, ALL_DEPLOYMENTS]);
+    let shop = || Api::new().with_objects(running("shop"));
+    let down = || [deployment("web", "maint"), config_map("web", "maint-control", json!({}))];
+    let flood = (0..500).map(|index| deployment("shop", &format!("maint-{index}")));
+    let kured = json!({
+        "apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": "kured", "namespace": "kube-system"},
+        "spec": {"template": {"spec": {"containers": [{
+            "image": "ghcr.io/kubereboot/kured:1.23.0", "args": ["--prometheus-url=http://maint.web/kured/worker1"],
+        }]}}},
+        "status": {"desiredNumberScheduled": 1, "numberReady": 1},
+    });
+    // The installation is in `web`. The last column is whether it is found.
+    let rows = [
+        (
+            "bound",
+            operator(shop().with_objects(down())).with_response(&format!("GET {BINDING}"), 200, binding("web")),
+            true,
+        ),
+        ("a released checker", checker(Api::new().with_objects(running("web"))), true),
+        ("a released operator", operator(shop().with_objects(running("web")).with_objects([kured])), true),
+        ("down", checker(shop().with_objects(down())), false),
+        ("on the second page", checker(shop().with_objects(down()).with_objects(flood)), false),
+        ("a failed list", shop().with_objects(down()).refuse(&format!("GET {ALL_DEPLOYMENTS}"), 500, "no"), false),
+        ("a forbidden list", forbid(shop().with_objects(down()), &[ALL_DEPLOYMENTS]), false),
+        ("nothing readable", operator(shop().with_objects(down())), false),
+    ];
+    for (row, api, is_found) in rows {
+        let mut run = api.maint(&["halt"]);
+        if !is_found {
+            assert!(run.code == 2 && run.stderr.contains("with -n NAME") && api.writes().is_empty(), "{row}: {run}");
+            run = api.maint(&["halt", "-n", "web"]);
+        }
+        let written: Vec<String> =
+            api.writes().into_iter().map(|(line, _)| line).filter(|line| line.contains("/configmaps")).collect();
+        assert!(run.code == 0 && written == ["PATCH /api/v1/namespaces/web/configmaps/maint-control"], "{row}: {run}");
+    }
+
+    // What does not depend on the namespace works without certainty.
+    let api = forbid(shop(), &[ALL_DEPLOYMENTS]);
+    for arguments in [&["unhalt"][..], &["breaker", "reset"], &["notify", "test"]] {
+        let run = api.maint(arguments);
+        assert!(run.code == 2 && run.stderr.contains("cannot verify that maint runs in namespace shop"), "{run}");
+    }
+    let run = api.maint(&["hold", "worker1", "--reason", "r"]);
+    assert!(run.code == 0 && run.settings.contains("the namespace is not verified"), "{}\n{run}", run.settings);
+}
+
+#[test]
+fn a_look_alike_in_a_dump_does_not_supply_the_settings() {
+    let (_folder, path) = copied_dump();
+    let save = |name: &str, object: Value| std::fs::write(path.join(name), object.to_string()).expect("written");
+    let check = || maint(&["check", "worker2", "--from", &path.display().to_string()]);
+    save("shop.json", state("shop", night()));
+    save(
+        "page.json",
+        json!({"apiVersion": "apps/v1", "kind": "DeploymentList", "metadata": {"continue": "x"}, "items": []}),
+    );
+    let run = check();
+    assert!(run.code == 2 && run.stderr.contains("only one page"), "{run}");
+    save("web.json", state("web", night()));
+    let run = check();
+    assert!(run.code == 2 && run.stderr.contains("several namespaces: shop, web"), "{run}");
+    save("binding.json", binding("web"));
+    let run = check();
+    assert!(run.settings.contains("in namespace web)"), "{}\n{run}", run.settings);
 }
 
 #[test]

@@ -15,6 +15,7 @@ mod authors;
 mod canary;
 mod check;
 mod config;
+mod credentials;
 mod custom;
 mod demo;
 mod deploy;

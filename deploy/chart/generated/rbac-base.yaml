@@ -132,6 +132,11 @@ rules:
   - apiGroups: [maint.dev]
     resources: [maintenancereports]
     verbs: [delete]
+  # the command line finds maint's namespace in this binding
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterrolebindings]
+    resourceNames: [maint]
+    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -290,6 +295,11 @@ rules:
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [clusterrolebindings, clusterroles]
     verbs: [list]
+  # the command line finds maint's namespace in this binding
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterrolebindings]
+    resourceNames: [maint]
+    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -382,6 +392,11 @@ rules:
   - apiGroups: [maint.dev]
     resources: [maintenances, maintenancereports]
     verbs: [list]
+  # the command line finds maint's namespace in this binding
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterrolebindings]
+    resourceNames: [maint]
+    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -435,6 +450,11 @@ rules:
   - apiGroups: [maint.dev]
     resources: [maintenancereports]
     verbs: [patch]
+  # the command line finds maint's namespace in this binding
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterrolebindings]
+    resourceNames: [maint]
+    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

@@ -36,15 +36,12 @@ impl Serve {
         for warning in settings.warnings() {
             tracing::warn!("{warning}");
         }
+        let access = common.access().with_own_file(&settings);
         let _page =
-            self.page.start(Source { access: common.access(), settings: settings.clone(), simulated: None }).await?;
+            self.page.start(Source { access: access.clone(), settings: settings.clone(), simulated: None }).await?;
         let (env, owner) = Env::production();
-        let options = LiveOptions {
-            access: common.access(),
-            listen: self.listen,
-            pod: self.pod_name.clone(),
-            node: self.node_name.clone(),
-        };
+        let options =
+            LiveOptions { access, listen: self.listen, pod: self.pod_name.clone(), node: self.node_name.clone() };
         let reason = match Box::pin(serve(env, owner, settings, options, stop_signal())).await? {
             ReplicaEnd::Stopped(_) => return Ok(Exit::Success),
             ReplicaEnd::Lost(lost) => format!("lost leadership: {lost}"),

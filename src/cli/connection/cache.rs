@@ -20,7 +20,7 @@ pub(super) struct Remembered {
     pub via: String,
     /// The API servers as `host:port`, most recently seen first.
     pub servers: Vec<String>,
-    /// maint's namespace, for a user who may not search all namespaces.
+    /// A namespace to look in, for a user who may neither read maint's binding nor search all namespaces.
     pub namespace: Option<String>,
 }
 

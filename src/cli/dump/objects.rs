@@ -5,12 +5,15 @@ use std::sync::Arc;
 
 use maint_core::api::names;
 use maint_core::dump::snapshot::Snapshot;
-use maint_core::facts::{FailureKind, ObjectName, SOURCES, SourceSpec};
+use maint_core::facts::{FailureKind, Listed, ObjectName, Observation, SOURCES, Source, SourceSpec};
+use maint_core::jiff::Timestamp;
+use maint_core::state::installation::{Search, Traces, bound_namespaces};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
+use super::Dump;
 use super::coverage::{Coverage, Subject};
 use super::documents::{Json, SAVE_AGAIN};
 use super::error::{DumpError, Location};
@@ -138,7 +141,12 @@ impl Objects {
 
     /// The objects of a source's kind, in the order in which they were read.
     pub fn of(&self, spec: &SourceSpec) -> &[Object] {
-        self.by_kind.get(&(spec.group.to_owned(), spec.kind.to_owned())).map_or(&[], Vec::as_slice)
+        self.of_kind(spec.group, spec.kind)
+    }
+
+    /// Like [`Self::of`], for any kind.
+    pub fn of_kind(&self, group: &str, kind: &str) -> &[Object] {
+        self.by_kind.get(&(group.to_owned(), kind.to_owned())).map_or(&[], Vec::as_slice)
     }
 
     /// Whether the dump has any object of an API group.
@@ -319,6 +327,29 @@ impl Objects {
             objects.retain(|_| is_first.next().unwrap_or(true));
         }
         Ok(())
+    }
+}
+
+impl Dump {
+    /// What the dump shows of maint's installation. A list that failed or lacks pages shows nothing.
+    pub fn search(&self, at: Timestamp) -> Search {
+        fn whole<S: Source>(list: Listed<S>, objects: &Objects, at: Timestamp) -> Listed<S> {
+            match objects.coverage(&S::SPEC) {
+                Coverage::Failed { kind, detail } => Observation::Failed { kind: *kind, detail: detail.clone(), at },
+                _ => list,
+            }
+        }
+        let (objects, Traces { states, leases, deployments }) = (&self.objects, self.traces(at));
+        let bindings = objects.of_kind("rbac.authorization.k8s.io", "ClusterRoleBinding");
+        Search {
+            bound: bindings.iter().flat_map(|binding| bound_namespaces(&binding.value())).collect(),
+            traces: Traces {
+                states: whole(states, objects, at),
+                leases: whole(leases, objects, at),
+                deployments: whole(deployments, objects, at),
+            },
+            daemon_sets: Observation::NotQueried,
+        }
     }
 }
 

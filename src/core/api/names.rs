@@ -84,6 +84,8 @@ pub const HOOKS: &str = "maint-hooks";
 pub const ENV_ON_NODE: &str = "MAINT_ON_NODE";
 /// The leader's Lease in maint's namespace.
 pub const LEASE: &str = "maint";
+/// The service's account, and its ClusterRoleBinding, which tells the command line maint's namespace.
+pub const SERVICE_BINDING: &str = "maint";
 
 /// Label of maint's own pods. No other pod in maint's namespace may have it.
 pub const LABEL_OWN_PODS: (&str, &str) = ("app.kubernetes.io/name", "maint");

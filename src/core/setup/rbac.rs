@@ -239,6 +239,14 @@ const PROBE: &[Row] = &[
 const PROBE_POD_LOG: &[Row] =
     &[(RbacScope::Namespace(POD_LOG), all("", "pods/log"), &["get"], "the matrix: logs of pods that write nothing")];
 
+/// For every account that runs subcommands. The service's does so with `kubectl exec`.
+const DISCOVERY: &[Row] = &[(
+    CLUSTER,
+    named("rbac.authorization.k8s.io", "clusterrolebindings", &[names::SERVICE_BINDING]),
+    &["get"],
+    "the command line finds maint's namespace in this binding",
+)];
+
 const VIEWER: &[Row] = &[
     (CLUSTER, all(names::GROUP, "maintenances"), &["get", "list", "watch"], "runs"),
     (CLUSTER, all(names::GROUP, "maintenancereports"), &["get", "list", "watch"], "reports"),
@@ -297,6 +305,9 @@ pub fn permissions() -> Vec<Permission> {
     add(Account::Checker, DeployComponent::Base, &reads);
     add(Account::Operator, DeployComponent::Base, VIEWER);
     add(Account::Operator, DeployComponent::Base, OPERATOR);
+    for account in [Account::Service, Account::Viewer, Account::Checker, Account::Operator] {
+        add(account, DeployComponent::Base, DISCOVERY);
+    }
     permissions
 }
 

@@ -3,6 +3,7 @@
 //! A configuration file takes precedence, then what the leader published. The built-in defaults are the last resort,
 //! and are never presented as the cluster's.
 
+mod search;
 #[cfg(test)]
 mod tests;
 
@@ -14,25 +15,18 @@ use serde::Serialize;
 
 use crate::api::names;
 use crate::config::Settings;
-use crate::facts::{ConfigMap, Deployment, Leadership, Lease, Listed, Observation};
+use crate::facts::ConfigMap;
 use crate::state::{Published, QueryResults, VERSION};
 use crate::text;
+
+use search::{Location, failure};
+
+pub use search::{Ambiguous, Search, Traces, bound_namespaces};
 
 /// A Lease counts as held for at least this many seconds after its renewal. It allows for a hand-over and for clock skew.
 const LEADING_SECONDS: i64 = 120;
 /// The maximum number of names in a message.
 const MAX_NAMES: usize = 5;
-
-/// The objects that reveal an installation, from all namespaces that could be read. Unrelated objects are ignored.
-#[derive(Debug, Clone, Default)]
-pub struct Traces {
-    /// The ConfigMaps `maint-state`.
-    pub states: Listed<ConfigMap>,
-    /// The Leases `maint`.
-    pub leases: Listed<Lease>,
-    /// The Deployments with maint's label.
-    pub deployments: Listed<Deployment>,
-}
 
 /// What the user specified.
 #[derive(Debug, Clone, Default)]
@@ -50,11 +44,6 @@ impl Choice {
         self.namespace.as_deref().or(of_file.filter(|namespace| *namespace != Settings::default().namespace))
     }
 }
-
-/// Several installations are equally plausible.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("maint is installed in several namespaces: {}\n  hint: select one with -n NAME", text::list(.0, MAX_NAMES))]
-pub struct Ambiguous(pub Vec<String>);
 
 /// Whether maint is installed in the namespace of the settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -118,56 +107,36 @@ pub struct Installation {
     pub published: Option<Published>,
     /// The data of `maint-state`; empty if it was not found.
     pub state: BTreeMap<String, String>,
-}
-
-/// The traces in one namespace.
-#[derive(Default)]
-struct Candidate<'a> {
-    leading: bool,
-    deployed: bool,
-    state: Option<&'a BTreeMap<String, String>>,
-}
-
-impl Candidate<'_> {
-    /// An uninstall leaves the Lease and the state behind, and another application may have the same name.
-    fn rank(&self) -> (bool, u8) {
-        (self.leading, u8::from(self.deployed) + u8::from(self.state.is_some()))
-    }
+    /// Set if the user may not verify the namespace. Nothing may then be stored in it.
+    pub doubt: Option<Ambiguous>,
 }
 
 impl Installation {
     /// Chooses the installation and the settings.
-    /// Fails if there are several installations and the user named none.
-    pub fn find(traces: &Traces, choice: &Choice, now: Timestamp) -> Result<Self, Ambiguous> {
-        let candidates = candidates(traces, now);
-        let top = candidates.values().map(Candidate::rank).max();
-        let best: Vec<String> = candidates
-            .iter()
-            .filter(|(_, candidate)| Some(candidate.rank()) == top)
-            .map(|(name, _)| (*name).to_owned())
-            .collect();
-        let default = Settings::default().namespace;
-        let namespace = match (choice.named_namespace(), best.as_slice()) {
-            (Some(named), _) => named.to_owned(),
-            (None, [only]) => only.clone(),
-            (None, []) => default,
-            (None, several) if choice.file.is_some() && several.contains(&default) => default,
-            (None, several) => return Err(Ambiguous(several.to_vec())),
+    /// Fails if the user named no namespace, and it could only be guessed.
+    pub fn find(search: &Search, choice: &Choice, now: Timestamp) -> Result<Self, Ambiguous> {
+        let (namespace, presence, doubt) = match choice.named_namespace() {
+            Some(named) => (named.to_owned(), presence_in(named, search, now), None),
+            None => {
+                let Location { namespace, is_found, doubt } = search.locate(choice.file.is_some())?;
+                (namespace, if is_found { Presence::Here } else { not_found(search) }, doubt)
+            }
         };
-        let own = candidates.get(namespace.as_str());
-        let presence = match (own, &traces.states) {
-            (Some(own), _) if own.deployed || own.leading || best.contains(&namespace) => Presence::Here,
-            _ if !best.is_empty() => Presence::Elsewhere(best),
-            (_, Observation::Failed { detail, .. }) => Presence::Unknown(detail.clone()),
-            _ => Presence::Absent,
-        };
-        let state = own.filter(|_| presence == Presence::Here).and_then(|own| own.state).cloned();
-        let published = match (&state, &traces.states) {
+        let is_state =
+            |map: &&ConfigMap| map.metadata.name == names::STATE_CONFIG_MAP && map.metadata.namespace == namespace;
+        let state = search.traces.states.valid().find(is_state).filter(|_| presence == Presence::Here);
+        let state = state.map(|map| map.data.clone());
+        let published = match (&state, failure(&search.traces.states)) {
             (Some(data), _) => Published::read(data),
-            (None, Observation::Failed { detail, .. }) => Err(detail.clone()),
-            (None, _) => Ok(None),
+            (None, Some((_, detail))) => Err(detail.to_owned()),
+            (None, None) => Ok(None),
         };
-        Ok(Self::new(choice, namespace, presence, published, state))
+        let doubt = doubt.map(|why| Ambiguous::Unverified { namespace: namespace.clone(), why });
+        let mut found = Self { doubt, ..Self::new(choice, namespace, presence, published, state) };
+        if found.doubt.is_some() && found.presence == Presence::Here {
+            found.source.message.push_str("; the namespace is not verified, so name it with -n");
+        }
+        Ok(found)
     }
 
     /// The installation of a cluster that could not be searched.
@@ -206,6 +175,7 @@ impl Installation {
             presence,
             published,
             state: state.unwrap_or_default(),
+            doubt: None,
         }
     }
 
@@ -231,25 +201,25 @@ impl Installation {
     }
 }
 
-fn candidates(traces: &Traces, now: Timestamp) -> BTreeMap<&str, Candidate<'_>> {
-    let mut found: BTreeMap<&str, Candidate<'_>> = BTreeMap::new();
-    for map in traces.states.valid().filter(|map| map.metadata.name == names::STATE_CONFIG_MAP) {
-        found.entry(&map.metadata.namespace).or_default().state = Some(&map.data);
+/// Whether maint is installed in the namespace that the user named. Only the binding can contradict its traces.
+fn presence_in(named: &str, search: &Search, now: Timestamp) -> Presence {
+    if !search.bound.is_empty() {
+        let is_elsewhere = !search.bound.contains(named) && search.is_abandoned(named, now);
+        return if is_elsewhere { Presence::Elsewhere(search.bound.iter().cloned().collect()) } else { Presence::Here };
     }
-    let (key, value) = names::LABEL_OWN_PODS;
-    for deployment in traces.deployments.valid() {
-        if deployment.metadata.labels.get(key).is_some_and(|label| label == value) {
-            found.entry(&deployment.metadata.namespace).or_default().deployed = true;
-        }
+    if search.candidates().contains(named) {
+        return Presence::Here;
     }
-    for lease @ Lease { metadata, .. } in traces.leases.valid() {
-        let renewed = lease.leader_within(LEADING_SECONDS, now) != Leadership::Vacant;
-        // A node may be named `maint`.
-        if renewed && metadata.name == names::LEASE && metadata.namespace != Lease::NODE_NAMESPACE {
-            found.entry(&metadata.namespace).or_default().leading = true;
-        }
+    match search.locate(false) {
+        Ok(Location { namespace, is_found: true, doubt: None }) => Presence::Elsewhere(vec![namespace]),
+        Err(Ambiguous::Several(others)) if search.gap().is_none() => Presence::Elsewhere(others),
+        _ => not_found(search),
     }
-    found
+}
+
+fn not_found(search: &Search) -> Presence {
+    let failed = failure(&search.traces.states).or_else(|| search.gap());
+    failed.map_or(Presence::Absent, |(_, detail)| Presence::Unknown(detail.to_owned()))
 }
 
 fn elsewhere(namespace: &str, presence: &Presence) -> Option<String> {

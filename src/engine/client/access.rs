@@ -1,4 +1,8 @@
 //! The cluster address and credentials, loaded from a kubeconfig or a pod's service account.
+//!
+//! Credentials go only to an address from the user's own files and flags, or to a server that proves to be an API
+//! server of this cluster. Every other address comes from the cluster, where a tenant or a node may have written it.
+//! `Access::server_name` decides this for all clients.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -6,6 +10,7 @@ use std::time::Duration;
 
 use kube::Config;
 use kube::config::{AuthInfo, KubeConfigOptions, Kubeconfig, KubeconfigError};
+use maint_core::config::Settings;
 use maint_core::matrix::classify::one_line;
 
 use super::proxy::Proxy;
@@ -20,8 +25,8 @@ const CONNECT_SECONDS: u64 = 5;
 const READ_SECONDS: u64 = 50;
 /// Write timeout, in seconds.
 const WRITE_SECONDS: u64 = 15;
-/// A name in every API server's certificate (kubeadm, k3s, RKE2). It is used if the certificate lacks the server's
-/// address.
+/// A name in every API server's certificate (kubeadm, k3s, RKE2), and in no other that the cluster's CA signs. A
+/// kubelet may have one for its address.
 pub const FALLBACK_SERVER_NAME: &str = "kubernetes.default.svc";
 
 /// The credentials that probes use.
@@ -47,6 +52,16 @@ pub struct AccessOptions {
     pub server: Option<String>,
     /// The identity used for matrix probes.
     pub probe: ProbeIdentity,
+    /// The API servers in the user's configuration file, which are trusted like the kubeconfig's server.
+    pub api_servers: Vec<String>,
+}
+
+impl AccessOptions {
+    /// Adds the API servers of a configuration file. Never pass the settings that a leader published.
+    #[must_use]
+    pub fn with_own_file(self, settings: &Settings) -> Self {
+        Self { api_servers: settings.control_plane.api_servers.values().cloned().collect(), ..self }
+    }
 }
 
 /// The connection settings for a cluster. It builds clients and sends no requests itself.
@@ -61,8 +76,8 @@ pub struct Access {
     overridden: bool,
     /// The address in use while the configured server is down.
     fallback: Option<String>,
-    /// Whether every individual server must have a certificate for [`FALLBACK_SERVER_NAME`].
-    only_api_servers: bool,
+    /// [`AccessOptions::api_servers`]
+    named: Vec<String>,
 }
 
 impl Access {
@@ -101,7 +116,8 @@ impl Access {
             None if in_pod => "the pod's service account".to_owned(),
             None => "the kubeconfig".to_owned(),
         };
-        Ok(Self { name, proxy, overridden: options.server.is_some(), ..Self::from_config(config)? })
+        let named = options.api_servers.clone();
+        Ok(Self { name, proxy, named, overridden: options.server.is_some(), ..Self::from_config(config)? })
     }
 
     /// Applies maint's client settings to an existing configuration.
@@ -127,7 +143,7 @@ impl Access {
             token: PluginToken::default(),
             overridden: false,
             fallback: None,
-            only_api_servers: false,
+            named: Vec::new(),
         })
     }
 
@@ -163,11 +179,23 @@ impl Access {
         Some(base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(digest))
     }
 
-    /// Makes the clients of individual servers verify [`FALLBACK_SERVER_NAME`] instead of the address. A kubelet or a
-    /// public host may have a trusted certificate for its address, but only an API server has one for that name.
-    #[must_use]
-    pub fn only_api_servers(self) -> Self {
-        Self { only_api_servers: true, ..self }
+    /// Returns the name that the certificate at `address` must have, or `None` for the address itself. The client
+    /// verifies it during the handshake, before it presents a certificate or sends a request.
+    /// Fails if the user did not name the address, and there is no CA with which to verify the server.
+    fn server_name(&self, address: &str, wanted: Option<&str>) -> Result<Option<String>, ClientError> {
+        let configured = &self.config.cluster_url;
+        let is_configured = configured.scheme_str() == Some("https")
+            && configured
+                .host()
+                .is_some_and(|host| address == format!("{host}:{}", configured.port_u16().unwrap_or(443)));
+        if is_configured || self.named.iter().any(|named| named == address) {
+            return Ok(self.config.tls_server_name.as_deref().or(wanted).map(str::to_owned));
+        }
+        if self.config.root_cert.is_none() {
+            return Err(ClientError::Unverifiable { address: one_line(address) });
+        }
+        // The kubeconfig's `tls-server-name` is no proof, because it may be a name that kubelets have too.
+        Ok(Some(FALLBACK_SERVER_NAME.to_owned()))
     }
 
     /// Returns a client that starts with `current` and moves on to the API servers at `others` when a request gets no
@@ -245,11 +273,7 @@ impl Servers for Access {
         config.cluster_url = server_url(address)?;
         // If the configured server is reached directly, so are the API servers behind it.
         config.proxy_url = config.proxy_url.and(self.proxy.for_server(&config.cluster_url));
-        // A server name in the kubeconfig takes precedence over the fallback.
-        if config.tls_server_name.is_none() {
-            let required = self.only_api_servers.then_some(FALLBACK_SERVER_NAME);
-            config.tls_server_name = required.or(tls_server_name).map(str::to_owned);
-        }
+        config.tls_server_name = self.server_name(address, tls_server_name)?;
         map_build_error(stack::build(&config, &self.token, Connections::Unpooled), &config)
     }
 }
@@ -329,5 +353,7 @@ async fn from_kubeconfig(kubeconfig: Kubeconfig, context: Option<&str>) -> Resul
     })
 }
 
+#[cfg(test)]
+mod credential_tests;
 #[cfg(test)]
 mod tests;

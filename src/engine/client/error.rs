@@ -49,6 +49,12 @@ pub enum ClientError {
         /// What is wrong.
         detail: String,
     },
+    /// An address comes from the cluster, and the kubeconfig has no CA.
+    #[error("cannot verify that {address} is an API server of this cluster, because the kubeconfig has no CA")]
+    Unverifiable {
+        /// The address.
+        address: String,
+    },
     /// The client could not be built.
     #[error("cannot build a client for {server}: {detail}")]
     Build {
@@ -105,7 +111,7 @@ impl ClientError {
             Self::InvalidAddress { .. } => "bad-address",
             Self::Build { .. } => "build",
             Self::Unreachable { .. } => "unreachable",
-            Self::Tls { .. } => "tls",
+            Self::Tls { .. } | Self::Unverifiable { .. } => "tls",
             Self::Forbidden { .. } => "forbidden",
         }
     }
@@ -129,6 +135,11 @@ impl ClientError {
             }
             Self::Credentials { .. } => "test the same credentials with kubectl auth whoami".to_owned(),
             Self::InvalidAddress { .. } => "use host:port in --server and [control_plane] api_servers".to_owned(),
+            Self::Unverifiable { .. } => {
+                "set certificate-authority(-data) in the kubeconfig, or pass --config with the address in \
+                 [control_plane] api_servers"
+                    .to_owned()
+            }
             Self::Build { .. } => "check proxy-url, the certificates and the keys in the kubeconfig".to_owned(),
             Self::Unreachable { .. } => {
                 "check that the server is running and reachable: kubectl get --raw /version; to use another API \

@@ -16,6 +16,8 @@ use kube::client::middleware::AuthLayer;
 use kube::client::{Body, ConfigExt as _};
 use tower::{BoxError, Service, ServiceBuilder};
 
+use super::FALLBACK_SERVER_NAME;
+
 /// The most that a connection buffers. With hyper's default, each connection that read a large list keeps over 1 MB.
 const BUFFER_BYTES: usize = 64 * 1024;
 
@@ -76,7 +78,12 @@ pub(super) fn build(config: &Config, token: &PluginToken, connections: Connectio
         Matcher::builder().all(url.to_string()).build().intercept(&config.cluster_url).ok_or_else(unsupported)?;
     match proxy.uri().scheme_str() {
         Some("http") => stack.over(tunnel(&proxy, tcp)),
-        Some("https") => stack.over(tunnel(&proxy, config.rustls_https_connector_with_connector(tcp)?)),
+        Some("https") => {
+            // Only the API server behind the proxy has this name.
+            let mut to_proxy = config.clone();
+            to_proxy.tls_server_name.take_if(|name| name == FALLBACK_SERVER_NAME);
+            stack.over(tunnel(&proxy, to_proxy.rustls_https_connector_with_connector(tcp)?))
+        }
         Some("socks5" | "socks5h") => {
             let socks = SocksV5::new(proxy.uri().clone(), tcp);
             stack.over(match proxy.raw_auth() {

@@ -1,48 +1,70 @@
-//! Searches a cluster for maint's installations and for the addresses of its API servers.
+//! Searches a cluster for maint's installation and for the addresses of its API servers.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use k8s_openapi::api::rbac::v1::ClusterRoleBinding;
+use kube::api::GetParams;
 use maint_core::api::names;
 use maint_core::facts::{ConfigMap, EndpointSlice, FailureKind, Listed, Observation, Source};
-use maint_core::state::installation::Traces;
+use maint_core::state::installation::{Search, Traces, bound_namespaces};
 
-use super::list::read_page;
-use crate::ports::{PageRequest, Reader};
+use super::list::{Selectors, read_parts};
+use crate::client::api;
+use crate::execute::Calls;
+use crate::ports::Reader;
 use crate::runtime::Clock;
 
-/// The timeout of each list.
+/// The timeout for all pages of a list.
 const LIMIT: Duration = Duration::from_secs(8);
-/// The maximum number of objects in each list. Only one page is read.
-const MAX_ITEMS: u32 = 100;
 
-/// Reads the traces of maint in all namespaces. If the user may not do that, reads the state in the `likely` namespaces
-/// and in those with a Deployment or Lease of maint.
-pub async fn traces(reader: &impl Reader, clock: &Clock, likely: &[&str]) -> Traces {
+/// Reads the namespaces that maint's ClusterRoleBinding names. The result is empty if it cannot be read.
+pub async fn bound(calls: &impl Calls) -> BTreeSet<String> {
+    let bindings = api::all::<ClusterRoleBinding>();
+    let read = async { calls.read(bindings.get(names::SERVICE_BINDING, &GetParams::default())?).await };
+    read.await.map(|binding| bound_namespaces(&binding)).unwrap_or_default()
+}
+
+/// Reads the traces of maint. If the binding names the namespace and the user `named` no other, reads no other.
+/// Otherwise searches all namespaces, or the `likely` ones as far as the user may not do that.
+pub async fn search(
+    reader: &impl Reader,
+    clock: &Clock,
+    bound: BTreeSet<String>,
+    named: Option<&str>,
+    likely: &[&str],
+) -> Search {
+    let state = format!("metadata.name={}", names::STATE_CONFIG_MAP);
+    let only = bound.first().filter(|_| bound.len() == 1).map(String::as_str);
+    if let Some(namespace) = named.or(only).filter(|namespace| bound.contains(*namespace)) {
+        let states = list(reader, clock, Some(namespace), None, Some(&state)).await;
+        return Search { bound, traces: Traces { states, ..Traces::default() }, ..Search::default() };
+    }
     let (key, value) = names::LABEL_OWN_PODS;
     let label = format!("{key}={value}");
-    let state = format!("metadata.name={}", names::STATE_CONFIG_MAP);
     let lease = format!("metadata.name={}", names::LEASE);
     let (states, leases, deployments) = tokio::join!(
         list(reader, clock, None, None, Some(&state)),
         list(reader, clock, None, None, Some(&lease)),
         list(reader, clock, None, Some(&label), None),
     );
-    let mut traces = Traces { states, leases, deployments };
-    if matches!(traces.states, Observation::Failed { kind: FailureKind::Forbidden, .. }) {
-        let mut namespaces: BTreeSet<&str> = likely.iter().copied().collect();
-        namespaces.extend(traces.deployments.valid().map(|deployment| deployment.metadata.namespace.as_str()));
-        namespaces.extend(traces.leases.valid().map(|lease| lease.metadata.namespace.as_str()));
-        let reads = namespaces.into_iter().map(|name| list::<ConfigMap>(reader, clock, Some(name), None, Some(&state)));
+    let mut search = Search { bound, traces: Traces { states, leases, deployments }, ..Search::default() };
+    if search.gap().is_some() {
+        search.daemon_sets = list(reader, clock, Some(Search::SYSTEM_NAMESPACE), None, None).await;
+    }
+    if matches!(search.traces.states, Observation::Failed { kind: FailureKind::Forbidden, .. }) {
+        let mut namespaces = search.candidates();
+        namespaces.extend(likely.iter().copied().chain(named).map(str::to_owned));
+        let reads = namespaces.iter().map(|name| list::<ConfigMap>(reader, clock, Some(name), None, Some(&state)));
         let lists = join_all(reads).await;
         let value: Vec<_> = lists.iter().filter_map(Observation::known).flatten().cloned().collect();
         // Otherwise the state may be in a namespace that was not tried.
         if !value.is_empty() {
-            traces.states = Observation::Known { value, at: clock.now() };
+            search.traces.states = Observation::Known { value, at: clock.now() };
         }
     }
-    traces
+    search
 }
 
 /// Reads the IP addresses of the running API servers. The result is empty if they cannot be read.
@@ -56,17 +78,13 @@ async fn list<S: Source>(
     reader: &impl Reader,
     clock: &Clock,
     namespace: Option<&str>,
-    label_selector: Option<&str>,
-    field_selector: Option<&str>,
+    labels: Option<&str>,
+    fields: Option<&str>,
 ) -> Listed<S> {
     let (spec, at) = (S::SPEC, clock.now());
-    let request =
-        PageRequest { spec: &spec, namespace, label_selector, field_selector, continue_token: None, limit: MAX_ITEMS };
-    let read = read_page(reader, clock, LIMIT, &request);
-    let (kind, why) = match clock.timeout(LIMIT, read).await {
-        Ok(Ok(page)) => return Observation::Known { value: page.items, at },
-        Ok(Err(error)) => (error.kind().unwrap_or(FailureKind::Server), error.to_string()),
-        Err(elapsed) => (FailureKind::Timeout, elapsed.to_string()),
-    };
-    Observation::Failed { kind, detail: format!("listing {}: {why}", spec.resource), at }
+    let read = read_parts(reader, clock, &spec, vec![(namespace, Selectors { labels, fields })], None);
+    clock.timeout(LIMIT, Box::pin(read)).await.unwrap_or_else(|elapsed| {
+        let detail = format!("listing {}: {elapsed}", spec.resource);
+        Observation::Failed { kind: FailureKind::Timeout, detail, at }
+    })
 }

@@ -109,7 +109,7 @@ pub(super) async fn read_selected<S: Source>(
 }
 
 /// Joins the lists of several namespaces or selectors. In an error, `everywhere` stands for all namespaces.
-async fn read_parts<S: Source>(
+pub(super) async fn read_parts<S: Source>(
     reader: &impl Reader,
     clock: &Clock,
     spec: &SourceSpec,
@@ -144,9 +144,9 @@ async fn read_parts<S: Source>(
 
 /// The selectors of a list request.
 #[derive(Debug, Clone, Copy, Default)]
-struct Selectors<'a> {
-    labels: Option<&'a str>,
-    fields: Option<&'a str>,
+pub(super) struct Selectors<'a> {
+    pub(super) labels: Option<&'a str>,
+    pub(super) fields: Option<&'a str>,
 }
 
 /// Why a list is incomplete.

@@ -18,6 +18,7 @@ use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 
 use super::objects::{Cluster, Selection};
+use crate::installation::{BINDING, binding};
 
 const ADDRESSES: [&str; 3] = ["127.0.0.11", "127.0.0.12", "127.0.0.13"];
 
@@ -82,7 +83,14 @@ impl Servers {
 
     fn respond(&self, uri: &Uri) -> Response<Full<Bytes>> {
         let is_ok = ["/version", "/readyz", "/healthz"].iter().any(|end| uri.path().ends_with(end));
-        let (head, body) = match if is_ok { Some("ok".to_owned()) } else { self.list(uri) } {
+        let found = if is_ok {
+            Some("ok".to_owned())
+        } else if uri.path() == BINDING {
+            Some(binding("maint").to_string())
+        } else {
+            self.list(uri)
+        };
+        let (head, body) = match found {
             Some(body) => (Response::builder().header("audit-id", "1"), body),
             // A missing kind and a reachable kubelet produce the same response.
             None => {

@@ -117,6 +117,8 @@ fn every_object_follows_the_chosen_names() {
         let has_rule = |key: &str, rule: &str| objects[key]["rules"].to_string().contains(rule);
         assert!(has_rule("Role/system/maint", "\"resourceNames\":[\"reboots\"]"));
         assert!(has_rule(&format!("Role/{namespace}/maint"), "leases") && has_rule("Role/default/maint", "events"));
+        let bound = maint_core::state::installation::bound_namespaces(&objects["ClusterRoleBinding//maint"]);
+        assert_eq!(Vec::from_iter(bound), [namespace]);
         assert_eq!(objects["RoleBinding/root-pods/maint"]["subjects"][0]["namespace"], namespace);
         let policy = &objects[&format!("NetworkPolicy/{namespace}/maint")]["spec"]["ingress"][0]["from"];
         let peer = |name| json!({"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": name}}});

@@ -138,7 +138,7 @@ fn probes_do_not_use_the_main_credentials() {
         assert_eq!((auth.token_file.as_deref(), other.source()), (file, access.source()), "{row}");
     }
     let missing = access.with_token_file(Path::new("/nowhere/token"));
-    let error = Servers::client(&missing, "10.0.0.1:6443", None).err().expect("no such file");
+    let error = Servers::client(&missing, "x:1", None).err().expect("no such file");
     assert!(matches!(error, ClientError::Credentials { .. }), "{error}");
 }
 
@@ -166,15 +166,15 @@ async fn readiness(root: Vec<u8>, address: &str, server_name: Option<&str>) -> R
     let mut config = Config::new("https://elsewhere.example:6443".parse().expect("a URL"));
     config.root_cert = Some(vec![root]);
     config.tls_server_name = server_name.map(str::to_owned);
-    let access = Access::from_config(config).expect("verifies");
+    let access = Access { named: vec![address.to_owned()], ..Access::from_config(config).expect("verifies") };
     let expected =
-        ExpectedServer { name: "s1".into(), node: None, address: Some(address.to_owned()), origin: Origin::Label };
+        ExpectedServer { name: "s1".into(), node: None, address: Some(address.to_owned()), origin: Origin::Settings };
     let results = check_servers(&access, &Clock::real(), vec![expected]).await;
     results.into_iter().next().expect("one").server.readiness
 }
 
 #[tokio::test]
-async fn verifies_certificates_by_address_or_fallback_name() {
+async fn verifies_a_named_server_by_address_or_fallback_name() {
     let (root, address) = tls_server(&["127.0.0.1"]).await;
     assert_eq!(readiness(root, &address, None).await, Readiness::Ready, "the address is in it");
 
@@ -223,7 +223,7 @@ async fn connects_to_another_server_when_the_configured_one_is_down() {
         let others = ["127.0.0.1:2".to_owned(), "not an address".to_owned(), address.clone()];
         let found = connect_any(access.clone(), &others, &clock).await.ok();
         assert_eq!(found.as_ref().and_then(|(access, _)| access.fallback()), is_api_server.then_some(&*address));
-        let strict = Servers::client(&access.only_api_servers(), &address, None).expect("a client");
+        let strict = Servers::client(&access, &address, None).expect("a client");
         let exchange = send(&strict, &clock, api::get("/version"), &[], Duration::from_secs(5), 100).await;
         assert_eq!(matches!(exchange, Exchange::Complete { .. }), is_api_server, "{name}: {exchange:?}");
         for server in [address.clone(), format!("https://{address}/")] {

@@ -47,7 +47,7 @@ async fn serve(mut stream: TlsStream<tokio::net::TcpStream>, counts: Arc<Request
 
 #[tokio::test]
 async fn probes_never_reuse_a_connection() {
-    let tls = TlsListener::bind(&["127.0.0.1"]).await;
+    let tls = TlsListener::bind(&[crate::client::FALLBACK_SERVER_NAME]).await;
     let mut config = kube::Config::new("https://elsewhere.example:6443".parse().expect("a URL"));
     config.root_cert = Some(vec![tls.root.clone()]);
     let expected =
