@@ -242,7 +242,7 @@ const PROBE_POD_LOG: &[Row] =
 /// For every account that runs subcommands. The service's does so with `kubectl exec`.
 const DISCOVERY: &[Row] = &[(
     CLUSTER,
-    named("rbac.authorization.k8s.io", "clusterrolebindings", &[names::SERVICE_BINDING]),
+    named(RBAC_GROUP, "clusterrolebindings", &[names::SERVICE_BINDING]),
     &["get"],
     "the command line finds maint's namespace in this binding",
 )];
@@ -358,7 +358,8 @@ mod tests {
             match permission.target {
                 RuleTarget::Resource { group, resource, names } => {
                     assert!(!never.contains(&resource) && group != "*", "{permission:?}");
-                    assert!(group != RBAC_GROUP || permission.verbs == ["list"], "{permission:?}");
+                    let gets_own = permission.verbs == ["get"] && names == [names::SERVICE_BINDING];
+                    assert!(group != RBAC_GROUP || permission.verbs == ["list"] || gets_own, "{permission:?}");
                     let deletes = permission.verbs.contains(&"delete") && group != names::GROUP;
                     assert!(
                         !deletes
