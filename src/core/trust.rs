@@ -52,7 +52,7 @@ pub struct Claim {
 }
 
 /// Whether a namespace is trusted without evidence. So is an unknown one, whose objects may be anywhere.
-fn is_trusted_by_name(namespace: &str, settings: &Settings) -> bool {
+pub(crate) fn is_trusted_by_name(namespace: &str, settings: &Settings) -> bool {
     let configured = [
         &settings.namespace,
         &settings.coredns.namespace,

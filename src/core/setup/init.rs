@@ -204,10 +204,7 @@ fn add_control_plane(file: &mut Proposal, input: &InitInput<'_>, server: &Node, 
 
 /// Adds the namespaces of DNS and Longhorn if they are not the usual ones, and the keys for a single node.
 fn add_components(file: &mut Proposal, facts: &Facts, nodes: usize) {
-    let (label, value) = names::LABEL_DNS;
-    let dns_pods =
-        facts.target_pods.valid().filter(|pod| pod.metadata.labels.get(label).is_some_and(|label| label == value));
-    let dns = elsewhere(dns_pods.map(|pod| &pod.metadata.namespace), &file.settings.coredns.namespace);
+    let dns = dns_key(facts, &file.settings);
     if nodes == 1 {
         let keys = format!("[coredns]\nmin_replicas = 1\nmin_nodes = 1\n{}", dns.unwrap_or_default());
         file.add("With one node, DNS is down during a reboot.", &keys);
@@ -222,6 +219,22 @@ fn add_components(file: &mut Proposal, facts: &Facts, nodes: usize) {
     }
 }
 
+/// The `namespace` key for DNS, if it is not in its usual namespace. The key makes a namespace trusted, and any tenant
+/// can label a pod, so an untrusted one is left for the administrator to enter.
+fn dns_key(facts: &Facts, settings: &Settings) -> Option<String> {
+    let (label, value) = names::LABEL_DNS;
+    let pods =
+        facts.target_pods.valid().filter(|pod| pod.metadata.labels.get(label).is_some_and(|label| label == value));
+    let (trusted, others): (Vec<&String>, Vec<&String>) =
+        pods.map(|pod| &pod.metadata.namespace).partition(|namespace| trust::is_trusted_by_name(namespace, settings));
+    if trusted.is_empty() && !others.is_empty() {
+        let hint =
+            "# No trusted namespace has DNS pods. Only administrators may control this one.\n# namespace = \"NAME\"";
+        return Some(hint.to_owned());
+    }
+    elsewhere(trusted.into_iter(), &settings.coredns.namespace)
+}
+
 /// The `namespace` key for a component that was found, but not in its usual namespace.
 fn elsewhere<'a>(found: impl Iterator<Item = &'a String>, usual: &str) -> Option<String> {
     let found: BTreeSet<&str> = found.map(String::as_str).collect();
@@ -231,6 +244,31 @@ fn elsewhere<'a>(found: impl Iterator<Item = &'a String>, usual: &str) -> Option
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::gates::testing::{World, dns_pod};
+
+    #[test]
+    fn proposes_only_a_trusted_namespace_for_dns() {
+        // The namespaces of the labelled pods, the resulting setting, and whether the file asks for it.
+        let rows: [(&[&str], &str, bool); 4] = [
+            (&["a-team"], "kube-system", true),
+            (&["a-team", "kube-system"], "kube-system", false),
+            (&["a-team", "cattle-system"], "cattle-system", false),
+            (&[], "kube-system", false),
+        ];
+        for (namespaces, expected, asks) in rows {
+            let mut world = World::healthy();
+            for namespace in namespaces {
+                let mut pod = dns_pod("dns", "worker1");
+                pod["metadata"]["namespace"] = (*namespace).into();
+                world.of(SourceId::TargetPods).push(pod);
+            }
+            let (facts, now) = (world.case().facts, crate::testing::now());
+            let Proposal { text, settings } =
+                propose(&InitInput { facts: &facts, namespace: "maint", context: None, now });
+            assert_eq!(settings.coredns.namespace, expected, "{text}");
+            assert_eq!((text.contains("a-team"), text.contains("# namespace = ")), (false, asks), "{text}");
+        }
+    }
 
     #[test]
     fn names_the_cluster_after_its_context() {
