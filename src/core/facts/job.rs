@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Listed, Malformed, Metadata, OwnerReference, Pod, TriState};
+use super::{Condition, Fields, Listed, Malformed, Metadata, Pod, TriState};
 use crate::api::{SourceId, names};
 
 /// A Job.
@@ -19,8 +19,6 @@ pub struct Job {
     pub started: Option<Timestamp>,
     /// `spec.template.spec.nodeName`, which binds its pods without the scheduler.
     pub node_name: Option<String>,
-    /// Whether a HelmChart of helm-controller is among its owners.
-    pub has_helm_chart: bool,
     /// `status.conditions`
     pub conditions: Vec<Condition>,
 }
@@ -73,9 +71,6 @@ impl Source for Job {
             active: status.optional_i64("active")?.unwrap_or(0),
             started: status.optional_time("startTime")?,
             node_name: super::replica_set::template_node_name(root)?,
-            has_helm_chart: OwnerReference::list(&root.object("metadata")?)?
-                .iter()
-                .any(|owner| owner.kind == "HelmChart" && owner.group() == "helm.cattle.io"),
             conditions: Condition::list(&status)?,
         })
     }

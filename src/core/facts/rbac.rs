@@ -78,6 +78,8 @@ impl Source for ClusterRole {
 /// A ClusterRoleBinding.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterRoleBinding {
+    /// `metadata.name`
+    pub name: String,
     /// `roleRef.name`
     pub role: String,
     /// The namespaces whose service accounts are among its `subjects`.
@@ -111,6 +113,7 @@ impl Source for ClusterRoleBinding {
         for subject in root.objects("subjects")? {
             namespaces.extend(Self::namespace_of(&subject)?.map(str::to_owned));
         }
-        Ok(Self { role: root.object("roleRef")?.str("name")?.to_owned(), namespaces })
+        let name = root.object("metadata")?.str("name")?.to_owned();
+        Ok(Self { name, role: root.object("roleRef")?.str("name")?.to_owned(), namespaces })
     }
 }

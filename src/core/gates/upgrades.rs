@@ -10,7 +10,8 @@
 //!
 //! Source of truth: `upgrade.cattle.io/v1` Plans and `batch/v1` Jobs. Upgrade Jobs have `upgrade.cattle.io/*` labels.
 //! Helm Jobs have the label `helmcharts.helm.cattle.io/chart` or a name that starts with `helm-install-` or
-//! `helm-delete-`. Plans and Jobs count only in [trusted namespaces](crate::trust), and an upgrade Job needs a Plan.
+//! `helm-delete-`. Plans and Jobs count only in [trusted namespaces](crate::trust), and an upgrade Job must name a Plan
+//! or have one in its namespace.
 //!
 //! When unknown: a list cannot be read, an object is malformed, or a Plan has no status yet.
 //!
@@ -24,7 +25,7 @@ use super::support::reading::may_be_a_dump;
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::upgrade::Plan;
-use crate::facts::{Condition, Job, Observation};
+use crate::facts::{Condition, Job, Listed, Observation};
 
 /// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
@@ -61,7 +62,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let jobs = jobs.map(|listing| listing.items).unwrap_or_default();
     let may_have_plans = !matches!(input.facts.upgrade_plans, Observation::Absent { .. });
     for job in jobs.iter().filter(|job| !job.metadata.is_untrusted) {
-        let is_upgrade = may_have_plans && resembles_upgrade_job(job) && has_plan(job, &plans);
+        let is_upgrade = may_have_plans && resembles_upgrade_job(job, &input.facts.upgrade_plans);
         if is_upgrade || resembles_helm_job(job) {
             installed = true;
             check_job(&mut draft, job, is_upgrade, &plans);
@@ -144,15 +145,14 @@ const LABEL_CHART: &str = "helmcharts.helm.cattle.io/chart";
 /// Name prefixes of helm-controller's Jobs (k3s-io/helm-controller, `pkg/controllers/chart`).
 const HELM_NAMES: [&str; 2] = ["helm-install-", "helm-delete-"];
 
-/// Whether the Job names a Plan, or has one in its namespace. The controller deletes the Job of a deleted Plan in the
-/// background (`handleJobs` in its `pkg/upgrade`), so that Job may still change its node.
-fn has_plan(job: &Job, plans: &[&Plan]) -> bool {
-    job.metadata.labels.contains_key(LABEL_PLAN)
-        || plans.iter().any(|plan| plan.metadata.namespace == job.metadata.namespace)
-}
-
-pub(crate) fn resembles_upgrade_job(job: &Job) -> bool {
-    job.metadata.labels.keys().any(|key| key.starts_with(UPGRADE_LABELS))
+/// Whether the Job names a Plan, or has another label of the controller and a Plan in its namespace. The controller
+/// deletes the Job of a deleted Plan in the background (`handleJobs` in its `pkg/upgrade`), so that Job may still change
+/// its node.
+pub(crate) fn resembles_upgrade_job(job: &Job, plans: &Listed<Plan>) -> bool {
+    let labels = &job.metadata.labels;
+    labels.contains_key(LABEL_PLAN)
+        || (labels.keys().any(|key| key.starts_with(UPGRADE_LABELS))
+            && plans.valid().any(|plan| plan.metadata.namespace == job.metadata.namespace))
 }
 
 pub(crate) fn resembles_helm_job(job: &Job) -> bool {

@@ -5,6 +5,7 @@ use std::fmt;
 use super::Claim;
 use crate::api::SourceId;
 use crate::api::names::ANNOTATION_KURED_LOCK;
+use crate::facts::upgrade::Plan;
 use crate::facts::{DaemonSet, Facts, Item, Job, Listed, Metadata, Source, longhorn, network};
 use crate::gates;
 use crate::kured::container_of;
@@ -83,9 +84,8 @@ pub(super) fn candidates(facts: &Facts, stage: Stage) -> Vec<Candidate> {
     found.add(SourceId::UpgradePlans, &facts.upgrade_plans, Some(Component::Upgrade), |plan| {
         Some((&plan.metadata, Component::Upgrade))
     });
-    let has_plans = facts.upgrade_plans.known().is_some();
     found.add(SourceId::Jobs, &facts.jobs, Some(Component::Malformed), |job| {
-        Some((&job.metadata, of_job(job, has_plans)?))
+        Some((&job.metadata, of_job(job, &facts.upgrade_plans)?))
     });
     if stage == Stage::Kured {
         found.0.retain(|candidate| matches!(candidate.claim.component, Component::Kured | Component::Malformed));
@@ -105,10 +105,10 @@ fn of_daemon_set(set: &DaemonSet, with_services: bool) -> Option<Component> {
     }
 }
 
-fn of_job(job: &Job, has_plans: bool) -> Option<Component> {
+fn of_job(job: &Job, plans: &Listed<Plan>) -> Option<Component> {
     if !job.is_in_progress() {
         None
-    } else if has_plans && gates::resembles_upgrade_job(job) {
+    } else if plans.known().is_some() && gates::resembles_upgrade_job(job, plans) {
         Some(Component::Upgrade)
     } else {
         gates::resembles_helm_job(job).then_some(Component::Chart)

@@ -10,6 +10,9 @@ use crate::facts::rbac::Power;
 use crate::facts::{DaemonSet, Facts, FailureKind, Item, Listed, Observation, Pod, PodPhase};
 use crate::kured::container_of;
 
+/// The name of a role and of a binding that every API server with RBAC creates.
+const CLUSTER_ADMIN: &str = "cluster-admin";
+
 /// Whether a claim holds.
 pub type Verdict = Result<bool, Missing>;
 
@@ -58,16 +61,16 @@ impl<'a> Evidence<'a> {
             (Component::NodeService | Component::Malformed, _) => {
                 on_host(&["privileged", "hostNetwork", "hostPID", "hostPath"])
             }
-            (_, Some(_)) => Ok(false),
-            (Component::Kured, None) => on_host(&["privileged", "hostPID"]),
+            // Only its binding tells a Job of helm-controller from a copy. Anyone can write an owner reference.
+            (_, Some(_)) | (Component::Chart, None) => Ok(false),
             // The built-in roles allow no Plan, and only a Plan with a status is valid.
-            (Component::Upgrade, None) => {
-                Ok(facts.upgrade_plans.valid().any(|plan| plan.metadata.namespace == *namespace))
+            (Component::Upgrade, None)
+                if facts.upgrade_plans.valid().any(|plan| plan.metadata.namespace == *namespace) =>
+            {
+                Ok(true)
             }
-            // The garbage collector deletes a Job whose HelmChart does not exist.
-            (Component::Chart, None) => Ok(facts.jobs.valid().any(|job| {
-                job.metadata.namespace == *namespace && job.has_helm_chart && job.metadata.deletion_timestamp.is_none()
-            })),
+            // An upgrade Job can outlive its Plan.
+            (Component::Kured | Component::Upgrade, None) => on_host(&["privileged", "hostPID"]),
             // An operator has no privileges, so it counts unless another one has a better claim.
             (Component::Operator(_), None) => {
                 let is_known = |name: &str| is_trusted_by_name(name, settings) || self.serves_webhook(name);
@@ -89,20 +92,29 @@ impl<'a> Evidence<'a> {
         }
     }
 
+    /// Whether a list has all bindings or all roles. A dump may have only selected ones, such as maint's own.
+    fn is_complete<T>(
+        &self,
+        source: SourceId,
+        listed: &'a Listed<T>,
+        name: fn(&T) -> &String,
+    ) -> Result<bool, Missing> {
+        let Some(items) = self.read(source, listed)? else { return Ok(false) };
+        let is_whole =
+            |item: &Item<T>| !self.is_saved || matches!(item, Item::Valid(object) if name(object) == CLUSTER_ADMIN);
+        Ok(items.iter().any(is_whole) && items.iter().all(|item| matches!(item, Item::Valid(_))))
+    }
+
     /// The most that a service account of the namespace may do in the entire cluster, or `None` if that cannot be read.
     fn power(&self, namespace: &str) -> Result<Option<Power>, Missing> {
-        // Every API server with RBAC creates bindings and roles of its own.
-        fn is_complete<T>(items: Option<&[Item<T>]>) -> bool {
-            items.is_some_and(|items| !items.is_empty() && items.iter().all(|item| matches!(item, Item::Valid(_))))
-        }
         let Facts { cluster_role_bindings: bindings, cluster_roles: roles, .. } = self.facts;
-        let has_bindings = is_complete(self.read(SourceId::ClusterRoleBindings, bindings)?);
+        let has_bindings = self.is_complete(SourceId::ClusterRoleBindings, bindings, |binding| &binding.name)?;
         let own = bindings.valid().filter(|binding| binding.namespaces.contains(namespace));
         let bound: BTreeSet<&str> = own.map(|binding| binding.role.as_str()).collect();
-        if bound.contains("cluster-admin") {
+        if bound.contains(CLUSTER_ADMIN) {
             return Ok(Some(Power::Writes));
         }
-        let has_roles = bound.is_empty() || is_complete(self.read(SourceId::ClusterRoles, roles)?);
+        let has_roles = bound.is_empty() || self.is_complete(SourceId::ClusterRoles, roles, |role| &role.name)?;
         let powers = roles.valid().filter(|role| bound.contains(role.name.as_str())).map(|role| role.power);
         let power = powers.max().unwrap_or(Power::Ordinary);
         Ok((power == Power::Writes || (has_bindings && has_roles)).then_some(power))
@@ -124,8 +136,8 @@ impl<'a> Evidence<'a> {
         }))
     }
 
-    /// Whether a dump may have left out the pod's privileges. An old snapshot has none. A DaemonSet's pod always has
-    /// `restartPolicy: Always`, so one without it was trimmed, and the host paths of kured's template speak for it.
+    /// Whether a dump may have left out the pod's privileges. An old snapshot has none. For a pod that was trimmed by
+    /// other means, the host paths of kured's template speak.
     fn hides_privileges(&self, pod: &Pod) -> bool {
         let mounts_host = |set: &DaemonSet| {
             container_of(&set.containers)
@@ -133,7 +145,7 @@ impl<'a> Evidence<'a> {
                 && !set.pods_by_node([pod].into_iter()).is_empty()
         };
         !self.has_security_contexts
-            || (self.is_saved && !pod.restarts_always && self.facts.daemon_sets.valid().any(mounts_host))
+            || (self.is_saved && pod.violations.may_be_incomplete && self.facts.daemon_sets.valid().any(mounts_host))
     }
 
     /// Whether a webhook configuration, which is cluster-scoped, names a Service in the namespace.

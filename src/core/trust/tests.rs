@@ -51,7 +51,18 @@ fn running(world: &mut World, owner: &str, privilege: &str) {
 
 fn bind(world: &mut World, subject: Value, rule: Value) {
     world.of(ClusterRoles).push(json!({"metadata": {"name": "role"}, "rules": [rule]}));
-    world.of(ClusterRoleBindings).push(json!({"roleRef": {"name": "role"}, "subjects": [subject]}));
+    let binding = json!({"metadata": {"name": "binding"}, "roleRef": {"name": "role"}, "subjects": [subject]});
+    world.of(ClusterRoleBindings).push(binding);
+    let admin = json!({"name": "cluster-admin"});
+    world.of(ClusterRoles).push(json!({"metadata": admin}));
+    world.of(ClusterRoleBindings).push(json!({"metadata": admin, "roleRef": admin}));
+}
+
+/// Leaves the dump with this binding of another namespace, and no other.
+fn only_binding(world: &mut World, name: &str, role: &str) {
+    let subjects = json!([{"kind": "ServiceAccount", "name": name, "namespace": "maint"}]);
+    let binding = json!({"metadata": {"name": name}, "roleRef": {"name": role}, "subjects": subjects});
+    world.set(ClusterRoleBindings, &[binding]);
 }
 
 fn rule(resource: &str, verb: &str) -> Value {
@@ -71,6 +82,14 @@ fn job(world: &mut World, name: &str, labels: Value) {
 fn upgrade_job(world: &mut World) {
     world.of(UpgradePlans);
     job(world, "apply", json!({"upgrade.cattle.io/plan": "k3s"}));
+}
+
+/// The running pod of the upgrade Job.
+fn job_pod(world: &mut World, privilege: &str) {
+    running(world, "apply", privilege);
+    let pod = world.named(TargetPods, "p");
+    pod["metadata"]["ownerReferences"][0]["kind"] = json!("Job");
+    pod["spec"]["restartPolicy"] = json!("Never");
 }
 
 fn plan(world: &mut World, status: Value) {
@@ -123,27 +142,34 @@ fn a_component_needs_evidence_that_a_tenant_cannot_create() {
         ("no RBAC and no pod", kured, false),
         ("no RBAC, a pod on the host", |w| { kured(w); running(w, "kured", "hostPID"); }, true),
         ("bindings without roles", |w| { kured(w); grant(w, "nodes", "patch"); w.of(ClusterRoles).clear(); running(w, "kured", "hostPID"); }, true),
+        ("only maint's binding", |w| { kured(w); only_binding(w, "maint", "maint"); running(w, "kured", "hostPID"); }, true),
+        ("only a binding to cluster-admin", |w| { kured(w); only_binding(w, "a", "cluster-admin"); running(w, "kured", "hostPID"); }, true),
+        ("all bindings, and none of its own", |w| { kured(w); only_binding(w, "cluster-admin", "cluster-admin"); running(w, "kured", "hostPID"); }, false),
+        ("only maint's role", |w| { kured(w); grant(w, "nodes", "patch"); w.set(ClusterRoles, &[json!({"metadata": {"name": "maint"}})]); running(w, "kured", "hostPID"); }, true),
         ("its image cannot be pulled", |w| { kured(w); with_pod(w, "kured", "hostPID", json!({"phase": "Pending", "startTime": ago(60)})); }, true),
         ("no kubelet has accepted it", |w| { kured(w); with_pod(w, "kured", "hostPID", json!({"phase": "Pending"})); }, false),
         ("an ordinary pod", |w| { kured(w); running(w, "kured", "enableServiceLinks"); }, false),
         ("a trimmed pod", |w| { kured(w); running(w, "kured", "enableServiceLinks"); w.of(TargetPods)[0]["spec"]["restartPolicy"].take(); }, true),
+        ("a pod that never restarts", |w| { kured(w); running(w, "kured", "enableServiceLinks"); w.of(TargetPods)[0]["spec"]["restartPolicy"] = json!("Never"); }, false),
         ("another DaemonSet's pod", |w| { kured(w); running(w, "exporter", "hostPID"); }, false),
         ("an agent may patch nodes", |w| { unready(w, "flannel"); grant(w, "nodes/status", "patch"); }, true),
         ("an agent reads nodes on the host", |w| { unready(w, "kube-router"); grant(w, "nodes", "list"); running(w, "kube-router", "hostNetwork"); }, true),
         ("an agent only reads nodes", |w| { unready(w, "kube-router"); grant(w, "nodes", "list"); }, false),
         ("an agent cannot read nodes", |w| { unready(w, "flannel"); grant(w, "pods", "list"); running(w, "flannel", "hostNetwork"); }, false),
         ("an agent without RBAC", |w| { unready(w, "flannel"); running(w, "flannel", "hostNetwork"); }, true),
+        ("an agent without RBAC or pods", |w| unready(w, "flannel"), false),
         ("a DNS cache on the host", |w| { unready(w, "node-local-dns"); grant(w, "pods", "list"); running(w, "node-local-dns", "hostNetwork"); }, true),
         ("a name of a CSI plugin", |w| unready(w, "longhorn-csi-plugin"), false),
         ("an upgrade Job with its Plan", |w| { upgrade_job(w); plan(w, json!({})); }, true),
         ("an upgrade Job alone", upgrade_job, false),
+        ("an upgrade Job with an ordinary pod", |w| { upgrade_job(w); job_pod(w, "enableServiceLinks"); }, false),
         ("a Plan without a controller", |w| { plan(w, json!({"applying": ["worker1"]})); grant(w, "pods", "list"); }, false),
         ("a Helm Job that may do anything", |w| { job(w, "helm-install-a", json!({})); grant(w, "*", "*"); }, true),
         ("the name of a Helm Job", |w| job(w, "helm-install-a", json!({})), false),
-        ("the Job of a HelmChart", |w| {
+        ("a Job that names a HelmChart as its owner", |w| {
             job(w, "helm-install-a", json!({}));
             w.of(Jobs)[0]["metadata"]["ownerReferences"] = json!([{"apiVersion": "helm.cattle.io/v1", "kind": "HelmChart", "name": "a"}]);
-        }, true),
+        }, false),
         ("an operator creates pods", |w| { operator(w, "cnpg-system"); operator(w, "infra"); grant(w, "pods", "create"); }, true),
         ("an operator without power", |w| { operator(w, "infra"); grant(w, "pods", "list"); }, false),
         ("the only operator, without RBAC", |w| operator(w, "infra"), true),
@@ -196,6 +222,15 @@ fn components_in_their_own_namespace_still_block() {
     assert_eq!(status(&case, GateId::Upgrades), (Status::Block, Reason::UpgradeApplying));
     assert_eq!(status(&case, GateId::NetworkAgent).0, Status::Block);
     assert_eq!(proven_namespaces(&case.facts, &case.settings), BTreeSet::from(["infra".to_owned()]));
+}
+
+#[test]
+fn an_upgrade_job_on_the_host_blocks_after_its_plan_is_deleted() {
+    let case = separated(|world| {
+        upgrade_job(world);
+        job_pod(world, "hostPID");
+    });
+    assert_eq!(status(&case, GateId::Upgrades), (Status::Block, Reason::UpgradeApplying));
 }
 
 #[test]

@@ -56,7 +56,12 @@ struct Violation {
 
 /// The controls that a pod violates.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Violations(Shared<Vec<Violation>>);
+pub struct Violations {
+    found: Shared<Vec<Violation>>,
+    /// Whether there may be more, because fields were removed from the pod. An API server always sets
+    /// `spec.restartPolicy`, so a pod without it was trimmed.
+    pub may_be_incomplete: bool,
+}
 
 impl Violations {
     /// The prefixes of the annotations that set an AppArmor or seccomp profile.
@@ -77,19 +82,22 @@ impl Violations {
         };
         checker.annotations(metadata)?;
         checker.pod(spec)?;
-        Ok(Self(checker.found.into_iter().collect::<Vec<_>>().into()))
+        Ok(Self {
+            found: checker.found.into_iter().collect::<Vec<_>>().into(),
+            may_be_incomplete: spec.optional_str("restartPolicy")?.is_none(),
+        })
     }
 
     /// Whether the pod violates any of these controls of level `baseline`.
     pub fn has_any_at_baseline(&self, controls: &[&str]) -> bool {
-        self.0.iter().any(|found| found.level == SecurityLevel::Baseline && controls.contains(&found.control))
+        self.found.iter().any(|found| found.level == SecurityLevel::Baseline && controls.contains(&found.control))
     }
 
     /// The controls for which an API server of this minor version refuses the pod, those of `baseline` first.
     pub fn under(&self, policy: SecurityPolicy, server: Option<u16>) -> Vec<&'static str> {
         let version = policy.version.into_iter().chain(server).fold(LATEST, u16::min);
         let mut controls = Vec::new();
-        for Violation { level, control, from, until } in self.0.iter().copied() {
+        for Violation { level, control, from, until } in self.found.iter().copied() {
             if level <= policy.level && (from..until).contains(&version) && !controls.contains(&control) {
                 controls.push(control);
             }
