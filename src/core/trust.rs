@@ -13,7 +13,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::api::{Reason, SourceId};
+use crate::api::{Reason, SourceId, names};
 use crate::config::Settings;
 use crate::facts::{DaemonSet, Facts, Item, Listed, Metadata, ObjectName, Observation};
 use crate::kured::{Flag, Flags, LockLocations, container_of, find_locks};
@@ -22,22 +22,6 @@ use candidates::{Candidate, candidates};
 pub use candidates::{Component, Stage};
 pub use evidence::{Missing, Verdict, judge};
 pub use memory::Memory;
-
-/// The namespaces that the components' own manifests and guides use. A tenant cannot create or rename a namespace.
-const USUAL: [&str; 12] = [
-    "kube-system",
-    "kured",
-    "kube-flannel",
-    "calico-system",
-    "ovn-kubernetes",
-    "openshift-ovn-kubernetes",
-    "system-upgrade",
-    "cattle-system",
-    "cnpg-system",
-    "longhorn-system",
-    "rook-ceph",
-    "kubevirt",
-];
 
 /// The reasons that only `doctor` and `init` report.
 pub const REASONS: &[Reason] = &[Reason::NamespaceNotTrusted];
@@ -61,7 +45,7 @@ pub(crate) fn is_trusted_by_name(namespace: &str, settings: &Settings) -> bool {
         &settings.kured.sentinel.namespace,
     ];
     namespace.is_empty()
-        || USUAL.contains(&namespace)
+        || names::USUAL_NAMESPACES.contains(&namespace)
         || configured.into_iter().chain(&settings.trusted_namespaces).any(|name| name == namespace)
 }
 

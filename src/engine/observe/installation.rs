@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use k8s_openapi::api::rbac::v1::ClusterRoleBinding;
 use kube::api::GetParams;
 use maint_core::api::names;
-use maint_core::facts::{ConfigMap, EndpointSlice, FailureKind, Listed, Observation, Source};
+use maint_core::facts::{ConfigMap, DaemonSet, EndpointSlice, FailureKind, Item, Listed, Observation, Source};
 use maint_core::state::installation::{Search, Traces, bound_namespaces};
 
 use super::list::{Selectors, read_parts};
@@ -51,14 +51,14 @@ pub async fn search(
     );
     let mut search = Search { bound, traces: Traces { states, leases, deployments }, ..Search::default() };
     if search.gap().is_some() {
-        search.daemon_sets = list(reader, clock, Some(Search::SYSTEM_NAMESPACE), None, None).await;
+        let reads = names::USUAL_NAMESPACES.map(|name| list::<DaemonSet>(reader, clock, Some(name), None, None));
+        search.daemon_sets = Observation::Known { value: readable(&join_all(reads).await), at: clock.now() };
     }
     if matches!(search.traces.states, Observation::Failed { kind: FailureKind::Forbidden, .. }) {
         let mut namespaces = search.candidates();
         namespaces.extend(likely.iter().copied().chain(named).map(str::to_owned));
         let reads = namespaces.iter().map(|name| list::<ConfigMap>(reader, clock, Some(name), None, Some(&state)));
-        let lists = join_all(reads).await;
-        let value: Vec<_> = lists.iter().filter_map(Observation::known).flatten().cloned().collect();
+        let value = readable(&join_all(reads).await);
         // Otherwise the state may be in a namespace that was not tried.
         if !value.is_empty() {
             search.traces.states = Observation::Known { value, at: clock.now() };
@@ -72,6 +72,11 @@ pub async fn api_server_ips(reader: &impl Reader, clock: &Clock) -> Vec<String> 
     let label = format!("{}=kubernetes", names::LABEL_SERVICE_NAME);
     let slices: Listed<EndpointSlice> = list(reader, clock, Some("default"), Some(&label), None).await;
     slices.valid().flat_map(|slice| &slice.endpoints).flat_map(|endpoint| &endpoint.addresses).cloned().collect()
+}
+
+/// The items of the lists that could be read.
+fn readable<T: Clone>(lists: &[Listed<T>]) -> Vec<Item<T>> {
+    lists.iter().filter_map(Observation::known).flatten().cloned().collect()
 }
 
 async fn list<S: Source>(

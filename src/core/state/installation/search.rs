@@ -36,7 +36,7 @@ pub struct Search {
     pub bound: BTreeSet<String>,
     /// The objects in namespaces.
     pub traces: Traces,
-    /// The DaemonSets in [`Search::SYSTEM_NAMESPACE`]. They matter only if the search [has a gap](Search::gap).
+    /// The DaemonSets in [`names::USUAL_NAMESPACES`]. They matter only if the search [has a gap](Search::gap).
     pub daemon_sets: Listed<DaemonSet>,
 }
 
@@ -86,9 +86,6 @@ pub fn bound_namespaces(binding: &Value) -> BTreeSet<String> {
 }
 
 impl Search {
-    /// The namespace in which no tenant can create a DaemonSet.
-    pub const SYSTEM_NAMESPACE: &'static str = "kube-system";
-
     /// Why the search may have missed an installation. One that has ever run has a Lease, and one that is down still
     /// has its Deployment, so the user need not be allowed to list all ConfigMaps.
     pub fn gap(&self) -> Option<(FailureKind, &str)> {
@@ -171,7 +168,8 @@ impl Search {
         if self.gap().is_none() {
             return BTreeSet::new();
         }
-        let sets = self.daemon_sets.valid().filter(|set| set.metadata.namespace == Self::SYSTEM_NAMESPACE);
+        let sets =
+            self.daemon_sets.valid().filter(|set| names::USUAL_NAMESPACES.contains(&set.metadata.namespace.as_str()));
         sets.filter_map(|set| {
             let url = Flags::of(container_of(&set.containers)?, Some("node")).text(Flag::PrometheusUrl).ok()?;
             match host_of(&url).split('.').collect::<Vec<_>>().as_slice() {

@@ -17,7 +17,7 @@ fn add<S: Source>(listed: &mut Listed<S>, object: &serde_json::Value) {
 
 /// Builds a search from entries such as `ops:PLD`. `P` is published state, `S` the state of release 0.1.0, `L` a renewed
 /// Lease, `l` an expired one, `D` a Deployment, `d` a malformed one and `H` a halt. `B` is a subject of the binding.
-/// kured's URL names the namespace with `K`, and with `k` if that kured is a tenant's.
+/// kured's URL names the namespace with `K`, with `U` if that kured is in `kured`, and with `k` if it is a tenant's.
 fn search(entries: &[&str]) -> Search {
     let mut search = Search::default();
     for (namespace, kinds) in entries.iter().filter_map(|entry| entry.split_once(':')) {
@@ -35,11 +35,16 @@ fn search(entries: &[&str]) -> Search {
                     &mut search.traces.states,
                     &json!({"metadata": metadata("maint-control"), "data": {"halt": "{}"}}),
                 ),
-                'K' | 'k' => {
+                'K' | 'U' | 'k' => {
+                    let home = match kind {
+                        'K' => "kube-system",
+                        'U' => "kured",
+                        _ => namespace,
+                    };
                     let url = format!("--prometheus-url=http://maint.{namespace}.svc/kured/$(KURED_NODE_ID)");
                     let containers = json!([{"image": "ghcr.io/kubereboot/kured:1.23.0", "args": [url]}]);
                     let kured = json!({
-                        "metadata": {"name": "kured", "namespace": if kind == 'K' { "kube-system" } else { namespace }},
+                        "metadata": {"name": "kured", "namespace": home},
                         "spec": {"template": {"spec": {"containers": containers}}},
                         "status": {"desiredNumberScheduled": 1, "numberReady": 1},
                     });
@@ -140,6 +145,7 @@ fn never_guesses_the_namespace() {
         (&["shop:Pk"], Some(Forbidden), "shop, unverified"),
         (&["shop:P", "ops:K"], Some(Forbidden), "several"),
         (&["ops:PK"], Some(Forbidden), "ops"),
+        (&["ops:PU"], Some(Forbidden), "ops"),
         (&["ops:K"], Some(Forbidden), "ops, unverified"),
         (&["maint:P"], Some(Forbidden), "maint"),
         (&[], Some(Forbidden), "maint, unverified"),
