@@ -60,7 +60,7 @@ impl Source for Cluster {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let (spec, status) = (root.object("spec")?, root.object("status")?);
+        let (spec, status) = (root.object("spec")?, root.optional_object("status")?);
         let metadata = Metadata::of(root)?;
         if metadata.namespace.is_empty() {
             return Err(root.malformed("metadata.namespace", "is missing"));
@@ -72,7 +72,10 @@ impl Source for Cluster {
         }
         let window = spec.optional_object("nodeMaintenanceWindow")?;
         let window = window.map_or(Ok(None), |window| window.optional_bool("inProgress"))?.unwrap_or(false);
-        let text = |key: &str| Ok(status.optional_str(key)?.unwrap_or_default().to_owned());
+        // A cluster has no status until the operator reconciles it, which its owner can prevent.
+        let status = status.as_ref();
+        let text =
+            |key: &str| Ok(status.map_or(Ok(None), |status| status.optional_str(key))?.unwrap_or_default().to_owned());
         Ok(Self {
             instances,
             budget: spec.optional_bool("enablePDB")?.unwrap_or(true) && !(window && instances == 1),
@@ -83,11 +86,11 @@ impl Source for Cluster {
             reconciliation_disabled: annotations
                 .get(Self::RECONCILIATION_ANNOTATION)
                 .is_some_and(|value| value == "disabled"),
-            ready_instances: status.optional_i64("readyInstances")?.unwrap_or(0),
+            ready_instances: status.map_or(Ok(None), |status| status.optional_i64("readyInstances"))?.unwrap_or(0),
             phase: text("phase")?,
             current_primary: text("currentPrimary")?,
             target_primary: text("targetPrimary")?,
-            conditions: Condition::list(&status)?,
+            conditions: status.map_or_else(|| Ok(Vec::new()), Condition::list)?,
             metadata,
         })
     }

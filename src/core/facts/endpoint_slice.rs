@@ -44,6 +44,15 @@ impl EndpointSlice {
     pub const WITHOUT_SELECTOR: &'static str =
         "endpointslice.kubernetes.io/managed-by!=endpointslice-controller.k8s.io";
 
+    /// Whether the slice lists API servers. A selector on their Service, which anyone who may edit `default` can add,
+    /// yields further slices that list pods.
+    pub fn lists_api_servers(&self) -> bool {
+        let is_of_selector = Self::WITHOUT_SELECTOR
+            .split_once("!=")
+            .is_some_and(|(label, controller)| self.metadata.labels.get(label).is_some_and(|by| by == controller));
+        self.belongs_to("default", "kubernetes") && !is_of_selector
+    }
+
     /// Whether the slice lists endpoints of this Service.
     pub fn belongs_to(&self, namespace: &str, service: &str) -> bool {
         self.metadata.namespace == namespace

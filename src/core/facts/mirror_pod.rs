@@ -28,6 +28,22 @@ impl Source for MirrorPod {
             return Ok(Self(None));
         }
         root.object("spec")?.str("nodeName")?;
-        Ok(Self(Some(Box::new(Pod::decode(root)?))))
+        Ok(Self(Some(Pod::decode(root)?).filter(Pod::is_static).map(Box::new)))
+    }
+}
+
+impl Pod {
+    /// Whether the pod represents a static pod.
+    ///
+    /// Anyone who may create pods can set the annotation and the owner of a mirror pod. But a kubelet reports a status
+    /// for a pod with that annotation only if it has the static pod (`HandlePodAdditions`), and the annotation cannot
+    /// be added later. So a pod outside `kube-system` also needs that status.
+    pub fn is_static(&self) -> bool {
+        let is_owned_by_node = self.is_controlled_by("Node");
+        if [MirrorPod::CONTROL_PLANE_SELECTION.0, ""].contains(&self.metadata.namespace.as_str()) {
+            return self.mirror || is_owned_by_node;
+        }
+        let is_reported = self.started.is_some() || self.conditions.iter().any(|condition| condition.kind == "Ready");
+        self.mirror && is_owned_by_node && is_reported
     }
 }

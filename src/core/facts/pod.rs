@@ -18,6 +18,8 @@ pub use security::{SecurityLevel, SecurityPolicy, Violations};
 
 /// The default of `spec.terminationGracePeriodSeconds`.
 const DEFAULT_GRACE_SECONDS: i64 = 30;
+/// The API accepts any grace period. Longer ones count as ten years, so that their sums cannot overflow.
+const MAX_GRACE_SECONDS: i64 = 3650 * 86_400;
 
 crate::api::names! {
     /// The phase of a pod.
@@ -220,6 +222,11 @@ impl Pod {
         is_labelled || (node.is_some() && node == self.node_name.as_deref())
     }
 
+    /// Whether the pod has no node yet. In any phase but Pending, a missing node name means that its node is unknown.
+    pub fn is_unscheduled(&self) -> bool {
+        self.node_name.is_none() && self.phase == PodPhase::Pending
+    }
+
     /// Whether the pod is being deleted.
     pub const fn is_terminating(&self) -> bool {
         self.metadata.deletion_timestamp.is_some()
@@ -269,6 +276,7 @@ impl Source for Pod {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let (metadata, spec, status) = (root.object("metadata")?, root.object("spec")?, root.object("status")?);
+        let limited = |seconds: i64| seconds.min(MAX_GRACE_SECONDS);
         Ok(Self {
             metadata: Metadata::of(root)?,
             node_name: spec.optional_str("nodeName")?.map(str::to_owned),
@@ -282,8 +290,8 @@ impl Source for Pod {
             finalizers: metadata.strings("finalizers")?,
             priority: spec.optional_i64("priority")?.unwrap_or_default(),
             priority_class: spec.optional_str("priorityClassName")?.map(str::to_owned),
-            grace_seconds: spec.optional_i64("terminationGracePeriodSeconds")?.unwrap_or(DEFAULT_GRACE_SECONDS),
-            deletion_grace_seconds: metadata.optional_i64("deletionGracePeriodSeconds")?,
+            grace_seconds: spec.optional_i64("terminationGracePeriodSeconds")?.map_or(DEFAULT_GRACE_SECONDS, limited),
+            deletion_grace_seconds: metadata.optional_i64("deletionGracePeriodSeconds")?.map(limited),
             placement: Placement::of(&spec)?,
             violations: Violations::of(&metadata, &spec)?,
             volume_servers: VolumeServer::of_pod(&spec)?,

@@ -202,7 +202,7 @@ fn check_cnpg<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
         let here = |pod: &&Pod| {
             let of = pod.metadata.labels.get("cnpg.io/cluster").is_none_or(|name| *name == backup.subject);
             let namespace = [backup.metadata.namespace.as_str(), ""].contains(&pod.metadata.namespace.as_str());
-            let location = pod.node_name.as_deref().is_none_or(|node| node == input.target);
+            let location = pod.node_name.as_deref().map_or(!pod.is_unscheduled(), |node| node == input.target);
             of && namespace && location && !pod.is_finished()
         };
         if pods.iter().any(here) {

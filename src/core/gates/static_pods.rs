@@ -11,8 +11,8 @@
 //! Why: a node stays Ready while its scheduler or controller manager crashes. Leader election hides that until the last
 //! working instance is rebooted.
 //!
-//! Source of truth: mirror pods. Gates `nodes-ready` and `exclusive` handle other nodes that are not Ready, ignored or
-//! under maintenance.
+//! Source of truth: mirror pods, see [`Pod::is_static`]. Gates `nodes-ready` and `exclusive` handle other nodes that are
+//! not Ready, ignored or under maintenance.
 //!
 //! When unknown: the nodes or the pods cannot be read.
 //!
@@ -75,7 +75,7 @@ fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Listing<'
         return mirror_pods(draft, SourceId::StaticPods, &input.facts.static_pods);
     }
     let mut pods = read_built_in(draft, SourceId::TargetPods, &input.facts.target_pods)?;
-    pods.items.retain(|pod| pod.mirror && node_of(pod) == input.target);
+    pods.items.retain(|pod| pod.is_static() && node_of(pod) == input.target);
     Some(pods)
 }
 
@@ -135,6 +135,6 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
 
 /// The node's Ready static pods as `namespace/name`, to be stored in the Maintenance status.
 pub(crate) fn ready_static_pods(pods: &Listed<Pod>, node: &str) -> Vec<String> {
-    let ready = pods.valid().filter(|pod| pod.mirror && pod.is_ready() && node_of(pod) == node);
+    let ready = pods.valid().filter(|pod| pod.is_static() && pod.is_ready() && node_of(pod) == node);
     ready.map(|pod| pod.metadata.full_name()).collect()
 }

@@ -7,6 +7,7 @@ mod paths;
 pub(crate) mod prelude;
 mod properties;
 mod table;
+mod tenants;
 
 use std::collections::BTreeMap;
 

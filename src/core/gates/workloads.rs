@@ -49,7 +49,7 @@ pub(crate) mod recovery;
 pub(super) mod tests;
 mod volume_servers;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::support::drain;
 use super::support::listing::read_built_in;
@@ -264,12 +264,22 @@ fn check_daemon_sets<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Find
 }
 
 /// The DaemonSets with a Ready pod on the node, as sorted `namespace/name`, to be stored in the Maintenance status.
+/// The namespaces share the limit equally, so that one of them cannot displace the DaemonSets of the others.
 pub fn daemon_sets_of(pods: &Listed<Pod>, node: &str) -> Vec<String> {
     let valid = pods.known().into_iter().flatten().filter_map(|item| match item {
         Item::Valid(pod) => Some(pod),
         Item::Malformed(_) => None,
     });
-    ready_daemon_sets(valid, node).into_iter().take(MAX_DAEMON_SETS).collect()
+    let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+    let with_position = |name: String| {
+        let count = counts.entry(name.split('/').next().unwrap_or_default().to_owned()).or_default();
+        *count += 1;
+        (*count, name)
+    };
+    let in_turns: BTreeSet<(usize, String)> = ready_daemon_sets(valid, node).into_iter().map(with_position).collect();
+    let mut names: Vec<String> = in_turns.into_iter().take(MAX_DAEMON_SETS).map(|(_, name)| name).collect();
+    names.sort();
+    names
 }
 
 fn ready_daemon_sets<'a>(pods: impl Iterator<Item = &'a Pod>, node: &str) -> BTreeSet<String> {

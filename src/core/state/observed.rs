@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use super::since::{is_cluster_wide, objects};
 use super::{Grid, HealthyMatrix, QueryResults};
-use crate::api::{Finding, GateId, Moment, Reason, Status, names};
+use crate::api::{Finding, GateId, Moment, Reason, Status};
 use crate::config::Settings;
 use crate::facts::{Facts, Item, Node, Observation};
 use crate::matrix::{Matrix, PathVerdict, Readiness};
@@ -157,10 +157,7 @@ fn complete_servers(nodes: &[&Node], facts: &Facts, settings: &Settings) -> Opti
     let listed: BTreeSet<&str> = facts
         .endpoint_slices
         .valid()
-        .filter(|slice| {
-            slice.metadata.namespace == "default"
-                && slice.metadata.labels.get(names::LABEL_SERVICE_NAME).is_some_and(|service| service == "kubernetes")
-        })
+        .filter(|slice| slice.lists_api_servers())
         .flat_map(|slice| &slice.endpoints)
         .filter(|endpoint| endpoint.ready && !endpoint.terminating)
         .flat_map(|endpoint| endpoint.addresses.iter().map(String::as_str))

@@ -180,10 +180,7 @@ impl ServerSet<'_> {
     }
 
     fn add_slices(&mut self, facts: &Facts) {
-        let slices = facts.endpoint_slices.valid().filter(|slice| {
-            slice.metadata.namespace == "default"
-                && slice.metadata.labels.get(names::LABEL_SERVICE_NAME).is_some_and(|service| service == "kubernetes")
-        });
+        let slices = facts.endpoint_slices.valid().filter(|slice| slice.lists_api_servers());
         let mut addresses: Vec<String> =
             slices.flat_map(|slice| &slice.endpoints).flat_map(|endpoint| &endpoint.addresses).cloned().collect();
         addresses.sort();

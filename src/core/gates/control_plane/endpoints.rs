@@ -5,17 +5,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::api::{Evidence, Reason, Status, names};
+use crate::api::{Evidence, Reason, Status};
 use crate::facts::{EndpointSlice, Node};
 use crate::gates::{Draft, GateInput};
 
 /// Reports each node that should run an API server and is not in the slice. Without a slice it reports nothing.
 pub(super) fn check<'a>(draft: &mut Draft<'_>, input: &GateInput<'_>, nodes: impl Iterator<Item = &'a Node>) {
-    let is_of_api = |slice: &&EndpointSlice| {
-        slice.metadata.namespace == "default"
-            && slice.metadata.labels.get(names::LABEL_SERVICE_NAME).is_some_and(|service| service == "kubernetes")
-    };
-    let slices: Vec<&EndpointSlice> = input.facts.endpoint_slices.valid().filter(is_of_api).collect();
+    let slices: Vec<&EndpointSlice> =
+        input.facts.endpoint_slices.valid().filter(|slice| slice.lists_api_servers()).collect();
     if slices.is_empty() {
         return;
     }

@@ -56,7 +56,12 @@ impl<'a> ClusterCheck<'a> {
             let (instances, pods) = (crate::text::count(ready, "ready instance"), crate::text::count(found, "pod"));
             let message = format!("PostgreSQL cluster {} reports {instances} but has {pods}", self.name());
             let evidence = Evidence::new(&self.object, "status.readyInstances", ready.to_string(), found.to_string());
-            draft.unknown(Reason::ObservationMalformed, message, evidence);
+            // Without reconciliation the status outlasts the pods. Only a block can be exempted.
+            if self.cluster.reconciliation_disabled {
+                draft.block(Reason::DatabaseIncomplete, format!("{message}; its reconciliation is disabled"), evidence);
+            } else {
+                draft.unknown(Reason::ObservationMalformed, message, evidence);
+            }
         }
         match self.input.moment {
             Moment::Start => self.check_start(draft),
@@ -245,11 +250,12 @@ impl<'a> ClusterCheck<'a> {
         pod.metadata.name == self.cluster.current_primary
     }
 
-    /// Whether the pod may be on the target. That includes a pod without a node name if it or its cluster reports it as
-    /// Ready.
+    /// Whether the pod may be on the target. That includes a pod whose node is unknown if it or its cluster reports it
+    /// as Ready.
     fn may_be_on_target(&self, pod: &Pod) -> bool {
         match pod.node_name.as_deref() {
             Some(node) => node == self.input.target,
+            None if pod.is_unscheduled() => false,
             None => pod.has_ready_condition() || self.cluster.ready_instances >= self.cluster.instances,
         }
     }
