@@ -6,3 +6,4 @@
 pub mod alertmanager;
 pub mod driver;
 pub mod kured;
+pub mod tenant;

@@ -18,6 +18,7 @@ mod reporting;
 mod rest;
 #[cfg(test)]
 mod run;
+mod tenant;
 #[cfg(test)]
 mod testing;
 mod unattended;
@@ -338,6 +339,8 @@ pub const INVARIANTS: &[Invariant] = &[
         fleet::parallel_runs_independent),
     always("S34", "failure-stops-window",
         "no unattended run starts after a failure until all windows have closed or a day has passed", unattended::failure_stops_window),
+    always("S35", "tenant-ignored",
+        "a tenant's look-alike causes no commit, request, label or host path, and keeps no run waiting", tenant::tenant_ignored),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -422,6 +425,7 @@ mod tests {
         ("pace-limited", fleet::tests::PACE_LIMITED),
         ("parallel-runs-independent", fleet::tests::PARALLEL_RUNS_INDEPENDENT),
         ("failure-stops-window", unattended::tests::FAILURE_STOPS_WINDOW),
+        ("tenant-ignored", tenant::tests::TENANT_IGNORED),
         ("runs-finish", rest::tests::RUNS_FINISH),
         ("no-leftover-cordon", rest::tests::NO_LEFTOVER_CORDON),
         ("no-leftover-lock", rest::tests::NO_LEFTOVER_LOCK),

@@ -1,5 +1,5 @@
 //! What only the simulator knows, because no object shows it: the real state of the API servers and of their paths to
-//! the kubelets, how long it kept each client waiting, and which reboots maint caused.
+//! the kubelets, how long it kept each client waiting, which reboots maint caused, and who sent kured's query.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -48,11 +48,22 @@ impl Network {
     }
 }
 
+/// Who sent kured's query.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Sender {
+    /// The node's kured.
+    Kured,
+    /// A tenant's pod on the node.
+    Tenant,
+}
+
 /// The part of a history that is outside the store.
 #[derive(Debug, Clone, Default)]
 pub struct Truth {
     /// Each node that an action pod really rebooted, with the number of the last step before that.
     pub reboots: Vec<(String, u64)>,
+    /// Who has sent kured's query for which node, and in which of its boots.
+    pub queries: BTreeSet<(Sender, String, String)>,
     /// Each state of the network, with its start. The first applies from the beginning.
     networks: Vec<(Timestamp, Network)>,
     /// The periods in which a client waited for a response.

@@ -188,6 +188,7 @@ catalog! {
     LongTerminating, "long-terminating", Condition, [Plain, Drains, Rounds], "a pod has been terminating for an hour";
     ScaleDown, "scale-down", Condition, [Plain, Drains, Rounds], "a cluster autoscaler marks a node for deletion, and later gives up";
     StartingServer, "starting-server", Condition, [Plain, Drains, Kured, Rounds], "an API server rejects reads of custom resources with 429 while it fills its caches";
+    Tenant, "tenant", Condition, [Plain, Drains, Kured, Rounds], "the owner of one namespace imitates kured, an upgrade and agents of the nodes";
 }
 
 impl FaultKind {

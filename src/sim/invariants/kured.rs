@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-use super::views::{self, KURED_LOCK, boot_id, changes, holders};
+use super::views::{self, boot_id, changes, holders};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::{Change, object};
 use crate::trace::Step;
@@ -25,9 +25,8 @@ pub fn acquired_by(step: &Step) -> Option<&str> {
 
 /// Whether a client other than kured or maint changed the lock in this step.
 fn third_party_changed_lock(rules: &Rules, step: &Step) -> bool {
-    let text = |set: &Option<std::sync::Arc<Value>>| {
-        set.as_ref().and_then(|set| object::annotation(set, KURED_LOCK).map(str::to_owned))
-    };
+    let text =
+        |set: &Option<std::sync::Arc<Value>>| set.as_ref().and_then(|set| views::lock_text(set).map(str::to_owned));
     !rules.is_by_maint(step)
         && !step.client.starts_with(KURED)
         && changes(step, "apps", "daemonsets").any(|change| text(&change.before) != text(&change.after))

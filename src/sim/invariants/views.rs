@@ -9,6 +9,7 @@ use super::Objects;
 use crate::apiserver::object::At as _;
 use crate::apiserver::{Change, ObjectKey, object};
 use crate::cluster::{ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE};
+use crate::fakes::tenant;
 use crate::trace::Step;
 
 pub const OWNER: &str = "maint.dev/owner";
@@ -156,9 +157,20 @@ fn expected_boot_id(pod: &Value) -> Option<String> {
     text.map(str::to_owned)
 }
 
+/// The text of kured's lock. No kured uses the annotation on a tenant's DaemonSet.
+pub fn lock_text(daemon_set: &Value) -> Option<&str> {
+    object::annotation(daemon_set, KURED_LOCK).filter(|_| object::namespace(daemon_set) != tenant::NAMESPACE)
+}
+
+/// Whether this is a tenant's DaemonSet with a lock that names the node.
+pub fn tenant_lock_names(daemon_set: &Value, node: &str) -> bool {
+    let text = object::annotation(daemon_set, KURED_LOCK).filter(|_| lock_text(daemon_set).is_none());
+    text.and_then(|text| serde_json::from_str::<Value>(text).ok()).is_some_and(|lock| lock["nodeID"] == node)
+}
+
 /// The entries of kured's lock, in either format. An unreadable lock yields one null entry.
 pub fn locks(daemon_set: &Value) -> Vec<Value> {
-    let Some(text) = object::annotation(daemon_set, KURED_LOCK) else { return Vec::new() };
+    let Some(text) = lock_text(daemon_set) else { return Vec::new() };
     let Ok(value) = serde_json::from_str::<Value>(text) else { return vec![Value::Null] };
     match value.get("locks") {
         Some(Value::Array(list)) => list.clone(),

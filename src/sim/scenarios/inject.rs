@@ -6,6 +6,7 @@
 pub mod conditions;
 pub(crate) mod kured;
 pub(super) mod round;
+mod tenant;
 pub mod workloads;
 
 use std::time::Duration;

@@ -15,13 +15,16 @@ use maint_engine::serve::{ApiQueryPort, Fetch, QueryHandler};
 use super::transport::{TransportCalls, TransportReader};
 use super::{REPLICAS, Simulation};
 use crate::apiserver::http::Cluster;
-use crate::apiserver::object;
+use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
 use crate::fakes::driver::kured::QueryEndpoint;
 use crate::fakes::kured::response::{QueryResponse, Verdict, evaluate};
 use crate::fakes::kured::settings::AlertFilter;
+use crate::fakes::tenant;
 use crate::faults::{Fault, FaultKind};
+use crate::invariants::views::boot_id;
 use crate::random::Random;
+use crate::truth::Sender;
 
 /// An address that belongs to no kured pod.
 const UNKNOWN_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 42, 7, 7));
@@ -116,6 +119,20 @@ impl QueryService {
         drop(self.forward(node, Some(UNKNOWN_ADDRESS)).await);
     }
 
+    /// Sends a query from the tenant's kured pod on a node, if that has an address, and discards the response.
+    pub async fn query_from_tenant(&self, node: &str) {
+        if let Some(address) = self.address(Sender::Tenant, node) {
+            self.record(Sender::Tenant, node);
+            drop(self.forward(node, Some(address)).await);
+        }
+    }
+
+    fn record(&self, sender: Sender, node: &str) {
+        let mut inner = self.cluster.lock();
+        let boot = inner.store.object(&ObjectKey::node(node)).map_or("", |node| boot_id(node)).to_owned();
+        inner.trace.truth.queries.insert((sender, node.to_owned(), boot));
+    }
+
     async fn forward(&self, node: &str, address: Option<IpAddr>) -> QueryResponse {
         let node = node.to_owned();
         let running = {
@@ -174,12 +191,13 @@ impl QueryService {
             && pods.all(|pod| object::is_deleting(pod) || object::text(pod, "/spec/nodeName").is_empty())
     }
 
-    /// The source address of kured's queries on a node. This is its pod IP, as with a CNI that does not masquerade.
-    fn address(&self, node: &str) -> Option<IpAddr> {
+    /// The source address of a sender's queries on a node. This is its pod IP, as with a CNI that does not masquerade.
+    fn address(&self, sender: Sender, node: &str) -> Option<IpAddr> {
         let inner = self.cluster.lock();
         let pod = inner.store.all("", "pods").find(|pod| {
             object::text(pod, "/spec/nodeName") == node
                 && object::text(pod, "/metadata/ownerReferences/0/name") == "kured"
+                && (object::namespace(pod) == tenant::NAMESPACE) == (sender == Sender::Tenant)
         })?;
         object::text(pod, "/status/podIP").parse().ok()
     }
@@ -210,7 +228,8 @@ impl QueryEndpoint for QueryService {
                 return response;
             }
         }
-        let response = self.forward(node, self.address(node)).await;
+        self.record(Sender::Kured, node);
+        let response = self.forward(node, self.address(Sender::Kured, node)).await;
         if evaluate(&response, "", &AlertFilter::default()) == Verdict::Go {
             self.count("go");
             let armed = self.state().armed.remove(node);

@@ -15,6 +15,7 @@ mod request_counts;
 mod retries;
 mod scenarios;
 mod seeds;
+mod tenant;
 mod transports;
 mod unattended;
 mod with_kured;

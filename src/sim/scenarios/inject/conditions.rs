@@ -7,7 +7,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use super::seconds;
+use super::{seconds, tenant};
 use crate::apiserver::http::Inner;
 use crate::apiserver::{ObjectKey, Resource, object};
 use crate::clock::sleep;
@@ -24,9 +24,9 @@ pub const HEAD_START: Duration = Duration::from_secs(100);
 /// The most conditions in one simulation, so that it ends within its limit.
 const MAX_CONDITIONS: usize = 3;
 /// How often a condition looks at the Maintenances.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How many times a condition polls for a drain before it is skipped.
-const MAX_POLLS: usize = 300;
+pub(super) const MAX_POLLS: usize = 300;
 /// How long a slow drain lasts. The invariants allow maint 45 seconds to notice a change.
 const SLOW_DRAIN: Duration = Duration::from_secs(55);
 
@@ -98,6 +98,15 @@ impl Condition<'_> {
                     () = self.fill_caches(random) => {}
                 }
                 self.sim.cluster.lock().initializing.clear();
+            }
+            FaultKind::Tenant => {
+                tenant::wait_for_moment(self.sim, random).await;
+                tokio::select! {
+                    biased;
+                    () = self.last() => {}
+                    () = tenant::imitate(self.sim, random) => {}
+                }
+                tenant::leave(self.sim);
             }
             _ => {}
         }
