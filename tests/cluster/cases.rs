@@ -25,6 +25,7 @@ mod run_dns;
 mod run_leaders;
 mod run_parallel;
 mod run_users;
+mod tenant;
 
 use std::future::Future;
 use std::pin::Pin;
@@ -73,6 +74,8 @@ pub const PER_COMMIT: &[&str] = &[
     "retention::deletes_only_expired_records",
     "pod_log::least_privilege",
     "kured::leader_changes_between_go_and_lock",
+    "tenant::look_alikes_change_no_verdict",
+    "tenant::look_alikes_change_no_run",
 ];
 
 /// Every case, in the order in which they run.
@@ -92,6 +95,7 @@ pub fn all() -> Vec<Case> {
         pod_log::cases(),
         kured_night::cases(),
         kured_faults::cases(),
+        tenant::cases(),
     ]
     .into_iter()
     .flatten()

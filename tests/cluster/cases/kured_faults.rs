@@ -8,7 +8,7 @@ mod actions;
 mod all;
 mod leaders;
 mod locks;
-mod responses;
+pub(super) mod responses;
 
 use std::sync::Arc;
 
@@ -64,7 +64,7 @@ const SHORT: [(&str, u64); 4] =
     [("handover_timeout_seconds", 30), ("sweeps", 1), ("sweep_interval_seconds", 1), ("settle_for_seconds", 1)];
 
 /// Installs maint and kured with these changes to kured's flags. Starts nothing.
-async fn installed(cluster: &Arc<Cluster>, changes: &[(&str, &str)]) -> Result<Partners> {
+pub(super) async fn installed(cluster: &Arc<Cluster>, changes: &[(&str, &str)]) -> Result<Partners> {
     let maint = Maint::install_with(cluster, &SHORT, AUTO).await?;
     Partners::install(cluster, maint, changes).await
 }

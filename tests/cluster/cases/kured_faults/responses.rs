@@ -124,7 +124,7 @@ pub async fn stranger(cluster: Arc<Cluster>) -> Result<()> {
 }
 
 /// Sends kured's query for a node from the test process.
-async fn query_for(replica: SocketAddr, node: &str) -> Result<String> {
+pub async fn query_for(replica: SocketAddr, node: &str) -> Result<String> {
     let stream = TcpStream::connect(replica).await?;
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     tokio::spawn(connection);

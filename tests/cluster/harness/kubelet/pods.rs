@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use http::Method;
+use maint_core::facts::Pod;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
@@ -93,7 +94,8 @@ fn handle(shared: &Arc<Shared>, pod: Value, restarted: bool, known: &mut Known, 
         if known.ending.insert(uid) {
             tasks.spawn(async move { end(&shared, &pod).await });
         }
-    } else if matches!(phase, "Succeeded" | "Failed") {
+    } else if matches!(phase, "Succeeded" | "Failed") || annotation(&pod, Pod::MIRROR_ANNOTATION).is_some() {
+        // A kubelet does not run a mirror pod, and this one has no static pods.
     } else if known.started.insert(uid) {
         tasks.spawn(async move { start(&shared, pod, restarted).await });
     } else if phase == "Running" && annotation(&pod, "test/finish") == Some("true") {
