@@ -71,7 +71,8 @@ pub async fn search(
 pub async fn api_server_ips(reader: &impl Reader, clock: &Clock) -> Vec<String> {
     let label = format!("{}=kubernetes", names::LABEL_SERVICE_NAME);
     let slices: Listed<EndpointSlice> = list(reader, clock, Some("default"), Some(&label), None).await;
-    slices.valid().flat_map(|slice| &slice.endpoints).flat_map(|endpoint| &endpoint.addresses).cloned().collect()
+    let servers = slices.valid().filter(|slice| slice.lists_api_servers());
+    servers.flat_map(|slice| &slice.endpoints).flat_map(|endpoint| &endpoint.addresses).cloned().collect()
 }
 
 /// The items of the lists that could be read.
