@@ -61,11 +61,36 @@ fn all_switches() -> Value {
     json!({"kured": on, "monitoring": on, "actions": on, "canary": on, "hooks": on, "corednsFloor": on, "podLog": {"enabled": true, "image": "pause:3.10"}})
 }
 
+/// Removes what the chart knows and kustomize must find out: the service's username and the configuration. The cluster
+/// case `policies` tests both forms.
+fn remove_policy_inputs(objects: &mut Objects) {
+    let is_policy = |(key, _): &(String, Value)| key.starts_with("Validating");
+    let (policies, others): (Objects, Objects) = std::mem::take(objects).into_iter().partition(is_policy);
+    *objects = others;
+    for (key, mut object) in policies {
+        object["metadata"]["namespace"].take();
+        let spec = &mut object["spec"];
+        for field in ["paramKind", "paramRef"] {
+            spec[field].take();
+        }
+        for list in ["matchConditions", "variables"] {
+            let inputs = ["is-the-service", "ownImages", "allowed", "hasRareEscapes"];
+            let entries = spec[list].as_array_mut().into_iter().flatten();
+            for entry in entries.filter(|entry| inputs.iter().any(|name| entry["name"] == *name)) {
+                entry["expression"].take();
+            }
+        }
+        objects.insert(key.replace("/maint/", "//"), object);
+    }
+    objects.get_mut("ConfigMap/maint/maint-config").expect("a configuration")["metadata"]["annotations"].take();
+}
+
 #[test]
 #[ignore = "needs helm and kubectl"]
 fn the_chart_equals_the_kustomize_paths() {
     let rows = [
         (json!({}), kustomize(&["base"], &[])),
+        (json!({"admissionPolicies": {"enabled": false}}), kustomize(&["base"], &["no-policies"])),
         (
             all_switches(),
             kustomize(&["base", "actions", "canary", "hooks", "coredns-floor", "monitoring"], &["kured", "pod-log"]),
@@ -89,6 +114,7 @@ fn the_chart_equals_the_kustomize_paths() {
         );
         for objects in [&mut found, &mut expected] {
             objects.get_mut("ConfigMap/maint/maint-config").expect("a configuration")["data"].take();
+            remove_policy_inputs(objects);
         }
         assert_eq!(found.keys().collect::<Vec<_>>(), expected.keys().collect::<Vec<_>>());
         for (key, object) in &expected {
