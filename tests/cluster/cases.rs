@@ -71,6 +71,7 @@ pub const PER_COMMIT: &[&str] = &[
     "drain::webhook_refusal_delays_only_its_pod",
     "deploy::manifests_are_accepted_without_a_warning",
     "deploy::user_roles_are_minimal",
+    "policies::bound_the_service",
     "retention::deletes_only_expired_records",
     "pod_log::least_privilege",
     "kured::leader_changes_between_go_and_lock",

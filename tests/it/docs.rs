@@ -166,6 +166,18 @@ fn relative_links_resolve() {
     assert_none("broken links", &failures);
 }
 
+#[test]
+fn the_tests_that_the_threat_model_names_exist() {
+    let sources: String =
+        ["src", "tests"].iter().flat_map(|top| files(top, ".rs")).map(|file| read_text(&file)).collect();
+    let page = read_text(&root().join("runbooks/guide/security.md"));
+    let names: Vec<&str> = page.split('`').skip(1).step_by(2).filter(|code| code.contains('_')).collect();
+    assert!(names.len() > 20, "found only {names:?}");
+    let exists = |name: &str| sources.contains(&format!("fn {name}(")) || sources.contains(&format!("case(\"{name}\""));
+    let missing: Vec<String> = names.into_iter().filter(|name| !exists(name)).map(String::from).collect();
+    assert_none("tests that do not exist", &missing);
+}
+
 /// Comments cite decisions by number, so the others keep theirs.
 const REMOVED_DECISIONS: [u32; 2] = [25, 26];
 
