@@ -1,5 +1,6 @@
 //! The cluster test cases. Each case restores what it broke, and the cluster is also reset between cases.
 
+mod authors;
 pub mod check;
 mod conformance;
 mod demo;
@@ -91,6 +92,7 @@ pub fn all() -> Vec<Case> {
         drain::cases(),
         deploy::cases(),
         policies::cases(),
+        authors::cases(),
         power::cases(),
         retention::cases(),
         pod_log::cases(),

@@ -247,7 +247,7 @@ async fn ensure_refused(client: &Client, attempts: &[Attempt]) -> Result<()> {
 }
 
 /// Creates an account that is bound to `role` as the README describes. Returns its kubeconfig.
-async fn user_with_role(cluster: &Cluster, role: &str) -> Result<PathBuf> {
+pub async fn user_with_role(cluster: &Cluster, role: &str) -> Result<PathBuf> {
     let client = cluster.any_client().await?;
     let metadata = json!({ "name": role, "labels": { CASE_LABEL: "true" } });
     let account = json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata });
