@@ -10,6 +10,7 @@ mod drain_claims;
 mod drain_names;
 mod drain_run;
 mod drain_waits;
+mod installation;
 mod kured_faults;
 mod kured_night;
 mod kured_partner;
@@ -93,6 +94,7 @@ pub fn all() -> Vec<Case> {
         deploy::cases(),
         policies::cases(),
         authors::cases(),
+        installation::cases(),
         power::cases(),
         retention::cases(),
         pod_log::cases(),
