@@ -27,8 +27,12 @@ impl Source for MirrorPod {
         if !is_owned_by_node && !metadata.string_map("annotations")?.contains_key(Pod::MIRROR_ANNOTATION) {
             return Ok(Self(None));
         }
+        let pod = Pod::decode(root)?;
+        if !pod.is_static() {
+            return Ok(Self(None));
+        }
         root.object("spec")?.str("nodeName")?;
-        Ok(Self(Some(Pod::decode(root)?).filter(Pod::is_static).map(Box::new)))
+        Ok(Self(Some(Box::new(pod))))
     }
 }
 

@@ -65,6 +65,10 @@ impl<'a> ClusterCheck<'a> {
         }
         match self.input.moment {
             Moment::Start => self.check_start(draft),
+            // It has never had an instance, so no run can have harmed it.
+            _ if self.cluster.current_primary.is_empty() && self.instances.is_empty() => {
+                self.check_transition(draft, Status::Warn);
+            }
             Moment::Handover => self.check_handover(draft),
             _ => {
                 self.check_transition(draft, Status::Block);

@@ -25,11 +25,14 @@ fn scheduler(node: &str, is_annotated: bool, status: Value) -> Value {
 #[test]
 fn static_pod_outside_kube_system_needs_the_status_of_a_kubelet() {
     let running = || json!({"phase": "Running", "conditions": [{"type": "Ready", "status": "False"}]});
+    let mut unscheduled = scheduler("worker1", false, json!({"phase": "Pending"}));
+    unscheduled["spec"]["nodeName"] = Value::Null;
     for (moment, node) in [(Start, "worker1"), (Handover, "worker1"), (Verify, "worker2"), (Settle, "worker1")] {
         for (name, pod, status) in [
             ("a real one", scheduler(node, true, running()), Block),
             ("no kubelet runs it", scheduler(node, true, json!({"phase": "Pending"})), NotApplicable),
             ("an ordinary pod that names its node as owner", scheduler(node, false, running()), NotApplicable),
+            ("the same, but not scheduled", unscheduled.clone(), NotApplicable),
         ] {
             let mut world = World::healthy();
             world.0.extend([StaticPods, TargetPods].map(|source| (source, vec![pod.clone()])));
@@ -68,6 +71,10 @@ fn database_blocks_only_the_nodes_of_its_pods_or_can_be_exempted() {
     ] {
         let findings = [&databases::GATE, &backups::GATE].map(|gate: &GateSpec| world.case().evaluate(gate));
         assert_eq!(findings.each_ref().map(|finding| finding.status), expected, "{name}: {findings:#?}");
+    }
+    let mut world = database(&Value::Null, &[]);
+    for moment in [Handover, Settle] {
+        assert_eq!(Case { moment, ..world.case() }.evaluate(&databases::GATE).status, Warn, "created before {moment}");
     }
     // Its status counts a pod that is gone. That pod could be on any node.
     let mut world = database(&healthy, &[]);
