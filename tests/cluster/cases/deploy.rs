@@ -314,5 +314,12 @@ async fn user_roles_allow_only_their_subcommands(cluster: Arc<Cluster>) -> Resul
     for who in [&viewer, &operator] {
         ensure_refused(&Client::new(who, "a-person").await?, &attempts).await?;
     }
+    let mut writes: Vec<Attempt> = attempts.into_iter().filter(|(method, ..)| method != Method::GET).collect();
+    writes.extend([
+        (Method::PATCH, "/api/v1/nodes/worker1?dryRun=All", Some(json!({}))),
+        (Method::PATCH, "/apis/maint.dev/v1alpha1/maintenances/wish?dryRun=All", Some(json!({}))),
+        (Method::PATCH, "/api/v1/namespaces/maint/configmaps/maint-control?dryRun=All", Some(json!({}))),
+    ]);
+    ensure_refused(&Client::new(&checker, "a-person").await?, &writes).await?;
     Ok(())
 }
