@@ -310,7 +310,7 @@ async fn kureds_pods_are_listed_where_its_daemon_sets_are() {
         "spec": {"template": {"spec": {"containers": [{"image": "agent"}]}}},
         "status": {"desiredNumberScheduled": 1, "numberReady": 1},
     });
-    let binding = json!({"roleRef": {"name": "cluster-admin"},
+    let binding = json!({"metadata": {"name": "kured"}, "roleRef": {"name": "cluster-admin"},
         "subjects": [{"kind": "ServiceAccount", "name": "kured", "namespace": "pools"}]});
     let daemon_sets = [
         kured("kube-system", "kured", "name"),

@@ -7,7 +7,7 @@ pub(super) fn with_kured(script: Script, namespace: &str) -> Script {
     let kured = json!({"metadata": {"name": "kured", "namespace": namespace},
         "spec": {"template": {"spec": {"containers": [{"image": "kured:1.23.0"}]}}},
         "status": {"desiredNumberScheduled": 0, "numberReady": 0}});
-    let binding = json!({"roleRef": {"name": "kured"},
+    let binding = json!({"metadata": {"name": "kured"}, "roleRef": {"name": "kured"},
         "subjects": [{"kind": "ServiceAccount", "name": "kured", "namespace": "infra"}]});
     let role = json!({"metadata": {"name": "kured"},
         "rules": [{"apiGroups": [""], "resources": ["nodes"], "verbs": ["patch"]}]});
