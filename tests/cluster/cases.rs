@@ -74,6 +74,8 @@ pub const PER_COMMIT: &[&str] = &[
     "deploy::manifests_are_accepted_without_a_warning",
     "deploy::user_roles_are_minimal",
     "policies::bound_the_service",
+    "authors::names_are_real",
+    "installation::look_alike_does_not_divert_the_halt",
     "retention::deletes_only_expired_records",
     "pod_log::least_privilege",
     "kured::leader_changes_between_go_and_lock",

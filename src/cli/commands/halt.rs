@@ -192,7 +192,7 @@ mod tests {
         };
         let since: Timestamp = "2026-11-30T01:00:00Z".parse().expect("a time");
         let halt = HaltDocument { by: "anna".into(), username: None, reason: "disk".into(), since, until: None };
-        let maintenances = [
+        let maintenances = vec![
             maintenance("a", "Pending"),
             maintenance("b", "Draining"),
             maintenance("c", "Returning"),

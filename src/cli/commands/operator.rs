@@ -124,7 +124,7 @@ impl Cancel {
         let author = session.author(given).await;
         let command = OperatorCommand { accept: self.accept, ..session.command(&author, &maintenance) };
         send(&session, &name, Field::Cancel, &command).await?;
-        let (message, confirmed) = confirm_cancel(&session, maintenance, &command, effect).await;
+        let (message, confirmed) = Box::pin(confirm_cancel(&session, maintenance, &command, effect)).await;
         print_result(common, &name, Field::Cancel, &command, &message, Some(confirmed))?;
         Ok(Exit::Success)
     }

@@ -67,7 +67,7 @@ async fn cancel_reports_what_the_leader_did() {
         let session = cluster(statuses).leading(leading).session(Settings::default());
         let maintenance: Maintenance = session.unfinished().await.expect("a list").remove(0);
         let command = session.command(&session.author(Some("anna")).await, &maintenance);
-        let (text, confirmed) = operator::confirm_cancel(&session, maintenance, &command, "it ends").await;
+        let (text, confirmed) = Box::pin(operator::confirm_cancel(&session, maintenance, &command, "it ends")).await;
         assert!(text.starts_with(expected), "{expected}: {text}");
         assert_eq!(confirmed, !expected.contains("not confirmed"), "{text}");
         assert_eq!(text.contains("the reboot may still happen"), may_reboot, "{text}");

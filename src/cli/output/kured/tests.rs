@@ -118,7 +118,7 @@ fn details_show_query_grant_lock_and_next_step() {
     let mut queried = by_kured("Acting", granted);
     let note = r#"{"at":"2026-11-30T01:20:58Z","answer":"no: granted to nobody yet","epoch":1,"source":"kured"}"#;
     queried.metadata.annotations = Some([("maint.dev/asked".to_owned(), note.to_owned())].into());
-    let rows = [
+    let rows = vec![
         (
             "granted",
             queried,

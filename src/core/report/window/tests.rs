@@ -177,7 +177,7 @@ fn a_run_held_since_an_earlier_window_comes_first_with_its_command() {
 fn a_failed_run_is_the_cause_for_the_nodes_after_it() {
     let failed = in_window(started_run("n1", "01:15:00", "Failed", "DrainDeadline"));
     let maintenances =
-        [failed, request("n1", None), request("n2", Some("WindowTooShort")), request("n3", Some("WindowStopped"))];
+        vec![failed, request("n1", None), request("n2", Some("WindowTooShort")), request("n3", Some("WindowStopped"))];
     let expected = [
         "attention warning: 1 node not maintained (n1); 2 nodes waiting (n2, n3)",
         "window report: n1 not maintained; n2, n3 waiting",
@@ -193,7 +193,7 @@ fn a_shared_cause_is_listed_once_and_a_lasting_one_is_a_warning() {
     let mut yesterday = request("n4", Some("Halted"));
     yesterday.status.get_or_insert_default().waited.get_or_insert_default().ends_at = "2026-11-29T05:00:00Z".into();
     let maintenances =
-        [request("n1", Some("Slow")), request("n2", Some("KuredLockHeld")), request("n3", Some("Slow")), yesterday];
+        vec![request("n1", Some("Slow")), request("n2", Some("KuredLockHeld")), request("n3", Some("Slow")), yesterday];
     let expected = [
         "waiting warning: 4 nodes waiting (n1, n2, n3, n4)",
         "window report: n1, n2, n3, n4 waiting",
