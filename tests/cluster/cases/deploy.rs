@@ -96,6 +96,8 @@ const UNUSED: &[(&str, &str, &str, &str)] = &[
     ("list", "persistentvolumeclaims", "", "a pod with a claim on the node, of which this cluster has none"),
     ("list", "configmaps", "", "Cilium's ConfigMap; maint's own ConfigMaps are listed in every run"),
     ("create", "maintenances", "", "kured's reboot requests: `kured::a_night_by_the_manifests`"),
+    ("list", "clusterrolebindings", "", "kured in a namespace of its own: `tenant::look_alikes_change_no_verdict`"),
+    ("list", "clusterroles", "", "kured in a namespace of its own: `tenant::look_alikes_change_no_verdict`"),
     ("list", "backingimages", "", "a Longhorn volume with a backing image"),
     ("list", "engineimages", "", "a Longhorn volume that does not run the default engine image"),
     ("list", "pods", "maint", "the health of maint's replicas, which neither a run nor `maint check` reports"),
