@@ -157,7 +157,8 @@ fn every_object_follows_the_chosen_names() {
         assert_eq!(monitor["spec"]["selector"]["matchLabels"], service["metadata"]["labels"]);
 
         let expected = format!(
-            "namespace = '{namespace}'\naction.pod = {{ enabled = true, namespace = 'root-pods' }}\n\
+            "namespace = '{namespace}'\ntrusted_namespaces = ['system']\n\
+             action.pod = {{ enabled = true, namespace = 'root-pods' }}\n\
              kured.sentinel = {{ enabled = true, namespace = 'root-pods' }}\ncanary.enabled = true\n\
              matrix = {{ probe = 'pod-log', pod_log_namespace = 'idle-pods' }}"
         );
