@@ -25,7 +25,7 @@ spec:
       expression: >-
         request.resource.resource != 'nodes' ||
         (has(object.metadata.annotations) && 'maint.dev/hold' in object.metadata.annotations)
-    # A restore creates objects with the names of others. Whoever may impersonate all users can write those anyway.
+    # A restore creates objects with the names of others. Anyone who may impersonate all users can write those anyway.
     - name: not-a-restore
       expression: >-
         !(request.operation == 'CREATE' && has(object.metadata.labels) &&
