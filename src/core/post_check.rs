@@ -2,7 +2,7 @@
 //! nothing.
 //!
 //! It evaluates the gates of moment `settle` without a target node, and also checks DaemonSets, other workloads, devices,
-//! cordons, clocks and unverified boots.
+//! held runs, cordons, clocks and unverified boots.
 //!
 //! Three gates are skipped: `control` (a planned power-off starts with a halt), `kured` (`maint doctor` checks its
 //! setup) and `workloads` (it needs data from a run).
@@ -12,6 +12,7 @@ mod cordons;
 mod devices;
 mod onset;
 mod pods;
+mod runs;
 #[cfg(test)]
 mod tests;
 mod wait;
@@ -150,6 +151,7 @@ const EXTRA_CHECKS: &[ExtraCheck] = &[
         reads: &[SourceId::Nodes, SourceId::Maintenances, SourceId::WorkloadPods],
         evaluate: devices::devices,
     },
+    ExtraCheck { id: "runs", reads: &[SourceId::Nodes, SourceId::Maintenances], evaluate: runs::runs },
     ExtraCheck {
         id: "cordons",
         reads: &[SourceId::Nodes, SourceId::Maintenances, SourceId::DaemonSets],

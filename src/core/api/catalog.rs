@@ -441,6 +441,10 @@ macro_rules! reason_table {
         /// A virtual machine on the target must be moved by a controller outside KubeVirt.
         VirtualMachineMovedByOthers: Target, No, "the external controller to move the virtual machine";
 
+        // Post-check (not a gate)
+        /// A run on a checked node is held.
+        RunHeld: Cluster, Perhaps, "the run's cause to be fixed, then `maint resume`";
+
         // Canary (not a gate)
         /// The canary lost too many DNS queries, or ended without a result.
         CanaryFailed: Cluster, No, "working DNS on the node, then `maint resume`";

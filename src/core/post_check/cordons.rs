@@ -6,7 +6,7 @@
 use super::checks::{SHOWN, checked_nodes};
 use super::{PassResult, PostCheckInput};
 use crate::api::names::{ANNOTATION_HOLD, ANNOTATION_OWNER, FIELD_MANAGER};
-use crate::api::{Evidence, Owner, Reason, SourceId};
+use crate::api::{Evidence, Owner, Phase, Reason, SourceId};
 use crate::facts::{Maintenance, Node, Observation};
 use crate::gates::reading::{active, document};
 use crate::gates::{Draft, GateInput, Read};
@@ -42,7 +42,7 @@ pub(super) fn cordons<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, i
 }
 
 /// The Maintenances, if they were read. Without the CRD, the list is empty.
-fn maintenances<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>) -> Option<Vec<&'a Maintenance>> {
+pub(super) fn maintenances<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>) -> Option<Vec<&'a Maintenance>> {
     if request.is_dump && matches!(request.facts.maintenances, Observation::NotQueried) {
         return None;
     }
@@ -79,6 +79,9 @@ fn check_node(draft: &mut Draft<'_>, request: &PostCheckInput<'_>, node: &Node, 
     }
     let locked = active_entries(request.facts, request.now).unwrap_or_default();
     match cordoned_by {
+        CordonOwner::Run(run) if run.phase.effective() == Phase::Held => {
+            draft.warn(Reason::RunHeld, format!("node {name} is {by}"), evidence);
+        }
         CordonOwner::Run(run) => {
             let message = format!("node {name} is {by}: maint show {} shows its progress", run.metadata.name);
             draft.warn(Reason::TargetCordonedByOther, message, evidence);

@@ -85,6 +85,29 @@ fn healthy_cluster_passes_with_a_message_per_check() {
 }
 
 #[test]
+fn a_held_run_fails_with_its_outcome_and_next_step() {
+    let resume = "fix what maint show worker2-abcde reports, then run maint resume worker2-abcde";
+    let rows = [
+        ("NodeDidNotReboot", true, resume),
+        ("NotSettled", false, resume),
+        ("NodeOnHold", true, "when the node may be used again, run maint release worker2"),
+    ];
+    for (outcome, is_cordoned, next) in rows {
+        let mut world = world();
+        record(&mut world, "Held");
+        world.named(SourceId::Maintenances, "worker2-abcde")["status"]["outcome"] = json!(outcome);
+        if is_cordoned {
+            cordoned_by_maint(&mut world);
+        }
+        let found = check(&world.case(), &[], false);
+        let (first, expected) =
+            (&found.lines[0], format!("run worker2-abcde on node worker2 is held ({outcome}): {next}"));
+        assert_eq!((found.verdict, first.reason, &first.message), (Verdict::Blocked, Reason::RunHeld, &expected));
+        assert!(found.lines.iter().all(|line| line.reason != Reason::TargetCordonedByOther), "{found:?}");
+    }
+}
+
+#[test]
 fn each_fault_is_reported_by_its_check() {
     type Row = (&'static str, fn(&mut World), fn(&mut Case), &'static str, Status, Reason, &'static str);
     const AS_IT_IS: fn(&mut Case) = |_| {};

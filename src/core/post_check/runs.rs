@@ -1,0 +1,31 @@
+//! Reports held runs. Their nodes are not verified, whatever the other checks find, and no other run starts.
+
+use super::checks::checked_nodes;
+use super::cordons::maintenances;
+use super::{PassResult, PostCheckInput};
+use crate::api::{Evidence, Outcome, Phase, Reason, Status};
+use crate::gates::{Draft, GateInput};
+use crate::text::quoted;
+
+/// Checks that no run on a checked node is held.
+pub(super) fn runs<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
+    let Some(checked) = checked_nodes(draft, input) else { return String::new().into() };
+    let Some(runs) = maintenances(draft, request) else {
+        return "no run is known to be held; the dump lacks Maintenances".to_owned().into();
+    };
+    for run in runs.into_iter().filter(|run| run.phase.effective() == Phase::Held) {
+        let (name, node, outcome) = (&run.metadata.name, &run.node_name, &run.outcome);
+        if !checked.iter().any(|checked| checked.metadata.name == *node) {
+            continue;
+        }
+        let next = if outcome == Outcome::NodeOnHold.as_str() {
+            format!("when the node may be used again, run maint release {}", quoted(node))
+        } else {
+            format!("fix what maint show {0} reports, then run maint resume {0}", quoted(name))
+        };
+        let message = format!("run {name} on node {node} is held ({outcome}): {next}");
+        let evidence = Evidence::new(format!("Maintenance {name}"), "status.phase", run.phase.as_str(), "not Held");
+        draft.add(Status::Block, Reason::RunHeld, message, run.held_at, vec![evidence]);
+    }
+    "no run is held".to_owned().into()
+}
