@@ -183,7 +183,7 @@ enum Command {
     Done(operator::Done),
     /// Resume a Held run and verify the node again
     Resume(operator::Resume),
-    /// Cancel a run
+    /// Cancel runs and requests
     Cancel(operator::Cancel),
     /// Show whether anything needs you, and the leader, nodes and runs
     Status(watch::Watch),

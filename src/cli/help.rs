@@ -42,6 +42,7 @@ const EXAMPLES: &[&str] = &[
     "maint done worker2  report that you have rebooted the node yourself",
     "maint resume worker2 --wait  verify a repaired node again",
     "maint cancel worker2  cancel a run, and roll it back if it is not committed",
+    "maint cancel --all  cancel every request, also those of a rolling reboot",
     "maint halt --reason 'switch upgrade' --until 8h  pause all maintenance for eight hours",
     "maint hold worker2 --reason 'failing disk'  keep maint away from one node",
     "maint release worker2  allow maintenance of the node again",

@@ -7,3 +7,4 @@ pub mod fleet;
 pub mod queue;
 pub mod repeats;
 pub mod requests;
+pub mod roll;

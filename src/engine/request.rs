@@ -105,6 +105,15 @@ impl<C: Calls> Requests<C> {
         decode(&*self.calls.call(request).await?)
     }
 
+    /// Returns a Maintenance as the API server would store it. An outdated CRD drops the fields that it lacks.
+    ///
+    /// # Errors
+    /// See [`Self::create`].
+    pub async fn create_as_dry_run(&self, maintenance: &Maintenance) -> Result<Maintenance, WriteError> {
+        let dry_run = PostParams { dry_run: true, ..post_as(USER_MANAGER) };
+        decode(&*self.calls.call(api::all::<Maintenance>().create(&dry_run, api::body(maintenance)?)?).await?)
+    }
+
     /// Creates a pending Maintenance on behalf of the service. Returns false if another replica already created it.
     ///
     /// # Errors

@@ -1,23 +1,26 @@
 //! `maint done`, `maint resume` and `maint cancel`: send an operator command to a run, if its phase allows it.
 
+pub mod after_end;
+mod cancel;
+
 use clap::Args;
 use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
-use maint_core::api::{Action, Outcome, Phase, RequestCause};
-use maint_core::plan::{can_abort, can_retry};
+use maint_core::api::{Action, Outcome, Phase};
+use maint_core::plan::can_retry;
 use maint_core::text::{quoted, sanitize};
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 use serde_json::json;
 
 use crate::cli::author::Requester;
-use crate::cli::cluster::{Permission, Session, conflict, explain, is_before_commit};
-use crate::cli::confirmation::{MAY_STILL_ACT, await_leader, may_still_act};
+use crate::cli::cluster::{Permission, Session, conflict, explain};
 use crate::cli::follow::{Watcher, conclude};
 use crate::cli::interrupt::Interrupts;
 use crate::cli::{Common, Exit, terminal};
 
-/// What follows a cancel that came after the commit.
-const CONTINUES: &str = "the action can no longer be prevented, and maint will verify and uncordon the node";
+pub use cancel::Cancel;
+#[cfg(test)]
+pub use cancel::{confirm_cancels, describe_cancel};
 
 /// Arguments of `done`.
 #[derive(Debug, Args)]
@@ -48,19 +51,6 @@ pub struct Resume {
     who: Requester,
 }
 
-/// Arguments of `cancel`.
-#[derive(Debug, Args)]
-pub struct Cancel {
-    /// Name of a run, or of a node for its current run
-    #[arg(value_name = "RUN|NODE")]
-    name: String,
-    /// For a Held run or a failed action: uncordon the node without verification and end the run
-    #[arg(long)]
-    accept: bool,
-    #[command(flatten)]
-    who: Requester,
-}
-
 impl Done {
     /// Runs the subcommand.
     /// Fails if the run does not exist or is not waiting for `done`.
@@ -73,9 +63,25 @@ impl Done {
         let author = session.author(given).await;
         let command = OperatorCommand { failed: self.failed, ..session.command(&author, &maintenance) };
         send(&session, &name, Field::ActionDone, &command).await?;
-        print_result(common, &name, Field::ActionDone, &command, effect, None)?;
+        let warning = if self.failed { None } else { Box::pin(no_reboot_warning(&session, &maintenance)).await };
+        let message = warning.map_or_else(|| effect.to_owned(), |warning| format!("{effect}\n  warning: {warning}"));
+        print_result(common, &name, Field::ActionDone, &command, &message, None)?;
         Ok(Exit::Success)
     }
+}
+
+/// The warning for a `done` while the node still has the boot ID that the run must change.
+async fn no_reboot_warning(session: &Session, maintenance: &Maintenance) -> Option<String> {
+    let before = &maintenance.status.as_ref().filter(|status| status.reboots)?.node.as_ref()?.boot_id_before;
+    let node = session.node(&maintenance.spec.node_name).await.ok()?;
+    (node.boot_id == *before && node.is_ready()).then(|| {
+        format!(
+            "{} has not rebooted yet: it is Ready with the same boot ID, and stays cordoned until it has rebooted\n  \
+             to uncordon it and end the run instead: maint cancel {} --accept",
+            sanitize(&node.metadata.name),
+            quoted(maintenance.name())
+        )
+    })
 }
 
 impl Resume {
@@ -110,60 +116,6 @@ impl Resume {
         let ended = Watcher::for_resumed(session, &maintenance, interrupts).watch(None).await?;
         conclude(session, common, &name, &author, ended).await
     }
-}
-
-impl Cancel {
-    /// Runs the subcommand.
-    /// Fails if the run does not exist or cannot be cancelled.
-    pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let given = self.who.name()?;
-        let session = Session::open_for_writes(common).await?;
-        let maintenance = session.maintenance(&self.name).await?;
-        let name = maintenance.name().to_owned();
-        let effect = cancel_effect(&maintenance, self.accept).map_err(conflict)?;
-        let author = session.author(given).await;
-        let command = OperatorCommand { accept: self.accept, ..session.command(&author, &maintenance) };
-        send(&session, &name, Field::Cancel, &command).await?;
-        let (message, confirmed) = Box::pin(confirm_cancel(&session, maintenance, &command, effect)).await;
-        print_result(common, &name, Field::Cancel, &command, &message, Some(confirmed))?;
-        Ok(Exit::Success)
-    }
-}
-
-/// Waits for the leader to handle a cancel. Returns what it did, or else the `expected` effect, and whether it
-/// responded.
-pub async fn confirm_cancel(
-    session: &Session,
-    maintenance: Maintenance,
-    command: &OperatorCommand,
-    expected: &str,
-) -> (String, bool) {
-    let is_handled = |maintenance: &Maintenance| {
-        let acknowledged =
-            maintenance.status.as_ref().is_some_and(|status| command.is_handled(status.heard_cancel.as_ref()));
-        acknowledged || maintenance.phase() == Phase::BackingOut || maintenance.phase().is_terminal()
-    };
-    let mut runs = [maintenance];
-    let confirmation = await_leader(session, &mut runs, is_handled).await;
-    let [maintenance] = runs;
-    let mut text = match (&confirmation, maintenance.phase()) {
-        (Err(why), _) => format!("recorded, but not confirmed: {why}; once a leader handles it, {expected}"),
-        (Ok(()), Phase::BackingOut) => "confirmed by the leader: the run is rolling back".to_owned(),
-        (Ok(()), Phase::Cancelled) => "confirmed by the leader: the run ended Cancelled".to_owned(),
-        (Ok(()), phase) if phase.is_terminal() => format!("the run ended {phase}"),
-        (Ok(()), phase) => format!("NOT cancelled: the run is already committed ({phase}) and continues; {CONTINUES}"),
-    };
-    if maintenance.spec.own_cause().is_some_and(|cause| cause != RequestCause::User)
-        && !maintenance.phase().is_committed()
-    {
-        let (by, node) = (sanitize(&maintenance.spec.requested_by), quoted(&maintenance.spec.node_name));
-        let note = format!("\n  note: the request returns while its trigger applies ({by}); see `maint hold {node}`");
-        text.push_str(&note);
-    }
-    if may_still_act(&maintenance) {
-        text.extend(["\n  warning: ", MAY_STILL_ACT]);
-    }
-    (text, confirmation.is_ok())
 }
 
 /// Writes a command to a run.
@@ -252,38 +204,9 @@ fn resume_effect(maintenance: &Maintenance, accept: bool) -> Result<&'static str
     }
 }
 
-/// Describes the effect of `cancel`, or why it is rejected.
-fn cancel_effect(maintenance: &Maintenance, accept: bool) -> Result<&'static str, String> {
-    let phase = maintenance.phase();
-    let only_held = format!("the run is {phase}: --accept applies only to a Held run or a failed action");
-    match phase {
-        Phase::Held if is_held_by_hook(maintenance) && accept => Ok("the run ends without the failed post-hook"),
-        Phase::Held if is_held_by_hook(maintenance) => {
-            Err("a post-hook has failed: use `maint resume` to run it again, or --accept to skip it".to_owned())
-        }
-        Phase::Held if accept => Ok("the node is uncordoned without verification, and the run ends Cancelled"),
-        Phase::Held => {
-            Err("the run is Held: cancelling uncordons the node without verification; use --accept to confirm, or \
-             `maint resume` to verify again"
-                .to_owned())
-        }
-        phase if phase.is_terminal() => Err(format!("the run has finished: {phase}")),
-        Phase::BackingOut => Err("the run is already rolling back".to_owned()),
-        Phase::Uncordoning | Phase::Settling => {
-            Err(format!("the run is {phase}: the node is verified, and nothing is left to cancel"))
-        }
-        _ if accept && can_abort(maintenance) => {
-            Ok("the run is aborted and the node is uncordoned, unless it has rebooted")
-        }
-        _ if accept => Err(only_held),
-        Phase::Pending => Ok("the run ends Cancelled, and the node was not changed"),
-        phase if is_before_commit(phase) => Ok("the run rolls back and ends Cancelled"),
-        _ => Ok("the run is NOT cancelled: it is already committed and continues until the node is verified"),
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use super::cancel::cancel_effect;
     use super::*;
     use maint_core::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
 
@@ -313,7 +236,7 @@ mod tests {
             ("Cordoning", "xxxox"),
             ("Draining", "xxxox"),
             ("Acting", "xxxox"),
-            ("Returning", "oxxox"),
+            ("Returning", "oxxoo"),
             ("Verifying", "xxxox"),
             ("Uncordoning", "xxxxx"),
             ("Settling", "xxxxx"),

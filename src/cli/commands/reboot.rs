@@ -18,10 +18,13 @@ use crate::cli::output::RunDocument;
 use crate::cli::request::{RequestArgs, create, load_target, open_and_validate};
 use crate::cli::{Common, Exit, Failure, terminal};
 
+pub use target::select_nodes;
+
 /// Shown below `maint reboot --help`.
 const HELP: &str = "\
-Several nodes go in a safe order: workers, then control-plane nodes, then the node of maint's leader. The first run that
-does not succeed stops the rest and sets the exit code. After Ctrl-C the current run continues, and no other starts.";
+Several nodes go in a safe order: workers, then control-plane nodes, then the node of maint's leader. The requests are
+stored in the cluster, and continue if the terminal closes. `maint cancel NODE` leaves a node out. A run that fails or is
+held ends the rest. Ctrl-C lets the current run continue and cancels the rest.";
 
 /// Arguments of `reboot`.
 #[derive(Debug, Args)]
@@ -48,7 +51,7 @@ pub struct Reboot {
     /// Kind of maintenance; must be a scope that reboots
     #[arg(long, value_name = "NAME", default_value = Scope::DEFAULT)]
     scope: String,
-    /// Print the name of the run and exit without watching it (one node only)
+    /// Print the names of the runs and exit without watching them
     #[arg(long)]
     detach: bool,
 }
@@ -71,12 +74,6 @@ impl Reboot {
         }
         if self.tonight && self.action == Some(Action::External) {
             return Err(Failure::usage("--tonight needs action kured or pod, because the run is unattended"));
-        }
-        if self.detach && !self.tonight && self.only_node().is_none() {
-            return Err(Failure::usage(
-                "--detach needs a single node, because this command requests each run after the previous one\n  \
-                 hint: use --tonight to leave several nodes to the service",
-            ));
         }
         let node = self.only_node().unwrap_or_default();
         Ok((self.request.build_spec(node, settings, &scope, self.action, false)?, scope))

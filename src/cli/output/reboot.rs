@@ -15,7 +15,7 @@ maint_core::api::names! {
     RebootResult, "result", {
         /// `--dry-run`: nothing was requested.
         Planned = "planned",
-        /// A request waits for a window.
+        /// A request waits for a window, or for its turn in a rolling reboot.
         Queued = "queued",
         /// The run succeeded.
         Succeeded = "succeeded",
@@ -25,7 +25,7 @@ maint_core::api::names! {
         Stopped = "stopped",
         /// The run was requested, and its end was not observed.
         Unfinished = "unfinished",
-        /// The command ended before the node's turn.
+        /// The command or the rolling reboot ended before the node's turn.
         NotRequested = "not-requested",
     }
 }

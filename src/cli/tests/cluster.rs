@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use maint_core::config::Settings;
 use maint_core::jiff::Timestamp;
+use maint_core::state::Published;
 use maint_core::state::installation::{Choice, Installation};
 use maint_engine::client::{Access, install_crypto_provider};
 use maint_engine::runtime::{Clock, Rng};
@@ -35,6 +36,8 @@ struct Script {
     /// The values that another client writes to kured's lock just before the next writes.
     locks: Vec<Option<String>>,
     writes: Vec<String>,
+    /// Whether the leader has published that it supports rolls.
+    supports_rolls: bool,
 }
 
 /// The fake cluster.
@@ -103,6 +106,12 @@ impl Cluster {
     pub fn leader(self, leader: impl FnMut(&mut Value, usize) + Send + 'static) -> Self {
         self.script().leader = Some(Box::new(leader));
         self
+    }
+
+    /// Makes the leader one that follows stored rolls.
+    pub fn with_rolls(self) -> Self {
+        self.script().supports_rolls = true;
+        self.leading(true)
     }
 
     /// Sets whether the leader's Lease exists and is renewed.
@@ -192,6 +201,11 @@ impl Cluster {
         self.script().writes.clone()
     }
 
+    /// The spec of each Maintenance, by name.
+    pub fn specs(&self) -> Vec<Value> {
+        self.api.lock().store.all("maint.dev", "maintenances").map(|maintenance| maintenance["spec"].clone()).collect()
+    }
+
     /// The only Maintenance whose name is not in `except`.
     pub fn created(&self, except: &[&str]) -> Value {
         let inner = self.api.lock();
@@ -206,8 +220,10 @@ impl Cluster {
         install_crypto_provider();
         let access =
             Access::from_config(kube::Config::new("http://127.0.0.1:1".parse().expect("a URL"))).expect("an access");
-        let choice = Choice { namespace: None, file: Some(("maint.toml".to_owned(), settings)) };
-        let installation = Installation::unknown(&choice, "not searched");
+        let choice = Choice { namespace: None, file: Some(("maint.toml".to_owned(), settings.clone())) };
+        let mut installation = Installation::unknown(&choice, "not searched");
+        let leader = Published { version: String::new(), settings, ignored: Vec::new(), supports_rolls: true };
+        installation.published = self.script().supports_rolls.then_some(leader);
         Session::new(installation, Clock::simulated(start()), Rng::seeded(7), access, self.api.client(0, CLIENT))
     }
 }

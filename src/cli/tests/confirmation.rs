@@ -2,6 +2,7 @@
 
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
+use maint_engine::request::Field;
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, status};
@@ -65,9 +66,11 @@ async fn cancel_reports_what_the_leader_did() {
     ];
     for (leading, statuses, expected, may_reboot) in rows {
         let session = cluster(statuses).leading(leading).session(Settings::default());
-        let maintenance: Maintenance = session.unfinished().await.expect("a list").remove(0);
-        let command = session.command(&session.author(Some("anna")).await, &maintenance);
-        let (text, confirmed) = Box::pin(operator::confirm_cancel(&session, maintenance, &command, "it ends")).await;
+        let mut runs: Vec<Maintenance> = session.unfinished().await.expect("a list");
+        let command = session.command(&session.author(Some("anna")).await, &runs[0]);
+        session.requests.send_command("r", Field::Cancel, &command, None).await.expect("stored");
+        let confirmation = operator::confirm_cancels(&session, &mut runs).await;
+        let (text, confirmed) = (operator::describe_cancel(&runs[0], &confirmation, "it ends"), confirmation.is_ok());
         assert!(text.starts_with(expected), "{expected}: {text}");
         assert_eq!(confirmed, !expected.contains("not confirmed"), "{text}");
         assert_eq!(text.contains("the reboot may still happen"), may_reboot, "{text}");

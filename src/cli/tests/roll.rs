@@ -37,8 +37,70 @@ async fn a_roll_stops_at_the_first_run_that_does_not_succeed() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_stored_roll_continues_only_without_a_node_that_was_left_out() {
+    // How the first run ends, the exit code, and how the leader then ends the second.
+    let rows = [
+        (("Succeeded", "Proven"), Exit::Success, ("Succeeded", "Proven")),
+        (("Cancelled", "WishWithdrawn"), Exit::Success, ("Succeeded", "Proven")),
+        (("Cancelled", "Cancelled"), Exit::NeedsAttention, ("Succeeded", "Proven")),
+        (("Held", "NodeNotBack"), Exit::NeedsAttention, ("Cancelled", "RollStopped")),
+        (("Succeeded", "Proven"), Exit::NeedsAttention, ("Cancelled", "RollStopped")),
+    ];
+    for (first, exit, second) in rows {
+        for output in ["text", "json"] {
+            let cluster = Cluster::new().with_rolls().leader(move |maintenance: &mut Value, _| {
+                let (phase, outcome) = if maintenance["spec"]["roll"]["position"] == 1 { first } else { second };
+                maintenance["status"] = status(phase, outcome);
+            });
+            let result = reboot(&cluster, &["--all", "--action", "pod", "-o", output], "", Interrupts::none()).await;
+            assert_eq!((result, cluster.writes()), ((exit, String::new()), vec!["POST ".to_owned(); 2]), "{first:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_detached_roll_is_stored_with_its_order_and_boots() {
+    let cluster = Cluster::new().with_rolls();
+    let settings = "control_plane.etcd_members = ['worker1']\n";
+    let result = reboot(&cluster, &["--all", "--action", "pod", "--detach"], settings, Interrupts::none()).await;
+    let specs = cluster.specs();
+    let stored =
+        |spec: &Value| json!([spec["nodeName"], spec["roll"]["position"], spec["roll"]["size"], spec["bootID"]]);
+    assert_eq!(result, (Exit::Success, String::new()));
+    assert_eq!(
+        [stored(&specs[0]), stored(&specs[1])],
+        [json!(["worker1", 2, 2, "b1"]), json!(["worker2", 1, 2, "b1"])]
+    );
+    assert_eq!(specs[0]["roll"]["id"], specs[1]["roll"]["id"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_roll_that_no_leader_picks_up_is_cancelled_from_its_end() {
+    let cluster = Cluster::new().with_rolls();
+    let (exit, text) = reboot(&cluster, &["--all", "--action", "pod"], "", Interrupts::none()).await;
+    let writes = cluster.writes();
+    assert_eq!((exit, writes.len()), (Exit::TimedOut, 4), "{text} {writes:?}");
+    assert!(writes[2].starts_with("PATCH worker2-") && writes[3].starts_with("PATCH worker1-"), "{writes:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_roll_that_is_not_stored_leaves_out_a_node_whose_request_was_cancelled() {
+    let cluster = Cluster::new().maintenance("tonight", "Pending").leader(|maintenance: &mut Value, _| {
+        if maintenance["metadata"]["name"] == "tonight" {
+            maintenance["spec"]["cancel"] = json!({"by": "ben", "at": "2026-11-30T01:00:00Z"});
+        } else {
+            maintenance["status"] = status("Succeeded", "Proven");
+        }
+    });
+    let result = reboot(&cluster, &["--all", "--action", "pod"], "", Interrupts::none()).await;
+    assert_eq!(result, (Exit::NeedsAttention, String::new()));
+    assert_eq!(cluster.created(&["tonight"])["spec"]["nodeName"], "worker1");
+}
+
+#[tokio::test(start_paused = true)]
 async fn nothing_is_requested_after_an_interrupt_or_an_error() {
-    let rows: [(Cluster, &[&str], Interrupts, Exit); 8] = [
+    let rows: [(Cluster, &[&str], Interrupts, Exit); 9] = [
+        (Cluster::new().with_rolls(), &["--all"], Interrupts::one(), Exit::Interrupted),
         (Cluster::new(), &["--all"], Interrupts::one(), Exit::Interrupted),
         (Cluster::new().maintenance("busy", "Draining"), &["--all"], Interrupts::none(), Exit::Conflict),
         (Cluster::new(), &["--all", "--detach"], Interrupts::none(), Exit::Usage),

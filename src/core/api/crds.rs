@@ -26,7 +26,7 @@ const SPEC_SCHEMA: &str = "/spec/versions/0/schema/openAPIV3Schema/properties/sp
 const IMMUTABLE: &[&str] = &["nodeName", "scope", "action", "trigger"];
 /// Optional fields that cannot be added, changed or removed after creation.
 const IMMUTABLE_OPTIONAL: &[&str] =
-    &["strategy", "startTimeoutSeconds", "bootID", "cause", "requestedBy", "requestedByUsername", "overrides"];
+    &["strategy", "startTimeoutSeconds", "bootID", "cause", "requestedBy", "requestedByUsername", "overrides", "roll"];
 /// Fields that can be set only once, so that two clients never run the same command.
 const WRITE_ONCE: &[&str] = &["claimed", "actionDone", "supersededBy"];
 /// Commands that a later one may replace.

@@ -70,7 +70,7 @@ pub fn next_steps(name: &str, spec: &MaintenanceSpec, status: &MaintenanceStatus
         }
         _ if status.halted_since.is_some() => vec![NextStep::required("To continue after the halt", "maint unhalt")],
         Phase::Pending => run.pending().into_iter().collect(),
-        Phase::Returning => run.returning().into_iter().collect(),
+        Phase::Returning => run.returning(),
         _ => Vec::new(),
     }
 }
@@ -116,14 +116,29 @@ impl Subject<'_> {
         }
     }
 
-    fn returning(&self) -> Option<NextStep> {
-        let Self { name, spec, status, .. } = self;
-        if spec.action == Action::External && !spec.command_waits && spec.action_done.is_none() {
-            return Some(NextStep::required("Perform the action, then report it", format!("maint done {name}")));
+    fn returning(&self) -> Vec<NextStep> {
+        let Self { name, node, spec, status } = self;
+        let (done, abort) = (format!("maint done {name}"), format!("maint cancel {name} --accept"));
+        let by_user = spec.action == Action::External && !spec.command_waits;
+        match (&spec.action_done, &spec.cancel) {
+            (None, None) if by_user => vec![
+                NextStep::required("Perform the action, then report it", done),
+                NextStep::optional("To uncordon the node and end the run instead", abort),
+            ],
+            (None, Some(_)) if by_user => vec![
+                NextStep::required("If nobody has acted, uncordon the node and end the run", abort),
+                NextStep::optional("If you have acted", done),
+            ],
+            _ if by_user && status.outcome == Outcome::NodeDidNotReboot.as_str() => {
+                vec![NextStep::required(format!("Reboot {node}, or else uncordon it and end the run"), abort)]
+            }
+            _ if spec.action == Action::External
+                || (status.action_failure.is_some() && spec.action != Action::Kured) =>
+            {
+                vec![NextStep::optional("If no reboot is coming, stop waiting for it", abort)]
+            }
+            _ => Vec::new(),
         }
-        (status.action_failure.is_some() && spec.action != Action::Kured).then(|| {
-            NextStep::optional("If no reboot is coming, stop waiting for it", format!("maint cancel {name} --accept"))
-        })
     }
 
     fn held(&self) -> Vec<NextStep> {
@@ -194,6 +209,7 @@ impl Subject<'_> {
             Ok(Outcome::WindowClosed) => {
                 NextStep::optional("maint retries in the next window. To retry now", self.request())
             }
+            Ok(Outcome::RollStopped) => NextStep::optional("To reboot the node now", self.request()),
             Ok(Outcome::CordonRemoved) => retry("Find out who changed the cordon"),
             Ok(Outcome::DrainDeadline) => retry("Fix the pods that did not leave"),
             Ok(Outcome::EvictionsRefused | Outcome::ActionNotStarted) => {

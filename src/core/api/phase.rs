@@ -85,6 +85,8 @@ names! {
         WindowClosed = "WindowClosed",
         /// The run could not start in time.
         StartTimeout = "StartTimeout",
+        /// The rolling reboot stopped before this node's turn.
+        RollStopped = "RollStopped",
         /// The node is on hold.
         NodeOnHold = "NodeOnHold",
         /// Another node failed or was cordoned.

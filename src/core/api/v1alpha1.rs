@@ -16,6 +16,7 @@ mod incident;
 mod outbox;
 mod regression;
 mod report;
+mod roll;
 mod stability;
 
 use crate::api::{Action, Lenient, Phase, Strategy, Time, Trigger};
@@ -39,6 +40,7 @@ pub use regression::Regression;
 pub use report::{
     MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, ReportedRun, SkippedNode, WaitStatus, WindowSpan,
 };
+pub use roll::Roll;
 pub use stability::StorageWait;
 
 /// Seconds from the first attempt until a notification is abandoned. Also the maximum age for a first attempt.
@@ -123,6 +125,10 @@ pub struct MaintenanceSpec {
     /// Seconds within which the run must start. After that, a manual Maintenance ends as Cancelled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start_timeout_seconds: Option<i64>,
+    /// Makes a manual request part of a rolling reboot. It starts after the earlier ones, and its start timeout counts
+    /// from then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub roll: Option<Roll>,
     /// Gates that a user has overridden.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub overrides: Vec<Override>,

@@ -1,7 +1,7 @@
 //! The fields of a Maintenance that say what was requested.
 
 use super::{Fields, Malformed};
-use crate::api::v1alpha1::{describe_request, describe_requester};
+use crate::api::v1alpha1::{Roll, describe_request, describe_requester};
 use crate::api::{Author, RequestCause, Trigger};
 
 /// The request behind a Maintenance.
@@ -13,10 +13,16 @@ pub struct Request {
     pub description: Option<String>,
     /// `spec.bootID`; empty if it is not set.
     pub boot_id: String,
+    /// `spec.roll`
+    pub roll: Option<Roll>,
     /// Whether `spec.cancel` is set.
     pub is_cancelled: bool,
     /// Whether the run has left Pending for Cordoning, which sets `status.node`.
     pub has_started: bool,
+}
+
+fn roll(fields: &Fields<'_>) -> Result<Roll, Malformed> {
+    Ok(Roll { id: fields.str("id")?.to_owned(), position: fields.i64("position")?, size: fields.i64("size")? })
 }
 
 impl Request {
@@ -36,6 +42,7 @@ impl Request {
             cause,
             description,
             boot_id: text("bootID")?.to_owned(),
+            roll: spec.optional_object("roll")?.as_ref().map(roll).transpose()?,
             is_cancelled: spec.optional_object("cancel")?.is_some(),
             has_started: status.map_or(Ok(None), |status| status.optional_object("node"))?.is_some(),
         })

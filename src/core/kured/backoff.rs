@@ -19,7 +19,7 @@ pub(crate) const MAX_ATTEMPTS: u8 = 12;
 pub struct Attempt<'a> {
     /// The name of the Maintenance.
     pub name: &'a str,
-    pub(super) boot_id: Option<&'a str>,
+    pub(crate) boot_id: Option<&'a str>,
     scope: &'a str,
     reboots: bool,
     outcome: &'a str,

@@ -3,7 +3,7 @@
 //! Halt and hold are read directly, because gate `control` reports only its worst problem and a hold would hide an
 //! unreadable halt. An unreadable halt or hold never counts as absent.
 
-use super::run::Run;
+use super::run::{Run, Target};
 use crate::api::v1alpha1::OperatorCommand;
 use crate::api::{Action, Author, Halt, Hold, Phase};
 use crate::facts::{ConfigMap, Node, Restriction as Stored, Source, UnknownHalt};
@@ -104,7 +104,7 @@ impl Run<'_> {
         match (phase, command.accept) {
             // The Held phase handles it.
             (Phase::Held, true) => return,
-            (Phase::Returning, true) if super::can_abort(self.input.maintenance) => return,
+            (Phase::Returning, true) if super::can_abort(self.input.maintenance) && !self.has_rebooted() => return,
             (Phase::Held, false) => self.warn(format!(
                 "{} cancelled the run while it was held: the node is left unchanged until `maint cancel {} \
                  --accept`",
@@ -125,9 +125,14 @@ impl Run<'_> {
     /// Notifies an operator who received the GO that the run was cancelled. They may not have acted yet.
     fn notify_operator_of_cancel(&mut self, phase: Phase, by: &Author) {
         let by_operator = matches!(self.action(), Ok(Action::External)) && !self.input.maintenance.spec.command_waits;
-        if by_operator && phase == Phase::Returning {
+        if by_operator && phase == Phase::Returning && !self.has_rebooted() {
             self.notify_go_cancelled(by);
         }
+    }
+
+    /// Whether the action was to reboot the node, and a new boot ID shows that it did.
+    fn has_rebooted(&self) -> bool {
+        self.status.reboots && matches!(self.target(), Target::Found(node) if self.has_new_boot(node))
     }
 
     /// The error for a claim or `done` that precedes the first intent. Each can be set only once, so the run cannot

@@ -154,10 +154,27 @@ fn report_kured(run: &mut Run<'_>, failure: &ActionFailure) {
     run.notify(Notification::new(MessageKind::Incident, Severity::Warning, headline).line(what).command(logs));
 }
 
-/// Whether `maint cancel --accept` ends a run that still waits for its reboot.
+/// Returning: passes a `cancel --accept` of an external action on to Held, which ends the run. True if it did.
+pub(super) fn abort_external(run: &mut Run<'_>) -> bool {
+    let cancel = run.new_cancel().filter(|cancel| cancel.accept && run.action() == Ok(Action::External));
+    let Some(cancel) = cancel else { return false };
+    let outcome = if run.status.reboots { Outcome::NodeDidNotReboot } else { Outcome::ActionFailed };
+    let why = format!("{} stopped the wait for the action", cancel.author());
+    if run.halt().is_free() {
+        // The next step ends the run and notifies, so nobody needs to act.
+        outcome.as_str().clone_into(&mut run.status.outcome);
+        run.enter(Phase::Held, why);
+    } else {
+        run.hold(outcome.as_str(), Severity::Warning, format!("{why}; the run ends after `maint unhalt`"));
+    }
+    true
+}
+
+/// Whether `maint cancel --accept` ends a run that still waits for its action: an external one, or a pod that failed.
 pub fn can_abort(maintenance: &Maintenance) -> bool {
     let has_failed = maintenance.status.as_ref().is_some_and(|status| status.action_failure.is_some());
-    has_failed && maintenance.phase() == Phase::Returning && maintenance.spec.action != Action::Kured
+    let action = &maintenance.spec.action;
+    maintenance.phase() == Phase::Returning && (*action == Action::External || (has_failed && *action != Action::Kured))
 }
 
 /// Whether `maint resume` runs the action again. Only a reboot is repeated: the boot ID shows that it had no effect.

@@ -211,7 +211,7 @@ pub(super) fn is_requested_by_kured(run: &Run<'_>, node: Option<&Node>) -> bool 
         node.is_some_and(|node| node.metadata.annotations.contains_key(names::ANNOTATION_KURED_IN_PROGRESS));
     // A request of maint's own can wait for days, and it stays when the node's sentinel is removed.
     let is_stale = |query: &LastQuery| {
-        run.input.maintenance.spec.own_cause().is_some()
+        (run.input.maintenance.spec.own_cause().is_some() || run.roll().is_some())
             && run.kured_location().is_none_or(|location| run.input.now >= after(query.at, silence_limit(&location)))
     };
     annotated || run.last_query().is_some_and(|query| query.is_confirmed() && !is_stale(&query))

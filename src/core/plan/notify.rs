@@ -114,10 +114,12 @@ impl Run<'_> {
 
     /// Withdraws the go of a run that was cancelled. The user may not have acted yet.
     pub(super) fn notify_go_cancelled(&mut self, by: &Author) {
-        let headline = format!("{} was cancelled: do not start", self.node_name());
+        let (node, abort) = (self.node_name(), format!("maint cancel {} --accept", self.name()));
+        let headline = format!("do not start on {node}: the go is withdrawn");
         let cancelled = Notification::new(MessageKind::Go, Severity::Warning, headline)
-            .line(format!("{by} cancelled the run after the go"))
-            .next_step(NextStep::optional("If you have already acted", format!("maint done {}", self.name())))
+            .line(format!("{by} asked to cancel, but the run continues in case someone has acted"))
+            .line(format!("{node} stays cordoned, and is verified if it comes back"))
+            .next_step(NextStep::optional("If nobody has acted, uncordon the node and end the run", abort))
             .resolves(self.open_notifications(MessageKind::Go));
         self.notify(cancelled);
     }
@@ -157,6 +159,7 @@ impl Run<'_> {
         let mut ended = match (phase, self.status.outcome.parse()) {
             // The newer request sends its own notifications.
             (_, Ok(Outcome::Superseded)) => return,
+            (_, Ok(Outcome::RollStopped)) => return self.notify_roll_stopped(why),
             (Phase::Succeeded, _) => self.succeeded(),
             _ => self.not_maintained(phase, why),
         };
@@ -217,6 +220,7 @@ impl Run<'_> {
             .lines(self.dns_outage())
             .lines((is_schedulable && self.status.node.is_some()).then(|| format!("{node} is schedulable")))
             .lines(stops_window.then(|| "no other run starts in this window".to_owned()))
+            .lines(self.other_requests())
             .reason(self.cause())
     }
 

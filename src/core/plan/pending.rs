@@ -15,6 +15,7 @@ use crate::facts::{Item, Maintenance, Node, Source};
 use crate::gates;
 use crate::scheduling::fleet::{self, Quorums};
 use crate::scheduling::queue::{Queue, Wait};
+use crate::scheduling::roll::Turn;
 use crate::windows::WindowState;
 
 /// Seconds between evaluations of an unattended request while no window is open.
@@ -22,6 +23,8 @@ const CLOSED_WINDOW_POLL_SECONDS: i64 = 600;
 /// Seconds between evaluations of a blocked unattended request while a window is open. Each evaluation runs all gates,
 /// including the matrix, and most blocks take minutes to resolve. Manual requests are evaluated more often.
 const OPEN_WINDOW_POLL_SECONDS: i64 = 30;
+/// Seconds after its start timeout until a request of a roll ends although nothing blocks it. It was overlooked then.
+const LATE_TURN_SECONDS: i64 = 300;
 
 pub(super) fn step(run: &mut Run<'_>) {
     if run.status.step_started_at.is_none() {
@@ -42,6 +45,9 @@ pub(super) fn step(run: &mut Run<'_>) {
         let why = format!("superseded by {newer}");
         run.end(Phase::Cancelled, Outcome::Superseded.as_str(), why);
         return;
+    }
+    if let Some(why) = run.roll_stop() {
+        return run.end(Phase::Cancelled, Outcome::RollStopped.as_str(), why);
     }
     if let Some(why) = run.early_command_error() {
         return run.end(Phase::Failed, Outcome::ActionNotStarted.as_str(), why);
@@ -69,6 +75,9 @@ pub(super) fn step(run: &mut Run<'_>) {
     run.status.pool = run.input.settings.pool_of(node).map(|pool| pool.name.clone()).unwrap_or_default();
     if let Some(why) = grant::withdrawal_reason(run, node) {
         return run.end(Phase::Cancelled, Outcome::WishWithdrawn.as_str(), why);
+    }
+    if waits_for_roll(run) {
+        return;
     }
     if let Some(why) = sentinel::start_error(run, node) {
         return run.end(Phase::Failed, Outcome::ActionNotStarted.as_str(), why);
@@ -123,6 +132,24 @@ fn wait_while_blocked(run: &mut Run<'_>, why: &str) {
     wait_or_time_out(run, why);
 }
 
+/// Whether it is not the request's turn in its roll, or no longer. The wait counts as a block, so that a replica on the
+/// node may lead meanwhile.
+fn waits_for_roll(run: &mut Run<'_>) -> bool {
+    if let Some(Wait { why, .. }) = run.roll_wait() {
+        run.status.set_wait(&why);
+        wait_while_blocked(run, &why);
+        if run.turn() == Some(Ok(Turn::Incomplete)) {
+            run.requeue_in(FAST_POLL_SECONDS);
+        }
+        return true;
+    }
+    let is_late = run.roll().is_some() && has_waited(run, start_timeout(run).saturating_add(LATE_TURN_SECONDS));
+    if is_late {
+        wait_or_time_out(run, "no leader could start it when its turn came");
+    }
+    is_late
+}
+
 /// The request keeps its place in the queue meanwhile.
 fn wait_for_storage(run: &mut Run<'_>, end: Timestamp) {
     let time = crate::text::duration(run.settings().settle_for_seconds);
@@ -170,23 +197,31 @@ fn waits_in_queue(run: &mut Run<'_>) -> bool {
     true
 }
 
-/// Why this request must wait in the queue, if so. Manual requests never wait.
+/// Why this request must wait in the queue, if so. A manual request waits only for its roll.
 pub(super) fn queue_wait(run: &Run<'_>) -> Option<Wait> {
     let StepInput { facts, settings, placement, now, .. } = *run.input;
     if run.trigger() == Trigger::Manual {
-        return None;
+        return run.roll_wait();
     }
-    let Some(items) = run.current(&facts.maintenances, Maintenance::SPEC.max_age_seconds) else {
-        return Some(Wait::short("cannot read the other requests"));
-    };
-    if let Some(Item::Malformed(malformed)) = items.iter().find(|item| matches!(item, Item::Malformed(_))) {
-        return Some(Wait::short(format!("{} is malformed and may be ahead in the queue", malformed.object)));
-    }
-    let Some(own) = facts.maintenances.valid().find(|listed| listed.metadata.name == run.name()) else {
-        return Some(Wait::short("this Maintenance is not listed by the API yet"));
+    let own = match listed(run) {
+        Ok(own) => own,
+        Err(wait) => return Some(wait),
     };
     let queue = Queue::new(facts, settings, placement.map(|leader| leader.node.as_str()), now);
     queue.wait(own, run.status.healthy_since.as_ref().and_then(Time::instant))
+}
+
+/// This request in a current list of all Maintenances. Fails if its place among them is unknown.
+pub(super) fn listed<'a>(run: &Run<'a>) -> Result<&'a Maintenance, Wait> {
+    let maintenances = &run.input.facts.maintenances;
+    let Some(items) = run.current(maintenances, Maintenance::SPEC.max_age_seconds) else {
+        return Err(Wait::short("cannot read the other requests"));
+    };
+    if let Some(Item::Malformed(malformed)) = items.iter().find(|item| matches!(item, Item::Malformed(_))) {
+        return Err(Wait::short(format!("{} is malformed and may be ahead in the queue", malformed.object)));
+    }
+    let own = maintenances.valid().find(|listed| listed.metadata.name == run.name());
+    own.ok_or_else(|| Wait::short("this Maintenance is not listed by the API yet"))
 }
 
 /// The leader's pod is on the target. Hands over to another replica once no other run is in flight.
@@ -263,11 +298,23 @@ fn start_timeout(run: &Run<'_>) -> i64 {
     run.input.maintenance.spec.start_timeout_seconds.unwrap_or(run.settings().start_timeout_seconds)
 }
 
-/// Whether a manual request has waited for its start timeout. An unparsable start time counts as timed out.
+/// Whether a manual request has waited for its start timeout.
 pub(super) fn has_timed_out(run: &Run<'_>) -> bool {
+    has_waited(run, start_timeout(run))
+}
+
+/// Whether a manual request has waited this long. In a roll, the time counts from its turn. An unparsable start time
+/// counts as timed out.
+fn has_waited(run: &Run<'_>, seconds: i64) -> bool {
+    let turn = match run.turn() {
+        None => None,
+        Some(Ok(Turn::Now(since))) => since,
+        Some(Err(_)) if run.roll().is_some_and(|roll| roll.position == 1) => None,
+        Some(_) => return false,
+    };
     let started = run.status.step_started_at.as_ref().and_then(Time::instant);
     run.trigger() == Trigger::Manual
-        && started.is_none_or(|started| run.input.now >= after(started, start_timeout(run)))
+        && started.is_none_or(|started| run.input.now >= after(started.max(turn.unwrap_or(started)), seconds))
 }
 
 /// The window in which an unattended run starts. `None` for a manual run or an overridden window.

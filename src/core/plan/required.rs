@@ -112,6 +112,10 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
             sources.extend(super::storage::sources(settings));
         }
     }
+    if phase == Phase::BackingOut {
+        // The result says which requests return.
+        sources.insert(SourceId::Maintenances);
+    }
     if phase == Phase::BackingOut && maintenance.status.as_ref().is_some_and(|status| status.drain.is_some()) {
         // The result names the volumes that lost a replica during the drain.
         sources.extend(super::storage::gate(settings).into_iter().flat_map(|gate| gate.reads_at(Moment::Settle)));

@@ -24,17 +24,32 @@ pub(super) fn step(run: &mut Run<'_>) {
         }
         return run.enter(Phase::Verifying, "the action finished and the node is Ready");
     }
-    if failure::hold_on_failure(run, node) {
+    if failure::hold_on_failure(run, node) || failure::abort_external(run) {
         return;
     }
     if run.is_past_deadline() {
         let (outcome, why) = timeout_outcome(run, node);
         return run.hold(outcome.as_str(), Severity::Critical, why);
     }
+    note_missing_reboot(run, node);
     // Watches report the node, kured's lock and the Maintenance, but not the action pod.
     if run.action() == Ok(Action::Pod) && node.is_ready() {
         run.requeue_in(FAST_POLL_SECONDS);
     }
+}
+
+/// While a node shows no sign of the reboot that a user has reported, the run still waits for that user.
+fn note_missing_reboot(run: &mut Run<'_>, node: &Node) {
+    let spec = &run.input.maintenance.spec;
+    let done = spec.action_done.as_ref().filter(|done| !done.failed && !spec.command_waits && run.status.reboots);
+    let Some(done) = done else { return };
+    let (outcome, state) = if node.is_ready() {
+        (Outcome::NodeDidNotReboot.as_str(), "but the node has not rebooted yet")
+    } else {
+        ("", "and the node is not back yet")
+    };
+    outcome.clone_into(&mut run.status.outcome);
+    run.status.message = format!("{} reported the action as done, {state}", done.author());
 }
 
 /// Whether the node is Ready after the reboot or action that the scope requires.

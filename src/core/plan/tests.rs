@@ -28,6 +28,7 @@ mod recovery;
 mod regressions;
 mod released;
 mod requests;
+mod roll;
 mod simulation;
 mod stability;
 mod storage;

@@ -30,7 +30,7 @@ pub struct QueueWait {
     pub requests: u32,
     /// A gate blocks the request, but its status still claims a place in the queue.
     pub blocks_queue: bool,
-    /// The request has exceeded its start timeout.
+    /// The request must end: it has exceeded its start timeout, or its roll has stopped.
     pub timed_out: bool,
 }
 
@@ -78,7 +78,7 @@ pub fn queue_wait(input: &StepInput<'_>) -> Option<QueueWait> {
         ends_at: ends.filter(|end| *end > input.now).min(),
         requests: u32::try_from(requests.count()).unwrap_or(u32::MAX),
         blocks_queue,
-        timed_out: pending::has_timed_out(&run),
+        timed_out: pending::has_timed_out(&run) || run.roll_stop().is_some(),
     })
 }
 

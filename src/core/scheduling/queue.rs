@@ -1,12 +1,15 @@
 //! The order of requests, and how many may start. The reconciler, the forecast and the commands all use it.
 //!
-//! Manual requests are not queued. The others start stage by stage, and the oldest first, so none starves. The leader's
+//! Manual requests are not queued, but those of a [roll](super::roll) keep its order.
+//! The others start stage by stage, and the oldest first, so none starves. The leader's
 //! node is last in its stage, because it needs a leader change. A blocked request is skipped until it is unblocked, so
 //! that one unhealthy node does not delay all others. A request that a run blocked keeps its position until it has been
 //! evaluated after that run. The gates enforce the limits; the queue only decides who starts. If runs may overlap,
 //! `parallel` adds its rules.
 
 mod parallel;
+
+use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
@@ -94,9 +97,17 @@ impl<'a> Queue<'a> {
     /// Puts requests in the order in which they start. Manual ones are first.
     pub fn order<'r, T>(&self, requests: impl IntoIterator<Item = (Request<'r>, T)>) -> Vec<T> {
         let stages = Order::of(&self.fleet, self.now);
+        let place = |run: &'a Maintenance| {
+            run.request.roll.as_ref().map(|roll| (run.metadata.name.as_str(), (roll.id.as_str(), roll.position)))
+        };
+        let rolls: BTreeMap<_, _> = self.facts.maintenances.valid().filter_map(place).collect();
         let mut requests: Vec<_> = requests.into_iter().collect();
         requests.sort_by_cached_key(|(request, _)| {
-            ((!request.is_manual).then(|| stages.stage(request.node)), self.key(*request))
+            (
+                (!request.is_manual).then(|| stages.stage(request.node)),
+                rolls.get(request.name).copied(),
+                self.key(*request),
+            )
         });
         requests.into_iter().map(|(_, item)| item).collect()
     }

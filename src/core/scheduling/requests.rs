@@ -4,6 +4,7 @@
 //! backs out is tried again in the next window. A node with an active Maintenance gets none, regardless of who
 //! requested that one.
 
+mod after_end;
 mod held_back;
 #[cfg(test)]
 mod tests;
@@ -19,6 +20,7 @@ use crate::config::Settings;
 use crate::facts::{self, Facts, Item, Node};
 use crate::kured::{LockLocations, find_locks, is_gated, kured_container, request, sentinel_of};
 
+pub use after_end::{AfterEnd, returning_request};
 pub use held_back::{HeldBack, held_back};
 pub use triggers::{NodeTrigger, TriggerMarks, marks_to_write, spent_triggers, triggers_of};
 

@@ -29,6 +29,9 @@ pub(super) struct Stored {
     /// The term of the leader that wrote it. Release 0.1.0 advances the term and leaves this document behind.
     term: i64,
     pub(super) settings: Value,
+    /// The leader follows `spec.roll`. An earlier one of the same version omits this.
+    #[serde(default)]
+    rolls: bool,
 }
 
 impl Stored {
@@ -49,7 +52,7 @@ impl Stored {
         let redact =
             |key: &str, text: &str| if key == "template" { Some(REDACTED.to_owned()) } else { redact_url(text) };
         edit_strings(&mut settings, "", &redact);
-        Self { version: VERSION.to_owned(), term, settings }
+        Self { version: VERSION.to_owned(), term, settings, rolls: true }
     }
 
     pub(super) fn parse(text: &str) -> Result<Self, String> {
@@ -70,6 +73,8 @@ pub struct Published {
     pub settings: Settings,
     /// The entries that this version does not understand, such as `run.new_key`.
     pub ignored: Vec<String>,
+    /// Whether it starts the requests of a rolling reboot in their order.
+    pub supports_rolls: bool,
 }
 
 impl Published {
@@ -77,7 +82,7 @@ impl Published {
     /// Fails if the document is damaged.
     pub fn read(data: &BTreeMap<String, String>) -> Result<Option<Self>, String> {
         let Some(text) = data.get(names::STATE_SETTINGS_KEY) else { return Ok(None) };
-        let Stored { version, term, mut settings } = Stored::parse(text)?;
+        let Stored { version, term, mut settings, rolls } = Stored::parse(text)?;
         if data.get(names::STATE_TERM_KEY).is_some_and(|latest| parse_term(latest).is_ok_and(|latest| latest > term)) {
             return Ok(None);
         }
@@ -89,7 +94,7 @@ impl Published {
         let mut ignored = Vec::new();
         while ignored.len() <= MAX_IGNORED {
             let error = match serde_path_to_error::deserialize(&settings) {
-                Ok(settings) => return Ok(Some(Self { version, settings, ignored })),
+                Ok(settings) => return Ok(Some(Self { version, settings, ignored, supports_rolls: rolls })),
                 Err(error) => error,
             };
             if !remove(&mut settings, &error.path().iter().collect::<Vec<_>>()) {
@@ -171,9 +176,20 @@ mod tests {
             [[custom]]\nid = 'custom-a'\n\
             cel = { api_version = 'v1', kind = 'Pod', resource = 'pods', expression = 'true' }\n";
         for settings in [Settings::default(), settings(text)] {
-            let expected = Published { version: VERSION.to_owned(), settings: settings.clone(), ignored: Vec::new() };
+            let expected = Published {
+                version: VERSION.to_owned(),
+                settings: settings.clone(),
+                ignored: Vec::new(),
+                supports_rolls: true,
+            };
             assert_eq!(Published::read(&data(&Stored::new(&settings, 3), 3)), Ok(Some(expected)));
         }
+    }
+
+    #[test]
+    fn an_earlier_leader_supports_no_rolls() {
+        let stored = Stored::parse(r#"{"version": "0.2.0", "term": 3, "settings": {}}"#).expect("a document");
+        assert!(!Published::read(&data(&stored, 3)).expect("valid").expect("current").supports_rolls);
     }
 
     #[test]
@@ -210,7 +226,7 @@ mod tests {
             "max_nodes_per_window": 3, "telepathy": true, "limits": {"max_unavailable": 2, "new_key": 1},
             "gates": {"gitops": "off", "new-gate": "warn"}, "gitops": {"moments": ["start", "new-moment"]},
         });
-        let stored = Stored { version: "9.0.0".to_owned(), term: 1, settings: newer };
+        let stored = Stored { rolls: true, version: "9.0.0".to_owned(), term: 1, settings: newer };
         let mut read = Published::read(&data(&stored, 1)).expect("readable").expect("published");
         read.ignored.sort();
         assert_eq!(read.ignored, ["gates.new-gate", "gitops.moments[1]", "limits.new_key", "telepathy"]);

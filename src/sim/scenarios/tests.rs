@@ -13,6 +13,7 @@ mod plain_drain;
 mod queries;
 mod request_counts;
 mod retries;
+mod roll;
 mod scenarios;
 mod seeds;
 mod tenant;

@@ -1,21 +1,20 @@
 //! `maint reboot` for several nodes, or for a window: selects and orders the nodes, and asks for one confirmation.
 
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
-use maint_core::api::{Phase, SourceId, UnknownName};
+use maint_core::api::{Phase, SourceId};
 use maint_core::config::{Scope, Settings};
-use maint_core::facts::{Facts, Item, Node};
 use maint_core::preview::{self};
 use maint_core::scheduling::requests::sort_for_roll;
 use maint_core::text::{count, sanitize};
 
-use super::target::Target;
+use super::target::{Target, select_nodes};
 use super::{Reboot, roll, tonight};
 use crate::cli::action::choose_action;
-use crate::cli::cluster::{Session, name_and_phase, node_items};
+use crate::cli::cluster::{Session, name_and_phase};
 use crate::cli::interrupt::Interrupts;
 use crate::cli::output::{self, Clock, Origin, PlanHeader, PlanReport, RebootReport, RebootResult, RebootRow};
 use crate::cli::request::{confirm, in_progress};
-use crate::cli::{Common, Exit, Failure};
+use crate::cli::{Common, Exit};
 
 /// What the order, the actions and the start times depend on.
 const SOURCES: &[SourceId] = &[
@@ -37,7 +36,7 @@ pub(super) async fn run(
     interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
 ) -> anyhow::Result<Exit> {
     let facts = session.facts(SOURCES).await;
-    let mut nodes = select(args, &facts)?;
+    let mut nodes = select_nodes(&args.nodes, args.selector.as_ref(), &facts)?;
     let leader = session.leader_node(&facts).await;
     sort_for_roll(&mut nodes, session.leader_settings(), leader.as_deref());
     let active = session.unfinished().await?;
@@ -70,6 +69,10 @@ pub(super) async fn run(
         common.print(&report, output::reboot)?;
         return Ok(report.verdict().map_or(Exit::Success, Exit::from));
     }
+    let mode = match targets.first().filter(|_| !args.tonight) {
+        Some(first) => Some(Box::pin(roll::Mode::choose(session, &first.spec, args.detach)).await?),
+        None => None,
+    };
     if !args.request.yes {
         let (expected, what) = match targets.as_slice() {
             [other] => (other.spec.node_name.clone(), "the node name"),
@@ -77,37 +80,9 @@ pub(super) async fn run(
         };
         confirm(&prompt(&session.cluster(), spec, &targets, what), &expected, "the answer does not match")?;
     }
-    if args.tonight {
-        return Box::pin(tonight::queue(session, common, &targets)).await;
-    }
+    let Some(mode) = mode else { return Box::pin(tonight::queue(session, common, &targets)).await };
     // Install the handlers only now, so that Ctrl-C at the prompt exits.
-    Box::pin(roll::run(session, common, &targets, interrupts()?)).await
-}
-
-/// The nodes that the arguments name or select, each once.
-fn select<'a>(args: &Reboot, facts: &'a Facts) -> anyhow::Result<Vec<&'a Node>> {
-    let is_named = |name: &str| args.nodes.iter().any(|named| named == name);
-    for item in node_items(facts)? {
-        // Its labels are unknown, so it may be one of the selected nodes.
-        if let Item::Malformed(malformed) = item
-            && (args.nodes.is_empty() || is_named(malformed.object.short()))
-        {
-            return Err(Failure { exit: Exit::Unknown, text: malformed.to_string() }.into());
-        }
-    }
-    let names = || facts.nodes.valid().map(|node| node.metadata.name.clone());
-    if let Some(unknown) = args.nodes.iter().find(|named| !names().any(|name| name == **named)) {
-        return Err(Failure::usage(UnknownName::new("node", unknown, names().collect()).to_string()).into());
-    }
-    let is_selected = |node: &&Node| match &args.selector {
-        Some(selection) => selection.selector().matches(&node.metadata.labels),
-        None => args.all || is_named(&node.metadata.name),
-    };
-    let nodes: Vec<&Node> = facts.nodes.valid().filter(is_selected).collect();
-    if nodes.is_empty() {
-        return Err(Failure::usage("no node matches\n  hint: kubectl get nodes --show-labels").into());
-    }
-    Ok(nodes)
+    Box::pin(roll::run(session, common, &targets, mode, interrupts()?)).await
 }
 
 /// Evaluates each node on its own. With `--tonight`, windows, halts and holds are evaluated at its start time.
@@ -134,7 +109,7 @@ fn prompt(cluster: &str, spec: &MaintenanceSpec, targets: &[Target], what: &str)
     let mut lines = vec![format!("cluster   {cluster}"), format!("scope     {}", spec.scope)];
     lines.push(match targets.first().and_then(|target| target.begins.as_ref()) {
         Some(begins) => format!("starts    {}", begins.message),
-        None => "starts    now, one node after another; the first run that does not succeed stops the rest".to_owned(),
+        None => "starts    now, one node after another; a run that fails or is held ends the rest".to_owned(),
     });
     lines.extend(spec.overrides.iter().map(|entry| format!("override  {}: {}", entry.gate, entry.reason)));
     for target in targets {

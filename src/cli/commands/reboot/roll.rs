@@ -1,42 +1,84 @@
 //! A rolling reboot now: one manual run after another.
 //!
-//! The next run is requested only after the previous one has succeeded. Nothing is therefore left to start later if a
-//! run fails or this process ends.
+//! All requests are stored at once, and the leader starts them in order. If it or its CRD is too old for that, this
+//! process requests each run after the previous one has succeeded.
 
-use maint_core::api::Phase;
-use maint_core::text::{quoted, sanitize};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, Roll};
+use maint_core::api::{Outcome, Phase};
+use maint_core::scheduling::roll::is_left_out;
+use maint_core::text::{count, quoted, sanitize};
+use maint_engine::controller::MaintenanceStore as _;
+use maint_engine::request::Field;
 
 use super::target::Target;
-use crate::cli::cluster::Session;
+use crate::cli::cluster::{Permission, Session, explain};
+use crate::cli::commands::operator::{after_end, send};
+use crate::cli::confirmation::await_leader;
 use crate::cli::follow::{WatchEnd, Watcher, conclude};
 use crate::cli::interrupt::Interrupts;
 use crate::cli::output::{self, RebootReport, RebootResult, RebootRow};
-use crate::cli::request::{create, load_target};
-use crate::cli::{Common, Exit, Output, terminal};
+use crate::cli::request::{create, in_progress, load_target};
+use crate::cli::{Common, Exit, Failure, Output, terminal};
 
-/// Reboots the nodes in order. The exit code is that of the first run that does not succeed.
+/// The number of random characters in the ID of a roll.
+const ID_LENGTH: usize = 10;
+
+/// Who starts the runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Mode {
+    /// The leader, while this process watches.
+    Watched,
+    /// The leader alone.
+    Detached,
+    /// This process.
+    Local,
+}
+
+impl Mode {
+    /// Finds out whether the cluster can store a roll of requests like `spec`.
+    /// Fails if it cannot and the user wants to `detach`, or if the user may not create requests.
+    pub(super) async fn choose(session: &Session, spec: &MaintenanceSpec, detach: bool) -> anyhow::Result<Self> {
+        let why = if session.installation.published.as_ref().is_some_and(|leader| leader.supports_rolls) {
+            let id = session.rng.suffix(ID_LENGTH);
+            let name = format!("roll-{id}");
+            let spec = MaintenanceSpec { roll: Some(Roll { id, position: 1, size: 1 }), ..spec.clone() };
+            let stored = session.requests.create_as_dry_run(&Maintenance::new(&name, spec)).await;
+            if stored.map_err(|error| explain(error, Permission::CREATE))?.spec.roll.is_some() {
+                return Ok(if detach { Self::Detached } else { Self::Watched });
+            }
+            "the CRD is outdated (maint crds | kubectl apply -f -)"
+        } else {
+            "the leader is of an earlier release, or its version is unknown"
+        };
+        let why = format!("the rolling reboot cannot be stored in the cluster, because {why}");
+        if detach {
+            return Err(Failure::usage(format!("{why}\n  hint: omit --detach, or use --tonight")).into());
+        }
+        terminal::stderr(&format!(
+            "warning: {why}; this command requests each run and must keep running, and only Ctrl-C stops it\n"
+        ))?;
+        Ok(Self::Local)
+    }
+}
+
+/// Reboots the nodes in order. The exit code is 0 only if each of them has rebooted.
 pub(super) async fn run(
     session: &Session,
     common: &Common,
     targets: &[Target],
-    mut interrupts: Interrupts,
+    mode: Mode,
+    interrupts: Interrupts,
 ) -> anyhow::Result<Exit> {
-    let mut rows: Vec<_> = targets.iter().map(|target| target.row(RebootResult::NotRequested, None, "")).collect();
-    let mut result = Ok(Exit::Success);
-    for (index, (target, row)) in targets.iter().zip(&mut rows).enumerate() {
-        let position = format!("{} of {}", index + 1, targets.len());
-        match Box::pin(reboot(session, common, target, &position, row, interrupts)).await {
-            Ok((Exit::Success, returned)) => interrupts = returned,
-            other => {
-                // A closed pipe counts as success elsewhere, but here it leaves nodes out.
-                result = other.map(|(exit, _)| exit).map_err(|error| match error.downcast::<std::io::Error>() {
-                    Ok(error) => anyhow::anyhow!("the rolling reboot stopped: {error}"),
-                    Err(error) => error,
-                });
-                break;
-            }
-        }
-    }
+    let rows = targets.iter().map(|target| target.row(RebootResult::NotRequested, None, "")).collect();
+    let mut progress = Progress { session, common, targets, rows, stored: Vec::new() };
+    // A closed pipe counts as success elsewhere, but here nodes may be left out.
+    let result =
+        Box::pin(progress.run(mode, interrupts)).await.map_err(|error| match error.downcast::<std::io::Error>() {
+            Ok(error) if mode == Mode::Local => anyhow::anyhow!("the rolling reboot stopped: {error}"),
+            Ok(error) => anyhow::anyhow!("stopped watching the rolling reboot: {error}\n  hint: maint status"),
+            Err(error) => error,
+        });
+    let rows = progress.rows;
     let left: Vec<String> =
         rows.iter().filter(|row| row.result == RebootResult::NotRequested).map(|row| quoted(&row.node)).collect();
     let printed = common.print(&RebootReport::new(rows, session.now()), output::reboot);
@@ -51,50 +93,203 @@ pub(super) async fn run(
     result
 }
 
-/// Requests one run and watches it. `row` always describes what is known.
-async fn reboot(
-    session: &Session,
-    common: &Common,
-    target: &Target,
-    position: &str,
-    row: &mut RebootRow,
-    mut interrupts: Interrupts,
-) -> anyhow::Result<(Exit, Interrupts)> {
-    let (node, pending) = load_target(session, &target.spec.node_name).await?;
-    if !node.boot_id.is_empty() && node.boot_id != target.node.boot_id {
-        *row = target.row(RebootResult::Skipped, None, "it has rebooted since this command started");
-        return Ok((Exit::Success, interrupts));
-    }
-    if interrupts.is_pending().await {
-        return Ok((Exit::Interrupted, interrupts));
-    }
-    *row = target.row(RebootResult::Stopped, None, "the request failed");
-    let maintenance = create(session, &target.spec, &node, &pending).await?;
-    let name = maintenance.name();
-    *row = target.row(RebootResult::Unfinished, Some(name), format!("see: maint show {name}"));
-    terminal::stderr(&format!(
-        "{position}: requested {name} with action {} (Ctrl-C lets this run continue and requests no other)\n",
-        target.spec.action
-    ))?;
-    let mut watcher = Watcher::for_new(session, &maintenance, interrupts);
-    let ended = watcher.watch(None).await?;
-    let interrupts = watcher.into_interrupts();
-    match &ended {
-        WatchEnd::Finished(maintenance) => {
-            let (status, phase) = (maintenance.status.clone().unwrap_or_default(), maintenance.phase());
-            let (result, exit) = match phase {
-                Phase::Succeeded => (RebootResult::Succeeded, Exit::Success),
-                _ => (RebootResult::Stopped, Exit::NeedsAttention),
+struct Progress<'a> {
+    session: &'a Session,
+    common: &'a Common,
+    targets: &'a [Target],
+    /// What is known of each target.
+    rows: Vec<RebootRow>,
+    /// The request of each target, if the roll is stored.
+    stored: Vec<Maintenance>,
+}
+
+impl Progress<'_> {
+    async fn run(&mut self, mode: Mode, mut interrupts: Interrupts) -> anyhow::Result<Exit> {
+        let (session, targets) = (self.session, self.targets);
+        if mode != Mode::Local {
+            if !self.store(&mut interrupts).await? {
+                return Ok(Exit::Interrupted);
+            }
+            let stored = format!("stored a rolling reboot of {} in {}", count(targets.len(), "node"), session.source());
+            terminal::stderr(&format!("{stored}; it continues if this terminal closes\n"))?;
+            terminal::stderr("  see: maint status\n  to leave nodes out: maint cancel NODE...\n")?;
+        }
+        if mode == Mode::Detached {
+            return Ok(Exit::Success);
+        }
+        let mut exit = Exit::Success;
+        for (index, target) in targets.iter().enumerate() {
+            let maintenance = match self.stored.get(index).cloned() {
+                Some(maintenance) => maintenance,
+                None if interrupts.is_pending().await => return Ok(Exit::Interrupted),
+                None => match self.request(index).await? {
+                    Some(maintenance) => maintenance,
+                    None if self.rows[index].result == RebootResult::Skipped => continue,
+                    None => {
+                        exit = Exit::NeedsAttention;
+                        continue;
+                    }
+                },
             };
-            *row = target.row(result, Some(name), format!("{phase} ({}): {}", status.outcome, status.message));
-            // The report is the only JSON document.
-            if common.output == Output::Json {
-                return Ok((exit, interrupts));
+            let name = maintenance.name();
+            self.rows[index] = target.row(RebootResult::Unfinished, Some(name), format!("see: maint show {name}"));
+            terminal::stderr(&format!(
+                "{} of {}: requested {name} with action {} (Ctrl-C lets this run continue and starts no other)\n",
+                index + 1,
+                targets.len(),
+                target.spec.action
+            ))?;
+            let mut watcher = Watcher::for_new(session, &maintenance, interrupts);
+            let ended = watcher.watch(None).await?;
+            interrupts = watcher.into_interrupts();
+            let continues = self.record(index, name, &ended);
+            if !continues {
+                // Before the current run is cancelled for lack of a leader, which would let the next one start.
+                self.end_after(index, matches!(ended, WatchEnd::Interrupted(_) | WatchEnd::NoLeader)).await;
+            }
+            let of_run = match (&ended, self.rows[index].result) {
+                (_, RebootResult::Skipped) => Exit::Success,
+                // The report is the only JSON document.
+                (WatchEnd::Finished(_), RebootResult::Succeeded) if self.common.output == Output::Json => Exit::Success,
+                (WatchEnd::Finished(_), _) if self.common.output == Output::Json => Exit::NeedsAttention,
+                _ => conclude(session, self.common, name, &target.spec.author(), ended).await?,
+            };
+            if !continues {
+                return Ok(of_run);
+            }
+            if of_run != Exit::Success {
+                exit = of_run;
             }
         }
-        WatchEnd::Deleted => *row = target.row(RebootResult::Stopped, Some(name), "the Maintenance was deleted"),
-        WatchEnd::NoLeader => *row = target.row(RebootResult::Stopped, Some(name), "no leader picked up the run"),
-        WatchEnd::Interrupted(_) => {}
+        Ok(exit)
     }
-    Ok((conclude(session, common, name, &target.spec.author(), ended).await?, interrupts))
+
+    /// Creates all requests. Returns false if interrupted. The leader starts none of them unless the last one exists.
+    async fn store(&mut self, interrupts: &mut Interrupts) -> anyhow::Result<bool> {
+        let (session, targets) = (self.session, self.targets);
+        // The prompt may have been open for long.
+        let mut active = session.unfinished().await?;
+        active.retain(|run| !run.phase().is_terminal());
+        let is_target = |run: &Maintenance| targets.iter().any(|target| target.spec.node_name == run.spec.node_name);
+        if let Some(running) = active.iter().find(|run| run.phase() != Phase::Pending && is_target(run)) {
+            return Err(in_progress(running));
+        }
+        let (id, size) = (session.rng.suffix(ID_LENGTH), i64::try_from(targets.len())?);
+        for ((position, target), row) in (1..).zip(targets).zip(&mut self.rows) {
+            if interrupts.is_pending().await {
+                return Ok(false);
+            }
+            let spec = MaintenanceSpec {
+                roll: Some(Roll { id: id.clone(), position, size }),
+                boot_id: Some(target.node.boot_id.clone()).filter(|boot| !boot.is_empty()),
+                ..target.spec.clone()
+            };
+            let pending: Vec<Maintenance> =
+                active.iter().filter(|run| run.spec.node_name == spec.node_name).cloned().collect();
+            "the request failed".clone_into(&mut row.message);
+            let created = create(session, &spec, &target.node, &pending).await?;
+            *row = target.row(RebootResult::NotRequested, Some(created.name()), "never starts: the roll is incomplete");
+            self.stored.push(created);
+        }
+        for (row, stored) in self.rows.iter_mut().zip(&self.stored) {
+            row.result = RebootResult::Queued;
+            row.message = stored.spec.roll.as_ref().map(ToString::to_string).unwrap_or_default();
+        }
+        Ok(true)
+    }
+
+    /// Requests a run of a roll that is not stored. Returns `None` if the node has rebooted or was cancelled meanwhile.
+    async fn request(&mut self, index: usize) -> anyhow::Result<Option<Maintenance>> {
+        let (session, target, row) = (self.session, &self.targets[index], &mut self.rows[index]);
+        let (node, pending) = load_target(session, &target.spec.node_name).await?;
+        if !node.boot_id.is_empty() && node.boot_id != target.node.boot_id {
+            *row = target.row(RebootResult::Skipped, None, "it has rebooted since this command started");
+            return Ok(None);
+        }
+        for earlier in target.pending.iter().filter(|earlier| earlier.spec.cancel.is_none()) {
+            let current = session.maintenances.get(earlier.name()).await;
+            if current.map_err(|error| explain(error, Permission::READ))?.is_some_and(|run| run.spec.cancel.is_some()) {
+                let why = "its request was cancelled since this command started";
+                *row = target.row(RebootResult::Stopped, Some(earlier.name()), why);
+                return Ok(None);
+            }
+        }
+        *row = target.row(RebootResult::Stopped, None, "the request failed");
+        create(session, &target.spec, &node, &pending).await.map(Some)
+    }
+
+    /// Records how watching a run ended. Returns whether the roll continues.
+    fn record(&mut self, index: usize, name: &str, ended: &WatchEnd) -> bool {
+        let (target, row) = (&self.targets[index], &mut self.rows[index]);
+        match ended {
+            WatchEnd::Finished(run) => {
+                *row = finished(target, run);
+                let has_left = run.phase() == Phase::Cancelled && is_left_out(outcome(run));
+                return run.phase() == Phase::Succeeded || (has_left && !self.stored.is_empty());
+            }
+            WatchEnd::Deleted => *row = target.row(RebootResult::Stopped, Some(name), "the Maintenance was deleted"),
+            WatchEnd::NoLeader => *row = target.row(RebootResult::Stopped, Some(name), "no leader picked up the run"),
+            WatchEnd::Interrupted(_) => {}
+        }
+        false
+    }
+
+    /// Waits for the end of the stored requests after this one. Unless this process `cancels` them, the leader ends them.
+    async fn end_after(&mut self, index: usize, cancels: bool) {
+        let session = self.session;
+        let Some(rest) = self.stored.get_mut(index + 1..).filter(|rest| !rest.is_empty()) else { return };
+        let (targets, rows) = (&self.targets[index + 1..], &mut self.rows[index + 1..]);
+        let mut ours = Vec::new();
+        // From the last, so that none gets its turn meanwhile.
+        for ((run, target), row) in rest.iter_mut().zip(targets).zip(rows.iter_mut()).rev() {
+            if let Ok(Some(current)) = session.maintenances.get(run.name()).await {
+                *run = current;
+            }
+            *row = target.row(RebootResult::NotRequested, Some(run.name()), "the rolling reboot has stopped");
+            if cancels && !run.phase().is_terminal() && run.spec.cancel.is_none() {
+                let command = session.command(&target.spec.author(), run);
+                match send(session, run.name(), Field::Cancel, &command).await {
+                    Ok(()) => ours.push(run.name().to_owned()),
+                    Err(error) => {
+                        let why =
+                            format!("NOT cancelled, so it still starts ({error}); run `maint cancel {}`", run.name());
+                        *row = target.row(RebootResult::Unfinished, Some(run.name()), why);
+                    }
+                }
+            }
+        }
+        // Without a response, they end once a leader handles them.
+        let _ = await_leader(session, rest, |run| run.phase().is_terminal()).await;
+        for ((run, target), row) in rest.iter().zip(targets).zip(rows) {
+            if run.phase().is_terminal() {
+                let is_ours = run.phase() == Phase::Cancelled && ours.iter().any(|name| name == run.name());
+                let ended = finished(target, run);
+                *row = RebootRow { result: if is_ours { RebootResult::NotRequested } else { ended.result }, ..ended };
+            }
+        }
+        let facts = session.facts(after_end::SOURCES).await;
+        for run in rest.iter() {
+            let is_cancelled = run.spec.cancel.is_some() || ours.iter().any(|name| name == run.name());
+            for note in after_end::notes(session, &facts, run.name(), is_cancelled) {
+                // The result matters more than a failure to print a note.
+                let _ = terminal::stderr(&format!("note: {note}\n"));
+            }
+        }
+    }
+}
+
+fn outcome(run: &Maintenance) -> &str {
+    run.status.as_ref().map_or("", |status| status.outcome.as_str())
+}
+
+/// The row of a run that has finished or is held.
+fn finished(target: &Target, run: &Maintenance) -> RebootRow {
+    let result = match (run.phase(), outcome(run).parse()) {
+        (Phase::Succeeded, _) => RebootResult::Succeeded,
+        (_, Ok(Outcome::WishWithdrawn)) => RebootResult::Skipped,
+        (_, Ok(Outcome::RollStopped)) => RebootResult::NotRequested,
+        _ => RebootResult::Stopped,
+    };
+    let message = run.status.as_ref().map_or("", |status| status.message.as_str());
+    target.row(result, Some(run.name()), format!("{} ({}): {message}", run.phase(), outcome(run)))
 }

@@ -1,10 +1,14 @@
-//! A node of a reboot request, and its row in the report.
+//! The nodes of a reboot request, and their rows in the report.
 
+use maint_core::api::UnknownName;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
-use maint_core::facts::Node;
+use maint_core::config::PodSelection;
+use maint_core::facts::{Facts, Item, Node};
 use maint_core::preview::{ActionChoice, StartTime};
 
+use crate::cli::cluster::node_items;
 use crate::cli::output::{RebootResult, RebootRow};
+use crate::cli::{Exit, Failure};
 
 /// A node to reboot.
 pub(super) struct Target {
@@ -29,4 +33,35 @@ impl Target {
             message: message.into(),
         }
     }
+}
+
+/// The nodes that are named or selected, each once. Without names and a selector, all nodes.
+/// Fails if there are none, or if a name is unknown.
+pub fn select_nodes<'a>(
+    given: &[String],
+    selector: Option<&PodSelection>,
+    facts: &'a Facts,
+) -> anyhow::Result<Vec<&'a Node>> {
+    let is_named = |name: &str| given.iter().any(|named| named == name);
+    for item in node_items(facts)? {
+        // Its labels are unknown, so it may be one of the selected nodes.
+        if let Item::Malformed(malformed) = item
+            && (given.is_empty() || is_named(malformed.object.short()))
+        {
+            return Err(Failure { exit: Exit::Unknown, text: malformed.to_string() }.into());
+        }
+    }
+    let names = || facts.nodes.valid().map(|node| node.metadata.name.clone());
+    if let Some(unknown) = given.iter().find(|named| !names().any(|name| name == **named)) {
+        return Err(Failure::usage(UnknownName::new("node", unknown, names().collect()).to_string()).into());
+    }
+    let is_selected = |node: &&Node| match selector {
+        Some(selection) => selection.selector().matches(&node.metadata.labels),
+        None => given.is_empty() || is_named(&node.metadata.name),
+    };
+    let nodes: Vec<&Node> = facts.nodes.valid().filter(is_selected).collect();
+    if nodes.is_empty() {
+        return Err(Failure::usage("no node matches\n  hint: kubectl get nodes --show-labels").into());
+    }
+    Ok(nodes)
 }

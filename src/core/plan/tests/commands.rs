@@ -53,8 +53,10 @@ const CANCEL: &[Row] = &[
     Row { name: "the pod came during the rollback", spec: reboot, setup: healthy, events: &[(Acting, 1, cancel), (BackingOut, 3, late_pod)], end: "Succeeded Proven", effects: "add-finalizer cordon evict uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: WARNED, text: "anna cancelled the run after commit" },
     Row { name: "no pod came", spec: reboot, setup: healthy, events: &[(Acting, 1, cancel)], end: "Cancelled Cancelled", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "cancelled by anna" },
     Row { name: "after commit", spec: reboot, setup: healthy, events: &[(Returning, 1, cancel)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: WARNED, text: "anna cancelled the run after commit: maint still verifies the node" },
-    Row { name: "after the go: the operator is notified", spec: idle_operator, setup: healthy, events: &[(Returning, 1, cancel)], end: "Held NodeDidNotReboot", effects: "add-finalizer cordon evict", node: "cordoned by maint, owned", messages: "started:info go:info go:warning held:critical", text: "worker2 was cancelled: do not start\n- anna cancelled the run after the go\n- if you have already \
-         acted:\nmaint done worker2-1" },
+    Row { name: "after the go: the operator is notified", spec: idle_operator, setup: healthy, events: &[(Returning, 1, cancel)], end: "Held NodeDidNotReboot", effects: "add-finalizer cordon evict", node: "cordoned by maint, owned", messages: "started:info go:info go:warning held:critical", text: "anna asked to cancel, but the run continues in case someone has acted" },
+    Row { name: "after the go, with --accept", spec: idle_operator, setup: healthy, events: &[(Returning, 1, cancel_accept)], end: "Cancelled AcceptedUnproven", effects: ROLLED_BACK, node: "schedulable", messages: "started:info go:info backed-out:warning", text: "anna cancelled the run and accepted the node without verification" },
+    Row { name: "after a `done` without a reboot, with --accept", spec: idle_operator, setup: healthy, events: &[(Returning, 1, report_done), (Returning, 1, cancel_accept)], end: "Cancelled AcceptedUnproven", effects: ROLLED_BACK, node: "schedulable", messages: "started:info go:info backed-out:warning", text: "anna cancelled the run and accepted" },
+    Row { name: "after the go, with --accept during a halt", spec: idle_operator, setup: healthy, events: &[(Returning, 1, halt), (Returning, 1, cancel_accept), (Held, 2, unhalt)], end: "Cancelled AcceptedUnproven", effects: ROLLED_BACK, node: "schedulable", messages: "started:info go:info held:warning backed-out:warning", text: "the run ends after `maint unhalt`" },
     Row { name: "while verifying, --accept does not count", spec: reboot, setup: healthy, events: &[(Returning, 0, break_path), (Verifying, 1, cancel_accept)], end: "Held KubeletUnreachable", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: "started:info held:critical", text: "cancelled the run after commit" },
     Row { name: "while held", spec: reboot, setup: stays_down, events: &[(Held, 1, cancel)], end: "Held NodeNotBack", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: "started:info held:critical", text: "anna cancelled the run while it was held: the node is left unchanged until `maint cancel worker2-1 \
          --accept`" },
@@ -103,4 +105,14 @@ fn cancels_and_deletions() {
 #[test]
 fn resumes() {
     check(RESUME);
+}
+
+#[test]
+fn a_run_still_waits_for_the_user_after_a_done_without_a_reboot() {
+    let mut sim = Simulation::new(idle_operator());
+    sim.run_until(Returning, 1);
+    report_done(&mut sim);
+    sim.advance();
+    let step = sim.scene.maintenance.expect("a Maintenance").next_steps().remove(0);
+    assert_eq!((step.required, step.command.as_str()), (true, "maint cancel worker2-1 --accept"));
 }

@@ -60,6 +60,7 @@ const fn cases(outcome: Outcome) -> &'static [Case] {
         Outcome::HandoverTimeout => &[(reboot, healthy, &[(Draining, 0, no_dns)], repair)],
         Outcome::WindowClosed => &[(reboot, closes_and_pods_stay, &[], repair)],
         Outcome::StartTimeout => &[(manual, other_is_down, &[], repair)],
+        Outcome::RollStopped => &[(super::roll::second, healthy, &[], nothing)],
         Outcome::NodeOnHold => &[(reboot, pods_stay, &[(Draining, 1, hold)], nothing), (reboot, healthy, &[(Returning, 1, hold)], nothing)],
         Outcome::OtherNodeUnavailable => &[(operator, pods_stay, &[(Draining, 1, other_down)], repair)],
         Outcome::Cancelled => &[(reboot, pods_stay, &[(Draining, 1, cancel)], nothing)],

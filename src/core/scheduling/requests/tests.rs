@@ -141,6 +141,49 @@ fn run(cause: Option<&str>, phase: &str, outcome: &str, hours: i64) -> Value {
 }
 
 #[test]
+fn the_end_of_a_run_says_which_requests_end_or_return() {
+    let manual = || {
+        let mut manual = run(None, "Pending", "", 1);
+        manual["spec"] = json!({"nodeName": "worker2", "scope": "reboot", "action": "pod", "trigger": "manual"});
+        manual
+    };
+    let replaced = |cause| run(cause, "Cancelled", "Superseded", 9);
+    let (kured, skip) = ("kured will ask again shortly if worker2 still needs a reboot", "maint skip worker2");
+    // The node's runs, of which the last ends; whether a user cancelled it; and a part of each sentence.
+    let rows: [(Vec<Value>, bool, &[&str]); 9] = [
+        (vec![run(None, "Pending", "", 1)], true, &[kured, skip]),
+        (vec![run(None, "Pending", "", 0)], true, &["kured will ask again at ", skip]),
+        (vec![run(None, "BackingOut", "DrainDeadline", 1)], false, &[kured]),
+        (vec![replaced(None), manual()], true, &[kured, skip]),
+        (vec![run(None, "Cancelled", "WishWithdrawn", 9), manual()], true, &[]),
+        (vec![run(Some("user"), "Pending", "", 1)], true, &[]),
+        (
+            vec![replaced(Some("user")), manual()],
+            true,
+            &["run-9 has ended too; to queue it again: maint reboot worker2"],
+        ),
+        (vec![replaced(Some("user")), manual()], false, &["the request run-9 returns now"]),
+        (vec![manual()], true, &[]),
+    ];
+    let settings = settings(TRIGGERS);
+    let sentences = |node: &Value, runs: &[Value], is_cancelled| {
+        let name = runs[runs.len() - 1]["metadata"]["name"].as_str().expect("a name");
+        AfterEnd::of(&facts(node, runs), &settings, name, is_cancelled, now()).map(|end| end.sentences(&settings))
+    };
+    for (row, (runs, is_cancelled, expected)) in rows.into_iter().enumerate() {
+        let found = sentences(&node("worker2"), &runs, is_cancelled).expect("the same boot");
+        let fits = found.len() == expected.len() && found.iter().zip(expected).all(|(text, part)| text.contains(part));
+        assert!(fits, "{row}: {found:?}");
+    }
+    let mut other = node("worker2");
+    label(&mut other, "reboot", "1");
+    let found = sentences(&other, &[manual()], true).expect("the same boot");
+    assert!(found[0].ends_with("while its trigger applies (label reboot=1)") && found[1].ends_with(skip), "{found:?}");
+    other["status"]["nodeInfo"]["bootID"] = json!("new");
+    assert_eq!(sentences(&other, &[run(None, "Pending", "", 1)], true), None);
+}
+
+#[test]
 fn a_users_request_returns_until_the_node_reboots_or_it_is_cancelled() {
     let user = |phase, outcome| run(Some("user"), phase, outcome, 9);
     let cancelled = |mut run: Value| {

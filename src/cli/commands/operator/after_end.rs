@@ -1,0 +1,34 @@
+//! The notes on the requests that end, continue or return when a run is cancelled.
+
+use maint_core::api::SourceId;
+use maint_core::api::v1alpha1::Maintenance;
+use maint_core::facts::Facts;
+use maint_core::scheduling::requests::AfterEnd;
+use maint_core::scheduling::roll::continues_with;
+use maint_core::text::{list, quoted, sanitize};
+
+use crate::cli::cluster::Session;
+
+/// The sources of the notes.
+pub const SOURCES: &[SourceId] = &[SourceId::Nodes, SourceId::Maintenances];
+/// The most nodes that a note names.
+const MAX_NODES: usize = 10;
+
+/// What follows for the node of the run `name`, which ends without a reboot.
+pub fn notes(session: &Session, facts: &Facts, name: &str, is_cancelled: bool) -> Vec<String> {
+    if facts.nodes.known().is_none() || facts.maintenances.known().is_none() {
+        return vec!["cannot determine whether the node's request returns; see `maint status`".to_owned()];
+    }
+    let settings = session.leader_settings();
+    let found = AfterEnd::of(facts, settings, name, is_cancelled, session.now());
+    found.iter().flat_map(|found| found.sentences(settings)).map(|note| sanitize(&note)).collect()
+}
+
+/// The nodes with which the run's rolling reboot continues, if any.
+pub fn roll_note(facts: &Facts, run: &Maintenance) -> Option<String> {
+    let nodes = continues_with(facts, run.spec.roll.as_ref()?, run.name());
+    let words: Vec<String> = nodes.iter().copied().map(quoted).collect();
+    let all = if words.len() > MAX_NODES { "--all".to_owned() } else { words.join(" ") };
+    let note = format!("the rolling reboot continues with {}; to stop it: maint cancel {all}", list(&nodes, MAX_NODES));
+    (!nodes.is_empty()).then(|| sanitize(&note))
+}

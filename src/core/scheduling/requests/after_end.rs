@@ -1,0 +1,107 @@
+//! What becomes of a node's need for a reboot when a run ends without one. Commands and notifications both say it.
+
+use jiff::Timestamp;
+
+use super::{triggers_of, unserved};
+use crate::api::names::ANNOTATION_LAST_QUERY;
+use crate::api::{Action, Document as _, LastQuery, Outcome, Phase, Trigger};
+use crate::config::Settings;
+use crate::facts::{Facts, Maintenance, Node};
+use crate::kured::backoff::{Attempt, Backoff};
+use crate::notification::local_time;
+use crate::text::quoted;
+
+/// What requests the reboot of a node again.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Requester {
+    Kured,
+    /// A trigger of this name.
+    Trigger(String),
+    /// A user, with the Maintenance of this name.
+    User(String),
+}
+
+/// What follows the end of a run that did not reboot its node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AfterEnd {
+    node: String,
+    is_cancelled: bool,
+    requesters: Vec<Requester>,
+    /// The end of the backoff, if there is one.
+    not_before: Option<Timestamp>,
+    /// A user's earlier request that ends with the run.
+    ended: Option<String>,
+}
+
+impl AfterEnd {
+    /// For the run `name`, which the facts may still show as unfinished. `is_cancelled` is whether a user cancelled it.
+    /// `None` if the facts lack the run or its node, or the node has rebooted.
+    pub fn of(facts: &Facts, settings: &Settings, name: &str, is_cancelled: bool, now: Timestamp) -> Option<Self> {
+        let mut own = facts.maintenances.valid().find(|run| run.metadata.name == name)?.clone();
+        own.request.is_cancelled |= is_cancelled;
+        let node = facts.nodes.named(&own.node_name)?;
+        if Attempt::from(&own).boot_id.is_some_and(|boot| boot != node.boot_id) {
+            return None;
+        }
+        let mut runs = runs_of(facts, node);
+        runs.retain(|run| run.metadata.name != name);
+        let stood = unserved(node, &runs);
+        runs.push(&own);
+        let stands = unserved(node, &runs);
+        let by_kured = is_requested_by_kured(node, &runs).then_some(Requester::Kured);
+        let by_trigger = triggers_of(node, settings, now).into_iter().next().map(|trigger| trigger.name);
+        let others = [stands.map(|name| Requester::User(name.to_owned())), by_trigger.map(Requester::Trigger)];
+        Some(Self {
+            node: own.node_name.clone(),
+            is_cancelled: own.request.is_cancelled,
+            requesters: by_kured.into_iter().chain(others.into_iter().flatten()).collect(),
+            not_before: Backoff::of(node, runs.iter().copied(), now).map(|backoff| backoff.until),
+            ended: stood.filter(|_| stands.is_none()).map(str::to_owned),
+        })
+    }
+
+    /// One sentence for each request that ends or returns. After a cancel, the last says how to keep the node up.
+    pub fn sentences(&self, settings: &Settings) -> Vec<String> {
+        let (node, word) = (&self.node, quoted(&self.node));
+        let when = |otherwise: &str| {
+            self.not_before.map_or_else(|| otherwise.to_owned(), |at| format!("at {}", local_time(at, settings)))
+        };
+        let ended = self.ended.iter().map(|name| {
+            format!("the earlier request {name} has ended too; to queue it again: maint reboot {word} --tonight")
+        });
+        let returns = self.requesters.iter().map(|requester| match requester {
+            Requester::Kured => format!("kured will ask again {} if {node} still needs a reboot", when("shortly")),
+            Requester::Trigger(name) => {
+                format!("the request returns {} while its trigger applies ({name})", when("now"))
+            }
+            Requester::User(name) => format!("the request {name} returns {} and waits for a window", when("now")),
+        });
+        let skip = (self.is_cancelled && !self.requesters.is_empty())
+            .then(|| format!("to keep {node} up until the next window has closed: maint skip {word}"));
+        ended.chain(returns).chain(skip).collect()
+    }
+}
+
+/// The finished Maintenance of a user's request that will return, if the node has one. Cancelling it ends the request.
+pub fn returning_request<'a>(facts: &'a Facts, node: &str) -> Option<&'a str> {
+    let node = facts.nodes.named(node)?;
+    let runs = runs_of(facts, node);
+    unserved(node, &runs).filter(|_| runs.iter().all(|run| run.is_finished()))
+}
+
+fn runs_of<'a>(facts: &'a Facts, node: &Node) -> Vec<&'a Maintenance> {
+    facts.maintenances.valid().filter(|run| run.node_name == node.metadata.name).collect()
+}
+
+/// Whether kured has asked to end this boot, and has not fallen silent since. After the start of a run, its queries may
+/// be caused by maint's own sentinel.
+fn is_requested_by_kured(node: &Node, runs: &[&Maintenance]) -> bool {
+    let shows_request = |run: &&&Maintenance| {
+        let is_its_own = run.trigger == Trigger::Unattended && run.request.cause.is_none();
+        let query = run.metadata.annotations.get(ANNOTATION_LAST_QUERY).filter(|_| !run.started);
+        let has_asked = query.is_some_and(|text| LastQuery::parse(text).is_ok_and(|query| query.is_confirmed()));
+        run.action == Action::Kured && run.request.boot_id == node.boot_id && (is_its_own || has_asked)
+    };
+    let latest = runs.iter().filter(shows_request).max_by_key(|run| run.created);
+    latest.is_some_and(|run| run.phase != Phase::Succeeded && run.outcome != Outcome::WishWithdrawn.as_str())
+}

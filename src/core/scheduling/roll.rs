@@ -1,0 +1,103 @@
+//! The order of a rolling reboot: manual requests that name the same roll, and start one after another.
+//!
+//! A request starts once all earlier ones have succeeded or were left out. Any other end of an earlier one stops the
+//! roll, and so does a run that was held or a Maintenance that is missing. Nothing starts until the last request exists.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+
+use crate::api::v1alpha1::Roll;
+use crate::api::{Outcome, Phase, after};
+use crate::facts::{Facts, Maintenance};
+
+/// How long after the creation of one request the next must exist.
+const CREATION_SECONDS: i64 = 60;
+
+/// Whether a request of a roll may start.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Turn<'a> {
+    /// It may. Holds the time at which the last earlier request ended, if there is one.
+    Now(Option<Timestamp>),
+    /// It waits for this earlier request.
+    After(&'a Maintenance),
+    /// It waits until the remaining requests have been created.
+    Incomplete,
+    /// It must never start, for this reason.
+    Stopped(String),
+}
+
+/// Whether a run that was cancelled with this outcome leaves its roll, which continues without it.
+pub fn is_left_out(outcome: &str) -> bool {
+    matches!(outcome.parse(), Ok(Outcome::Cancelled | Outcome::Superseded | Outcome::WishWithdrawn))
+}
+
+/// The requests of a roll, by position.
+fn members<'a>(facts: &'a Facts, roll: &Roll) -> BTreeMap<i64, &'a Maintenance> {
+    let position =
+        |run: &Maintenance| run.request.roll.as_ref().filter(|its| its.id == roll.id).map(|its| its.position);
+    facts.maintenances.valid().filter_map(|run| Some((position(run)?, run))).collect()
+}
+
+/// The turn of the request at this place. The facts must list it, and all Maintenances must be readable.
+pub fn turn<'a>(facts: &'a Facts, roll: &Roll, now: Timestamp) -> Turn<'a> {
+    let members = members(facts, roll);
+    let (mut ahead, mut stopped, mut since, mut has_started) = (None, None, None, false);
+    for position in (1..roll.position).rev() {
+        let Some(run) = members.get(&position).copied() else {
+            return Turn::Stopped(format!("request {position} of {} was deleted", roll.size));
+        };
+        if let Some(why) = failure(run) {
+            return Turn::Stopped(why);
+        }
+        if run.outcome == Outcome::RollStopped.as_str() {
+            stopped = Some(run);
+        } else if !run.is_finished() {
+            ahead = ahead.or(Some(run));
+        }
+        since = since.max(run.ended());
+        // Its start has settled the requests before it, so their Maintenances are no longer needed.
+        has_started = run.started;
+        if has_started {
+            break;
+        }
+    }
+    let is_complete = has_started || members.contains_key(&roll.size);
+    let newest = members.values().filter_map(|run| run.created).max();
+    match (stopped, ahead) {
+        (Some(run), _) => Turn::Stopped(format!("it ended at {} ({})", run.node_name, run.metadata.name)),
+        (None, Some(run)) => Turn::After(run),
+        (None, None) if is_complete => Turn::Now(since),
+        (None, None) if newest.is_some_and(|at| now < after(at, CREATION_SECONDS)) => Turn::Incomplete,
+        (None, None) => Turn::Stopped(format!("only {} of its {} requests exist", members.len(), roll.size)),
+    }
+}
+
+/// How a run stops its roll, if it does. One that was held does so even after it has recovered.
+fn failure(run: &Maintenance) -> Option<String> {
+    let (node, name, outcome) = (&run.node_name, &run.metadata.name, &run.outcome);
+    if run.phase.effective() == Phase::Held || run.held_at.is_some() {
+        return Some(format!("the run on {node} was held ({name})"));
+    }
+    let is_harmless = run.phase == Phase::Succeeded
+        || (run.phase == Phase::Cancelled && (is_left_out(outcome) || outcome == Outcome::RollStopped.as_str()));
+    (run.is_finished() && !is_harmless).then(|| format!("the run on {node} ended with {outcome} ({name})"))
+}
+
+/// The requests of the roll that have not had their turn and that no user has cancelled, in order. After the roll has
+/// stopped, these are the nodes that it did not reboot.
+pub fn remaining<'a>(facts: &'a Facts, roll: &Roll) -> Vec<&'a Maintenance> {
+    let remains = |run: &&Maintenance| {
+        (run.phase == Phase::Pending && !run.request.is_cancelled) || run.outcome == Outcome::RollStopped.as_str()
+    };
+    members(facts, roll).into_values().filter(remains).collect()
+}
+
+/// The nodes that the roll will still reboot after the request `name` has left it, in order.
+pub fn continues_with<'a>(facts: &'a Facts, roll: &Roll, name: &str) -> Vec<&'a str> {
+    let waits = |run: &&Maintenance| run.phase == Phase::Pending && run.metadata.name != name;
+    remaining(facts, roll).into_iter().filter(waits).map(|run| run.node_name.as_str()).collect()
+}
