@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use crate::support::maint;
+use crate::support::{Run, maint};
 
-/// Queues requests, finds their cause in the output, and cancels one. The others stay pending.
+/// Queues requests, finds their cause in the output, and cancels one. A roll then replaces the others.
 pub fn assert_requests_are_queued(kubeconfig: &str) {
     let run = |arguments: &[&str]| maint(&[arguments, &["--kubeconfig", kubeconfig]].concat());
     let rows: &[(&[&str], i32, &str)] = &[
@@ -30,4 +30,30 @@ pub fn assert_requests_are_queued(kubeconfig: &str) {
     assert!(nodes.iter().all(|node| node["result"] == "queued" && node["begins"]["when"] == "window"), "{queued}");
     let is_delayed = |node: &&Value| node["message"].as_str().is_some_and(|message| message.contains(" expected "));
     assert_eq!(nodes.iter().filter(is_delayed).count(), 1, "one of them waits for the other: {queued}");
+    assert_a_roll_is_stored_and_cancelled(run);
+}
+
+/// Needs queued requests for n2 and n3. A halt keeps the runs from starting.
+fn assert_a_roll_is_stored_and_cancelled(run: impl Fn(&[&str]) -> Run) {
+    let rows: &[(&[&str], i32, &str)] = &[
+        (&["halt", "--reason", "wait"], 0, "halted"),
+        (&["reboot", "n2", "-y", "--detach"], 0, "replaces the pending run"),
+        (&["cancel", "n2"], 0, "has ended too; to queue it again: maint reboot n2 --tonight"),
+        (&["reboot", "--all", "-y", "--detach"], 0, "3 of 3 in a rolling reboot"),
+        (&["cancel", "n3"], 0, "the rolling reboot continues with n"),
+        (&["status"], 0, "of 3 in a rolling reboot"),
+        (&["cancel", "n2", "n33"], 2, "unknown run `n33`"),
+        (&["cancel", "n2", "n3"], 0, "n3: no run or request to cancel"),
+        (&["cancel", "-l", "kubernetes.io/hostname=n2"], 0, "no run or request to cancel"),
+        (&["cancel", "--all", "--accept"], 2, "cannot be used with"),
+    ];
+    for (arguments, code, part) in rows {
+        let run = run(arguments);
+        assert!(run.code == *code && format!("{}{}", run.stdout, run.stderr).contains(part), "{run}");
+    }
+    let rest = run(&["cancel", "--all", "-o", "json"]);
+    let document: Value = serde_json::from_str(&rest.stdout).unwrap_or_else(|_| panic!("{rest}"));
+    let last = &document["runs"][0];
+    assert!(rest.code == 0 && last["node"] == "n1" && last["cancelled"] == true && last["confirmed"] == true, "{rest}");
+    assert_eq!(run(&["unhalt"]).code, 0);
 }

@@ -370,6 +370,53 @@ fn operator_commands_depend_on_the_phase() {
 }
 
 #[test]
+fn an_external_action_can_always_be_ended() {
+    let mut external = maintenance("Returning");
+    external["spec"]["action"] = json!("external");
+    let abort = "maint cancel worker2-x7k2m --accept";
+    for (boot, warns) in [("b1", true), ("b0", false)] {
+        external["status"]["node"]["bootIdBefore"] = json!(boot);
+        let run = Api::new().with_run(&external).maint(&["done", "worker2"]);
+        let has_warning = run.stdout.contains("warning: worker2 has not rebooted yet") && run.stdout.contains(abort);
+        assert_eq!((run.code, has_warning), (0, warns), "{run}");
+    }
+    external["spec"]["actionDone"] = json!({"by": "anna", "at": "2026-11-30T01:21:00Z"});
+    let run = Api::new().with_run(&external).maint(&["cancel", "worker2"]);
+    assert!(run.code == 0 && run.stdout.contains("NOT cancelled") && run.stdout.contains(abort), "{run}");
+    let api = Api::new().with_run(&external);
+    let run = api.maint(&["cancel", "worker2", "--accept"]);
+    assert!(run.code == 0 && api.writes()[0].1["spec"]["cancel"]["accept"] == true, "{run}");
+}
+
+#[test]
+fn cancel_says_what_returns_and_ends_a_request_between_its_attempts() {
+    let request = |phase, cause: Option<&str>| {
+        let mut request = maintenance(phase);
+        request["spec"] = json!({"nodeName": "worker2", "scope": "reboot", "action": "kured", "trigger": "unattended",
+            "bootID": "b1", "cause": cause});
+        request
+    };
+    let kured = ["note: kured will ask again", "maint skip worker2"];
+    let rows: [(Value, &[&str], i32, usize, &[&str]); 6] = [
+        (request("Pending", None), &["worker2"], 0, 1, &kured),
+        (request("Cancelled", None), &["worker2"], 6, 0, &kured),
+        (request("Cancelled", None), &["--all"], 0, 0, &kured),
+        (request("Failed", Some("user")), &["worker2"], 0, 1, &["the request does not return"]),
+        (request("Failed", Some("user")), &["--all"], 0, 1, &["the request does not return"]),
+        (request("Held", None), &["worker1", "worker2"], 6, 0, &["worker1: no run", "NOT cancelled: the run is Held"]),
+    ];
+    for (request, targets, code, writes, parts) in rows {
+        let api = Api::new().with_run(&request);
+        let run = api.maint(&[&["cancel"], targets].concat());
+        let text = format!("{}{}", run.stdout, run.stderr);
+        assert!(
+            (run.code, api.writes().len()) == (code, writes) && parts.iter().all(|part| text.contains(part)),
+            "{run}"
+        );
+    }
+}
+
+#[test]
 fn a_detached_reboot_prints_its_name() {
     let api = Api::new();
     let run = api.maint(&[

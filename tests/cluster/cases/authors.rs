@@ -112,6 +112,7 @@ async fn edits_of_a_run(admin: &Client, path: &str, user: &str, at: &Value) -> R
         (json!({"requestedByUsername": "admin"}), EDITED),
         (json!({"requestedByUsername": null}), EDITED),
         (json!({"overrides": null}), EDITED),
+        (json!({"roll": {"id": "a", "position": 1, "size": 1}}), EDITED),
         (json!({"overrides": [{"gate": "coredns-spread", "reason": "a case", "by": "ben"}]}), EDITED),
         (json!({"cancel": {"by": "ben"}}), EDITED),
         (json!({"cancel": {"verified": null}}), EDITED),

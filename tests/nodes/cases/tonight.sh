@@ -32,3 +32,14 @@ before=$(boot_id worker3)
 expect 0 "DONE: 2 of 2 nodes rebooted and verified" maint reboot worker2 worker3 --action pod --yes
 has_rebooted worker3 "$before"
 wait_until 120 nothing_is_left
+
+# A stored roll needs no terminal, and loses a node that is cancelled.
+roll=$(maint reboot worker2 worker3 --action pod --yes --detach -o json)
+first=$(jq -r '.nodes[0].node' <<<"$roll")
+second=$(jq -r '.nodes[1].node' <<<"$roll")
+before=$(boot_id "$second")
+wait_until 60 run_has "$second" '.message == "waits: 2 of 2 in a rolling reboot, after '"$first"'"'
+expect 0 "the run ended Cancelled" maint cancel "$second"
+wait_for_phase "$first" Succeeded
+wait_until 120 nothing_is_left
+assert_equal "$(boot_id "$second")" "$before"
