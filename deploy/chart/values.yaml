@@ -12,7 +12,7 @@ image:
 imagePullSecrets: []
 
 # maint's configuration, with the keys of config/maint.toml. The chart sets the namespaces. Quote "off", which YAML
-# reads as false.
+# reads as false. A key that ends in _seconds takes a number or a duration, such as 15m.
 config: {}
 #   mode: auto
 #   windows:

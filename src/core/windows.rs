@@ -11,12 +11,16 @@
 //! A cron expression selects local days and times, which follow the same rules. Blackouts are removed from the
 //! occurrences before anything else sees them, so a blackout's start is a hard stop like any other.
 //!
+//! [`Schedule::state`] decides whether a run may start, and looks only eight days ahead. To show when a window closes,
+//! use a [`Period`], which has no end if the window is always open.
+//!
 //! Only the `occurrence` module expands a window into occurrences.
 
 mod blackout;
 mod lint;
 mod occurrence;
 mod overdue;
+mod period;
 mod schedule;
 mod state;
 #[cfg(test)]
@@ -26,6 +30,7 @@ mod time_format;
 pub use blackout::BlackoutPeriod;
 pub use lint::Unusable;
 pub use occurrence::{HORIZON_YEARS, Occurrence};
+pub use period::Period;
 pub use schedule::Schedule;
 pub use state::{Closed, Open, WindowState};
 pub use time_format::{local, local_and_utc, local_time, utc_time};

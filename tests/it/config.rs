@@ -1,11 +1,29 @@
 //! Tests `maint config` and `--config`.
 
-use crate::support::{DUMP, assert_run, folder, maint, maint_with};
+use crate::support::{DUMP, Run, assert_run, folder, maint, maint_with, root};
+use crate::tidy::{files, read_text};
 
 #[test]
 fn the_shipped_file_is_valid() {
     let run = maint(&["config", "check", "config/maint.toml"]);
     assert_eq!((run.code, run.stdout.as_str()), (0, "config/maint.toml is valid\n"), "{run}");
+}
+
+/// The tests of the parser give each of these lines a duration.
+#[test]
+fn the_shipped_file_has_every_key_in_seconds() {
+    let shipped = read_text(&root().join("config/maint.toml"));
+    let mut keys = Vec::new();
+    for path in files("src/core/config", ".rs").into_iter().chain([root().join("src/core/config.rs")]) {
+        let source = read_text(&path);
+        let fields = source.lines().filter_map(|line| Some(line.strip_prefix("    pub ")?.split_once(": ")?.0));
+        keys.extend(fields.filter(|name| name.ends_with("_seconds")).map(|name| format!("{name} = ")));
+    }
+    assert!(keys.len() >= 31, "{keys:?}");
+    for key in &keys {
+        let lines = shipped.lines().filter(|line| line.trim_start_matches("# ").starts_with(key));
+        assert!(lines.count() >= keys.iter().filter(|other| *other == key).count(), "config/maint.toml lacks {key}");
+    }
 }
 
 #[test]
@@ -53,15 +71,39 @@ strategy = \"drain\"
 
 #[test]
 fn warns_about_settings_with_which_nothing_starts() {
-    let rows = [
-        ("mode = 'auto'", "warning: mode is auto, but no window is configured"),
-        ("election.lease_seconds = 21", "warning: `maint serve` refuses these settings: election.lease_seconds"),
-    ];
-    for (text, warning) in rows {
-        let (_folder, path) = folder(&[("maint.toml", text)]);
-        let run = maint(&["config", "check", &format!("{path}/maint.toml")]);
-        assert!(run.code == 0 && run.stderr.starts_with(warning), "{run}");
+    let run = check("mode = 'auto'");
+    assert!(run.code == 0 && run.stderr.starts_with("warning: mode is auto, but no window is configured"), "{run}");
+}
+
+fn check(text: &str) -> Run {
+    let (_folder, path) = folder(&[("maint.toml", text)]);
+    maint(&["config", "check", &format!("{path}/maint.toml")]).without(&path)
+}
+
+#[test]
+fn timing_that_the_service_refuses_is_an_error() {
+    for key in ["lease_seconds = 21", "renew_deadline_seconds = 25", "retry_seconds = 7", "renew_deadline_seconds = 9"]
+    {
+        let run = check(&format!("[election]\n{key}"));
+        assert_eq!((run.code, run.stdout.as_str()), (1, ""), "{run}");
+        assert!(run.stderr.starts_with("error: election.") && run.stderr.contains("DUMP/maint.toml:2:"), "{run}");
     }
+    let (_folder, path) = folder(&[("maint.toml", "election.lease_seconds = 21")]);
+    assert_eq!(maint(&["windows", "--config", &format!("{path}/maint.toml")]).code, 0);
+}
+
+#[test]
+fn blackouts_are_shown_in_words() {
+    let text = "blackouts = [{ name = 'holiday', from = '01-08', to = '05-08', zone = 'Europe/Berlin' }]";
+    assert_run!("config_blackout", check(text));
+}
+
+#[test]
+fn doctor_warns_of_a_hook_that_selects_no_node() {
+    let text = "hooks = [{ name = 'ceph', selector = 'storage=Ceph', pre.http.url = 'https://a.example' }]";
+    let (_folder, path) = folder(&[("maint.toml", text)]);
+    let run = maint(&["doctor", "--from", DUMP, "--config", &format!("{path}/maint.toml")]);
+    assert!(run.stdout.contains("hook ceph selects no node"), "{run}");
 }
 
 #[test]

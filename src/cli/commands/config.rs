@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::Subcommand;
 use maint_core::api::names;
-use maint_core::config::{ConfigError, ConfigErrors, Settings};
+use maint_core::config::{Blackout, ConfigError, ConfigErrors, Settings};
+use maint_core::election::{InvalidTiming, LeaseTiming};
+use maint_core::setup::doctor::{CheckResult, lint};
 use serde_json::{Value, json};
 
 use crate::cli::time::machine_clock;
@@ -47,14 +49,24 @@ impl Config {
 
 /// Validates a file. With `-o json`, an invalid or unreadable file also has a document.
 fn check(path: &Path, common: &Common) -> anyhow::Result<Exit> {
-    let parsed = parse(path);
-    let problems = parsed.iter().flat_map(|settings| maint_core::setup::doctor::lint(settings, machine_clock()));
-    let warnings: Vec<String> = problems.map(|problem| problem.message).collect();
-    for warning in &warnings {
-        terminal::stderr(&format!("warning: {warning}\n"))?;
+    let parsed = load(path).and_then(|(text, settings)| {
+        check_election(&settings, &text, path)?;
+        Ok(settings)
+    });
+    let problems: Vec<CheckResult> = parsed.iter().flat_map(|settings| lint(settings, machine_clock())).collect();
+    for problem in &problems {
+        let help = problem.remedy.iter().fold(String::new(), |all, line| all + "  help: " + line + "\n");
+        terminal::stderr(&format!("warning: {}\n{help}", problem.message))?;
     }
+    let warnings: Vec<&str> = problems.iter().map(|problem| problem.message.as_str()).collect();
+    let in_words =
+        |blackout: &Blackout| format!("blackout {}: {} ({})", blackout.name, blackout.in_words(), blackout.zone);
+    let blackouts: Vec<String> = parsed.iter().flat_map(|settings| &settings.blackouts).map(in_words).collect();
     match common.output {
-        Output::Text if parsed.is_ok() => terminal::stdout(&format!("{} is valid\n", path.display()))?,
+        Output::Text if parsed.is_ok() => {
+            let details = blackouts.iter().fold(String::new(), |all, line| all + "  " + line + "\n");
+            terminal::stdout(&format!("{} is valid\n{details}", path.display()))?;
+        }
         Output::Text => {}
         Output::Json => terminal::json(&json!({
             "apiVersion": names::OUTPUT_API_VERSION,
@@ -63,9 +75,22 @@ fn check(path: &Path, common: &Common) -> anyhow::Result<Exit> {
             "valid": parsed.is_ok(),
             "errors": parsed.as_ref().err().map(describe).unwrap_or_default(),
             "warnings": warnings,
+            "blackouts": blackouts,
         }))?,
     }
     parsed.map(|_| Exit::Success).map_err(|error| render(error, common))
+}
+
+/// Fails if `maint serve` refuses the timing. The other subcommands elect no leader, so they accept such a file.
+fn check_election(settings: &Settings, text: &str, path: &Path) -> Result<(), ConfigErrors> {
+    let Err(error) = LeaseTiming::try_from(&settings.election) else { return Ok(()) };
+    let key = match error {
+        InvalidTiming::LeaseTooShort { .. } => "election.lease_seconds",
+        InvalidTiming::DeadlineTooShort { .. } => "election.retry_seconds",
+    };
+    let (keys, file_name) = ([key, "election.renew_deadline_seconds"], path.display().to_string());
+    let help = "`maint serve` refuses these settings; remove [election] to use the defaults";
+    Err(ConfigErrors::at(text, &file_name, &keys, error.to_string(), help))
 }
 
 /// The entries of `errors` in the JSON output.
@@ -80,15 +105,16 @@ fn describe(error: &anyhow::Error) -> Vec<Value> {
 
 /// Reads a configuration file.
 pub fn read(path: &Path, common: &Common) -> anyhow::Result<Settings> {
-    parse(path).map_err(|error| render(error, common))
+    load(path).map(|(_, settings)| settings).map_err(|error| render(error, common))
 }
 
-fn parse(path: &Path) -> anyhow::Result<Settings> {
+/// The text of a file, and its settings.
+fn load(path: &Path) -> anyhow::Result<(String, Settings)> {
     let text =
         text_file::read(path, Settings::MAX_FILE_BYTES).with_context(|| format!("cannot read {}", path.display()))?;
     let settings = Settings::parse_with(&text, &path.display().to_string(), &maint_engine::cel::check)?;
     maint_engine::notify::check_templates(&settings).map_err(|error| anyhow::anyhow!("{}: {error}", path.display()))?;
-    Ok(settings)
+    Ok((text, settings))
 }
 
 /// Renders the errors of a file with the colors of stderr.

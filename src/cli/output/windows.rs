@@ -2,13 +2,13 @@
 
 use std::fmt::Write as _;
 
-use jiff::Timestamp;
 use jiff::civil::Date;
+use jiff::{SignedDuration, Timestamp};
 use maint_core::api::Status;
 use maint_core::config::{Mode, Settings, Zone};
 use maint_core::text::duration;
 use maint_core::windows::{
-    BlackoutPeriod, HORIZON_YEARS, Occurrence, WindowState, local, local_and_utc, local_time, utc_time,
+    BlackoutPeriod, HORIZON_YEARS, Occurrence, Period, WindowState, local, local_and_utc, local_time, utc_time,
 };
 use serde::Serialize;
 
@@ -38,6 +38,8 @@ pub struct WindowsReport {
     pub max_nodes_per_window: u32,
     /// Whether the mode and the windows allow an unattended run to start now. Gates and approvals are not checked.
     pub may_start: bool,
+    /// Whether a window is open and never closes.
+    pub always_open: bool,
     /// The current open period; `None` while closed.
     pub open: Option<OpenPeriodReport>,
     /// The occurrence that closed last; `None` while open.
@@ -58,12 +60,12 @@ pub struct OpenPeriodReport {
     /// The open occurrence that started first.
     #[serde(rename = "opening")]
     pub occurrence: OccurrenceReport,
-    /// The start of the uninterrupted open period.
-    pub since: Timestamp,
-    /// The latest time at which a run may start. It may be in the past.
-    pub latest_start: Timestamp,
-    /// The hard stop.
-    pub ends_at: Timestamp,
+    /// The start of the uninterrupted open period; `None` if that was more than a week ago.
+    pub since: Option<Timestamp>,
+    /// The latest time at which a run may start, which may be in the past; `None` if the period never closes.
+    pub latest_start: Option<Timestamp>,
+    /// The hard stop; `None` if the period never closes.
+    pub ends_at: Option<Timestamp>,
 }
 
 /// One window occurrence.
@@ -82,9 +84,12 @@ pub struct OccurrenceReport {
     pub starts_at: Timestamp,
     /// When it opens, in its time zone.
     pub local_start: String,
-    /// The latest time at which a run may start; `None` if a run takes longer than the open period.
+    /// The latest time at which a run may start in its open period; `None` if too little of the period is left, or if
+    /// the period never closes.
     pub latest_start: Option<Timestamp>,
-    /// When it closes.
+    /// When its open period closes, which includes the windows that overlap or touch it; `None` if it never does.
+    pub hard_stop: Option<Timestamp>,
+    /// When the occurrence itself closes.
     pub ends_at: Timestamp,
     /// When it closes, in its time zone.
     pub local_end: String,
@@ -96,18 +101,30 @@ impl WindowsReport {
     /// Evaluates the configured windows at `now`.
     pub fn new(settings: &Settings, now: Timestamp, clock: Clock) -> Self {
         let schedule = settings.schedule();
-        let to_report = |occurrence: Occurrence| {
-            let latest_start = schedule.latest_start(&occurrence);
-            OccurrenceReport::new(occurrence, latest_start)
-        };
-        let (open, last) = match schedule.state(now) {
-            WindowState::Closed(closed) => (None, closed.last.map(to_report)),
-            WindowState::Open(open) => {
-                let (since, latest_start, ends_at) = (open.since, open.latest_start, open.ends_at);
-                (Some(OpenPeriodReport { occurrence: to_report(open.occurrence), since, latest_start, ends_at }), None)
+        let current = schedule.period_at(now);
+        // The end of a long period takes time to find, so the occurrences in it share the result.
+        let mut known = current.clone();
+        let mut to_report = |occurrence: Occurrence| {
+            if known.as_ref().is_none_or(|period| period.ends_at.is_some_and(|end| end <= occurrence.starts_at)) {
+                known = schedule.period_at(occurrence.starts_at);
             }
+            OccurrenceReport::new(&occurrence, known.as_ref())
         };
-        let in_time = open.as_ref().is_some_and(|open| now <= open.latest_start);
+        let next = schedule.next(now, UPCOMING_COUNT).into_iter().map(&mut to_report).collect();
+        let last = match schedule.state(now) {
+            WindowState::Open(_) => None,
+            WindowState::Closed(closed) => closed.last,
+        };
+        // A blackout can split an occurrence, and its last part is the one that closed.
+        let period_of = |last: &Occurrence| schedule.period_at(last.ends_at - SignedDuration::from_secs(1));
+        let last = last.map(|last| OccurrenceReport::new(&last, period_of(&last).as_ref()));
+        let in_time = current.as_ref().is_some_and(|period| period.has_time_at(now));
+        let open = current.map(|period| OpenPeriodReport {
+            occurrence: OccurrenceReport::new(&period.occurrence, Some(&period)),
+            since: period.since,
+            latest_start: period.latest_start,
+            ends_at: period.ends_at,
+        });
         Self {
             header: Header::new(
                 "WindowsReport",
@@ -119,9 +136,10 @@ impl WindowsReport {
             expected_duration_seconds: settings.expected_duration_seconds,
             max_nodes_per_window: settings.max_nodes_per_window,
             may_start: in_time && settings.mode != Mode::Observe,
+            always_open: open.as_ref().is_some_and(|open| open.ends_at.is_none()),
             open,
             last,
-            next: schedule.next(now, UPCOMING_COUNT).into_iter().map(to_report).collect(),
+            next,
             blackouts: schedule.next_blackouts(now),
             has_windows: !schedule.is_empty(),
         }
@@ -160,26 +178,28 @@ impl WindowsReport {
             };
         };
         let (window, zone) = (&open.occurrence.window, &open.occurrence.rules);
-        let left = duration(open.ends_at.duration_since(self.now).as_secs());
-        let cause = self
-            .blackout_at(open.ends_at)
-            .map_or_else(String::new, |blackout| format!(", for blackout {}", blackout.name));
-        let stop = format!("hard stop in {left}, {}{cause}", local_and_utc(open.ends_at, zone));
-        if self.now > open.latest_start {
+        let status = if self.may_start { Status::Pass } else { Status::Warn };
+        let Some((latest_start, ends_at)) = open.latest_start.zip(open.ends_at) else {
+            return (status, "OPEN: always open; no hard stop".to_owned());
+        };
+        let left = duration(ends_at.duration_since(self.now).as_secs());
+        let cause =
+            self.blackout_at(ends_at).map_or_else(String::new, |blackout| format!(", for blackout {}", blackout.name));
+        let stop = format!("hard stop in {left}, {}{cause}", local_and_utc(ends_at, zone));
+        if self.now > latest_start {
             return (
                 Status::Warn,
                 format!("TOO LATE: {window} is open, but too little time remains for a run; {stop}"),
             );
         }
-        let latest = local_and_utc(open.latest_start, zone);
-        let status = if self.may_start { Status::Pass } else { Status::Warn };
+        let latest = local_and_utc(latest_start, zone);
         (status, format!("OPEN: {window}, runs may start until {latest}; {stop}"))
     }
 }
 
 impl OccurrenceReport {
-    fn new(occurrence: Occurrence, latest_start: Option<Timestamp>) -> Self {
-        let Occurrence { window, day, starts_at, ends_at, zone, .. } = &occurrence;
+    fn new(occurrence: &Occurrence, period: Option<&Period>) -> Self {
+        let Occurrence { window, day, starts_at, ends_at, zone, .. } = occurrence;
         Self {
             id: occurrence.id(),
             window: window.clone(),
@@ -187,17 +207,29 @@ impl OccurrenceReport {
             zone: zone.to_string(),
             starts_at: *starts_at,
             local_start: local(*starts_at, zone),
-            latest_start,
+            latest_start: period.and_then(|period| period.latest_start).filter(|latest| latest >= starts_at),
+            hard_stop: period.map_or(Some(*ends_at), |period| period.ends_at),
             ends_at: *ends_at,
             local_end: local(*ends_at, zone),
             rules: zone.clone(),
         }
     }
 
+    /// The latest start and the close are those of the open period.
     fn row(&self) -> Vec<String> {
-        let latest = self.latest_start.map_or_else(|| "never".to_owned(), |at| local_time(at, &self.rules));
-        let closes = local_time(self.ends_at, &self.rules);
-        let both = format!("{} to {}", utc_time(self.starts_at), utc_time(self.ends_at));
+        let time = |at: Timestamp| {
+            // After six days, the weekday does not identify the day.
+            let format = if at.duration_since(self.starts_at).as_hours() < 6 * 24 { local_time } else { local };
+            format(at, &self.rules)
+        };
+        let opens = utc_time(self.starts_at);
+        let (latest, closes, both) = match self.hard_stop {
+            Some(end) => {
+                let latest = self.latest_start.map_or_else(|| "never".to_owned(), time);
+                (latest, time(end), format!("{opens} to {}", utc_time(end)))
+            }
+            None => ("any time".to_owned(), "never".to_owned(), format!("from {opens}")),
+        };
         vec![self.id.clone(), self.local_start.clone(), latest, closes, both]
     }
 }
@@ -207,8 +239,12 @@ pub fn windows(report: &WindowsReport, style: Style) -> String {
     let (status, verdict) = report.verdict();
     let mut text = format!("{} {}\n", style.mark(status), style.status(status, &verdict));
     if let Some(open) = &report.open {
-        let since = local_and_utc(open.since, &open.occurrence.rules);
-        let _ = writeln!(text, "  window {}, open since {since}", open.occurrence.id);
+        let zone = &open.occurrence.rules;
+        let since = open.since.map_or_else(String::new, |since| format!(", open since {}", local_and_utc(since, zone)));
+        let _ = writeln!(text, "  window {}{since}", open.occurrence.id);
+        if report.always_open {
+            let _ = writeln!(text, "  its count of nodes lasts until {}", local_and_utc(open.occurrence.ends_at, zone));
+        }
     } else if let Some(last) = &report.last {
         let _ = writeln!(text, "  {} closed {}", last.id, local_and_utc(last.ends_at, &last.rules));
     }
@@ -226,11 +262,10 @@ pub fn windows(report: &WindowsReport, style: Style) -> String {
         report.now,
         if report.clock == Clock::Given { "as given by --at" } else { report.clock.describe() }
     );
-    push_table(
-        &mut text,
-        &["NEXT", "OPENS", "LATEST START", "CLOSES", "UTC"],
-        report.next.iter().map(OccurrenceReport::row),
-    );
+    if !report.always_open {
+        let rows = report.next.iter().map(OccurrenceReport::row);
+        push_table(&mut text, &["NEXT", "OPENS", "LATEST START", "CLOSES", "UTC"], rows);
+    }
     push_table(&mut text, &["BLACKOUT", "STARTS", "ENDS", "UTC"], report.blackouts.iter().map(blackout_row));
     text
 }
@@ -251,92 +286,4 @@ fn blackout_row(BlackoutPeriod { name, zone, starts_at, ends_at }: &BlackoutPeri
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::cli::output::testing::at;
-
-    fn report(text: &str, time: &str) -> WindowsReport {
-        WindowsReport::new(&Settings::parse(text, "f").expect("settings"), at(time), Clock::Given)
-    }
-
-    /// 2026-11-30 is a Monday, and 01:00Z is 02:00 in Berlin.
-    const NIGHT: &str =
-        r#"windows = [{ name = "night", days = ["mon"], start = "01:30", duration = "2h", zone = "Europe/Berlin" }]"#;
-
-    #[test]
-    fn first_line_shows_state_and_times() {
-        let auto = |text: &str| format!("mode = \"auto\"\n{text}");
-        let rows: [(&str, String, &str, bool, &str); 6] = [
-            (
-                "open",
-                auto(NIGHT),
-                "01:00:00",
-                true,
-                "√ OPEN: night, runs may start until Mon 2026-11-30 03:00 CET (2026-11-30T02:00Z); hard stop in \
-                 1h30m, Mon 2026-11-30 03:30 CET (2026-11-30T02:30Z)\n  window night-2026-11-30, open since Mon \
-                 2026-11-30 01:30 CET (2026-11-30T00:30Z)\n  mode auto",
-            ),
-            ("open, and observe", NIGHT.to_owned(), "01:00:00", false, "‼ OPEN: night, runs may start until "),
-            ("the last second to start", auto(NIGHT), "02:00:00", true, "√ OPEN: night"),
-            (
-                "too late",
-                auto(NIGHT),
-                "02:00:01",
-                false,
-                "‼ TOO LATE: night is open, but too little time remains for a run; hard stop in 29m59s, Mon",
-            ),
-            (
-                "closed",
-                auto(NIGHT),
-                "02:30:00",
-                false,
-                "– CLOSED: night opens in 6d22h, Mon 2026-12-07 01:30 CET (2026-12-07T00:30Z)\n  \
-                 night-2026-11-30 closed Mon 2026-11-30 03:30 CET (2026-11-30T02:30Z)\n",
-            ),
-            (
-                "none",
-                auto(""),
-                "01:00:00",
-                false,
-                "‼ NEVER: no window is configured, so no unattended run can start\n  mode auto",
-            ),
-        ];
-        for (name, text, time, may_start, expected) in rows {
-            let report = report(&text, time);
-            assert_eq!(report.may_start, may_start, "{name}");
-            let shown = windows(&report, Style::PLAIN);
-            assert!(shown.starts_with(expected), "{name}: {shown}");
-        }
-    }
-
-    #[test]
-    fn blackouts_are_named() {
-        let rows = [
-            ("from = '11-30'", "CLOSED: blackout freeze lasts until Tue 2026-12-01 00:00 UTC; night opens in 6d23h"),
-            (
-                "from = '11-30 02:00'",
-                "hard stop in 1h, Mon 2026-11-30 03:00 CET (2026-11-30T02:00Z), for blackout freeze\n",
-            ),
-            ("from = '01-01', to = '12-31'", "NEVER: no window opens outside a blackout in the next 10 years, so no"),
-            ("from = '11-29'", "  freeze    Mon 2027-11-29 00:00 UTC  Tue 2027-11-30 00:00 UTC  2027-11-29T00:00Z to "),
-        ];
-        for (dates, expected) in rows {
-            let text = format!("{NIGHT}\nblackouts = [{{ name = 'freeze', zone = 'UTC', {dates} }}]");
-            let shown = windows(&report(&text, "01:00:00"), Style::PLAIN);
-            assert!(shown.contains(expected), "{dates}: {shown}");
-        }
-    }
-
-    #[test]
-    fn adjacent_windows_share_their_time() {
-        let two = r#"windows = [
-            { name = "a", days = ["mon"], start = "02:00", duration = "20m", zone = "UTC" },
-            { name = "b", days = ["mon"], start = "02:20", duration = "20m", zone = "UTC" },
-        ]"#;
-        let report = report(two, "01:00:00");
-        let latest: Vec<Option<Timestamp>> = report.next.iter().take(2).map(|next| next.latest_start).collect();
-        assert_eq!(latest, [Some(at("02:10:00")), None]);
-        let shown = windows(&report, Style::PLAIN);
-        assert!(shown.contains("b-2026-11-30  Mon 2026-11-30 02:20 UTC  never "), "{shown}");
-    }
-}
+mod tests;

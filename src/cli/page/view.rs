@@ -188,7 +188,9 @@ fn facts(status: &StatusReport, windows: &WindowsReport, zone: &Zone) -> [[Strin
     let now = status.header.generated_at;
     let window = match (&windows.open, windows.next.first()) {
         (Some(open), _) => {
-            ["Window".to_owned(), "Open".to_owned(), format!("until {}", local_time(open.ends_at, zone))]
+            let format = |end: Timestamp| if end.duration_since(now).as_hours() < 6 * 24 { local_time } else { local };
+            let until = open.ends_at.map(|end| format!("until {}", format(end)(end, zone)));
+            ["Window".to_owned(), "Open".to_owned(), until.unwrap_or_else(|| "always".to_owned())]
         }
         (None, Some(next)) => {
             let blackout = windows

@@ -3,15 +3,19 @@
 //! Serde stops at the first error. The parser records that error, removes the offending entry and deserializes again
 //! until it succeeds. It then validates the values.
 
+mod errors;
 mod repair;
+mod seconds;
 
 use std::ops::Range;
 
-use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
 use serde::Deserialize;
 use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
+use self::errors::position;
+pub use self::errors::{ConfigError, ConfigErrors};
+use self::seconds::Durations;
 use super::Settings;
 use super::custom::{Cel, MAX_SOURCE_BYTES};
 use super::rules::RULES;
@@ -23,71 +27,6 @@ const MAX_ERRORS: usize = 20;
 const MAX_REPAIRS: usize = 200;
 /// Separates the help from the problem in a message of serde.
 pub(super) const HELP: &str = "; help: ";
-
-/// One error in a configuration file.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ConfigError {
-    /// The byte range of the error in the file.
-    pub span: Range<usize>,
-    /// What is wrong.
-    pub message: String,
-    /// What to write instead, or why it matters.
-    pub help: Option<String>,
-}
-
-/// All errors in a configuration file.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{}", self.render(false))]
-pub struct ConfigErrors {
-    /// The file name to display.
-    pub file_name: String,
-    /// The content of the file.
-    pub text: String,
-    /// The errors in file order. Never empty.
-    pub errors: Vec<ConfigError>,
-    /// Whether the file has more errors than these.
-    pub truncated: bool,
-}
-
-impl ConfigErrors {
-    /// The 1-based line and column of an error.
-    pub fn position(&self, error: &ConfigError) -> (usize, usize) {
-        position(&self.text, error.span.start)
-    }
-
-    /// `file:line:column: message`, one line each, without the excerpts.
-    pub fn lines(&self) -> Vec<String> {
-        self.errors
-            .iter()
-            .map(|error| {
-                let (line, column) = self.position(error);
-                format!("{}:{line}:{column}: {}", self.file_name, error.message)
-            })
-            .collect()
-    }
-
-    /// Renders the errors like compiler diagnostics, with the source line, a caret and help.
-    pub fn render(&self, color: bool) -> String {
-        let groups: Vec<Group<'_>> = self
-            .errors
-            .iter()
-            .map(|error| {
-                let annotation = AnnotationKind::Primary.span(error.span.clone());
-                let snippet = Snippet::source(self.text.as_str()).path(self.file_name.as_str()).annotation(annotation);
-                let group = Level::ERROR.primary_title(error.message.as_str()).element(snippet);
-                match &error.help {
-                    Some(help) => group.element(Level::HELP.message(help.as_str())),
-                    None => group,
-                }
-            })
-            .collect();
-        let renderer = if color { Renderer::styled() } else { Renderer::plain() };
-        // Render each error as its own report, because groups in one report share only the width of the line numbers.
-        let reports = groups.iter().map(|group| renderer.render(std::slice::from_ref(group)));
-        let more = self.truncated.then(|| format!("error: stopped after {MAX_ERRORS} errors; the file has more"));
-        reports.chain(more).collect::<Vec<_>>().join("\n\n")
-    }
-}
 
 /// The prefix with which a rule reports a missing key.
 const IS_MISSING: &str = "is missing";
@@ -106,13 +45,6 @@ fn was_removed(path: &[String], problem: &str, rest: &DeTable<'_>, original: &De
     let Some((_, written)) = of(original, &|_, found| *found == span) else { return false };
     let is_mentioned = |name: &String| name == key || problem.contains(&format!("`{name}`"));
     written.iter().any(|name| is_mentioned(name) && !left.contains(name))
-}
-
-/// Returns the 1-based line and column of a byte offset. The column counts characters.
-fn position(text: &str, byte: usize) -> (usize, usize) {
-    let before = text.get(..byte).unwrap_or(text);
-    let start = before.rfind('\n').map_or(0, |newline| newline + 1);
-    (before.matches('\n').count() + 1, before[start..].chars().count() + 1)
 }
 
 impl Settings {
@@ -139,19 +71,28 @@ impl Settings {
             errors.truncate(MAX_ERRORS);
             Err(ConfigErrors { file_name: file_name.to_owned(), text: text.to_owned(), errors, truncated })
         };
-        let (mut document, syntax) = DeTable::parse_recoverable(text);
+        let (document, syntax) = DeTable::parse_recoverable(text);
         if !syntax.is_empty() {
             return fail(syntax.iter().take(MAX_ERRORS + 1).map(|error| syntax_error(error, text)).collect());
         }
+        let durations = Durations::find(document.get_ref());
+        // From here on, the document also borrows from `durations`.
+        let mut document = document;
         let mut errors: Vec<ConfigError> = Vec::new();
         let mut removed_spans: Vec<Range<usize>> = Vec::new();
         let mut repairs = 0;
         let settings = loop {
             match Self::deserialize(toml::Deserializer::from(without_spans(&document, &removed_spans))) {
                 Ok(settings) => break settings,
-                Err(error) if repairs < MAX_REPAIRS && repair::repair(document.get_mut(), &error) => repairs += 1,
+                Err(error)
+                    if repairs < MAX_REPAIRS
+                        && (durations.repair(document.get_mut(), &error)
+                            || repair::repair(document.get_mut(), &error)) =>
+                {
+                    repairs += 1;
+                }
                 Err(error) => {
-                    let error = from_toml_error(&error, text);
+                    let error = durations.explain(&error).unwrap_or_else(|| from_toml_error(&error, text));
                     let can_continue = remove_at(without_spans(&document, &removed_spans).get_mut(), &error.span);
                     removed_spans.push(error.span.clone());
                     if !is_consequence(document.get_ref(), &error) {

@@ -13,6 +13,8 @@ mod requests;
 mod windows;
 mod workloads;
 
+use std::collections::BTreeSet;
+
 use super::Settings;
 use crate::api::{GateId, Moment, Policy};
 
@@ -211,7 +213,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         help: "halts, holds, the limit of unavailable nodes and the window for unattended runs cannot be \
-             disabled; for a window that is always open, list every day with `duration = \"24h\"`",
+             disabled; for a window that is always open, set `cron = \"@daily\"` and `end = \"24:00\"`",
         check: |s| {
             [GateId::Control, GateId::Window, GateId::Exclusive]
                 .into_iter()
@@ -310,6 +312,10 @@ pub(super) const RULES: &[Rule] = &[
         check: |s| at_least(&["max_nodes_per_window"], s.max_nodes_per_window.into(), 1),
     },
     Rule {
+        help: "one window can open on several days and at several times, as with `cron = \"0 2,14 * * MON-FRI\"`",
+        check: windows::number,
+    },
+    Rule {
         help: "each window needs a unique kebab-case name, which identifies its occurrences and reports",
         check: |s| unique_names(&["windows"], "window", &s.windows, |window| &window.name),
     },
@@ -397,10 +403,11 @@ fn within(parts: &[&str], value: i64, min: i64, max: i64) -> Violations {
 
 /// Checks that the entries of a list have kebab-case names, and that no two have the same.
 fn unique_names<T>(list: &[&str], noun: &str, entries: &[T], name_of: fn(&T) -> &str) -> Violations {
+    let mut seen = BTreeSet::new();
     let found = entries.iter().map(name_of).enumerate().filter_map(|(index, name)| {
         let problem = if !is_dns_label(name) {
             "is not a kebab-case name of up to 63 characters".to_owned()
-        } else if entries.iter().take(index).any(|other| name_of(other) == name) {
+        } else if !seen.insert(name) {
             format!("another {noun} already uses")
         } else {
             return None;

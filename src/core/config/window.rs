@@ -4,6 +4,7 @@
 //! agree, and the image needs no time zone files.
 
 mod blackout;
+mod blackout_words;
 mod cron;
 mod day;
 pub(super) mod spelling;
@@ -11,9 +12,9 @@ pub(super) mod spelling;
 use std::fmt;
 use std::str::FromStr;
 
+use jiff::SignedDuration;
 use jiff::civil::{self, Time};
 use jiff::tz::{TimeZone, TimeZoneDatabase};
-use jiff::{SignedDuration, Span, SpanRelativeTo};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::parse::HELP;
@@ -196,10 +197,8 @@ impl FromStr for WindowDuration {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let invalid = || format!("`{text}` is not a valid duration, expected whole minutes such as 6h, 1h30m or 2d");
-        let span: Span = text.parse().map_err(|_| invalid())?;
-        let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).map_err(|_| invalid())?;
-        let is_exact = duration.as_secs() % 60 == 0 && duration.subsec_nanos() == 0;
-        if is_exact { Ok(Self(duration)) } else { Err(invalid()) }
+        let seconds = spelling::whole_seconds(text).filter(|seconds| seconds % 60 == 0).ok_or_else(invalid)?;
+        Ok(Self(SignedDuration::from_secs(seconds)))
     }
 }
 

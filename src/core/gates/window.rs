@@ -117,14 +117,16 @@ fn in_window<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) -> String {
                 check_earlier_runs(input, draft, &open);
             }
             let (occurrence, zone) = (&open.occurrence, &open.occurrence.zone);
-            format!(
-                "window {} has been open since {}; latest start {}, hard stop {}{}",
-                occurrence.window,
-                local_and_utc(open.since, zone),
-                local_and_utc(open.latest_start, zone),
-                local_and_utc(open.ends_at, zone),
-                for_blackout(input, open.ends_at)
-            )
+            let time = |at| local_and_utc(at, zone);
+            let since =
+                if open.has_start { format!("since {}", time(open.since)) } else { "for more than a week".to_owned() };
+            let bounds = if open.has_end {
+                let cause = for_blackout(input, open.ends_at);
+                format!("latest start {}, hard stop {}{cause}", time(open.latest_start), time(open.ends_at))
+            } else {
+                "it does not close within a week".to_owned()
+            };
+            format!("window {} has been open {since}; {bounds}", occurrence.window)
         }
     }
 }

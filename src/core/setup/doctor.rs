@@ -15,6 +15,7 @@ mod lock;
 mod permissions;
 mod pools;
 mod schedule;
+mod selections;
 mod service;
 mod settings;
 

@@ -20,7 +20,7 @@ pub enum WindowState {
     Closed(Closed),
 }
 
-/// A window is open.
+/// A window is open. The bounds of a long period are those of the search, so show those of [`Schedule::period_at`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Open {
     /// The open occurrence that started first.
@@ -31,6 +31,10 @@ pub struct Open {
     pub ends_at: Timestamp,
     /// The latest time at which a run of the expected duration may start. It may be in the past.
     pub latest_start: Timestamp,
+    /// Whether the period opens at `since`. Otherwise the search stopped there.
+    pub has_start: bool,
+    /// Whether the period closes at `ends_at`. Otherwise the search stopped there, and `latest_start` is no limit.
+    pub has_end: bool,
 }
 
 /// No window is open.
@@ -45,38 +49,41 @@ pub struct Closed {
 impl Schedule<'_> {
     /// Returns the state of the windows at `now`.
     pub fn state(&self, now: Timestamp) -> WindowState {
-        let ahead = self.occurrences(now, days_after(now, MAX_PERIOD_DAYS));
+        match self.open_at(now) {
+            Some(open) => WindowState::Open(open),
+            None => WindowState::Closed(Closed { last: self.last_ended(now), next: self.upcoming(now).next() }),
+        }
+    }
+
+    pub(super) fn open_at(&self, now: Timestamp) -> Option<Open> {
+        let [from, to] = [-MAX_PERIOD_DAYS, MAX_PERIOD_DAYS].map(|days| days_after(now, days));
+        let ahead = self.occurrences(now, to);
         // The list is sorted by start time and has no past occurrences, so the first one opened first.
-        let Some(occurrence) = ahead.first().filter(|occurrence| occurrence.contains(now)) else {
-            return WindowState::Closed(Closed { last: self.last_ended(now), next: self.upcoming(now).next() });
-        };
-        let ends_at = ahead
-            .iter()
-            .fold(occurrence.ends_at, |end, next| if next.starts_at <= end { end.max(next.ends_at) } else { end });
-        let mut back = self.occurrences(days_after(now, -MAX_PERIOD_DAYS), now);
+        let occurrence = ahead.first().filter(|occurrence| occurrence.contains(now))?;
+        let ends_at = extended(occurrence.ends_at, &ahead);
+        let mut back = self.occurrences(from, now);
         back.sort_by_key(|occurrence| std::cmp::Reverse(occurrence.ends_at));
         let since = back.iter().fold(occurrence.starts_at, |since, earlier| {
             if earlier.ends_at >= since { since.min(earlier.starts_at) } else { since }
         });
-        let latest_start = ends_at.saturating_sub(self.expected).unwrap_or(ends_at);
-        WindowState::Open(Open { occurrence: occurrence.clone(), since, ends_at, latest_start })
+        let (latest_start, has_start, has_end) = (self.latest_before(ends_at), since > from, ends_at <= to);
+        Some(Open { occurrence: occurrence.clone(), since, ends_at, latest_start, has_start, has_end })
+    }
+
+    /// The latest start of a run that must be over at `end`.
+    pub(super) fn latest_before(&self, end: Timestamp) -> Timestamp {
+        end.saturating_sub(self.expected).unwrap_or(end)
     }
 
     /// The latest time at which a run may start in the open period of an occurrence. `None` if too little time is left
     /// when the occurrence opens. Adjacent windows form one period, so the time can be after the occurrence's own end.
     pub fn latest_start(&self, occurrence: &Occurrence) -> Option<Timestamp> {
-        match self.state(occurrence.starts_at) {
-            WindowState::Open(open) if open.latest_start >= occurrence.starts_at => Some(open.latest_start),
-            _ => None,
-        }
+        self.open_at(occurrence.starts_at).map(|open| open.latest_start).filter(|at| *at >= occurrence.starts_at)
     }
 
     /// The first occurrence after `now` that opens with enough time for a run, and its latest start.
     pub fn next_start(&self, now: Timestamp) -> Option<(Occurrence, Timestamp)> {
-        let mut open_until = match self.state(now) {
-            WindowState::Open(open) => open.ends_at,
-            WindowState::Closed(_) => now,
-        };
+        let mut open_until = self.open_at(now).map_or(now, |open| open.ends_at);
         // The first occurrence of an open period has the most time.
         let mut first: Option<Occurrence> = None;
         for next in self.upcoming(now).take(MAX_OCCURRENCES) {
@@ -90,4 +97,10 @@ impl Schedule<'_> {
         }
         None
     }
+}
+
+/// The end of a period that is open until `end`, and then for the occurrences that follow without a gap. They must be
+/// sorted by start time.
+pub(super) fn extended(end: Timestamp, occurrences: &[Occurrence]) -> Timestamp {
+    occurrences.iter().fold(end, |end, next| if next.starts_at <= end { end.max(next.ends_at) } else { end })
 }

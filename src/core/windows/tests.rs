@@ -2,6 +2,7 @@
 
 mod calendar;
 mod model;
+mod periods;
 mod properties;
 
 use jiff::{SignedDuration, Timestamp};
@@ -48,7 +49,7 @@ fn at(text: &str) -> Timestamp {
 /// Formats the state as one line, in the time zone of the occurrence.
 fn line(windows: &[Window], now: Timestamp) -> String {
     match state(windows, HOUR, now) {
-        WindowState::Open(Open { occurrence, since, ends_at, latest_start }) => {
+        WindowState::Open(Open { occurrence, since, ends_at, latest_start, .. }) => {
             let clock = |at: Timestamp| at.to_zoned(occurrence.zone.rules().clone()).strftime("%d %H:%M").to_string();
             format!("open {} {} to {}, start by {}", occurrence.id(), clock(since), clock(ends_at), clock(latest_start))
         }

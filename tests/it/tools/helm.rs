@@ -192,6 +192,7 @@ fn the_page_is_exposed_only_on_request() {
 fn the_configuration_keeps_its_types_and_restarts_the_pods() {
     let shipped = read_text(&root().join("config/maint.toml"));
     let text = "mode = 'auto'\nrun.drain_timeout_seconds = 604800\ngates.coredns-hpa = 'off'\ncanary.always_pull = false\n\
+        run.return_timeout_seconds = '45m'\n\
         windows = [{ name = 'a', days = ['mon'], start = '23:30', duration = '5h', zone = 'UTC' }]\n\
         drain.rules = [{ name = 'a', pods = 'app=a', order = -5 }]";
     let config = json!(text.parse::<toml::Table>().expect("TOML"));

@@ -161,15 +161,24 @@ error: unknown key `max_unavailble`
     assert!(errors.render(true).contains('\u{1b}'));
 }
 
+const SHIPPED: &str = include_str!("../../../../config/maint.toml");
+
+/// Whether a line of the shipped file is a key or a header that is commented out.
+fn is_code(line: &str) -> bool {
+    let is_key = |key: &str| key.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || "_-.".contains(c));
+    let Some(line) = line.strip_prefix("# ") else { return false };
+    let code = line.split(" #").next().unwrap_or_default().trim_end();
+    (code.starts_with('[') && code.ends_with(']')) || code.split_once(" = ").is_some_and(|(key, _)| is_key(key))
+}
+
+/// The shipped file with all of its examples.
+fn uncommented() -> String {
+    SHIPPED.lines().map(|line| if is_code(line) { &line[2..] } else { line }).collect::<Vec<_>>().join("\n")
+}
+
 #[test]
 fn every_commented_block_of_the_shipped_file_can_be_uncommented() {
-    let lines: Vec<&str> = include_str!("../../../../config/maint.toml").lines().collect();
-    let is_key = |key: &str| key.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || "_-.".contains(c));
-    let is_code = |line: &str| {
-        let Some(line) = line.strip_prefix("# ") else { return false };
-        let code = line.split(" #").next().unwrap_or_default().trim_end();
-        (code.starts_with('[') && code.ends_with(']')) || code.split_once(" = ").is_some_and(|(key, _)| is_key(key))
-    };
+    let lines: Vec<&str> = SHIPPED.lines().collect();
     let mut blocks: Vec<Range<usize>> = Vec::new();
     for (index, line) in lines.iter().enumerate().filter(|(_, line)| is_code(line)) {
         match blocks.last_mut() {
@@ -227,4 +236,65 @@ fn stops_after_twenty_errors() {
         assert_eq!((errors.errors.len(), errors.truncated), (MAX_ERRORS, truncated));
         assert_eq!(errors.render(false).ends_with("stopped after 20 errors; the file has more"), truncated);
     }
+}
+
+#[test]
+fn every_key_in_seconds_takes_a_duration() {
+    // The shipped file has every key, some of them in examples that are commented out.
+    let shipped = uncommented();
+    let (mut keys, mut lines) = (0, Vec::new());
+    for line in shipped.lines() {
+        lines.push(
+            match line.split_once(" = ").filter(|(key, _)| key.ends_with("_seconds") && !key.starts_with('#')) {
+                Some((key, rest)) => {
+                    let seconds: i64 = rest.split(' ').next().and_then(|number| number.parse().ok()).expect(line);
+                    keys += 1;
+                    format!("{key} = '{}m {}s'", seconds / 60, seconds % 60)
+                }
+                None => line.to_owned(),
+            },
+        );
+    }
+    assert_eq!(Settings::parse(&lines.join("\n"), "f"), Ok(Settings::parse(&shipped, "f").expect("settings")));
+    assert!(keys >= 31, "{keys}");
+}
+
+#[test]
+fn a_duration_is_whole_seconds() {
+    let rows = [
+        ("'15m'", "900"),
+        ("' 1h 30m '", "5400"),
+        ("'1.5h'", "5400"),
+        ("'2 days'", "172800"),
+        ("'PT15M'", "900"),
+        ("'900'", "900"),
+        ("'0s'", "0"),
+        ("'500ms'", "f:3:16: `500ms` is not a valid duration"),
+        ("'1mo'", "f:3:16: `1mo` is not a valid duration"),
+        ("'00:15:00'", "900"),
+        ("'15:00'", "f:3:16: `15:00` is not a valid duration"),
+        ("''", "f:3:16: `` is not a valid duration"),
+        ("'-5m'", "f:3:16: `pools[0].soak_seconds` is -300, expected 0 to 604800"),
+        ("'8d'", "f:3:16: `pools[0].soak_seconds` is 691200, expected 0 to 604800"),
+    ];
+    for (value, expected) in rows {
+        let parsed = Settings::parse(&format!("[[pools]]\nname = 'a'\nsoak_seconds = {value}"), "f");
+        let found = parsed.map_or_else(|errors| errors.lines().join("\n"), |s| s.pools[0].soak_seconds.to_string());
+        assert_eq!(found, expected, "{value}");
+    }
+}
+
+#[test]
+fn any_number_of_entries_and_only_keys_of_maint_are_converted() {
+    let pool = |index| format!("[[pools]]\nname = 'p{index}'\nselector = 'p={index}'\nSoak_Seconds = '1m'\n");
+    assert_eq!(Settings::parse(&pool(0), "f").expect("settings").pools[0].soak_seconds, 60);
+    let pools: String = (0..=MAX_REPAIRS).map(pool).collect();
+    let settings = Settings::parse(&pools.to_lowercase(), "f").expect("settings");
+    assert!(settings.pools.iter().all(|pool| pool.soak_seconds == 60));
+
+    let hook = "[[hooks]]\nname = 'a'\ntimeout_seconds = '1m'\n\
+        pre.job = { image = 'a', command = ['a'], env = { timeout_seconds = '1m' } }";
+    let hook = Settings::parse(hook, "f").expect("settings").hooks.remove(0);
+    let job = hook.pre.and_then(|step| step.job).expect("a Job");
+    assert_eq!((hook.timeout_seconds, job.env["timeout_seconds"].as_str()), (60, "1m"));
 }

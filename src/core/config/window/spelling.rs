@@ -2,6 +2,7 @@
 //! too, and also ranges of days, days such as `second tue`, and any letter case.
 
 use jiff::civil::{self, Time};
+use jiff::{Span, SpanRelativeTo};
 use serde::{Deserialize, Deserializer, de};
 use toml::Value;
 
@@ -49,6 +50,12 @@ pub(super) fn time(text: &str) -> Result<Time, String> {
     kured_time(&plain)
         .or_else(padded)
         .ok_or_else(|| format!("`{text}` is not a valid time of day, expected HH:MM from 00:00 to 23:59"))
+}
+
+/// Parses a duration such as `90s`, `1h30m` or `2d`. A day is 24 hours, and months have no fixed length.
+pub(in crate::config) fn whole_seconds(text: &str) -> Option<i64> {
+    let duration = text.trim().parse::<Span>().ok()?.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
+    (duration.subsec_nanos() == 0).then(|| duration.as_secs())
 }
 
 /// Reads a string, or a number or TOML time that was written without quotes.

@@ -87,6 +87,7 @@ pub(in crate::gates) fn tables() -> Vec<Table> {
     #[rustfmt::skip]
     let rows: &[Row] = &[
         ("open", same, start, Pass, Passed, "window nightly has been open since Sun 2026-11-29 23:30 CET (2026-11-29T22:30Z); latest start Mon 2026-11-30 03:00 CET (2026-11-30T02:00Z), hard stop Mon 2026-11-30 03:30 CET (2026-11-30T02:30Z)"),
+        ("always open", same, |c| windows(c, "{ name = 'a', cron = '@daily', duration = '24h', zone = 'UTC' }"), Pass, Passed, "window a has been open for more than a week; it does not close within a week"),
         ("closed", same, |c| windows(c, OVER), Block, OutsideWindow, "no window is open since nightly closed Mon 2026-11-30 01:30 CET (2026-11-30T00:30Z); nightly opens Sun 2026-12-06 23:30 CET (2026-12-06T22:30Z)"),
         ("in a blackout", same, |c| blackout(c, "from = '11-30'"), Block, OutsideWindow, "blackout freeze lasts until Tue 2026-12-01 00:00 CET (2026-11-30T23:00Z); nightly opens Sun 2026-12-06 23:30"),
         ("a manual run in a blackout", same, |c| { blackout(c, "from = '11-30'"); manual(c); }, NotApplicable, Passed, "windows do not"),

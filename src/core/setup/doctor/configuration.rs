@@ -47,6 +47,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
         )));
     }
     results.extend(super::pools::check(input.facts, settings));
+    results.extend(super::selections::check(input.facts, settings));
     results.extend(check_receivers(input));
     results.extend(check_prometheus(input));
     results

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::CheckResult;
 use crate::api::{Reason, Status};
-use crate::config::{Cron, Mode, Settings};
+use crate::config::{Blackout, BlackoutDate, Cron, Mode, Settings, TimeOfDay};
 use crate::text::duration;
 use crate::windows::{HORIZON_YEARS, Unusable};
 
@@ -20,16 +20,27 @@ pub(super) fn lint(settings: &Settings, now: Timestamp) -> Vec<CheckResult> {
         let message = format!("blackout {} is over: its last day was {}", blackout.name, blackout.last_day());
         results.push(CheckResult::new(Status::Warn, None, message).help("remove it, or omit the year to repeat it"));
     }
+    results.extend(settings.blackouts.iter().filter_map(day_first));
     results
 }
 
+fn day_first(blackout: &Blackout) -> Option<CheckResult> {
+    let other = blackout.day_first_reading()?;
+    let (name, meant) = (&blackout.name, other.dates_in_words());
+    let message =
+        format!("blackout {name} is {}, because the month comes first; {meant} may be meant", blackout.in_words());
+    let confirmed = BlackoutDate { time: Some(TimeOfDay::MIDNIGHT), ..blackout.from };
+    let keep = if blackout.from.time.is_none() {
+        format!("; to keep the dates without this warning, write from = \"{confirmed}\"")
+    } else {
+        String::new()
+    };
+    let help = format!("for {meant}, write from = \"{}\" and to = \"{}\"{keep}", other.from, other.last_day());
+    Some(CheckResult::new(Status::Warn, None, message).help(help))
+}
+
 fn unusable_windows(settings: &Settings, now: Timestamp) -> Vec<CheckResult> {
-    let schedule = settings.schedule();
-    let unusable: Vec<(&str, Unusable)> = settings
-        .windows
-        .iter()
-        .filter_map(|window| Some((window.name.as_str(), schedule.unusable(window, now)?)))
-        .collect();
+    let unusable = settings.schedule().unusable(now);
     let starts_nothing = unusable.len() == settings.windows.len() && settings.mode != Mode::Observe;
     let status = if starts_nothing { Status::Block } else { Status::Warn };
     if starts_nothing && unusable.is_empty() {
@@ -37,7 +48,7 @@ fn unusable_windows(settings: &Settings, now: Timestamp) -> Vec<CheckResult> {
         return vec![CheckResult::new(status, Some(Reason::NoWindowConfigured), message).help("add [[windows]]")];
     }
     let expected = duration(settings.expected_duration_seconds);
-    let results = unusable.into_iter().map(|(name, why)| {
+    let results = unusable.into_iter().map(|(window, why)| {
         let (reason, problem, help) = match why {
             Unusable::NoDate => (
                 Reason::OutsideWindow,
@@ -55,7 +66,7 @@ fn unusable_windows(settings: &Settings, now: Timestamp) -> Vec<CheckResult> {
                 "move the window, or shorten the blackouts; `maint windows` lists them",
             ),
         };
-        CheckResult::new(status, Some(reason), format!("window {name} {problem}")).help(help)
+        CheckResult::new(status, Some(reason), format!("window {} {problem}", window.name)).help(help)
     });
     results.collect()
 }
