@@ -12,9 +12,11 @@
 //!
 //! A snapshot states which lists it has, so it needs none of these rules.
 
+mod clock;
 mod coverage;
 mod documents;
 mod error;
+mod file_names;
 mod files;
 mod load;
 mod objects;
@@ -32,6 +34,7 @@ use maint_core::jiff::Timestamp;
 use maint_core::state::installation::Traces;
 use maint_core::trust::{self, Stage};
 
+use clock::NewestTimestamp;
 use objects::Objects;
 use reader::{Reader, item, renew_time};
 
@@ -44,6 +47,8 @@ pub struct Dump {
     objects: Objects,
     complete: bool,
     newest_lease: Option<Timestamp>,
+    /// The clock, if neither a snapshot nor the Leases show the time.
+    pub newest_timestamp: Option<NewestTimestamp>,
     /// What was skipped, one line each.
     pub notes: Vec<String>,
 }
@@ -54,7 +59,9 @@ impl Dump {
     pub fn read(path: &Path, complete: bool, limits: Limits) -> Result<Self, DumpError> {
         let (objects, notes) = load::load(path, limits)?;
         let newest_lease = objects.of(&Lease::SPEC).iter().filter_map(renew_time).max();
-        Ok(Self { objects, complete, newest_lease, notes })
+        let newest_timestamp =
+            if objects.snapshot.is_some() { None } else { clock::newest_timestamp(&objects, newest_lease) };
+        Ok(Self { objects, complete, newest_lease, newest_timestamp, notes })
     }
 
     /// The description of the snapshot, if the dump is one.

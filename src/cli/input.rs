@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 use clap::Args;
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
-use maint_core::facts::Facts;
+use maint_core::facts::{Facts, FailureKind, Observation};
 use maint_core::jiff::Timestamp;
 use maint_core::state::installation::Installation;
 pub use maint_core::text::quoted;
@@ -26,7 +26,8 @@ pub struct Input {
     /// `kubectl get KIND -A -o yaml|json`, or - for stdin
     #[arg(long, value_name = "PATH")]
     from: Option<PathBuf>,
-    /// Time of the dump, such as 2026-01-31T23:59:59Z [default: a snapshot's time, or the newest Lease renewal]
+    /// Time of the dump, such as 2026-01-31T23:59:59Z [default: a snapshot's time, or the newest Lease renewal,
+    /// or the newest timestamp]
     #[arg(long, value_name = "TIME", requires = "from", value_parser = time::parse_timestamp)]
     now: Option<Timestamp>,
     /// Treat the dump as complete: an empty List means no objects (kubectl also writes one when access is forbidden),
@@ -82,7 +83,8 @@ impl Input {
         }
         let mut choice = common.choice()?;
         let dump = Dump::read(path, self.complete, Limits::default())?;
-        for note in &dump.notes {
+        let inferred = dump.newest_timestamp.iter().filter(|_| self.now.is_none()).map(|newest| &newest.note);
+        for note in dump.notes.iter().chain(inferred) {
             terminal::stderr(&format!("note: {}\n", maint_core::text::sanitize(note)))?;
         }
         if choice.named_namespace().is_none() {
@@ -99,7 +101,8 @@ impl Input {
     fn clock(&self, dump: &Dump) -> Option<(Timestamp, Clock)> {
         let taken = dump.snapshot().map(|snapshot| (snapshot.taken_at, Clock::Snapshot));
         let renewed = dump.newest_lease().map(|renewed| (renewed, Clock::NewestLease));
-        self.now.map(|now| (now, Clock::Given)).or(taken).or(renewed)
+        let changed = dump.newest_timestamp.as_ref().map(|newest| (newest.at, Clock::NewestTimestamp));
+        self.now.map(|now| (now, Clock::Given)).or(taken).or(changed).or(renewed)
     }
 
     /// The kubeconfig context of the cluster or the snapshot that was gathered.
@@ -132,13 +135,17 @@ impl Input {
         let (dump, installation) = self.load(path, common)?;
         let Some((now, clock)) = self.clock(dump) else {
             anyhow::bail!(
-                "{}: cannot determine the time of the dump, because it has no Lease\n  help: add the output of \
-                 `kubectl get leases -A -o yaml`, or set the time with --now 2026-01-31T23:59:59Z",
+                "{}: cannot determine the time of the dump, because it has no Lease and no other timestamp\n  help: \
+                 add the output of `kubectl get leases -A -o yaml`, or set the time with --now 2026-01-31T23:59:59Z",
                 path.display()
             );
         };
         let origin = Origin { kind: "dump", name: path.display().to_string(), clock };
         let mut facts = dump.facts(settings, node, now);
+        if clock == Clock::NewestTimestamp && facts.leases.known().is_some() {
+            let detail = "the dump has no Lease of its own time; save them with the other files".to_owned();
+            facts.leases = Observation::Failed { kind: FailureKind::Partial, detail, at: now };
+        }
         facts.custom = dump.evaluate_custom_gates(queries(&custom, node, &facts.nodes), settings, now).await;
         if let Some(results) = installation.query_results() {
             results.apply(&mut facts, settings, now);

@@ -181,6 +181,32 @@ fn invalid_dumps_fail_with_help() {
 }
 
 #[test]
+fn a_dump_without_leases_gets_a_verdict_but_is_never_clear() {
+    let (_folder, path) = copied_dump();
+    let from = path.display().to_string();
+    let check = || maint(&["check", "worker2", "--manual", "--complete", "--from", &from]);
+    fs::remove_file(path.join("leases.yaml")).expect("removed");
+    let run = check();
+    assert_eq!(run.code, 4, "{run}");
+    assert!(run.stderr.starts_with("note: the dump has no Lease, so its time is that of its newest"), "{run}");
+    assert!(run.stdout.contains("(newest timestamp in the dump)"), "{run}");
+    fs::write(path.join("leases.yaml"), "apiVersion: v1\nitems: []\nkind: List\n").expect("written");
+    let run = check();
+    assert_eq!(run.code, 4, "{run}");
+}
+
+#[test]
+fn a_damaged_file_that_is_not_needed_leaves_the_verdict() {
+    let (_folder, path) = copied_dump();
+    let from = path.display().to_string();
+    let whole = maint(&["check", "worker2", "--from", &from]);
+    fs::write(path.join("events.json"), "").expect("written");
+    let run = maint(&["check", "worker2", "--from", &from]);
+    assert_eq!((run.code, &run.stdout), (0, &whole.stdout), "{run}");
+    assert!(run.stderr.contains("events.json: file is empty; no built-in gate reads its kind"), "{run}");
+}
+
+#[test]
 fn rejects_an_oversized_file_without_reading_it() {
     let (folder, path) = folder(&[]);
     let file = fs::File::create(folder.path().join("big.json")).expect("made");

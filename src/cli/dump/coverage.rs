@@ -8,14 +8,19 @@ use serde_json::Value;
 
 use super::error::{DumpError, Location};
 
-/// kubectl's short names for the kinds that maint reads.
-const SHORT_NAMES: [(&str, &str); 16] = [
+/// kubectl's common short names.
+const SHORT_NAMES: [(&str, &str); 24] = [
+    ("cj", "cronjobs"),
     ("cm", "configmaps"),
     ("crd", "customresourcedefinitions"),
     ("crds", "customresourcedefinitions"),
     ("deploy", "deployments"),
     ("ds", "daemonsets"),
+    ("ep", "endpoints"),
+    ("ev", "events"),
     ("hpa", "horizontalpodautoscalers"),
+    ("ing", "ingresses"),
+    ("netpol", "networkpolicies"),
     ("no", "nodes"),
     ("ns", "namespaces"),
     ("pdb", "poddisruptionbudgets"),
@@ -23,10 +28,18 @@ const SHORT_NAMES: [(&str, &str); 16] = [
     ("po", "pods"),
     ("pv", "persistentvolumes"),
     ("pvc", "persistentvolumeclaims"),
+    ("rc", "replicationcontrollers"),
     ("rs", "replicasets"),
+    ("sa", "serviceaccounts"),
+    ("sc", "storageclasses"),
     ("sts", "statefulsets"),
     ("svc", "services"),
 ];
+
+/// The resource for a short name. Any other name stays as it is.
+pub fn long_name(name: &str) -> &str {
+    SHORT_NAMES.iter().find(|(short, _)| *short == name).map_or(name, |(_, long)| *long)
+}
 
 /// A reference to a kind.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,7 +54,7 @@ impl Subject {
     /// The kind that a file may be named after.
     pub fn of_file(file: &Path) -> Self {
         let stem = file.file_stem().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
-        Self::File(SHORT_NAMES.iter().find(|(short, _)| *short == stem).map_or(stem, |(_, name)| (*name).to_owned()))
+        Self::File(long_name(&stem).to_owned())
     }
 
     /// Whether this refers to the kind of a source.

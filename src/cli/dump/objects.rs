@@ -149,6 +149,11 @@ impl Objects {
         self.by_kind.get(&(group.to_owned(), kind.to_owned())).map_or(&[], Vec::as_slice)
     }
 
+    /// The objects of all kinds.
+    pub fn all(&self) -> impl Iterator<Item = &Object> {
+        self.by_kind.values().flatten()
+    }
+
     /// Whether the dump has any object of an API group.
     pub fn has_group(&self, group: &str) -> bool {
         self.by_kind.keys().any(|(known, _)| known == group)

@@ -1,5 +1,7 @@
 //! Tests which facts a dump provides for each kind.
 
+mod damaged;
+
 use std::fs;
 
 use maint_core::facts::longhorn::Volume;

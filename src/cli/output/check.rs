@@ -53,6 +53,8 @@ maint_core::api::names! {
         Given = "given",
         /// The newest `renewTime` of the Leases in the dump.
         NewestLease = "newest-lease",
+        /// The newest timestamp in a dump whose Leases are missing or old.
+        NewestTimestamp = "newest-timestamp",
         /// The time at which a snapshot was taken.
         Snapshot = "snapshot",
     }
@@ -65,6 +67,7 @@ impl Clock {
             Self::Machine => "local clock",
             Self::Given => "set by --now",
             Self::NewestLease => "latest Lease renewal in the dump",
+            Self::NewestTimestamp => "newest timestamp in the dump",
             Self::Snapshot => "time of the snapshot",
         }
     }
