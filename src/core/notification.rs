@@ -9,7 +9,7 @@ mod tests;
 use jiff::Timestamp;
 
 use crate::api::v1alpha1::{Content, MaintenanceStatus, OutboxEntry};
-use crate::api::{MessageKind, NextStep, Phase, Time, after};
+use crate::api::{Attention, Explanation, MessageKind, NextStep, Phase, Time, after};
 use crate::config::{Settings, Severity, Zone};
 use crate::mutant;
 use crate::text::{duration, sanitize, shorten};
@@ -68,6 +68,19 @@ impl Notification {
 
     pub(crate) const fn needs_action(mut self, needed: bool) -> Self {
         self.content.needs_action = needed;
+        self
+    }
+
+    /// Says how soon the user is needed, if the kind and the severity do not.
+    pub(crate) fn attention(mut self, attention: Attention) -> Self {
+        self.content.attention = attention.into();
+        self
+    }
+
+    /// Adds the cause, effect, remedy and evidence, as fields and as lines.
+    pub(crate) fn explained(mut self, explanation: Explanation) -> Self {
+        self.content.lines.extend(explanation.lines());
+        self.content.explanation = Some(explanation);
         self
     }
 

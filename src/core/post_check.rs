@@ -68,6 +68,9 @@ pub struct CheckEntry {
     pub until: Option<Timestamp>,
     /// The command that explains the reason. `None` for a pass.
     pub hint: Option<String>,
+    /// The problem in separate parts. `None` for a pass.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub explanation: Option<crate::api::Explanation>,
 }
 
 /// The result of a post-check.
@@ -302,6 +305,8 @@ fn extra_check_result(check: &ExtraCheck, request: &PostCheckInput<'_>, input: &
 
 fn line(id: &str, finding: Finding) -> CheckEntry {
     let hint = finding.hint();
+    let explanation = hint.is_some().then(|| finding.explain());
     let Finding { status, reason, message, evidence, evidence_left_out, since, .. } = finding;
-    CheckEntry { id: id.to_owned(), status, reason, message, evidence, evidence_left_out, since, until: None, hint }
+    let id = id.to_owned();
+    CheckEntry { id, status, reason, message, evidence, evidence_left_out, since, until: None, hint, explanation }
 }

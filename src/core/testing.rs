@@ -70,6 +70,7 @@ pub(crate) fn finding(gate: GateId, status: Status, reason: Reason, evidence: Ve
         message: String::new(),
         evidence,
         evidence_left_out: 0,
+        explanation: None,
         parts: Vec::new(),
         outlook: None,
         observed_at: None,

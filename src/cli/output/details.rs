@@ -443,6 +443,7 @@ mod tests {
                 since: None,
                 evidence_left_out: None,
                 outlook: None,
+                explanation: None,
                 evidence: vec![EvidenceStatus {
                     object: "worker1 -> worker2".into(),
                     field: "dial".into(),

@@ -49,6 +49,7 @@ pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
 /// Converts a stored finding. A status from another version is shown as unknown, with its message.
 fn line(stored: &FindingStatus) -> CheckEntry {
     CheckEntry {
+        explanation: Some(stored.explain()).filter(|explanation| !explanation.headline.is_empty()),
         id: sanitize(&stored.gate),
         status: stored.status.parse().unwrap_or(Status::Unknown),
         reason: stored.reason.parse().unwrap_or(Reason::ObservationMalformed),

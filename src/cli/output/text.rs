@@ -307,6 +307,7 @@ mod tests {
             message: message.to_owned(),
             evidence,
             evidence_left_out: 0,
+            explanation: None,
             parts: Vec::new(),
             outlook: None,
             observed_at: Some(now()),

@@ -65,7 +65,7 @@ macro_rules! gate_table {
 pub(crate) use gate_table;
 
 /// The reasons in output order. A row is `Name: extent, heals, "needs";`, which gives its [`Extent`] and its default
-/// [`Remediation`](crate::api::Remediation).
+/// [`Remediation`](crate::api::Remediation). Its doc comment is one short sentence, which users read as its headline.
 ///
 /// `Name` is the released name. The macro is exported so that the CLI can embed the runbooks.
 #[macro_export]
@@ -78,11 +78,11 @@ macro_rules! reason_table {
         NotInstalled: Nothing, No, "the component installed where the configuration expects it";
         /// The gate needs a live cluster and cannot be evaluated from a dump.
         NotAsked: Nothing, No, "a live cluster, or a dump that includes this source";
-        /// A source could not be read: forbidden, timed out, transport or server error.
+        /// Some data could not be read from the cluster.
         ObservationFailed: Cluster, Perhaps, "a reachable API and permission to read the source (in a dump: the complete list)";
         /// An object could not be parsed.
         ObservationMalformed: Cluster, Perhaps, "a valid value in the field";
-        /// A fact is older than its source allows.
+        /// Some data from the cluster is too old.
         ObservationStale: Cluster, Perhaps, "a responsive API and a correct clock";
 
         // control
@@ -116,7 +116,7 @@ macro_rules! reason_table {
         WindowFull: Cluster, Yes, "the next window";
         /// A run in this window failed or was held, so no further run starts in it.
         WindowStopped: Cluster, Yes, "the next window";
-        /// A run for this node did not succeed in this window. maint retries in the next window.
+        /// A run for this node did not succeed in this window.
         WindowTried: Cluster, Yes, "the next window";
         /// The first node of the pool in this window has not succeeded and soaked yet.
         PoolCanaryPending: Cluster, Perhaps, "the pool's canary node to be verified, soaked and Ready";
@@ -136,7 +136,7 @@ macro_rules! reason_table {
         KuredLockUnreadable: Cluster, No, "a valid lock annotation (`maint lock show`)";
 
         // target
-        /// No such node.
+        /// The node does not exist.
         TargetNotFound: Target, No, "a node with this name";
         /// The target is not Ready.
         TargetNotReady: Target, Perhaps, "the node to be Ready and its kubelet to report status";
@@ -276,8 +276,7 @@ macro_rules! reason_table {
         LonghornShareOnTarget: Target, No, "clients that tolerate a pause while the share moves";
 
         // attachments
-        /// A VolumeAttachment refers to a deleted node, is stuck in deletion, or duplicates another one for the same
-        /// volume.
+        /// A VolumeAttachment refers to a deleted node, is stuck in deletion, or is a duplicate.
         VolumeAttachmentStale: Cluster, Perhaps, "the stale attachment to be removed";
         /// A volume is still attached to the drained node.
         VolumeAttachmentRemaining: Target, Perhaps, "the volume to detach from the node";
@@ -337,7 +336,7 @@ macro_rules! reason_table {
         IdentityProviderOnlyOnTarget: Target, No, "a Ready replica of the provider on another node";
         /// A pod is still on the drained node.
         PodsRemaining: Target, Perhaps, "the pod to leave the node";
-        /// A DaemonSet that had a Ready pod here at the start has none.
+        /// A DaemonSet's pod on the target is no longer Ready.
         DaemonSetPodNotReady: Target, Perhaps, "a Ready pod of the DaemonSet on the node";
         /// A workload has fewer Ready pods than before the run.
         WorkloadNotRecovered: Target, Perhaps, "as many Ready pods as before the run";
@@ -361,8 +360,7 @@ macro_rules! reason_table {
         DatabaseIncomplete: Cluster, Perhaps, "all instances to be ready";
         /// A PostgreSQL cluster is switching over, fenced, or being hibernated.
         DatabaseInTransition: Cluster, Perhaps, "the switchover, fencing or hibernation to end";
-        /// A PostgreSQL primary on the target has no switchover candidate, and a PodDisruptionBudget blocks its
-        /// eviction.
+        /// A PostgreSQL primary on the target can neither switch over nor be evicted.
         DatabasePrimaryCannotMove: Target, Perhaps, "a ready replica on another schedulable node, or no PodDisruptionBudget on the primary";
         /// The primary of a PostgreSQL cluster is still on the drained node.
         DatabasePrimaryOnTarget: Target, Perhaps, "a switchover to another node";
@@ -504,16 +502,21 @@ pub enum Extent {
 }
 
 macro_rules! declare_reasons {
-    ($($(#[$doc:meta])* $variant:ident: $extent:ident, $heals:ident, $needs:literal;)*) => {
+    ($($(#[doc = $doc:literal])* $variant:ident: $extent:ident, $heals:ident, $needs:literal;)*) => {
         names! {
             /// The PascalCase reason for a finding, or for a run that ended or is waiting.
-            Reason, "reason", { $($(#[$doc])* $variant = stringify!($variant),)* }
+            Reason, "reason", { $($(#[doc = $doc])* $variant = stringify!($variant),)* }
         }
 
         impl Reason {
             /// What the reason is about.
             pub const fn extent(self) -> Extent {
                 match self { $(Self::$variant => Extent::$extent,)* }
+            }
+
+            /// What is wrong, in a few words and without names.
+            pub fn headline(self) -> String {
+                as_headline(match self { $(Self::$variant => concat!($($doc),*),)* })
             }
         }
 
@@ -524,6 +527,14 @@ macro_rules! declare_reasons {
     };
 }
 reason_table!(declare_reasons);
+
+/// Turns the description of a reason into a clause about "the node".
+fn as_headline(description: &str) -> String {
+    let text = description.trim().trim_end_matches('.');
+    let is_name = ["Flux", "GitOps", "Longhorn", "Ready", "Rook"].iter().any(|name| text.starts_with(name));
+    let text = if is_name { text.to_owned() } else { crate::text::lowercase_first(text) };
+    text.replace("the target", "the node")
+}
 
 #[cfg(test)]
 mod tests {

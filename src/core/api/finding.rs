@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::gate::names;
-use super::v1alpha1::{EvidenceStatus, FindingStatus};
+use super::v1alpha1::{EvidenceStatus, Explanation, FindingStatus};
 use super::{GateId, Reason, Remediation};
 use crate::mutant;
 
@@ -47,6 +47,12 @@ impl Evidence {
         wanted: impl Into<String>,
     ) -> Self {
         Self { object: object.into(), field: field.into(), value: value.into(), wanted: wanted.into() }
+    }
+}
+
+impl std::fmt::Display for Evidence {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}: {} is {}, expected {}", self.object, self.field, self.value, self.wanted)
     }
 }
 
@@ -126,6 +132,9 @@ pub struct Finding {
     /// How to resolve the problem, or `None` if there is no problem.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outlook: Option<Remediation>,
+    /// The gate's own text, if it has one. Use [`Finding::explain`], which has the parts of every finding.
+    #[serde(skip)]
+    pub explanation: Option<Box<Explanation>>,
     /// At moment `settle`: each problem, worst first, to compare it with the start of the run. It is not stored.
     #[serde(skip)]
     pub parts: Vec<FindingPart>,

@@ -11,6 +11,7 @@ mod check;
 mod command;
 mod dns;
 mod drain;
+mod explanation;
 mod hook;
 mod incident;
 mod outbox;
@@ -33,9 +34,10 @@ pub use check::{Acceptance, CheckStatus, ReportKind};
 pub use command::{OperatorCommand, Override};
 pub use dns::{DnsEvent, DnsStatus};
 pub use drain::{DrainStatus, PodWait, RemainingPod};
+pub use explanation::Explanation;
 pub use hook::{HeldFrom, HookStage, HookState, HookStatus, HookStepStatus};
 pub use incident::{Incident, IncidentKind};
-pub use outbox::{Content, OutboxEntry, PendingDelivery};
+pub use outbox::{Attention, Content, OutboxEntry, PendingDelivery};
 pub use regression::Regression;
 pub use report::{
     MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, ReportedRun, SkippedNode, WaitStatus, WindowSpan,
@@ -169,6 +171,9 @@ pub struct MaintenanceStatus {
     /// A human-readable summary.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub message: String,
+    /// Why the run is held, has failed or could not start, in separate parts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub explanation: Option<Explanation>,
     /// Hash of the configuration in effect when the run started.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub config_hash: String,
@@ -517,6 +522,9 @@ pub struct FindingStatus {
     /// How to resolve the problem.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outlook: Option<RemediationStatus>,
+    /// The problem in separate parts, if the gate has more to say than the message and the reason do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub explanation: Option<Explanation>,
 }
 
 /// How a finding can be resolved.

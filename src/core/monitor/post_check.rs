@@ -198,6 +198,8 @@ fn to_finding_status(line: &CheckEntry) -> FindingStatus {
         since: line.since.map(Time::from),
         evidence: line.evidence.iter().take(MAX_EVIDENCE).map(EvidenceStatus::from).collect(),
         evidence_left_out: i64::try_from(left_out).ok().filter(|count| *count > 0),
+        // Only this gate has text of its own.
+        explanation: line.explanation.clone().filter(|_| line.id == GateId::KubeletReachability.as_str()),
         outlook: line.until.map(|until| RemediationStatus {
             needs: "the end of the wait".to_owned(),
             heals: SelfResolving::Yes.to_string(),

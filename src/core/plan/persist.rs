@@ -63,6 +63,7 @@ pub fn maintenance_of(finding: &Finding) -> FindingStatus {
             heals: outlook.heals.as_str().to_owned(),
             wait_ends: outlook.wait_ends.map(Time::from),
         }),
+        explanation: finding.explanation.is_some().then(|| finding.explain()),
         evidence: finding.evidence.iter().map(EvidenceStatus::from).collect(),
     }
 }
@@ -81,6 +82,7 @@ pub(crate) fn finding_of(entry: &FindingStatus) -> Option<Finding> {
             Some(Remediation { needs: stored.needs.clone(), heals: stored.heals.parse().ok()?, wait_ends })
         }),
         observed_at: None,
+        explanation: entry.explanation.clone().map(Box::new),
         parts: Vec::new(),
         since: entry.since.as_ref().and_then(Time::instant),
     })

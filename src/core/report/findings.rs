@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use crate::api::v1alpha1::FindingStatus;
-use crate::api::{Evidence, Finding, GateId, Reason, Remediation, Status};
+use crate::api::{Evidence, Explanation, Finding, GateId, Reason, Remediation, Status};
 use crate::gates::replace_node_name;
 use crate::plan::finding_of;
 use crate::text::list;
@@ -39,15 +39,31 @@ pub struct FindingReport {
     pub outlook: Option<Remediation>,
     /// The command that explains the reason. `None` for a pass.
     pub hint: Option<String>,
+    /// The headline, cause, effect, remedy and first evidence. `None` for a pass.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub explanation: Option<Explanation>,
 }
 
 impl From<Finding> for FindingReport {
     fn from(finding: Finding) -> Self {
         let hint = finding.hint();
+        let explanation = hint.is_some().then(|| finding.explain());
         let Finding {
             gate: id, status, reason, message, evidence, evidence_left_out, since, observed_at, outlook, ..
         } = finding;
-        Self { id, status, reason, message, evidence, evidence_left_out, since, observed_at, outlook, hint }
+        Self {
+            id,
+            status,
+            reason,
+            message,
+            evidence,
+            evidence_left_out,
+            since,
+            observed_at,
+            outlook,
+            hint,
+            explanation,
+        }
     }
 }
 

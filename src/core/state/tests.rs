@@ -278,6 +278,7 @@ fn finding(gate: GateId, status: Status, reason: Reason, objects: &[&str]) -> Fi
         message: "it is so".into(),
         evidence: objects.iter().map(|object| Evidence::new(*object, "f", "v", "w")).collect(),
         evidence_left_out: 0,
+        explanation: None,
         parts: Vec::new(),
         outlook: None,
         observed_at: Some(now()),

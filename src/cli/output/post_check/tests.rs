@@ -13,6 +13,7 @@ fn now() -> Timestamp {
 fn line(id: &str, status: Status, reason: Reason, message: &str) -> CheckEntry {
     let passing = is_passing(status);
     CheckEntry {
+        explanation: None,
         id: id.to_owned(),
         status,
         reason,

@@ -421,6 +421,7 @@ fn check_status_and_show_print_a_finding_like_its_event() {
         message: "worker2 is on hold".into(),
         evidence: vec![Evidence::new(object, field, "set", "absent")],
         evidence_left_out: 0,
+        explanation: None,
         parts: Vec::new(),
         outlook: Some(Remediation {
             needs: "a release".into(),

@@ -5,7 +5,22 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::api::Time;
+use super::Explanation;
+use crate::api::{Lenient, Time, names};
+
+names! {
+    /// How soon a notification needs the user. Its first line says so.
+    Attention, "attention", {
+        /// The user has nothing to do.
+        Never = "none",
+        /// The user has something to do, but nothing gets worse overnight.
+        Tomorrow = "tomorrow",
+        /// A reboot does not happen in the next window unless the user acts before.
+        BeforeWindow = "before-window",
+        /// The cluster is impaired, or a run waits for the user.
+        Now = "now",
+    }
+}
 
 /// A queued notification.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
@@ -57,6 +72,15 @@ pub struct Content {
     /// Whether the user has to act.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub needs_action: bool,
+    /// How soon: `now`, `before-window`, `tomorrow` or `none`. If it is empty, it follows from the kind and severity.
+    #[serde(skip_serializing_if = "Lenient::is_empty")]
+    pub attention: Lenient<Attention>,
+    /// The node of the run, if the notification is about one.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub node: String,
+    /// The problem in separate parts. `lines` contains them too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub explanation: Option<Explanation>,
     /// Whether it repeats an earlier notification.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub reminder: bool,

@@ -6,7 +6,7 @@ mod explained;
 use jiff::Timestamp;
 
 use crate::api::{
-    Evidence, Finding, FindingPart, GateId, Moment, Reason, Remediation, SelfResolving, SourceId, Status,
+    Evidence, Explanation, Finding, FindingPart, GateId, Moment, Reason, Remediation, SelfResolving, SourceId, Status,
 };
 use crate::facts::{FailureKind, Item, Listed, Observation, spec_of};
 use crate::gates::GateInput;
@@ -36,6 +36,7 @@ struct Problem {
     evidence: Vec<Evidence>,
     /// Replaces the default remediation of the reason.
     remediation: Option<Remediation>,
+    explanation: Option<Box<Explanation>>,
 }
 
 /// A finding under construction.
@@ -163,7 +164,7 @@ impl<'a> Draft<'a> {
     ) {
         let is_exempt = status == Status::Block && self.exemptions.cover(self.input, self.gate, reason, &evidence);
         let status = if is_exempt { Status::Warn } else { status };
-        self.problems.push(Problem { status, reason, message, since, evidence, remediation: None });
+        self.problems.push(Problem { status, reason, message, since, evidence, remediation: None, explanation: None });
     }
 
     /// Sets whether and when the last added problem resolves by itself, replacing the default of its reason.
@@ -177,6 +178,13 @@ impl<'a> Draft<'a> {
     pub fn set_remediation(&mut self, remediation: Remediation) {
         if let Some(last) = self.problems.last_mut() {
             last.remediation = Some(remediation);
+        }
+    }
+
+    /// Gives the last added problem its own headline, cause, remedy and evidence.
+    pub fn set_explanation(&mut self, explanation: Explanation) {
+        if let Some(last) = self.problems.last_mut() {
+            last.explanation = Some(Box::new(explanation));
         }
     }
 
@@ -212,6 +220,11 @@ impl<'a> Draft<'a> {
                 worst.since,
             ),
         };
+        let explanation = self.problems.split_first().and_then(|(worst, rest)| {
+            let mut own = worst.explanation.clone()?;
+            own.cause.push_str(&others_suffix(worst.reason, rest));
+            Some(own)
+        });
         let outlook_of = |problem: &Problem| {
             let remediation = problem.remediation.clone().unwrap_or_else(|| Remediation::of(problem.reason));
             remediation.aged(self.gate, problem.since, self.input.now)
@@ -241,6 +254,7 @@ impl<'a> Draft<'a> {
             observed_at: self.observed_at,
             since,
             outlook: Remediation::combine(&remediations),
+            explanation,
             parts,
         }
     }

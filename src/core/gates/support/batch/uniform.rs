@@ -61,7 +61,11 @@ fn retarget(finding: &Finding, from: &str, to: &str) -> Finding {
     let evidence = finding.evidence.iter_mut();
     let texts = evidence
         .flat_map(|evidence| [&mut evidence.object, &mut evidence.field, &mut evidence.value, &mut evidence.wanted]);
-    for text in texts.chain([&mut finding.message]) {
+    let own = finding.explanation.iter_mut().flat_map(|own| {
+        let crate::api::Explanation { headline, cause, remedy, evidence, .. } = &mut **own;
+        [headline, cause, remedy].into_iter().chain(evidence)
+    });
+    for text in texts.chain(own).chain([&mut finding.message]) {
         *text = replace_node_name(text, from, to);
     }
     finding

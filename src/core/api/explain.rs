@@ -1,0 +1,236 @@
+//! Explains a finding, or a run that is held or has failed. A gate can give its own text. Otherwise the parts come from
+//! the message and the catalog, so a record without an explanation gets one too.
+
+#[cfg(test)]
+mod tests;
+
+use super::v1alpha1::{Explanation, FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus};
+use super::{Evidence, Finding, NextStep, Outcome, Phase, Reason, Remediation, SelfResolving, Status, next_steps};
+use crate::text::{lowercase_first, quoted};
+
+impl Finding {
+    /// The headline, cause, effect, remedy and evidence. Only the cause is set if there is no problem.
+    pub fn explain(&self) -> Explanation {
+        let general = general(self.status, Some(self.reason), &self.message, self.outlook.clone(), &self.evidence);
+        with_own(general, self.explanation.as_deref())
+    }
+
+    /// What maint found, without the advice and the raw errors that the message can contain.
+    pub fn cause(&self) -> &str {
+        self.explanation.as_ref().map_or(&self.message, |own| &own.cause)
+    }
+}
+
+impl FindingStatus {
+    /// See [`Finding::explain`]. A status that this version does not know counts as unknown.
+    pub fn explain(&self) -> Explanation {
+        let outlook = self.outlook.as_ref().and_then(|stored| {
+            Some(Remediation { needs: stored.needs.clone(), heals: stored.heals.parse().ok()?, wait_ends: None })
+        });
+        let evidence: Vec<Evidence> = self.evidence.iter().map(Evidence::from).collect();
+        let status = self.status.parse().unwrap_or(Status::Unknown);
+        let mut general = general(status, self.reason.parse().ok(), &self.message, outlook, &evidence);
+        if general.headline.is_empty() && status >= Status::Warn {
+            general.headline = format!("gate {} reports {}", self.gate, self.reason);
+        }
+        with_own(general, self.explanation.as_ref())
+    }
+
+    /// See [`Finding::cause`].
+    pub fn cause(&self) -> &str {
+        self.explanation.as_ref().map_or(&self.message, |own| &own.cause)
+    }
+}
+
+fn general(
+    status: Status,
+    reason: Option<Reason>,
+    message: &str,
+    outlook: Option<Remediation>,
+    evidence: &[Evidence],
+) -> Explanation {
+    let effect = match status {
+        Status::Pass | Status::NotApplicable => return Explanation { cause: message.into(), ..Explanation::default() },
+        Status::Warn => "this does not block a run",
+        Status::Unknown => "maint cannot tell whether it is safe, so a run cannot start or continue",
+        Status::Block => "a run cannot start or continue",
+    };
+    Explanation {
+        headline: reason.map(Reason::headline).unwrap_or_default(),
+        cause: message.to_owned(),
+        effect: effect.to_owned(),
+        remedy: outlook.or_else(|| reason.map(Remediation::of)).as_ref().map(remedy).unwrap_or_default(),
+        evidence: evidence.iter().map(ToString::to_string).collect(),
+    }
+}
+
+fn remedy(remediation: &Remediation) -> String {
+    let outlook = match remediation.heals {
+        SelfResolving::Yes => ", which happens by itself",
+        SelfResolving::Perhaps | SelfResolving::No => "",
+    };
+    format!("this needs {}{outlook}", remediation.needs)
+}
+
+/// The gate's own parts replace the general ones. The effect depends on the status, which a policy can still change.
+fn with_own(general: Explanation, own: Option<&Explanation>) -> Explanation {
+    match own {
+        Some(own) => Explanation { effect: general.effect, ..own.clone() }.bounded(),
+        None => general.bounded(),
+    }
+}
+
+/// What only the leader knows about a run. The default is for a record without an explanation.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Circumstances {
+    /// Whether the node is cordoned, if that is known.
+    pub(crate) is_cordoned: Option<bool>,
+    /// Whether a held run continues when its cause ends.
+    pub(crate) continues: bool,
+    /// Further effects, each a sentence without its period.
+    pub(crate) effects: Vec<String>,
+}
+
+impl Maintenance {
+    /// Why the run is held, has failed or could not start. `None` for any other run.
+    pub fn explain(&self) -> Option<Explanation> {
+        let status = self.status.as_ref()?;
+        let derived = explain_run(self.name(), &self.spec, status, &Circumstances::default())?;
+        Some(status.explanation.clone().unwrap_or(derived))
+    }
+}
+
+/// Explains the run `name`, if it is held, has failed or could not start. The headline starts with the node's name.
+pub(crate) fn explain_run(
+    name: &str,
+    spec: &MaintenanceSpec,
+    status: &MaintenanceStatus,
+    circumstances: &Circumstances,
+) -> Option<Explanation> {
+    let (node, outcome) = (spec.node_name.as_str(), status.outcome.parse::<Outcome>().ok());
+    let is_held = match status.phase.get() {
+        Ok(Phase::Held) => true,
+        Ok(Phase::Failed) => false,
+        Ok(Phase::Cancelled) if outcome == Some(Outcome::StartTimeout) => false,
+        _ => return None,
+    };
+    let finding = cause_of(status, outcome);
+    let step = next_steps(name, spec, status).into_iter().next();
+    let headline = match (&finding, is_held) {
+        (_, false) => format!("{node} was not maintained: {}", failure(outcome, finding.as_ref())),
+        (Some(finding), true) => {
+            // `n1 rebooted, but API server n2 cannot reach it`
+            let but = finding.headline.strip_suffix(&format!(" {node}")).map(|start| format!("{start} it"));
+            format!("{node} {}, but {}", done(status), but.as_ref().unwrap_or(&finding.headline))
+        }
+        (None, true) => format!("{node} {}", hold(outcome, status)),
+    };
+    let remedy = if is_held {
+        let fix = match outcome {
+            Some(Outcome::NodeNotBack) => Some(format!("check the console and power of {node}")),
+            _ => finding.as_ref().map(|finding| finding.remedy.clone()).filter(|remedy| !remedy.is_empty()),
+        };
+        // A canary is repeated only on request, which its remedy says.
+        let is_canary = matches!(status.outcome.parse(), Ok(Reason::CanaryFailed | Reason::CanaryTimedOut));
+        let resume = format!("`maint resume {}`", quoted(name));
+        fix.map(|fix| match (is_canary, circumstances.continues) {
+            (true, _) => fix.replace("`maint resume`", &resume),
+            (false, true) => format!("{fix}. maint then continues by itself"),
+            (false, false) => format!("{fix}. If the run is still held after that, run {resume}"),
+        })
+    } else {
+        let fix = finding.as_ref().filter(|finding| !finding.remedy.is_empty());
+        let retry = step.as_ref().filter(|step| step.required);
+        fix.zip(retry).map(|(finding, retry)| format!("{}. Then retry: `{}`", finding.remedy, retry.command))
+    };
+    let of_step = |step: &NextStep| format!("{}: `{}`", lowercase_first(&step.advice), step.command);
+    let explanation = Explanation {
+        headline,
+        cause: status.message.clone(),
+        effect: effect(node, status, is_held, circumstances),
+        remedy: remedy.or_else(|| step.as_ref().map(of_step)).unwrap_or_default(),
+        evidence: finding.map(|finding| finding.evidence).unwrap_or_default(),
+    };
+    Some(explanation.bounded())
+}
+
+/// The finding that stopped the run. Other outcomes have their own cause, whatever the gates report meanwhile.
+fn cause_of(status: &MaintenanceStatus, outcome: Option<Outcome>) -> Option<Explanation> {
+    let mut blocking = status.findings.iter().filter(|finding| finding.blocks());
+    // A finding of an outcome is named in its message.
+    let named = match outcome {
+        None => blocking.find(|finding| finding.reason == status.outcome),
+        Some(
+            Outcome::NotSettled | Outcome::HandoverTimeout | Outcome::StartTimeout | Outcome::OtherNodeUnavailable,
+        ) => blocking.find(|finding| {
+            let causes = [finding.reason.as_str(), finding.message.as_str(), finding.cause()];
+            causes.iter().any(|cause| !cause.is_empty() && status.message.contains(cause))
+        }),
+        Some(_) => return None,
+    };
+    let of_catalog = |reason| general(Status::Block, Some(reason), "", None, &[]);
+    named.map(FindingStatus::explain).or_else(|| status.outcome.parse().ok().map(of_catalog))
+}
+
+/// What the run has achieved when a gate holds it.
+fn done(status: &MaintenanceStatus) -> &'static str {
+    let has_rebooted = status
+        .node
+        .as_ref()
+        .is_some_and(|node| ![node.boot_id_before.as_str(), ""].contains(&node.boot_id_after.as_str()));
+    if has_rebooted { "rebooted" } else { "is back" }
+}
+
+/// Why a run is held, as the predicate of a sentence about its node.
+fn hold(outcome: Option<Outcome>, status: &MaintenanceStatus) -> String {
+    match outcome {
+        Some(Outcome::NodeNotBack) => "did not come back".to_owned(),
+        Some(Outcome::NodeDidNotReboot) => "did not reboot".to_owned(),
+        Some(Outcome::ActionFailed) => "is held, because the action failed".to_owned(),
+        Some(Outcome::PostHookFailed) => "is held, because a post-hook failed".to_owned(),
+        Some(Outcome::NodeOnHold) => "is verified, but on hold".to_owned(),
+        Some(Outcome::NotSettled) => format!("{}, but the cluster did not recover", done(status)),
+        Some(Outcome::NotVerified) => format!("{}, but could not be verified", done(status)),
+        _ => "is held".to_owned(),
+    }
+}
+
+/// Why a run ended without its action.
+fn failure(outcome: Option<Outcome>, finding: Option<&Explanation>) -> &str {
+    match (outcome, finding) {
+        (Some(Outcome::OtherNodeUnavailable), _) => "another node is unavailable",
+        (_, Some(finding)) => &finding.headline,
+        (Some(Outcome::CordonRemoved), _) => "its cordon was removed",
+        (Some(Outcome::NodeReplaced), _) => "it was deleted or replaced",
+        (Some(Outcome::DrainDeadline), _) => "its drain timed out",
+        (Some(Outcome::EvictionsRefused), _) => "evictions are refused",
+        (Some(Outcome::HandoverTimeout), _) => "the hand-over timed out",
+        (Some(Outcome::WindowClosed), _) => "the window closed",
+        (Some(Outcome::StartTimeout), _) => "it could not start in time",
+        (Some(Outcome::KuredDrainFailed), _) => "kured's drain failed",
+        (Some(Outcome::ActionNotStarted), _) => "the action did not start",
+        (Some(Outcome::ActionFailed | Outcome::NodeDidNotReboot), _) => "the action failed",
+        (Some(Outcome::PreHookFailed), _) => "a pre-hook failed",
+        _ => "the run failed",
+    }
+}
+
+fn effect(node: &str, status: &MaintenanceStatus, is_held: bool, circumstances: &Circumstances) -> String {
+    // A post-hook can hold a run after its rollback.
+    let stored = (is_held && status.held_from.is_none()).then_some(status.cordon_off_at.is_none());
+    let is_drained = status.drain.as_ref().is_some_and(|drain| drain.evicted > 0);
+    let state = match circumstances.is_cordoned.or(stored) {
+        Some(true) if is_drained => format!("{node} stays cordoned, and its evicted pods cannot return to it"),
+        Some(true) => format!("{node} stays cordoned"),
+        Some(false) => format!("{node} is schedulable"),
+        None if is_held => format!("the run of {node} has not ended"),
+        None => format!("the run of {node} has ended"),
+    };
+    let others = if is_held {
+        Some("No other node reboots until this is resolved")
+    } else {
+        (status.window.is_some() && status.phase == Phase::Failed).then_some("No other run starts in this window")
+    };
+    let all = [state.as_str()].into_iter().chain(others).chain(circumstances.effects.iter().map(String::as_str));
+    all.collect::<Vec<_>>().join(". ")
+}
