@@ -18,7 +18,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use crate::api::v1alpha1::{Maintenance, MaintenanceReport};
-use crate::api::{NextStep, SourceId, Status};
+use crate::api::{Explanation, NextStep, SourceId, Status};
 use crate::config::Settings;
 use crate::facts::{Facts, FailureKind, Item, Lease, Listed, Observation};
 use crate::kured::{LockLocations, find_locks};
@@ -122,6 +122,9 @@ pub struct Problem {
     pub summary: String,
     /// The cause, one statement per line.
     pub details: Vec<String>,
+    /// The parts of a problem that a run or a finding explains. `details` contains them too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub explanation: Option<Explanation>,
     /// When the problem started, if known.
     pub since: Option<Timestamp>,
     /// The command that helps.
@@ -130,12 +133,17 @@ pub struct Problem {
 
 impl Problem {
     fn new(kind: ProblemKind, level: Level, summary: impl Into<String>, next: NextStep) -> Self {
-        Self { kind, level, summary: summary.into(), details: Vec::new(), since: None, next }
+        Self { kind, level, summary: summary.into(), details: Vec::new(), explanation: None, since: None, next }
     }
 
     fn detail(mut self, detail: impl Into<String>) -> Self {
         self.details.extend(Some(detail.into()).filter(|detail| !detail.is_empty()));
         self
+    }
+
+    fn explained(mut self, explanation: Option<Explanation>) -> Self {
+        self.details.extend(explanation.iter().flat_map(Explanation::lines));
+        Self { explanation, ..self }
     }
 
     fn since(self, since: Option<Timestamp>) -> Self {

@@ -12,7 +12,7 @@ use crate::api::v1alpha1::{Content, MaintenanceStatus, OutboxEntry};
 use crate::api::{Attention, Explanation, MessageKind, NextStep, Phase, Time, after};
 use crate::config::{Settings, Severity, Zone};
 use crate::mutant;
-use crate::text::{duration, sanitize, shorten};
+use crate::text::{duration, lowercase_first, sanitize, shorten};
 
 /// Maximum number of entries in an outbox.
 const MAX_OUTBOX: usize = 40;
@@ -41,7 +41,7 @@ impl Notification {
     pub(crate) fn of(entry: &OutboxEntry, headline: &str) -> Option<Self> {
         let mut restored = Self::new(entry.kind.parse().ok()?, entry.severity.parse().ok()?, headline);
         let Some(content) = entry.content.clone() else {
-            return Some(restored.clauses(&entry.text).needs_action(true));
+            return Some(restored.lines(entry.text.lines().map(str::to_owned)).needs_action(true));
         };
         restored.content = Content { resolves: Vec::new(), reminder: false, ..content };
         if is_reminder(entry) {
@@ -59,11 +59,6 @@ impl Notification {
     pub(crate) fn lines(mut self, lines: impl IntoIterator<Item = String>) -> Self {
         self.content.lines.extend(lines);
         self
-    }
-
-    /// Adds each clause of a message as a line.
-    pub(crate) fn clauses(self, message: &str) -> Self {
-        self.lines(clauses(message).into_iter().map(str::to_owned))
     }
 
     pub(crate) const fn needs_action(mut self, needed: bool) -> Self {
@@ -91,11 +86,9 @@ impl Notification {
 
     /// Ends the notification with advice and its command.
     pub(crate) fn next_step(mut self, step: NextStep) -> Self {
-        let mut advice = step.advice.chars();
-        let first: String = advice.next().into_iter().flat_map(char::to_lowercase).collect();
         self.content.needs_action |= step.required;
         self.content.lines.retain(|line| !step.advice.starts_with(line.as_str()));
-        self.line(format!("{first}{}:", advice.as_str())).command(step.command)
+        self.line(format!("{}:", lowercase_first(&step.advice))).command(step.command)
     }
 
     pub(crate) fn reason(mut self, reason: impl Into<String>) -> Self {
@@ -155,6 +148,12 @@ impl Notification {
             let oldest = outbox.iter().position(|entry| is_resolved(outbox, entry));
             outbox.remove(oldest.unwrap_or(0));
         }
+        // What this one replaces keeps its lines. Without the fields, reminders take no more space than they must.
+        let replaced =
+            outbox.iter_mut().filter(|entry| self.content.reminder && self.content.resolves.contains(&entry.id));
+        for content in replaced.filter_map(|entry| entry.content.as_mut()) {
+            content.explanation = None;
+        }
         let id = format!("{owner}/{next}/{}", self.kind);
         outbox.push(self.into_entry(id, now));
     }
@@ -191,25 +190,6 @@ pub(crate) fn first_reminder_seconds(entry: &OutboxEntry, settings: &Settings) -
 pub(crate) fn is_reminder_due(last: &OutboxEntry, since: Timestamp, first: i64, now: Timestamp) -> bool {
     let Some(sent) = last.created_at.instant() else { return first > 0 };
     first > 0 && now >= after(sent, sent.duration_since(since).as_secs().min(DAY_SECONDS).max(first))
-}
-
-/// Splits a message at the semicolons that are not in parentheses.
-pub(crate) fn clauses(message: &str) -> Vec<&str> {
-    let (mut found, mut start, mut depth) = (Vec::new(), 0, 0_usize);
-    for (at, character) in message.char_indices() {
-        match character {
-            '(' => depth += 1,
-            ')' => depth = depth.saturating_sub(1),
-            ';' if depth == 0 && message[at..].starts_with("; ") => {
-                found.push(&message[start..at]);
-                start = at + "; ".len();
-            }
-            _ => {}
-        }
-    }
-    found.push(&message[start..]);
-    found.retain(|clause| !clause.is_empty());
-    found
 }
 
 /// A time for a message, in the zone of the first window.

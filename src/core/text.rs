@@ -80,6 +80,20 @@ pub fn is_unsafe(character: char) -> bool {
         || matches!(character, '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
+/// At most `limit` characters of a name. The cut is in the middle, because similar names differ at either end.
+pub(crate) fn shorten_name(name: &str, limit: usize) -> String {
+    if name.chars().count() <= limit {
+        return name.to_owned();
+    }
+    name.chars().take(limit.saturating_sub(1) / 2).chain(tail(name, limit / 2).chars()).collect()
+}
+
+/// The sentence with `it` in place of its subject, if that is `name`.
+pub(crate) fn about(name: &str, sentence: &str) -> Option<String> {
+    let rest = sentence.strip_prefix(name).filter(|rest| !name.is_empty() && rest.starts_with(' '))?;
+    Some(format!("it{rest}"))
+}
+
 /// Makes a sentence fit into another one.
 pub(crate) fn lowercase_first(text: &str) -> String {
     let mut characters = text.chars();

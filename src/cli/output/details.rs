@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 use kube::core::ObjectMeta;
 use maint_core::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus, OutboxEntry};
-use maint_core::api::{Lenient, NextStep, Phase, Status, Time};
+use maint_core::api::{Explanation, Lenient, NextStep, Phase, Status, Time};
 use maint_core::report::findings;
 use maint_core::text::{duration, sanitize};
 use serde::Serialize;
@@ -23,10 +23,13 @@ use crate::cli::terminal::Style;
 pub struct RunDocument {
     #[serde(flatten)]
     pub header: Header,
-    /// The verdict line of the text output.
+    /// The name, phase, outcome, age and message, in one line.
     pub verdict: String,
     /// The phase, as one word.
     pub phase: Lenient<Phase>,
+    /// Why the run is held, has failed or could not start.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub explanation: Option<Explanation>,
     /// The commands that apply now. The first is the one that helps.
     pub next_steps: Vec<NextStep>,
     /// The metadata of the Maintenance, without `managedFields`.
@@ -44,8 +47,9 @@ impl RunDocument {
         metadata.managed_fields = None;
         Self {
             header: Header::new("MaintenanceResult", now),
-            verdict: line(maintenance, now),
+            verdict: line(maintenance, None, now),
             phase: maintenance.phase().into(),
+            explanation: maintenance.explain(),
             next_steps: next_steps(maintenance),
             metadata,
             spec: maintenance.spec.clone(),
@@ -54,13 +58,19 @@ impl RunDocument {
     }
 }
 
-/// Renders the verdict line: mark, name, phase, outcome, age and message.
+/// Renders the verdict line: mark, name, phase, outcome, age and message. A run that is held or has failed has its
+/// headline there, and its cause, effect, remedy and evidence on further lines.
 pub fn verdict(maintenance: &Maintenance, style: Style, now: Timestamp) -> String {
-    let status = severity_of(maintenance);
-    format!("{} {}", style.mark(status), style.status(status, &line(maintenance, now)))
+    let (status, explanation) = (severity_of(maintenance), maintenance.explain());
+    let line = line(maintenance, explanation.as_ref(), now);
+    let mut text = format!("{} {}", style.mark(status), style.status(status, &line));
+    for part in explanation.iter().flat_map(Explanation::lines) {
+        let _ = write!(text, "\n  {}", sanitize(&part));
+    }
+    text
 }
 
-fn line(maintenance: &Maintenance, now: Timestamp) -> String {
+fn line(maintenance: &Maintenance, explanation: Option<&Explanation>, now: Timestamp) -> String {
     let name = maintenance.metadata.name.as_deref().unwrap_or_default();
     let Some(status) = &maintenance.status else {
         return sanitize(&format!("{name} PENDING: waiting for a leader to pick it up"));
@@ -76,8 +86,9 @@ fn line(maintenance: &Maintenance, now: Timestamp) -> String {
     if let Some(started) = status.step_started_at.as_ref().and_then(Time::instant).filter(|_| !phase.is_terminal()) {
         let _ = write!(line, " for {}", format_age(started, now));
     }
-    if !status.message.is_empty() {
-        let _ = write!(line, ": {}", status.message);
+    let message = explanation.map_or(&status.message, |explanation| &explanation.headline);
+    if !message.is_empty() {
+        let _ = write!(line, ": {message}");
     }
     sanitize(&line)
 }
@@ -194,13 +205,16 @@ fn findings(text: &mut String, title: &str, findings: &[FindingStatus], style: S
         // A status that this version does not know is shown as unknown, never as a pass.
         let mark = style.mark(finding.status.parse().unwrap_or(Status::Unknown));
         let since = finding.since.as_ref().map_or_else(String::new, |since| format!(", since {since}"));
-        let sentence = format!("{} ({}): {}{since}", finding.gate, finding.reason, finding.message);
+        let sentence = format!("{} ({}): {}{since}", finding.gate, finding.reason, finding.cause());
         let _ = writeln!(text, "  {mark} {}", sanitize(&sentence));
         // Unlike the summaries, this output lists every object.
         for evidence in &finding.evidence {
             let seen =
                 format!("{}: {} is {}, expected {}", evidence.object, evidence.field, evidence.value, evidence.wanted);
             let _ = writeln!(text, "      {}", sanitize(&seen));
+        }
+        if let Some(own) = &finding.explanation {
+            let _ = writeln!(text, "      {}", sanitize(&own.remedy));
         }
         for line in findings::from_status(finding).iter().flat_map(findings::remedy_lines) {
             let _ = writeln!(text, "      {}", sanitize(&line));
@@ -344,12 +358,12 @@ mod tests {
             (
                 "held",
                 maintenance("Held", |status| status.outcome = "NodeNotBack".into()),
-                "× worker2-x7k2m HELD (NodeNotBack) for 10m (01:20:00Z)",
+                "× worker2-x7k2m HELD (NodeNotBack) for 10m (01:20:00Z): worker2 did not come back",
             ),
             (
                 "failed",
                 maintenance("Failed", |status| status.outcome = "DrainDeadline".into()),
-                "× worker2-x7k2m FAILED (DrainDeadline)",
+                "× worker2-x7k2m FAILED (DrainDeadline): worker2 was not maintained: its drain timed out",
             ),
             ("cancelled", maintenance("Cancelled", |_| {}), "‼ worker2-x7k2m CANCELLED"),
             (
@@ -359,7 +373,7 @@ mod tests {
             ),
         ];
         for (row, run, wanted) in rows {
-            assert_eq!(verdict(&run, Style::PLAIN, at("01:30:00")), wanted, "{row}");
+            assert_eq!(verdict(&run, Style::PLAIN, at("01:30:00")).lines().next(), Some(wanted), "{row}");
         }
     }
 
@@ -467,7 +481,11 @@ mod tests {
         run.spec.cancel =
             Some(OperatorCommand { by: "ben".into(), at: "2026-11-30T01:21:00Z".into(), ..OperatorCommand::default() });
         let wanted = "\
-× worker2-x7k2m HELD (KubeletUnreachable) for 10m (01:20:00Z): worker1 cannot reach the kubelet of worker2
+× worker2-x7k2m HELD (KubeletUnreachable) for 10m (01:20:00Z): worker2 rebooted, but an API server cannot reach a kubelet
+  Cause:  worker1 cannot reach the kubelet of worker2.
+  Effect: worker2 stays cordoned, and its evicted pods cannot return to it. No other node reboots until this is resolved.
+  Fix:    this needs a new connection from that API server to that kubelet (`maint matrix`). If the run is still held after that, run `maint resume worker2-x7k2m`.
+  Evidence: worker1 -> worker2: dial is 502, expected reachable
   node worker2, scope reboot, strategy drain, action pod, manual, requested by anna@desk (name not verified): kernel update
 
 action required

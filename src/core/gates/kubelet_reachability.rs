@@ -325,6 +325,15 @@ fn report_broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, 
         // The raw error is long, so the remedy comes before it.
         let message = format!("{}{}; {}{new} ({at}{detail})", problem.what, misrouted(&members), problem.advice);
         add_problem(draft, Status::Block, problem.reason, &message, &members);
+        if let Some(mut explanation) = problem.explanation.clone() {
+            explanation.cause.push_str(misrouted(&members));
+            explanation.cause.extend((!new.is_empty()).then_some(". Every path worked when the run started"));
+            let seen = |path: &&ExpectedPath<'_>| {
+                format!("{} to {}: {}", path.server.name, path.node.metadata.name, path.detail())
+            };
+            explanation.evidence = members.iter().take(MAX_PATHS_SHOWN).map(seen).collect();
+            draft.set_explanation(explanation);
+        }
     }
 }
 

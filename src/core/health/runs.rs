@@ -13,7 +13,7 @@ use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus};
 use crate::api::{NextStep, Phase, Time, Trigger};
 use crate::scheduling::backlog::FirstRequests;
 use crate::scheduling::fleet;
-use crate::text::{count, list, quoted};
+use crate::text::{about, count, list, quoted};
 
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     let mut by_node: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
@@ -34,21 +34,30 @@ fn entered(maintenance: &Maintenance) -> Option<Timestamp> {
 fn of_run(kind: ProblemKind, level: Level, summary: String, maintenance: &Maintenance) -> Problem {
     let show = || NextStep::required("For details", format!("maint show {}", quoted(maintenance.name())));
     let next = maintenance.next_steps().into_iter().next().unwrap_or_else(show);
-    let cause =
-        maintenance.status.as_ref().map_or_else(String::new, |MaintenanceStatus { outcome, message, .. }| {
-            let outcome = if outcome.is_empty() { String::new() } else { format!(" ({outcome})") };
-            format!("run {}{outcome}{}{message}", maintenance.name(), if message.is_empty() { "" } else { ": " })
-        });
-    Problem::new(kind, level, summary, next).detail(cause).since(entered(maintenance))
+    let explanation = maintenance.explain();
+    let run = maintenance.status.as_ref().map_or_else(String::new, |MaintenanceStatus { outcome, message, .. }| {
+        let outcome = if outcome.is_empty() { String::new() } else { format!(" ({outcome})") };
+        match &explanation {
+            Some(_) => format!("Details: `maint show {}`{outcome}", quoted(maintenance.name())),
+            None => {
+                format!("run {}{outcome}{}{message}", maintenance.name(), if message.is_empty() { "" } else { ": " })
+            }
+        }
+    });
+    Problem::new(kind, level, summary, next).explained(explanation).detail(run).since(entered(maintenance))
+}
+
+/// `HELD n1: it did not come back`
+fn summary(label: &str, maintenance: &Maintenance) -> String {
+    let node = &maintenance.spec.node_name;
+    let headline = maintenance.explain().and_then(|explanation| about(node, &explanation.headline));
+    format!("{label} {node}: {}", headline.as_deref().unwrap_or("it needs you"))
 }
 
 fn unfinished(maintenance: &Maintenance) -> Option<Problem> {
     let node = &maintenance.spec.node_name;
     match maintenance.phase() {
-        Phase::Held => {
-            let summary = format!("HELD {node}: operator action required; no other run starts");
-            Some(of_run(ProblemKind::RunHeld, Level::Attention, summary, maintenance))
-        }
+        Phase::Held => Some(of_run(ProblemKind::RunHeld, Level::Attention, summary("HELD", maintenance), maintenance)),
         Phase::Returning if maintenance.next_steps().iter().any(|step| step.required) => {
             Some(of_run(ProblemKind::WaitsForUser, Level::Warning, format!("WAITING for you on {node}"), maintenance))
         }
@@ -70,9 +79,8 @@ fn failed(input: &HealthInput<'_>, of_node: &[&Maintenance]) -> Option<Problem> 
     });
     let still_waits = of_node.iter().any(|maintenance| maintenance.phase() == Phase::Pending);
     let is_old = input.is_older(entered(latest).or_else(|| latest.created()), DAY) && !still_waits;
-    (latest.phase() == Phase::Failed && !has_rebooted && !is_old).then(|| {
-        of_run(ProblemKind::RunFailed, Level::Attention, format!("FAILED {name}: the node was not maintained"), latest)
-    })
+    (latest.phase() == Phase::Failed && !has_rebooted && !is_old)
+        .then(|| of_run(ProblemKind::RunFailed, Level::Attention, summary("FAILED", latest), latest))
 }
 
 fn blockers(maintenance: &Maintenance) -> impl Iterator<Item = &FindingStatus> {
@@ -114,12 +122,10 @@ pub(super) fn blocked(input: &HealthInput<'_>) -> Vec<Problem> {
     let problem = |(reason, maintenances): (&str, Vec<&Maintenance>)| {
         let next =
             NextStep::required("It does not resolve by itself; see", format!("maint explain {}", quoted(reason)));
-        Problem::new(
-            ProblemKind::WaitsForUser,
-            Level::Warning,
-            format!("BLOCKED {}: {reason}", nodes_of(&maintenances)),
-            next,
-        )
+        let first = maintenances.first().and_then(|first| blockers(first).find(|finding| finding.needs_fix()));
+        let summary = format!("BLOCKED {}: {reason}", nodes_of(&maintenances));
+        Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next)
+            .explained(first.map(FindingStatus::explain))
     };
     by_reason.into_iter().map(problem).collect()
 }

@@ -5,6 +5,8 @@
 //! ([`super::history`]) suggest whether the kubelet, the tunnel, the network or the API server is at fault. The
 //! diagnosis is a heuristic based on known cases (k3s#13149, k3s#14629, rke2#7899).
 
+mod explain;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
@@ -13,7 +15,7 @@ use super::classify::DialFailure;
 use super::history::PathHistory;
 use super::pattern::{self, Group, Pattern};
 use super::{PathResult, PathVerdict};
-use crate::api::Reason;
+use crate::api::{Explanation, Reason};
 
 crate::api::names! {
     /// A one-word classification of a matrix.
@@ -80,6 +82,9 @@ pub struct Problem {
     pub flapping: bool,
     /// The affected paths, in row-major order.
     pub pairs: Vec<PathId>,
+    /// The headline, cause and remedy for the finding. `None` for paths that are not known to be broken now.
+    #[serde(skip)]
+    pub explanation: Option<Explanation>,
 }
 
 impl Problem {
@@ -133,6 +138,7 @@ struct Analyzer<'a> {
     context: &'a Context<'a>,
     // Precomputed, because a large matrix may have thousands of groups.
     columns: BTreeMap<&'a str, Vec<&'a PathResult>>,
+    servers: BTreeSet<&'a str>,
     passed: usize,
     unknown: usize,
 }
@@ -145,7 +151,8 @@ impl<'a> Analyzer<'a> {
         }
         let count = |verdict| paths.iter().filter(|path| path.verdict == verdict).count();
         let (passed, unknown) = (count(PathVerdict::Reachable), count(PathVerdict::Unknown));
-        Self { paths, context, columns, passed, unknown }
+        let servers = paths.iter().copied().map(|path| path.server.as_str()).collect();
+        Self { paths, context, columns, servers, passed, unknown }
     }
 
     fn problem(
@@ -163,7 +170,7 @@ impl<'a> Analyzer<'a> {
         }
         let named = |(server, node): &(&str, &str)| PathId { server: (*server).to_owned(), node: (*node).to_owned() };
         let paths = paths.iter().map(named).collect();
-        Problem { shape, what, advice, reason, flapping: flapping.is_some(), pairs: paths }
+        Problem { shape, what, advice, reason, flapping: flapping.is_some(), pairs: paths, explanation: None }
     }
 
     fn servers_down(&self) -> Vec<Problem> {
@@ -175,7 +182,12 @@ impl<'a> Analyzer<'a> {
             let what = format!("API server {server} does not respond, so no kubelet is reachable through it");
             let advice = format!("restore the API server; {NOT_BY_MAINT}");
             let paths: Vec<(&str, &str)> = row.iter().map(|path| path.path()).collect();
-            self.problem(Shape::ServerDown, Reason::APIServerUnreachable, what, advice, &paths)
+            let remedy = format!("check that {server} is up and that its API server runs");
+            let explanation = Some(explain::parts(format!("API server {server} is down"), what.clone(), remedy));
+            Problem {
+                explanation,
+                ..self.problem(Shape::ServerDown, Reason::APIServerUnreachable, what, advice, &paths)
+            }
         };
         down.into_iter().map(of).collect()
     }
@@ -189,7 +201,8 @@ impl<'a> Analyzer<'a> {
                 Pattern::Row => Shape::Row,
                 Pattern::Everything => Shape::Everything,
             };
-            self.problem(shape, Reason::KubeletUnreachable, self.describe(group), advice, &group.paths)
+            let problem = self.problem(shape, Reason::KubeletUnreachable, self.describe(group), advice, &group.paths);
+            Problem { explanation: Some(self.explain(group)), ..problem }
         };
         pattern::groups(self.paths.iter().copied()).iter().map(of).collect()
     }
@@ -287,7 +300,9 @@ impl<'a> Analyzer<'a> {
                 crate::text::list(&through, SHOWN)
             );
             let advice = format!("check the kubelet on {node}; {NOT_BY_MAINT}");
-            self.problem(Shape::Unhealthy, Reason::KubeletUnhealthy, what, advice, &paths)
+            let remedy = format!("check the kubelet's log on {node}");
+            let explanation = Some(explain::parts(format!("the kubelet is unhealthy on {node}"), what.clone(), remedy));
+            Problem { explanation, ..self.problem(Shape::Unhealthy, Reason::KubeletUnhealthy, what, advice, &paths) }
         };
         unhealthy.into_iter().map(of).collect()
     }

@@ -109,6 +109,10 @@ fn failed(input: &Input<'_>, faults: &[Finding]) -> Update {
     };
     (update.1.verdict, update.1.message) = (Verdict::Blocked.to_string(), headline.to_owned());
     let notification = Notification::new(MessageKind::Dns, Severity::Warning, headline).needs_action(true);
+    let is_down = faults.iter().any(|fault| {
+        fault.gate == GateId::CorednsReplicas && fault.evidence.iter().any(|evidence| evidence.value == "0")
+    });
+    let notification = if is_down { notification.attention(crate::api::Attention::Now) } else { notification };
     let notification = reports::with_failures(notification, &update, &findings.iter().collect::<Vec<_>>());
     reports::notify_failure(&mut update, notification, is_new, input);
     check.told = findings.iter().map(|finding| finding.reason.clone()).collect();

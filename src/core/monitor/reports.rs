@@ -102,11 +102,15 @@ pub(super) fn queue((report, status): &mut Update, new: Notification, input: &In
 /// Adds the most severe failures and the command for the details.
 pub(super) fn with_failures(new: Notification, update: &Update, failures: &[&FindingStatus]) -> Notification {
     let name = update.0.metadata.name.as_deref().unwrap_or_default();
-    let line = |failure: &&FindingStatus| format!("{}: {}", failure.reason, failure.message);
-    new.lines(failures.iter().take(MAX_LINES).map(line))
+    let Some((worst, others)) = failures.split_first() else {
+        return new.next_step(NextStep::optional("Details", format!("maint report {name}")));
+    };
+    let line = |failure: &&FindingStatus| format!("also {}: {}", failure.reason, failure.cause());
+    new.explained(worst.explain())
+        .lines(others.iter().take(MAX_LINES - 1).map(line))
         .lines((failures.len() > MAX_LINES).then(|| format!("and {} more", failures.len() - MAX_LINES)))
-        .reason(failures.first().map(|failure| failure.reason.as_str()).unwrap_or_default())
-        .next_step(NextStep::optional("Details", format!("maint report {name}")))
+        .reason(worst.reason.as_str())
+        .next_step(NextStep::optional(format!("Details ({})", worst.reason), format!("maint report {name}")))
 }
 
 /// Queues `failure` if it is new, or as a reminder if it needs the user and one is due.

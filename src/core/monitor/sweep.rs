@@ -210,12 +210,15 @@ fn finding_status(problem: &Problem, paths: &[&PathResult]) -> FindingStatus {
         value: format!("{}: {}", result.verdict, result.detail),
         wanted: PathVerdict::Reachable.to_string(),
     });
+    let evidence: Vec<EvidenceStatus> = evidence.collect();
+    let seen = evidence.iter().map(|entry| crate::api::Evidence::from(entry).to_string()).collect();
     FindingStatus {
+        explanation: problem.explanation.clone().map(|own| crate::api::Explanation { evidence: seen, ..own }.bounded()),
         gate: GateId::KubeletReachability.to_string(),
         status: Status::Block.to_string(),
         reason: problem.reason.to_string(),
         message: problem.sentence(),
-        evidence: evidence.collect(),
+        evidence,
         evidence_left_out: i64::try_from(problem.pairs.len().saturating_sub(MAX_LISTED))
             .ok()
             .filter(|count| *count > 0),

@@ -8,7 +8,7 @@ fn at(hours: i64) -> Timestamp {
 
 fn held() -> Notification {
     Notification::new(MessageKind::Held, Severity::Critical, "n1 is held")
-        .clauses("no path (a; b); all others work")
+        .line("no path; all others work")
         .next_step(NextStep::required("Fix it, then", "maint resume n1-a"))
 }
 
@@ -16,7 +16,7 @@ fn held() -> Notification {
 fn the_text_contains_every_part() {
     assert_eq!(
         held().into_entry(String::new(), at(0)).text,
-        "n1 is held\nAction needed\n- no path (a; b)\n- all others work\n- fix it, then:\nmaint resume n1-a"
+        "n1 is held\nAction needed\n- no path; all others work\n- fix it, then:\nmaint resume n1-a"
     );
 }
 
@@ -36,7 +36,7 @@ fn a_year_of_reminders_fits_the_outbox_and_leaves_one_open() {
     let (mut outbox, mut hours) = (Vec::new(), Vec::new());
     Notification::new(MessageKind::Started, Severity::Info, "started").queue(&mut outbox, "u", at(0));
     Notification::new(MessageKind::Incident, Severity::Critical, "n2 failed").queue(&mut outbox, "u", at(0));
-    held().queue(&mut outbox, "u", at(0));
+    held().explained(Explanation::default()).queue(&mut outbox, "u", at(0));
     for hour in 0..=365 * 24 {
         let last = outbox.last().expect("an entry").clone();
         if is_reminder_due(&last, at(0), first_reminder_seconds(&last, &Settings::default()), at(hour)) {
@@ -47,10 +47,12 @@ fn a_year_of_reminders_fits_the_outbox_and_leaves_one_open() {
     }
     assert_eq!(hours[..6], [4, 8, 16, 32, 56, 80]);
     assert_eq!((outbox.len(), outbox[0].id.as_str()), (MAX_OUTBOX, "u/0/started"));
+    let explained = outbox.iter().filter_map(|entry| entry.content.as_ref()?.explanation.as_ref());
+    assert_eq!(explained.count(), 1, "only the latest reminder stores the fields");
     let open: Vec<&OutboxEntry> = open(&outbox).collect();
     let last = format!("u/{}/held", hours.len() + 2);
     assert_eq!(open.iter().map(|entry| &entry.id).collect::<Vec<_>>(), ["u/1/incident", &last]);
-    let expected = "n1 is held (reminder)\nAction needed\n- unresolved after 364d8h\n- no path (a; b)\n";
+    let expected = "n1 is held (reminder)\nAction needed\n- unresolved after 364d8h\n- no path; all others work\n";
     assert!(open[1].text.starts_with(expected), "{}", open[1].text);
 }
 
@@ -68,7 +70,7 @@ fn a_released_entry_is_restored_from_its_text() {
     let text = "n1 is HELD (NodeNotBack): gone; go on: maint resume n1-a".to_owned();
     let entry = OutboxEntry { text, content: None, ..held().into_entry(String::new(), at(0)) };
     let content = Notification::of(&entry, "n1 is held").expect("known").content;
-    assert_eq!((content.headline.as_str(), content.lines.len(), content.needs_action), ("n1 is held", 2, true));
+    assert_eq!((content.headline.as_str(), content.lines.len(), content.needs_action), ("n1 is held", 1, true));
 }
 
 #[test]

@@ -389,7 +389,7 @@ fn pause_if_halted(run: &mut Run<'_>) -> bool {
 /// Whether the gates pass. While they do not, no eviction or action starts. After the timeout the run backs out.
 fn gates_pass(run: &mut Run<'_>, findings: &[Finding]) -> bool {
     if let Some(worst) = Run::worst(findings) {
-        let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.message);
+        let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.cause());
         wait_while_blocked(run, &why);
         return false;
     }

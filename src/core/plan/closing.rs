@@ -30,7 +30,7 @@ impl Run<'_> {
         if late && !self.status.warnings.contains(&warning) {
             self.warn(warning);
             let headline = format!("{} blocks all runs: kured's grant is still open", self.node_name());
-            let slow = Notification::new(kind, severity, headline).clauses(what).reason(SLOW_CLOSING);
+            let slow = Notification::new(kind, severity, headline).line(what).reason(SLOW_CLOSING);
             self.notify(slow.needs_action(true).command(self.show_command()));
         }
     }

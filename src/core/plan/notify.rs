@@ -2,8 +2,11 @@
 
 use super::run::{Run, Target};
 use crate::api::v1alpha1::OutboxEntry;
-use crate::api::{Author, MessageKind, NextStep, Outcome, Phase, Reason, Strategy, Time, Trigger, next_steps};
-use crate::config::Severity;
+use crate::api::{
+    Author, Circumstances, Explanation, MessageKind, NextStep, Outcome, Phase, Reason, Strategy, Time, Trigger,
+    explain_run, next_steps,
+};
+use crate::config::{Severity, WhenHealed};
 use crate::mutant;
 use crate::notification::{self, Notification};
 use crate::scheduling::repeats::Repeats;
@@ -18,6 +21,7 @@ impl Run<'_> {
         mutant!(SkipsOutbox => return);
         mutant!(SkipsHeldNotification if notification.kind == MessageKind::Held => return);
         notification.content.outcome.clone_from(&self.status.outcome);
+        self.node_name().clone_into(&mut notification.content.node);
         let uid = self.uid().to_owned();
         notification.queue(&mut self.status.outbox, &uid, self.input.now);
     }
@@ -124,52 +128,74 @@ impl Run<'_> {
         self.notify(cancelled);
     }
 
-    pub(super) fn notify_held(&mut self, severity: Severity, why: &str) {
-        let (node, outcome) = (self.node_name(), &self.status.outcome);
-        let what = match outcome.parse() {
-            Ok(Outcome::NodeNotBack) => "it did not come back",
-            Ok(Outcome::NodeDidNotReboot) => "it did not reboot",
-            Ok(Outcome::ActionFailed) => "the action failed",
-            Ok(Outcome::NotSettled) => "the cluster did not recover",
-            Ok(Outcome::NodeOnHold) => "it is verified, but on hold",
-            Ok(Outcome::PostHookFailed) => "a post-hook failed",
-            _ => "it failed verification",
+    /// Stores why the run is held or has failed. `None` if it has ended otherwise.
+    fn store_explanation(&mut self, effects: Vec<String>) -> Option<Explanation> {
+        let is_cordoned = match self.target() {
+            Target::Found(node) => Some(node.unschedulable),
+            Target::Gone | Target::Unknown => None,
         };
-        // A post-hook can hold a run after its rollback.
-        let is_released = *outcome == Outcome::PostHookFailed.as_str()
-            && !matches!(self.target(), Target::Found(node) if node.unschedulable);
-        let is_released = is_released || self.status.cordon_off_at.is_some();
-        let cordon = if is_released { "is not cordoned by maint" } else { "stays cordoned" };
-        let hooks = super::hooks::outstanding(&self.status).join(", ");
-        let held = Notification::new(MessageKind::Held, severity, format!("{node} is held: {what}"))
-            .clauses(&format!("{outcome}: {why}"))
+        // A request that never started has not changed its node.
+        let is_cordoned = is_cordoned.filter(|_| self.status.node.is_some());
+        let continues = self.settings().when_healed == WhenHealed::Finish;
+        let circumstances = Circumstances { is_cordoned, continues, effects };
+        self.status.explanation = explain_run(self.name(), &self.input.maintenance.spec, &self.status, &circumstances);
+        self.status.explanation.clone()
+    }
+
+    /// A notification with the parts of an explanation. Its command is the first next step.
+    fn explained(&self, kind: MessageKind, severity: Severity, explanation: Explanation) -> Notification {
+        let step = self.next_step().unwrap_or_else(|| NextStep::optional("Details", self.show_command()));
+        let is_named =
+            explanation.remedy.contains(&format!("`{}`", step.command)) || step.command == self.show_command();
+        let also = if is_named { String::new() } else { format!(", `{}`", step.command) };
+        Notification::new(kind, severity, explanation.headline.clone())
+            .explained(explanation)
             .lines(self.dns_outage())
-            .lines((!hooks.is_empty()).then(|| format!("these post-hooks run only when the run continues: {hooks}")))
-            .line(format!("{node} {cordon}, and no other run starts"))
-            .line(format!("details: {}", self.show_command()))
-            .needs_action(true)
+            .line(format!("Details: `{}` ({}){also}", self.show_command(), self.status.outcome))
             .reason(self.cause())
-            .next_step(self.next_step().unwrap_or_else(|| NextStep::required("For the cluster", "maint status")))
+            .needs_action(step.required)
+            .command(step.command)
+    }
+
+    pub(super) fn notify_held(&mut self, severity: Severity) {
+        let is_path = [Reason::KubeletUnreachable, Reason::KubeletUnhealthy, Reason::APIServerUnreachable]
+            .iter()
+            .chain(&[Reason::KubeletPathUnknown])
+            .any(|reason| self.status.outcome == reason.as_str());
+        let rebuilds = if is_path { super::verify::blocked_rebuilds(self) } else { None };
+        let hooks = super::hooks::outstanding(&self.status).join(", ");
+        let hooks = (!hooks.is_empty()).then(|| format!("These post-hooks run only when the run continues: {hooks}"));
+        let explanation = self.store_explanation(rebuilds.into_iter().chain(hooks).collect()).unwrap_or_default();
+        let held = self
+            .explained(MessageKind::Held, severity, explanation)
+            .needs_action(true)
             .resolves(self.open_notifications(MessageKind::Held).chain(self.open_notifications(MessageKind::Go)));
         self.notify(held);
     }
 
     /// Reports the result, which resolves every open notification of the run.
     pub(super) fn notify_ended(&mut self, phase: Phase, why: &str) {
-        let mut ended = match (phase, self.status.outcome.parse()) {
+        let explanation = self.store_explanation(Vec::new());
+        let is_explained = explanation.is_some();
+        let mut ended = match (phase, self.status.outcome.parse(), explanation) {
             // The newer request sends its own notifications.
-            (_, Ok(Outcome::Superseded)) => return,
-            (_, Ok(Outcome::RollStopped)) => return self.notify_roll_stopped(why),
-            (Phase::Succeeded, _) => self.succeeded(),
-            _ => self.not_maintained(phase, why),
+            (_, Ok(Outcome::Superseded), _) => return,
+            (_, Ok(Outcome::RollStopped), _) => return self.notify_roll_stopped(why),
+            (Phase::Succeeded, ..) => self.succeeded(),
+            (.., Some(explanation)) => self
+                .explained(MessageKind::BackedOut, Severity::Warning, explanation)
+                .lines(notification::earlier_hold(&self.status).map(|held| format!("no longer {held}")))
+                .lines(self.other_requests()),
+            _ => self.not_maintained(why),
         };
         ended = ended.lines(self.status.warnings.iter().map(|warning| format!("warning: {warning}")));
         // A cordon that is left keeps workloads and storage off the node.
         let is_left_cordoned = self.status.node.as_ref().is_some_and(|node| !node.was_unschedulable)
             && self.status.outcome != Outcome::NodeOnHold.as_str()
             && matches!(self.target(), Target::Found(node) if node.unschedulable);
-        ended = ended.needs_action(is_left_cordoned);
+        ended.content.needs_action |= is_left_cordoned;
         ended = match self.next_step() {
+            _ if is_explained => ended,
             Some(step) => ended.next_step(step),
             None if ended.severity == Severity::Info => ended,
             None => ended.command(self.show_command()),
@@ -205,7 +231,7 @@ impl Run<'_> {
             .lines(status.canary.as_ref().map(|canary| canary.message.clone()).filter(|message| !message.is_empty()))
     }
 
-    fn not_maintained(&self, phase: Phase, why: &str) -> Notification {
+    fn not_maintained(&self, why: &str) -> Notification {
         let (node, outcome) = (self.node_name(), &self.status.outcome);
         let (severity, headline) = match outcome.parse() {
             Ok(Outcome::WishWithdrawn) => (Severity::Info, format!("{node} no longer requests a reboot")),
@@ -213,13 +239,11 @@ impl Run<'_> {
             _ => (Severity::Warning, format!("{node} was not maintained ({outcome})")),
         };
         let is_schedulable = matches!(self.target(), Target::Found(node) if !node.unschedulable);
-        let stops_window = phase == Phase::Failed && self.status.window.is_some();
         Notification::new(MessageKind::BackedOut, severity, headline)
-            .clauses(why)
+            .line(why)
             .lines(notification::earlier_hold(&self.status).map(|held| format!("no longer {held}")))
             .lines(self.dns_outage())
             .lines((is_schedulable && self.status.node.is_some()).then(|| format!("{node} is schedulable")))
-            .lines(stops_window.then(|| "no other run starts in this window".to_owned()))
             .lines(self.other_requests())
             .reason(self.cause())
     }

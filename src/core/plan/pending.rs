@@ -94,10 +94,10 @@ pub(super) fn step(run: &mut Run<'_>) {
     let changed = run.store_findings(&findings);
     stability::observe(run, &findings);
     if let Some(worst) = Run::worst(&findings) {
-        let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.message);
+        let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.cause());
         // A message that contains an age would change on every poll and cause a write each time.
         if changed || run.status.blocked_since.is_none() {
-            run.status.set_wait(first_clause(&why));
+            run.status.set_wait(&why);
         }
         wait_while_blocked(run, &why);
         return wake_after_soak(run, &findings);
@@ -245,10 +245,6 @@ fn wait_for_other_replica(run: &mut Run<'_>) {
 
 fn phase_is_pending(run: &Run<'_>) -> bool {
     run.status.phase == Phase::Pending
-}
-
-fn first_clause(text: &str) -> &str {
-    text.split(';').next().unwrap_or(text)
 }
 
 fn validate_action(run: &Run<'_>, action: Action, scope: &Scope) -> Result<(), String> {

@@ -86,7 +86,7 @@ pub(super) fn settling(run: &mut Run<'_>) {
             run.status.deadline = Some(Time::from(after(run.input.now, limit)));
         }
         if run.is_past_deadline() {
-            let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.message);
+            let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.cause());
             return run.hold(Outcome::NotSettled.as_str(), Severity::Critical, why);
         }
         return run.requeue_in(POLL_SECONDS);

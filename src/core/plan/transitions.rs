@@ -77,6 +77,9 @@ impl Run<'_> {
         self.status.blocked_since = None;
         self.status.halted_since = None;
         self.status.held_from = None;
+        if phase != Phase::Held {
+            self.status.explanation = None;
+        }
         self.status.progress_mark.clear();
         if matches!(phase, Phase::Returning | Phase::Verifying | Phase::Uncordoning | Phase::Settling)
             && self.status.outcome != Outcome::RebootedElsewhere.as_str()
@@ -160,16 +163,16 @@ impl Run<'_> {
 
     /// Enters Held, which keeps the cordon, and notifies the operator.
     pub(super) fn hold(&mut self, outcome: &str, severity: Severity, why: impl Into<String>) {
-        let why = why.into();
+        let why: String = why.into();
         mutant!(ForgetsHeldNodes => return self.end(Phase::Failed, outcome, why));
         let findings = std::mem::take(&mut self.status.findings);
         outcome.clone_into(&mut self.status.outcome);
         self.status.accepted_by.clear();
         self.effects.clear();
         self.status.held_at = Some(Time::from(self.input.now));
-        self.enter(Phase::Held, why.clone());
+        self.enter(Phase::Held, why);
         self.status.findings = findings;
-        self.notify_held(severity, &why);
+        self.notify_held(severity);
     }
 
     /// Ends the run and queues the final notification.

@@ -112,21 +112,16 @@ fn hold_for_failed_gate(run: &mut Run<'_>, findings: &[Finding]) {
     let worst = findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
     // Take the first of the worst findings, in gate table order.
     match worst.rev().max_by_key(|finding| finding.status) {
-        Some(finding) => {
-            let meanwhile =
-                if finding.gate == GateId::KubeletReachability { blocked_rebuilds(run) } else { String::new() };
-            let (reason, why) = (finding.reason.as_str(), format!("{}{meanwhile}", finding.message));
-            run.hold(reason, Severity::Critical, why);
-        }
+        Some(finding) => run.hold(finding.reason.as_str(), Severity::Critical, finding.cause()),
         None => run.hold(Outcome::NotVerified.as_str(), Severity::Critical, "verification timed out"),
     }
 }
 
 /// Describes the volumes that wait for the uncordon. Longhorn does not rebuild on a cordoned node.
-fn blocked_rebuilds(run: &Run<'_>) -> String {
+pub(super) fn blocked_rebuilds(run: &Run<'_>) -> Option<String> {
     match &run.input.facts.longhorn_volumes {
-        Observation::Absent { .. } | Observation::NotQueried => String::new(),
-        Observation::Failed { .. } => "; it is unknown how many volumes cannot rebuild meanwhile".to_owned(),
+        Observation::Absent { .. } | Observation::NotQueried => None,
+        Observation::Failed { .. } => Some("It is unknown how many volumes cannot rebuild meanwhile".to_owned()),
         Observation::Known { value, .. } => {
             let waits = value.iter().filter(|item| match item {
                 Item::Valid(volume) => {
@@ -134,11 +129,8 @@ fn blocked_rebuilds(run: &Run<'_>) -> String {
                 }
                 Item::Malformed(_) => true,
             });
-            match waits.count() {
-                0 => String::new(),
-                1 => "; 1 volume cannot rebuild meanwhile".to_owned(),
-                count => format!("; {count} volumes cannot rebuild meanwhile"),
-            }
+            let waits = waits.count();
+            (waits > 0).then(|| format!("{} cannot rebuild meanwhile", crate::text::count(waits, "volume")))
         }
     }
 }

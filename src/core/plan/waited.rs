@@ -24,7 +24,7 @@ pub(super) fn record(run: &mut Run<'_>, open: &Open, why: &str) {
     match cause {
         Some(finding) => {
             (new.gate, new.reason, new.message) =
-                (finding.gate.clone(), finding.reason.clone(), finding.message.clone());
+                (finding.gate.clone(), finding.reason.clone(), finding.cause().to_owned());
             new.object = finding.evidence.first().map(|evidence| evidence.object.clone()).unwrap_or_default();
             new.needs_action = needs_action(finding);
         }

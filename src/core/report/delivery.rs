@@ -5,13 +5,15 @@
 //! abandoned after 24h. A notification that was not attempted for 24h is sent only if it is critical and no receiver
 //! got it, so a newly configured receiver gets no old notifications.
 //!
-//! A critical notification overtakes a failing routine one. What it overtook is obsolete, because it would arrive after
-//! newer news. So is an instruction that has expired or been replaced, and a notification whose reminder is queued.
+//! A critical or `held` notification overtakes a failing routine one. What it overtook is obsolete, because it would
+//! arrive after newer news. So is an instruction that has expired or been replaced, and a notification whose reminder
+//! is queued.
 
 mod alerts;
 mod layout;
 #[cfg(test)]
 mod tests;
+mod title;
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -22,6 +24,7 @@ use crate::config::Severity;
 pub use crate::notification::is_resolved;
 pub use alerts::{AlertState, alerts, repeat_until};
 pub use layout::{Escape, Layout, Origin, fit, layout, verbatim};
+pub use title::{TITLE_CHARACTERS, attention};
 
 /// Seconds to wait after each failed attempt. The last value repeats.
 pub const BACKOFF_SECONDS: [i64; 5] = [5, 30, 120, 600, 1_800];
@@ -99,7 +102,8 @@ pub fn next(outbox: &[OutboxEntry], receiver: &str, subscription: Subscription, 
         let (earlier, later) = (&outbox[..index], &outbox[index + 1..]);
         let pending = entry.pending.iter().find(|pending| pending.receiver == receiver);
         let is_settled = is_delivered(entry, receiver) || pending.is_some_and(|pending| pending.given_up);
-        let is_critical = urgency(entry) == Severity::Critical;
+        // Later news does not say that a run is held, so it must not overtake that.
+        let is_critical = urgency(entry) == Severity::Critical || entry.kind == MessageKind::Held.as_str();
         if is_settled || !subscription.includes(entry, earlier) || (routine_retry.is_some() && !is_critical) {
             continue;
         }

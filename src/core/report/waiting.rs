@@ -48,7 +48,7 @@ pub(super) fn waits(maintenance: &Maintenance, settings: Option<&RunSettings>) -
 }
 
 fn of_finding(finding: &FindingStatus) -> Wait {
-    let FindingStatus { gate, reason, message, .. } = finding;
+    let (FindingStatus { gate, reason, .. }, message) = (finding, finding.cause());
     Wait {
         subject: Subject::Finding { gate: gate.clone(), reason: reason.clone() },
         text: sanitize(&format!("waiting for {gate} ({reason}): {message}")),

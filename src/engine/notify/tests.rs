@@ -142,6 +142,14 @@ fn held(headline: &str, line: &str) -> Notification {
         needs_action: true,
         lines: vec![line.to_owned()],
         command: "maint show worker2-a".to_owned(),
+        node: "worker2".to_owned(),
+        explanation: Some(maint_core::api::Explanation {
+            cause: "a; b".to_owned(),
+            effect: "c".to_owned(),
+            remedy: "d".to_owned(),
+            evidence: vec!["e".to_owned()],
+            ..Default::default()
+        }),
         outcome: "NotVerified".to_owned(),
         reason: "KubeletUnreachable".to_owned(),
         ..Content::default()

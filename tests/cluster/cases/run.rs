@@ -359,7 +359,11 @@ async fn broken_path_holds(cluster: Arc<Cluster>) -> Result<()> {
     let message = maintenance["status"]["message"].as_str().unwrap_or("");
     ensure!(message.contains("worker1") && message.contains(NODE), "the path is not named: {message}");
     maint.wait_notified(&name, &["started", "held"]).await?;
-    ensure!(maint.webhooks.texts()[1].contains(" is held: "), "{:?}", maint.webhooks.texts());
+    ensure!(
+        maint.webhooks.texts()[1].contains(" needs you: it rebooted, but API server"),
+        "{:?}",
+        maint.webhooks.texts()
+    );
     // Another node fails. Detection takes about 16 s, during which maint writes only its own objects.
     let mark = cluster.audit_mark();
     cluster.power_off("worker3").await?;

@@ -19,7 +19,7 @@ warning="shop/reports.*offline-replica-rebuilding"
 expect 0 "$warning" cat "$output"
 expect 0 "$warning" echo "$(maint status)"
 wait_until 30 notified "worker2 is rebooted.*$warning"
-expect 1 "" notified "worker2 is rebooted.*No action needed"
+expect 1 "" notified "no action needed: worker2 is rebooted"
 
 # The remedy works, and ends the warning.
 attach_volume reports

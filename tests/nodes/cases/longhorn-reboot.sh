@@ -16,5 +16,5 @@ assert_equal "$(fewest_replicas notes)" 2
 assert_equal "$(volume_data notes hash 512)" "$hash"
 expect 0 "cordon was removed.*shop/notes" cat "$RECORDING/output"
 expect 1 "" grep -E "LonghornLastReplicaOnTarget|deployment/notes --replicas=2" "$RECORDING/output"
-wait_until 30 notified "worker2 is rebooted and verified.*No action needed"
+wait_until 30 notified "no action needed: worker2 is rebooted and verified"
 delete_volume notes

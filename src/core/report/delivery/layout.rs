@@ -1,16 +1,14 @@
-//! Lays out a notification for a phone: the verdict, whether to act, the details, the command and the time.
+//! Lays out a notification for a phone: whether to act, what happened, the details, the command and the time.
 
-use super::{needs_action, urgency};
+use super::title::{attention, title};
 use crate::api::v1alpha1::OutboxEntry;
-use crate::config::{Settings, Severity, Zone};
-use crate::text::{sanitize, shorten};
+use crate::config::{Settings, Zone};
+use crate::text::sanitize;
 
 /// The cluster's name unless one is configured. It is also kubeadm's default.
 const DEFAULT_CLUSTER: &str = "kubernetes";
-/// Maximum characters of the first line.
-const TITLE_CHARACTERS: usize = 100;
-/// Maximum characters of the cluster's name in the first line, which leaves room for the verdict.
-const CLUSTER_CHARACTERS: usize = 30;
+/// The bytes of the details that fit the smallest message of any receiver.
+const UNCUT_BYTES: usize = 1_200;
 /// A zero-width space. It keeps chat clients from recognizing a mention or a link.
 const BREAK: char = '\u{200b}';
 
@@ -37,9 +35,9 @@ impl Origin {
 /// The parts of a message, as plain text without control characters, mentions or links.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Layout {
-    /// `cluster: headline`
+    /// The cluster, whether the user has to act, and the headline.
     pub title: String,
-    /// Whether the user has to act, followed by one statement per line.
+    /// One statement per line.
     pub details: String,
     /// The command that helps, or empty.
     pub command: String,
@@ -65,13 +63,14 @@ pub fn layout(entry: &OutboxEntry, resolved: bool, origin: &Origin) -> Layout {
         // The line introduces the command.
         lines.pop();
     }
-    let full_title = format!("{}: {}", shorten(&inert(&origin.cluster), CLUSTER_CHARACTERS), inert(headline));
-    let title = shorten(&full_title, TITLE_CHARACTERS);
-    if title != full_title {
+    let node = entry.content.as_ref().map_or("", |content| content.node.as_str());
+    let attention = (!resolved).then(|| attention(entry));
+    let (title, is_complete) = title(&inert(&origin.cluster), &inert(node), &inert(headline), attention);
+    if !is_complete {
         lines.insert(0, headline);
     }
-    let details: Vec<String> =
-        status(entry, resolved).map(str::to_owned).into_iter().chain(lines.into_iter().map(inert)).collect();
+    let late = resolved.then_some("This notification is late, and a newer one replaces it.");
+    let details: Vec<String> = late.into_iter().chain(lines).map(inert).collect();
     let local = entry.created_at.instant().map(|at| at.to_zoned(origin.zone.rules().clone()));
     Layout {
         title,
@@ -81,24 +80,16 @@ pub fn layout(entry: &OutboxEntry, resolved: bool, origin: &Origin) -> Layout {
     }
 }
 
-/// Whether the user has to act. An entry of release 0.1.0 has only a severity.
-fn status(entry: &OutboxEntry, resolved: bool) -> Option<&'static str> {
-    Some(match (urgency(entry), needs_action(entry), entry.content.is_some()) {
-        _ if resolved => "This notification is late, and a newer one replaces it.",
-        (Severity::Critical, true, _) => "CRITICAL: action needed.",
-        (Severity::Critical, false, _) => "CRITICAL.",
-        (_, true, _) => "Action needed.",
-        (Severity::Warning, false, true) => "Warning. No action needed.",
-        (Severity::Warning, false, false) => "Warning.",
-        (Severity::Info, false, true) => "No action needed.",
-        (Severity::Info, false, false) => return None,
-    })
-}
-
 impl Layout {
+    /// The command to show after the details, or empty if their beginning, which is never cut, quotes it.
+    pub fn closing_command(&self) -> &str {
+        let at = self.details.find(&format!("`{}`", self.command));
+        if at.is_some_and(|at| at + self.command.len() < UNCUT_BYTES) { "" } else { &self.command }
+    }
+
     /// Everything after the title in at most `bytes`. The details are cut first.
     pub fn body(&self, bytes: usize, escape: Escape) -> String {
-        let (command, time) = (fit(&self.command, bytes / 3, escape), fit(&self.time, bytes / 3, escape));
+        let (command, time) = (fit(self.closing_command(), bytes / 3, escape), fit(&self.time, bytes / 3, escape));
         let details = fit(&self.details, bytes.saturating_sub(command.len() + time.len() + 2), escape);
         [details, command, time].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n")
     }
@@ -162,6 +153,7 @@ mod tests {
         let content = Content {
             headline: headline.to_owned(),
             needs_action: true,
+            node: "n1".to_owned(),
             lines: vec![line.to_owned()],
             command: "maint show n1-a".to_owned(),
             ..Content::default()
@@ -180,12 +172,19 @@ mod tests {
         let text = |entry: &OutboxEntry, resolved| layout(entry, resolved, &origin()).text(1_000, verbatim);
         assert_eq!(
             text(&entry, false),
-            "home: n1 did not come back\nCRITICAL: action needed.\nNotReady for 15m\nmaint show n1-a\n2026-11-30 02:04 CET"
+            "home: n1 needs you: it did not come back\nNotReady for 15m\nmaint show n1-a\n2026-11-30 02:04 CET"
         );
         let late = text(&entry, true);
-        assert!(late.contains("a newer one replaces it") && !late.contains("maint show"), "{late}");
+        assert!(
+            late.starts_with("home: outdated: n1 ")
+                && late.contains("a newer one replaces it")
+                && !late.contains("maint show"),
+            "{late}"
+        );
+        let quoting = text(&held("n1 is held", "Details: `maint show n1-a`"), false);
+        assert_eq!(quoting.matches("maint show").count(), 1, "{quoting}");
         let released = OutboxEntry { content: None, text: "n1 is HELD\n- a cause".to_owned(), ..entry };
-        assert_eq!(text(&released, false), "home: n1 is HELD\nCRITICAL.\n- a cause\n2026-11-30 02:04 CET");
+        assert_eq!(text(&released, false), "home: needs you now: n1 is HELD\n- a cause\n2026-11-30 02:04 CET");
         assert_eq!(
             Origin::of(&Settings::default()),
             Origin { cluster: "kubernetes".to_owned(), namespace: "maint".to_owned(), zone: Zone::UTC }
@@ -194,9 +193,9 @@ mod tests {
 
     #[test]
     fn a_long_message_keeps_its_command_and_time() {
-        let headline = "ä".repeat(150);
+        let headline = "ä ".repeat(100);
         let laid_out = layout(&held(&headline, &"ü".repeat(5_000)), false, &origin());
-        assert!(laid_out.title.chars().count() <= 100 && laid_out.title.ends_with("ä…"), "{}", laid_out.title);
+        assert!(laid_out.title.chars().count() <= 80 && laid_out.title.ends_with("ä…"), "{}", laid_out.title);
         let text = laid_out.text(1_000, verbatim);
         assert!(text.len() <= 1_000 && text.contains(&headline), "{text}");
         assert!(text.ends_with("ü…\nmaint show n1-a\n2026-11-30 02:04 CET"), "{text}");

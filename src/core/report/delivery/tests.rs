@@ -234,6 +234,15 @@ fn a_critical_notification_overtakes_a_failing_routine_one() {
 }
 
 #[test]
+fn nothing_overtakes_the_news_that_a_run_is_held() {
+    let failing = |entry| marked(entry, &[("team", failed(), -10)]);
+    let on_hold = || OutboxEntry { severity: "warning".to_owned(), ..held("held") };
+    let incident = || with("incident", "incident", "critical", Content::default());
+    assert_eq!(sent(vec![failing(on_hold()), incident()], ALL), ["held", "incident"]);
+    assert_eq!(sent(vec![failing(entry("1", -60)), on_hold(), incident()], ALL), ["held", "incident"]);
+}
+
+#[test]
 fn only_the_latest_reminder_is_sent() {
     let reminder = |id, of| OutboxEntry { severity: "critical".to_owned(), ..resolving(id, "held", &[of]) };
     let outbox = vec![held("1"), reminder("2", "1"), reminder("3", "2"), resolving("4", "held", &["3"])];

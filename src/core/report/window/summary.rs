@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::skipped::Skipped;
 use super::{NodeResult, Results, WindowInput, WindowRun, WindowVerdict, window_report_name};
 use crate::api::v1alpha1::Regression;
-use crate::api::{MessageKind, NextStep, Reason, approve_command};
+use crate::api::{Attention, MessageKind, NextStep, Outcome, Reason, approve_command};
 use crate::config::Severity;
-use crate::notification::{Notification, clauses, earlier_hold, kernel_change};
+use crate::notification::{Notification, earlier_hold, kernel_change};
 use crate::text::{count, duration, list, sanitize};
 use crate::windows::{self, Occurrence};
 
@@ -135,15 +135,15 @@ pub(super) fn notification(
         .lines(lines)
         .lines(backlog)
         .lines(next.map(|next| next_window(input, next)));
+    let is_stranded = |run: &&WindowRun<'_>| {
+        NodeResult::of(&run.reported) == NodeResult::Held && run.reported.outcome != Outcome::NodeOnHold.as_str()
+    };
+    let report = if others.iter().any(is_stranded) { report.attention(Attention::Now) } else { report };
     match step {
         Some(step) => report.next_step(step),
         None if verdict == WindowVerdict::Quiet => report,
         None => report.command(format!("maint report {}", window_report_name(input.span))),
     }
-}
-
-fn first_clause(message: &str) -> &str {
-    clauses(message).first().copied().unwrap_or_default()
 }
 
 fn run_line(WindowRun { reported: run, maintenance }: &WindowRun<'_>) -> String {
@@ -154,7 +154,7 @@ fn run_line(WindowRun { reported: run, maintenance }: &WindowRun<'_>) -> String 
         NodeResult::Verified => format!("{node} {label} in {took}"),
         NodeResult::InProgress => format!("{node} {label} for {took} ({})", run.phase),
         NodeResult::Unverified => format!("{node} {label}: a user accepted it without verification"),
-        _ => format!("{node} {label} ({}): {}", run.outcome, first_clause(&run.message)),
+        _ => format!("{node} {label} ({}): {}", run.outcome, run.message),
     }];
     parts.extend(earlier_hold(&status).filter(|_| run.was_held).map(|held| format!("was {held}")));
     if result == NodeResult::Verified {
@@ -179,7 +179,7 @@ fn cause_lines<'a>(skipped: impl Iterator<Item = &'a Skipped>) -> Vec<String> {
         Some(match first.reason.as_str() {
             _ if first.would_have_started => format!("{nodes} passed all gates, but the mode is observe"),
             "" => format!("{nodes} skipped: {}", first.message),
-            reason => format!("{nodes} skipped ({reason}): {}", first_clause(&first.message)),
+            reason => format!("{nodes} skipped ({reason}): {}", first.message),
         })
     };
     causes.into_values().filter_map(line).collect()

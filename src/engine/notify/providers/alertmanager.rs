@@ -38,6 +38,7 @@ impl Provider for Alertmanager {
 fn alert(state: &AlertState<'_>, context: &Context<'_>) -> Value {
     let entry = state.entry;
     let (laid_out, content) = (layout(entry, false, context.origin), entry.content.clone().unwrap_or_default());
+    let explanation = content.explanation.unwrap_or_default();
     json!({
         "labels": {
             "alertname": alert_name(&entry.kind),
@@ -53,6 +54,9 @@ fn alert(state: &AlertState<'_>, context: &Context<'_>) -> Value {
             "description": laid_out.body(DESCRIPTION_LIMIT, verbatim),
             "outcome": content.outcome,
             "reason": content.reason,
+            "cause": explanation.cause,
+            "effect": explanation.effect,
+            "remedy": explanation.remedy,
         },
         "startsAt": Time::from(state.starts_at),
         "endsAt": Time::from(state.ends_at),

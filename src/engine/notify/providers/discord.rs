@@ -18,7 +18,7 @@ impl Provider for Discord {
     fn request(&self, context: &Context<'_>) -> Result<Option<Request>, String> {
         let layout = &context.layout;
         let head = format!("**{}**\n", fit(&layout.title, LINE_LIMIT, escape));
-        let tail = match fit(&layout.command.replace('`', "'"), LINE_LIMIT, verbatim).as_str() {
+        let tail = match fit(&layout.closing_command().replace('`', "'"), LINE_LIMIT, verbatim).as_str() {
             "" => format!("\n{}", layout.time),
             command => format!("\n`{command}`\n{}", layout.time),
         };

@@ -1,8 +1,8 @@
 //! ntfy topics.
 
-use maint_core::api::MessageKind;
+use maint_core::api::{Attention, MessageKind};
 use maint_core::config::Severity;
-use maint_core::report::delivery::{Attempt, is_resolved, rings, urgency, verbatim};
+use maint_core::report::delivery::{Attempt, attention, is_resolved, urgency, verbatim};
 
 use super::{Context, Provider, Reply, Request};
 
@@ -18,7 +18,7 @@ impl Provider for Ntfy {
         let priority = match urgency(entry) {
             _ if is_resolved(&context.notification.outbox, entry) => "2",
             Severity::Critical => "5",
-            Severity::Warning if rings(entry) => "4",
+            Severity::Warning if attention(entry) > Attention::Tomorrow => "4",
             Severity::Warning => "3",
             Severity::Info if entry.kind == MessageKind::Test.as_str() => "3",
             Severity::Info => "2",

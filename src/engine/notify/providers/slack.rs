@@ -41,12 +41,13 @@ pub(super) fn result_code(text: &str) -> Option<&str> {
 /// A message with blocks, and with the text that the phone's notification shows.
 pub(super) fn message(layout: &Layout) -> Value {
     let plain = |text: &str, limit| json!({"type": "plain_text", "text": fit(text, limit, escape), "emoji": false});
-    let code = format!("`{}`", fit(&layout.command.replace('`', "'"), SECTION_LIMIT - 2, escape));
+    let command = layout.closing_command().to_owned();
+    let code = format!("`{}`", fit(&command.replace('`', "'"), SECTION_LIMIT - 2, escape));
     // Slack rejects a block with an empty text.
     let blocks = [
         (&layout.title, json!({"type": "header", "text": plain(&layout.title, HEADER_LIMIT)})),
         (&layout.details, json!({"type": "section", "text": plain(&layout.details, SECTION_LIMIT)})),
-        (&layout.command, json!({"type": "section", "text": {"type": "mrkdwn", "text": code, "verbatim": true}})),
+        (&command, json!({"type": "section", "text": {"type": "mrkdwn", "text": code, "verbatim": true}})),
         (&layout.time, json!({"type": "context", "elements": [plain(&layout.time, HEADER_LIMIT)]})),
     ];
     let blocks: Vec<Value> = blocks.into_iter().filter(|(text, _)| !text.is_empty()).map(|(_, block)| block).collect();

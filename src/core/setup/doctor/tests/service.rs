@@ -58,7 +58,15 @@ impl Setup {
     fn report(&mut self, kind: ProblemKind, level: Level) {
         let next = NextStep::required("Do this", "maint unhalt");
         let summary = format!("a problem: {kind}");
-        self.live.health.problems.push(Problem { kind, level, summary, details: Vec::new(), since: None, next });
+        self.live.health.problems.push(Problem {
+            kind,
+            level,
+            summary,
+            details: Vec::new(),
+            explanation: None,
+            since: None,
+            next,
+        });
     }
 
     fn drop_crd_field(&mut self) {
