@@ -1,7 +1,12 @@
 # The binary of the image is static and small, runs as a non-root user, and reaches a receiver by DNS name and TLS.
 readonly MAX_BYTES=25000000
 ! needs_loader "$STATE/bin/maint" || fail "maint is not static: set MAINT_TEST_BINARY to the result of deploy/image/build"
-bytes=$(tar -cC "$STATE/bin" maint -C /etc/ssl/certs ca-certificates.crt | gzip | wc -c)
+image=$("$ROOT/deploy/image/archive" --binary "$STATE/bin/maint" --output "$STATE/maint-image.tar")
+on worker1 ctr -n k8s.io images import "$STATE/maint-image.tar"
+kubectl run archive --image "$image" --overrides '{"spec": {"nodeName": "worker1"}}' --restart Never -- --version
+kubectl wait pod/archive --for 'jsonpath={.status.phase}=Succeeded' --timeout=60s
+kubectl delete pod archive
+bytes=$(wc -c <"$STATE/maint-image.tar")
 echo "figure image.compressed $bytes bytes"
 ((bytes <= MAX_BYTES)) || fail "the image has $bytes bytes compressed; the limit is $MAX_BYTES"
 

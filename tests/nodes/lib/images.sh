@@ -1,4 +1,4 @@
-# Container images, assembled with tar and imported into each node's containerd. There is no registry.
+# Container images, packed like maint's own and imported into each node's containerd. There is no registry.
 
 needs_loader() { [[ $(readelf --program-headers "$1" 2>/dev/null) == *INTERP* ]]; }
 
@@ -22,12 +22,8 @@ load_image() {
   if [[ -e $work/root/bin/busybox ]]; then
     for applet in sh cat httpd ls nsenter nslookup rm sleep test touch wget; do ln -s busybox "$work/root/bin/$applet"; done
   fi
-  tar -C "$work/root" -cf "$work/layer.tar" .
-  jq -n --argjson config "$config" --arg layer "sha256:$(openssl dgst -sha256 -r "$work/layer.tar" | cut -d' ' -f1)" '{
-    architecture: "amd64", os: "linux", history: [{}], rootfs: {type: "layers", diff_ids: [$layer]},
-    config: ({Env: ["PATH=/usr/sbin:/usr/bin:/sbin:/bin"]} + $config)}' >"$work/config.json"
-  jq -n --arg tag "$reference" '[{Config: "config.json", RepoTags: [$tag], Layers: ["layer.tar"]}]' >"$work/manifest.json"
-  tar -C "$work" -cf "$work/image.tar" config.json manifest.json layer.tar
+  config=$(jq -c '{Env: ["PATH=/usr/sbin:/usr/bin:/sbin:/bin"]} + .' <<<"$config")
+  "$ROOT/deploy/image/pack" "$work/root" amd64 "$config" "$reference" "$work/image.tar" >/dev/null
   for node in "${NODES[@]}"; do
     on "$node" ctr -n k8s.io images import "$work/image.tar" >/dev/null &
     imports+=($!)
@@ -52,9 +48,9 @@ load_system_images() {
   done
 }
 
-# load_maint_image BINARY TAG: the layout of deploy/image/Dockerfile, with the receiver's CA as the only trusted one.
+# load_maint_image BINARY TAG: the layout of deploy/image/archive, with the receiver's CA as the only trusted one.
 load_maint_image() {
-  load_image "registry.example/maint:$2" '{"Entrypoint": ["/maint"], "Cmd": ["serve"], "User": "65532:65532"}' \
+  load_image "registry.example/maint:$2" "$(<"$ROOT/deploy/image/config.json")" \
     "maint=$1" "etc/ssl/certs/ca-certificates.crt=$STATE/receiver-ca.crt"
 }
 
