@@ -1,7 +1,7 @@
 # The values of maint's chart. The installation guide is deploy/README.md.
 
 image:
-  # Required. The image of deploy/image/Dockerfile, such as registry.example/maint.
+  # Required. The image of deploy/image/README.md, such as maint.invalid/maint or registry.example/maint.
   repository: ""
   # The default is the chart's appVersion.
   tag: ""
@@ -67,7 +67,8 @@ podLog:
 networkPolicy:
   enabled: false
   prometheusNamespace: monitoring
-  # More peers. If kured uses hostNetwork, add an ipBlock with the addresses of your nodes.
+  # More peers. If kured uses hostNetwork, add an ipBlock with the addresses of your nodes. On Cilium, that matches
+  # nodes only with its option `policyCIDRMatchMode: nodes`.
   from: []
 
 # The read-only status page: kubectl port-forward deploy/maint 8081. See runbooks/guide/status-page.md.
@@ -109,6 +110,12 @@ access:
 
 # More cluster-wide RBAC rules for the service, such as `list` on the kind that a custom gate reads.
 extraRules: []
+
+# Before an upgrade or a rollback replaces anything, a Job checks the configuration with the new image.
+configCheck:
+  enabled: true
+  # How long its pod may take to start. Keep it below Helm's --timeout.
+  timeoutSeconds: 180
 
 uninstall:
   # false deletes the CRDs, and with them all runs and reports.

@@ -3,6 +3,9 @@ apiVersion: v1
 kind: Namespace
 metadata:
   name: maint
+  annotations:
+    # A namespace that is being deleted refuses the uninstall hook. Delete it yourself once the HelmRelease is gone.
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     pod-security.kubernetes.io/enforce: restricted
 ---

@@ -13,7 +13,7 @@ labels:
 
 {{- define "maint.image" -}}
 {{- $image := .Values.image }}
-{{- required "set image.repository to the image that you built from deploy/image/Dockerfile" $image.repository }}:
+{{- required "set image.repository to the image that you built (deploy/image/README.md)" $image.repository }}:
 {{- $image.tag | default .Chart.AppVersion }}{{ with $image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
@@ -44,9 +44,14 @@ metadata:
 {{- end }}
 {{- end }}
 
-{{/* What the pods of the service and of the hook have in common. */}}
+{{/* What the pods of the service and of the hooks have in common. */}}
 {{- define "maint.pod" -}}
-automountServiceAccountToken: true
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  seccompProfile:
+    type: RuntimeDefault
 {{- $values := pick .Values "imagePullSecrets" "nodeSelector" "priorityClassName" "tolerations" }}
 {{- if include "maint.singleNode" . }}
 {{- $cordon := dict "key" "node.kubernetes.io/unschedulable" "operator" "Exists" "effect" "NoSchedule" }}
@@ -57,12 +62,6 @@ automountServiceAccountToken: true
 {{ dict $key . | toYaml }}
 {{- end }}
 {{- end }}
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 65532
-  runAsGroup: 65532
-  seccompProfile:
-    type: RuntimeDefault
 {{- end }}
 
 {{- define "maint.restricted" -}}

@@ -25,6 +25,7 @@ spec:
         {{- merge $annotations .Values.podAnnotations | toYaml | nindent 8 }}
     spec:
       serviceAccountName: maint
+      automountServiceAccountToken: true
       terminationGracePeriodSeconds: 30
       {{- include "maint.pod" . | nindent 6 }}
       affinity:

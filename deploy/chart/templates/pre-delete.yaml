@@ -23,6 +23,7 @@ spec:
         {{- include "maint.labels" . | nindent 8 }}
     spec:
       serviceAccountName: maint-uninstall
+      automountServiceAccountToken: true
       restartPolicy: Never
       {{- include "maint.pod" . | nindent 6 }}
       containers:

@@ -6,11 +6,14 @@ use std::process::Command;
 use maint_core::config::Settings;
 use serde_json::{Value, json};
 
-use crate::support::{folder, root};
+use crate::support::{folder, maint, root};
 use crate::tidy::read_text;
 
 /// Objects by `Kind/namespace/name`.
 type Objects = BTreeMap<String, Value>;
+
+const CHECK_JOB: &str = "Job/maint/maint-check-image-and-config";
+const CHECK_CONFIG: &str = "ConfigMap/maint/maint-check-image-and-config";
 
 /// Runs a program without a cluster. Returns its output, or its error message.
 fn run(program: &str, arguments: &[&str]) -> Result<String, String> {
@@ -33,9 +36,14 @@ fn objects(text: &str) -> Objects {
 }
 
 fn template(namespace: &str, values: &Value) -> Result<String, String> {
+    template_with(namespace, values, &[])
+}
+
+fn template_with(namespace: &str, values: &Value, flags: &[&str]) -> Result<String, String> {
     let (_folder, path) = folder(&[("values.json", &values.to_string())]);
     let (file, image) = (format!("--values={path}/values.json"), "--set=image.repository=maint");
-    run("helm", &["template", "any", "deploy/chart", "--kube-version=1.31.0", "-n", namespace, &file, image])
+    let arguments = ["template", "any", "deploy/chart", "--kube-version=1.31.0", "-n", namespace, &file, image];
+    run("helm", &[arguments.as_slice(), flags].concat())
 }
 
 fn chart(namespace: &str, values: &Value) -> Objects {
@@ -99,9 +107,9 @@ fn the_chart_equals_the_kustomize_paths() {
     for (mut values, mut expected) in rows {
         values["uninstall"] = json!({"keepHistory": false});
         let mut found = chart("maint", &values);
-        // Helm creates the release's namespace, and only the chart has the hook and its account.
+        // Helm creates the release's namespace, and only the chart has the hooks and their objects.
         expected.remove("Namespace//maint").expect("the namespace");
-        let hook = ["Job/maint/maint-uninstall", "ServiceAccount/maint/maint-uninstall"];
+        let hook = ["Job/maint/maint-uninstall", "ServiceAccount/maint/maint-uninstall", CHECK_JOB, CHECK_CONFIG];
         for key in hook.into_iter().chain(["ClusterRoleBinding//maint-operator", "RoleBinding/maint/maint-operator"]) {
             found.remove(key).expect(key);
         }
@@ -213,9 +221,12 @@ fn the_configuration_keeps_its_types_and_restarts_the_pods() {
 fn only_a_single_node_gets_one_replica_that_tolerates_the_cordon() {
     let allows_self = json!({"config": {"run": {"allow_self": true}}});
     for (values, replicas, tolerates) in [(json!({"singleNode": true}), 1, true), (allows_self, 2, false)] {
-        let spec = &chart("maint", &values)["Deployment/maint/maint"]["spec"];
+        let objects = chart("maint", &values);
+        let spec = &objects["Deployment/maint/maint"]["spec"];
         let found = spec["template"]["spec"]["tolerations"].to_string().contains("node.kubernetes.io/unschedulable");
         assert_eq!((&spec["replicas"], found), (&json!(replicas), tolerates), "{values}");
+        let check = &objects[CHECK_JOB]["spec"]["template"]["spec"];
+        assert_eq!(check["tolerations"], spec["template"]["spec"]["tolerations"], "{values}");
     }
 }
 
@@ -236,6 +247,48 @@ fn secrets_are_mounted_and_history_is_kept() {
             assert_eq!(is_kept, key.starts_with("CustomResourceDefinition/"), "{key}");
         }
     }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_new_image_checks_the_new_configuration_before_an_upgrade() {
+    let rows = [
+        // The Secret of `secrets` is created after the hook.
+        (json!({"secrets": {"url": "a"}, "config": {"notify": {"slack": [{"name": "a", "url_file": "/no/url"}]}}}), 0),
+        (json!({"existingSecret": "own", "imagePullSecrets": [{"name": "pull"}]}), 0),
+        (json!({"config": {"run": {"no_such_key": 1}}}), 1),
+        // As with `--reuse-values` from a release without the hook.
+        (json!({"configCheck": null}), 0),
+    ];
+    for (values, code) in rows {
+        let found = objects(&template_with("maint", &values, &["--is-upgrade"]).expect("the chart renders"));
+        let (job, config) = (&found[CHECK_JOB], &found[CHECK_CONFIG]);
+        for hook in [job, config] {
+            assert_eq!(hook["metadata"]["annotations"]["helm.sh/hook"], "pre-upgrade,pre-rollback");
+        }
+        assert_eq!(config["metadata"]["annotations"]["helm.sh/hook-weight"], "-1");
+        assert_eq!(config["data"], found["ConfigMap/maint/maint-config"]["data"]);
+        assert_eq!(job["spec"]["activeDeadlineSeconds"], 180);
+
+        let pod = &job["spec"]["template"]["spec"];
+        let service = &found["Deployment/maint/maint"]["spec"]["template"]["spec"];
+        for field in ["/securityContext", "/imagePullSecrets", "/containers/0/image", "/containers/0/securityContext"] {
+            assert_eq!(pod.pointer(field), service.pointer(field), "{field}");
+        }
+        // The admission policies allow the images of pods with the service's account.
+        assert!(pod["serviceAccountName"].is_null() && pod["automountServiceAccountToken"] == false, "{pod}");
+        assert_eq!(pod["volumes"][0]["configMap"]["name"], config["metadata"]["name"]);
+        assert_eq!(pod["volumes"][1]["secret"]["secretName"], values["existingSecret"]);
+
+        let (_folder, path) = folder(&[("maint.toml", config["data"]["maint.toml"].as_str().expect("TOML"))]);
+        let container = &pod["containers"][0];
+        let mount = container["volumeMounts"][0]["mountPath"].as_str().expect("a path");
+        let arguments = container["args"].as_array().expect("a list").iter().filter_map(Value::as_str);
+        let run = maint(&arguments.map(|argument| argument.replace(mount, &path)).collect::<Vec<_>>());
+        assert_eq!((run.code, run.stderr.contains("no_such_key")), (code, code != 0), "{run}");
+    }
+    let without = chart("maint", &json!({"configCheck": {"enabled": false}}));
+    assert!(!without.contains_key(CHECK_JOB) && !without.contains_key(CHECK_CONFIG));
 }
 
 #[test]
@@ -265,8 +318,9 @@ fn bad_values_are_rejected() {
 
 #[test]
 #[ignore = "needs helm"]
-fn the_flux_example_has_valid_values() {
+fn the_flux_example_has_valid_values_and_keeps_its_namespace() {
     let example = objects(&read_text(&root().join("deploy/flux/maint.yaml")));
     let values = &example["HelmRelease/maint/maint"]["spec"]["values"];
     assert_eq!(settings(&chart("maint", values), "maint").windows.len(), 1);
+    assert_eq!(example["Namespace//maint"]["metadata"]["annotations"]["kustomize.toolkit.fluxcd.io/prune"], "disabled");
 }

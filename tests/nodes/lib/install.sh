@@ -35,7 +35,7 @@ reconfigure() {
   local command
   write_config "${1:-}"
   command=$(documented README.md "helm upgrade --install" | sed "s/-n maint /-n $NAMESPACE /")
-  (cd "$STATE/user/overlay" && in_hub timeout 600 bash -exc "$command --set-file configToml=maint.toml ${*:2}" >/dev/null)
+  (cd "$STATE/user/overlay" && in_hub timeout 600 bash -exc "$command --set-file configToml=maint.toml ${*:2}" >/dev/null) || return
   kubectl -n "$NAMESPACE" rollout status deployment/maint --timeout=120s
 }
 
