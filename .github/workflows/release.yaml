@@ -64,16 +64,18 @@ jobs:
           docker login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
           docker push "$TAG"
 
-  # Not static: on a workstation, glibc loads the shared libraries that nsswitch.conf names.
+  # Not static: on a workstation, glibc loads the shared libraries that nsswitch.conf names. The binary needs at
+  # most the glibc that it is built with, so Linux builds in a container with 2.31.
   cli:
     needs: check
     strategy:
       matrix:
         include:
-          - {name: linux-amd64, runner: ubuntu-22.04}
-          - {name: linux-arm64, runner: ubuntu-22.04-arm}
-          - {name: darwin-arm64, runner: macos-15}
+          - {name: linux-amd64, runner: ubuntu-24.04, container: "rust:1.95-bullseye"}
+          - {name: linux-arm64, runner: ubuntu-24.04-arm, container: "rust:1.95-bullseye"}
+          - {name: darwin-arm64, runner: macos-15, container: ""}
     runs-on: ${{ matrix.runner }}
+    container: ${{ matrix.container }}
     env:
       ARCHIVE: maint-${{ needs.check.outputs.version }}-${{ matrix.name }}.tar.gz
     steps:

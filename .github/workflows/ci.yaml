@@ -1,0 +1,37 @@
+# Runs .ci/run without its stage `nodes`: real nodes need cgroup v1, and hosted runners have only v2.
+name: ci
+
+on:
+  push:
+    branches: ["**"]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  run:
+    name: .ci/run, without real nodes
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      # .ci/run installs Debian's packages. The version is that of deploy/image/Dockerfile.
+      image: rust:1.95-bookworm
+      # The control-plane cases create network namespaces.
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: tests/cluster/etcd/go.mod
+          cache-dependency-path: tests/cluster/etcd/go.sum
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: .ci/run --skip nodes
