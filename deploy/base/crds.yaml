@@ -307,6 +307,28 @@ spec:
                 - at
                 - by
                 type: object
+              roll:
+                description: |-
+                  Makes a manual request part of a rolling reboot. It starts after the earlier ones, and its start timeout counts
+                  from then.
+                nullable: true
+                properties:
+                  id:
+                    description: The same for all requests of one rolling reboot.
+                    type: string
+                  position:
+                    description: The position of this request, from 1. The requests are created in this order.
+                    format: int64
+                    type: integer
+                  size:
+                    description: The number of requests.
+                    format: int64
+                    type: integer
+                required:
+                - id
+                - position
+                - size
+                type: object
               scope:
                 description: "The kind of maintenance: a built-in or configured scope, such as `reboot`."
                 type: string
@@ -379,6 +401,10 @@ spec:
               rule: >-
                 has(self.overrides) == has(oldSelf.overrides) && (!has(self.overrides) ||
                 self.overrides == oldSelf.overrides)
+            - message: spec.roll is immutable
+              rule: >-
+                has(self.roll) == has(oldSelf.roll) && (!has(self.roll) || self.roll ==
+                oldSelf.roll)
             - message: spec.claimed can be set only once
               rule: "!has(oldSelf.claimed) || (has(self.claimed) && self.claimed == oldSelf.claimed)"
             - message: spec.actionDone can be set only once

@@ -52,7 +52,7 @@ async fn a_stored_roll_continues_only_without_a_node_that_was_left_out() {
                 let (phase, outcome) = if maintenance["spec"]["roll"]["position"] == 1 { first } else { second };
                 maintenance["status"] = status(phase, outcome);
             });
-            let result = reboot(&cluster, &["--all", "--action", "pod", "-o", output], "", Interrupts::none()).await;
+            let result = reboot(&cluster, &["--all", "--action", "pod", "-o", output], POD, Interrupts::none()).await;
             assert_eq!((result, cluster.writes()), ((exit, String::new()), vec!["POST ".to_owned(); 2]), "{first:?}");
         }
     }
@@ -61,8 +61,8 @@ async fn a_stored_roll_continues_only_without_a_node_that_was_left_out() {
 #[tokio::test(start_paused = true)]
 async fn a_detached_roll_is_stored_with_its_order_and_boots() {
     let cluster = Cluster::new().with_rolls();
-    let settings = "control_plane.etcd_members = ['worker1']\n";
-    let result = reboot(&cluster, &["--all", "--action", "pod", "--detach"], settings, Interrupts::none()).await;
+    let settings = format!("{POD}control_plane.etcd_members = ['worker1']\n");
+    let result = reboot(&cluster, &["--all", "--action", "pod", "--detach"], &settings, Interrupts::none()).await;
     let specs = cluster.specs();
     let stored =
         |spec: &Value| json!([spec["nodeName"], spec["roll"]["position"], spec["roll"]["size"], spec["bootID"]]);
@@ -77,7 +77,7 @@ async fn a_detached_roll_is_stored_with_its_order_and_boots() {
 #[tokio::test(start_paused = true)]
 async fn a_roll_that_no_leader_picks_up_is_cancelled_from_its_end() {
     let cluster = Cluster::new().with_rolls();
-    let (exit, text) = reboot(&cluster, &["--all", "--action", "pod"], "", Interrupts::none()).await;
+    let (exit, text) = reboot(&cluster, &["--all", "--action", "pod"], POD, Interrupts::none()).await;
     let writes = cluster.writes();
     assert_eq!((exit, writes.len()), (Exit::TimedOut, 4), "{text} {writes:?}");
     assert!(writes[2].starts_with("PATCH worker2-") && writes[3].starts_with("PATCH worker1-"), "{writes:?}");
@@ -116,7 +116,7 @@ async fn nothing_is_requested_after_an_interrupt_or_an_error() {
         ),
     ];
     for (cluster, arguments, interrupts, exit) in rows {
-        let result = reboot(&cluster, &[arguments, &["--action", "pod"]].concat(), "", interrupts).await;
+        let result = reboot(&cluster, &[arguments, &["--action", "pod"]].concat(), POD, interrupts).await;
         assert!(result.0 == exit && cluster.writes().is_empty(), "{arguments:?}: {result:?}");
     }
 }
