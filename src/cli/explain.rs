@@ -11,6 +11,7 @@ use maint_core::api::{GateId, Reason, UnknownName, names};
 use maint_core::gates::custom::REASONS as CUSTOM_REASONS;
 use maint_core::gates::{COMMON_REASONS, GATES, GateSpec, spec_of};
 use maint_core::plan::CANARY_REASONS;
+use maint_core::post_check::REASONS as POST_CHECK_REASONS;
 use maint_core::trust::REASONS as TRUST_REASONS;
 use serde_json::{Value, json};
 
@@ -102,9 +103,12 @@ fn list() -> String {
             let _ = writeln!(text, "    {reason}");
         }
     }
-    for (title, reasons) in
-        [("any gate", COMMON_REASONS), ("the canary", CANARY_REASONS), ("doctor and init", TRUST_REASONS)]
-    {
+    for (title, reasons) in [
+        ("any gate", COMMON_REASONS),
+        ("the canary", CANARY_REASONS),
+        ("the post-check", POST_CHECK_REASONS),
+        ("doctor and init", TRUST_REASONS),
+    ] {
         let _ = write!(text, "\n{title}\n");
         for reason in reasons {
             let _ = writeln!(text, "    {reason}");
@@ -142,6 +146,8 @@ fn format_reason(reason: Reason) -> String {
         "any gate".to_owned()
     } else if CUSTOM_REASONS.contains(&reason) {
         "any custom gate".to_owned()
+    } else if POST_CHECK_REASONS.contains(&reason) {
+        "the post-check".to_owned()
     } else if CANARY_REASONS.contains(&reason) {
         "the canary".to_owned()
     } else if TRUST_REASONS.contains(&reason) {

@@ -31,6 +31,9 @@ use crate::gates::{Draft, GATES, GateInput, GateSpec, NO_NODE, custom, replenish
 pub(crate) use checks::SHOWN;
 pub use wait::{Next, Wait};
 
+/// The reasons that a post-check reports and no gate does.
+pub const REASONS: &[Reason] = &[Reason::RunHeld];
+
 /// The input of a post-check.
 #[derive(Debug, Clone, Copy)]
 pub struct PostCheckInput<'a> {

@@ -415,9 +415,13 @@ mod tests {
                 vec!["maint reboot worker2 --action pod"],
             ),
             ("on hold", maintenance("Held", |s| s.outcome = "NodeOnHold".into()), vec!["maint release worker2"]),
-            ("external action pending", external, vec!["maint done worker2-x7k2m"]),
-            ("external action done", done, vec![]),
-            ("a command performs the action", program, vec![]),
+            (
+                "external action pending",
+                external,
+                vec!["maint done worker2-x7k2m", "maint cancel worker2-x7k2m --accept"],
+            ),
+            ("external action done", done, vec!["maint cancel worker2-x7k2m --accept"]),
+            ("a command performs the action", program, vec!["maint cancel worker2-x7k2m --accept"]),
             ("halted", maintenance("Draining", |s| s.halted_since = Some("t".into())), vec!["maint unhalt"]),
             (
                 "cordoned before the run",
