@@ -43,6 +43,7 @@ use crate::api::{Action, Finding, GateId, Moment, Policy, Reason, SourceId, Stat
 use crate::config::{Scope, Settings};
 use crate::facts::Facts;
 
+pub(crate) use control::{check_mode, report_leader_on_target};
 pub(crate) use control_plane::predicts_api_outage;
 pub(crate) use databases::operator::{CNPG_OPERATOR, resembles_cnpg_operator};
 pub(crate) use disruption_budgets::operators::resembled_operator;
@@ -180,6 +181,8 @@ pub struct RunContext {
     /// Whether the leader's pod is on the target and no other replica can take over. `None` if this was not checked.
     /// The reconciler sets it, because no fact covers its own pod and the standbys.
     pub leader_on_target: Option<bool>,
+    /// In a forecast: the expected start, for which kured's own window is evaluated.
+    pub starts_at: Option<Timestamp>,
     /// Whether the request has a valid approval.
     pub is_approved: bool,
     /// The hard stop of the window in which an unattended run started. `None` for a manual run.

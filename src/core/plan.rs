@@ -100,6 +100,7 @@ use crate::facts::Facts;
 pub use canary::CANARY_REASONS;
 pub use effect::{Effect, LockChange, NodeCleanup, Preflight, SetLock};
 pub use failure::{Rejection, can_abort, can_retry, is_retry_due};
+pub(crate) use grant::silence_limit;
 pub use hooks::{HookAttempt, HookResponse};
 pub use incidents::api_lost;
 pub(crate) use ownership::is_verified;

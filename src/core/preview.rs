@@ -6,7 +6,9 @@
 mod action;
 mod all;
 mod clock;
+mod forecast;
 mod hooks;
+mod need;
 mod night;
 mod order;
 mod start;
@@ -30,12 +32,16 @@ use crate::scheduling::requests::{HeldBack, held_back, trigger_action, triggers_
 use crate::state::{FindingTimes, fill_since_from_request};
 
 pub use action::{Reboot, Route, Routes};
-pub use all::{Options, nodes};
+pub use all::Options;
+use all::nodes;
 pub use clock::TIME_DEPENDENT_GATES;
-pub(crate) use night::ESTIMATE_RUNS;
-pub use night::{
-    Basis, Entry, Estimate, LeftOut, NewRequest, Night, NightRun, NightWindow, Obstacle, add_queue_delays, night,
+pub use forecast::{
+    Blocker, Expectation, Forecast, NEED_SOURCES, NodeForecast, assume_request, forecast, forecast_with, needs_gates,
+    precedence,
 };
+pub use need::{Need, Requester};
+pub(crate) use night::ESTIMATE_RUNS;
+pub use night::{Basis, Estimate, LeftOut, Night, NightRun, NightWindow, Obstacle};
 pub use order::{Candidate, Candidates, InFlight, candidates};
 pub use start::{Begin, StartTime};
 pub use steps::Step;

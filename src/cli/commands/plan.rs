@@ -21,7 +21,7 @@ const HELP: &str = "\
 Examples:
   maint plan worker2                                 show the action, the timing, the drain and every step
   maint plan worker2 --at 2026-12-05T01:00:00Z       evaluate windows, halts and holds at that time
-  maint plan                                         show the order of the nodes and the expected night
+  maint plan                                         show which nodes reboot in the next window, and why not the others
   maint plan worker2 --from DUMP                     plan from a dump
 
 Exits with 0 if a run could start, 3 if it is blocked or its drain could never finish, and 4 if something could not be
@@ -96,12 +96,8 @@ impl Plan {
 
     fn plan_order(&self, common: &Common, mut gathered: Gathered, options: Options<'_>) -> anyhow::Result<Exit> {
         let candidates = preview::candidates(&options.with(&gathered.facts), &targets(&gathered.facts, None)?);
-        let names: Vec<String> = candidates.nodes.iter().map(|candidate| candidate.node.clone()).collect();
-        let summarize = |preview| (preview::Entry::of(&preview), PlanOrderEntry::of(preview));
-        let summaries = preview::nodes(&mut gathered.facts, options, &names, summarize)
+        let (forecast, entries) = preview::forecast_with(&mut gathered.facts, options, &candidates, PlanOrderEntry::of)
             .map_err(|unknown| unknown_pending_scope(&unknown.to_string()))?;
-        let (queue, entries): (Vec<_>, Vec<_>) = summaries.into_iter().unzip();
-        let night = preview::night(&options.with(&gathered.facts), &queue);
         let leader = options.leader.map(str::to_owned);
         let limit = options.settings.max_nodes_per_window;
         let mut arguments = String::new();
@@ -116,7 +112,8 @@ impl Plan {
         }
         arguments.push_str(&self.input.arguments());
         arguments.push_str(&common.arguments());
-        let report = PlanOrderReport::new(self.head(&gathered), candidates, entries, night, leader, limit, arguments);
+        let report =
+            PlanOrderReport::new(self.head(&gathered), candidates, entries, forecast, leader, limit, arguments);
         common.print(&report, output::order)?;
         Ok(report.verdict.into())
     }

@@ -5,8 +5,11 @@ mod text;
 
 use jiff::Timestamp;
 use maint_core::api::{Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, Verdict, names};
+use maint_core::config::Mode;
 use maint_core::drain::{self};
-use maint_core::preview::{ActionChoice, Candidate, Candidates, Drain, InFlight, Night, Preview, StartTime, Step};
+use maint_core::preview::{
+    ActionChoice, Candidate, Candidates, Drain, Forecast, InFlight, Night, Preview, StartTime, Step, precedence,
+};
 use maint_core::report::FindingReport;
 use maint_core::scheduling::requests::HeldBack;
 use maint_core::text::count;
@@ -137,12 +140,13 @@ impl PlanReport {
             request: wish,
             held_back,
             in_flight,
-            findings,
+            mut findings,
             drain,
             unread,
             begins,
             steps,
         } = preview;
+        findings.sort_by_key(precedence);
         let warnings = findings.iter().filter(|finding| finding.status == Status::Warn).count();
         let gates = GatesReport {
             verdict: Verdict::of(&findings),
@@ -193,12 +197,15 @@ pub struct PlanOrderReport {
     pub leader: Option<String>,
     /// Runs in progress.
     pub in_flight: Vec<InFlight>,
-    /// The first node that is not blocked.
+    /// The first node that is not blocked now.
     pub next: Option<String>,
     /// The nodes, in the order in which they would start.
     pub nodes: Vec<PlanOrderEntry>,
-    /// When each node would start, and which nodes would not.
+    /// When each node would start, and which nodes would not. In mode `observe` and without requests, this is what would
+    /// happen in mode `auto` with a request for each listed node.
     pub night: Night,
+    /// What is expected in the next window.
+    pub forecast: Forecast,
     /// Maximum number of nodes that start in one window.
     pub max_nodes_per_window: u32,
     /// Arguments that repeat this query for one node, each preceded by a space.
@@ -251,20 +258,22 @@ impl PlanOrderReport {
         head: PlanHeader,
         candidates: Candidates,
         entries: Vec<PlanOrderEntry>,
-        night: Night,
+        forecast: Forecast,
         leader: Option<String>,
         max_nodes_per_window: u32,
         arguments: String,
     ) -> Self {
         let Candidates { nodes, requested, unknown, in_flight } = candidates;
         let with_request = |(candidate, entry): (Candidate, PlanOrderEntry)| PlanOrderEntry {
-            wish: candidate.request,
-            since: candidate.since,
+            since: candidate.need.as_ref().and_then(|need| need.created),
+            wish: candidate.need.map(|need| need.description),
             ..entry
         };
         let nodes: Vec<PlanOrderEntry> = nodes.into_iter().zip(entries).map(with_request).collect();
         // The verdict is at best unknown if there are no nodes or the reboot requests could not be determined.
         let known = if unknown.is_some() || nodes.is_empty() { Verdict::Unknown } else { Verdict::Clear };
+        let is_conditional = !requested || forecast.night.mode == Mode::Observe;
+        let night = forecast.if_allowed.as_ref().filter(|_| is_conditional).unwrap_or(&forecast.night).clone();
         Self {
             head: PlanHeader { kind: "PlanOrderReport", ..head },
             verdict: nodes.iter().map(|node| node.verdict).fold(known, Verdict::max),
@@ -275,6 +284,7 @@ impl PlanOrderReport {
             unknown,
             nodes,
             night,
+            forecast,
             max_nodes_per_window,
             arguments,
         }
@@ -320,12 +330,13 @@ fn headline(preview: &Preview) -> (Status, String) {
         _ => None,
     };
     let never = planned.map_or(0, |plan| plan.never.len());
-    let tally = Tally(preview.findings.iter().map(|finding| (finding.status, finding.gate, finding.reason)).collect());
+    let mut findings: Vec<&Finding> = preview.findings.iter().collect();
+    findings.sort_by_key(|finding| precedence(finding));
+    let tally = Tally(findings.iter().map(|finding| (finding.status, finding.gate, finding.reason)).collect());
     let (status, line) = if let Some(run) = &preview.in_flight {
         (Status::Block, format!("IN PROGRESS: {} is {}", run.maintenance, run.phase))
     } else if never > 0 {
-        let others: Vec<String> = preview
-            .findings
+        let others: Vec<String> = findings
             .iter()
             .filter(|finding| finding.status == Status::Block && !covered_by_drain(finding.gate))
             .map(|finding| format!("{} ({})", finding.gate, finding.reason))

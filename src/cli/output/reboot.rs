@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use maint_core::api::{Action, Status, Verdict};
-use maint_core::preview::StartTime;
+use maint_core::preview::{Begin, StartTime};
 use maint_core::text::{count, sanitize};
 use serde::Serialize;
 
@@ -76,10 +76,15 @@ impl RebootReport {
         let (total, queued, skipped) = (self.nodes.len(), with(RebootResult::Queued), with(RebootResult::Skipped));
         let (all, succeeded) = (count(total, "node"), with(RebootResult::Succeeded));
         let others = if skipped == 0 { String::new() } else { format!(", {skipped} rebooted otherwise") };
+        let blocked = self.nodes.iter().filter_map(|row| row.begins.as_ref()).filter(|at| at.when == Begin::Blocked);
+        let blocked = blocked.count();
         match self.verdict() {
             Some(Verdict::Clear) => (Status::Pass, format!("CLEAR: {all} would be rebooted; nothing was requested")),
             Some(Verdict::Blocked) => (Status::Block, "BLOCKED: nothing was requested".to_owned()),
             Some(Verdict::Unknown) => (Status::Unknown, "UNKNOWN: nothing was requested".to_owned()),
+            None if queued == total && blocked > 0 => {
+                (Status::Warn, format!("QUEUED {all}, but {blocked} cannot start yet"))
+            }
             None if queued == total => (Status::Pass, format!("QUEUED {all}")),
             None if queued > 0 => (Status::Block, format!("STOPPED: {queued} of {all} queued")),
             None if succeeded + skipped == total => {

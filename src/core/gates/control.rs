@@ -146,15 +146,19 @@ fn check_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
 
 fn check_leader_placement(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     if input.run.and_then(|run| run.leader_on_target) == Some(true) {
-        let message = format!(
-            "the maint leader runs on node {}, and no replica on another node is Ready or took over the \
-             released Lease",
-            input.target
-        );
-        let evidence =
-            Evidence::new("the leader's pod", "spec.nodeName", input.target, "another node, or a Ready standby");
-        draft.block(Reason::LeaderOnTarget, message, evidence);
+        report_leader_on_target(input, draft);
     }
+}
+
+/// Reports that the leader runs on the target and cannot hand over.
+pub(crate) fn report_leader_on_target(input: &GateInput<'_>, draft: &mut Draft<'_>) {
+    let message = format!(
+        "the maint leader runs on node {}, and no replica on another node is Ready or took over the \
+         released Lease",
+        input.target
+    );
+    let evidence = Evidence::new("the leader's pod", "spec.nodeName", input.target, "another node, or a Ready standby");
+    draft.block(Reason::LeaderOnTarget, message, evidence);
 }
 
 fn check_breaker(input: &GateInput<'_>, draft: &mut Draft<'_>) {
@@ -173,7 +177,8 @@ fn check_breaker(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     }
 }
 
-fn check_mode(input: &GateInput<'_>, draft: &mut Draft<'_>) {
+/// Checks whether the mode allows an unattended run.
+pub(crate) fn check_mode(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     mutant!(IgnoresApproval if input.settings.mode == Mode::Approve => return);
     let is_approved = || match input.run {
         Some(run) => run.is_approved,

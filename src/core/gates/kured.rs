@@ -154,7 +154,8 @@ fn check_target_pod(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&Kured
             );
         }
         let Some(flags) = pod.flags() else { continue };
-        let mut issues = lint_flags(&flags, input.target, input.settings, input.now);
+        let at = input.run.and_then(|run| run.starts_at).unwrap_or(input.now);
+        let mut issues = lint_flags(&flags, input.target, input.settings, at);
         issues.extend(lint_alert_filter(&flags, input.facts));
         for advice in issues.into_iter().chain(lint_resolver(pod, &flags, input.settings)) {
             add_advice(input, draft, &object, advice);

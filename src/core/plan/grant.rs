@@ -201,7 +201,7 @@ pub(super) fn withdrawal_reason(run: &mut Run<'_>, node: &Node) -> Option<String
 }
 
 /// The seconds without a query after which kured no longer wants the reboot.
-fn silence_limit(location: &LockLocation) -> i64 {
+pub(crate) fn silence_limit(location: &LockLocation) -> i64 {
     SILENCE_SECONDS.max(location.period_seconds.saturating_mul(SILENCE_PERIODS))
 }
 

@@ -283,6 +283,7 @@ impl<'a> Run<'a> {
                 .window
                 .as_ref()
                 .map(|window| HardStop { occurrence: window.occurrence.clone(), at: window.ends_at.instant() }),
+            starts_at: None,
             leader_on_target: self.input.placement.map(|_| self.leader_position() == LeaderPosition::Stuck),
             is_approved: self.status.approval.as_ref().is_some_and(|approval| approval.valid),
         }

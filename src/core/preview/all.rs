@@ -48,12 +48,12 @@ struct Group {
 }
 
 /// Returns the result of [`super::node`] for each name, in order. `convert` reduces a preview to what the caller keeps.
-/// `facts` is modified temporarily and restored before returning.
-pub fn nodes<T>(
+/// The facts that it gets are complete only for that node. `facts` is modified temporarily and restored before returning.
+pub(super) fn nodes<T>(
     facts: &mut Facts,
     options: Options<'_>,
     names: &[String],
-    mut convert: impl FnMut(Preview) -> T,
+    mut convert: impl FnMut(&Input<'_>, Preview) -> T,
 ) -> Result<Vec<T>, UnknownName> {
     let active: Vec<Maintenance> =
         facts.maintenances.valid().filter(|maintenance| is_active(maintenance)).cloned().collect();
@@ -85,9 +85,9 @@ pub fn nodes<T>(
         batch.map(facts, &names, |facts, index, mut findings| {
             let Some(((position, run), name)) = runs.next() else { return };
             clock::replace(&mut findings, &later, index);
-            let preview =
-                finish(&options.with(facts), name, run, findings, active_on(name), &since, held.get(name).cloned());
-            results.insert(position, convert(preview));
+            let input = options.with(facts);
+            let preview = finish(&input, name, run, findings, active_on(name), &since, held.get(name).cloned());
+            results.insert(position, convert(&input, preview));
         });
     }
     Ok(results.into_values().collect())

@@ -1,10 +1,9 @@
-//! Forecasts the next window of each pool: when each node would start, and which nodes would not.
+//! The timetable of the next window of each pool: when each node would start, and which nodes would not.
 //!
 //! The forecast applies the rules of [`crate::scheduling`] to today's cluster and assumes that every run succeeds. It
 //! decides nothing: each run still evaluates its gates when its turn comes.
 
 mod durations;
-mod requested;
 #[cfg(test)]
 mod tests;
 mod timeline;
@@ -12,60 +11,31 @@ mod timeline;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use super::{Input, Preview};
-use crate::api::{Action, Finding, GateId, Reason, Trigger, Verdict};
+use super::Input;
+use crate::api::after;
 use crate::config::{Mode, Zone};
+use crate::windows::{Schedule, WindowState};
 
 pub(crate) use durations::ESTIMATE_RUNS;
 pub use durations::{Basis, Estimate};
-pub use requested::{NewRequest, add_queue_delays};
 
-/// What the forecast needs to know of a node's [`Preview`].
+/// What the timetable needs to know of a node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Entry {
-    node: String,
-    scope: String,
-    manual: bool,
-    uses_kured: bool,
-    by_itself: bool,
+pub(super) struct Entry {
+    pub(super) node: String,
+    pub(super) scope: String,
+    pub(super) manual: bool,
+    pub(super) uses_kured: bool,
+    pub(super) by_itself: bool,
     /// The earliest start that the windows allow.
-    earliest: Option<Timestamp>,
-    /// What blocks the node now, apart from the windows and the mode.
-    block: Option<String>,
-    /// The same, if another node's run cannot be the cause.
-    own_block: Option<String>,
+    pub(super) opens: Option<Timestamp>,
+    /// The earliest start after every wait with a known end.
+    pub(super) earliest: Option<Timestamp>,
+    /// What keeps the node from starting in its window.
+    pub(super) block: Option<(Obstacle, String)>,
 }
 
-impl Entry {
-    /// Summarizes a preview.
-    pub fn of(preview: &Preview) -> Self {
-        let is_forecast = |finding: &&Finding| {
-            (finding.gate == GateId::Window && finding.reason != Reason::ClockSkew)
-                || matches!(finding.reason, Reason::ObserveMode | Reason::ApprovalRequired)
-        };
-        let blocking = || preview.findings.iter().filter(|finding| finding.blocks() && !is_forecast(finding));
-        let describe = |finding: &Finding| format!("blocked by {} ({})", finding.gate, finding.reason);
-        let drain = match preview.drain.as_ref().map(super::Drain::verdict) {
-            Some(Verdict::Blocked) => Some("has pods that can never be evicted".to_owned()),
-            Some(Verdict::Unknown) => Some("its drain is unknown".to_owned()),
-            Some(Verdict::Clear) | None => None,
-        };
-        let own = blocking().find(|finding| matches!(finding.gate, GateId::Control | GateId::Target)).map(describe);
-        let own_block = own.or(drain);
-        Self {
-            node: preview.node.clone(),
-            scope: preview.scope.name.clone(),
-            manual: preview.trigger == Trigger::Manual,
-            uses_kured: preview.acts.action == Some(Action::Kured),
-            by_itself: preview.begins.by_itself,
-            earliest: preview.begins.at,
-            block: own_block.clone().or_else(|| blocking().next().map(describe)),
-            own_block,
-        }
-    }
-}
-
-/// The forecast.
+/// The timetable.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Night {
@@ -96,9 +66,26 @@ pub struct NightWindow {
     pub starts_at: Timestamp,
     /// The latest start of a run.
     pub latest_start: Timestamp,
+    /// When it closes.
+    pub ends_at: Timestamp,
     /// The window's time zone.
     #[serde(skip)]
     pub time_zone: Zone,
+}
+
+impl NightWindow {
+    /// The occurrence that is open at a time.
+    pub(super) fn at(schedule: &Schedule<'_>, at: Timestamp) -> Option<Self> {
+        let WindowState::Open(open) = schedule.state(at) else { return None };
+        Some(Self {
+            occurrence: open.occurrence.id(),
+            starts_at: open.occurrence.starts_at,
+            // An adjacent window is another occurrence, with its own limit and canary.
+            latest_start: open.latest_start.min(after(open.occurrence.ends_at, -1)),
+            ends_at: open.occurrence.ends_at,
+            time_zone: open.occurrence.zone,
+        })
+    }
 }
 
 /// An expected run.
@@ -131,8 +118,10 @@ pub struct NightRun {
 crate::api::names! {
     /// Why a node would not start.
     Obstacle, "obstacle", {
-        /// A gate or the drain blocks it now.
+        /// A gate or the drain blocks it.
         Blocked = "blocked",
+        /// The mode is `observe`, or the node has no approval.
+        Mode = "mode",
         /// No window allows its run.
         NoWindow = "no-window",
         /// It may start only in a later window than the other nodes of its pool.
@@ -157,6 +146,6 @@ pub struct LeftOut {
 }
 
 /// Forecasts the runs of these nodes, which must be in queue order.
-pub fn night(input: &Input<'_>, entries: &[Entry]) -> Night {
+pub(super) fn night(input: &Input<'_>, entries: &[Entry]) -> Night {
     timeline::forecast(input, entries)
 }

@@ -4,8 +4,9 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::Input;
-use crate::api::{Finding, GateId, Reason, Trigger};
+use crate::api::{Finding, GateId, Reason, Time, Trigger};
 use crate::config::{Mode, Pool, Settings};
+use crate::facts::Restriction;
 use crate::scheduling::failures;
 use crate::scheduling::requests::HeldBack;
 use crate::windows::{WindowState, local_and_utc};
@@ -22,6 +23,8 @@ crate::api::names! {
         Window = "window",
         /// Never, because no window allows it.
         Never = "never",
+        /// Unknown, because something blocks it that is not expected to end in time.
+        Blocked = "blocked",
     }
 }
 
@@ -45,11 +48,29 @@ pub struct StartTime {
     /// Why it would never start, if so.
     #[serde(skip)]
     pub why_never: Option<String>,
+    /// The earliest unattended start that the windows alone allow.
+    #[serde(skip)]
+    pub opens: Option<Timestamp>,
 }
 
 impl StartTime {
     fn of(when: Begin, message: String) -> Self {
-        Self { when, by_itself: true, occurrence: None, at: None, latest_start: None, message, why_never: None }
+        Self {
+            when,
+            by_itself: true,
+            occurrence: None,
+            at: None,
+            latest_start: None,
+            message,
+            why_never: None,
+            opens: None,
+        }
+    }
+
+    /// The same start without a time, because of what blocks it.
+    #[must_use]
+    pub fn blocked(&self, message: String) -> Self {
+        Self { by_itself: false, opens: self.opens, ..Self::of(Begin::Blocked, message) }
     }
 
     fn never(why: String) -> Self {
@@ -77,17 +98,33 @@ pub(super) fn start_time(
     }
     let pool = input.facts.nodes.named(node).and_then(|node| settings.pool_of(node));
     let mut begins = after_failures(input, pool, at, is_window_blocked(findings));
-    if let Some(held) = held_back.filter(|held| begins.at.is_some_and(|at| at < held.until)) {
-        let later = after_failures(input, pool, held.until, false);
+    let opens = begins.at;
+    if let Some((until, why)) = delay(input, node, held_back).filter(|(until, _)| opens.is_some_and(|at| at < *until)) {
+        let later = after_failures(input, pool, until, false);
         let when = if later.when == Begin::Now { begins.when } else { later.when };
-        begins = StartTime { when, message: format!("{held}; then {}", later.message), ..later };
+        begins = StartTime { when, message: format!("{why}; then {}", later.message), ..later };
     }
+    begins.opens = opens;
     let message = match settings.mode {
         Mode::Observe => format!("{}; however, nothing starts automatically in mode observe", begins.message),
         Mode::Approve if !is_approved && begins.when != Begin::Never => format!("with an approval, {}", begins.message),
         Mode::Approve | Mode::Auto => return begins,
     };
     StartTime { by_itself: false, message, ..begins }
+}
+
+/// The last to end of the node's backoff, its hold and the halt, with a description.
+fn delay(input: &Input<'_>, node: &str, held_back: Option<&HeldBack>) -> Option<(Timestamp, String)> {
+    let Input { facts, settings, now, .. } = *input;
+    let halt = match facts.halt(settings, now) {
+        Ok(Restriction::Active(halt)) => halt.until.map(|end| (end, format!("halted until {}", Time::from(end)))),
+        _ => None,
+    };
+    let hold = match facts.nodes.named(node).map(|node| node.hold(now)) {
+        Some(Restriction::Active(hold)) => hold.until.map(|end| (end, format!("on hold until {}", Time::from(end)))),
+        _ => None,
+    };
+    [held_back.map(|held| (held.until, held.to_string())), halt, hold].into_iter().flatten().max()
 }
 
 /// Whether the current window is closed to this node: it is full, has ended or has too little time left.
@@ -99,7 +136,7 @@ fn is_window_blocked(findings: &[Finding]) -> bool {
 }
 
 /// The first start in the windows that no failed or held run stops.
-fn after_failures(input: &Input<'_>, pool: Option<&Pool>, at: Timestamp, blocked: bool) -> StartTime {
+pub(super) fn after_failures(input: &Input<'_>, pool: Option<&Pool>, at: Timestamp, blocked: bool) -> StartTime {
     let schedule = input.settings.schedule_of(pool);
     let mut begins = in_windows(input.settings, pool, at, blocked);
     for _ in 0..MAX_STOPS {

@@ -65,6 +65,14 @@ fn preview_of(settings: &Settings, mutate: impl FnOnce(&mut World)) -> Preview {
     node(&input(&case, settings), "worker2").expect("a configured scope")
 }
 
+/// When the forecast expects `worker2` to start, whether or not it has a request.
+fn first_start(input: &Input<'_>) -> Option<Timestamp> {
+    let options = Options { settings: input.settings, leader: None, scope: None, manual: false, now: now(), at: None };
+    let found = candidates(input, &["worker2".to_owned()]);
+    let (forecast, _) = forecast_with(&mut input.facts.clone(), options, &found, drop).expect("a configured scope");
+    forecast.if_allowed.unwrap_or(forecast.night).runs.first().map(|run| run.starts_at)
+}
+
 fn blocking_reasons(preview: &Preview) -> Vec<Reason> {
     preview.findings.iter().filter(|finding| finding.blocks()).map(|finding| finding.reason).collect()
 }
@@ -108,8 +116,7 @@ fn the_start_is_when_a_failure_no_longer_stops_the_windows() {
         let (current, expected) = (input(&case, &settings), expected.parse::<Timestamp>().expect("a time"));
         let preview = node(&current, "worker2").expect("a configured scope");
         assert_eq!((preview.begins.when, preview.begins.at), (Begin::Window, Some(expected)));
-        let forecast = night(&current, &[Entry::of(&preview)]);
-        assert_eq!(forecast.runs.first().map(|run| run.starts_at), Some(expected));
+        assert_eq!(first_start(&current), Some(expected));
         let reasons_at = |at| blocking_reasons(&node(&Input { at: Some(at), ..current }, "worker2").expect("a scope"));
         assert_eq!(blocking_reasons(&preview), [Reason::WindowStopped]);
         assert!(!reasons_at(crate::api::after(expected, -1)).is_empty(), "{expected}");
@@ -406,7 +413,7 @@ fn request_without_a_maintenance_is_the_newest() {
     })
     .case();
     let found = candidates(&input(&case, &settings), &[]);
-    let requests: Vec<String> = found.nodes.iter().map(|node| node.request.clone().unwrap_or_default()).collect();
+    let requests: Vec<String> = found.nodes.iter().map(|node| node.need.clone().expect("a need").description).collect();
     assert_eq!(requests, ["worker3-005900, unattended", "annotation, no Maintenance yet"]);
 }
 
@@ -450,7 +457,7 @@ fn all_nodes_get_the_previews_that_they_would_get_alone() {
     for at in [None, "2026-11-30T12:00:00Z".parse().ok()] {
         let mut facts = world.case().facts;
         let options = Options { settings: &settings, leader: None, scope: None, manual: false, now: now(), at };
-        let together = nodes(&mut facts, options, &names, |preview| preview).expect("configured scopes");
+        let together = nodes(&mut facts, options, &names, |_, preview| preview).expect("configured scopes");
         assert_eq!(together.len(), names.len());
         for (name, together) in names.iter().zip(together) {
             assert_eq!(Ok(together), node(&options.with(&facts), name), "{name} at {at:?}");
@@ -495,8 +502,9 @@ fn a_request_that_is_held_back_starts_when_kured_is_told() {
     let preview = node(&input, "worker2").expect("a configured scope");
     assert_eq!(preview.begins.at, until);
     assert!(preview.begins.message.starts_with(&format!("{held}; then when the gates pass")), "{:?}", preview.begins);
-    assert_eq!(night(&input, &[Entry::of(&preview)]).runs.first().map(|run| run.starts_at), until);
-    let requests: Vec<_> = candidates(&input, &[]).nodes.into_iter().map(|node| node.request).collect();
+    assert_eq!(first_start(&input), until);
+    let requests: Vec<_> =
+        candidates(&input, &[]).nodes.into_iter().map(|node| node.need.map(|need| need.description)).collect();
     assert_eq!(requests, [Some(format!("by kured, {held}"))]);
     let manual = node(&Input { manual: true, ..input }, "worker2").expect("a configured scope");
     assert_eq!((manual.held_back, manual.begins.at), (None, Some(now())));

@@ -61,7 +61,7 @@ pub(super) async fn run(
         targets.push(target);
     }
     if args.tonight {
-        tonight::forecast(session, &facts, leader.as_deref(), &mut targets);
+        Box::pin(tonight::forecast(session, leader.as_deref(), &mut targets)).await;
     }
     drop(facts);
     if args.request.dry_run {
@@ -91,7 +91,7 @@ async fn dry_run(session: &Session, scope: &Scope, targets: &[Target]) -> Reboot
     let mut rows = Vec::with_capacity(targets.len());
     for target in targets {
         let facts = session.facts_about(&target.spec.node_name, preview::sources(settings), true).await;
-        let (now, at) = (session.clock.now(), target.begins.as_ref().and_then(|begins| begins.at));
+        let (now, at) = (session.clock.now(), target.begins.as_ref().and_then(|begins| begins.at.or(begins.opens)));
         let input =
             preview::Input { facts: &facts, settings, leader: None, scope: None, manual: at.is_none(), now, at };
         let preview = preview::request(&input, &target.spec, scope, target.action.clone());

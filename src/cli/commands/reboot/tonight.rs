@@ -1,12 +1,13 @@
 //! `maint reboot --tonight`: queues unattended requests, which the leader starts in a window.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
-use maint_core::api::{GateId, RequestCause, Status, Trigger};
+use maint_core::api::{RequestCause, SourceId, Trigger, after};
 use maint_core::config::{Mode, Scope};
 use maint_core::facts::Facts;
-use maint_core::preview::{self, NewRequest};
+use maint_core::preview::{self, NodeForecast};
 use maint_core::text::sanitize;
 
 use super::target::Target;
@@ -46,30 +47,30 @@ pub(super) fn prepare(session: &Session, facts: &Facts, scope: &Scope, target: &
         return never("the mode is observe", "set a window, and the mode to auto or approve");
     }
     let input = preview::Input { facts, settings, leader: None, scope: None, manual: false, now, at: None };
-    let preview = preview::request(&input, &target.spec, scope, target.action.clone());
-    let mut begins = preview.begins;
+    let begins = preview::request(&input, &target.spec, scope, target.action.clone()).begins;
     if let Some(why) = &begins.why_never {
         return never(why, "see `maint windows`");
-    }
-    // A halt or a hold does not end with the window.
-    if let Some(control) =
-        preview.findings.iter().find(|finding| finding.gate == GateId::Control && finding.status == Status::Block)
-    {
-        begins.message = format!("{}; however, {}", begins.message, control.message);
     }
     target.begins = Some(begins);
     Ok(())
 }
 
-/// Adds to the start times how the queue delays them.
-pub(super) fn forecast(session: &Session, facts: &Facts, leader: Option<&str>, targets: &mut [Target]) {
-    let (settings, now) = (session.leader_settings(), session.clock.now());
-    let requests = targets.iter_mut().filter_map(|target| {
-        let created = same_request(target).and_then(Maintenance::created);
-        Some(NewRequest { spec: &target.spec, created, begins: target.begins.as_mut()? })
-    });
-    let input = preview::Input { facts, settings, leader, scope: None, manual: false, now, at: None };
-    preview::add_queue_delays(&input, requests.collect());
+/// Corrects the start times by the forecast of the window with these requests in its queue.
+pub(super) async fn forecast(session: &Session, leader: Option<&str>, targets: &mut [Target]) {
+    let settings = session.leader_settings();
+    let sources: Vec<SourceId> = preview::sources(settings).into_iter().collect();
+    let mut facts = session.facts(&sources).await;
+    let now = session.clock.now();
+    for (target, position) in targets.iter().zip(0..).filter(|(target, _)| same_request(target).is_none()) {
+        preview::assume_request(&mut facts, &target.spec, after(now, position));
+    }
+    let forecast = preview::forecast(&mut facts, settings, leader, now);
+    let nodes: BTreeMap<&str, &NodeForecast> = forecast.nodes.iter().map(|node| (node.node.as_str(), node)).collect();
+    for target in targets {
+        if let Some((begins, node)) = target.begins.as_mut().zip(nodes.get(target.spec.node_name.as_str())) {
+            *begins = node.start_time(begins, &forecast.time_zone());
+        }
+    }
 }
 
 fn same_request(target: &Target) -> Option<&Maintenance> {

@@ -3,38 +3,31 @@
 use std::collections::BTreeMap;
 
 use maint_core::config::{Mode, Zone};
-use maint_core::preview::{Basis, Estimate, Night, NightRun, Obstacle};
+use maint_core::preview::{Basis, Estimate, Expectation, Night, NightRun, NodeForecast, Obstacle};
 use maint_core::text::{count, duration, list, sanitize};
 use maint_core::windows::{local, local_and_utc};
 
+use super::PlanOrderReport;
 use crate::cli::output::table::table;
 use crate::cli::output::text::push;
 
 /// Maximum number of nodes that are named for one obstacle.
 const MAX_NAMED_NODES: usize = 10;
 
-/// Appends the forecast. Without a window it is left out, because the gates already say so.
-pub(super) fn push_night(text: &mut String, night: &Night, requested: bool) {
-    if night.runs.is_empty()
-        && night.left_out.iter().all(|omitted| matches!(omitted.reason, Obstacle::NoWindow | Obstacle::Blocked))
-    {
-        return;
+/// Appends the expected runs, and the nodes that are not expected to start.
+pub(super) fn push_night(text: &mut String, report: &PlanOrderReport) {
+    let PlanOrderReport { night, forecast, requested, .. } = report;
+    if !night.runs.is_empty() || !night.windows.is_empty() {
+        push_runs(text, night, *requested);
     }
-    push(text, "");
-    let condition = if requested { "" } else { " if every node requested a reboot" };
-    push(text, &format!("expected runs{condition}"));
-    for window in &night.windows {
-        let [opens, latest] = [window.starts_at, window.latest_start].map(|at| local_and_utc(at, &window.time_zone));
-        push(text, &sanitize(&format!("  window {}: from {opens}, latest start {latest}", window.occurrence)));
+    let mut left_out: BTreeMap<(Option<Obstacle>, &str), Vec<&str>> = BTreeMap::new();
+    // Without a request or a window, every node would be listed for that reason alone.
+    for omitted in night.left_out.iter().filter(|omitted| *requested || omitted.reason != Obstacle::NoWindow) {
+        left_out.entry((Some(omitted.reason), &omitted.message)).or_default().push(&omitted.node);
     }
-    if let Some(last) = night.runs.iter().max_by_key(|run| run.ends_at) {
-        text.push_str(&table(&rows(night)));
-        let end = local_and_utc(last.ends_at, &time_zone(night, last));
-        push(text, &format!("  {} until about {end}, if the gates keep passing", count(night.runs.len(), "run")));
-    }
-    let mut left_out: BTreeMap<(Obstacle, &str), Vec<&str>> = BTreeMap::new();
-    for omitted in &night.left_out {
-        left_out.entry((omitted.reason, &omitted.message)).or_default().push(&omitted.node);
+    let is_annotated = |node: &&NodeForecast| node.expected == Expectation::NotNeeded && !node.message.is_empty();
+    for node in forecast.nodes.iter().filter(is_annotated) {
+        left_out.entry((None, &node.message)).or_default().push(&node.node);
     }
     if !left_out.is_empty() {
         push(text, "");
@@ -43,6 +36,20 @@ pub(super) fn push_night(text: &mut String, night: &Night, requested: bool) {
     for ((_, why), nodes) in left_out {
         push(text, &sanitize(&format!("  {}: {why}", list(nodes, MAX_NAMED_NODES))));
     }
+}
+
+fn push_runs(text: &mut String, night: &Night, requested: bool) {
+    push(text, "");
+    let condition = if requested { "" } else { " if every node requested a reboot" };
+    push(text, &format!("expected runs{condition}"));
+    for window in &night.windows {
+        let [opens, latest] = [window.starts_at, window.latest_start].map(|at| local_and_utc(at, &window.time_zone));
+        push(text, &sanitize(&format!("  window {}: from {opens}, latest start {latest}", window.occurrence)));
+    }
+    let Some(last) = night.runs.iter().max_by_key(|run| run.ends_at) else { return push(text, "  none") };
+    text.push_str(&table(&rows(night)));
+    let end = local_and_utc(last.ends_at, &time_zone(night, last));
+    push(text, &format!("  {} until about {end}, if the gates keep passing", count(night.runs.len(), "run")));
 }
 
 fn time_zone(night: &Night, run: &NightRun) -> Zone {

@@ -84,9 +84,10 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
         (Some(why), ..) => {
             (Status::Unknown, format!("UNKNOWN: cannot determine which nodes requested a reboot: {why}"))
         }
-        (None, None, 0) => (Status::Unknown, "UNKNOWN: no nodes to evaluate".to_owned()),
-        (None, Some(next), _) if report.requested => (Status::Pass, format!("NEXT {next}")),
-        (None, None, _) if report.requested => (Status::Block, "NONE can start now".to_owned()),
+        (None, None, 0) if report.in_flight.is_empty() => (Status::Unknown, "UNKNOWN: no nodes to evaluate".to_owned()),
+        (None, ..) if report.requested || !report.in_flight.is_empty() => {
+            (report.forecast.status, report.forecast.headline.clone())
+        }
         (None, Some(next), _) => (Status::Pass, format!("NO NODE has requested a reboot; {next} would be first")),
         (None, None, _) => (Status::Block, "NO NODE has requested a reboot, and none could start now".to_owned()),
     };
@@ -105,7 +106,8 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
         format!("oldest request first; {leader}; blocked nodes are skipped; {per_window} per window")
     };
     push(&mut text, &format!("  {}", style.dim(&sanitize(&order))));
-    let evaluated = "each node is evaluated on its own; after one node goes down, the others are evaluated again";
+    let evaluated =
+        "each node is shown on its own, as it is now; after one node goes down, the others are evaluated again";
     push(&mut text, &format!("  {}", style.dim(evaluated)));
     push(&mut text, "");
     for run in &report.in_flight {
@@ -132,7 +134,7 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
             push(&mut text, &format!("{indent}{}", style.dim(&sanitize(&format!("request: {request}{waits}")))));
         }
     }
-    push_night(&mut text, &report.night, report.requested);
+    push_night(&mut text, report);
     if let Some(first) = report.nodes.first() {
         push(&mut text, "");
         let example = report.next.as_ref().unwrap_or(&first.node);

@@ -4,10 +4,8 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::api::SourceId::{LonghornReplicas, Maintenances, Nodes};
-use crate::api::v1alpha1::MaintenanceSpec;
 use crate::config::Settings;
 use crate::gates::testing::{World, longhorn_replica, node, now};
-use crate::preview::start::start_time;
 
 const WORKERS: [&str; 6] = ["a1", "a2", "a3", "b1", "b2", "b3"];
 /// The latest start is 02:20.
@@ -35,7 +33,7 @@ fn run(node: &str, phase: &str, start: &str, end: &str) -> Value {
 
 fn entry(node: &str) -> Entry {
     let (node, scope) = (node.to_owned(), "reboot".to_owned());
-    Entry { node, scope, by_itself: true, earliest: Some(now()), ..Entry::default() }
+    Entry { node, scope, by_itself: true, opens: Some(now()), earliest: Some(now()), ..Entry::default() }
 }
 
 fn forecast(world: &mut World, config: &str, entries: &[Entry]) -> Night {
@@ -150,21 +148,19 @@ fn nodes_start_as_the_rules_allow() {
 }
 
 #[test]
-fn blocked_nodes_are_skipped_unless_a_run_in_flight_may_be_the_cause() {
-    let why = || Some("blocked".to_owned());
+fn blocked_nodes_are_skipped() {
     let entries = [
         Entry { manual: true, ..entry("b1") },
-        Entry { block: why(), own_block: why(), ..entry("a1") },
-        Entry { block: why(), ..entry("a2") },
+        Entry { block: Some((Obstacle::Blocked, "blocked".to_owned())), ..entry("a1") },
         Entry { earliest: "2026-12-07T00:30:00Z".parse().ok(), ..entry("a3") },
         Entry { earliest: None, ..entry("b2") },
         entry("b3"),
     ];
     let (mut world, config) = (world(), "max_nodes_per_window = 9");
-    let expected = "b1 01:00 | b3 01:10 -a1 blocked -a2 blocked -a3 later-window -b2 no-window";
+    let expected = "b1 01:00 | b3 01:10 -a1 blocked -a3 later-window -b2 no-window";
     assert_eq!(summary(&forecast(&mut world, config, &entries)), expected);
     world.of(Maintenances).push(run("worker1", "Returning", "30T00:55", "30T00:58"));
-    let expected = "b1 01:05 | a2 01:15 | b3 01:25 -a1 blocked -a3 later-window -b2 no-window";
+    let expected = "b1 01:05 | b3 01:15 -a1 blocked -a3 later-window -b2 no-window";
     assert_eq!(summary(&forecast(&mut world, config, &entries)), expected);
 }
 
@@ -192,30 +188,4 @@ fn durations_come_from_the_closest_history() {
         [(300, Basis::Pool, 4), (240, Basis::Node, 3), (240, Basis::Cluster, 5), (600, Basis::Configured, 0)]
     );
     assert_eq!(night.ends_at, "2026-11-30T01:23:00Z".parse().ok());
-}
-
-#[test]
-fn a_new_request_starts_behind_the_queue() {
-    let rows = [
-        ("max_nodes_per_window = 2", "OutsideWindow", "; the turn of a2 is expected at Mon 2026-11-30 01:10"),
-        ("", "OutsideWindow", "; a2 is not expected in that window: at most 1 node per window"),
-        ("", "NodeOnHold", ""),
-        ("", "PodCreationRejected", ""),
-        ("", "ApprovalRequired", ""),
-    ];
-    for (config, blocker, expected) in rows {
-        let mut world = world();
-        world.of(Maintenances).push(json!({
-            "metadata": {"name": "b1-1", "creationTimestamp": "2026-11-29T12:00:00Z"},
-            "spec": {"nodeName": "b1", "scope": "reboot", "trigger": "unattended"},
-            "status": {"phase": "Pending", "findings": [{"status": "block", "reason": blocker}]},
-        }));
-        let (facts, settings) = (&world.case().facts, &Settings::parse(&format!("{BASE}{config}"), "f").unwrap());
-        let input = Input { facts, settings, leader: None, scope: None, manual: false, now: now(), at: None };
-        let alone = start_time(&input, "a2", Trigger::Unattended, false, &[], None);
-        let (spec, mut begins) = (MaintenanceSpec { node_name: "a2".into(), ..Default::default() }, alone.clone());
-        add_queue_delays(&input, vec![NewRequest { spec: &spec, created: None, begins: &mut begins }]);
-        let added = begins.message.strip_prefix(&alone.message).unwrap();
-        assert!(added.starts_with(expected) && added.is_empty() == expected.is_empty(), "{blocker}: {added}");
-    }
 }

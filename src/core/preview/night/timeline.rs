@@ -15,7 +15,7 @@ use crate::preview::Input;
 use crate::scheduling::fleet::{CanaryNode, Members, Order, Quorums, Stage, Topology, is_active};
 use crate::scheduling::queue::{Queue, Usage};
 use crate::text::count;
-use crate::windows::WindowState;
+use crate::windows::local;
 
 /// A node that occupies a slot of the limits: it is unavailable, in a run or soaking.
 struct Slot<'a> {
@@ -76,18 +76,14 @@ struct Timeline<'a> {
 
 pub(super) fn forecast<'a>(input: &Input<'a>, entries: &'a [Entry]) -> Night {
     let mut timeline = Timeline::new(*input);
-    // While another node is in a run or soaks, many gates block for that reason alone.
-    let is_busy = timeline.slots.iter().any(|slot| slot.frees < Timestamp::MAX);
-    let block = |entry: &'a Entry| if is_busy { entry.own_block.as_ref() } else { entry.block.as_ref() };
-    let unblocked = || entries.iter().filter(|entry| block(entry).is_none());
-    timeline.open_rounds(unblocked());
-    let queued: Vec<&Entry> = unblocked().filter(|entry| timeline.window_obstacle(entry).is_none()).collect();
+    timeline.open_rounds(entries);
+    let can_start = |entry: &&Entry| entry.block.is_none() && timeline.window_obstacle(entry).is_none();
+    let queued: Vec<&Entry> = entries.iter().filter(can_start).collect();
     timeline.play(&queued);
     let started: BTreeSet<&str> = timeline.runs.iter().map(|run| run.node.as_str()).collect();
     let leave_out = |entry: &'a Entry| {
-        let blocked = block(entry).map(|why| (Obstacle::Blocked, why.clone()));
-        let (reason, message) =
-            blocked.or_else(|| timeline.window_obstacle(entry)).unwrap_or_else(|| timeline.late_obstacle(entry));
+        let obstacle = entry.block.clone().or_else(|| timeline.window_obstacle(entry));
+        let (reason, message) = obstacle.unwrap_or_else(|| timeline.late_obstacle(entry));
         LeftOut { node: entry.node.clone(), reason, message }
     };
     let left_out = entries.iter().filter(|entry| !started.contains(entry.node.as_str())).map(leave_out).collect();
@@ -175,22 +171,15 @@ impl<'a> Timeline<'a> {
     }
 
     /// Finds the first window occurrence in which a node of each pool may start.
-    fn open_rounds(&mut self, entries: impl Iterator<Item = &'a Entry>) {
+    fn open_rounds(&mut self, entries: &'a [Entry]) {
         let mut firsts: BTreeMap<Option<&str>, (Timestamp, Option<&Pool>)> = BTreeMap::new();
-        for entry in entries.filter(|entry| !entry.manual) {
-            let (topology, Some(earliest)) = (self.queue.fleet.topology(&entry.node), entry.earliest) else { continue };
-            let first = firsts.entry(topology.pool_name()).or_insert((earliest, topology.pool));
-            first.0 = first.0.min(earliest);
+        for entry in entries.iter().filter(|entry| !entry.manual) {
+            let (topology, Some(opens)) = (self.queue.fleet.topology(&entry.node), entry.opens) else { continue };
+            let first = firsts.entry(topology.pool_name()).or_insert((opens, topology.pool));
+            first.0 = first.0.min(opens);
         }
         for (name, (first, pool)) in firsts {
-            let WindowState::Open(open) = self.input.settings.schedule_of(pool).state(first) else { continue };
-            let window = NightWindow {
-                occurrence: open.occurrence.id(),
-                starts_at: open.occurrence.starts_at,
-                // An adjacent window is another occurrence, with its own limit and canary.
-                latest_start: open.latest_start.min(after(open.occurrence.ends_at, -1)),
-                time_zone: open.occurrence.zone.clone(),
-            };
+            let Some(window) = NightWindow::at(&self.input.settings.schedule_of(pool), first) else { continue };
             let canary = match pool.map(|pool| self.queue.fleet.canary(pool, &window.occurrence, self.now)) {
                 Some(CanaryNode::Running(node) | CanaryNode::Down(node)) => {
                     let slot = self.slots.iter().find(|slot| slot.node == node);
@@ -209,7 +198,10 @@ impl<'a> Timeline<'a> {
         match round.zip(entry.earliest) {
             _ if entry.manual => None,
             Some((round, earliest)) if earliest <= round.window.latest_start => None,
-            Some(_) => Some((Obstacle::LaterWindow, "may start only in a later window".to_owned())),
+            Some((round, earliest)) => {
+                let at = local(earliest, &round.window.time_zone);
+                Some((Obstacle::LaterWindow, format!("may start only in a later window; next attempt at {at}")))
+            }
             None => Some((Obstacle::NoWindow, "no window allows an unattended run".to_owned())),
         }
     }

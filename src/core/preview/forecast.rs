@@ -1,0 +1,328 @@
+//! The one answer to "what happens in the next window?", for commands, the status page and notifications.
+//!
+//! Call [`forecast`] with the facts of [`super::sources`], read for all nodes. It evaluates gates only for the nodes
+//! that need a reboot. A caller that runs often reads [`NEED_SOURCES`] first: unless [`needs_gates`], those facts give
+//! the complete forecast.
+//!
+//! Windows, blackouts, the halt, holds, backoffs and kured's own window are evaluated for the time of the node's window.
+//! All other gates see the cluster as it is now.
+
+mod blocker;
+mod headline;
+mod outlook;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use serde::Serialize;
+
+use super::need::{Need, unconfirmed_annotation};
+use super::night::{Entry, NightWindow, night};
+use super::{Candidates, Input, Night, Obstacle, Options, Preview, StartTime, candidates, nodes};
+use crate::api::v1alpha1::{Maintenance as Stored, MaintenanceSpec};
+use crate::api::{Lenient, Phase, Reason, SourceId, Status, UnknownName, after};
+use crate::config::{Settings, Zone};
+use crate::facts::{Facts, Fields, Item, Maintenance, Observation, Source};
+use crate::windows::{local, local_and_utc};
+use outlook::Outlook;
+
+pub use blocker::{Blocker, precedence};
+
+/// The sources that say which nodes need a reboot.
+pub const NEED_SOURCES: &[SourceId] =
+    &[SourceId::Nodes, SourceId::DaemonSets, SourceId::Maintenances, SourceId::ConfigMaps];
+
+/// A start that is at most this much later than the earliest one is not called delayed.
+const SAME_TIME_SECONDS: i64 = 59;
+
+/// What is expected in the next window.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Forecast {
+    /// One line, such as `Tonight 02:00-05:00 CET: n1 reboots. n2 cannot, and needs you.` It is not sanitized.
+    pub headline: String,
+    /// `block` if a node needs a user, `unknown` if anything is, `warn` if a node waits longer, and otherwise `pass`.
+    pub status: Status,
+    /// The open window if a run can still start in it, and otherwise the next. With pools, the first of their windows.
+    pub window: Option<NightWindow>,
+    /// Why it is unknown which nodes need a reboot, if so. No node is then expected to start.
+    pub unknown: Option<String>,
+    /// Every node: those in a run, those that start in their order, the others with a need, and the rest by name.
+    pub nodes: Vec<NodeForecast>,
+    /// The timetable of the runs that start without a user.
+    #[serde(skip)]
+    pub night: Night,
+    /// The timetable in mode `auto`, if the mode or a missing approval keeps any node from starting.
+    #[serde(skip)]
+    pub if_allowed: Option<Night>,
+}
+
+crate::api::names! {
+    /// What is expected of a node.
+    Expectation, "expectation", {
+        /// It has a run in flight, which may be Held.
+        InFlight = "in-flight",
+        /// Its run starts in the window.
+        Starts = "starts",
+        /// It needs a reboot and does not start in the window.
+        Waits = "waits",
+        /// Something that decides it could not be read.
+        Unknown = "unknown",
+        /// Nothing requests a reboot.
+        NotNeeded = "not-needed",
+    }
+}
+
+/// The forecast for one node.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct NodeForecast {
+    /// The node.
+    pub node: String,
+    /// The category.
+    pub expected: Expectation,
+    /// Why it needs a reboot, and since when.
+    pub need: Option<Need>,
+    /// The phase of its run in flight.
+    pub phase: Option<Lenient<Phase>>,
+    /// Its position among the nodes that start, from 1.
+    pub order: Option<usize>,
+    /// Its expected start. Set only if it [starts](Expectation::Starts).
+    pub starts_at: Option<Timestamp>,
+    /// Its expected start if all nodes were approved, or in mode `auto`. Set only if nothing else keeps it waiting.
+    pub starts_if_allowed: Option<Timestamp>,
+    /// The earliest start after a backoff, a hold, a halt or a window that it cannot use. `None` if a user must act.
+    pub next_attempt: Option<Timestamp>,
+    /// Why it does not start.
+    pub obstacle: Option<Obstacle>,
+    /// What blocks it, the most lasting first. A node that starts has only blockers that are expected to end in time.
+    pub blockers: Vec<Blocker>,
+    /// A description for users, without the node's name. It is empty if there is nothing to say, and not sanitized.
+    pub message: String,
+}
+
+impl NodeForecast {
+    fn new(node: &str, expected: Expectation, need: Option<Need>, message: String) -> Self {
+        Self {
+            node: node.to_owned(),
+            expected,
+            need,
+            phase: None,
+            order: None,
+            starts_at: None,
+            starts_if_allowed: None,
+            next_attempt: None,
+            obstacle: None,
+            blockers: Vec::new(),
+            message,
+        }
+    }
+
+    /// The leading blocker.
+    pub fn blocker(&self) -> Option<&Blocker> {
+        self.blockers.first()
+    }
+
+    /// The first blocker that lasts until a user fixes it. A halt, a hold and the mode are a user's choice.
+    pub fn needs_fix(&self) -> Option<&Blocker> {
+        self.blockers.iter().find(|blocker| blocker.is_lasting() && !blocker.is_intended())
+    }
+
+    /// Corrects the earliest start that the windows allow. A node that is blocked gets no time.
+    pub fn start_time(&self, earliest: &StartTime, zone: &Zone) -> StartTime {
+        let stopping = self.blockers.iter().filter(|blocker| !blocker.ends_in_time && !blocker.is_mode());
+        let causes: Vec<String> = stopping.map(Blocker::describe).collect();
+        let node = &self.node;
+        let addition = match self.starts_at.or(self.starts_if_allowed) {
+            Some(at) if Some(at) > earliest.at.max(earliest.opens).map(|first| after(first, SAME_TIME_SECONDS)) => {
+                format!("; the turn of {node} is expected at {}", local_and_utc(at, zone))
+            }
+            Some(_) => String::new(),
+            // The earliest start names the later window already.
+            None if self.next_attempt.is_some() && self.next_attempt == earliest.at => String::new(),
+            None if !causes.is_empty() => {
+                return earliest.blocked(format!("only when this is resolved: {}", causes.join("; also ")));
+            }
+            None if self.obstacle.is_none_or(|obstacle| obstacle == Obstacle::Blocked) => {
+                return earliest.blocked(format!("only when this is resolved: {}", self.message));
+            }
+            None => format!("; {node} is not expected in that window: {}", self.message),
+        };
+        StartTime { message: format!("{}{addition}", earliest.message), ..earliest.clone() }
+    }
+
+    /// Whether a blocker has this reason.
+    pub fn is_blocked_by(&self, reason: Reason) -> bool {
+        self.blockers.iter().any(|blocker| blocker.finding.reason == reason)
+    }
+}
+
+impl Forecast {
+    /// The forecast for a node.
+    pub fn node(&self, name: &str) -> Option<&NodeForecast> {
+        self.nodes.iter().find(|node| node.node == name)
+    }
+
+    /// The time zone for the times of this forecast.
+    pub fn time_zone(&self) -> Zone {
+        self.window.as_ref().map_or(Zone::UTC, |window| window.time_zone.clone())
+    }
+}
+
+/// Whether a node needs a reboot, so that [`forecast`] needs more than [`NEED_SOURCES`].
+pub fn needs_gates(facts: &Facts, settings: &Settings, now: Timestamp) -> bool {
+    !super::need::needs(&options(settings, None, now).with(facts)).is_empty()
+}
+
+/// Forecasts the next window. `settings` are the leader's, and `leader` is the node of its pod, if known. `facts` is
+/// modified temporarily and restored before returning.
+pub fn forecast(facts: &mut Facts, settings: &Settings, leader: Option<&str>, now: Timestamp) -> Forecast {
+    let options = options(settings, leader, now);
+    let candidates = candidates(&options.with(facts), &[]);
+    match forecast_with(facts, options, &candidates, drop) {
+        Ok((forecast, _)) => forecast,
+        Err(error) => {
+            let unknown = Some(format!("a pending request is invalid: {error}"));
+            assemble(&options.with(facts), &Candidates { unknown, ..candidates }, Vec::new())
+        }
+    }
+}
+
+/// Like [`forecast`], and also returns what `convert` keeps of the current preview of each candidate. Candidates without
+/// a need appear only in [`Forecast::if_allowed`].
+/// Fails if a scope is not configured.
+pub fn forecast_with<T>(
+    facts: &mut Facts,
+    options: Options<'_>,
+    candidates: &Candidates,
+    mut convert: impl FnMut(Preview) -> T,
+) -> Result<(Forecast, Vec<T>), UnknownName> {
+    let names: Vec<String> = candidates.nodes.iter().map(|candidate| candidate.node.clone()).collect();
+    let needs: BTreeMap<&str, &Need> =
+        candidates.nodes.iter().filter_map(|found| Some((found.node.as_str(), found.need.as_ref()?))).collect();
+    let mut evaluator = outlook::Evaluator::new(&options.with(facts));
+    let evaluated = nodes(facts, options, &names, |input, preview| {
+        (evaluator.outlook(input, &preview, needs.get(preview.node.as_str()).copied()), convert(preview))
+    })?;
+    let (mut outlooks, converted): (Vec<Outlook>, Vec<T>) = evaluated.into_iter().unzip();
+    let input = options.with(facts);
+    outlook::add_restrictions(&input, &mut outlooks);
+    Ok((assemble(&input, candidates, outlooks), converted))
+}
+
+/// Adds a request that has not been created yet to the facts. It replaces the node's pending requests.
+pub fn assume_request(facts: &mut Facts, spec: &MaintenanceSpec, created: Timestamp) {
+    let Observation::Known { value: items, .. } = &mut facts.maintenances else { return };
+    let Ok(mut document) = serde_json::to_value(Stored::new(&spec.node_name, spec.clone())) else { return };
+    if let Some(metadata) = document.get_mut("metadata").and_then(serde_json::Value::as_object_mut) {
+        metadata.insert("creationTimestamp".to_owned(), created.to_string().into());
+    }
+    items.retain(
+        |item| !matches!(item, Item::Valid(run) if run.node_name == spec.node_name && run.phase == Phase::Pending),
+    );
+    let decoded = Fields::root(Maintenance::SPEC.kind, &document).and_then(|root| Maintenance::decode(&root));
+    items.push(decoded.map_or_else(Item::Malformed, Item::Valid));
+}
+
+const fn options<'a>(settings: &'a Settings, leader: Option<&'a str>, now: Timestamp) -> Options<'a> {
+    Options { settings, leader, scope: None, manual: false, now, at: None }
+}
+
+/// Plays the night. The outlooks are in the order of the queue.
+fn assemble(input: &Input<'_>, candidates: &Candidates, mut outlooks: Vec<Outlook>) -> Forecast {
+    let at = input.at.unwrap_or(input.now);
+    let unknown = candidates.unknown.clone().or_else(|| unreadable_nodes(input.facts));
+    // The queue skips a request while it is blocked.
+    outlooks.sort_by_key(|outlook| outlook.is_skipped_at(at));
+    let play = |outlooks: &[Outlook], is_allowed: bool| {
+        let entries: Vec<Entry> =
+            outlooks.iter().map(|outlook| outlook.entry(is_allowed, unknown.as_deref())).collect();
+        night(input, &entries)
+    };
+    let is_conditional = !candidates.requested || outlooks.iter().any(Outlook::needs_permission);
+    let if_allowed = is_conditional.then(|| play(&outlooks, true)).filter(|_| !outlooks.is_empty());
+    if !candidates.requested {
+        outlooks.clear();
+    }
+    let night = play(&outlooks, false);
+    let window = night.windows.first().cloned().or_else(|| next_window(input));
+    let zone = window.as_ref().map_or(Zone::UTC, |window| window.time_zone.clone());
+    let mut found: BTreeMap<&str, NodeForecast> = BTreeMap::new();
+    for node in input.facts.nodes.valid() {
+        let name = node.metadata.name.as_str();
+        let (expected, message) = match &unknown {
+            Some(why) => (Expectation::Unknown, why.clone()),
+            None => (Expectation::NotNeeded, unconfirmed_annotation(node, input.now).unwrap_or_default()),
+        };
+        found.insert(name, NodeForecast::new(name, expected, None, message));
+    }
+    for candidate in &candidates.nodes {
+        let (Some(need), name) = (&candidate.need, candidate.node.as_str()) else { continue };
+        let message = unknown.clone().unwrap_or_default();
+        found.insert(name, NodeForecast::new(name, Expectation::Unknown, Some(need.clone()), message));
+    }
+    for outlook in outlooks {
+        if let Some(node) = found.get_mut(outlook.node()) {
+            node.next_attempt = outlook.next_attempt();
+            node.blockers = outlook.into_blockers();
+        }
+    }
+    describe(&mut found, &night, if_allowed.as_ref().filter(|_| candidates.requested), &zone);
+    for run in input.facts.maintenances.valid().filter(|run| run.in_flight()) {
+        let message = format!("{} is {}", run.metadata.name, run.phase);
+        let node = NodeForecast::new(&run.node_name, Expectation::InFlight, Some(Need::of(run)), message);
+        found.insert(&run.node_name, NodeForecast { phase: Some(run.phase.clone()), ..node });
+    }
+    let mut nodes: Vec<NodeForecast> = found.into_values().collect();
+    if unknown.is_some() {
+        let waiting = nodes.iter_mut().filter(|node| node.expected == Expectation::Waits);
+        waiting.for_each(|node| node.expected = Expectation::Unknown);
+    }
+    nodes.sort_by_key(|node| (node.expected, node.order));
+    let (status, headline) = headline::of(input, window.as_ref(), unknown.as_deref(), &nodes);
+    Forecast { headline, status, window, unknown, nodes, night, if_allowed }
+}
+
+/// Copies the results of the timetables to the nodes.
+fn describe(found: &mut BTreeMap<&str, NodeForecast>, night: &Night, if_allowed: Option<&Night>, zone: &Zone) {
+    for (run, order) in night.runs.iter().zip(1..) {
+        let Some(node) = found.get_mut(run.node.as_str()) else { continue };
+        let start = local(run.starts_at, zone);
+        let is_retry = node.need.as_ref().is_some_and(|need| need.backoff_ends.is_some());
+        node.message = format!("{} {start}", if is_retry { "next attempt at" } else { "starts at" });
+        (node.expected, node.order, node.starts_at) = (Expectation::Starts, Some(order), Some(run.starts_at));
+        node.next_attempt = is_retry.then_some(run.starts_at);
+    }
+    for left in &night.left_out {
+        let Some(node) = found.get_mut(left.node.as_str()) else { continue };
+        let is_unknown = node.blocker().is_some_and(|blocker| blocker.finding.status == Status::Unknown);
+        node.expected = if is_unknown { Expectation::Unknown } else { Expectation::Waits };
+        (node.obstacle, node.message) = (Some(left.reason), left.message.clone());
+        node.next_attempt =
+            node.next_attempt.filter(|_| matches!(left.reason, Obstacle::Blocked | Obstacle::LaterWindow));
+    }
+    for run in if_allowed.iter().flat_map(|night| &night.runs) {
+        if let Some(node) = found.get_mut(run.node.as_str()).filter(|node| node.obstacle == Some(Obstacle::Mode)) {
+            node.starts_if_allowed = Some(run.starts_at);
+        }
+    }
+}
+
+fn unreadable_nodes(facts: &Facts) -> Option<String> {
+    match &facts.nodes {
+        Observation::Known { value, .. } => value.iter().find_map(|item| match item {
+            Item::Malformed(malformed) => Some(format!("{} is malformed", malformed.object)),
+            Item::Valid(_) => None,
+        }),
+        Observation::Failed { detail, .. } => Some(format!("cannot read the nodes: {detail}")),
+        Observation::Absent { .. } | Observation::NotQueried => Some("the nodes were not read".to_owned()),
+    }
+}
+
+/// The first window in which any node could start.
+fn next_window(input: &Input<'_>) -> Option<NightWindow> {
+    let opens = super::start::after_failures(input, None, input.at.unwrap_or(input.now), false).at?;
+    NightWindow::at(&input.settings.schedule(), opens)
+}

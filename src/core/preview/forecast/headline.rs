@@ -1,0 +1,121 @@
+//! Says in one line what happens in the next window.
+
+use std::collections::BTreeMap;
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::{Expectation, NodeForecast};
+use crate::api::{Phase, Reason, Status};
+use crate::config::Scope;
+use crate::preview::{Input, NightWindow, Obstacle};
+use crate::text::{list, plural};
+use crate::windows::local_time;
+
+/// The most nodes that one sentence names.
+const MAX_NAMED: usize = 4;
+/// The local hours in which a window does not open "tonight".
+const DAYTIME: std::ops::Range<i8> = 6..18;
+
+/// What a sentence says about its nodes, in the order of the sentences.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Fate {
+    Running,
+    Reboots,
+    Maintained,
+    Held,
+    NeedsFix,
+    Halted,
+    OnHold,
+    Observed,
+    NeedsApproval,
+    Unknown,
+    Blocked,
+    Later,
+}
+
+impl Fate {
+    fn of(input: &Input<'_>, node: &NodeForecast) -> Option<Self> {
+        let reboots = |scope: &str| Scope::find(input.settings, scope).is_ok_and(|scope| scope.reboots);
+        Some(match node.expected {
+            Expectation::NotNeeded => return None,
+            Expectation::InFlight if node.phase == Some(Phase::Held.into()) => Self::Held,
+            Expectation::InFlight => Self::Running,
+            Expectation::Starts if node.need.as_ref().is_some_and(|need| reboots(&need.scope)) => Self::Reboots,
+            Expectation::Starts => Self::Maintained,
+            Expectation::Unknown => Self::Unknown,
+            Expectation::Waits if node.needs_fix().is_some() => Self::NeedsFix,
+            Expectation::Waits if node.is_blocked_by(Reason::Halted) => Self::Halted,
+            Expectation::Waits if node.is_blocked_by(Reason::NodeOnHold) => Self::OnHold,
+            Expectation::Waits => match node.obstacle {
+                Some(Obstacle::Mode) if node.is_blocked_by(Reason::ObserveMode) => Self::Observed,
+                Some(Obstacle::Mode) => Self::NeedsApproval,
+                Some(Obstacle::Blocked) => Self::Blocked,
+                Some(Obstacle::NoWindow) => Self::NeedsFix,
+                _ => Self::Later,
+            },
+        })
+    }
+
+    /// The status, and the rest of the sentence after one node and after several.
+    const fn words(self) -> (Status, &'static str, &'static str) {
+        match self {
+            Self::Running => (Status::Pass, "is being maintained", "are being maintained"),
+            Self::Reboots => (Status::Pass, "reboots", "reboot"),
+            Self::Maintained => (Status::Pass, "is maintained", "are maintained"),
+            Self::Held => (Status::Block, "is held, and needs you", "are held, and need you"),
+            Self::NeedsFix => (Status::Block, "cannot reboot, and needs you", "cannot reboot, and need you"),
+            Self::Halted => (Status::Warn, "waits, because maint is halted", "wait, because maint is halted"),
+            Self::OnHold => (Status::Warn, "is on hold", "are on hold"),
+            Self::Observed => (Status::Warn, "waits, because the mode is observe", "wait, because the mode is observe"),
+            Self::NeedsApproval => (Status::Warn, "needs your approval", "need your approval"),
+            Self::Unknown => (Status::Unknown, "could not be evaluated", "could not be evaluated"),
+            Self::Blocked => (Status::Warn, "is blocked for now", "are blocked for now"),
+            Self::Later => (Status::Warn, "waits for a later window", "wait for a later window"),
+        }
+    }
+}
+
+/// The worst status and the headline.
+pub(super) fn of(
+    input: &Input<'_>,
+    window: Option<&NightWindow>,
+    unknown: Option<&str>,
+    nodes: &[NodeForecast],
+) -> (Status, String) {
+    let when = window.map_or_else(|| "No window".to_owned(), |window| name(window, input.at.unwrap_or(input.now)));
+    if let Some(why) = unknown {
+        return (Status::Unknown, format!("{when}: it is unknown which nodes reboot: {why}."));
+    }
+    let mut groups: BTreeMap<Fate, Vec<&str>> = BTreeMap::new();
+    for node in nodes {
+        if let Some(fate) = Fate::of(input, node) {
+            groups.entry(fate).or_default().push(&node.node);
+        }
+    }
+    let lead = match groups.keys().next() {
+        None => Some("no node needs a reboot."),
+        Some(first) if *first > Fate::Maintained && !groups.contains_key(&Fate::Unknown) => Some("no node reboots."),
+        Some(_) => None,
+    };
+    let sentences = groups.iter().map(|(fate, names)| {
+        let (_, one, many) = fate.words();
+        format!("{} {}.", list(names, MAX_NAMED), plural(names.len(), one, many))
+    });
+    let sentences: Vec<String> = lead.map(str::to_owned).into_iter().chain(sentences).collect();
+    let status = groups.keys().map(|fate| fate.words().0).max().unwrap_or(Status::Pass);
+    (status, format!("{when}: {}", sentences.join(" ")))
+}
+
+/// `Tonight 02:00-05:00 CET`, `Sat 2026-12-05 02:00-05:00 CET` or `Now, until Mon 05:00 CET`.
+fn name(window: &NightWindow, now: Timestamp) -> String {
+    let NightWindow { starts_at, ends_at, time_zone, .. } = window;
+    if *starts_at <= now {
+        return format!("Now, until {}", local_time(*ends_at, time_zone));
+    }
+    let [from, to] = [starts_at, ends_at].map(|at| at.to_zoned(time_zone.rules().clone()));
+    let day = SignedDuration::from_hours(24);
+    let is_tonight = starts_at.duration_since(now) < day && !DAYTIME.contains(&from.hour());
+    let from = from.strftime(if is_tonight { "Tonight %H:%M" } else { "%a %Y-%m-%d %H:%M" });
+    let to = to.strftime(if ends_at.duration_since(*starts_at) < day { "-%H:%M %Z" } else { " to %a %H:%M %Z" });
+    format!("{from}{to}")
+}

@@ -1,0 +1,262 @@
+//! What one node faces in its window, apart from the queue.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+
+use super::blocker::{Blocker, heals, is_about_windows};
+use crate::api::{
+    Action, Evidence, Finding, GateId, Moment, Reason, Remediation, RequestCause, SelfResolving, Status, Trigger,
+};
+use crate::config::{Mode, Scope, Zone};
+use crate::gates::{self, BatchEvaluation, Draft, GateInput, RunContext};
+use crate::kured;
+use crate::preview::night::{Entry, NightWindow, Obstacle};
+use crate::preview::{Drain, Input, Need, Preview, Requester, TIME_DEPENDENT_GATES, clock, gate_input};
+use crate::scheduling::fleet::is_active;
+use crate::windows::local;
+
+/// A node's earliest start and its blockers.
+#[derive(Debug)]
+pub(super) struct Outlook {
+    entry: Entry,
+    /// The first window that the node's pool can use. `None` for a manual run.
+    window: Option<NightWindow>,
+    blockers: Vec<Blocker>,
+}
+
+/// Derives outlooks from previews.
+pub(super) struct Evaluator {
+    /// When the oldest active run started, if there is one.
+    busy_since: Option<Timestamp>,
+    /// The windows, by pool and by a time in them.
+    windows: BTreeMap<(Option<String>, Timestamp), Option<NightWindow>>,
+}
+
+impl Evaluator {
+    pub(super) fn new(input: &Input<'_>) -> Self {
+        let active = input.facts.maintenances.valid().filter(|run| is_active(run));
+        let busy_since = active.map(|run| run.started_at.or(run.created).unwrap_or(Timestamp::MIN)).min();
+        Self { busy_since, windows: BTreeMap::new() }
+    }
+
+    /// The outlook without what [`add_restrictions`] adds. The facts need only be complete for this node.
+    pub(super) fn outlook(&mut self, input: &Input<'_>, preview: &Preview, need: Option<&Need>) -> Outlook {
+        let (name, begins, manual) = (preview.node.as_str(), &preview.begins, preview.trigger == Trigger::Manual);
+        let pool = input.facts.nodes.named(name).and_then(|node| input.settings.pool_of(node));
+        let window = begins.opens.and_then(|opens| {
+            let key = (pool.map(|pool| pool.name.clone()), opens);
+            self.windows.entry(key).or_insert_with(|| NightWindow::at(&input.settings.schedule_of(pool), opens)).clone()
+        });
+        let entry = Entry {
+            node: preview.node.clone(),
+            scope: preview.scope.name.clone(),
+            manual,
+            uses_kured: preview.acts.action == Some(Action::Kured),
+            by_itself: begins.by_itself,
+            opens: begins.opens,
+            earliest: begins.at,
+            block: None,
+        };
+        let mut outlook = Outlook { entry, window, blockers: Vec::new() };
+        let query = gate_input(input, name, &preview.scope, preview.strategy, preview.trigger);
+        let kured = outlook.kured_finding(&query);
+        let is_later = |finding: &Finding| outlook.window.is_some() && TIME_DEPENDENT_GATES.contains(&finding.gate);
+        let findings = preview.findings.iter().filter(|finding| !is_later(finding)).map(|finding| match &kured {
+            Some(then) if then.gate == finding.gate => then,
+            _ => finding,
+        });
+        let mut findings: Vec<Finding> = findings.filter(|finding| finding.blocks()).cloned().collect();
+        let drain = preview.drain.as_ref().and_then(|drain| drain_finding(&query, drain));
+        findings.extend(drain.filter(|drain| findings.iter().all(|known| known.reason != drain.reason)));
+        findings.extend(need.and_then(|need| action_finding(&query, preview, need)));
+        findings.extend(leader_finding(input, &query));
+        findings.extend(mode_finding(&query, begins.by_itself));
+        for finding in findings {
+            let is_of_run = self.busy_since.is_some_and(|since| may_follow_from_run(&finding, since));
+            outlook.add(finding, is_of_run);
+        }
+        outlook
+    }
+}
+
+/// Evaluates the halt, holds and the other checks of the time-dependent gates at each node's latest start. What ends
+/// before then only delays the node.
+pub(super) fn add_restrictions(input: &Input<'_>, outlooks: &mut [Outlook]) {
+    let Input { facts, settings, now, .. } = *input;
+    let mut by_time: BTreeMap<Timestamp, Vec<&mut Outlook>> = BTreeMap::new();
+    for outlook in &mut *outlooks {
+        if let Some(at) = outlook.latest_start() {
+            by_time.entry(at).or_default().push(outlook);
+        }
+    }
+    // These gates do not depend on the scope.
+    let Ok(scope) = Scope::find(settings, Scope::DEFAULT) else { return };
+    let batch = BatchEvaluation { settings, scope: &scope, moment: Moment::Start, trigger: Trigger::Unattended, now };
+    for (at, mut group) in by_time {
+        let names: Vec<String> = group.iter().map(|outlook| outlook.entry.node.clone()).collect();
+        for of_gate in clock::findings_at(&batch, facts, &names, at) {
+            for (outlook, finding) in group.iter_mut().zip(of_gate).filter(|(_, finding)| finding.blocks()) {
+                outlook.add(finding, false);
+            }
+        }
+    }
+    for outlook in outlooks {
+        outlook.blockers.sort_by_key(|blocker| (blocker.rank(), blocker.finding.gate));
+    }
+}
+
+impl Outlook {
+    pub(super) fn node(&self) -> &str {
+        &self.entry.node
+    }
+
+    pub(super) fn into_blockers(self) -> Vec<Blocker> {
+        self.blockers
+    }
+
+    fn latest_start(&self) -> Option<Timestamp> {
+        self.window.as_ref().map(|window| window.latest_start)
+    }
+
+    fn add(&mut self, finding: Finding, is_of_run: bool) {
+        if is_about_windows(&finding) {
+            return;
+        }
+        let heals = if is_of_run { SelfResolving::Yes } else { heals(&finding) };
+        let ends = finding.outlook.as_ref().and_then(|outlook| outlook.wait_ends).filter(|_| !is_of_run);
+        // A manual request has no latest start, but it times out.
+        let is_in_time = ends.is_none_or(|ends| self.latest_start().is_some_and(|latest| ends <= latest));
+        let ends_in_time = heals == SelfResolving::Yes && finding.status == Status::Block && is_in_time;
+        if ends_in_time {
+            self.entry.earliest = self.entry.earliest.map(|earliest| ends.map_or(earliest, |ends| ends.max(earliest)));
+        }
+        self.blockers.push(Blocker { finding, heals, ends_in_time });
+    }
+
+    /// Evaluates gate `kured` for the node's start, which waits for kured's own window if that opens in time.
+    fn kured_finding(&mut self, query: &GateInput<'_>) -> Option<Finding> {
+        let (earliest, latest) = self.entry.earliest.zip(self.latest_start()).filter(|_| self.entry.uses_kured)?;
+        let mut pods = query.facts.kured_pods.valid().filter(|pod| pod.node_name.as_deref() == Some(query.target));
+        let own_window = kured::Window::of(&pods.find_map(|pod| pod.flags())?).ok()?;
+        let at = own_window.opens_at(earliest).filter(|at| *at <= latest).unwrap_or(earliest);
+        self.entry.earliest = Some(at);
+        if own_window.closes_at(at).is_some() == own_window.closes_at(query.now).is_some() {
+            return None;
+        }
+        // With an unattended trigger, the gate would look for the query behind a request that may not exist yet.
+        let run = RunContext { starts_at: Some(at), ..RunContext::default() };
+        gates::spec_of(GateId::Kured)?.evaluate(&GateInput { run: Some(&run), trigger: Trigger::Manual, ..*query })
+    }
+
+    /// Whether the mode keeps the node from starting.
+    pub(super) fn needs_permission(&self) -> bool {
+        self.blockers.iter().any(Blocker::is_mode)
+    }
+
+    /// Whether the node could start at this time but for a blocker that is about to end.
+    pub(super) fn is_skipped_at(&self, at: Timestamp) -> bool {
+        let is_own = |blocker: &Blocker| heals(&blocker.finding) == SelfResolving::Yes;
+        self.entry.earliest.is_some_and(|earliest| earliest <= at) && self.blockers.iter().any(is_own)
+    }
+
+    /// The earliest start, if it is after the window and needs no user.
+    pub(super) fn next_attempt(&self) -> Option<Timestamp> {
+        let is_scheduled = |blocker: &Blocker| blocker.ends_in_time || (blocker.is_intended() && !blocker.is_lasting());
+        self.entry.earliest.filter(|_| !self.entry.manual && self.blockers.iter().all(is_scheduled))
+    }
+
+    /// The node's entry in the timetable. With `is_allowed`, the mode does not block it.
+    pub(super) fn entry(&self, is_allowed: bool, unknown: Option<&str>) -> Entry {
+        let mut stopping = self.blockers.iter().filter(|blocker| !blocker.ends_in_time);
+        let leading = stopping.clone().find(|blocker| !blocker.is_mode());
+        let block = match (leading, unknown) {
+            (Some(blocker), _) => {
+                let zone = self.window.as_ref().map_or(Zone::UTC, |window| window.time_zone.clone());
+                let next = self.next_attempt().map(|at| format!("; next attempt at {}", local(at, &zone)));
+                Some((Obstacle::Blocked, blocker.describe() + &next.unwrap_or_default()))
+            }
+            (None, Some(why)) => Some((Obstacle::Blocked, why.to_owned())),
+            (None, None) => {
+                let mode = stopping.next().filter(|_| !is_allowed && self.entry.earliest.is_some());
+                mode.map(|blocker| (Obstacle::Mode, blocker.finding.message.clone()))
+            }
+        };
+        Entry { block, ..self.entry.clone() }
+    }
+}
+
+/// Whether a run that started at `started` may be the cause of a block. While a node is down, many gates block for that
+/// reason alone. What is unknown stays so.
+fn may_follow_from_run(finding: &Finding, started: Timestamp) -> bool {
+    // Longhorn does not rebuild on a cordoned node.
+    let may_end = heals(finding) != SelfResolving::No || finding.reason == Reason::LonghornCannotRebuild;
+    may_end
+        && finding.status == Status::Block
+        && !matches!(finding.gate, GateId::Control | GateId::Target)
+        && finding.since.is_none_or(|since| since >= started)
+}
+
+fn finding(query: &GateInput<'_>, gate: GateId, add: impl FnOnce(&mut Draft<'_>)) -> Finding {
+    let mut draft = Draft::new(gate, query);
+    add(&mut draft);
+    draft.finish("")
+}
+
+/// A drain that cannot finish. It keeps the node from rebooting even if the gates that report it are off.
+fn drain_finding(query: &GateInput<'_>, drain: &Drain) -> Option<Finding> {
+    let unknown = match drain {
+        Drain::Unknown { unknown } => unknown,
+        Drain::Planned(plan) => match plan.never.first() {
+            None => plan.unknown.first()?,
+            Some(pod) => {
+                let name = format!("{}/{}", pod.namespace, pod.name);
+                let evidence = Evidence::new(format!("Pod {name}"), "eviction", "never possible", "possible");
+                let message = format!("pod {name} {}; {}", pod.why, pod.remedy);
+                return Some(finding(query, GateId::Workloads, |draft| draft.block(pod.reason, message, evidence)));
+            }
+        },
+    };
+    let evidence = Evidence::new(format!("Node {}", query.target), "drain", "unknown", "known");
+    Some(finding(query, GateId::Workloads, |draft| draft.unknown(Reason::ObservationFailed, unknown, evidence)))
+}
+
+/// The service creates no request for a trigger while it has no action.
+fn action_finding(query: &GateInput<'_>, preview: &Preview, need: &Need) -> Option<Finding> {
+    let is_trigger = matches!(need.by, Requester::Other(cause) if cause != RequestCause::User);
+    let lacks_action = preview.acts.action.is_none() && query.facts.daemon_sets.known().is_some();
+    (is_trigger && lacks_action).then(|| {
+        finding(query, GateId::Control, |draft| {
+            let message = format!("no action can reboot node {}: {}", query.target, preview.acts.reason);
+            draft.block(Reason::NotInstalled, message, Evidence::new("the configuration", "action", "none", "one"));
+            let needs = "an action that maint may use".to_owned();
+            draft.set_remediation(Remediation { needs, ..Remediation::of(Reason::NotInstalled) });
+        })
+    })
+}
+
+/// The leader never drains its own node. Only a run evaluates this in gate `control`.
+fn leader_finding(input: &Input<'_>, query: &GateInput<'_>) -> Option<Finding> {
+    if input.leader != Some(query.target) || input.settings.run.allow_self || input.facts.own_pods.known().is_none() {
+        return None;
+    }
+    let own = input.facts.own_pods.valid().filter(|pod| pod.is_own(&input.settings.namespace));
+    let others: Vec<_> = own.filter(|pod| pod.node_name.as_deref() != Some(query.target)).collect();
+    (!others.iter().any(|pod| pod.is_ready())).then(|| {
+        finding(query, GateId::Control, |draft| {
+            gates::report_leader_on_target(query, draft);
+            if others.is_empty() {
+                draft.set_self_resolving(SelfResolving::No, None);
+            }
+        })
+    })
+}
+
+/// Outside a run, gate `control` only warns about the mode.
+fn mode_finding(query: &GateInput<'_>, by_itself: bool) -> Option<Finding> {
+    if by_itself || query.trigger == Trigger::Manual || query.settings.mode == Mode::Auto {
+        return None;
+    }
+    let found = finding(query, GateId::Control, |draft| gates::check_mode(query, draft));
+    (found.status == Status::Warn).then_some(Finding { status: Status::Block, ..found })
+}

@@ -1,0 +1,266 @@
+//! Forecasts for three nodes. It is Monday 01:00 UTC, and the window opens every day from 22:00 to 23:30.
+
+use serde_json::{Value, json};
+
+use super::*;
+use crate::api::SourceId::{ConfigMaps, KuredPods, Maintenances, Nodes, OwnPods};
+use crate::api::{RequestCause, Trigger, names};
+use crate::facts::FailureKind;
+use crate::gates::testing::{World, now};
+use crate::preview::Begin;
+use crate::testing::{failed, settings};
+
+const AUTO: &str = "mode = 'auto'\nmax_nodes_per_window = 3";
+const WINDOW: &str = "expected_duration_seconds = 600\n\
+    windows = [{ name = 'night', days = ['mon-sun'], start = '22:00', end = '23:30', zone = 'UTC' }]";
+
+/// kured's request, created this many minutes after midnight.
+fn request(node: &str, minute: u8) -> Value {
+    json!({
+        "metadata": {"name": format!("{node}-1"), "creationTimestamp": format!("2026-11-30T00:{minute:02}:00Z")},
+        "spec": {"nodeName": node, "scope": "reboot", "action": "kured", "trigger": "unattended",
+            "bootID": format!("boot-{node}")},
+        "status": {"phase": "Pending"},
+    })
+}
+
+/// `worker2` and then `worker3` have a request.
+fn world() -> World {
+    let mut world = World::healthy().with_kured().with_longhorn();
+    world.of(Maintenances).extend([request("worker2", 10), request("worker3", 55)]);
+    world
+}
+
+fn forecast_of(config: &str, change: impl FnOnce(&mut World)) -> Forecast {
+    let mut world = world();
+    change(&mut world);
+    forecast(&mut world.case().facts, &settings(&format!("{config}\n{WINDOW}")), None, now())
+}
+
+/// The nodes that start with their times, then the others with their leading blocker. `!` marks a lasting one.
+fn summary(forecast: &Forecast) -> String {
+    let word = |node: &NodeForecast| {
+        let what = match (node.starts_at, node.blocker(), node.obstacle) {
+            (Some(at), ..) => at.strftime("%H:%M").to_string(),
+            (_, Some(first), _) => format!("{}{}", first.finding.reason, if first.is_lasting() { "!" } else { "" }),
+            (_, _, Some(obstacle)) => obstacle.to_string(),
+            _ => node.expected.to_string(),
+        };
+        format!("{} {what}", node.node)
+    };
+    let needing = forecast.nodes.iter().filter(|node| node.expected != Expectation::NotNeeded);
+    needing.map(word).collect::<Vec<_>>().join(", ")
+}
+
+fn last_replica(world: &mut World) {
+    world.attach("photos", "worker2", &["worker2"]);
+}
+
+fn hold(world: &mut World, until: Option<&str>) {
+    let hold = json!({"by": "anna", "reason": "skip", "until": until}).to_string();
+    world.named(Nodes, "worker2")["metadata"]["annotations"][names::ANNOTATION_HOLD] = json!(hold);
+}
+
+fn halt(world: &mut World, until: &str) {
+    let halt = json!({"by": "anna", "reason": "x", "since": "2026-11-28T00:00:00Z", "until": until}).to_string();
+    let metadata = json!({"name": "maint-control", "namespace": "maint"});
+    world.of(ConfigMaps).push(json!({"metadata": metadata, "data": {"halt": halt}}));
+}
+
+fn run_on_worker1(world: &mut World, phase: &str) {
+    let mut run = request("worker1", 50);
+    run["status"]["phase"] = json!(phase);
+    world.of(Maintenances).push(run);
+    world.named(Nodes, "worker1")["spec"]["unschedulable"] = json!(true);
+}
+
+fn kured_window(world: &mut World, start: &str, end: &str) {
+    for pod in world.of(KuredPods) {
+        let arguments = pod["spec"]["containers"][0]["args"].as_array_mut().expect("arguments");
+        arguments.extend([json!(format!("--start-time={start}")), json!(format!("--end-time={end}"))]);
+    }
+}
+
+fn end_request(world: &mut World, at: &str, outcome: &str) {
+    let status = json!({"phase": "Cancelled", "stepStartedAt": format!("2026-11-30T{at}:00Z"), "outcome": outcome});
+    world.named(Maintenances, "worker3-1")["status"] = status;
+}
+
+#[test]
+fn nodes_are_evaluated_for_their_window() {
+    let both = "worker2 22:00, worker3 22:10";
+    let rows: [(&str, fn(&mut World), &str); 17] = [
+        ("a closed window is no blocker", |_| {}, both),
+        ("a last replica", last_replica, "worker3 22:00, worker2 LonghornLastReplicaOnTarget!"),
+        ("a hold ends before the window", |world| hold(world, Some("2026-11-30T13:00:00Z")), both),
+        ("a hold ends in it", |world| hold(world, Some("2026-11-30T22:30:00Z")), "worker3 22:00, worker2 22:30"),
+        (
+            "a hold ends after it",
+            |world| hold(world, Some("2026-11-30T23:30:00Z")),
+            "worker3 22:00, worker2 NodeOnHold",
+        ),
+        ("a hold without an end", |world| hold(world, None), "worker3 22:00, worker2 NodeOnHold!"),
+        ("a halt ends before the window", |world| halt(world, "2026-11-30T21:00:00Z"), both),
+        ("a halt ends after it", |world| halt(world, "2026-12-01T08:00:00Z"), "worker2 Halted, worker3 Halted"),
+        ("another run", |world| run_on_worker1(world, "Draining"), "worker1 in-flight, worker2 22:00, worker3 22:10"),
+        (
+            "another run hides no lasting blocker",
+            |world| {
+                run_on_worker1(world, "Draining");
+                last_replica(world);
+            },
+            "worker1 in-flight, worker3 22:00, worker2 LonghornLastReplicaOnTarget!",
+        ),
+        (
+            "a held run",
+            |world| run_on_worker1(world, "Held"),
+            "worker1 in-flight, worker2 TooManyUnavailable, worker3 TooManyUnavailable",
+        ),
+        ("kured's window is closed only now", |world| kured_window(world, "21:00", "23:59"), both),
+        ("it opens later", |world| kured_window(world, "22:20", "23:59"), "worker2 22:20, worker3 22:30"),
+        (
+            "it is open only now",
+            |world| kured_window(world, "00:30", "04:00"),
+            "worker2 KuredWindowTooNarrow, worker3 KuredWindowTooNarrow",
+        ),
+        ("kured asks again after a cancel", |world| end_request(world, "00:59", "Cancelled"), both),
+        ("kured withdrew its request", |world| end_request(world, "00:59", "WishWithdrawn"), "worker2 22:00"),
+        (
+            "the node has rebooted since its request",
+            |world| world.named(Maintenances, "worker3-1")["spec"]["bootID"] = json!("earlier"),
+            "worker2 22:00",
+        ),
+    ];
+    for (row, change, expected) in rows {
+        assert_eq!(summary(&forecast_of(AUTO, change)), expected, "{row}");
+    }
+}
+
+#[test]
+fn the_headline_names_every_node_with_a_need() {
+    let rows: [(&str, fn(&mut World), Status, &str); 6] = [
+        (AUTO, |world| world.of(Maintenances).clear(), Status::Pass, "no node needs a reboot."),
+        (AUTO, last_replica, Status::Block, "worker3 reboots. worker2 cannot reboot, and needs you."),
+        (AUTO, |world| hold(world, None), Status::Warn, "worker3 reboots. worker2 is on hold."),
+        ("mode = 'auto'", |_| {}, Status::Warn, "worker2 reboots. worker3 waits for a later window."),
+        ("mode = 'approve'", |_| {}, Status::Warn, "no node reboots. worker2, worker3 need your approval."),
+        (
+            "mode = 'observe'",
+            |_| {},
+            Status::Warn,
+            "no node reboots. worker2, worker3 wait, because the mode is observe.",
+        ),
+    ];
+    for (config, change, status, expected) in rows {
+        let found = forecast_of(config, change);
+        assert_eq!((found.status, found.headline), (status, format!("Tonight 22:00-23:30 UTC: {expected}")));
+    }
+}
+
+#[test]
+fn a_node_without_an_approval_takes_no_turn() {
+    let found = forecast_of("mode = 'approve'", |world| {
+        world.named(Maintenances, "worker3-1")["status"]["approval"] = json!({"valid": true});
+    });
+    assert_eq!(summary(&found), "worker3 22:00, worker2 ApprovalRequired!");
+    let waiting = found.node("worker2").expect("a node");
+    assert_eq!((waiting.starts_if_allowed, waiting.needs_fix()), ("2026-11-30T22:00:00Z".parse().ok(), None));
+}
+
+#[test]
+fn a_backoff_or_a_hold_names_the_next_attempt() {
+    let found = forecast_of(AUTO, |world| {
+        end_request(world, "00:59", "Cancelled");
+        hold(world, Some("2026-11-30T23:30:00Z"));
+    });
+    let [held, retried] = ["worker2", "worker3"].map(|name| found.node(name).expect("a node"));
+    assert!(held.message.ends_with("next attempt at Tue 2026-12-01 22:00 UTC"), "{}", held.message);
+    assert_eq!(retried.message, "next attempt at Mon 2026-11-30 22:00 UTC");
+    let need = retried.need.as_ref().expect("a need");
+    let at = |time: &str| format!("2026-11-30T{time}:00Z").parse().ok();
+    assert_eq!((need.by.as_str(), need.since, need.backoff_ends), ("kured", at("00:55"), at("01:05")));
+}
+
+#[test]
+fn the_annotation_of_kured_is_no_request() {
+    let found = forecast_of(AUTO, |world| {
+        let annotations = &mut world.named(Nodes, "worker1")["metadata"]["annotations"];
+        annotations[names::ANNOTATION_KURED_IN_PROGRESS] = json!("2026-10-06T01:00:00Z");
+    });
+    assert_eq!(summary(&found), "worker2 22:00, worker3 22:10");
+    let message = &found.node("worker1").expect("a node").message;
+    assert_eq!(message, "kured's annotation is 55d old, and kured has not asked");
+}
+
+#[test]
+fn a_trigger_without_an_action_never_starts() {
+    let found = forecast_of(AUTO, |world| {
+        world.named(Nodes, "worker1")["metadata"]["annotations"][names::ANNOTATION_REBOOT_REQUESTED] = json!("x");
+    });
+    assert_eq!(summary(&found), "worker2 22:00, worker3 22:10, worker1 NotInstalled!");
+}
+
+#[test]
+fn the_only_replica_of_maint_blocks_its_node() {
+    let replica = |node: &str| {
+        let (label, value) = names::LABEL_OWN_PODS;
+        json!({"metadata": {"name": node, "namespace": "maint", "labels": {label: value}}, "spec": {"nodeName": node},
+            "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}})
+    };
+    let rows = [
+        (&["worker2"][..], "worker3 22:00, worker2 LeaderOnTarget!"),
+        (&["worker2", "worker1"], "worker3 22:00, worker2 22:10"),
+    ];
+    for (nodes, expected) in rows {
+        let mut world = world();
+        world.of(OwnPods).extend(nodes.iter().map(|node| replica(node)));
+        let found = forecast(&mut world.case().facts, &settings(&format!("{AUTO}\n{WINDOW}")), Some("worker2"), now());
+        assert_eq!(summary(&found), expected);
+    }
+}
+
+#[test]
+fn nothing_starts_while_a_source_is_unreadable() {
+    let rows: [fn(&mut Facts); 5] = [
+        |facts| facts.nodes = failed(FailureKind::Timeout),
+        |facts| facts.maintenances = failed(FailureKind::Timeout),
+        |facts| facts.config_maps = failed(FailureKind::Timeout),
+        |facts| facts.target_pods = failed(FailureKind::Timeout),
+        |facts| facts.longhorn_volumes = failed(FailureKind::Timeout),
+    ];
+    for (row, fail) in rows.into_iter().enumerate() {
+        let mut facts = world().case().facts;
+        fail(&mut facts);
+        let found = forecast(&mut facts, &settings(&format!("{AUTO}\n{WINDOW}")), None, now());
+        assert_eq!((found.status, found.night.runs.len()), (Status::Unknown, 0), "{row}: {}", found.headline);
+    }
+}
+
+#[test]
+fn a_new_request_gets_its_turn_or_its_blocker() {
+    let rows: [(&str, fn(&mut World), Begin, &str); 3] = [
+        (AUTO, |_| {}, Begin::Window, "; the turn of worker2 is expected at Mon 2026-11-30 22:10"),
+        ("mode = 'auto'", |_| {}, Begin::Window, "; worker2 is not expected in that window: at most 1 node"),
+        (AUTO, last_replica, Begin::Blocked, "blocked by longhorn-volumes (LonghornLastReplicaOnTarget): volume"),
+    ];
+    for (config, change, when, part) in rows {
+        let (mut world, settings) = (world(), settings(&format!("{config}\n{WINDOW}")));
+        change(&mut world);
+        let mut facts = world.case().facts;
+        let spec = MaintenanceSpec {
+            node_name: "worker2".to_owned(),
+            scope: "reboot".to_owned(),
+            action: crate::api::Action::Kured.into(),
+            trigger: Trigger::Unattended.into(),
+            cause: Some(RequestCause::User.into()),
+            ..MaintenanceSpec::default()
+        };
+        assume_request(&mut facts, &spec, now());
+        let input = options(&settings, None, now()).with(&facts);
+        let earliest = crate::preview::node(&input, "worker2").expect("a scope").begins;
+        let found = forecast(&mut facts, &settings, None, now());
+        let begins = found.node("worker2").expect("a node").start_time(&earliest, &Zone::UTC);
+        assert_eq!((begins.when, begins.at.is_some()), (when, when == Begin::Window), "{}", begins.message);
+        assert!(begins.message.contains(part), "{}", begins.message);
+    }
+}

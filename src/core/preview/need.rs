@@ -1,0 +1,179 @@
+//! Which nodes need a reboot: those that have a request, or for which the service will create one.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use serde::{Serialize, Serializer};
+
+use super::Input;
+use crate::api::names::ANNOTATION_KURED_IN_PROGRESS;
+use crate::api::{Outcome, Phase, RequestCause, Trigger, after};
+use crate::config::Scope;
+use crate::facts::{Maintenance, Node};
+use crate::kured::backoff::Backoff;
+use crate::kured::request::REQUESTED_BY;
+use crate::kured::{LockLocations, find_locks};
+use crate::plan::silence_limit;
+use crate::scheduling::requests::{HeldBack, due, held_back, triggers_of};
+use crate::text::duration;
+use crate::windows::WindowState;
+
+/// kured's own window repeats every week.
+const WEEK_SECONDS: i64 = 7 * 86_400;
+
+/// Who or what wants a node to reboot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Requester {
+    /// kured.
+    Kured,
+    /// A user, for a run that ignores the windows.
+    Manual,
+    /// A user or a trigger, for an unattended run.
+    Other(RequestCause),
+}
+
+impl Requester {
+    /// One word: `kured`, `manual`, `user`, `annotation`, `condition`, `label` or `uptime`.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Kured => REQUESTED_BY,
+            Self::Manual => Trigger::Manual.as_str(),
+            Self::Other(cause) => cause.as_str(),
+        }
+    }
+
+    fn of(run: &Maintenance) -> Self {
+        if run.trigger == Trigger::Manual { Self::Manual } else { run.request.cause.map_or(Self::Kured, Self::Other) }
+    }
+}
+
+impl Serialize for Requester {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.as_str())
+    }
+}
+
+/// Why a node needs a reboot.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Need {
+    /// Who or what wants it.
+    pub by: Requester,
+    /// The request, for users.
+    pub description: String,
+    /// The scope of the request.
+    pub scope: String,
+    /// The first request for the current boot. `None` if there has been none.
+    pub since: Option<Timestamp>,
+    /// The name of the active Maintenance. `None` if the service has yet to create it.
+    pub maintenance: Option<String>,
+    /// When that Maintenance was created.
+    pub created: Option<Timestamp>,
+    /// The end of the backoff after a run that did not reboot the node.
+    pub backoff_ends: Option<Timestamp>,
+}
+
+impl Need {
+    /// Whether the request is manual, so that it is not queued.
+    pub fn is_manual(&self) -> bool {
+        self.by == Requester::Manual
+    }
+
+    /// The need behind an active Maintenance.
+    pub(super) fn of(run: &Maintenance) -> Self {
+        let by = run.request.description.as_ref().map(|by| format!(", by {by}")).unwrap_or_default();
+        Self {
+            by: Requester::of(run),
+            description: format!("{}, {}{by}", run.metadata.name, run.trigger),
+            scope: if run.scope.is_empty() { Scope::DEFAULT.to_owned() } else { run.scope.clone() },
+            since: run.created,
+            maintenance: Some(run.metadata.name.clone()),
+            created: run.created,
+            backoff_ends: None,
+        }
+    }
+
+    fn expected(by: Requester, name: &str, held: Option<&HeldBack>) -> Self {
+        Self {
+            by,
+            description: held
+                .map_or_else(|| format!("{name}, no Maintenance yet"), |held| format!("by {name}, {held}")),
+            scope: Scope::DEFAULT.to_owned(),
+            since: None,
+            maintenance: None,
+            created: None,
+            backoff_ends: held.map(|held| held.until),
+        }
+    }
+}
+
+/// The needs of the nodes without a run in flight, by name.
+pub(super) fn needs<'a>(input: &Input<'a>) -> BTreeMap<&'a str, Need> {
+    let Input { facts, settings, now, .. } = *input;
+    let mut by_node: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
+    for run in facts.maintenances.valid() {
+        by_node.entry(&run.node_name).or_default().push(run);
+    }
+    let (held, silence) = (held_back(facts, settings, now), kured_silence(input));
+    let mut found = BTreeMap::new();
+    // The uptime of a node may reach its limit before the window opens.
+    let at = input.at.unwrap_or(now);
+    let then = match settings.schedule().state(at) {
+        WindowState::Closed(closed) => closed.next.map_or(at, |next| next.starts_at),
+        WindowState::Open(_) => at,
+    };
+    for request in due(facts, settings, then) {
+        let name = request.node.metadata.name.as_str();
+        let trigger = triggers_of(request.node, settings, then).into_iter().next().filter(|_| request.is_trigger());
+        let (cause, by) = trigger.map_or((RequestCause::User, "a user".to_owned()), |found| (found.cause, found.name));
+        found.insert(name, Need::expected(Requester::Other(cause), &by, held.get(name)));
+    }
+    for (name, runs) in by_node {
+        if runs.iter().any(|run| run.in_flight()) {
+            continue;
+        }
+        let node = facts.nodes.named(name);
+        let is_of_boot = |run: &Maintenance| node.is_some_and(|node| node.boot_id == run.request.boot_id);
+        let stands = |run: &&Maintenance| {
+            let is_served = node.is_some() && !run.request.boot_id.is_empty() && !is_of_boot(run);
+            run.phase == Phase::Pending && !run.request.is_cancelled && !is_served
+        };
+        // A manual request supersedes an unattended one.
+        if let Some(run) = runs.iter().copied().filter(stands).max_by_key(|run| run.trigger == Trigger::Manual) {
+            found.insert(name, Need::of(run));
+        } else if node.zip(silence).is_some_and(|(node, silence)| kured_asks_again(node, &runs, silence, now)) {
+            found.entry(name).or_insert_with(|| Need::expected(Requester::Kured, REQUESTED_BY, held.get(name)));
+        }
+        if let Some(need) = found.get_mut(name) {
+            let earlier = runs.iter().filter(|run| is_of_boot(run)).filter_map(|run| run.created);
+            need.since = earlier.chain(need.since).min();
+        }
+    }
+    found
+}
+
+/// The seconds within which kured queries maint while it wants a reboot. `None` without kured.
+fn kured_silence(input: &Input<'_>) -> Option<i64> {
+    let LockLocations::Found(locations) = find_locks(input.facts) else { return None };
+    locations.iter().map(|location| if location.always_open { silence_limit(location) } else { WEEK_SECONDS }).max()
+}
+
+/// Whether kured requested a reboot of the current boot, did not get it, and has not fallen silent since.
+fn kured_asks_again(node: &Node, runs: &[&Maintenance], silence: i64, now: Timestamp) -> bool {
+    let backoff = Backoff::of(node, runs.iter().copied(), Timestamp::MIN);
+    // Only one query is recorded during a backoff.
+    let queried = backoff.and_then(|backoff| Some(backoff.requested_at()?.max(backoff.until)));
+    let of_kured = runs.iter().filter(|run| Requester::of(run) == Requester::Kured);
+    let latest = of_kured.filter(|run| run.request.boot_id == node.boot_id).max_by_key(|run| run.created);
+    let is_unserved =
+        latest.is_some_and(|run| run.phase != Phase::Succeeded && run.outcome != Outcome::WishWithdrawn.as_str());
+    let ended = runs.iter().map(|run| run.ended().unwrap_or(now)).max().filter(|_| is_unserved);
+    queried.max(ended).is_some_and(|last| now < after(last, silence))
+}
+
+/// Explains why kured's annotation on a node without a need requests nothing. It stays when the sentinel is removed.
+pub(super) fn unconfirmed_annotation(node: &Node, now: Timestamp) -> Option<String> {
+    let written = node.metadata.annotations.get(ANNOTATION_KURED_IN_PROGRESS)?.parse::<Timestamp>();
+    let age = written.map_or("set".to_owned(), |at| format!("{} old", duration(now.duration_since(at).as_secs())));
+    Some(format!("kured's annotation is {age}, and kured has not asked"))
+}
