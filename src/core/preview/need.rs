@@ -7,14 +7,15 @@ use serde::{Serialize, Serializer};
 
 use super::Input;
 use crate::api::names::ANNOTATION_KURED_IN_PROGRESS;
-use crate::api::{Outcome, Phase, RequestCause, Trigger, after};
+use crate::api::{Phase, RequestCause, Trigger, after};
 use crate::config::Scope;
 use crate::facts::{Maintenance, Node};
 use crate::kured::backoff::Backoff;
 use crate::kured::request::REQUESTED_BY;
 use crate::kured::{LockLocations, find_locks};
 use crate::plan::silence_limit;
-use crate::scheduling::requests::{HeldBack, due, held_back, triggers_of};
+use crate::scheduling::requests::{HeldBack, due, held_back, is_requested_by_kured, triggers_of};
+use crate::scheduling::roll::{Turn, turn};
 use crate::text::duration;
 use crate::windows::WindowState;
 
@@ -71,6 +72,8 @@ pub struct Need {
     pub created: Option<Timestamp>,
     /// The end of the backoff after a run that did not reboot the node.
     pub backoff_ends: Option<Timestamp>,
+    /// The node that precedes it in a rolling reboot, until that node's run has ended.
+    pub follows: Option<String>,
 }
 
 impl Need {
@@ -82,14 +85,16 @@ impl Need {
     /// The need behind an active Maintenance.
     pub(super) fn of(run: &Maintenance) -> Self {
         let by = run.request.description.as_ref().map(|by| format!(", by {by}")).unwrap_or_default();
+        let roll = run.request.roll.as_ref().map(|roll| format!(", {roll}")).unwrap_or_default();
         Self {
             by: Requester::of(run),
-            description: format!("{}, {}{by}", run.metadata.name, run.trigger),
+            description: format!("{}, {}{by}{roll}", run.metadata.name, run.trigger),
             scope: if run.scope.is_empty() { Scope::DEFAULT.to_owned() } else { run.scope.clone() },
             since: run.created,
             maintenance: Some(run.metadata.name.clone()),
             created: run.created,
             backoff_ends: None,
+            follows: None,
         }
     }
 
@@ -103,6 +108,7 @@ impl Need {
             maintenance: None,
             created: None,
             backoff_ends: held.map(|held| held.until),
+            follows: None,
         }
     }
 }
@@ -139,8 +145,15 @@ pub(super) fn needs<'a>(input: &Input<'a>) -> BTreeMap<&'a str, Need> {
             run.phase == Phase::Pending && !run.request.is_cancelled && !is_served
         };
         // A manual request supersedes an unattended one.
-        if let Some(run) = runs.iter().copied().filter(stands).max_by_key(|run| run.trigger == Trigger::Manual) {
-            found.insert(name, Need::of(run));
+        let pending = runs.iter().copied().filter(stands).filter_map(|run| {
+            match run.request.roll.as_ref().map(|roll| turn(facts, roll, now)) {
+                Some(Turn::Stopped(_)) => None,
+                Some(Turn::After(ahead)) => Some(Need { follows: Some(ahead.node_name.clone()), ..Need::of(run) }),
+                Some(Turn::Now(_) | Turn::Incomplete) | None => Some(Need::of(run)),
+            }
+        });
+        if let Some(need) = pending.max_by_key(Need::is_manual) {
+            found.insert(name, need);
         } else if node.zip(silence).is_some_and(|(node, silence)| kured_asks_again(node, &runs, silence, now)) {
             found.entry(name).or_insert_with(|| Need::expected(Requester::Kured, REQUESTED_BY, held.get(name)));
         }
@@ -163,11 +176,7 @@ fn kured_asks_again(node: &Node, runs: &[&Maintenance], silence: i64, now: Times
     let backoff = Backoff::of(node, runs.iter().copied(), Timestamp::MIN);
     // Only one query is recorded during a backoff.
     let queried = backoff.and_then(|backoff| Some(backoff.requested_at()?.max(backoff.until)));
-    let of_kured = runs.iter().filter(|run| Requester::of(run) == Requester::Kured);
-    let latest = of_kured.filter(|run| run.request.boot_id == node.boot_id).max_by_key(|run| run.created);
-    let is_unserved =
-        latest.is_some_and(|run| run.phase != Phase::Succeeded && run.outcome != Outcome::WishWithdrawn.as_str());
-    let ended = runs.iter().map(|run| run.ended().unwrap_or(now)).max().filter(|_| is_unserved);
+    let ended = runs.iter().map(|run| run.ended().unwrap_or(now)).max().filter(|_| is_requested_by_kured(node, runs));
     queried.max(ended).is_some_and(|last| now < after(last, silence))
 }
 

@@ -31,6 +31,8 @@ pub(super) struct Entry {
     pub(super) opens: Option<Timestamp>,
     /// The earliest start after every wait with a known end.
     pub(super) earliest: Option<Timestamp>,
+    /// The node whose run must end first.
+    pub(super) follows: Option<String>,
     /// What keeps the node from starting in its window.
     pub(super) block: Option<(Obstacle, String)>,
 }

@@ -20,6 +20,7 @@ use crate::config::Settings;
 use crate::facts::{self, Facts, Item, Node};
 use crate::kured::{LockLocations, find_locks, is_gated, kured_container, request, sentinel_of};
 
+pub(crate) use after_end::is_requested_by_kured;
 pub use after_end::{AfterEnd, returning_request};
 pub use held_back::{HeldBack, held_back};
 pub use triggers::{NodeTrigger, TriggerMarks, marks_to_write, spent_triggers, triggers_of};

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
-use maint_core::api::{RequestCause, SourceId, Trigger, after};
+use maint_core::api::{RequestCause, SourceId, Trigger};
 use maint_core::config::{Mode, Scope};
 use maint_core::facts::Facts;
+use maint_core::jiff::SignedDuration;
 use maint_core::preview::{self, NodeForecast};
 use maint_core::text::sanitize;
 
@@ -62,7 +63,8 @@ pub(super) async fn forecast(session: &Session, leader: Option<&str>, targets: &
     let mut facts = session.facts(&sources).await;
     let now = session.clock.now();
     for (target, position) in targets.iter().zip(0..).filter(|(target, _)| same_request(target).is_none()) {
-        preview::assume_request(&mut facts, &target.spec, after(now, position));
+        let created = now.saturating_add(SignedDuration::from_secs(position)).unwrap_or(now);
+        preview::assume_request(&mut facts, &target.spec, created);
     }
     let forecast = preview::forecast(&mut facts, settings, leader, now);
     let nodes: BTreeMap<&str, &NodeForecast> = forecast.nodes.iter().map(|node| (node.node.as_str(), node)).collect();

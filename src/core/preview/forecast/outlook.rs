@@ -56,6 +56,7 @@ impl Evaluator {
             by_itself: begins.by_itself,
             opens: begins.opens,
             earliest: begins.at,
+            follows: need.and_then(|need| need.follows.clone()),
             block: None,
         };
         let mut outlook = Outlook { entry, window, blockers: Vec::new() };

@@ -264,3 +264,24 @@ fn a_new_request_gets_its_turn_or_its_blocker() {
         assert!(begins.message.contains(part), "{}", begins.message);
     }
 }
+
+#[test]
+fn a_rolling_reboot_keeps_its_order_and_stops_at_a_blocked_node() {
+    let rows: [(fn(&mut World), &str); 3] = [
+        (|_| {}, "worker3 01:00, worker2 01:10, worker1 01:20"),
+        (last_replica, "worker3 01:00, worker1 blocked, worker2 LonghornLastReplicaOnTarget!"),
+        (|world| end_request(world, "00:59", "StartTimeout"), ""),
+    ];
+    for (change, expected) in rows {
+        let found = forecast_of(AUTO, |world| {
+            world.of(Maintenances).push(request("worker1", 20));
+            for (name, position) in ["worker3-1", "worker2-1", "worker1-1"].into_iter().zip(1..) {
+                let spec = &mut world.named(Maintenances, name)["spec"];
+                spec["trigger"] = json!("manual");
+                spec["roll"] = json!({"id": "r", "position": position, "size": 3});
+            }
+            change(world);
+        });
+        assert_eq!(summary(&found), expected);
+    }
+}

@@ -72,6 +72,8 @@ struct Timeline<'a> {
     slots: Vec<Slot<'a>>,
     rounds: BTreeMap<Option<&'a str>, Round<'a>>,
     runs: Vec<NightRun>,
+    /// When the run of each node ends, if it is active or has started.
+    ends: BTreeMap<&'a str, Timestamp>,
 }
 
 pub(super) fn forecast<'a>(input: &Input<'a>, entries: &'a [Entry]) -> Night {
@@ -117,8 +119,11 @@ impl<'a> Timeline<'a> {
             slots: Vec::new(),
             rounds: BTreeMap::new(),
             runs: Vec::new(),
+            ends: BTreeMap::new(),
         };
         timeline.slots = timeline.occupied_slots();
+        let running = timeline.slots.iter().filter(|slot| slot.ends > Timestamp::MIN);
+        timeline.ends = running.map(|slot| (slot.node, slot.ends)).collect();
         timeline
     }
 
@@ -206,8 +211,16 @@ impl<'a> Timeline<'a> {
         }
     }
 
+    /// The node before this one in a rolling reboot, until its run has ended.
+    fn awaited<'e>(&self, entry: &'e Entry) -> Option<&'e str> {
+        entry.follows.as_deref().filter(|node| self.ends.get(*node).is_none_or(|ends| self.now < *ends))
+    }
+
     /// Why a node's turn did not come.
     fn late_obstacle(&self, entry: &Entry) -> (Obstacle, String) {
+        if let Some(node) = self.awaited(entry) {
+            return (Obstacle::Blocked, format!("it follows {node} in a rolling reboot"));
+        }
         let topology = self.queue.fleet.topology(&entry.node);
         let lasting = self.slots.iter().filter(|slot| slot.frees == Timestamp::MAX).map(|slot| slot.node);
         if self.queue.fleet.free_slots_beside(&entry.node, lasting, iter::empty()) == 0 {
@@ -259,7 +272,7 @@ impl<'a> Timeline<'a> {
             let mut is_closed = vec![false; lanes.len()];
             waiting.retain_mut(|request| {
                 let Some(is_closed) = is_closed.get_mut(request.lane).filter(|closed| !**closed) else { return true };
-                if now < request.not_before {
+                if now < request.not_before || self.awaited(request.entry).is_some() {
                     return true;
                 }
                 *is_closed = !self.is_turn_of(request, &lanes);
@@ -369,6 +382,7 @@ impl<'a> Timeline<'a> {
             ends_at: ends,
             duration,
         });
+        self.ends.insert(node, ends);
         self.slots.retain(|slot| slot.node != node);
         self.slots.push(Slot {
             node,

@@ -95,7 +95,7 @@ fn runs_of<'a>(facts: &'a Facts, node: &Node) -> Vec<&'a Maintenance> {
 
 /// Whether kured has asked to end this boot, and has not fallen silent since. After the start of a run, its queries may
 /// be caused by maint's own sentinel.
-fn is_requested_by_kured(node: &Node, runs: &[&Maintenance]) -> bool {
+pub(crate) fn is_requested_by_kured(node: &Node, runs: &[&Maintenance]) -> bool {
     let shows_request = |run: &&&Maintenance| {
         let is_its_own = run.trigger == Trigger::Unattended && run.request.cause.is_none();
         let query = run.metadata.annotations.get(ANNOTATION_LAST_QUERY).filter(|_| !run.started);
