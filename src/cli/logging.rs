@@ -19,6 +19,8 @@ pub enum LogProfile {
 
 /// Initializes logging. Only the service logs at info by default. `-v` enables info and `-vv` enables debug.
 pub fn init(verbose: u8, profile: LogProfile) {
+    // The demo's first `-v` selects its own log.
+    let verbose = verbose.saturating_sub(u8::from(profile == LogProfile::Demo));
     let level = match verbose {
         0 if profile == LogProfile::Sim => "off",
         0 if profile == LogProfile::Demo => "error",

@@ -26,6 +26,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
+pub(crate) use nodes::next_kernel;
 pub use settings::{Outage, Settings};
 
 use self::longhorn::Longhorn;

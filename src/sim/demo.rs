@@ -7,6 +7,7 @@ pub mod listeners;
 mod narrator;
 pub mod pace;
 pub mod scenarios;
+mod story;
 #[cfg(test)]
 mod tests;
 
@@ -22,16 +23,19 @@ use maint_core::config::{PodAction, Settings, Window};
 
 pub use narrator::{Line, LineSource};
 pub use scenarios::{DEMO_SCENARIOS, DemoScenario};
+pub use story::StoryLine;
 
-use crate::apiserver::ObjectKey;
 use crate::apiserver::http::Inner;
+use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
+use crate::cluster::next_kernel;
 use crate::scenarios::kured::{KuredEnd, KuredResult, KuredSimulation, NODES};
 use crate::scenarios::{Plan, Transport};
 use crate::trace::Step;
 use listeners::Listeners;
 use narrator::{NARRATOR_CLIENT, Narrator};
 use pace::{Pace, Pacer};
+use story::{STORY_CLIENT, Story};
 
 /// The time from the start of the demo until its window opens.
 const WINDOW_DELAY: SignedDuration = SignedDuration::from_mins(4);
@@ -44,9 +48,17 @@ const SEED: u64 = 1;
 
 /// Receives the demo's output.
 pub trait DemoOutput {
-    /// Prints a line.
+    /// Prints a line of the log, which has every step.
     /// Fails if the output fails, which ends the demo.
     fn line(&mut self, line: &Line) -> io::Result<()>;
+
+    /// Prints a line of the story, which summarizes the log.
+    ///
+    /// # Errors
+    /// See [`Self::line`].
+    fn story(&mut self, _line: &StoryLine) -> io::Result<()> {
+        Ok(())
+    }
 
     /// Replaces the live status line.
     ///
@@ -119,6 +131,14 @@ impl<'a> Demo<'a> {
         &self.sim.base.settings
     }
 
+    /// The first line of the story.
+    pub fn opening(&self) -> String {
+        let node = self.sim.base.object(&ObjectKey::node(NODES[0]));
+        let kernel = node.and_then(|node| next_kernel(object::text(&node, "/status/nodeInfo/kernelVersion")));
+        let cause = kernel.map_or_else(String::new, |kernel| format!(" for kernel {kernel}"));
+        format!("Three k3s nodes need a reboot{cause}. The night is simulated.")
+    }
+
     /// What `/metrics` of each replica returns.
     pub fn metrics(&self) -> Vec<String> {
         let replicas = self.sim.base.health.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
@@ -147,8 +167,13 @@ impl<'a> Demo<'a> {
 
     async fn narrate(&self, output: &mut impl DemoOutput) -> io::Result<Outcome> {
         let baseline = self.sim.base.start();
-        let narration =
-            RefCell::new(Narration { output, narrator: Narrator::default(), cursor: 0, printed: Vec::new() });
+        let narration = RefCell::new(Narration {
+            output,
+            narrator: Narrator::default(),
+            story: Story::default(),
+            cursor: 0,
+            printed: Vec::new(),
+        });
         let limit = self.start + self.scenario.max_duration() + OVERRUN_LIMIT;
         let left = limit.duration_since(self.now());
         let at_rest = tokio::select! {
@@ -163,6 +188,9 @@ impl<'a> Demo<'a> {
         let mut differences = self.scenario.simulation.differences(&simulation);
         differences.extend(self.scenario.missing_output(&narration.printed));
         let report = simulation.end.reports.first().cloned();
+        if let Some(ending) = report.as_ref().and_then(|report| story::ending(report, self.now())) {
+            narration.output.story(&ending)?;
+        }
         let outcome = Outcome { differences, report, at: self.now(), simulation };
         if self.listeners.is_some() {
             // The trace is no longer needed.
@@ -200,6 +228,7 @@ fn plan() -> Plan {
 struct Narration<'a, A> {
     output: &'a mut A,
     narrator: Narrator,
+    story: Story,
     /// The number of trace steps already read.
     cursor: usize,
     printed: Vec<Line>,
@@ -208,12 +237,13 @@ struct Narration<'a, A> {
 impl<A: DemoOutput> Narration<'_, A> {
     fn poll(&mut self, sim: &KuredSimulation) -> io::Result<()> {
         let now = sim.base.cluster.clock().now();
-        let mut lines = Vec::new();
+        let (mut lines, mut story) = (Vec::new(), Vec::new());
         {
             let inner = sim.base.cluster.lock();
             let steps = inner.trace.steps();
             for step in steps.get(self.cursor..).unwrap_or_default() {
                 lines.extend(self.narrator.step(step));
+                story.extend(self.story.step(step));
             }
             self.cursor = steps.len();
         }
@@ -225,6 +255,9 @@ impl<A: DemoOutput> Narration<'_, A> {
         for line in lines {
             self.output.line(&line)?;
             self.printed.push(line);
+        }
+        for line in story.into_iter().chain(self.story.waits(now)) {
+            self.output.story(&line)?;
         }
         self.output.live(now, &self.narrator.live())
     }
@@ -245,6 +278,13 @@ impl KuredSimulation {
     fn narrate(&self, text: &str) {
         let mut step = Step::act(NARRATOR_CLIENT, self.base.cluster.clock().now());
         text.clone_into(&mut step.path);
+        self.base.cluster.lock().trace.push(step);
+    }
+
+    /// Adds what the operator or a fault does to the story.
+    fn tell(&self, subject: &str, text: &str) {
+        let mut step = Step::act(STORY_CLIENT, self.base.cluster.clock().now());
+        (step.name, step.path) = (subject.to_owned(), text.to_owned());
         self.base.cluster.lock().trace.push(step);
     }
 }

@@ -4,13 +4,27 @@ use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 
 use crate::support::{Run, folder, maint, maint_with, root};
+use crate::tidy::{assert_or_bless, read_text};
 
 /// Runs the demo at maximum speed.
 const FAST: &[&str] = &["demo", "--speed", "100000"];
 
 #[test]
-fn prints_the_full_timeline() {
+fn the_readme_shows_the_story() {
     let run = maint(FAST);
+    assert_eq!((run.code, run.stderr.as_str()), (0, ""), "{run}");
+    // No line wraps, so a terminal shows the same.
+    assert!(run.stdout.lines().count() <= 25 && run.stdout.lines().all(|line| line.len() <= 80), "{run}");
+    for part in ["for kernel 6.12.4", "wait", "HELD", "notification", "kernel 6.12.0 -> 6.12.4", "n2 waits"] {
+        assert!(run.stdout.contains(part), "{part}: {run}");
+    }
+    let path = root().join("README.md");
+    assert_or_bless(&path, &crate::docs::fill(&read_text(&path), "demo", &format!("```\n{}```\n", run.stdout)));
+}
+
+#[test]
+fn prints_the_full_timeline() {
+    let run = maint(&[FAST, &["-v"]].concat());
     assert_eq!((run.code, run.stderr.as_str()), (0, ""), "{run}");
     let mut rest = run.stdout.as_str();
     for part in [

@@ -222,7 +222,7 @@ fn the_examples_have_the_version_of_the_program() {
 }
 
 /// Puts text between `<!-- NAME -->` and `<!-- end of NAME -->`.
-fn fill(document: &str, name: &str, text: &str) -> String {
+pub fn fill(document: &str, name: &str, text: &str) -> String {
     let (begin, end) = (format!("<!-- {name} -->\n"), format!("<!-- end of {name} -->\n"));
     let (before, rest) = document.split_once(&begin).unwrap_or_else(|| panic!("the page lacks {begin}"));
     let (_, after) = rest.split_once(&end).unwrap_or_else(|| panic!("the page lacks {end}"));

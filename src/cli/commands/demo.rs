@@ -60,7 +60,7 @@ fn parse_speed(text: &str) -> Result<f64, String> {
 /// The list of scenarios shown below `--help`.
 fn scenario_help() -> String {
     let width = DEMO_SCENARIOS.iter().map(|scenario| scenario.name.len()).max().unwrap_or_default();
-    let mut text = "Scenarios:\n".to_owned();
+    let mut text = "With -v, the demo prints every step instead of its summary.\n\nScenarios:\n".to_owned();
     for scenario in DEMO_SCENARIOS {
         let _ = writeln!(text, "  {:width$}  {}", scenario.name, scenario.summary);
     }
@@ -83,7 +83,7 @@ impl Demo {
             let runtime = demo::runtime().context("cannot create a runtime for the simulation")?;
             let outcome = runtime.block_on(async {
                 let simulation = Night::new(scenario, start, pace, listener.as_ref());
-                screen.print_intro(scenario, start)?;
+                screen.print_intro(scenario, &simulation.opening(), start)?;
                 let _served = match &listener {
                     Some(listener) => {
                         let files = Files::write(listener, simulation.settings())?;

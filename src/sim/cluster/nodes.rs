@@ -127,7 +127,14 @@ pub fn server_slice(state: &State, store: &Store) -> Vec<Write> {
     }
 }
 
-/// Boots a node. One status update sets the new boot ID and Ready. Its pods restart, and terminating pods finish.
+/// The kernel that a node runs after its next boot: four patch releases later.
+pub fn next_kernel(running: &str) -> Option<String> {
+    let (series, patch) = running.rsplit_once('.')?;
+    Some(format!("{series}.{}", patch.parse::<u32>().ok()?.checked_add(4)?))
+}
+
+/// Boots a node. One status update sets the new boot ID, the new kernel and Ready.
+/// Its pods restart, and terminating pods finish.
 pub fn boot(state: &mut State, store: &Store, node: &str, now: Timestamp) -> Vec<Write> {
     if !state.down.remove(node) {
         return Vec::new();
@@ -144,6 +151,9 @@ pub fn boot(state: &mut State, store: &Store, node: &str, now: Timestamp) -> Vec
         let info = object::map(&mut new, "status").entry("nodeInfo").or_insert_with(|| json!({}));
         if let Some(info) = info.as_object_mut() {
             info.insert("bootID".to_owned(), json!(boot_id));
+            if let Some(kernel) = next_kernel(object::text(found, "/status/nodeInfo/kernelVersion")) {
+                info.insert("kernelVersion".to_owned(), json!(kernel));
+            }
         }
         object::set_condition(&mut new, "Ready", "True", "KubeletReady", "kubelet is posting ready status", now);
         object::set_heartbeat(&mut new, "Ready", now);

@@ -12,6 +12,7 @@ use maint_engine::runtime::Clock;
 use serde_json::json;
 
 use super::narrator::Line;
+use super::story::OPERATOR;
 use super::{WINDOW_DELAY, windows};
 use crate::apiserver::proxy::KubeletPath;
 use crate::apiserver::{ObjectKey, object};
@@ -304,6 +305,7 @@ async fn night(sim: &KuredSimulation) {
     sleep(Duration::from_secs(60)).await;
     finish_rebuild(sim);
     sim.narrate("The rebuild is complete: volume data is healthy again, with two replicas.");
+    sim.tell("n2", "Longhorn has rebuilt its replica, so the volume is healthy.");
     until_phase(sim, "n1", "Returning").await;
     let path = (1, "n1".to_owned());
     sim.base.with(|_, inner, _| inner.paths.insert(path.clone(), KubeletPath::PooledOnly));
@@ -315,6 +317,7 @@ async fn night(sim: &KuredSimulation) {
     until_phase(sim, "n1", "Held").await;
     sleep(OPERATOR_DELAY).await;
     sim.base.with(|_, inner, _| inner.paths.remove(&path));
+    sim.tell(OPERATOR, "restart k3s on n1. maint continues by itself.");
     sim.narrate(
         "The operator reads the notification and restarts k3s on n1, which reconnects the tunnel. maint resumes \
          automatically.",
@@ -325,6 +328,7 @@ async fn night(sim: &KuredSimulation) {
         "After a held run, no other run starts automatically in this window. The operator requests the next \
          node manually: maint reboot n3",
     );
+    sim.tell(OPERATOR, "run `maint reboot n3`: no node starts by itself after a held run.");
     reboot(sim, "n3").await;
 }
 
@@ -373,9 +377,11 @@ async fn no_return(sim: &KuredSimulation) {
     sim.base.with(|world, _, _| world.settings().reboot = usual);
     sleep(Duration::from_secs(45)).await;
     sim.narrate("n1 hangs during shutdown. To the rest of the cluster, it is simply unreachable.");
+    sim.tell("n1", "It hangs during shutdown.");
     until_phase(sim, "n1", "Held").await;
     until(sim, |sim| !is_down(sim, "n1")).await;
     sim.narrate("The operator was paged and has power-cycled n1.");
+    sim.tell(OPERATOR, "power-cycle n1. maint continues by itself.");
 }
 
 async fn leader_dies(sim: &KuredSimulation) {
@@ -388,6 +394,7 @@ async fn leader_dies(sim: &KuredSimulation) {
         "The leader, {leader}, is killed. All of its state is stored in the cluster, so the other replica \
          continues the run after the Lease expires."
     ));
+    sim.tell("maint", "The leader is killed. The other replica continues the run.");
     sim.base.cluster.lock().faults.stop(leader);
 }
 
@@ -400,11 +407,13 @@ async fn halt(sim: &KuredSimulation) {
         "The operator runs: maint halt --reason \"a backup is still running\". maint starts no new action and \
          grants no reboot.",
     );
+    sim.tell(OPERATOR, "run `maint halt`, because a backup is still running.");
     while requests.halt(Some(&command)).await.is_err() {
         sleep(POLL_INTERVAL).await;
     }
     sleep(Duration::from_secs(180)).await;
     sim.narrate("The backup is complete. The operator runs: maint unhalt");
+    sim.tell(OPERATOR, "run `maint unhalt`. maint continues where it paused.");
     let unhalt =
         Unhalt { by: "person".to_owned(), username: Some("person".to_owned()), at: sim.base.cluster.clock().now() };
     while requests.unhalt(&unhalt).await.is_err() {

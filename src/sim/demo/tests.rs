@@ -4,11 +4,16 @@ use super::*;
 
 /// Collects all output lines.
 #[derive(Default)]
-struct Collector(Vec<Line>);
+struct Collector(Vec<Line>, Vec<StoryLine>);
 
 impl DemoOutput for Collector {
     fn line(&mut self, line: &Line) -> io::Result<()> {
         self.0.push(line.clone());
+        Ok(())
+    }
+
+    fn story(&mut self, line: &StoryLine) -> io::Result<()> {
+        self.1.push(line.clone());
         Ok(())
     }
 
@@ -25,12 +30,12 @@ fn start_time() -> Timestamp {
     "2026-11-30T02:00:00Z".parse().expect("a time")
 }
 
-fn run_demo(scenario: &DemoScenario, begin: Timestamp, pace: Pace) -> (Outcome, Vec<Line>) {
+fn run_demo(scenario: &DemoScenario, begin: Timestamp, pace: Pace) -> (Outcome, Vec<Line>, Vec<StoryLine>) {
     runtime().expect("a runtime").block_on(async {
         let mut collector = Collector::default();
         let outcome =
             Demo::new(scenario, begin, pace, None).run(&mut collector).await.expect("the output does not fail");
-        (outcome, collector.0)
+        (outcome, collector.0, collector.1)
     })
 }
 
@@ -40,11 +45,29 @@ fn text(lines: &[Line]) -> String {
     lines.iter().map(shown).collect::<Vec<_>>().join("\n")
 }
 
+/// The story fits the screen, names each run as the report does, and explains a night in which nodes only wait.
+fn check_story(name: &str, story: &[StoryLine], outcome: &Outcome) {
+    // The time and the subject take 13 of 80 columns, and wrapping wastes some. The first and last lines are fixed.
+    let rows: usize = story.iter().map(|line| line.text.len().div_ceil(55)).sum();
+    assert!(rows + 2 <= 25, "{name}: {story:#?}");
+    let told = |subject: &str, part: &str| story.iter().any(|line| line.subject == subject && line.text.contains(part));
+    let report = outcome.report.as_ref().and_then(|report| report.status.as_ref()).expect("a report");
+    for node in NODES {
+        let run = report.runs.iter().rfind(|run| run.node == node);
+        let is_verified = run.is_some_and(|run| run.phase == maint_core::api::Phase::Succeeded);
+        assert_eq!(told(node, "kernel 6.12.0 -> 6.12.4"), is_verified, "{name}, {node}: {story:#?}");
+        assert_eq!(told(node, "HELD"), run.is_some_and(|run| run.was_held), "{name}, {node}: {story:#?}");
+        assert!(told("done", node), "{name}, {node}: {story:#?}");
+    }
+    assert!(!report.runs.is_empty() || told("wait", "The window is open, but "), "{name}: {story:#?}");
+}
+
 #[test]
 fn every_scenario_has_the_expected_result_and_output() {
     let scenarios = DEMO_SCENARIOS.iter().rev().take(crate::sample::or_full(2, DEMO_SCENARIOS.len()));
     let failures = crate::sample::map_in_parallel(scenarios, |scenario| {
-        let (outcome, lines) = run_demo(scenario, start_time(), Pace::Unlimited);
+        let (outcome, lines, story) = run_demo(scenario, start_time(), Pace::Unlimited);
+        check_story(scenario.name, &story, &outcome);
         let (name, lasted) = (scenario.name, outcome.at.duration_since(start_time()));
         println!("{name}: {} virtual seconds, {} lines", lasted.as_secs(), lines.len());
         let (found, result) = (&outcome.differences, &outcome.simulation);
@@ -61,9 +84,10 @@ fn every_scenario_has_the_expected_result_and_output() {
 fn scenario_is_the_same_at_every_speed() {
     let name = std::env::var("MAINT_DEMO").unwrap_or_else(|_| "rebuild-all-night".to_owned());
     let scenario = DemoScenario::named(&name).expect("a known scenario");
-    let (outcome, lines) = run_demo(scenario, start_time(), Pace::Unlimited);
+    let (outcome, lines, story) = run_demo(scenario, start_time(), Pace::Unlimited);
     println!("{}", text(&lines));
-    let (paced, paced_lines) = run_demo(scenario, start_time(), Pace::Speed(1500.0));
+    let (paced, paced_lines, paced_story) = run_demo(scenario, start_time(), Pace::Speed(1500.0));
     assert_eq!(text(&paced_lines), text(&lines));
+    assert_eq!(paced_story, story);
     assert_eq!(paced.simulation.hash, outcome.simulation.hash);
 }

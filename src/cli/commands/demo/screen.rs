@@ -1,4 +1,4 @@
-//! Prints the demo: one line per event and, on a terminal, a status line that updates in place.
+//! Prints the demo: its story or, with `-v`, its log and, on a terminal, a status line that updates in place.
 
 use std::fmt::Write as _;
 use std::io;
@@ -8,7 +8,7 @@ use maint_core::api::{Phase, Status};
 use maint_core::config::Severity;
 use maint_core::jiff::Timestamp;
 use maint_core::text::sanitize;
-use maint_sim::demo::{DemoOutput, DemoScenario, Line, LineSource, Outcome};
+use maint_sim::demo::{DemoOutput, DemoScenario, Line, LineSource, Outcome, StoryLine};
 use tokio::sync::watch;
 
 use super::files::Files;
@@ -18,10 +18,14 @@ use crate::cli::{Common, Output, terminal};
 
 /// The width of the time and source columns.
 const MARGIN: usize = 20;
+/// The last line of the story.
+const FURTHER: &str = "Every step: maint demo -v   Explore: maint demo --serve   Other nights: --help\n";
 
 /// The demo's output.
 pub struct Screen {
     style: Style,
+    /// Whether to print the log instead of the story.
+    is_verbose: bool,
     /// Whether to write to stderr, because stdout is reserved for the JSON document.
     to_stderr: bool,
     live: terminal::Screen,
@@ -37,6 +41,7 @@ impl Screen {
         let live = terminal::Screen::new();
         Self {
             style: common.style(),
+            is_verbose: common.verbose > 0,
             to_stderr: common.output == Output::Json,
             live,
             keep_serving: false,
@@ -51,7 +56,10 @@ impl Screen {
 
     /// Prints the introduction.
     /// Fails if the output is closed.
-    pub fn print_intro(&mut self, scenario: &DemoScenario, start: Timestamp) -> io::Result<()> {
+    pub fn print_intro(&mut self, scenario: &DemoScenario, opening: &str, start: Timestamp) -> io::Result<()> {
+        if !self.is_verbose {
+            return self.write(&terminal::line(opening));
+        }
         let mut text = format!("{}: {}\n", scenario.name, scenario.summary);
         let about = format!(
             "{} The cluster is simulated in memory; nothing outside this process is contacted or changed. Waits \
@@ -91,8 +99,16 @@ impl Screen {
 
 impl DemoOutput for Screen {
     fn line(&mut self, line: &Line) -> io::Result<()> {
-        let text = format_line(line, self.style);
-        self.write(&text)
+        if self.is_verbose { self.write(&format_line(line, self.style)) } else { Ok(()) }
+    }
+
+    fn story(&mut self, line: &StoryLine) -> io::Result<()> {
+        if self.is_verbose {
+            return Ok(());
+        }
+        let text = sanitize(&line.text);
+        let text = line.status.map_or_else(|| text.clone(), |status| self.style.status(status, &text));
+        self.write(&format!("{}  {:<5}  {text}\n", line.at.strftime("%H:%M"), sanitize(&line.subject)))
     }
 
     fn live(&mut self, at: Timestamp, text: &str) -> io::Result<()> {
@@ -104,7 +120,7 @@ impl DemoOutput for Screen {
     async fn finished(&mut self, outcome: &Outcome) -> io::Result<()> {
         self.time.send_replace(None);
         if !self.keep_serving {
-            return Ok(());
+            return if self.is_verbose { Ok(()) } else { self.write(FURTHER) };
         }
         let how = if outcome.differences.is_empty() {
             "The scenario has finished."
