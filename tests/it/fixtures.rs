@@ -1,5 +1,6 @@
 //! Evaluates all gates together on cluster fixtures, which describe known incidents and healthy clusters.
 
+mod agreement;
 mod cluster;
 mod fixture;
 mod fuzz;
