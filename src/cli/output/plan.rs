@@ -6,7 +6,6 @@ mod text;
 use jiff::Timestamp;
 use maint_core::api::{Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, Verdict, names};
 use maint_core::config::Mode;
-use maint_core::drain::{self};
 use maint_core::preview::{
     ActionChoice, Candidate, Candidates, Drain, Forecast, InFlight, Night, Preview, StartTime, Step, precedence,
 };
@@ -350,7 +349,7 @@ fn headline(preview: &Preview) -> (Status, String) {
     } else if preview.verdict == Verdict::Unknown {
         (Status::Unknown, format!("UNKNOWN because its pods could not be read ({})", Reason::ObservationFailed))
     } else {
-        let held = planned.map_or(0, |plan| plan.budgets_with(drain::BudgetVerdict::Now).count());
+        let held = planned.map_or(0, |plan| plan.exhausted_budgets());
         let waits = match held {
             0 => String::new(),
             1 => ", but 1 disruption budget currently allows no eviction".to_owned(),

@@ -10,6 +10,7 @@ use super::budgets::{self, BudgetSummary, BudgetVerdict, EvictionCheck, Refusal,
 use super::classify::{Disposition, UnevictableReason};
 use super::eviction::EvictionQueue;
 use super::guard;
+use super::notes::{self, Note};
 use super::returns;
 use super::servers;
 use super::view::{DrainView, PodEntry};
@@ -39,6 +40,9 @@ pub struct DrainPlan {
     pub unknown: Vec<String>,
     /// Warnings that do not block the drain.
     pub warnings: Vec<Warning>,
+    /// The routine effects of the drain, which need no fix.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<Note>,
     /// The estimated duration in seconds, or `None` if a budget or an unevictable pod blocks the drain.
     pub estimate_seconds: Option<i64>,
     /// The drain timeout in seconds.
@@ -125,8 +129,9 @@ impl DrainPlan {
         let mut unknown: Vec<String> = view.to_evict().filter_map(|entry| entry.budgets_unknown.clone()).collect();
         unknown.sort();
         unknown.dedup();
-        let blocked =
-            budgets.iter().any(|budget| matches!(budget.verdict, BudgetVerdict::Permanent | BudgetVerdict::Now));
+        let blocked = budgets.iter().any(|budget| {
+            matches!(budget.verdict, BudgetVerdict::Permanent | BudgetVerdict::Now) && !budget.is_routine()
+        });
         let open = !(blocked || !never.is_empty() || !unknown.is_empty());
         Self {
             node: view.node.to_owned(),
@@ -137,6 +142,7 @@ impl DrainPlan {
             budgets,
             unknown,
             warnings: warnings::warnings(view, deadline_seconds),
+            notes: notes::notes(view),
             deadline_seconds,
         }
     }
@@ -144,6 +150,11 @@ impl DrainPlan {
     /// Returns the number of pods to evict.
     pub fn planned(&self) -> usize {
         self.waves.iter().map(|wave| wave.pods.len()).sum()
+    }
+
+    /// Returns the number of budgets that currently allow no eviction, except those that never do in a healthy cluster.
+    pub fn exhausted_budgets(&self) -> usize {
+        self.budgets_with(BudgetVerdict::Now).filter(|budget| budget.checked_by.is_none()).count()
     }
 
     /// Returns the budgets with this verdict.

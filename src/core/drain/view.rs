@@ -9,7 +9,7 @@ use super::eviction::EvictionQueue;
 use super::guarded;
 use super::obstacle::Obstacle;
 use super::operator::Operator;
-use super::pinning::{ReturnCause, can_share_volumes, has_returned, is_only_node, is_pinned};
+use super::pinning::{ReturnCause, can_share_volumes, has_returned, is_only_node, is_pinned, may_use_host};
 use super::rules::Treatment;
 use super::servers::{self, VolumeClient};
 use super::waves::Wave;
@@ -359,6 +359,7 @@ impl<'a> DrainView<'a> {
                 ReturnCause::of(pod, is_bound, pinned).filter(|_| is_replaced && treatment.then == Then::Evict);
             let guarded = guarded::is_candidate(pod, &treatment, covering.iter().copied(), input.settings);
             let dns = guarded::is_dns(pod, &treatment, input.settings);
+            let can_replicate = controller.is_some_and(|set| set.replicas > 1) || !may_use_host(pod);
             entries.push(PodEntry {
                 pod,
                 disposition,
@@ -370,7 +371,7 @@ impl<'a> DrainView<'a> {
                 pinned,
                 returns,
                 obstacle,
-                scalable: is_replaced && !pinned && can_share_volumes(pod, facts),
+                scalable: is_replaced && !pinned && can_replicate && can_share_volumes(pod, facts),
                 guarded,
                 dns,
                 clients: Vec::new(),

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::classify::{Disposition, StayReason};
 use super::guard::is_replaceable;
 use super::operator::{database_cluster, is_primary};
-use super::pinning::ReturnCause;
+use super::pinning::{Destination, ReturnCause};
 use super::rules::{Treatment, TreatmentSource};
 use super::view::{DrainView, PodEntry};
 use crate::config::Then;
@@ -40,6 +40,13 @@ crate::api::names! {
         KubeletSilent = "kubelet-silent",
         /// A rule selects a DaemonSet pod, which stays on the node anyway.
         DaemonSetStays = "daemon-set-stays",
+    }
+}
+
+impl WarningKind {
+    /// Whether a [note](super::Note) summarizes the warnings of this kind. Only JSON then lists each of them.
+    pub(super) const fn has_note(self) -> bool {
+        matches!(self, Self::SingleReplica | Self::Pinned | Self::EmptyDir)
     }
 }
 
@@ -185,7 +192,9 @@ fn scale_up_remedy(pod: &Pod) -> Option<String> {
     let owner = pod.controller.as_ref().filter(|owner| owner.kind == "ReplicaSet")?;
     let (kind, name) = pod.deployment().map_or(("replicaset", owner.name.as_str()), |name| ("deployment", name));
     let namespace = &pod.metadata.namespace;
-    Some(format!("to avoid downtime, scale up first: kubectl -n {namespace} scale {kind} {name} --replicas=2"))
+    Some(format!(
+        "if it supports two replicas, scale up first: kubectl -n {namespace} scale {kind} {name} --replicas=2"
+    ))
 }
 
 fn workload_warnings(view: &DrainView<'_>) -> Vec<Warning> {
@@ -200,7 +209,11 @@ fn workload_warnings(view: &DrainView<'_>) -> Vec<Warning> {
         let pod = first.pod;
         let Some(replicas) = view.workloads.replicas(pod) else { continue };
         if replicas == 1 {
-            let until = if first.pinned { "the node returns" } else { "it runs elsewhere" };
+            let until = match view.destination(first) {
+                Destination::OtherNode => "it runs elsewhere",
+                Destination::SameNode => "the node returns",
+                Destination::NoNode => "a node admits it",
+            };
             let message = format!("has one replica and is unavailable until {until}");
             let remedy = scale_up_remedy(pod).filter(|_| first.scalable).unwrap_or_default();
             found.push(Warning { remedy, ..Warning::new(WarningKind::SingleReplica, object, message) });
@@ -261,12 +274,10 @@ mod tests {
         );
         let cluster = Cluster { pods: vec![pod], replica_sets: vec![workload("web", 1, 1)], ..Cluster::default() };
         let expected = "single-replica ReplicaSet shop/web-7d9c has one replica and is unavailable until it runs elsewhere \
-             to avoid downtime, scale up first: kubectl -n shop scale deployment web --replicas=2";
+             if it supports two replicas, scale up first: kubectl -n shop scale deployment web --replicas=2";
         assert_eq!(cluster_warnings(&cluster), [expected]);
         let plan = with_view(&cluster.facts(now()), &settings(""), now(), |view| DrainPlan::of(view, 1800).to_string());
-        let lines = "warning: ReplicaSet shop/web-7d9c has one replica and is unavailable until it runs elsewhere\n  to \
-             avoid downtime, scale up first: kubectl -n shop scale deployment web --replicas=2\n";
-        assert!(plan.ends_with(lines), "{plan}");
+        assert!(plan.ends_with("note: has one replica, and is briefly down: shop/web\n"), "{plan}");
     }
 
     #[test]
@@ -278,6 +289,13 @@ mod tests {
             ("an exclusive volume", claim(), Some("ReadWriteOnce"), None, false),
             ("an unknown volume", claim(), None, None, false),
             ("a node selector", json!({"spec": {"nodeSelector": {"kubernetes.io/hostname": "n1"}}}), None, None, false),
+            (
+                "a host device",
+                json!({"spec": {"volumes": [{"hostPath": {"path": "/dev/ttyUSB0"}}]}}),
+                None,
+                None,
+                false,
+            ),
             ("nodeName", json!({}), None, Some("n1"), false),
         ];
         for (row, over, mode, node_name, expected) in rows {
@@ -370,7 +388,7 @@ mod tests {
                 "one replica",
                 warnings_for(spec(json!({})), vec![], vec![workload("web", 1, 1)]),
                 &["single-replica ReplicaSet shop/web has one replica and is unavailable until it runs \
-                     elsewhere to avoid downtime, scale up first: kubectl -n shop scale replicaset web \
+                     elsewhere if it supports two replicas, scale up first: kubectl -n shop scale replicaset web \
                      --replicas=2"],
             ),
             (

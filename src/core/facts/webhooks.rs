@@ -45,6 +45,12 @@ impl FailClosedWebhook {
         self.on_create || self.on_subresource || self.on_kubelet
     }
 
+    /// Whether it is called between the eviction of a pod with these labels and the start of its replacement, if it
+    /// applies to the pod's namespace.
+    pub fn selects(&self, labels: &Labels) -> bool {
+        self.on_subresource || ((self.on_create || self.on_kubelet) && self.object_selector.matches(labels))
+    }
+
     /// Whether it can reject any request that a drain depends on.
     pub const fn affects_drain(&self) -> bool {
         self.affects_pods() || self.on_cordon

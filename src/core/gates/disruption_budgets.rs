@@ -182,23 +182,9 @@ fn require_related<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &D
     }
 }
 
-/// Budgets that allow no disruptions in a healthy cluster: a selector label, its value (`None` matches any) and the
-/// responsible gate.
-const AT_ZERO_BY_DESIGN: &[(&str, Option<&str>, GateId)] = &[
-    ("longhorn.io/component", Some("instance-manager"), GateId::LonghornSystem),
-    ("cnpg.io/instanceRole", Some("primary"), GateId::Databases),
-    ("kubevirt.io/created-by", None, GateId::VirtualMachines),
-];
-
 /// Whether the budget is at zero by design, has its desired healthy pods, and its responsible gate is enabled.
-fn is_checked_by_another_gate(input: &GateInput<'_>, assessment: &BudgetSummary) -> bool {
-    let budget = budget_of(input, assessment);
-    let satisfied = budget.filter(|budget| budget.is_observed() && budget.current_healthy >= budget.desired_healthy);
-    let Some(selector) = satisfied.and_then(|budget| budget.selector.as_ref()) else { return false };
-    AT_ZERO_BY_DESIGN.iter().any(|(key, value, gate)| {
-        selector.match_labels.get(key).is_some_and(|found| value.is_none_or(|value| found == value))
-            && spec_of(*gate).is_some_and(|gate| gate.policy(input.settings) != Policy::Off)
-    })
+fn is_checked_by_another_gate(input: &GateInput<'_>, budget: &BudgetSummary) -> bool {
+    budget.checked_by.and_then(spec_of).is_some_and(|gate| gate.policy(input.settings) != Policy::Off)
 }
 
 fn describe(budget: &BudgetSummary) -> String {

@@ -12,8 +12,8 @@
 //!   "true"` allows its eviction. A skipped pod blocks if kured drains the node, because kured skips nothing.
 //! - Start: a StatefulSet that is short of members blocks if it has no budget and would be left without a majority.
 //! - Start, warnings only: pods pinned to the node, grace periods longer than the drain timeout, volumes that no other
-//!   node can mount, pods that fit on no other node, selected running Jobs, and fail-closed webhooks or identity
-//!   providers that run only on the target.
+//!   node can mount, pods that fit on no other node, selected running Jobs, and identity providers or fail-closed
+//!   webhooks for evicted pods or Nodes that run only on the target.
 //! - Start: a pod that can return to the cordoned node warns, and blocks if the run could then not finish.
 //! - Start: a pod that serves a volume to others on the node warns. So does one that cannot move and has clients
 //!   on other nodes.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use super::{ALLOW_UNHEALTHY, EvictionCheck, Refusal, check_eviction, operator_of, refusal};
+use crate::api::GateId;
 use crate::drain::operator::{self, Operator};
 use crate::drain::view::{DrainView, PodEntry};
 use crate::facts::{Pod, PodDisruptionBudget};
@@ -49,6 +50,32 @@ pub struct BudgetSummary {
     /// The remedy, if one is needed.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub advice: String,
+    /// The gate that judges the budget, if it is at zero by design and has its desired healthy pods.
+    #[serde(skip)]
+    pub checked_by: Option<GateId>,
+}
+
+impl BudgetSummary {
+    /// Whether it is the budget of a healthy instance manager, which every node with Longhorn has.
+    pub(in crate::drain) fn is_routine(&self) -> bool {
+        self.checked_by == Some(GateId::LonghornSystem)
+    }
+}
+
+/// Budgets that allow no disruptions in a healthy cluster: a selector label, its value (`None` matches any) and the
+/// responsible gate.
+const AT_ZERO_BY_DESIGN: &[(&str, Option<&str>, GateId)] = &[
+    ("longhorn.io/component", Some("instance-manager"), GateId::LonghornSystem),
+    ("cnpg.io/instanceRole", Some("primary"), GateId::Databases),
+    ("kubevirt.io/created-by", None, GateId::VirtualMachines),
+];
+
+fn responsible_gate(budget: &PodDisruptionBudget) -> Option<GateId> {
+    let is_satisfied = budget.is_observed() && budget.current_healthy >= budget.desired_healthy;
+    let selector = budget.selector.as_ref().filter(|_| is_satisfied)?;
+    AT_ZERO_BY_DESIGN.iter().find_map(|(key, value, gate)| {
+        selector.match_labels.get(key).is_some_and(|found| value.is_none_or(|value| found == value)).then_some(*gate)
+    })
 }
 
 /// Summarizes every budget that covers a pod on the node, worst first.
@@ -101,6 +128,7 @@ fn summarize(view: &DrainView<'_>, budget: &PodDisruptionBudget, entries: &[&Pod
         rounds,
         why,
         advice,
+        checked_by: responsible_gate(budget).filter(|_| verdict == BudgetVerdict::Now),
     }
 }
 

@@ -48,10 +48,7 @@ wave 2 (critical): 1 pod, about 30s
 stays: 2 pods
   shop/done (finished)
   shop/static (static pod)
-warning: ReplicaSet kube-system/web has one replica and is unavailable until it runs elsewhere
-  to avoid downtime, scale up first: kubectl -n kube-system scale replicaset web --replicas=2
-warning: ReplicaSet shop/web has one replica and is unavailable until it runs elsewhere
-  to avoid downtime, scale up first: kubectl -n shop scale replicaset web --replicas=2
+note: has one replica, and is briefly down: kube-system/web, shop/web
 ";
     assert_eq!(plan(&cluster).to_string(), expected);
 }

@@ -18,7 +18,7 @@ impl DrainPlan {
         if self.planned() == 0 {
             return format!("{} has nothing to drain", self.node);
         }
-        let held = self.budgets_with(BudgetVerdict::Now).count();
+        let held = self.exhausted_budgets();
         if held > 0 {
             let verb = if held == 1 { "allows" } else { "allow" };
             return format!(
@@ -27,7 +27,9 @@ impl DrainPlan {
                 count(held, "budget")
             );
         }
-        let estimate = self.estimate_seconds.unwrap_or_default();
+        let Some(estimate) = self.estimate_seconds else {
+            return format!("{} has {planned} to evict in {waves}, and waits for an operator to move some", self.node);
+        };
         let late = if estimate > self.deadline_seconds {
             format!(" if each uses its full grace period (the timeout is {})", duration(self.deadline_seconds))
         } else {
@@ -46,7 +48,9 @@ impl fmt::Display for DrainPlan {
         for why in &self.unknown {
             writeln!(f, "unknown: {why}")?;
         }
-        for summary in self.budgets.iter().filter(|summary| summary.verdict != BudgetVerdict::Free) {
+        for summary in
+            self.budgets.iter().filter(|summary| summary.verdict != BudgetVerdict::Free && !summary.is_routine())
+        {
             writeln!(f, "budget {}/{} ({}): {}", summary.namespace, summary.name, summary.verdict, summary.why)?;
             if !summary.advice.is_empty() {
                 writeln!(f, "  {}", summary.advice)?;
@@ -65,11 +69,14 @@ impl fmt::Display for DrainPlan {
                 writeln!(f, "  {}/{} ({})", pod.namespace, pod.name, pod.why)?;
             }
         }
-        for warning in &self.warnings {
+        for warning in self.warnings.iter().filter(|warning| !warning.kind.has_note()) {
             writeln!(f, "warning: {} {}", warning.object, warning.message)?;
             if !warning.remedy.is_empty() {
                 writeln!(f, "  {}", warning.remedy)?;
             }
+        }
+        for note in &self.notes {
+            writeln!(f, "note: {}: {}", note.message, note.objects.join(", "))?;
         }
         Ok(())
     }

@@ -217,9 +217,13 @@ fn robustness(view: &VolumeState<'_, '_>, replicas: Option<&[ReplicaState<'_>]>,
             let what =
                 format!("is degraded{}: {}", healthy_count_suffix(view, replicas), degraded_cause(view, replicas));
             let block = view.block(Reason::LonghornVolumeDegraded, &what, evidence);
-            let block =
-                Problem { since: volume.last_degraded_at, outlook: remediation_for(view, block.reason), ..block };
-            Some(block.lasting_if(replicas.is_some_and(|replicas| has_no_room(view, replicas))))
+            let is_full = replicas.is_some_and(|replicas| has_no_room(view, replicas));
+            let mut outlook = remediation_for(view, block.reason);
+            if is_full && rebuild_disabled(view).is_none() {
+                "a node with disk space for another replica, or a lower numberOfReplicas"
+                    .clone_into(&mut outlook.needs);
+            }
+            Some(Problem { since: volume.last_degraded_at, outlook, ..block }.lasting_if(is_full))
         }
         _ => None,
     }

@@ -225,9 +225,7 @@ impl<'a> Matcher<'_, 'a> {
 
     /// Whether the webhook is called for any request between the eviction and the start of the replacement.
     fn intercepts(&mut self, webhook: &'a FailClosedWebhook, pod: &Pod) -> bool {
-        let by_labels =
-            (webhook.on_create || webhook.on_kubelet) && webhook.object_selector.matches(&pod.metadata.labels);
-        (by_labels || webhook.on_subresource) && self.covers(webhook, &pod.metadata.namespace)
+        webhook.selects(&pod.metadata.labels) && self.covers(webhook, &pod.metadata.namespace)
     }
 
     /// Whether the webhook applies to pods that did not opt in, in at least one namespace.

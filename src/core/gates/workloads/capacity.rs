@@ -28,7 +28,11 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, moving:
             continue;
         }
         let name = pod.metadata.full_name();
-        let message = format!("pod {name} ({requests}) does not fit on any other node");
+        let message = if free.values().any(|(node, _)| constraints.allow(node, Taints::All)) {
+            format!("pod {name} ({requests}) does not fit on any other node")
+        } else {
+            format!("no other Ready, schedulable node has the labels and taints that pod {name} accepts")
+        };
         let evidence = Evidence::new(format!("Pod {name}"), "other nodes with enough capacity", "0", ">= 1");
         draft.warn(Reason::NoRoomElsewhere, message, evidence);
     }

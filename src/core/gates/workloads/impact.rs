@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::capacity;
 use crate::api::{Evidence, GateId, Reason, SourceId, Status};
 use crate::config::Then;
-use crate::drain::{DrainView, ReturnCause};
+use crate::drain::{Destination, DrainView, LostWebhook, ReturnCause, lost_webhooks, webhooks_near};
 use crate::facts::{Listed, Node, Pod};
 use crate::gates::support::reading::required;
 use crate::gates::{Draft, GateInput};
@@ -16,7 +16,7 @@ use crate::gates::{Draft, GateInput};
 /// Adds all impact warnings. Returns false if a capacity check was needed but not possible.
 pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>) -> bool {
     let target_pods: Vec<&Pod> = view.entries.iter().map(|entry| entry.pod).collect();
-    webhooks(draft, input, &target_pods);
+    webhooks(draft, input, view);
     identity_providers(draft, input, &target_pods);
     jobs(draft, input, view);
     // The drain plan already reports pods that are pinned to this node.
@@ -28,6 +28,10 @@ pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: 
         .filter(can_move)
         .collect();
     local_volumes(draft, input, &mut moving);
+    // A pod that waits for this node needs no capacity on another. The plan has a note about it.
+    for entry in view.to_evict().filter(|entry| view.destination(entry) == Destination::SameNode) {
+        moving.retain(|pod| !std::ptr::eq(*pod, entry.pod));
+    }
     capacity::check(draft, input, moving).is_some()
 }
 
@@ -49,35 +53,34 @@ pub(super) fn read_or_warn<'a, T>(
     None
 }
 
-fn webhooks<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, target_pods: &[&Pod]) {
+/// Warns about a webhook that the run itself may need while its backends are down. The plan notes the others.
+fn webhooks<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>) {
     let (facts, target) = (input.facts, input.target);
-    if target_pods.is_empty() {
+    if view.entries.is_empty() {
         return;
     }
-    let validating = read_or_warn(draft, input, SourceId::ValidatingWebhooks, &facts.validating_webhooks);
-    let mutating = read_or_warn(draft, input, SourceId::MutatingWebhooks, &facts.mutating_webhooks);
-    // A Service often backs many webhooks. Report it once.
-    let mut services = BTreeMap::new();
-    for webhook in validating.into_iter().chain(mutating).flatten().flat_map(|configuration| &configuration.fail_closed)
+    read_or_warn(draft, input, SourceId::ValidatingWebhooks, &facts.validating_webhooks);
+    read_or_warn(draft, input, SourceId::MutatingWebhooks, &facts.mutating_webhooks);
+    if !webhooks_near(view).iter().any(|webhook| webhook.affects_drain())
+        || read_or_warn(draft, input, SourceId::WebhookEndpoints, &facts.webhook_endpoints).is_none()
     {
-        if target_pods.iter().any(|pod| pod.metadata.namespace == webhook.namespace) {
-            services.entry((&webhook.namespace, &webhook.service)).or_insert(&webhook.name);
-        }
-    }
-    if services.is_empty() {
         return;
     }
-    let Some(slices) = read_or_warn(draft, input, SourceId::WebhookEndpoints, &facts.webhook_endpoints) else { return };
-    for ((namespace, service), name) in services {
-        let service_slices = slices.iter().filter(|slice| slice.belongs_to(namespace, service));
-        let ready = service_slices
-            .flat_map(|slice| &slice.endpoints)
-            .filter(|endpoint| endpoint.ready && !endpoint.terminating);
-        let nodes: BTreeSet<Option<&str>> = ready.map(|endpoint| endpoint.node_name.as_deref()).collect();
-        if nodes == BTreeSet::from([Some(target)]) {
-            let object = format!("Service {namespace}/{service}");
-            let message =
-                format!("webhook {name} fails closed, and all ready endpoints of its {object} are on {target}");
+    // A Service often backs many webhooks. Report it once.
+    let mut reported = BTreeSet::new();
+    for LostWebhook { webhook, intercepted } in lost_webhooks(view) {
+        let effect = match intercepted {
+            Some(pod) => format!("pod {} cannot be replaced", pod.metadata.full_name()),
+            None if webhook.on_cordon => "it rejects changes to Nodes".to_owned(),
+            None => continue,
+        };
+        let object = format!("Service {}/{}", webhook.namespace, webhook.service);
+        if reported.insert(object.clone()) {
+            let message = format!(
+                "webhook {} fails closed, and all ready endpoints of its {object} are on {target}: until one runs \
+                 again, {effect}",
+                webhook.name
+            );
             let evidence = Evidence::new(object, format!("ready endpoints outside {target}"), "0", ">= 1");
             draft.warn(Reason::WebhookOnlyOnTarget, message, evidence);
         }

@@ -102,7 +102,8 @@ fn a_volume_that_no_other_node_can_mount() {
 fn a_webhook_that_fails_closed() {
     for kind in [ValidatingWebhooks, MutatingWebhooks] {
         let mut world = world();
-        world.of(kind).push(json!({"webhooks": [{"name": "policy.example.org", "rules": [{}],
+        let rule = json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["*"], "resources": ["pods"]});
+        world.of(kind).push(json!({"webhooks": [{"name": "policy.example.org", "rules": [rule],
             "clientConfig": {"service": {"namespace": "shop", "name": "policy"}}}]}));
         let mut starting = dns_endpoint("web-b", "worker1");
         starting["conditions"]["ready"] = json!(false);
@@ -111,11 +112,20 @@ fn a_webhook_that_fails_closed() {
         let fixes = [
             (kind, "/webhooks/0/failurePolicy", json!("Ignore")),
             (kind, "/webhooks/0/rules", json!([])),
+            (kind, "/webhooks/0/rules/0/resources", json!(["ingresses"])),
+            (kind, "/webhooks/0/objectSelector", json!({"matchLabels": {"app": "other"}})),
+            (kind, "/webhooks/0/namespaceSelector", json!({"matchLabels": {"kubernetes.io/metadata.name": "other"}})),
             (kind, "/webhooks/0/clientConfig", json!({"url": "https://example.org"})),
             (kind, "/webhooks/0/clientConfig/service/name", json!("other")),
             (WebhookEndpoints, "/endpoints/1/conditions/ready", json!(true)),
         ];
         warns(&world, "", Reason::WebhookOnlyOnTarget, &fixes);
+        warns(
+            &with(&world, kind, "/webhooks/0/rules/0/resources", json!(["nodes"])),
+            "",
+            Reason::WebhookOnlyOnTarget,
+            &[],
+        );
         assert_depends_on(&world, WebhookEndpoints, "shop", "kubernetes.io/service-name=policy");
     }
 }

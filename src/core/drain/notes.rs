@@ -1,0 +1,95 @@
+//! The routine effects of a drain. Each kind is one note that lists its workloads, because nothing needs to be fixed.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+
+use super::pinning::Destination;
+use super::view::{DrainView, PodEntry};
+use super::webhooks::lost_webhooks;
+use crate::facts::Pod;
+
+crate::api::names! {
+    /// What a note is about.
+    NoteKind, "drain note", {
+        /// Workloads with one replica are unavailable until they run on another node.
+        BrieflyDown = "briefly-down",
+        /// Pods that no other node admits are unavailable until the node returns.
+        WaitsForNode = "waits-for-node",
+        /// Not even this node admits the replacements of these pods.
+        MatchesNoNode = "matches-no-node",
+        /// All backends of these fail-closed webhooks are on the node.
+        Webhook = "webhook",
+        /// Data in `emptyDir` volumes is lost.
+        EmptyDir = "empty-dir",
+    }
+}
+
+/// An effect of the drain, and everything that it applies to.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Note {
+    /// The kind of note.
+    pub kind: NoteKind,
+    /// A description that precedes the objects.
+    pub message: String,
+    /// The workloads as `namespace/name`, or the webhooks.
+    pub objects: Vec<String>,
+}
+
+impl NoteKind {
+    fn message(self, node: &str) -> String {
+        match self {
+            Self::BrieflyDown => "has one replica, and is briefly down".to_owned(),
+            Self::WaitsForNode => format!("runs only on {node}, and waits for it"),
+            Self::MatchesNoNode => format!("matches no node, not even {node}, and stays Pending"),
+            Self::Webhook => "webhook that rejects its requests until its backend runs again".to_owned(),
+            Self::EmptyDir => "loses its emptyDir data".to_owned(),
+        }
+    }
+}
+
+/// Returns the notes for a node, sorted by kind.
+pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
+    let mut found: BTreeMap<NoteKind, BTreeSet<String>> = BTreeMap::new();
+    let mut add = |kind, object| found.entry(kind).or_default().insert(object);
+    for entry in view.to_evict() {
+        if let Some(kind) = downtime(view, entry) {
+            add(kind, workload_name(entry.pod));
+        }
+        if !entry.pod.placement.empty_dirs.is_empty() {
+            let names: Vec<&str> = entry.pod.placement.empty_dirs.iter().map(|dir| dir.name.as_str()).collect();
+            add(NoteKind::EmptyDir, format!("{} ({})", workload_name(entry.pod), names.join(", ")));
+        }
+    }
+    for lost in lost_webhooks(view) {
+        add(NoteKind::Webhook, lost.webhook.name.clone());
+    }
+    let note = |(kind, objects): (NoteKind, BTreeSet<String>)| Note {
+        kind,
+        message: kind.message(view.node),
+        objects: objects.into_iter().collect(),
+    };
+    found.into_iter().map(note).collect()
+}
+
+fn downtime(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<NoteKind> {
+    // An instance manager belongs to its node, and has no replacement.
+    if !entry.pod.is_recreated() || entry.pod.is_controlled_by("InstanceManager") {
+        return None;
+    }
+    match view.destination(entry) {
+        Destination::OtherNode => (view.workloads.replicas(entry.pod) == Some(1)).then_some(NoteKind::BrieflyDown),
+        Destination::SameNode => Some(NoteKind::WaitsForNode),
+        Destination::NoNode => Some(NoteKind::MatchesNoNode),
+    }
+}
+
+/// The name that users know: that of the pod's Deployment, or else of its controller or of the pod.
+fn workload_name(pod: &Pod) -> String {
+    let controller = pod.controller.as_ref().map(|owner| owner.name.as_str());
+    format!("{}/{}", pod.metadata.namespace, pod.deployment().or(controller).unwrap_or(&pod.metadata.name))
+}

@@ -1,0 +1,92 @@
+//! Tests the notes of a drain, on the workloads of a home cluster.
+
+use serde_json::{Value, json};
+
+use super::super::DrainPlan;
+use super::super::testing::{Cluster, budget_document, now, pod_document, settings, status, with_view, workload};
+use crate::facts::{Facts, Listed, Observation, Source};
+
+fn known<S: Source>(documents: &[Value]) -> Listed<S> {
+    Observation::Known { value: documents.iter().map(S::item).collect(), at: now() }
+}
+
+/// Node n1 has a label for its USB stick and offers a GPU. Each workload is a Deployment with one pod on it.
+fn facts(workloads: &[(&str, Value)]) -> Facts {
+    let pod = |(name, spec): &(&str, Value)| {
+        let owner = json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": format!("{name}-7d"),
+            "uid": format!("uid-{name}-7d"), "controller": true});
+        let metadata = json!({"labels": {"pod-template-hash": "7d"}, "ownerReferences": [owner]});
+        pod_document(&format!("{name}-7d-x"), json!({"metadata": metadata, "spec": spec}))
+    };
+    let replica_sets = workloads.iter().map(|(name, _)| workload(&format!("{name}-7d"), 1, 1)).collect();
+    let cluster = Cluster { pods: workloads.iter().map(pod).collect(), replica_sets, ..Cluster::default() };
+    let node = |name: &str, stick: &str, gpus: &str| {
+        json!({"metadata": {"name": name, "labels": {"usb": stick}}, "spec": {}, "status": {"nodeInfo": {"bootID": "b"},
+            "allocatable": {"gpu.intel.com/i915": gpus}, "conditions": [{"type": "Ready", "status": "True"}]}})
+    };
+    Facts { nodes: known(&[node("n1", "zigbee", "1"), node("n2", "none", "0")]), ..cluster.facts(now()) }
+}
+
+fn plan(facts: &Facts) -> DrainPlan {
+    with_view(facts, &settings(""), now(), |view| DrainPlan::of(view, 1800))
+}
+
+fn remarks(facts: &Facts) -> Vec<String> {
+    let text = plan(facts).to_string();
+    text.lines()
+        .skip_while(|line| !line.starts_with("note: ") && !line.starts_with("warning: "))
+        .map(Into::into)
+        .collect()
+}
+
+#[test]
+fn one_line_lists_the_workloads_of_each_effect() {
+    let gpu = json!({"containers": [{"resources": {"limits": {"gpu.intel.com/i915": "1"}}}]});
+    let facts = facts(&[
+        ("flux", json!({"volumes": [{"name": "temp", "emptyDir": {}}]})),
+        ("sonarr", json!({})),
+        ("plex", gpu),
+        ("zigbee2mqtt", json!({"nodeSelector": {"usb": "zigbee"}})),
+        ("zwave", json!({"nodeSelector": {"usb": "zwave"}})),
+    ]);
+    let expected = [
+        "note: has one replica, and is briefly down: shop/flux, shop/sonarr",
+        "note: runs only on n1, and waits for it: shop/plex, shop/zigbee2mqtt",
+        "note: matches no node, not even n1, and stays Pending: shop/zwave",
+        "note: loses its emptyDir data: shop/flux (temp)",
+    ];
+    assert_eq!(remarks(&facts), expected);
+    let warnings = plan(&facts).warnings;
+    let scalable: Vec<_> = warnings.iter().filter(|warning| !warning.remedy.is_empty()).map(|w| &w.object).collect();
+    assert_eq!(scalable, ["ReplicaSet shop/flux-7d", "ReplicaSet shop/sonarr-7d"]);
+}
+
+#[test]
+fn a_webhook_whose_backends_are_all_on_the_node_is_noted() {
+    for (nodes, is_noted) in [(["n1", "n1"], true), (["n1", "n2"], false)] {
+        let endpoints = nodes.map(|node| json!({"addresses": ["10.42.0.1"], "nodeName": node}));
+        let facts = Facts {
+            validating_webhooks: known(&[json!({"webhooks": [{"name": "webhook.cert-manager.io", "rules": [{}],
+                "clientConfig": {"service": {"namespace": "shop", "name": "hook"}}}]})]),
+            webhook_endpoints: known(&[json!({"endpoints": endpoints,
+                "metadata": {"name": "x", "namespace": "shop", "labels": {"kubernetes.io/service-name": "hook"}}})]),
+            ..facts(&[("hook", json!({}))])
+        };
+        let note = "note: webhook that rejects its requests until its backend runs again: webhook.cert-manager.io";
+        assert_eq!(remarks(&facts).iter().any(|line| line == note), is_noted, "{nodes:?}");
+    }
+}
+
+#[test]
+fn the_budget_of_a_healthy_instance_manager_is_routine() {
+    let labels = json!({"longhorn.io/component": "instance-manager"});
+    for (desired, is_routine) in [(1, true), (2, false)] {
+        let mut budget = budget_document("manager", status(0, 1, desired, 1));
+        budget["spec"]["selector"]["matchLabels"] = labels.clone();
+        let pods = vec![pod_document("manager", json!({"metadata": {"labels": labels}}))];
+        let plan = plan(&Cluster { pods, budgets: vec![budget], ..Cluster::default() }.facts(now()));
+        assert_eq!(plan.exhausted_budgets() == 0, is_routine, "{plan}");
+        assert_eq!(plan.estimate_seconds.is_some(), is_routine, "{plan}");
+        assert_eq!(plan.to_string().contains("node-drain-policy"), !is_routine, "{plan}");
+    }
+}
