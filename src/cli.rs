@@ -10,6 +10,7 @@ mod confirmation;
 mod connection;
 mod dump;
 mod exit;
+mod expiry;
 mod explain;
 mod follow;
 mod health;
@@ -185,7 +186,7 @@ enum Command {
     Resume(operator::Resume),
     /// Cancel runs and requests
     Cancel(operator::Cancel),
-    /// Show whether anything needs you, and the leader, nodes and runs
+    /// Show which nodes reboot tonight, and whether anything needs you
     Status(watch::Watch),
     /// Show the details and timeline of a run
     Show(show::Show),
@@ -204,6 +205,8 @@ enum Command {
     /// Show or reset the circuit breaker, which stops unattended runs after failures
     #[command(subcommand)]
     Breaker(commands::breaker::Breaker),
+    /// Keep a node from rebooting in its next window
+    Skip(commands::skip::Skip),
     /// Exclude a node from maintenance
     Hold(hold::Hold),
     /// Remove the hold from a node
@@ -288,6 +291,7 @@ async fn dispatch(cli: &Cli) -> anyhow::Result<Exit> {
         Command::Halt(halt) => Box::pin(halt.run(&cli.common)).await,
         Command::Unhalt(who) => Box::pin(halt::unhalt(who, &cli.common)).await,
         Command::Breaker(breaker) => Box::pin(breaker.run(&cli.common)).await,
+        Command::Skip(skip) => Box::pin(skip.run(&cli.common)).await,
         Command::Hold(hold) => Box::pin(hold.run(&cli.common)).await,
         Command::Release(release) => Box::pin(release.run(&cli.common)).await,
         Command::Crds => crds::run(&cli.common),

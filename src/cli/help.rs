@@ -19,7 +19,7 @@ Examples:
 
 /// Examples of the subcommands that have no text of their own below their options: a command, two spaces, its purpose.
 const EXAMPLES: &[&str] = &[
-    "maint status  see whether anything needs you",
+    "maint status  see what happens tonight, and whether anything needs you",
     "maint status --watch  follow a night",
     "maint show worker2  show the latest run of a node",
     "maint history --limit 5  list the last five runs",
@@ -43,7 +43,8 @@ const EXAMPLES: &[&str] = &[
     "maint resume worker2 --wait  verify a repaired node again",
     "maint cancel worker2  cancel a run, and roll it back if it is not committed",
     "maint cancel --all  cancel every request, also those of a rolling reboot",
-    "maint halt --reason 'switch upgrade' --until 8h  pause all maintenance for eight hours",
+    "maint halt --reason 'switch upgrade' --for 8h  pause all maintenance for eight hours",
+    "maint skip worker2  keep a node up tonight",
     "maint hold worker2 --reason 'failing disk'  keep maint away from one node",
     "maint release worker2  allow maintenance of the node again",
     "maint breaker reset  allow unattended runs again after failures",
@@ -62,7 +63,7 @@ const SYNONYMS: &[(&[&str], &str)] = &[
         &["uncordon"],
         "`maint resume NODE` verifies and uncordons the node of a Held run; `maint release NODE` ends a hold",
     ),
-    (&["cordon", "exclude", "skip"], "`maint hold NODE` keeps maint away from a node"),
+    (&["cordon", "exclude"], "`maint hold NODE` keeps maint away from a node"),
     (&["drain", "exec"], "`maint run NODE -- COMMAND` drains a node and runs a command; `maint plan NODE` previews it"),
     (&["restart", "start"], "`maint reboot NODE` drains, reboots and verifies a node"),
     (&["abort", "delete"], "`maint cancel NODE` cancels a run"),

@@ -45,7 +45,7 @@ impl Until {
         let at = match self {
             Self::At(at) => at,
             Self::For(duration) => {
-                now.checked_add(duration).map_err(|_| "--until is too far in the future".to_owned())?
+                now.checked_add(duration).map_err(|_| "the end is too far in the future".to_owned())?
             }
         };
         if at <= now {

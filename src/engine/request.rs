@@ -224,10 +224,14 @@ impl<C: Calls> Requests<C> {
     /// Puts a node on hold, or releases it (`None`). Writes only the annotation.
     ///
     /// # Errors
-    /// [`WriteError::NotFound`] if the node does not exist.
-    pub async fn hold(&self, node: &str, hold: Option<&Value>) -> Result<(), WriteError> {
+    /// [`WriteError::NotFound`] if the node does not exist, and [`WriteError::Conflict`] if it no longer has the given
+    /// resourceVersion.
+    pub async fn hold(&self, node: &str, hold: Option<&Value>, version: Option<&str>) -> Result<(), WriteError> {
         let text = hold.map(Value::to_string);
-        let body = json!({"metadata": {"annotations": {names::ANNOTATION_HOLD: text}}});
+        let mut body = json!({"metadata": {"annotations": {names::ANNOTATION_HOLD: text}}});
+        if let Some(version) = version {
+            body["metadata"]["resourceVersion"] = json!(version);
+        }
         self.patch(&api::all::<Node>(), node, body).await
     }
 

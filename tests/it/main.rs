@@ -39,6 +39,7 @@ mod released;
 mod runbooks;
 #[cfg(target_os = "linux")]
 mod scale;
+mod skip;
 mod snapshot;
 mod subcommands;
 mod support;

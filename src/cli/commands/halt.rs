@@ -13,7 +13,7 @@ use serde_json::json;
 use crate::cli::author::{Requester, warn_unverified};
 use crate::cli::cluster::{Permission, Session, explain, is_before_commit, name_and_phase};
 use crate::cli::confirmation::{MAY_STILL_ACT, Unconfirmed, await_leader, may_still_act};
-use crate::cli::time::Until;
+use crate::cli::expiry::{Expiry, early_end};
 use crate::cli::{Common, Exit, Failure, terminal};
 
 /// Arguments of `halt`.
@@ -22,10 +22,8 @@ pub struct Halt {
     /// Reason for the halt, shown to other users
     #[arg(long, value_name = "TEXT", default_value = "no reason given")]
     reason: String,
-    /// When the halt expires: a time such as 2026-12-05T08:00:00Z or a duration such as 8h [default: until `maint
-    /// unhalt`]
-    #[arg(long, value_name = "WHEN")]
-    until: Option<Until>,
+    #[command(flatten)]
+    expiry: Expiry,
     #[command(flatten)]
     who: Requester,
 }
@@ -40,7 +38,7 @@ impl Halt {
         }
         let session = Session::open_for_writes(common).await?;
         let since = session.now();
-        let until = self.until.map(|until| until.instant(since)).transpose().map_err(Failure::usage)?;
+        let until = self.expiry.instant(since)?;
         let (before, Author { by, username }) = tokio::join!(current_halt(&session), session.author(given));
         let mut halt = HaltDocument { by, username, reason: self.reason.clone(), since, until };
         write(&session, &mut halt).await?;
@@ -65,6 +63,9 @@ impl Halt {
             "confirmed": confirmation == Some(Ok(())), "message": effects,
         });
         common.print_result(&(describe_halt(&halt) + &effects.unwrap_or_default()), "Halt", fields)?;
+        if let Some(warning) = early_end(session.leader_settings(), None, until, since) {
+            terminal::stderr(&warning)?;
+        }
         if let Err(error) = maintenances {
             terminal::stderr(&format!("not confirmed: cannot list the affected runs: {error}\n"))?;
         }

@@ -5,13 +5,13 @@ use std::fmt::Write as _;
 use clap::Args;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Author, Hold as HoldDocument, Phase};
-use maint_core::facts::Restriction;
+use maint_core::facts::{Node, Restriction};
 use maint_engine::execute::WriteError;
 use serde_json::json;
 
 use crate::cli::author::Requester;
 use crate::cli::cluster::{Permission, Session, conflict, explain, is_before_commit, name_and_phase};
-use crate::cli::time::Until;
+use crate::cli::expiry::{Expiry, early_end};
 use crate::cli::{Common, Exit, Failure, terminal};
 
 /// Arguments of `hold`.
@@ -22,10 +22,8 @@ pub struct Hold {
     /// Reason for the hold, shown to other users
     #[arg(long, value_name = "TEXT")]
     reason: String,
-    /// When the hold expires: a time such as 2026-12-05T08:00:00Z or a duration such as 2d [default: until `maint
-    /// release`]
-    #[arg(long, value_name = "WHEN")]
-    until: Option<Until>,
+    #[command(flatten)]
+    expiry: Expiry,
     #[command(flatten)]
     who: Requester,
 }
@@ -46,20 +44,20 @@ impl Hold {
             return Err(Failure::usage("--reason must not be empty").into());
         }
         let session = Session::open_for_writes(common).await?;
-        let until = self.until.map(|until| until.instant(session.now())).transpose().map_err(Failure::usage)?;
+        let until = self.expiry.instant(session.now())?;
         let node = session.node(&self.node).await?;
         let Author { by, username } = session.author(given).await;
         let hold = HoldDocument { by, username, reason: self.reason.clone(), until };
-        write(&session, &self.node, Some(&hold)).await?;
-        if let Restriction::Active(old) | Restriction::Expired(old) = node.hold(session.now()) {
-            terminal::stderr(&terminal::line(&format!("replaced the hold set by {}: {}", old.author(), old.reason)))?;
-        }
+        place(&session, &node, &hold, false).await?;
         let maintenances = session.active_of(&self.node).await;
         let fields = json!({
             "node": self.node, "hold": hold,
             "waits": maintenances.as_deref().unwrap_or_default().iter().map(name_and_phase).collect::<Vec<_>>(),
         });
         common.print_result(&describe_hold(&self.node, &hold, maintenances.as_deref().ok()), "Hold", fields)?;
+        if let Some(warning) = early_end(session.leader_settings(), Some(&node), until, session.now()) {
+            terminal::stderr(&warning)?;
+        }
         if let Err(error) = maintenances {
             terminal::stderr(&format!("on hold, but cannot list the affected runs: {error}\n"))?;
         }
@@ -73,7 +71,7 @@ impl Release {
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open_for_writes(common).await?;
         let node = session.node(&self.node).await?;
-        write(&session, &self.node, None).await?;
+        write(&session, &self.node, None, None).await?;
         let name = &self.node;
         let (was, text) = match node.hold(session.now()) {
             Restriction::None => (None, format!("{name} was not on hold\n")),
@@ -95,9 +93,30 @@ impl Release {
     }
 }
 
-async fn write(session: &Session, node: &str, hold: Option<&HoldDocument>) -> anyhow::Result<()> {
+/// Stores a hold, and reports an active one that it replaces.
+/// With `if_unchanged`, fails if the node has changed since it was read.
+pub(super) async fn place(
+    session: &Session,
+    node: &Node,
+    hold: &HoldDocument,
+    if_unchanged: bool,
+) -> anyhow::Result<()> {
+    let version = if_unchanged.then_some(node.metadata.resource_version.as_str());
+    write(session, &node.metadata.name, Some(hold), version).await?;
+    if let Restriction::Active(old) = node.hold(session.now()) {
+        terminal::stderr(&terminal::line(&format!("replaced the hold set by {}: {}", old.author(), old.reason)))?;
+    }
+    Ok(())
+}
+
+async fn write(
+    session: &Session,
+    node: &str,
+    hold: Option<&HoldDocument>,
+    version: Option<&str>,
+) -> anyhow::Result<()> {
     let document = hold.map(serde_json::to_value).transpose()?;
-    session.requests.hold(node, document.as_ref()).await.map_err(|error| match error {
+    session.requests.hold(node, document.as_ref(), version).await.map_err(|error| match error {
         WriteError::NotFound(_) => conflict(format!("node {node} no longer exists")),
         error => explain(error, Permission::HOLD),
     })
@@ -107,10 +126,15 @@ async fn write(session: &Session, node: &str, hold: Option<&HoldDocument>) -> an
 fn describe_hold(node: &str, hold: &HoldDocument, maintenances: Option<&[Maintenance]>) -> String {
     let end = hold.until.map_or_else(|| format!("until `maint release {node}`"), |until| format!("until {until}"));
     let mut text = format!("{node} is on hold {end}: maint starts no runs on it and does not change its cordon\n");
-    for maintenance in maintenances.into_iter().flatten() {
+    push_effects(&mut text, maintenances.unwrap_or_default());
+    text
+}
+
+/// Adds a line with the effect of a hold for each run.
+pub(super) fn push_effects(text: &mut String, maintenances: &[Maintenance]) {
+    for maintenance in maintenances {
         let _ = writeln!(text, "  {}: {}", name_and_phase(maintenance), hold_effect(maintenance.phase()));
     }
-    text
 }
 
 /// The effect of a hold on a run in this phase.

@@ -167,7 +167,7 @@ impl<'a> Person<'a> {
     pub async fn set_node_hold(&self, node: &str, on: bool) {
         let since = Time::from(self.sim.cluster.clock().now());
         let hold = json!({"by": self.name, "reason": "mine", "since": since});
-        while self.requests.hold(node, on.then_some(&hold)).await.is_err() {
+        while self.requests.hold(node, on.then_some(&hold), None).await.is_err() {
             sleep(Duration::from_secs(1)).await;
         }
     }

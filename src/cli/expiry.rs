@@ -1,0 +1,85 @@
+//! The end of a hold or a halt: its options, and a warning if it does not cover the next window.
+
+use clap::Args;
+use maint_core::config::{Mode, Settings};
+use maint_core::facts::Node;
+use maint_core::jiff::{SignedDuration, Timestamp};
+use maint_core::text::quoted;
+use maint_core::windows::local;
+
+use super::Failure;
+use super::time::{Until, parse_duration};
+
+/// The options that end a hold or a halt.
+#[derive(Debug, Args)]
+pub struct Expiry {
+    /// How long it lasts, such as 12h or 2d [default: until you remove it]
+    #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration, conflicts_with = "until")]
+    duration: Option<SignedDuration>,
+    /// When it expires: a time such as 2026-12-05T08:00:00Z, or a duration
+    #[arg(long, value_name = "WHEN")]
+    until: Option<Until>,
+}
+
+impl Expiry {
+    /// The end; `None` if there is none.
+    /// Fails if it is not in the future.
+    pub fn instant(&self, now: Timestamp) -> Result<Option<Timestamp>, Failure> {
+        let until = self.duration.map(Until::For).or(self.until);
+        until.map(|until| until.instant(now)).transpose().map_err(Failure::usage)
+    }
+}
+
+/// A warning if an unattended run can start in the next window once the hold of `node` has ended, or without a node,
+/// the halt.
+pub fn early_end(settings: &Settings, node: Option<&Node>, until: Option<Timestamp>, now: Timestamp) -> Option<String> {
+    let until = until.filter(|_| settings.mode != Mode::Observe)?;
+    let schedule = node.map_or_else(|| settings.schedule(), |node| settings.schedule_for(node));
+    let period = schedule.next_period(now).filter(|period| period.has_time_at(until))?;
+    let ends_at = period.ends_at?;
+    let (window, zone) = (&period.occurrence.window, &period.occurrence.zone);
+    let when = if until <= period.occurrence.starts_at {
+        format!("before window {window} opens {}", local(period.occurrence.starts_at, zone))
+    } else {
+        format!("before window {window} closes {}", local(ends_at, zone))
+    };
+    let (what, who, command) = match node.map(|node| node.metadata.name.as_str()) {
+        Some(name) => ("hold", name, format!("maint skip {}", quoted(name))),
+        None => ("halt", "nodes", format!("maint halt --until {ends_at}")),
+    };
+    Some(format!(
+        "warning: the {what} ends {}, {when}, so {who} can still reboot in that window\n  hint: to cover the window: \
+         {command}\n",
+        local(until, zone)
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn warns_if_a_run_can_still_start_in_the_next_window() {
+        let window = "windows = [{ name = 'night', days = ['sun'], start = '02:00', duration = '3h', zone = 'UTC' }]";
+        let at = |time: &str| format!("2026-{time}:00Z").parse::<Timestamp>().expect("a time");
+        let rows = [
+            ("auto", Some("12-01T00:00"), Some("before window night opens Sun 2026-12-06 02:00 UTC")),
+            ("approve", Some("12-06T03:00"), Some("before window night closes Sun 2026-12-06 05:00 UTC")),
+            ("auto", Some("12-06T04:59"), None),
+            ("auto", None, None),
+            ("observe", Some("12-01T00:00"), None),
+        ];
+        for (mode, until, expected) in rows {
+            let settings = Settings::parse(&format!("mode = '{mode}'\n{window}"), "f").expect("settings");
+            match (early_end(&settings, None, until.map(at), at("11-30T12:00")), expected) {
+                (Some(warning), Some(part)) => {
+                    assert!(
+                        warning.contains(part) && warning.ends_with(" --until 2026-12-06T05:00:00Z\n"),
+                        "{warning}"
+                    );
+                }
+                (warning, _) => assert_eq!(warning.as_deref(), expected, "{mode} {until:?}"),
+            }
+        }
+    }
+}
