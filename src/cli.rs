@@ -13,6 +13,7 @@ mod exit;
 mod expiry;
 mod explain;
 mod follow;
+mod forecast;
 mod health;
 mod help;
 mod input;

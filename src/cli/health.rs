@@ -67,6 +67,11 @@ impl Observed {
         }
     }
 
+    /// The facts, for a forecast, which modifies them temporarily.
+    pub const fn facts_mut(&mut self) -> &mut Facts {
+        &mut self.facts
+    }
+
     /// The input of the verdict.
     pub fn input<'a>(&'a self, settings: &'a Settings) -> HealthInput<'a> {
         let Self { facts, lease, maintenances, reports, errors, now, .. } = self;

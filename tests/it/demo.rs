@@ -150,7 +150,7 @@ fn subcommands_work_on_the_served_cluster() {
     let run_maint =
         |args: &[&str]| -> Run { maint_with(&[args, &["--kubeconfig", &kubeconfig]].concat(), &environment) };
     let rows: &[(&[&str], i32, &str)] = &[
-        (&["status"], 0, "n3    yes"),
+        (&["status"], 0, "n3    no  "),
         (&["matrix"], 0, "HEALTHY 9 of 9"),
         (&["matrix", "--sweeps", "2", "--every", "1s"], 0, ", 2 sweeps, new connections, "),
         (&["matrix", "--node", "n2"], 0, "HEALTHY 5 of 5 paths reachable\n3 API servers x 3 nodes"),

@@ -247,8 +247,9 @@ fn status_output_and_exit_codes() {
     for (name, api, code, expected) in rows {
         let run = api.maint(&["status"]);
         assert_eq!(run.code, code, "{name}: {run}");
-        assert!(run.stdout.starts_with(expected), "{name}: {run}");
-        assert!(run.stdout.contains("\n  worker2  yes    -            ben: disk swap  never\n"), "{name}: {run}");
+        let first = if code == 0 { "? The forecast is unknown: the leader's windows" } else { expected };
+        assert!(run.stdout.starts_with(first) && run.stdout.contains(expected), "{name}: {run}");
+        assert!(run.stdout.contains("\n  ‼ worker2: on hold: ben: disk swap\n"), "{name}: {run}");
         let json = api.maint(&["status", "-o", "json"]);
         let document: Value = serde_json::from_str(&json.stdout).expect("one document");
         assert_eq!((json.code, &document["kind"]), (code, &json!("StatusReport")), "{name}");

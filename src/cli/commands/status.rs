@@ -1,21 +1,23 @@
-//! `maint status`: a one-screen summary of the cluster.
+//! `maint status`: what happens in the next window, and whether anything needs the user.
 
 use maint_engine::execute::WriteError;
 
 use crate::cli::cluster::{Permission, Session, explain};
 use crate::cli::health::Observed;
 use crate::cli::output::{StatusInput, StatusReport, status};
-use crate::cli::{Common, Exit};
+use crate::cli::{Common, Exit, forecast};
 
-/// Runs the subcommand. The level of the health verdict is the exit code.
+/// Runs the subcommand. The level of the health verdict is the exit code; the forecast does not affect it.
 /// Fails if the cluster is unreachable or maint's CRDs are not installed.
 pub async fn run(common: &Common) -> anyhow::Result<Exit> {
     let session = Session::open(common).await?;
-    let observed = Box::pin(Observed::read(&session)).await;
+    let mut observed = Box::pin(Observed::read(&session)).await;
     if observed.lacks_crds {
         return Err(explain(WriteError::NotFound(String::new()), Permission::READ));
     }
+    let forecast = Box::pin(forecast::read(&session, &mut observed, usize::MAX)).await;
     let report = StatusReport::new(&StatusInput {
+        forecast: &forecast,
         source: &session.source(),
         configured: session.installation.is_configured(),
         cluster: observed.input(&session.settings),

@@ -1,22 +1,28 @@
-//! The result of `maint status`: the health verdict, the leader, the nodes and the runs.
+//! The result of `maint status`: the forecast, the health verdict, the leader, the nodes and the runs.
 
 mod context;
 mod open_reports;
+mod overview;
 mod text;
+mod tonight;
 
 use jiff::Timestamp;
-use maint_core::api::v1alpha1::Maintenance;
-use maint_core::api::{Document, Halt, Lenient, Phase, Status, Time, VerifiedBoot, names};
+use maint_core::api::v1alpha1::{Maintenance, Roll};
+use maint_core::api::{Document, Halt, Lenient, NextStep, Phase, Status, Time, VerifiedBoot, names};
 use maint_core::facts::{Leadership, Node, Restriction};
 use maint_core::health::{self, Health, HealthInput, Level, ProblemKind};
 use maint_core::kured::{Gating, gating};
+use maint_core::preview::{Expectation, Forecast};
 use maint_core::report::{FindingReport, findings};
 use serde::Serialize;
 
 use super::WindowsReport;
 use super::header::Header;
 use super::lock::LockEntryReport;
+use crate::cli::forecast::without_starts;
+pub use overview::{Note, Overview, Row};
 pub use text::status;
+use tonight::{Boots, LastReboot};
 
 /// The input of a status report.
 #[derive(Debug, Clone, Copy)]
@@ -27,6 +33,8 @@ pub struct StatusInput<'a> {
     pub configured: bool,
     /// The cluster's state and the settings.
     pub cluster: HealthInput<'a>,
+    /// The forecast.
+    pub forecast: &'a Forecast,
 }
 
 maint_core::api::names! {
@@ -59,6 +67,14 @@ pub struct StatusReport {
     pub verdict: StatusVerdict,
     /// What is wrong, and the commands that help.
     pub health: Health,
+    /// What is expected in the next window.
+    pub forecast: Forecast,
+    /// The commands that prevent the expected runs.
+    #[serde(skip)]
+    pub ways_out: Vec<NextStep>,
+    /// The result of the latest window.
+    #[serde(skip)]
+    pub last_window: Option<String>,
     /// The active halt, if any.
     pub halt: Option<Halt>,
     /// The leader; `None` if the Lease is absent or could not be read.
@@ -105,6 +121,10 @@ pub struct NodeRow {
     pub hold: Option<String>,
     /// Whether the node is verified: `yes`, `no` (booted since), `never` or `unreadable`.
     pub proven: &'static str,
+    /// The kernel version that the kubelet reports.
+    pub kernel: String,
+    /// When it last rebooted; `None` if maint has not seen the current boot yet.
+    pub last_reboot: Option<LastReboot>,
 }
 
 /// A run that has not finished.
@@ -129,6 +149,9 @@ pub struct RunRow {
     /// Who or what requested the reboot and why; `None` for kured's requests and manual runs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request: Option<String>,
+    /// Its place in a rolling reboot, if it is part of one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub roll: Option<Roll>,
     /// The status message.
     pub message: String,
     /// The blocking findings, worst first, in the format of `maint check`.
@@ -150,9 +173,18 @@ impl StatusReport {
             })
             .collect();
         // Queued requests come first, in order, followed by skipped ones.
-        let rank = |run: &RunRow| (run.passed_over, run.position);
+        let rank = |run: &RunRow| (run.passed_over, run.position, run.roll.as_ref().map(|roll| roll.position));
         runs.sort_by(|a, b| (a.0, rank(&a.1), &a.1.name).cmp(&(b.0, rank(&b.1), &b.1.name)));
+        let mut forecast = input.forecast.clone();
+        let has_no_leader = health.find(ProblemKind::NoLeader).is_some_and(|problem| problem.level == Level::Broken);
+        if has_no_leader && forecast.nodes.iter().any(|node| node.expected == Expectation::Starts) {
+            forecast = without_starts(forecast, "no run starts without a leader");
+        }
+        let boots = Boots::of(facts);
         Self {
+            ways_out: tonight::ways_out(&input.cluster, &forecast),
+            last_window: tonight::last_window(&input.cluster),
+            forecast,
             header: Header::new("StatusReport", now),
             source: input.source.to_owned(),
             namespace: settings.namespace.clone(),
@@ -173,7 +205,7 @@ impl StatusReport {
             kured: gating(facts, settings, now).0,
             locks: context::locks(facts, now),
             reports: open_reports::rows(&facts.maintenance_reports),
-            nodes: facts.nodes.valid().map(|node| node_row(node, &maintenances, now)).collect(),
+            nodes: facts.nodes.valid().map(|node| node_row(node, &maintenances, &boots, now)).collect(),
             runs: runs.into_iter().map(|(_, run)| run).collect(),
             unread: health.find(ProblemKind::Unreadable).map(|problem| problem.details.clone()).unwrap_or_default(),
             health,
@@ -181,13 +213,15 @@ impl StatusReport {
     }
 }
 
-fn node_row(node: &Node, maintenances: &[Maintenance], now: Timestamp) -> NodeRow {
+fn node_row(node: &Node, maintenances: &[Maintenance], boots: &Boots<'_>, now: Timestamp) -> NodeRow {
     NodeRow {
         name: node.metadata.name.clone(),
         ready: node.condition("Ready").map(|ready| ready.status.as_str().to_owned()).unwrap_or_default(),
         cordoned_by: cordoned_by(node, maintenances),
         hold: hold(node, now),
         proven: verification_state(node),
+        kernel: node.kernel_version.clone(),
+        last_reboot: boots.last_reboot(node),
     }
 }
 
@@ -243,6 +277,7 @@ fn run(maintenance: &Maintenance, position: Option<usize>) -> RunRow {
         phase: maintenance.phase().into(),
         position,
         request: maintenance.spec.own_request(),
+        roll: maintenance.spec.roll.clone(),
         passed_over: position.is_none() && context::is_blocked(maintenance),
         since: status.and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant),
         deadline: status.and_then(|status| status.deadline.as_ref()).and_then(Time::instant),

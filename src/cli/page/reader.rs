@@ -7,6 +7,8 @@ use jiff::Timestamp;
 use maint_core::api::{Moment, SourceId, Trigger, names};
 use maint_core::config::{Scope, Settings};
 use maint_core::gates::sources_of;
+use maint_core::health::HealthInput;
+use maint_core::preview::Forecast;
 use maint_core::state::installation::{Choice, Installation};
 use maint_core::state::{data_of, parse_api_servers};
 use maint_engine::client::{Access, AccessOptions, connect_any};
@@ -20,6 +22,7 @@ use super::snapshot::Snapshot;
 use super::view::View;
 use crate::cli::cluster::Session;
 use crate::cli::commands::check::{evaluate, targets};
+use crate::cli::forecast;
 use crate::cli::health::Observed;
 use crate::cli::input::Gathered;
 use crate::cli::output::{self, CheckReport, Origin, StatusReport};
@@ -32,6 +35,8 @@ const SCAN_TIMEOUT: Duration = Duration::from_secs(300);
 const CHECK_SECONDS: i64 = 60;
 /// In a larger cluster, the gates are evaluated for one node.
 const MAX_CHECKED_NODES: usize = 10;
+/// A forecast holds the pods of all nodes in memory, which a replica cannot afford in a larger cluster.
+const MAX_FORECAST_NODES: usize = 250;
 
 /// The cluster that the page shows.
 pub struct Source {
@@ -58,13 +63,15 @@ pub struct Reader {
     servers: Vec<String>,
     /// The time and result of the last evaluation of the gates.
     check: Option<(Timestamp, Option<Arc<CheckReport>>)>,
+    /// The time and result of the last forecast, and the [`choices`] behind it.
+    forecast: Option<(Timestamp, Vec<String>, Forecast)>,
     history: Arc<History>,
 }
 
 impl Reader {
     pub fn new(source: Source) -> Self {
         let servers = source.settings.control_plane.api_servers.values().cloned().collect();
-        Self { source, servers, check: None, history: Arc::default() }
+        Self { source, servers, check: None, forecast: None, history: Arc::default() }
     }
 
     /// Reads the cluster and renders the page.
@@ -85,12 +92,19 @@ impl Reader {
         let installation = Installation::unknown(&choice, "the service uses its own settings");
         let session = Session::new(installation, clock.clone(), Rng::from_os(), access.clone(), client.clone())
             .with_history(Arc::clone(&self.history));
-        let observed = match clock.timeout(TIMEOUT, Box::pin(Observed::read(&session))).await {
+        let mut observed = match clock.timeout(TIMEOUT, Box::pin(Observed::read(&session))).await {
             Err(_) if self.history.is_long() => clock.timeout(SCAN_TIMEOUT, Box::pin(Observed::read(&session))).await?,
             read => read?,
         };
+        let (now, choices) = (observed.input(settings).now, choices(&observed.input(settings)));
+        let is_recent = |at: Timestamp| (0..CHECK_SECONDS).contains(&now.duration_since(at).as_secs());
+        let (made_at, forecast) = match self.forecast.take() {
+            Some((at, known, forecast)) if is_recent(at) && known == choices => (at, forecast),
+            _ => (now, Box::pin(forecast::read(&session, &mut observed, MAX_FORECAST_NODES)).await),
+        };
         let cluster = observed.input(settings);
-        let mut snapshot = Snapshot::new(&session.source(), cluster);
+        let mut snapshot = Snapshot::new(&session.source(), cluster, &forecast);
+        self.forecast = Some((made_at, choices, forecast));
         if self.history.is_long() {
             snapshot.left_out = observed.stored_runs.saturating_sub(snapshot.maintenances.len());
         }
@@ -100,7 +114,6 @@ impl Reader {
         }
         drop(observed);
 
-        let is_recent = |at: Timestamp| (0..CHECK_SECONDS).contains(&snapshot.now().duration_since(at).as_secs());
         if !self.check.as_ref().is_some_and(|(at, _)| is_recent(*at)) {
             let reader = KubeReader::new(client, clock.clone());
             let observer = LiveObserver::new(reader, access.into(), Arc::new(settings.clone()), clock.clone())
@@ -111,6 +124,15 @@ impl Reader {
         snapshot.check = self.check.as_ref().and_then(|(_, check)| check.clone());
         Ok(snapshot)
     }
+}
+
+/// The halt, the holds and the unfinished runs. A change of them shows in the forecast at once.
+fn choices(cluster: &HealthInput<'_>) -> Vec<String> {
+    let HealthInput { facts, settings, now, .. } = *cluster;
+    let holds = facts.nodes.valid().map(|node| format!("{} {:?}", node.metadata.name, node.hold(now)));
+    let runs = facts.maintenances.valid().filter(|run| !run.is_finished());
+    let runs = runs.map(|run| format!("{} {} {}", run.metadata.name, run.phase, run.approved));
+    holds.chain(runs).chain([format!("{:?}", facts.halt(settings, now))]).collect()
 }
 
 /// Evaluates the gates without a sweep, which is left to the leader.

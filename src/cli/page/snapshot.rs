@@ -6,6 +6,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport};
 use maint_core::health::HealthInput;
+use maint_core::preview::Forecast;
 use maint_core::state::{Grid, data_of};
 
 use crate::cli::output::{self, CheckReport, StatusInput, StatusReport, WindowsReport};
@@ -26,9 +27,9 @@ pub struct Snapshot {
 
 impl Snapshot {
     /// Builds a snapshot without the gates.
-    pub fn new(source: &str, cluster: HealthInput<'_>) -> Self {
+    pub fn new(source: &str, cluster: HealthInput<'_>, forecast: &Forecast) -> Self {
         Self {
-            status: StatusReport::new(&StatusInput { source, configured: true, cluster }),
+            status: StatusReport::new(&StatusInput { source, configured: true, cluster, forecast }),
             windows: WindowsReport::new(cluster.settings, cluster.now, output::Clock::Machine),
             check: None,
             grid: data_of(cluster.facts, cluster.settings).and_then(Grid::read),

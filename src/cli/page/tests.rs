@@ -67,8 +67,9 @@ fn troubled(size: usize, text: &str) -> (Snapshot, Settings) {
         let report = json!({"metadata": {"name": name}, "spec": spec, "status": {"verdict": text, "message": text}});
         from_value::<MaintenanceReport>(report).expect("a report")
     };
-    let facts =
+    let mut facts =
         Facts { nodes: Observation::Known { value: names.iter().map(node).collect(), at: now }, ..Facts::default() };
+    let forecast = crate::cli::forecast::needs_only(&mut facts, &settings, now, text);
     let input = HealthInput {
         facts: &facts,
         lease: &Observation::Absent { at: now },
@@ -78,7 +79,7 @@ fn troubled(size: usize, text: &str) -> (Snapshot, Settings) {
         settings: &settings,
         now,
     };
-    let snapshot = Snapshot { grid: grid(&names, PathVerdict::Broken, text), ..Snapshot::new(text, input) };
+    let snapshot = Snapshot { grid: grid(&names, PathVerdict::Broken, text), ..Snapshot::new(text, input, &forecast) };
     assert_eq!(snapshot.status.nodes.len(), size);
     (snapshot, settings)
 }
@@ -92,7 +93,7 @@ fn hostile_names_stay_text() {
     let (snapshot, settings) = troubled(4, HOSTILE);
     let failed = render::html(&View::new(Err(HOSTILE), &settings, snapshot.now())).expect("a page");
     let html = page(&snapshot, &settings);
-    for section in ["verdict", "running", "timeline", "matrix", "backlog", "nights"] {
+    for section in ["verdict", "nodes", "running", "timeline", "matrix", "backlog", "nights"] {
         let part = html.split("<section").find(|part| part.contains(&format!("id=\"{section}\""))).expect(section);
         assert!(part.contains("&lt;script&gt;"), "{section} shows no name");
     }

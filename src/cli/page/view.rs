@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use maint_core::api::v1alpha1::MaintenanceReport;
 use maint_core::api::{GateId, NextStep, Phase, Reason, Status};
 use maint_core::config::{Mode, Settings, Zone};
-use maint_core::health::Problem;
+use maint_core::health::{Level, Problem};
 use maint_core::matrix::PathVerdict;
 use maint_core::report::FindingReport;
 use maint_core::state::{Grid, VERSION};
@@ -17,7 +17,9 @@ use serde::Serialize;
 use super::listing::Listing;
 use super::snapshot::Snapshot;
 use super::timeline::{BUSY, Timeline};
-use crate::cli::output::{CheckReport, RunRow, StatusReport, WindowsReport, window_status};
+use crate::cli::output::{
+    CheckReport, Note, Overview, OverviewRow, RunRow, StatusReport, WindowsReport, window_status,
+};
 
 const MAX_ITEMS: usize = 10;
 const MAX_NIGHTS: usize = 7;
@@ -67,7 +69,7 @@ pub struct View {
     version: &'static str,
     updated: String,
     verdict: Item,
-    /// The problems after the worst one, and the nodes on hold.
+    /// The problems after the worst one, and the forecast if a problem leads.
     problems: Listing<Item>,
     /// `None` if the cluster could not be read.
     body: Option<Body>,
@@ -79,12 +81,21 @@ struct Body {
     complete: bool,
     /// A label, a value and a note each.
     facts: [[String; 3]; 4],
+    nodes: Nodes,
     running: Listing<Running>,
     timeline: Option<Timeline>,
     gates: Gates,
     matrix: Matrix,
     backlog: Listing<Item>,
     nights: Listing<Item>,
+}
+
+#[derive(Debug, Serialize)]
+struct Nodes {
+    rows: Listing<OverviewRow>,
+    notes: Listing<Item>,
+    states: Listing<Item>,
+    ways_out: Vec<NextStep>,
 }
 
 #[derive(Debug, Serialize)]
@@ -138,6 +149,7 @@ impl View {
             Body {
                 complete: read.status.unread.is_empty(),
                 facts: facts(&read.status, &read.windows, &zone),
+                nodes: nodes(&read.status),
                 running: Listing::new(runs(false).map(|run| running(run, &zone, now)), MAX_NAMES),
                 timeline: Timeline::new(&read.maintenances, &zone, now),
                 gates: gates(read.check.as_deref(), &zone),
@@ -163,25 +175,31 @@ fn verdict(status: &StatusReport) -> (Item, Listing<Item>) {
             .aside(lasting(problem.since, status.header.generated_at))
             .next(Some(problem.next.clone()))
     };
+    let (forecast, is_busy) = (&status.forecast, status.runs.iter().any(|run| run.phase != Phase::Pending));
+    let tone = if is_busy && forecast.status == Status::Pass { BUSY } else { forecast.status.as_str() };
+    let is_fine = forecast.status == Status::Pass && status.health.problems.is_empty();
+    let tonight = Item::new(tone, &forecast.headline, is_fine.then(|| "Nothing needs you.".to_owned()));
     let mut problems = status.health.problems.iter().map(problem);
-    let lead = problems.next().unwrap_or_else(|| {
-        let busy = status.runs.iter().filter(|run| run.phase != Phase::Pending).map(|run| &run.node);
-        let (tone, title) = match list(busy, MAX_NAMES) {
-            nodes if nodes.is_empty() => (Status::Pass.as_str(), "Nothing needs you".to_owned()),
-            nodes => (BUSY, format!("Maintaining {nodes}")),
-        };
-        let line = match status.runs.len() {
-            0 => "No node has requested a reboot.".to_owned(),
-            _ if tone == BUSY => "The run is proceeding, and nothing needs you.".to_owned(),
-            waiting => format!("{} in the backlog.", count(waiting, "request")),
-        };
-        Item::new(tone, title, [line])
-    });
-    let holds = status.nodes.iter().filter_map(|node| {
-        let item = Item::new(Status::NotApplicable, format!("{} is on hold", node.name), [node.hold.clone()?]);
-        Some(item.next(Some(NextStep::optional("To end the hold", format!("maint release {}", quoted(&node.name))))))
-    });
-    (lead, Listing::new(problems.chain(holds), MAX_ITEMS))
+    // As in `maint status`, the forecast leads unless a problem is worse than a warning.
+    let worst = if status.health.level > Level::Warning { problems.next() } else { None };
+    match worst {
+        Some(worst) => (worst, Listing::new([tonight].into_iter().chain(problems), MAX_ITEMS)),
+        None => (tonight, Listing::new(problems, MAX_ITEMS)),
+    }
+}
+
+fn nodes(status: &StatusReport) -> Nodes {
+    let Overview { rows, notes, states } = Overview::of(status);
+    let items = |notes: Vec<Note>| {
+        let item = |note: Note| Item::new(note.status, note.title, [note.text]).next(note.next);
+        Listing::new(notes.into_iter().map(item), MAX_ITEMS)
+    };
+    Nodes {
+        rows: Listing::new(rows, MAX_ITEMS),
+        notes: items(notes),
+        states: items(states),
+        ways_out: status.ways_out.clone(),
+    }
 }
 
 fn facts(status: &StatusReport, windows: &WindowsReport, zone: &Zone) -> [[String; 3]; 4] {

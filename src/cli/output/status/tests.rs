@@ -7,6 +7,8 @@ use maint_core::plan::maintenance_of;
 use maint_core::report::events;
 use serde_json::{Value, json};
 
+mod nodes;
+
 use super::*;
 use crate::cli::output::testing::{at, maintenance};
 use crate::cli::output::{CheckParameters, CheckReport, Clock, Origin, check};
@@ -78,8 +80,14 @@ impl World {
         }
     }
 
+    fn with_runs(runs: Vec<Maintenance>) -> Self {
+        let maintenances = known(runs.iter().map(|maintenance| Source::item(&json!(maintenance))).collect());
+        let nodes = known(["worker1", "worker2"].map(|name| node(name, json!({}), json!({}), None)).to_vec());
+        Self { runs: known(runs), maintenances, nodes, ..Self::healthy() }
+    }
+
     fn report(&self) -> StatusReport {
-        let facts = Facts {
+        let mut facts = Facts {
             nodes: self.nodes.clone(),
             config_maps: self.config_maps.clone(),
             daemon_sets: self.daemon_sets.clone(),
@@ -89,6 +97,7 @@ impl World {
             ..Facts::default()
         };
         let settings = Settings::parse(self.settings.unwrap_or_default(), "f").expect("settings");
+        let forecast = maint_core::preview::forecast(&mut facts, &settings, None, at("01:30:00"));
         let cluster = HealthInput {
             facts: &facts,
             lease: &self.lease,
@@ -98,7 +107,12 @@ impl World {
             settings: &settings,
             now: at("01:30:00"),
         };
-        StatusReport::new(&StatusInput { source: "context k3s", configured: self.settings.is_some(), cluster })
+        StatusReport::new(&StatusInput {
+            source: "context k3s",
+            configured: self.settings.is_some(),
+            cluster,
+            forecast: &forecast,
+        })
     }
 }
 
@@ -112,9 +126,19 @@ fn headline_and_verdict() {
     let fine = StatusVerdict::Fine;
     let unknown = StatusVerdict::Unknown;
     let rows = [
-        ("idle", world(), fine, "√ IDLE: no runs or requests"),
-        ("a request", with(vec![maintenance("Pending", |_| {})]), fine, "√ WAITING: worker2 to be maintained"),
-        ("in progress", with(vec![maintenance("Draining", |_| {})]), fine, "√ IN PROGRESS on worker2"),
+        ("idle", world(), fine, "√ No window: no node needs a reboot."),
+        (
+            "a request",
+            World::with_runs(vec![maintenance("Pending", |_| {})]),
+            fine,
+            "? No window: worker2 could not be evaluated.",
+        ),
+        (
+            "in progress",
+            World::with_runs(vec![maintenance("Draining", |_| {})]),
+            fine,
+            "√ No window: worker2 is being maintained.",
+        ),
         (
             "held",
             with(vec![maintenance("Held", |_| {})]),
@@ -134,7 +158,12 @@ fn headline_and_verdict() {
             "× FAILED worker2: the node was not maintained",
         ),
         ("halted", World { config_maps: control(HALT), ..world() }, fine, "‼ HALTED by anna: disk"),
-        ("an expired halt", World { config_maps: control(over), ..world() }, fine, "√ IDLE: no runs or requests"),
+        (
+            "an expired halt",
+            World { config_maps: control(over), ..world() },
+            fine,
+            "√ No window: no node needs a reboot.",
+        ),
         (
             "an unreadable halt",
             World { config_maps: control("yes"), ..world() },
@@ -173,7 +202,12 @@ fn headline_and_verdict() {
             fine,
             "‼ NO LEADER: no run starts or continues",
         ),
-        ("just alive", World { lease: lease("m", "01:29:30"), ..world() }, fine, "√ IDLE: no runs or requests"),
+        (
+            "just alive",
+            World { lease: lease("m", "01:29:30"), ..world() },
+            fine,
+            "√ No window: no node needs a reboot.",
+        ),
         (
             "just dead",
             World { lease: lease("m", "01:29:29"), ..world() },
@@ -184,7 +218,14 @@ fn headline_and_verdict() {
     for (row, world, verdict, line) in rows {
         let report = world.report();
         assert_eq!(report.verdict, verdict, "{row}");
-        assert_eq!(status(&report, Style::PLAIN).lines().next(), Some(line), "{row}");
+        let shown = status(&report, Style::PLAIN);
+        // A warning follows the forecast.
+        let is_shown = if line.starts_with('‼') {
+            shown.contains(&format!("\n{line}\n"))
+        } else {
+            shown.lines().next() == Some(line)
+        };
+        assert!(is_shown, "{row}: {shown}");
     }
 }
 
@@ -239,6 +280,11 @@ fn node_rows_show_cordon_hold_and_verification() {
         let seen = &report.nodes[0];
         let shown = [seen.cordoned_by.as_deref().unwrap_or("-"), seen.hold.as_deref().unwrap_or("-"), seen.proven];
         assert_eq!(shown, expected, "{row}");
+        let text = status(&report, Style::PLAIN);
+        for (label, value) in [("n: cordoned by ", expected[0]), ("n: on hold: ", expected[1])] {
+            assert_eq!(text.contains(&format!("{label}{value}\n")), value != "-", "{row}: {text}");
+        }
+        assert_eq!(text.contains(" verifi"), expected[2] != "yes", "{row}: {text}");
     }
 }
 
@@ -270,15 +316,19 @@ fn renders_all_sections() {
   To continue:
     maint unhalt
 
-context k3s, 2026-11-30T01:30:00Z
-– windows and mode: unknown; pass --config FILE
+√ No window: no node needs a reboot.
 
-  NAME     READY  CORDONED-BY  HOLD  VERIFIED
-  worker1  yes    -            -     never
+  NODE     NEEDS REBOOT  LAST REBOOT  KERNEL  NEXT  BLOCKED BY
+  worker1  no            unknown      -       -     -
+
+  – worker1: never verified
 
   RUN            NODE     PHASE    AGE  MESSAGE
   worker2-x7k2m  worker2  Held     10m  see above
   a-request      worker1  Pending  10m  waits: exclusive (deadline 01:40:00Z)
+
+– windows and mode: unknown; pass --config FILE
+context k3s, 2026-11-30T01:30:00Z
 ";
     assert_eq!(status(&world.report(), Style::PLAIN), expected);
 }
@@ -362,7 +412,7 @@ fn says_that_kured_is_blocked_only_if_it_asks_maint() {
             let report = World { daemon_sets: daemon_sets.clone(), settings, ..World::healthy() }.report();
             let shown = status(&report, Style::PLAIN);
             assert_eq!(json!(report)["kured"], expected);
-            assert_eq!(shown.starts_with("‼ NOT GATED: kured can reboot"), expected == "not-gated", "{shown}");
+            assert_eq!(shown.contains("\n‼ NOT GATED: kured can reboot"), expected == "not-gated", "{shown}");
             let is_blocked = expected == "gated" && shown.contains("mode observe");
             assert_eq!(shown.contains("kured is blocked"), is_blocked, "{shown}");
         }

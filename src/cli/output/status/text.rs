@@ -1,30 +1,45 @@
-//! The text of `maint status`: the problems, then the service, the nodes and the runs.
+//! The text of `maint status`: the forecast and the nodes, the problems, the runs and the service.
+
+use std::collections::BTreeSet;
 
 use maint_core::api::{Phase, Reason, Status};
-use maint_core::health::ProblemKind;
+use maint_core::health::{Level, ProblemKind};
+use maint_core::preview::NodeForecast;
 use maint_core::report::FindingReport;
 use maint_core::report::findings::{self, NodeFindings};
 use maint_core::text::{duration, list, sanitize};
 
-use super::{Leader, NodeRow, RunRow, StatusReport, context};
+use super::overview::stopping;
+use super::{Leader, Note, Overview, Row, StatusReport, context};
 use crate::cli::output::health::problems;
 use crate::cli::output::table::table;
 use crate::cli::output::text::{format_ago, push, push_finding, push_requests};
-use crate::cli::terminal::Style;
+use crate::cli::terminal::{self, Style};
 
 /// The most node names in one line.
 const MAX_NAMES: usize = 5;
+/// The most rows of a table, and the most notes of one kind, on a terminal without `-v`.
+const MAX_ROWS: usize = 12;
 
-/// Renders the report as text, starting with the verdict.
+/// Renders the report as text. It starts with the forecast, unless a problem sets the exit code.
 pub fn status(report: &StatusReport, style: Style) -> String {
+    render(report, style, if terminal::folds() { MAX_ROWS } else { usize::MAX })
+}
+
+pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> String {
     let now = report.header.generated_at;
-    let mut text = problems(&report.health, style, now);
-    if text.is_empty() {
-        let activity = style.status(Status::Pass, &sanitize(&activity(&report.runs)));
-        push(&mut text, &format!("{} {activity}", style.mark(Status::Pass)));
-        push(&mut text, "");
+    let (overview, problems) = (overview(report, style, limit), problems(&report.health, style, now));
+    let parts = if report.health.level > Level::Warning { [problems, overview] } else { [overview, problems] };
+    let mut text = parts.concat();
+    if !report.runs.is_empty() {
+        text.push_str(&run_table(report, limit));
+        push_rest(&mut text, report.runs.len(), limit);
+        let requests =
+            report.runs.iter().take(limit).filter_map(|run| Some((run.node.as_str(), run.request.as_deref()?)));
+        push_requests(&mut text, requests);
+        push_blockers(&mut text, report, style);
+        text.push('\n');
     }
-    push(&mut text, &style.dim(&sanitize(&format!("{}, {}", report.source, now.strftime("%Y-%m-%dT%H:%M:%SZ")))));
     let leader = report.leader.as_ref().filter(|leader| leader.alive).map(|Leader { holder, renewed, .. }| {
         let renewed = renewed.map(|at| format!(", renewed {}", format_ago(at, now))).unwrap_or_default();
         (Status::Pass, format!("leader: {holder}{renewed}"))
@@ -32,60 +47,70 @@ pub fn status(report: &StatusReport, style: Style) -> String {
     let lines = leader.into_iter().chain([context::schedule_line(report.windows.as_ref(), report.kured)]);
     let locks = report.locks.iter().map(|lock| context::lock_line(lock, now));
     let running = report.reports.iter().filter_map(|row| row.line(now));
-    for (severity, line) in lines.chain(locks).chain(running) {
+    let last = report.last_window.iter().map(|result| (Status::NotApplicable, format!("last window: {result}")));
+    for (severity, line) in lines.chain(locks).chain(running).chain(last) {
         push(&mut text, &format!("{} {}", style.mark(severity), sanitize(&line)));
     }
-    if !report.nodes.is_empty() {
+    push(&mut text, &style.dim(&sanitize(&format!("{}, {}", report.source, now.strftime("%Y-%m-%dT%H:%M:%SZ")))));
+    text
+}
+
+/// The headline, the nodes and the notes on them, each followed by an empty line.
+fn overview(report: &StatusReport, style: Style, limit: usize) -> String {
+    let (Overview { rows, notes, states }, status) = (Overview::of(report), report.forecast.status);
+    let mut text = String::new();
+    push(
+        &mut text,
+        &format!("{} {}\n", style.mark(status), style.status(status, &sanitize(&report.forecast.headline))),
+    );
+    if !rows.is_empty() {
+        text.push_str(&node_table(&rows, limit));
+        push_rest(&mut text, rows.len(), limit);
         text.push('\n');
-        text.push_str(&node_table(&report.nodes));
     }
-    if !report.runs.is_empty() {
+    let length = text.len();
+    push_notes(&mut text, &notes, style, limit);
+    push_notes(&mut text, &states, style, limit);
+    for step in &report.ways_out {
+        push(&mut text, &format!("  {}", sanitize(&step.to_string())));
+    }
+    if text.len() > length {
         text.push('\n');
-        text.push_str(&run_table(report));
-        let requests = report.runs.iter().filter_map(|run| Some((run.node.as_str(), run.request.as_deref()?)));
-        push_requests(&mut text, requests);
-        push_blockers(&mut text, report, style);
     }
     text
 }
 
-/// The headline when nothing is wrong.
-fn activity(runs: &[RunRow]) -> String {
-    let (pending, moving): (Vec<&RunRow>, Vec<&RunRow>) = runs.iter().partition(|run| run.phase == Phase::Pending);
-    let nodes = |runs: &[&RunRow]| list(runs.iter().map(|run| &run.node), MAX_NAMES);
-    match (moving.is_empty(), pending.is_empty()) {
-        (false, _) => format!("IN PROGRESS on {}", nodes(&moving)),
-        (true, false) => format!("WAITING: {} to be maintained", nodes(&pending)),
-        (true, true) => "IDLE: no runs or requests".to_owned(),
+fn push_notes(text: &mut String, notes: &[Note], style: Style, limit: usize) {
+    for note in notes.iter().take(limit) {
+        push(text, &format!("  {} {}: {}", style.mark(note.status), sanitize(&note.title), sanitize(&note.text)));
+        if let Some(step) = &note.next {
+            push(text, &format!("    {}", sanitize(&step.to_string())));
+        }
+    }
+    push_rest(text, notes.len(), limit);
+}
+
+fn push_rest(text: &mut String, total: usize, limit: usize) {
+    if total > limit {
+        push(text, &format!("  and {} more (-v shows all)", total - limit));
     }
 }
 
-fn node_table(nodes: &[NodeRow]) -> String {
-    let mut rows = vec![["NAME", "READY", "CORDONED-BY", "HOLD", "VERIFIED"].map(str::to_owned).to_vec()];
-    for node in nodes {
-        let ready = match node.ready.as_str() {
-            "True" => "yes",
-            "False" => "NO",
-            _ => "unknown",
-        };
-        let proven = if node.proven == "no" { "no, booted since" } else { node.proven };
-        let or_dash = |text: &Option<String>| text.as_ref().map_or_else(|| "-".to_owned(), |text| sanitize(text));
-        rows.push(vec![
-            sanitize(&node.name),
-            ready.to_owned(),
-            or_dash(&node.cordoned_by),
-            or_dash(&node.hold),
-            proven.to_owned(),
-        ]);
+fn node_table(nodes: &[Row], limit: usize) -> String {
+    let header = ["NODE", "NEEDS REBOOT", "LAST REBOOT", "KERNEL", "NEXT", "BLOCKED BY"];
+    let mut rows = vec![header.map(str::to_owned).to_vec()];
+    for Row { name, need, last_reboot, kernel, next, blocker, .. } in nodes.iter().take(limit) {
+        let cells = [name, need, last_reboot, kernel, next, blocker];
+        rows.push(cells.map(|cell| if cell.is_empty() { "-".to_owned() } else { sanitize(cell) }).to_vec());
     }
     table(&rows)
 }
 
-fn run_table(report: &StatusReport) -> String {
+fn run_table(report: &StatusReport, limit: usize) -> String {
     let now = report.header.generated_at;
     let queued = report.runs.iter().filter(|run| run.position.is_some()).count();
     let mut rows = vec![["RUN", "NODE", "PHASE", "AGE", "MESSAGE"].map(str::to_owned).to_vec()];
-    for run in &report.runs {
+    for run in report.runs.iter().take(limit) {
         let phase = match run.position {
             Some(position) => format!("{}, {position} of {queued} in queue", run.phase),
             None => run.phase.to_string(),
@@ -106,10 +131,14 @@ fn run_table(report: &StatusReport) -> String {
 }
 
 /// Prints each blocking finding once, below the nodes that it blocks. While a run is in flight, the findings of
-/// requests are its effects and are left out. So are a closed window and a stuck lock, which other lines show.
+/// requests are its effects and are left out. So are a closed window and a stuck lock, which other lines show,
+/// and the findings of a request whose blocker the forecast has named.
 fn push_blockers(text: &mut String, report: &StatusReport, style: Style) {
     let is_busy = report.runs.iter().any(|run| run.phase != Phase::Pending);
     let shown = report.runs.iter().filter(|run| run.phase != Phase::Held && (run.phase != Phase::Pending || !is_busy));
+    let is_named = |node: &&NodeForecast| stopping(node).is_some_and(|blocker| blocker.finding.status == Status::Block);
+    let named: BTreeSet<&str> = report.forecast.nodes.iter().filter(is_named).map(|node| node.node.as_str()).collect();
+    let shown = shown.filter(|run| !named.contains(run.node.as_str()));
     let is_new = |finding: &&FindingReport| match finding.reason {
         Reason::OutsideWindow => report.windows.is_none(),
         Reason::KuredLockHeld | Reason::KuredLockUnreadable | Reason::KuredLockFormat => {

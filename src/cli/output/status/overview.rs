@@ -1,0 +1,251 @@
+//! The next window and the nodes in words. `maint status` and the status page only lay this out.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use maint_core::api::{NextStep, Phase, Reason, Status};
+use maint_core::config::Zone;
+use maint_core::gates::replace_node_name;
+use maint_core::preview::{Blocker, Expectation, NodeForecast, Obstacle};
+use maint_core::text::{duration, list};
+use maint_core::windows::local;
+use serde::Serialize;
+
+use super::{NodeRow, RunRow, StatusReport};
+
+/// The most node names in one title.
+const MAX_NAMES: usize = 5;
+const HOUR: i64 = 3_600;
+const DAY: i64 = 24 * HOUR;
+
+/// What is shown below the headline. No text is sanitized.
+#[derive(Debug)]
+pub struct Overview {
+    /// The nodes: those that need a user, then in the order of the forecast.
+    pub rows: Vec<Row>,
+    /// Why nodes wait, and the rolling reboots.
+    pub notes: Vec<Note>,
+    /// The nodes that are not Ready, cordoned, on hold or not verified.
+    pub states: Vec<Note>,
+}
+
+/// One node. A cell with nothing to say is empty.
+#[derive(Debug, Serialize)]
+pub struct Row {
+    /// The node.
+    pub name: String,
+    /// The mark of the row.
+    pub status: Status,
+    /// Whether it needs a reboot, who asks for it and for how long.
+    pub need: String,
+    /// The age of its boot.
+    pub last_reboot: String,
+    /// Its kernel version.
+    pub kernel: String,
+    /// Its next start.
+    pub next: String,
+    /// The headline of its leading blocker.
+    pub blocker: String,
+}
+
+/// A statement about one or more nodes.
+#[derive(Debug)]
+pub struct Note {
+    /// The mark.
+    pub status: Status,
+    /// The nodes, or another subject.
+    pub title: String,
+    /// The statement.
+    pub text: String,
+    /// The remedy, and the command that helps.
+    pub next: Option<NextStep>,
+}
+
+impl Overview {
+    /// Describes a report.
+    pub fn of(report: &StatusReport) -> Self {
+        let (now, zone) = (report.header.generated_at, report.forecast.time_zone());
+        let nodes: BTreeMap<&str, &NodeRow> = report.nodes.iter().map(|node| (node.name.as_str(), node)).collect();
+        let mut forecasts: Vec<&NodeForecast> = report.forecast.nodes.iter().collect();
+        forecasts.sort_by_key(|node| mark(node) != Status::Block);
+        let row = |forecast: &&NodeForecast| {
+            let node = nodes.get(forecast.node.as_str());
+            let boot = node.and_then(|node| node.last_reboot);
+            Row {
+                name: forecast.node.clone(),
+                status: mark(forecast),
+                need: need(forecast, now),
+                last_reboot: boot.map_or_else(
+                    || "unknown".to_owned(),
+                    |boot| format!("{}{} ago", if boot.observed { "" } else { ">" }, age(boot.at, now)),
+                ),
+                kernel: node.map(|node| node.kernel.clone()).unwrap_or_default(),
+                next: next(forecast, &zone, now),
+                blocker: stopping(forecast).map(|blocker| blocker.finding.explain().headline).unwrap_or_default(),
+            }
+        };
+        let mut notes = rolls(&report.runs);
+        notes.extend(grouped(forecasts.iter().filter_map(|node| note(node, &zone))));
+        let mut states = grouped(report.nodes.iter().flat_map(states));
+        states.sort_by_key(|note| std::cmp::Reverse(note.status));
+        Self { rows: forecasts.iter().map(row).collect(), notes, states }
+    }
+}
+
+/// The leading blocker, unless it is expected to end in time.
+pub(super) fn stopping(node: &NodeForecast) -> Option<&Blocker> {
+    node.blocker().filter(|blocker| !blocker.ends_in_time)
+}
+
+fn is_held(node: &NodeForecast) -> bool {
+    node.phase.as_ref().is_some_and(|phase| *phase == Phase::Held)
+}
+
+fn mark(node: &NodeForecast) -> Status {
+    match node.expected {
+        Expectation::NotNeeded => Status::NotApplicable,
+        Expectation::InFlight if is_held(node) => Status::Block,
+        Expectation::InFlight | Expectation::Starts => Status::Pass,
+        Expectation::Unknown => Status::Unknown,
+        Expectation::Waits if node.needs_fix().is_some() => Status::Block,
+        Expectation::Waits => Status::Warn,
+    }
+}
+
+/// An age in its largest unit.
+fn age(since: Timestamp, now: Timestamp) -> String {
+    let seconds = now.duration_since(since).as_secs();
+    let unit = [DAY, HOUR, 60].into_iter().find(|unit| seconds >= *unit).unwrap_or(1);
+    duration(seconds - seconds % unit)
+}
+
+fn need(node: &NodeForecast, now: Timestamp) -> String {
+    match &node.need {
+        Some(need) => {
+            let since = need.since.map(|since| format!(" {}", age(since, now))).unwrap_or_default();
+            format!("yes ({}{since})", need.by.as_str())
+        }
+        None if node.expected == Expectation::Unknown => "unknown".to_owned(),
+        None => "no".to_owned(),
+    }
+}
+
+fn next(node: &NodeForecast, zone: &Zone, now: Timestamp) -> String {
+    let time = |at: Timestamp| {
+        let format = match at.duration_since(now).as_secs() {
+            ..60 => return "now".to_owned(),
+            seconds if seconds < 6 * DAY => "%a %H:%M",
+            _ => "%b %-d %H:%M",
+        };
+        at.to_zoned(zone.rules().clone()).strftime(format).to_string()
+    };
+    let text = match node.expected {
+        Expectation::NotNeeded => "",
+        Expectation::InFlight if is_held(node) => "held",
+        Expectation::InFlight => "in progress",
+        Expectation::Starts => return node.starts_at.map(time).unwrap_or_default(),
+        Expectation::Unknown => "unknown",
+        Expectation::Waits if node.needs_fix().is_some() => "not until fixed",
+        Expectation::Waits if node.is_blocked_by(Reason::Halted) => "after the halt",
+        Expectation::Waits if node.is_blocked_by(Reason::NodeOnHold) => "after the hold",
+        Expectation::Waits => match (node.obstacle, node.next_attempt) {
+            (Some(Obstacle::Mode), _) if node.is_blocked_by(Reason::ApprovalRequired) => "if approved",
+            (Some(Obstacle::Mode | Obstacle::NoWindow), _) => "not by itself",
+            (_, Some(at)) => return time(at),
+            (Some(Obstacle::Blocked), None) => "when unblocked",
+            (_, None) => "a later window",
+        },
+    };
+    text.to_owned()
+}
+
+/// Why a node waits. A halt, a hold and the mode have lines of their own.
+fn note(node: &NodeForecast, zone: &Zone) -> Option<Note> {
+    let backoff = node.need.as_ref().and_then(|need| need.backoff_ends);
+    let (text, next) = match (node.needs_fix().or_else(|| stopping(node)), backoff) {
+        (Some(blocker), _) if blocker.is_intended() => return None,
+        (Some(blocker), _) => {
+            let (explanation, hint) = (blocker.finding.explain(), blocker.finding.hint());
+            let advice = if blocker.finding.status == Status::Unknown {
+                "The forecast needs to read what `maint check` reads, as the role maint-checker can; see".to_owned()
+            } else {
+                format!("Fix: {}; see", explanation.remedy)
+            };
+            (explanation.cause, hint.map(|hint| NextStep::required(advice, hint)))
+        }
+        (None, Some(end)) => {
+            let at = node
+                .next_attempt
+                .map_or_else(|| format!("not before {}", local(end, zone)), |at| format!("at {}", local(at, zone)));
+            (format!("needs a reboot; next attempt {at}"), None)
+        }
+        (None, None) if matches!(node.expected, Expectation::Waits | Expectation::NotNeeded) => {
+            (node.message.clone(), None)
+        }
+        (None, None) => return None,
+    };
+    let status = if node.expected == Expectation::Starts { Status::NotApplicable } else { mark(node) };
+    (!text.is_empty()).then(|| Note { status, title: node.node.clone(), text, next })
+}
+
+fn states(node: &NodeRow) -> impl Iterator<Item = Note> {
+    let ready = match node.ready.as_str() {
+        "True" => None,
+        "False" => Some("not Ready"),
+        _ => Some("its Ready condition is unknown"),
+    };
+    let verified = match node.proven {
+        "yes" => None,
+        "no" => Some("booted since it was last verified"),
+        "never" => Some("never verified"),
+        _ => Some("its verification is unreadable"),
+    };
+    let states = [
+        (Status::Warn, ready.map(str::to_owned)),
+        (Status::Warn, node.cordoned_by.as_ref().map(|by| format!("cordoned by {by}"))),
+        (Status::Warn, node.hold.as_ref().map(|hold| format!("on hold: {hold}"))),
+        (Status::NotApplicable, verified.map(str::to_owned)),
+    ];
+    let name = node.name.clone();
+    states
+        .into_iter()
+        .filter_map(move |(status, text)| Some(Note { status, title: name.clone(), text: text?, next: None }))
+}
+
+/// Merges the notes of single nodes that differ only by the node's name, and keeps their order.
+fn grouped(notes: impl Iterator<Item = Note>) -> Vec<Note> {
+    let mut positions: BTreeMap<String, usize> = BTreeMap::new();
+    let mut groups: Vec<(Note, Vec<String>)> = Vec::new();
+    for note in notes {
+        let position = *positions.entry(replace_node_name(&note.text, &note.title, "\0")).or_insert(groups.len());
+        if let Some((_, names)) = groups.get_mut(position) {
+            names.push(note.title);
+        } else {
+            let names = vec![note.title.clone()];
+            groups.push((note, names));
+        }
+    }
+    let merge = |(note, names): (Note, Vec<String>)| {
+        let text = if names.len() > 1 { replace_node_name(&note.text, &note.title, "NODE") } else { note.text };
+        Note { title: list(names, MAX_NAMES), text, ..note }
+    };
+    groups.into_iter().map(merge).collect()
+}
+
+/// One note for each rolling reboot, with the nodes that it has not finished.
+fn rolls(runs: &[RunRow]) -> Vec<Note> {
+    let mut rolls: BTreeMap<(&str, i64), BTreeMap<i64, &RunRow>> = BTreeMap::new();
+    for (roll, run) in runs.iter().filter_map(|run| Some((run.roll.as_ref()?, run))) {
+        rolls.entry((&roll.id, roll.size)).or_default().insert(roll.position, run);
+    }
+    let note = |((_, size), runs): ((&str, i64), BTreeMap<i64, &RunRow>)| {
+        let nodes = runs.iter().map(|(position, run)| format!("{} ({position} of {size}, {})", run.node, run.phase));
+        Note {
+            status: Status::NotApplicable,
+            title: "rolling reboot".to_owned(),
+            text: list(nodes, MAX_NAMES),
+            next: Some(NextStep::optional("To leave a node out", "maint cancel NODE")),
+        }
+    };
+    rolls.into_iter().map(note).collect()
+}
