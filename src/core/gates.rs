@@ -53,7 +53,7 @@ pub(crate) use longhorn_volumes::replenishment_ends;
 pub(crate) use replacements::node_services::resembles_node_service;
 pub(crate) use static_pods::ready_static_pods;
 pub use support::batch::BatchEvaluation;
-pub(crate) use support::batch::replace_node_name;
+pub use support::batch::replace_node_name;
 pub(crate) use support::dns::READS as DNS_READS;
 pub(crate) use support::dns::snapshot::DnsSnapshot;
 pub use support::draft::{Draft, Read};
