@@ -23,7 +23,8 @@ use crate::gates::{Batch, GATES, GateInput, GateSpec, evaluate, evaluate_except}
 use focus::Focus;
 
 pub(crate) use index::{AffectedIndex, Affects};
-pub(crate) use uniform::{is_name_boundary, nodes_that, replace_node_name};
+pub use uniform::replace_node_name;
+pub(crate) use uniform::{is_name_boundary, nodes_that};
 
 /// An invalid node name. A problem that is found for this target applies to every node.
 const NO_TARGET: &str = "(nobody)";

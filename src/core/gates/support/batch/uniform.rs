@@ -77,7 +77,7 @@ pub(crate) fn is_name_boundary(c: char) -> bool {
 }
 
 /// Replaces each complete occurrence of a node name. For example, `worker1` does not match `worker10`.
-pub(crate) fn replace_node_name(text: &str, from: &str, to: &str) -> String {
+pub fn replace_node_name(text: &str, from: &str, to: &str) -> String {
     let mut new = String::with_capacity(text.len());
     for word in text.split_inclusive(is_name_boundary) {
         match word.strip_prefix(from).filter(|end| end.chars().all(is_name_boundary)) {
