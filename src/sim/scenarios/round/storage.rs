@@ -52,7 +52,7 @@ fn run_warns_if_a_detached_volume_was_used_while_the_node_was_off() {
         for text in ["volume data0", "2 of 3 replicas", "offline-replica-rebuilding"] {
             assert_eq!(result.contains(text), is_used, "{text}: {result}");
         }
-        assert!(!(is_used && result.contains("No action needed")), "{result}");
+        assert_eq!(result.contains("\nAction needed\n"), is_used, "{result}");
     }
 }
 
