@@ -35,7 +35,7 @@ fn prints_the_full_timeline() {
         "Draining: cordoned; evicting pods",
         "kured n1  Triggering reboot for node n1",
         "maint n1  Held: API server n2 has no session to n1's agent",
-        "message   n1 is held: it failed verification",
+        "message   n1 rebooted, but API server n2 cannot reach it",
         "maint explain KubeletUnreachable",
         "restarts k3s on n1",
         "maint n1  Uncordoning: verified: matrix 9/9",

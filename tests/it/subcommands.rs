@@ -224,12 +224,7 @@ fn status_output_and_exit_codes() {
     let halt = config_map("maint", "maint-control", halt);
     let rows: Vec<(&str, Api, i32, &str)> = vec![
         ("no leader", Api::new(), 3, "× NO LEADER: no run starts or continues\n"),
-        (
-            "held",
-            Api::new().with_run(&maintenance("Held")),
-            5,
-            "× HELD worker2: operator action required; no other run starts\n",
-        ),
+        ("held", Api::new().with_run(&maintenance("Held")), 5, "× HELD worker2: it is held\n"),
         ("held and unreadable", forbidden(Api::new().with_run(&maintenance("Held"))), 5, "× HELD worker2: "),
         ("unreadable", forbidden(Api::new()), 4, "? UNKNOWN: some data could not be read\n"),
         (

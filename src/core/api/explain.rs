@@ -55,21 +55,15 @@ fn general(
         Status::Unknown => "maint cannot tell whether it is safe, so a run cannot start or continue",
         Status::Block => "a run cannot start or continue",
     };
+    let outlook = outlook.or_else(|| reason.map(Remediation::of));
+    let heals = outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::Yes);
     Explanation {
         headline: reason.map(Reason::headline).unwrap_or_default(),
         cause: message.to_owned(),
-        effect: effect.to_owned(),
-        remedy: outlook.or_else(|| reason.map(Remediation::of)).as_ref().map(remedy).unwrap_or_default(),
+        effect: if heals { format!("{effect}. It resolves by itself") } else { effect.to_owned() },
+        remedy: outlook.map(|outlook| format!("this needs {}", outlook.needs)).unwrap_or_default(),
         evidence: evidence.iter().map(ToString::to_string).collect(),
     }
-}
-
-fn remedy(remediation: &Remediation) -> String {
-    let outlook = match remediation.heals {
-        SelfResolving::Yes => ", which happens by itself",
-        SelfResolving::Perhaps | SelfResolving::No => "",
-    };
-    format!("this needs {}{outlook}", remediation.needs)
 }
 
 /// The gate's own parts replace the general ones. The effect depends on the status, which a policy can still change.
@@ -220,10 +214,13 @@ fn effect(node: &str, status: &MaintenanceStatus, is_held: bool, circumstances: 
     let stored = (is_held && status.held_from.is_none()).then_some(status.cordon_off_at.is_none());
     let is_drained = status.drain.as_ref().is_some_and(|drain| drain.evicted > 0);
     let state = match circumstances.is_cordoned.or(stored) {
+        _ if is_held && status.cordon_off_at.is_some() => format!("{node} is not cordoned by maint"),
+        Some(false) if is_held => format!("{node} is not cordoned by maint"),
         Some(true) if is_drained => format!("{node} stays cordoned, and its evicted pods cannot return to it"),
         Some(true) => format!("{node} stays cordoned"),
         Some(false) => format!("{node} is schedulable"),
         None if is_held => format!("the run of {node} has not ended"),
+        None if status.node.is_none() => format!("maint did not change {node}"),
         None => format!("the run of {node} has ended"),
     };
     let others = if is_held {

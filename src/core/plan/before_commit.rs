@@ -315,8 +315,7 @@ fn check_preconditions<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) ->
         return None;
     }
     if let Some(finding) = findings.iter().find(|finding| is_window_closed(finding)) {
-        let why = format!("{}; maint retries in the next window", finding.message);
-        run.back_out(Outcome::WindowClosed, Phase::Failed, why);
+        run.back_out(Outcome::WindowClosed, Phase::Failed, finding.message.clone());
         return None;
     }
     Some((node, findings))

@@ -145,13 +145,16 @@ impl Run<'_> {
     /// A notification with the parts of an explanation. Its command is the first next step.
     fn explained(&self, kind: MessageKind, severity: Severity, explanation: Explanation) -> Notification {
         let step = self.next_step().unwrap_or_else(|| NextStep::optional("Details", self.show_command()));
-        let is_named =
-            explanation.remedy.contains(&format!("`{}`", step.command)) || step.command == self.show_command();
-        let also = if is_named { String::new() } else { format!(", `{}`", step.command) };
+        let (show, outcome) = (self.show_command(), &self.status.outcome);
+        let details = if step.command == format!("maint explain {outcome}") {
+            format!("Details: `{show}`, `{}`", step.command)
+        } else {
+            format!("Details: `{show}` ({outcome})")
+        };
         Notification::new(kind, severity, explanation.headline.clone())
             .explained(explanation)
             .lines(self.dns_outage())
-            .line(format!("Details: `{}` ({}){also}", self.show_command(), self.status.outcome))
+            .line(details)
             .reason(self.cause())
             .needs_action(step.required)
             .command(step.command)

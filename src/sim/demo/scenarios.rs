@@ -112,7 +112,7 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
             "Triggering reboot for node n1",
             "does not come up",
             "Held: API server n2 has no session to n1's agent",
-            "n1 is held: it failed verification",
+            "n1 rebooted, but API server n2 cannot reach it",
             "reconnects the tunnel",
             "Uncordoning: verified: matrix 9/9",
             "Succeeded: boot",

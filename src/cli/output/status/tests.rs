@@ -139,23 +139,18 @@ fn headline_and_verdict() {
             fine,
             "√ No window: worker2 is being maintained.",
         ),
-        (
-            "held",
-            with(vec![maintenance("Held", |_| {})]),
-            StatusVerdict::Held,
-            "× HELD worker2: operator action required; no other run starts",
-        ),
+        ("held", with(vec![maintenance("Held", |_| {})]), StatusVerdict::Held, "× HELD worker2: it is held"),
         (
             "held takes precedence over unreadable",
             World { nodes: failed("no"), ..with(vec![maintenance("Held", |_| {})]) },
             StatusVerdict::Held,
-            "× HELD worker2: operator action required; no other run starts",
+            "× HELD worker2: it is held",
         ),
         (
             "failed",
             with(vec![maintenance("Failed", |_| {})]),
             StatusVerdict::Failed,
-            "× FAILED worker2: the node was not maintained",
+            "× FAILED worker2: it was not maintained: the run failed",
         ),
         ("halted", World { config_maps: control(HALT), ..world() }, fine, "‼ HALTED by anna: disk"),
         (
@@ -300,8 +295,11 @@ fn renders_all_sections() {
     let world =
         World { runs: known(vec![request, held]), config_maps: control(HALT), lease: failed("no"), ..World::healthy() };
     let expected = "\
-× HELD worker2: operator action required; no other run starts
-  run worker2-x7k2m: red
+× HELD worker2: it is held
+  Cause: red.
+  Effect: worker2 stays cordoned. No other node reboots until this is resolved.
+  Fix: to verify the node again: `maint resume worker2-x7k2m`.
+  Details: `maint show worker2-x7k2m`
   for 10m (01:20:00Z)
   To verify the node again:
     maint resume worker2-x7k2m

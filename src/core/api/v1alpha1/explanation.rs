@@ -48,7 +48,7 @@ impl Explanation {
         let parts = [("Cause:", &self.cause), ("Effect:", &self.effect), ("Fix:", &self.remedy)];
         let line = |(label, text): (&str, &String)| {
             let period = if text.ends_with(['.', '…', '?', '!']) { "" } else { "." };
-            (!text.is_empty()).then(|| format!("{label:<7} {text}{period}"))
+            (!text.is_empty()).then(|| format!("{label} {text}{period}"))
         };
         let evidence = self.evidence.first().map(|first| format!("Evidence: {first}"));
         parts.into_iter().filter_map(line).chain(evidence).collect()
@@ -67,7 +67,7 @@ mod tests {
             evidence: vec!["first".into(), "second".into()],
             ..Explanation::default()
         };
-        assert_eq!(explanation.lines(), ["Cause:  a; b.", "Fix:    do it.", "Evidence: first"]);
+        assert_eq!(explanation.lines(), ["Cause: a; b.", "Fix: do it.", "Evidence: first"]);
     }
 
     #[test]

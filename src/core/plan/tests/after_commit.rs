@@ -40,8 +40,8 @@ fn ready(sim: &mut Simulation) {
 
 #[rustfmt::skip]
 const RETURN: &[Row] = &[
-    Row { name: "not back by its deadline", spec: reboot, setup: stays_down, events: &[], end: "Held NodeNotBack", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: HELD, text: "worker2 is held: it did not come back\nAction needed\n- NodeNotBack: the node is not Ready 1m40s after \
-         the action started\n- worker2 stays cordoned, and no other run starts" },
+    Row { name: "not back by its deadline", spec: reboot, setup: stays_down, events: &[], end: "Held NodeNotBack", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: HELD, text: "worker2 did not come back\nAction needed\n- Cause: the node is not Ready 1m40s after \
+         the action started.\n- Effect: worker2 stays cordoned, and its evicted pods cannot return to it. No other node reboots" },
     Row { name: "back while held", spec: reboot, setup: stays_down, events: &[(Held, 2, power_loss)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: "started:info held:critical finished:info", text: " and verified" },
     Row { name: "Ready with an unchanged boot ID", spec: reboot, setup: does_not_reboot, events: &[], end: "Held NodeDidNotReboot", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: HELD, text: "the node is Ready, but its boot ID is unchanged after 1m40s" },
     Row { name: "the action failed, and no reboot came", spec: reboot, setup: |scene| { does_not_reboot(scene); scene.cluster.action_fails = true; }, events: &[], end: "Held ActionFailed", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: HELD, text: "the action reported failure and the boot ID is unchanged" },
@@ -58,8 +58,8 @@ const RETURN: &[Row] = &[
 
 #[rustfmt::skip]
 const VERIFY: &[Row] = &[
-    Row { name: "a path stays broken", spec: reboot, setup: healthy, events: &[(Returning, 0, break_path)], end: "Held KubeletUnreachable", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: HELD, text: "- KubeletUnreachable: " },
-    Row { name: "a path stays broken, and volumes wait", spec: reboot, setup: healthy, events: &[(Returning, 0, break_path), (Returning, 0, rebuilt::<1>)], end: "Held KubeletUnreachable", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: HELD, text: "- 1 volume cannot rebuild meanwhile" },
+    Row { name: "a path stays broken", spec: reboot, setup: healthy, events: &[(Returning, 0, break_path)], end: "Held KubeletUnreachable", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: HELD, text: "- Cause: API server " },
+    Row { name: "a path stays broken, and volumes wait", spec: reboot, setup: healthy, events: &[(Returning, 0, break_path), (Returning, 0, rebuilt::<1>)], end: "Held KubeletUnreachable", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: HELD, text: ". 1 volume cannot rebuild meanwhile" },
     Row { name: "a path recovers in time", spec: reboot, setup: healthy, events: &[(Returning, 0, break_path), (Verifying, 5, repair_path)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: "started:info finished:info", text: " and verified" },
     Row { name: "a path recovers while held", spec: reboot, setup: healthy, events: &[(Returning, 0, break_path), (Held, 3, repair_path)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: "started:info held:critical finished:info", text: " and verified" },
     Row { name: "another client uncordons: verified with a warning", spec: reboot, setup: healthy, events: &[(Returning, 1, uncordon)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod drop-owner mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: WARNED, text: "another client uncordoned the node before verification" },
@@ -73,12 +73,12 @@ const VERIFY: &[Row] = &[
     Row { name: "another reboot during verification", spec: reboot, setup: healthy, events: &[(Verifying, 1, power_loss)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: WARNED, text: "the node rebooted again during verification" },
     Row { name: "another reboot before the uncordon", spec: reboot, setup: healthy, events: &[(Uncordoning, 0, power_loss)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: WARNED, text: "the node rebooted again during verification" },
     Row { name: "the node fails before the uncordon: verified again", spec: reboot, setup: healthy, events: &[(Uncordoning, 0, not_ready), (Verifying, 3, ready)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: "started:info finished:info", text: " and verified" },
-    Row { name: "the node goes down during verification", spec: reboot, setup: healthy, events: &[(Verifying, 0, not_ready)], end: "Held TargetNotReady", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: HELD, text: "- TargetNotReady: " },
+    Row { name: "the node goes down during verification", spec: reboot, setup: healthy, events: &[(Verifying, 0, not_ready)], end: "Held TargetNotReady", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: HELD, text: "worker2 rebooted, but the node is not Ready" },
 ];
 
 #[rustfmt::skip]
 const SETTLE: &[Row] = &[
-    Row { name: "no progress", spec: reboot, setup: healthy, events: &[(Settling, 0, rebuilt::<10>)], end: "Held NotSettled", effects: UNCORDONED, node: "schedulable", messages: HELD, text: "worker2 is not cordoned by maint, and no other run starts" },
+    Row { name: "no progress", spec: reboot, setup: healthy, events: &[(Settling, 0, rebuilt::<10>)], end: "Held NotSettled", effects: UNCORDONED, node: "schedulable", messages: HELD, text: "worker2 is not cordoned by maint. No other node reboots" },
     Row { name: "settles while held: verified again, without a cordon warning", spec: reboot, setup: healthy, events: &[(Settling, 0, rebuilt::<10>), (Held, 3, storage_healthy)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: "started:info held:critical finished:info", text: " and verified" },
     Row { name: "progress moves the deadline", spec: reboot, setup: healthy, events: &[(Settling, 0, rebuilt::<10>), (Settling, 9, rebuilt::<40>), (Settling, 9, rebuilt::<70>), (Settling, 9, rebuilt::<90>), (Settling, 9, storage_healthy)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: "started:info finished:info", text: " and verified" },
     Row { name: "a restarted rebuild is not progress", spec: reboot, setup: healthy, events: &[(Settling, 0, rebuilt::<40>), (Settling, 5, rebuilt::<10>), (Settling, 4, rebuilt::<30>)], end: "Held NotSettled", effects: UNCORDONED, node: "schedulable", messages: HELD, text: "longhorn-volumes (LonghornVolumeRebuilding)" },

@@ -64,7 +64,7 @@ fn pods_return(sim: &mut Simulation) {
 
 #[rustfmt::skip]
 const GATES: &[Row] = &[
-    Row { name: "a gate is unknown at hand-over: waits, then rolls back", spec: reboot, setup: healthy, events: &[(Draining, 0, no_dns)], end: "Failed HandoverTimeout", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "was not maintained (HandoverTimeout)\nAction needed\n- gates did not pass within 1m: coredns-replicas \
+    Row { name: "a gate is unknown at hand-over: waits, then rolls back", spec: reboot, setup: healthy, events: &[(Draining, 0, no_dns)], end: "Failed HandoverTimeout", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "was not maintained: some data could not be read from the cluster\nAction needed\n- Cause: gates did not pass within 1m: coredns-replicas \
          (ObservationFailed): cannot read endpoint-slices (timeout): 5 s" },
     Row { name: "a gate passes again in time", spec: reboot, setup: healthy, events: &[(Draining, 0, no_dns), (Acting, 3, reads_recover)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: "started:info finished:info", text: " and verified" },
     Row { name: "a foreign lock is not a node failure: waits", spec: reboot, setup: pods_stay, events: &[(Draining, 1, foreign_lock)], end: "Failed HandoverTimeout", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "exclusive (KuredLockHeld): node worker3 holds kured's lock" },

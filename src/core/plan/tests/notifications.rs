@@ -8,6 +8,7 @@ use crate::api::Phase::{Held, Returning, Settling, Verifying};
 use crate::api::Time;
 use crate::api::v1alpha1::{Content, MaintenanceSpec};
 use crate::notification::open;
+use crate::report::delivery::{Origin, layout};
 
 fn contents(sim: &Simulation) -> Vec<Content> {
     sim.status().outbox.into_iter().map(|entry| entry.content.expect("content")).collect()
@@ -59,7 +60,7 @@ fn a_held_run_is_repeated_until_any_end_resolves_it() {
         wait(&mut sim, 400);
         assert_eq!(open_ids(&sim), ["2/held"]);
         let reminder = &contents(&sim)[2];
-        assert_eq!(reminder.headline, "worker2 is held: it failed verification (reminder)");
+        assert_eq!(reminder.headline, "worker2 rebooted, but API server worker1 cannot reach it (reminder)");
         assert!(reminder.needs_action && reminder.reason == "KubeletUnreachable" && !reminder.command.is_empty());
         event(&mut sim);
         for _ in 0..200 {
@@ -76,6 +77,29 @@ fn a_held_run_is_repeated_until_any_end_resolves_it() {
         assert!(last.lines.iter().any(|other| other == line), "{last:?}");
         assert!(open_ids(&sim).iter().all(|id| !id.ends_with("/held")), "{last:?}");
     }
+}
+
+#[test]
+fn a_broken_path_is_explained_in_the_record_and_on_a_phone() {
+    let mut sim = Simulation::new(reboot());
+    sim.run_until(Returning, 0);
+    break_path(&mut sim);
+    sim.run_until(Held, 1);
+    let status = sim.status();
+    assert!(status.explanation.is_some() && status.explanation == contents(&sim)[1].explanation);
+    let origin = Origin { cluster: "home".to_owned(), ..Origin::of(&sim.scene.settings) };
+    let laid_out = layout(&status.outbox[1], false, &origin);
+    assert_eq!(laid_out.title, "home: worker2 needs you: it rebooted, but API server worker1 cannot reach it");
+    let expected = "\
+Cause: API server worker1 cannot open a connection to the kubelet on worker2. Every path worked when the run started.
+Effect: worker2 stays cordoned, and its evicted pods cannot return to it. No other node reboots until this is resolved.
+Fix: on worker2, run `sudo systemctl restart k3s` (without k3s, restart the kubelet). maint then continues by itself.
+Evidence: worker1 to worker2: broken: 500 with Audit-Id
+Details: `maint show worker2-1`, `maint explain KubeletUnreachable`";
+    assert!(laid_out.details.ends_with(expected) && laid_out.closing_command().is_empty(), "{laid_out:?}");
+    repair_path(&mut sim);
+    sim.run_until(Verifying, 0);
+    assert_eq!(sim.status().explanation, None);
 }
 
 #[test]

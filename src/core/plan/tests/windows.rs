@@ -57,8 +57,8 @@ fn window_overridden() -> MaintenanceSpec {
 
 #[rustfmt::skip]
 const WINDOWS: &[Row] = &[
-    Row { name: "the hard stop while pods are evicted", spec: reboot, setup: closes_and_pods_stay, events: &[], end: "Failed WindowClosed", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "worker2 was not maintained (WindowClosed)\n- window night-2026-11-30 closed Mon 2026-11-30 \
-         01:01 UTC\n- worker2 is schedulable" },
+    Row { name: "the hard stop while pods are evicted", spec: reboot, setup: closes_and_pods_stay, events: &[], end: "Failed WindowClosed", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "worker2 was not maintained: the window closed\n- Cause: window night-2026-11-30 closed Mon 2026-11-30 \
+         01:01 UTC.\n- Effect: worker2 is schedulable" },
     Row { name: "the hard stop while a program is waited for", spec: unclaimed, setup: closes, events: &[], end: "Failed WindowClosed", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "window night-2026-11-30 closed" },
     Row { name: "the hard stop while the cordon cannot be written", spec: reboot, setup: |scene| { closes(scene); scene.cluster.writes_fail = true; }, events: &[], end: "Failed WindowClosed", effects: "add-finalizer remove-finalizer", node: "schedulable", messages: BACKED_OUT, text: "window night-2026-11-30 closed" },
     Row { name: "a halt does not move it", spec: reboot, setup: closes_and_pods_stay, events: &[(Draining, 1, halt), (Draining, 8, unhalt)], end: "Failed WindowClosed", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "window night-2026-11-30 closed" },

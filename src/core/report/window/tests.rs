@@ -167,7 +167,7 @@ fn a_run_held_since_an_earlier_window_comes_first_with_its_command() {
         [started_run("n1", "01:10:00", "Succeeded", "Proven"), started_run("n2", "00:10:00", "Held", "NodeNotBack")];
     assert_eq!(
         summary("auto", &maintenances)[1..3],
-        ["window report: n2 held; n1 verified", "n2 held (NodeNotBack): the cause"]
+        ["window report: n2 held; n1 verified", "n2 held (NodeNotBack): the cause; a detail"]
     );
     let content = report("auto", &maintenances).outbox.remove(0).content.expect("content");
     assert_eq!((content.needs_action, content.command), (true, maintenances[1].next_steps().remove(0).command));
@@ -181,7 +181,7 @@ fn a_failed_run_is_the_cause_for_the_nodes_after_it() {
     let expected = [
         "attention warning: 1 node not maintained (n1); 2 nodes waiting (n2, n3)",
         "window report: n1 not maintained; n2, n3 waiting",
-        "n1 not maintained (DrainDeadline): the cause",
+        "n1 not maintained (DrainDeadline): the cause; a detail",
         "n2, n3 skipped (WindowStopped): the run on n1 failed (DrainDeadline), so no other run started",
         "backlog: 3 nodes, oldest request 5h ago",
     ];
@@ -197,9 +197,9 @@ fn a_shared_cause_is_listed_once_and_a_lasting_one_is_a_warning() {
     let expected = [
         "waiting warning: 4 nodes waiting (n1, n2, n3, n4)",
         "window report: n1, n2, n3, n4 waiting",
-        "n2 skipped (KuredLockHeld): it blocks",
+        "n2 skipped (KuredLockHeld): it blocks; and 1 more",
         "n4 skipped: maint did not evaluate the request while the window was open",
-        "n1, n3 skipped (Slow): it blocks",
+        "n1, n3 skipped (Slow): it blocks; and 1 more",
         "backlog: 4 nodes, oldest request 5h ago",
     ];
     assert_eq!(summary("auto", &maintenances), expected);
