@@ -215,7 +215,13 @@ async fn bound_the_service(cluster: Arc<Cluster>) -> Result<()> {
         wait::until(LOADED, what, || async { try_all(&service, &attempts).await.map(Some) }).await?;
         try_as_others(&admin).await?;
     }
-    Ok(())
+    // The role alone allows all of it.
+    run(&cluster, Command::new(cluster.kubectl()), &["delete", "validatingadmissionpolicybindings", "--all"]).await?;
+    let mut attempts = attempts("other-images", true, &maintenance)?;
+    for attempt in &mut attempts {
+        attempt.denied_by = None;
+    }
+    wait::until(LOADED, "no policies", || async { try_all(&service, &attempts).await.map(Some) }).await
 }
 
 /// A tenant's account named maint is not limited, and even an administrator cannot record another's username.
