@@ -17,6 +17,7 @@
 //! Only the `occurrence` module expands a window into occurrences.
 
 mod blackout;
+mod daytime;
 mod lint;
 mod occurrence;
 mod overdue;

@@ -17,8 +17,6 @@ use crate::notification::Notification;
 use crate::text::{list, quoted};
 use crate::windows::{self, Occurrence, Schedule, WindowState};
 
-/// The hours, in the window's zone, in which maint asks about a later window.
-const DAYTIME: std::ops::Range<i8> = 9..21;
 /// The most pods and warnings in a notification.
 const MAX_PODS: usize = 8;
 const MAX_WARNINGS: usize = 6;
@@ -135,18 +133,12 @@ pub(super) fn request(run: &mut Run<'_>, next: &NextWindow, findings: &[Finding]
         return;
     }
     let is_first = approval.notified_for.is_empty() && approval.handled.is_none() && !next.follows_open;
-    let local = now.to_zoned(window.zone.rules().clone());
-    let morning = local.date().at(DAYTIME.start, 0, 0, 0);
-    let morning = if local.hour() < DAYTIME.start { Ok(morning) } else { morning.tomorrow() };
-    let opens = window.starts_at.to_zoned(window.zone.rules().clone()).datetime();
-    if !is_first && !DAYTIME.contains(&local.hour()) && morning.is_ok_and(|morning| morning < opens) {
+    if !is_first && window.can_wait_for_day(now) {
         return;
     }
     let (spec, node) = (&run.input.maintenance.spec, run.node_name());
-    let by = spec.requester().map(|by| format!(" by {by}")).unwrap_or_default();
-    let reason = if spec.reason.is_empty() { String::new() } else { format!(": {}", spec.reason) };
     let request = Notification::new(MessageKind::Approval, Severity::Warning, format!("{node} needs your approval"))
-        .line(format!("{} with action {}, requested{by}{reason}", spec.scope, spec.action))
+        .line(format!("{} with action {}, {}", spec.scope, spec.action, spec.requested()))
         .line(describe(window))
         .lines(plan(run, findings))
         .line(format!("details: maint plan {}", quoted(node)))

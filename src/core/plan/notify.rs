@@ -64,16 +64,13 @@ impl Run<'_> {
 
     pub(super) fn notify_started(&mut self) {
         let (spec, node) = (&self.input.maintenance.spec, self.node_name());
-        let by = spec.requester().map(|by| format!(" by {by}")).unwrap_or_default();
-        let reason = spec.reason.trim_end_matches('.');
-        let reason = if reason.is_empty() { String::new() } else { format!(": {reason}") };
         let first = match self.strategy() {
             Strategy::Drain => "maint cordons and drains the node first",
             Strategy::CordonOnly => "maint cordons the node and evicts no pods",
         };
         let headline = format!("{node} is being maintained ({})", spec.scope);
         let started = Notification::new(MessageKind::Started, Severity::Info, headline)
-            .line(format!("requested{by}{reason}"))
+            .line(spec.requested())
             .line(first)
             .command(self.show_command());
         self.notify(started);

@@ -84,6 +84,15 @@ impl MaintenanceSpec {
         }
     }
 
+    /// `requested by NAME: REASON`, without the parts that the spec does not have.
+    pub(crate) fn requested(&self) -> String {
+        let by = self.requester().map(|by| format!(" by {by}")).unwrap_or_default();
+        match self.reason.trim_end_matches('.') {
+            "" => format!("requested{by}"),
+            reason => format!("requested{by}: {reason}"),
+        }
+    }
+
     /// Who or what made a request that has an [own cause](Self::own_cause), and why.
     pub fn own_request(&self) -> Option<String> {
         self.own_cause().map(|cause| describe_request(&describe_requester(&self.author(), Some(cause)), &self.reason))
