@@ -3,7 +3,8 @@
 //! `causes` detects boots and API server restarts that need a post-check, and `reboots` finds out who caused them.
 //! `post_check` drives the report from running to failed or clear, and `boots` then sets `maint.dev/proven`. `sweep`
 //! reports broken and recovered paths, `halts` announces a halt and its end, `breaker` does so for the circuit breaker,
-//! `dns` checks cluster DNS, and `conditions` derives the node conditions.
+//! `dns` checks cluster DNS, `warnings` reports what will stop a reboot in the next window, and `conditions` derives
+//! the node conditions.
 //!
 //! State that must survive a leader change is stored in the reports. [`MonitorState`] holds the rest between polls, so
 //! a new leader observes for longer. See `runbooks/decisions/0024-between-runs.md`.
@@ -13,6 +14,7 @@ mod breaker;
 mod causes;
 mod conditions;
 mod dns;
+mod expected;
 mod halts;
 mod outages;
 mod post_check;
@@ -22,6 +24,7 @@ pub mod retention;
 mod sweep;
 #[cfg(test)]
 mod tests;
+mod warnings;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -34,11 +37,14 @@ use crate::config::Settings;
 use crate::facts::Facts;
 use crate::gates::NO_NODE;
 use crate::post_check::{PostCheckInput, evaluate_at_settle, sources};
+use crate::preview::Forecast;
 
 pub use boots::VerifiedBoot;
 pub use conditions::{CONDITION_REASON, ConditionChange, NodeCondition};
 pub use dns::DnsHealth;
+pub use expected::expected_run;
 pub use reports::{acceptance, is_monitor_report, open, verdict_of};
+pub use warnings::can_forecast;
 
 /// The sources that every poll reads, to detect a node or API server that returned, the runs in flight, a halt and
 /// kured's lock.
@@ -81,6 +87,8 @@ pub struct Step {
     pub dns: Option<DnsHealth>,
     /// The node conditions to write.
     pub conditions: Vec<ConditionChange>,
+    /// A forecast is due for [`MonitorState::on_forecast`].
+    pub wants_forecast: bool,
     /// Time until the next poll.
     pub next_poll_in: Duration,
 }
@@ -93,6 +101,7 @@ pub struct MonitorState {
     settling: post_check::Settling,
     sweeps: sweep::Sweeps,
     dns: dns::DnsChecks,
+    warnings: warnings::Warnings,
 }
 
 impl MonitorState {
@@ -124,6 +133,7 @@ impl MonitorState {
         let (dns, dns_report) = next.dns.step(input).unzip();
         let verified_boots = boots::to_annotate(input);
         let (breaker, breaker_report) = breaker::step(input);
+        let (wants_forecast, resolved) = next.warnings.step(input);
         let is_pending =
             next.settling.is_some() || checked.as_ref().is_some_and(|(_, status)| !reports::is_failed(status));
         let interval = if next.outages.has_new_miss(&self.outages) {
@@ -141,6 +151,7 @@ impl MonitorState {
                 .chain(halts::step(input))
                 .chain(breaker_report)
                 .chain(dns_report.flatten())
+                .chain(resolved)
                 .filter(is_changed)
                 .map(stamped)
                 .collect(),
@@ -150,9 +161,20 @@ impl MonitorState {
             finding,
             dns,
             conditions: conditions::changes(input),
+            wants_forecast,
             next_poll_in: Duration::from_secs(seconds.max(1).unsigned_abs()),
         };
         (step, next)
+    }
+
+    /// Evaluates the forecast that a step wanted, with the input of that step. Returns the report to write, if any.
+    pub fn on_forecast(
+        &mut self,
+        input: &Input<'_>,
+        forecast: &Forecast,
+    ) -> Option<(MaintenanceReport, MaintenanceReportStatus)> {
+        let (report, status) = self.warnings.on_forecast(input, forecast)?;
+        (report.status.as_ref() != Some(&status)).then(|| (report, reports::stamp_status(status, input)))
     }
 
     /// Keeps the API server outages from `next` when its reports could not be written, so that they are still verified

@@ -97,6 +97,7 @@ use crate::drain::{DrainTriggers, EvictionHistory};
 use crate::election::Outage;
 use crate::facts::Facts;
 
+pub use approval::{ExpectedRun, Turn};
 pub use canary::CANARY_REASONS;
 pub use effect::{Effect, LockChange, NodeCleanup, Preflight, SetLock};
 pub use failure::{Rejection, can_abort, can_retry, is_retry_due};
@@ -168,13 +169,21 @@ pub struct Step {
     pub done: bool,
     /// The run could start, but this leader's pod is on the target, so another replica must take over.
     pub hand_over: bool,
+    /// The status has a new request for an approval, to which [`step_with_forecast`] adds the expected start.
+    pub asks_for_approval: bool,
     /// The moment that this step evaluated last, and its findings.
     pub evaluated: Option<(Moment, Vec<Finding>)>,
 }
 
 /// Decides the next step of a run.
 pub fn step(input: &StepInput<'_>) -> Step {
+    step_with_forecast(input, None)
+}
+
+/// Like [`step`]. The forecast changes only the text of a request for an approval.
+pub fn step_with_forecast(input: &StepInput<'_>, expected: Option<&ExpectedRun>) -> Step {
     let mut run = Run::new(input);
+    run.expected = expected;
     let phase = input.maintenance.phase();
     if run.status.term > input.term {
         // A newer leader owns the run.

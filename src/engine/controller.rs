@@ -8,6 +8,7 @@
 mod cached_facts;
 mod dns;
 mod evictions;
+mod forecasts;
 mod hook_calls;
 mod housekeeping;
 mod maintenances;

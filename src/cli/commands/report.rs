@@ -89,6 +89,9 @@ impl Report {
             Ok(kind @ ReportKind::Halt) => (kind, "the service has reported no halt"),
             Ok(kind @ ReportKind::Dns) => (kind, "the service has reported no DNS fault"),
             Ok(kind @ ReportKind::Breaker) => (kind, "the service has reported no open circuit breaker"),
+            Ok(kind @ ReportKind::Forecast) => {
+                (kind, "the service has warned of no blocked node; for the next window: maint status")
+            }
             _ => return None,
         };
         if self.accept.is_some() {

@@ -156,6 +156,8 @@ names! {
         Breaker = "breaker",
         /// A node keeps failing, or requests a reboot again after each run.
         Repeat = "repeat",
+        /// A lasting blocker will keep a node from rebooting in the next window, or has ended.
+        Forecast = "forecast",
     }
 }
 

@@ -10,8 +10,14 @@ use crate::api::{Acceptance, NextStep, ReportKind, Time, Verdict, after};
 use crate::notification::{self, Notification};
 
 /// The kinds of report that the monitor writes.
-const KINDS: [ReportKind; 5] =
-    [ReportKind::PostCheck, ReportKind::Sweep, ReportKind::Halt, ReportKind::Dns, ReportKind::Breaker];
+const KINDS: [ReportKind; 6] = [
+    ReportKind::PostCheck,
+    ReportKind::Sweep,
+    ReportKind::Halt,
+    ReportKind::Dns,
+    ReportKind::Breaker,
+    ReportKind::Forecast,
+];
 /// Number of clear reports to retain per kind. A cluster with node churn creates one every few minutes.
 const MAX_RETAINED: usize = 20;
 /// Maximum failure notifications per report. Reminders and the recovery notification are always sent.

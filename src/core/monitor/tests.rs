@@ -4,6 +4,7 @@ mod breaker;
 mod conditions;
 mod dns;
 mod reboots;
+mod warnings;
 
 use jiff::SignedDuration;
 use serde_json::{Value, json};

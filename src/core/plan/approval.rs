@@ -17,9 +17,49 @@ use crate::notification::Notification;
 use crate::text::{list, quoted};
 use crate::windows::{self, Occurrence, Schedule, WindowState};
 
-/// The most pods and warnings in a notification.
+/// The most nodes, pods and warnings in a notification.
+const MAX_NODES: usize = 4;
 const MAX_PODS: usize = 8;
 const MAX_WARNINGS: usize = 6;
+
+/// What the forecast expects of a request if all requests are approved.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ExpectedRun {
+    /// It starts in the window.
+    Starts(Turn),
+    /// This finding stops it.
+    Blocked(Box<Finding>),
+    /// Its turn does not come, for this reason.
+    LeftOut(String),
+}
+
+/// The place of a run in its window.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Turn {
+    /// The expected start.
+    pub at: Timestamp,
+    /// The nodes that start before it, in order.
+    pub before: Vec<String>,
+}
+
+impl ExpectedRun {
+    fn describe(&self, window: &Occurrence) -> String {
+        match self {
+            Self::Starts(Turn { at, before }) => {
+                let start = format!("expected to start {}", windows::local_time(*at, &window.zone));
+                if before.is_empty() {
+                    start
+                } else {
+                    format!("{start}, after {} if approved", list(before, MAX_NODES))
+                }
+            }
+            Self::Blocked(finding) => {
+                format!("not expected to start even if approved ({}): {}", finding.reason, finding.cause())
+            }
+            Self::LeftOut(why) => format!("not expected to start in this window if all requests are approved: {why}"),
+        }
+    }
+}
 
 /// The window in which a request can start next.
 pub(super) struct NextWindow {
@@ -140,12 +180,14 @@ pub(super) fn request(run: &mut Run<'_>, next: &NextWindow, findings: &[Finding]
     let request = Notification::new(MessageKind::Approval, Severity::Warning, format!("{node} needs your approval"))
         .line(format!("{} with action {}, {}", spec.scope, spec.action, spec.requested()))
         .line(describe(window))
+        .lines(run.expected.map(|expected| expected.describe(window)))
         .lines(plan(run, findings))
         .line(format!("details: maint plan {}", quoted(node)))
         .reason(Reason::ApprovalRequired.as_str())
         .next_step(NextStep::required("To allow it in this window", format!("maint approve {}", quoted(run.name()))))
         .resolves(run.open_notifications(MessageKind::Approval));
     run.notify(request);
+    run.asks_for_approval = true;
     run.status.approval.get_or_insert_default().notified_for = id;
 }
 
@@ -154,6 +196,9 @@ fn plan(run: &Run<'_>, findings: &[Finding]) -> Vec<String> {
     let (settings, strategy) = (run.input.settings, run.strategy());
     let mut found: Vec<&Finding> = findings.iter().filter(|finding| finding.status >= Status::Warn).collect();
     found.retain(|finding| !matches!(finding.gate, GateId::Control | GateId::Window));
+    if let Some(ExpectedRun::Blocked(named)) = run.expected {
+        found.retain(|finding| finding.reason != named.reason);
+    }
     found.sort_by_key(|finding| std::cmp::Reverse(finding.status));
     let label = |finding: &Finding| if finding.blocks() { "blocked for now" } else { "warning" };
     let mut warnings: Vec<String> = found

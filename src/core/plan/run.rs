@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::persist::{finding_of, maintenance_of};
 use super::placement::LeaderPosition;
-use super::{Effect, FINALIZER, Step, StepInput, conditions, ownership};
+use super::{Effect, ExpectedRun, FINALIZER, Step, StepInput, conditions, ownership};
 use crate::api::v1alpha1::{FindingStatus, MaintenanceStatus};
 use crate::api::{Action, Finding, GateId, Moment, Outcome, Phase, Reason, Status, Strategy, Time, Trigger, after};
 use crate::config::{RunSettings, Scope};
@@ -28,6 +28,9 @@ pub(super) struct Run<'a> {
     pub(super) awaits: Option<DrainTriggers>,
     pub(super) done: bool,
     pub(super) hand_over: bool,
+    /// What a request for an approval says of the run's start.
+    pub(super) expected: Option<&'a ExpectedRun>,
+    pub(super) asks_for_approval: bool,
     evaluated: Option<(Moment, Vec<Finding>)>,
     /// The overridden findings of the last evaluation, with their original status.
     overridden: Vec<FindingStatus>,
@@ -65,6 +68,8 @@ impl<'a> Run<'a> {
             awaits: None,
             done: false,
             hand_over: false,
+            expected: None,
+            asks_for_approval: false,
             evaluated: None,
             overridden: Vec::new(),
         }
@@ -83,6 +88,7 @@ impl<'a> Run<'a> {
             awaits: self.awaits,
             done: self.done,
             hand_over: self.hand_over,
+            asks_for_approval: self.asks_for_approval,
             evaluated: self.evaluated,
         }
     }

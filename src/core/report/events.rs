@@ -213,7 +213,9 @@ pub fn of_report(before: &MaintenanceReport, report: &MaintenanceReport, at: Tim
         return None;
     }
     let (reason, warning) = match (report.spec.kind.parse().ok()?, verdict) {
-        (ReportKind::Window | ReportKind::Halt | ReportKind::Dns | ReportKind::Breaker, _) => return None,
+        (ReportKind::Window | ReportKind::Halt | ReportKind::Dns | ReportKind::Breaker | ReportKind::Forecast, _) => {
+            return None;
+        }
         (ReportKind::PostCheck, None) => (EventReason::PostCheckStarted, false),
         (ReportKind::PostCheck, Some(Verdict::Clear)) => (EventReason::PostCheckPassed, false),
         (ReportKind::PostCheck, Some(_)) => (EventReason::PostCheckFailed, true),

@@ -8,6 +8,7 @@ use maint_core::api::{Moment, names};
 use maint_core::config::Settings;
 use maint_core::monitor::retention;
 use maint_core::monitor::{self, Input, MonitorState, VerifiedBoot};
+use maint_core::plan::LeaderPlacement;
 use maint_core::report::events;
 use maint_core::report::metrics;
 use maint_core::scheduling::breaker;
@@ -15,6 +16,7 @@ use maint_core::state::ObservedState;
 use maint_core::state::receivers::ReceiverKeys;
 use tokio::sync::Notify;
 
+use super::forecasts;
 use super::housekeeping::Housekeeping;
 use super::maintenances::MaintenanceStore;
 use super::reboot_requests::RebootRequests;
@@ -46,6 +48,8 @@ pub struct Monitor<O, F, R> {
     pub settings: Arc<Settings>,
     /// The watches that trigger a poll; `None` if watching is unavailable.
     pub watches: Option<Arc<dyn Watches>>,
+    /// Where this pod runs, if known.
+    pub placement: Option<LeaderPlacement>,
     /// The destinations of Events and observations.
     pub sinks: Sinks,
 }
@@ -124,8 +128,8 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, 
         let sources = memory.required_sources(&reports, settings, clock.now());
         let facts = self.ports.observe.observe(&Wanted { sources, target: None, all_paths: true }).await;
         let now = clock.now();
-        let (step, next) =
-            memory.step(&Input { facts: &facts, reports: &reports, settings, term: guard.term().0, now });
+        let input = Input { facts: &facts, reports: &reports, settings, term: guard.term().0, now };
+        let (step, next) = memory.step(&input);
         if let Some(keys) = ReceiverKeys::of(&facts, settings) {
             // If the queue is full, the next poll reads the keys again.
             let _ = self.sinks.receiver_keys.try_send(keys);
@@ -165,6 +169,13 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, 
         housekeeping.delete(&self.context, &runs, &expired).await;
         for run in &runs {
             self.ports.observe.track_run(&run.metadata.name);
+        }
+        if step.wants_forecast {
+            let forecast = forecasts::read(&self.ports.observe, settings, self.placement.as_ref(), clock).await;
+            if let Some((report, status)) = memory.on_forecast(&input, &forecast) {
+                self.write(&report, &status).await?;
+                self.reports(outboxes).await?;
+            }
         }
         Ok(if has_conflict || !is_stored { step.next_poll_in.min(CONFLICT_DELAY) } else { step.next_poll_in })
     }

@@ -10,6 +10,7 @@ use maint_core::api::{Phase, SourceId};
 use maint_core::config::Settings;
 use maint_core::drain::{DrainTriggers, Eviction, EvictionQueue};
 use maint_core::facts::Facts;
+use maint_core::monitor::can_forecast;
 use maint_core::mutant;
 use maint_core::plan::{self, Effect, LeaderPlacement, ReadPolicy, Rejection, RequiredFacts, Step, StepInput};
 use tokio::sync::Notify;
@@ -17,6 +18,7 @@ use tokio::sync::Notify;
 use super::cached_facts::CachedFacts;
 use super::dns::DnsWatch;
 use super::evictions::{Evictions, MAX_GATE_AGE, SendContext};
+use super::forecasts;
 use super::hook_calls::HookCalls;
 use super::maintenances::MaintenanceStore;
 use super::outbox::Outbox;
@@ -439,9 +441,24 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
         let facts = self.ports.observe.observe_shared(&wanted(required), &sharing).await;
         self.reads.on_facts(&facts, &self.name);
         self.dns.tally().on_refresh(maintenance, term, &facts, &self.settings, clock.now());
-        let step = self.step(maintenance, &facts);
+        let now = clock.now();
+        let mut step = self.step(maintenance, &facts);
+        if step.asks_for_approval && can_forecast(&facts) {
+            step = Box::pin(self.ask_with_forecast(maintenance, &facts, now)).await;
+        }
         self.recorder.record_observation(&facts, &step, &self.settings, clock.now());
         self.cached = CachedFacts::of(facts, sharing.oldest_read(), maintenance, &step, &clock);
+        step
+    }
+
+    /// Repeats a step that asked for an approval at `now`, with the forecast for its node.
+    async fn ask_with_forecast(&self, maintenance: &Maintenance, facts: &Facts, now: jiff::Timestamp) -> Step {
+        let read = forecasts::read(&self.ports.observe, &self.settings, self.placement.as_ref(), &self.clock);
+        let request = (maintenance.spec.node_name.as_str(), self.name.as_str());
+        let expected = self.run_state.forecast.expected_run(request, &self.clock, read).await;
+        let repeat = |input: &StepInput<'_>| plan::step_with_forecast(&StepInput { now, ..*input }, expected.as_ref());
+        let mut step = self.with_input(maintenance, facts, repeat);
+        self.outbox.mark(&mut step.status.outbox);
         step
     }
 
@@ -477,7 +494,12 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
     }
 
     /// Calls a function of the plan with this run's input.
-    pub(super) fn with_input<T>(&self, maintenance: &Maintenance, facts: &Facts, call: fn(&StepInput<'_>) -> T) -> T {
+    pub(super) fn with_input<T>(
+        &self,
+        maintenance: &Maintenance,
+        facts: &Facts,
+        call: impl FnOnce(&StepInput<'_>) -> T,
+    ) -> T {
         let responses = self.evictions.responses();
         let dns = self.dns.tally().record();
         call(&StepInput {

@@ -11,6 +11,7 @@ use maint_core::facts::Facts;
 use maint_core::plan;
 use tokio::sync::{Mutex, Notify};
 
+use super::forecasts::SharedForecast;
 use crate::observe::{Mark, SharedReads};
 use crate::runtime::Instant;
 
@@ -44,6 +45,7 @@ pub(super) struct SharedRunState {
     pub(super) start: Arc<Mutex<Option<Snapshot>>>,
     /// Held while a request that cannot start updates its status, so that many of them do not delay a start.
     pub(super) background: Arc<Mutex<()>>,
+    pub(super) forecast: SharedForecast,
     changes: std::sync::Mutex<Changes>,
     /// Wakes in a fixed order. A watch channel wakes in a random one, so a simulation could not be repeated.
     changed: Notify,

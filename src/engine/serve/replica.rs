@@ -199,7 +199,7 @@ where
         let state_task = self.env.tasks.spawn(state_writer.run());
         let delivery = self.dispatcher.delivery.clone();
         self.metrics.start_term(guard.term().0, Arc::clone(&self.settings), self.env.clock.clone(), delivery);
-        let reporting = self.start_reporting(guard, &aside);
+        let reporting = self.start_reporting(guard, &aside, placement.clone());
         let notifying = self.start_notifying(guard, polled_keys);
         let controller = Controller {
             ports: Arc::clone(&self.ports),
@@ -269,7 +269,12 @@ where
     }
 
     /// Starts the tasks that write reports.
-    fn start_reporting(&self, guard: &LeaseGuard, aside: &Sinks) -> Vec<JoinHandle<Option<()>>> {
+    fn start_reporting(
+        &self,
+        guard: &LeaseGuard,
+        aside: &Sinks,
+        placement: Option<LeaderPlacement>,
+    ) -> Vec<JoinHandle<Option<()>>> {
         let Some(reports) = self.reports.clone() else { return Vec::new() };
         let (ports, settings) = (Arc::clone(&self.ports), Arc::clone(&self.settings));
         let context = ReportContext {
@@ -283,7 +288,7 @@ where
         let mut tasks = vec![self.env.tasks.spawn(reporter.run())];
         if settings.monitor.is_enabled() || settings.retention.days > 0 || !settings.breaker.is_off() {
             let (watches, sinks) = (self.watches.clone(), aside.clone());
-            tasks.push(self.env.tasks.spawn(Monitor { ports, context, settings, watches, sinks }.run()));
+            tasks.push(self.env.tasks.spawn(Monitor { ports, context, settings, watches, placement, sinks }.run()));
         } else {
             tasks.push(self.env.tasks.spawn(crate::controller::poll_requests(ports, context, settings)));
         }

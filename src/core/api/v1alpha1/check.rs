@@ -21,6 +21,8 @@ names! {
         Dns = "dns",
         /// The circuit breaker, from its opening to its reset.
         Breaker = "breaker",
+        /// Lasting blockers that keep nodes from rebooting in the next window, tracked until they end.
+        Forecast = "forecast",
     }
 }
 

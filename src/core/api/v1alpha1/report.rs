@@ -30,7 +30,7 @@ use crate::api::{Lenient, Phase, Time};
 )]
 #[serde(rename_all = "camelCase")]
 pub struct MaintenanceReportSpec {
-    /// `window`, `post-check`, `sweep`, `halt`, `dns` or `breaker`.
+    /// `window`, `post-check`, `sweep`, `halt`, `dns`, `breaker` or `forecast`.
     pub kind: String,
     /// The window occurrence that the report covers. Set for kind `window`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
