@@ -47,7 +47,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) const GITOPS: &str = "gitops";
 
 /// A healthy cluster with kured, changed by `prepare`. The nodes in `wants` have their sentinel from the start.
-fn setup<'a>(
+pub(super) fn setup<'a>(
     plan: &Plan,
     flags: Flags,
     sentinels: &'a [&'static str],

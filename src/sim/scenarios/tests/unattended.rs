@@ -42,7 +42,7 @@ fn assert_blocked(sim: &Simulation, maintenance: &str, reason: Reason) {
 }
 
 /// Kills both replicas at their next write. They restart without their memory.
-fn restart(sim: &Simulation) {
+pub(super) fn restart(sim: &Simulation) {
     let mut inner = sim.cluster.lock();
     for name in REPLICAS {
         let next = inner.faults.writes(name) + 1;

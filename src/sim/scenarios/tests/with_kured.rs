@@ -1,6 +1,7 @@
 //! Tests of simulations in which kured reboots the nodes.
 
 pub(super) mod fleets;
+mod forecasts;
 mod requests;
 mod scenarios;
 mod seeds;
