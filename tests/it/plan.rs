@@ -124,6 +124,16 @@ fn node_order_with_pending_requests() {
     fs::write(path.join("maintenances.yaml"), all.concat()).expect("written");
     let path = path.display().to_string();
     assert_run!("plan_order_of_wishes", maint(&["plan", "--from", &path, "--complete"]).without(&path));
+    // While the window is closed, the lasting blocker leads, and the other node is expected in the next one.
+    let (_folder, config) = night();
+    let run = maint(&["plan", "--from", &path, "--complete", "--config", &config, "--at", "2026-12-06T12:00:00Z"]);
+    for part in [
+        "Tonight 00:30-02:30 UTC: worker2 reboots. worker1 cannot reboot, and needs you.",
+        "worker1  BLOCKED by longhorn-volumes (LonghornLastReplicaOnTarget), 1 more",
+        "not expected to start\n  worker1: blocked by longhorn-volumes (LonghornLastReplicaOnTarget): volume ",
+    ] {
+        assert!(run.stdout.contains(part), "{part}: {run}");
+    }
 }
 
 #[test]
