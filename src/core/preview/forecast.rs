@@ -25,6 +25,7 @@ use crate::api::v1alpha1::{Maintenance as Stored, MaintenanceSpec};
 use crate::api::{Lenient, Phase, Reason, SourceId, Status, UnknownName, after};
 use crate::config::{Settings, Zone};
 use crate::facts::{Facts, Fields, Item, Maintenance, Observation, Source};
+use crate::text::quoted;
 use crate::windows::{local, local_and_utc};
 use outlook::Outlook;
 
@@ -133,7 +134,12 @@ impl NodeForecast {
     /// Corrects the earliest start that the windows allow. A node that is blocked gets no time.
     pub fn start_time(&self, earliest: &StartTime, zone: &Zone) -> StartTime {
         let stopping = self.blockers.iter().filter(|blocker| !blocker.ends_in_time && !blocker.is_mode());
-        let causes: Vec<String> = stopping.map(Blocker::describe).collect();
+        let (named, others): (Vec<_>, Vec<_>) =
+            stopping.enumerate().partition(|(position, blocker)| *position == 0 || blocker.is_lasting());
+        let mut causes: Vec<String> = named.iter().map(|(_, blocker)| blocker.describe()).collect();
+        if !others.is_empty() {
+            causes.push(format!("{} more (maint plan {})", others.len(), quoted(&self.node)));
+        }
         let node = &self.node;
         let addition = match self.starts_at.or(self.starts_if_allowed) {
             Some(at) if Some(at) > earliest.at.max(earliest.opens).map(|first| after(first, SAME_TIME_SECONDS)) => {

@@ -5,19 +5,20 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::{Serialize, Serializer};
 
-use super::Input;
+use super::start::after_failures;
+use super::{Input, NightWindow};
 use crate::api::names::ANNOTATION_KURED_IN_PROGRESS;
 use crate::api::{Phase, RequestCause, Trigger, after};
-use crate::config::Scope;
+use crate::config::{Pool, Scope};
 use crate::facts::{Maintenance, Node};
 use crate::kured::backoff::Backoff;
 use crate::kured::request::REQUESTED_BY;
-use crate::kured::{LockLocations, find_locks};
+use crate::kured::{LockLocations, Window, find_locks, installations};
 use crate::plan::silence_limit;
-use crate::scheduling::requests::{HeldBack, due, held_back, is_requested_by_kured, triggers_of};
+use crate::scheduling::fleet::Fleet;
+use crate::scheduling::requests::{HeldBack, due, held_back, is_requested_by_kured, triggers_of, uptime_limit_at};
 use crate::scheduling::roll::{Turn, turn};
 use crate::text::duration;
-use crate::windows::WindowState;
 
 /// kured's own window repeats every week.
 const WEEK_SECONDS: i64 = 7 * 86_400;
@@ -72,6 +73,8 @@ pub struct Need {
     pub created: Option<Timestamp>,
     /// The end of the backoff after a run that did not reboot the node.
     pub backoff_ends: Option<Timestamp>,
+    /// When its trigger begins to apply, if that is in the future.
+    pub applies_at: Option<Timestamp>,
     /// The node that precedes it in a rolling reboot, until that node's run has ended.
     pub follows: Option<String>,
 }
@@ -94,6 +97,7 @@ impl Need {
             maintenance: Some(run.metadata.name.clone()),
             created: run.created,
             backoff_ends: None,
+            applies_at: None,
             follows: None,
         }
     }
@@ -108,6 +112,7 @@ impl Need {
             maintenance: None,
             created: None,
             backoff_ends: held.map(|held| held.until),
+            applies_at: None,
             follows: None,
         }
     }
@@ -122,17 +127,22 @@ pub(super) fn needs<'a>(input: &Input<'a>) -> BTreeMap<&'a str, Need> {
     }
     let (held, silence) = (held_back(facts, settings, now), kured_silence(input));
     let mut found = BTreeMap::new();
-    // The uptime of a node may reach its limit before the window opens.
-    let at = input.at.unwrap_or(now);
-    let then = match settings.schedule().state(at) {
-        WindowState::Closed(closed) => closed.next.map_or(at, |next| next.starts_at),
-        WindowState::Open(_) => at,
-    };
-    for request in due(facts, settings, then) {
+    // The uptime of a node may reach its limit until the latest start of its window.
+    let fleet = Fleet::of(facts, settings);
+    let pools = settings.pools.iter().map(Some).chain([None]);
+    let horizons: BTreeMap<Option<&str>, Timestamp> =
+        pools.map(|pool| (pool.map(|pool| pool.name.as_str()), horizon(input, &fleet, pool))).collect();
+    for request in due(facts, settings, horizons.values().copied().max().unwrap_or(now)) {
         let name = request.node.metadata.name.as_str();
-        let trigger = triggers_of(request.node, settings, then).into_iter().next().filter(|_| request.is_trigger());
-        let (cause, by) = trigger.map_or((RequestCause::User, "a user".to_owned()), |found| (found.cause, found.name));
-        found.insert(name, Need::expected(Requester::Other(cause), &by, held.get(name)));
+        let then = horizons.get(&fleet.topology(name).pool_name()).copied().unwrap_or(now);
+        if !request.is_trigger() {
+            found.insert(name, Need::expected(Requester::Other(RequestCause::User), "a user", held.get(name)));
+        } else if let Some(trigger) = triggers_of(request.node, settings, then).first() {
+            let applies_at =
+                uptime_limit_at(request.node, settings).filter(|at| trigger.cause == RequestCause::Uptime && now < *at);
+            let need = Need::expected(Requester::Other(trigger.cause), &trigger.name, held.get(name));
+            found.insert(name, Need { applies_at, ..need });
+        }
     }
     for (name, runs) in by_node {
         if runs.iter().any(|run| run.in_flight()) {
@@ -163,6 +173,24 @@ pub(super) fn needs<'a>(input: &Input<'a>) -> BTreeMap<&'a str, Need> {
         }
     }
     found
+}
+
+/// The latest start of the next window that a pool can use. Without such a window, it is the present.
+fn horizon(input: &Input<'_>, fleet: &Fleet<'_>, pool: Option<&Pool>) -> Timestamp {
+    let (at, schedule) = (input.at.unwrap_or(input.now), input.settings.schedule_of(pool));
+    let is_full = NightWindow::at(&schedule, at).zip(fleet.nodes_per_window(pool)).is_some_and(|(open, limit)| {
+        usize::try_from(limit).is_ok_and(|limit| fleet.started(pool, &open.occurrence).len() >= limit)
+    });
+    let window = after_failures(input, pool, at, is_full).at.and_then(|opens| NightWindow::at(&schedule, opens));
+    window.map_or(at, |window| window.latest_start)
+}
+
+/// When kured can ask again, if its own window is closed. Until then, its need for a reboot is unknown.
+pub(super) fn kured_silent_until(input: &Input<'_>) -> Option<Timestamp> {
+    let daemon_sets: Vec<_> = input.facts.daemon_sets.valid().collect();
+    let all = installations(&daemon_sets);
+    let opens = all.iter().filter_map(|kured| Window::of(&kured.template).ok()?.opens_at(input.now));
+    opens.filter(|at| input.now < *at).min()
 }
 
 /// The seconds within which kured queries maint while it wants a reboot. `None` without kured.

@@ -79,13 +79,13 @@ pub fn candidates(input: &Input<'_>, all: &[String]) -> Candidates {
     Candidates { nodes, requested, unknown, in_flight }
 }
 
-/// A request without a Maintenance counts as created now, or at the end of its backoff.
+/// A request without a Maintenance counts as created now, or once its backoff has ended and its trigger applies.
 fn request_of(Candidate { node, need }: &Candidate, now: Timestamp) -> Request<'_> {
     let is_manual = need.as_ref().is_some_and(Need::is_manual);
     match need {
         Some(Need { maintenance: Some(name), created, .. }) => Request { node, name, created: *created, is_manual },
         _ => {
-            let created = need.as_ref().and_then(|need| need.backoff_ends).unwrap_or(now);
+            let created = need.as_ref().and_then(|need| need.backoff_ends.max(need.applies_at)).unwrap_or(now);
             Request { node, name: node, created: Some(created), is_manual }
         }
     }

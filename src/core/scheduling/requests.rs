@@ -23,6 +23,7 @@ use crate::kured::{LockLocations, find_locks, is_gated, kured_container, request
 pub(crate) use after_end::is_requested_by_kured;
 pub use after_end::{AfterEnd, returning_request};
 pub use held_back::{HeldBack, held_back};
+pub(crate) use triggers::uptime_limit_at;
 pub use triggers::{NodeTrigger, TriggerMarks, marks_to_write, spent_triggers, triggers_of};
 
 /// The sources that [`due`] and [`marks_to_write`] read.

@@ -6,7 +6,8 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::{Expectation, NodeForecast};
 use crate::api::{Phase, Reason, Status};
-use crate::config::Scope;
+use crate::config::{Scope, Zone};
+use crate::preview::need::kured_silent_until;
 use crate::preview::{Input, NightWindow, Obstacle};
 use crate::text::{list, plural};
 use crate::windows::local_time;
@@ -47,7 +48,7 @@ impl Fate {
             Expectation::Waits if node.is_blocked_by(Reason::Halted) => Self::Halted,
             Expectation::Waits if node.is_blocked_by(Reason::NodeOnHold) => Self::OnHold,
             Expectation::Waits => match node.obstacle {
-                Some(Obstacle::Mode) if node.is_blocked_by(Reason::ObserveMode) => Self::Observed,
+                Some(Obstacle::Mode | Obstacle::NoWindow) if node.is_blocked_by(Reason::ObserveMode) => Self::Observed,
                 Some(Obstacle::Mode) => Self::NeedsApproval,
                 Some(Obstacle::Blocked) => Self::Blocked,
                 Some(Obstacle::NoWindow) => Self::NeedsFix,
@@ -92,7 +93,15 @@ pub(super) fn of(
             groups.entry(fate).or_default().push(&node.node);
         }
     }
+    let zone = window.map_or(Zone::UTC, |window| window.time_zone.clone());
+    let is_open = |at: &Timestamp| {
+        let may_ask = nodes.iter().any(|node| node.expected == Expectation::NotNeeded);
+        groups.is_empty() || (may_ask && window.is_some_and(|window| *at <= window.latest_start))
+    };
+    let kured =
+        kured_silent_until(input).filter(is_open).map(|at| format!("kured asks only from {}.", local_time(at, &zone)));
     let lead = match groups.keys().next() {
+        None if kured.is_some() => Some("no request so far."),
         None => Some("no node needs a reboot."),
         Some(first) if *first > Fate::Maintained && !groups.contains_key(&Fate::Unknown) => Some("no node reboots."),
         Some(_) => None,
@@ -101,7 +110,7 @@ pub(super) fn of(
         let (_, one, many) = fate.words();
         format!("{} {}.", list(names, MAX_NAMED), plural(names.len(), one, many))
     });
-    let sentences: Vec<String> = lead.map(str::to_owned).into_iter().chain(sentences).collect();
+    let sentences: Vec<String> = lead.map(str::to_owned).into_iter().chain(sentences).chain(kured).collect();
     let status = groups.keys().map(|fate| fate.words().0).max().unwrap_or(Status::Pass);
     (status, format!("{when}: {}", sentences.join(" ")))
 }

@@ -14,6 +14,7 @@ use crate::kured;
 use crate::preview::night::{Entry, NightWindow, Obstacle};
 use crate::preview::{Drain, Input, Need, Preview, Requester, TIME_DEPENDENT_GATES, clock, gate_input};
 use crate::scheduling::fleet::is_active;
+use crate::scheduling::requests::trigger_action;
 use crate::windows::local;
 
 /// A node's earliest start and its blockers.
@@ -55,7 +56,7 @@ impl Evaluator {
             uses_kured: preview.acts.action == Some(Action::Kured),
             by_itself: begins.by_itself,
             opens: begins.opens,
-            earliest: begins.at,
+            earliest: begins.at.map(|at| need.and_then(|need| need.applies_at).map_or(at, |applies| applies.max(at))),
             follows: need.and_then(|need| need.follows.clone()),
             block: None,
         };
@@ -70,7 +71,7 @@ impl Evaluator {
         let mut findings: Vec<Finding> = findings.filter(|finding| finding.blocks()).cloned().collect();
         let drain = preview.drain.as_ref().and_then(|drain| drain_finding(&query, drain));
         findings.extend(drain.filter(|drain| findings.iter().all(|known| known.reason != drain.reason)));
-        findings.extend(need.and_then(|need| action_finding(&query, preview, need)));
+        findings.extend(need.and_then(|need| action_finding(&query, need)));
         findings.extend(leader_finding(input, &query));
         findings.extend(mode_finding(&query, begins.by_itself));
         for finding in findings {
@@ -223,12 +224,13 @@ fn drain_finding(query: &GateInput<'_>, drain: &Drain) -> Option<Finding> {
 }
 
 /// The service creates no request for a trigger while it has no action.
-fn action_finding(query: &GateInput<'_>, preview: &Preview, need: &Need) -> Option<Finding> {
+fn action_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding> {
     let is_trigger = matches!(need.by, Requester::Other(cause) if cause != RequestCause::User);
-    let lacks_action = preview.acts.action.is_none() && query.facts.daemon_sets.known().is_some();
-    (is_trigger && lacks_action).then(|| {
+    // The gates report unreadable DaemonSets.
+    let is_due = is_trigger && need.maintenance.is_none() && query.facts.daemon_sets.known().is_some();
+    is_due.then(|| trigger_action(query.facts, query.settings))?.err().map(|why| {
         finding(query, GateId::Control, |draft| {
-            let message = format!("no action can reboot node {}: {}", query.target, preview.acts.reason);
+            let message = format!("no action can reboot node {}: {why}", query.target);
             draft.block(Reason::NotInstalled, message, Evidence::new("the configuration", "action", "none", "one"));
             let needs = "an action that maint may use".to_owned();
             draft.set_remediation(Remediation { needs, ..Remediation::of(Reason::NotInstalled) });

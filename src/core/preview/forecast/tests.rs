@@ -3,12 +3,12 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::api::SourceId::{ConfigMaps, KuredPods, Maintenances, Nodes, OwnPods};
+use crate::api::SourceId::{ConfigMaps, DaemonSets, KuredPods, Maintenances, Nodes};
 use crate::api::{RequestCause, Trigger, names};
 use crate::facts::FailureKind;
 use crate::gates::testing::{World, now};
 use crate::preview::Begin;
-use crate::testing::{failed, settings};
+use crate::testing::{failed, known, settings};
 
 const AUTO: &str = "mode = 'auto'\nmax_nodes_per_window = 3";
 const WINDOW: &str = "expected_duration_seconds = 600\n\
@@ -212,9 +212,9 @@ fn the_only_replica_of_maint_blocks_its_node() {
         (&["worker2", "worker1"], "worker3 22:00, worker2 22:10"),
     ];
     for (nodes, expected) in rows {
-        let mut world = world();
-        world.of(OwnPods).extend(nodes.iter().map(|node| replica(node)));
-        let found = forecast(&mut world.case().facts, &settings(&format!("{AUTO}\n{WINDOW}")), Some("worker2"), now());
+        let mut facts = world().case().facts;
+        facts.own_pods = known(&nodes.iter().map(|node| replica(node)).collect::<Vec<_>>());
+        let found = forecast(&mut facts, &settings(&format!("{AUTO}\n{WINDOW}")), Some("worker2"), now());
         assert_eq!(summary(&found), expected);
     }
 }
@@ -283,5 +283,36 @@ fn a_rolling_reboot_keeps_its_order_and_stops_at_a_blocked_node() {
             change(world);
         });
         assert_eq!(summary(&found), expected);
+    }
+}
+
+#[test]
+fn an_uptime_counts_if_it_reaches_its_limit_before_the_latest_start() {
+    let config =
+        format!("{AUTO}\nrequests.max_uptime = '30d'\naction.pod = {{ enabled = true, image = 'i@sha256:0' }}");
+    for (verified, expected) in [("12:00", "worker1 22:00"), ("22:10", "worker1 22:10"), ("23:21", "")] {
+        let found = forecast_of(&config, |world| {
+            world.of(Maintenances).clear();
+            for node in world.of(Nodes) {
+                let name = node["metadata"]["name"].as_str().expect("a name").to_owned();
+                let at = if name == "worker1" { format!("10-31T{verified}") } else { "11-29T00:00".to_owned() };
+                let boot = json!({"bootID": format!("boot-{name}"), "at": format!("2026-{at}:00Z")});
+                node["metadata"]["annotations"][names::ANNOTATION_PROVEN] = json!(boot.to_string());
+                node["metadata"]["creationTimestamp"] = json!("2026-01-01T00:00:00Z");
+            }
+        });
+        assert_eq!(summary(&found), expected, "{verified}");
+    }
+}
+
+#[test]
+fn the_headline_says_that_kured_cannot_have_asked_yet() {
+    for (has_requests, expected) in [(false, "no request so far."), (true, "worker2, worker3 reboot.")] {
+        let found = forecast_of(AUTO, |world| {
+            let container = &mut world.named(DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0];
+            container["args"].as_array_mut().expect("arguments").push(json!("--start-time=22:00"));
+            world.of(Maintenances).retain(|_| has_requests);
+        });
+        assert_eq!(found.headline, format!("Tonight 22:00-23:30 UTC: {expected} kured asks only from Mon 22:00 UTC."));
     }
 }

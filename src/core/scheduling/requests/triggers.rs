@@ -115,14 +115,21 @@ fn signals(node: &Node, settings: &Settings) -> Vec<NodeTrigger> {
     conditions.chain(labels).collect()
 }
 
+/// When the node reaches `max_uptime`.
+///
 /// A Node has no boot time, and it can stay Ready through a reboot. The time at which maint verified the current boot ID
 /// is never before the boot, so the uptime is never overestimated.
-fn uptime(node: &Node, settings: &Settings, now: Timestamp) -> Option<NodeTrigger> {
+pub(crate) fn uptime_limit_at(node: &Node, settings: &Settings) -> Option<Timestamp> {
     let limit = settings.requests.max_uptime?.0;
     let verified = VerifiedBoot::parse(node.metadata.annotations.get(names::ANNOTATION_PROVEN)?).ok()?;
     // A leader whose clock was not set yet wrote a time before the Node existed.
     let since = node.metadata.created.map_or(verified.at, |created| created.max(verified.at));
-    (verified.boot_id == node.boot_id && now.duration_since(since) >= limit).then(|| NodeTrigger {
+    since.checked_add(limit).ok().filter(|_| verified.boot_id == node.boot_id)
+}
+
+fn uptime(node: &Node, settings: &Settings, now: Timestamp) -> Option<NodeTrigger> {
+    let limit = settings.requests.max_uptime?.0;
+    (now >= uptime_limit_at(node, settings)?).then(|| NodeTrigger {
         cause: RequestCause::Uptime,
         name: crate::api::names::REQUESTED_BY_UPTIME.to_owned(),
         reason: format!("the node has been up for more than {}", duration(limit.as_secs())),
