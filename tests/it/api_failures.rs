@@ -133,7 +133,7 @@ fn status_shows_kured_windows_and_the_queue() {
     let api = Api::new().with_objects([kured]).with_run(&request);
     let run = api.maint(&["status", "--config", &config]);
     for part in [
-        "√ mode auto; window status OPEN: all, runs may start until ",
+        "√ mode auto; window status OPEN: always open; no hard stop",
         "– kured's lock: held by worker1 for ",
         "Pending, 1 of 1 in queue",
     ] {

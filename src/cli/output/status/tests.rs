@@ -315,7 +315,6 @@ fn renders_all_sections() {
     maint unhalt
 
 √ No window: no node needs a reboot.
-
   NODE     NEEDS REBOOT  LAST REBOOT  KERNEL  NEXT  BLOCKED BY
   worker1  no            unknown      -       -     -
 

@@ -55,14 +55,11 @@ pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> Strin
     text
 }
 
-/// The headline, the nodes and the notes on them, each followed by an empty line.
+/// The headline with the nodes, and the notes on them.
 fn overview(report: &StatusReport, style: Style, limit: usize) -> String {
     let (Overview { rows, notes, states }, status) = (Overview::of(report), report.forecast.status);
     let mut text = String::new();
-    push(
-        &mut text,
-        &format!("{} {}\n", style.mark(status), style.status(status, &sanitize(&report.forecast.headline))),
-    );
+    push(&mut text, &format!("{} {}", style.mark(status), style.status(status, &sanitize(&report.forecast.headline))));
     if !rows.is_empty() {
         text.push_str(&node_table(&rows, limit));
         push_rest(&mut text, rows.len(), limit);
