@@ -122,6 +122,7 @@ impl Notification {
         for part in content.lines.iter_mut().chain([&mut content.headline, &mut content.command]) {
             *part = shorten(&sanitize(part), MAX_LINE_CHARS);
         }
+        content.explanation = content.explanation.map(|explanation| explanation.map(sanitize).bounded());
         let mut text = vec![content.headline.clone()];
         text.extend(content.needs_action.then(|| "Action needed".to_owned()));
         text.extend(content.lines.iter().map(|line| format!("- {line}")));

@@ -487,7 +487,7 @@ mod tests {
         let wanted = "\
 × worker2-x7k2m HELD (KubeletUnreachable) for 10m (01:20:00Z): worker2 rebooted, but an API server cannot reach a kubelet
   Cause: worker1 cannot reach the kubelet of worker2.
-  Effect: worker2 stays cordoned, and its evicted pods cannot return to it. No other node reboots until this is resolved.
+  Effect: worker2 stays cordoned, and its evicted pods can run only on other nodes. No other node reboots until this is resolved.
   Fix: this needs a new connection from that API server to that kubelet (`maint matrix`). If the run is still held after that, run `maint resume worker2-x7k2m`.
   Evidence: worker1 -> worker2: dial is 502, expected reachable
   node worker2, scope reboot, strategy drain, action pod, manual, requested by anna@desk (name not verified): kernel update

@@ -90,7 +90,23 @@ impl Maintenance {
     pub fn explain(&self) -> Option<Explanation> {
         let status = self.status.as_ref()?;
         let derived = explain_run(self.name(), &self.spec, status, &Circumstances::default())?;
-        Some(status.explanation.clone().unwrap_or(derived))
+        let cause = status.held_because().unwrap_or(&status.message);
+        let mut explanation =
+            status.explanation.clone().unwrap_or_else(|| Explanation { cause: cause.into(), ..derived });
+        if cause != status.message {
+            // A halt or a command has changed the message since.
+            explanation.effect = format!("{}. Latest status: {}", explanation.effect, status.message);
+        }
+        Some(explanation.bounded())
+    }
+}
+
+impl MaintenanceStatus {
+    /// The message with which a held run entered that phase.
+    pub(crate) fn held_because(&self) -> Option<&str> {
+        let at = self.held_at.as_ref().filter(|_| self.phase == Phase::Held)?;
+        let entry = self.timeline.iter().find(|entry| entry.phase == Phase::Held && entry.at == *at)?;
+        Some(&entry.message)
     }
 }
 
@@ -216,7 +232,7 @@ fn effect(node: &str, status: &MaintenanceStatus, is_held: bool, circumstances: 
     let state = match circumstances.is_cordoned.or(stored) {
         _ if is_held && status.cordon_off_at.is_some() => format!("{node} is not cordoned by maint"),
         Some(false) if is_held => format!("{node} is not cordoned by maint"),
-        Some(true) if is_drained => format!("{node} stays cordoned, and its evicted pods cannot return to it"),
+        Some(true) if is_drained => format!("{node} stays cordoned, and its evicted pods can run only on other nodes"),
         Some(true) => format!("{node} stays cordoned"),
         Some(false) => format!("{node} is schedulable"),
         None if is_held => format!("the run of {node} has not ended"),

@@ -29,6 +29,12 @@ pub(super) fn step(run: &mut Run<'_>) {
     if run.waits_for_unhalt("held") {
         return run.requeue_in(POLL_SECONDS);
     }
+    if run.status.message.starts_with("held; ")
+        && let Some(cause) = run.status.held_because().map(str::to_owned)
+    {
+        // The halt has ended.
+        run.status.message = cause;
+    }
     if failure::delete_pending_pod(run) {
         return;
     }

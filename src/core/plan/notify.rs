@@ -120,7 +120,7 @@ impl Run<'_> {
         let cancelled = Notification::new(MessageKind::Go, Severity::Warning, headline)
             .line(format!("{by} asked to cancel, but the run continues in case someone has acted"))
             .line(format!("{node} stays cordoned, and is verified if it comes back"))
-            .next_step(NextStep::optional("If nobody has acted, uncordon the node and end the run", abort))
+            .next_step(NextStep::required("If nobody has acted, uncordon the node and end the run", abort))
             .resolves(self.open_notifications(MessageKind::Go));
         self.notify(cancelled);
     }

@@ -55,9 +55,9 @@ impl<'a> Run<'a> {
         let headline = format!("the rolling reboot stopped before {}", list(&nodes, MAX_NODES));
         let after_end = |run: &&Maintenance| self.after_end(&run.metadata.name, false);
         let step = if nodes.len() > MAX_NODES {
-            NextStep::optional("To see the nodes that are left", "maint history")
+            NextStep::required("To see the nodes that are left", "maint history")
         } else {
-            NextStep::optional("To continue, with the same options", format!("maint reboot {}", nodes.join(" ")))
+            NextStep::required("To continue, with the same options", format!("maint reboot {}", nodes.join(" ")))
         };
         let stopped = Notification::new(MessageKind::BackedOut, Severity::Warning, headline)
             .line(why)

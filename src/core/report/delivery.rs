@@ -23,7 +23,7 @@ use crate::config::Severity;
 
 pub use crate::notification::is_resolved;
 pub use alerts::{AlertState, alerts, repeat_until};
-pub use layout::{Escape, Layout, Origin, fit, layout, verbatim};
+pub use layout::{Escape, Layout, Origin, fit, inert, layout, verbatim};
 pub use title::{TITLE_CHARACTERS, attention};
 
 /// Seconds to wait after each failed attempt. The last value repeats.

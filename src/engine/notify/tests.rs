@@ -145,7 +145,7 @@ fn held(headline: &str, line: &str) -> Notification {
         node: "worker2".to_owned(),
         explanation: Some(maint_core::api::Explanation {
             cause: "a; b".to_owned(),
-            effect: "c".to_owned(),
+            effect: "@c\n".to_owned(),
             remedy: "d".to_owned(),
             evidence: vec!["e".to_owned()],
             ..Default::default()

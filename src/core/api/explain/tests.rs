@@ -55,6 +55,18 @@ fn every_cause_of_a_held_or_failed_run_is_explained() {
 }
 
 #[test]
+fn a_held_run_keeps_its_cause_and_shows_a_later_halt() {
+    let at = "2026-11-30T01:00:00Z";
+    let mut status = json!({"phase": "Held", "outcome": "NodeNotBack", "message": "held; halted by anna", "heldAt": at,
+        "timeline": [{"at": at, "phase": "Held", "message": "gone"}]});
+    for stored in [Value::Null, json!({"cause": "gone", "effect": "it waits"})] {
+        status["explanation"] = stored;
+        let Explanation { cause, effect, .. } = run(&status).explain().expect("an explanation");
+        assert!(cause == "gone" && effect.ends_with(". Latest status: held; halted by anna"), "{cause}, {effect}");
+    }
+}
+
+#[test]
 fn a_run_takes_the_remedy_of_the_finding_that_stopped_it() {
     let finding =
         |reason: &str| json!({"gate": "g", "status": "block", "reason": reason, "message": reason.len().to_string()});

@@ -42,6 +42,18 @@ impl Explanation {
         }
     }
 
+    /// Changes the text of every part.
+    #[must_use]
+    pub fn map(&self, change: impl Fn(&str) -> String) -> Self {
+        Self {
+            headline: change(&self.headline),
+            cause: change(&self.cause),
+            effect: change(&self.effect),
+            remedy: change(&self.remedy),
+            evidence: self.evidence.iter().map(|line| change(line)).collect(),
+        }
+    }
+
     /// The lines below the headline, the same in the terminal, on the page and in notifications: `Cause:`, `Effect:`,
     /// `Fix:` and the first `Evidence:`. They are not sanitized.
     pub fn lines(&self) -> Vec<String> {

@@ -41,7 +41,7 @@ fn ready(sim: &mut Simulation) {
 #[rustfmt::skip]
 const RETURN: &[Row] = &[
     Row { name: "not back by its deadline", spec: reboot, setup: stays_down, events: &[], end: "Held NodeNotBack", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: HELD, text: "worker2 did not come back\nAction needed\n- Cause: the node is not Ready 1m40s after \
-         the action started.\n- Effect: worker2 stays cordoned, and its evicted pods cannot return to it. No other node reboots" },
+         the action started.\n- Effect: worker2 stays cordoned, and its evicted pods can run only on other nodes. No other node reboots" },
     Row { name: "back while held", spec: reboot, setup: stays_down, events: &[(Held, 2, power_loss)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: "started:info held:critical finished:info", text: " and verified" },
     Row { name: "Ready with an unchanged boot ID", spec: reboot, setup: does_not_reboot, events: &[], end: "Held NodeDidNotReboot", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: HELD, text: "the node is Ready, but its boot ID is unchanged after 1m40s" },
     Row { name: "the action failed, and no reboot came", spec: reboot, setup: |scene| { does_not_reboot(scene); scene.cluster.action_fails = true; }, events: &[], end: "Held ActionFailed", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: HELD, text: "the action reported failure and the boot ID is unchanged" },

@@ -34,7 +34,7 @@ const HOLD: &[Row] = &[
     Row { name: "during the rollback: the cordon is left", spec: reboot, setup: pods_stay, events: &[(Draining, 1, cancel), (BackingOut, 0, hold)], end: "Cancelled Cancelled", effects: CORDON_KEPT, node: "cordoned by maint", messages: BACKED_OUT, text: "cancelled by anna" },
     Row { name: "unreadable: waits, then the cordon is left", spec: reboot, setup: pods_stay, events: &[(Draining, 1, garble_hold)], end: "Failed HandoverTimeout", effects: CORDON_KEPT, node: "cordoned by maint", messages: BACKED_OUT, text: "the node stays cordoned: the hold is not a valid hold document" },
     Row { name: "after commit: verified, then held", spec: reboot, setup: healthy, events: &[(Returning, 1, hold)], end: "Held NodeOnHold", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: "started:info held:warning", text: "- Cause: verified, but anna put the node on hold until `maint release worker2`.\n- Effect: worker2 stays \
-         cordoned, and its evicted pods cannot return to it. No other node reboots until this is resolved.\n- Fix: when \
+         cordoned, and its evicted pods can run only on other nodes. No other node reboots until this is resolved.\n- Fix: when \
          the node may be used again: `maint release worker2`.\n- Details: `maint show worker2-1` (NodeOnHold)\nmaint \
          release worker2" },
     Row { name: "after commit, and release", spec: reboot, setup: healthy, events: &[(Returning, 1, hold), (Held, 3, release)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: "started:info held:warning finished:info", text: " and verified" },

@@ -92,7 +92,7 @@ fn a_broken_path_is_explained_in_the_record_and_on_a_phone() {
     assert_eq!(laid_out.title, "home: worker2 needs you: it rebooted, but API server worker1 cannot reach it");
     let expected = "\
 Cause: API server worker1 cannot open a connection to the kubelet on worker2. Every path worked when the run started.
-Effect: worker2 stays cordoned, and its evicted pods cannot return to it. No other node reboots until this is resolved.
+Effect: worker2 stays cordoned, and its evicted pods can run only on other nodes. No other node reboots until this is resolved.
 Fix: on worker2, run `sudo systemctl restart k3s` (without k3s, restart the kubelet). maint then continues by itself.
 Evidence: worker1 to worker2: broken: 500 with Audit-Id
 Details: `maint show worker2-1`, `maint explain KubeletUnreachable`";

@@ -119,7 +119,7 @@ pub fn fit(text: &str, bytes: usize, escape: Escape) -> String {
 }
 
 /// Escapes control characters, and breaks `@name`, `scheme://`, `www.` and `[text](target)`.
-fn inert(text: &str) -> String {
+pub fn inert(text: &str) -> String {
     let mut inert = String::new();
     for character in sanitize(text).chars() {
         let is_link = match character {

@@ -34,7 +34,7 @@ pub fn attention(entry: &OutboxEntry) -> Attention {
         _ if content.is_none() && !needs_action(entry) && urgency(entry) == Severity::Warning => Attention::Tomorrow,
         _ if !needs_action(entry) => Attention::Never,
         Ok(MessageKind::Go | MessageKind::PostCheck) => Attention::Now,
-        Ok(MessageKind::Approval) => Attention::BeforeWindow,
+        Ok(MessageKind::Approval | MessageKind::Forecast) => Attention::BeforeWindow,
         _ if is_outage => Attention::Now,
         _ => Attention::Tomorrow,
     };
@@ -83,6 +83,7 @@ mod tests {
             ("held", "warning", needs("NodeOnHold", ""), Attention::Tomorrow),
             ("go", "info", needs("", ""), Attention::Now),
             ("approval", "warning", needs("", ""), Attention::BeforeWindow),
+            ("forecast", "warning", needs("", ""), Attention::BeforeWindow),
             ("post-check", "warning", needs("", ""), Attention::Now),
             ("backed-out", "warning", needs("DrainDeadline", ""), Attention::Tomorrow),
             ("backed-out", "warning", needs("OtherNodeUnavailable", ""), Attention::Now),

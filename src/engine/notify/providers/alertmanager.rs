@@ -1,7 +1,7 @@
 //! Alertmanager's `POST /api/v2/alerts`. Each request has the current state of the alerts of one outbox.
 
 use maint_core::api::Time;
-use maint_core::report::delivery::{AlertState, Attempt, Subscription, alerts, layout, urgency, verbatim};
+use maint_core::report::delivery::{AlertState, Attempt, Subscription, alerts, inert, layout, urgency, verbatim};
 use serde_json::{Value, json};
 
 use super::{Context, Provider, Reply, Request};
@@ -38,7 +38,7 @@ impl Provider for Alertmanager {
 fn alert(state: &AlertState<'_>, context: &Context<'_>) -> Value {
     let entry = state.entry;
     let (laid_out, content) = (layout(entry, false, context.origin), entry.content.clone().unwrap_or_default());
-    let explanation = content.explanation.unwrap_or_default();
+    let explanation = content.explanation.unwrap_or_default().map(inert);
     json!({
         "labels": {
             "alertname": alert_name(&entry.kind),

@@ -1,7 +1,7 @@
 //! Webhooks that follow Standard Webhooks 1.0.
 
 use maint_core::config::Settings;
-use maint_core::report::delivery::{Attempt, Layout, Origin, attention, fit, layout, verbatim};
+use maint_core::report::delivery::{Attempt, Layout, Origin, attention, fit, inert, layout, verbatim};
 use reqwest::StatusCode;
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 use secrecy::{ExposeSecret, SecretString};
@@ -77,7 +77,7 @@ pub fn check_templates(settings: &Settings) -> Result<(), String> {
 fn event(notification: &Notification, origin: &Origin, layout: &Layout) -> Value {
     let entry = &notification.entry;
     let content = entry.content.clone().unwrap_or_default();
-    let explanation = content.explanation.unwrap_or_default();
+    let explanation = content.explanation.unwrap_or_default().map(inert);
     json!({
         "type": format!("maint.run.{}", entry.kind.replace('-', "_")),
         "timestamp": entry.created_at,
@@ -95,7 +95,7 @@ fn event(notification: &Notification, origin: &Origin, layout: &Layout) -> Value
             "needsAction": content.needs_action,
             "command": layout.command,
             "attention": attention(entry),
-            "headline": content.headline,
+            "headline": inert(&content.headline),
             "cause": explanation.cause,
             "effect": explanation.effect,
             "remedy": explanation.remedy,

@@ -86,7 +86,7 @@ async fn the_reference_library_verifies_the_webhook() {
             "id": "u.1/0/held", "record": "worker2-a", "node": "worker2", "kind": "backed-out", "severity": "critical",
             "text": "worker2 <!channel> & more", "cluster": "home", "title": "home: worker2 needs you: it <!channel> & more",
             "attention": "now", "headline": "worker2 <!channel> & more",
-            "cause": "a; b", "effect": "c", "remedy": "d", "evidence": ["e"],
+            "cause": "a; b", "effect": "@\u{200b}c\\n", "remedy": "d", "evidence": ["e"],
             "outcome": "NotVerified", "reason": "KubeletUnreachable", "needsAction": true,
             "command": "maint show worker2-a", "resolves": [],
         },
