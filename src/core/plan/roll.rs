@@ -47,7 +47,7 @@ impl<'a> Run<'a> {
     /// Reports the end of a roll. The first remaining request does so for all of them.
     pub(super) fn notify_roll_stopped(&mut self, why: &str) {
         let Some(place) = self.roll() else { return };
-        let remaining = roll::remaining(self.input.facts, place);
+        let remaining = roll::stopped(self.input.facts, place, self.input.now);
         if remaining.first().is_some_and(|first| first.metadata.name != self.name()) {
             return;
         }

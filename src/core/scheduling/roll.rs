@@ -30,9 +30,10 @@ pub enum Turn<'a> {
     Stopped(String),
 }
 
-/// Whether a run that was cancelled with this outcome leaves its roll, which continues without it.
+/// Whether a run that was cancelled with this outcome leaves its roll, which continues without it. A replaced
+/// request does not: the roll would not wait for its replacement, or stop if that fails.
 pub fn is_left_out(outcome: &str) -> bool {
-    matches!(outcome.parse(), Ok(Outcome::Cancelled | Outcome::Superseded | Outcome::WishWithdrawn))
+    matches!(outcome.parse(), Ok(Outcome::Cancelled | Outcome::WishWithdrawn))
 }
 
 /// The requests of a roll, by position.
@@ -82,18 +83,29 @@ fn failure(run: &Maintenance) -> Option<String> {
     if run.phase.effective() == Phase::Held || run.held_at.is_some() {
         return Some(format!("the run on {node} was held ({name})"));
     }
+    if run.phase == Phase::Cancelled && run.outcome == Outcome::Superseded.as_str() {
+        return Some(format!("another request replaced the one for {node} ({name})"));
+    }
     let is_harmless = run.phase == Phase::Succeeded
         || (run.phase == Phase::Cancelled && (is_left_out(outcome) || outcome == Outcome::RollStopped.as_str()));
     (run.is_finished() && !is_harmless).then(|| format!("the run on {node} ended with {outcome} ({name})"))
 }
 
-/// The requests of the roll that have not had their turn and that no user has cancelled, in order. After the roll has
-/// stopped, these are the nodes that it did not reboot.
-pub fn remaining<'a>(facts: &'a Facts, roll: &Roll) -> Vec<&'a Maintenance> {
+/// The requests of the roll that have not had their turn and that no user has cancelled, in order.
+fn remaining<'a>(facts: &'a Facts, roll: &Roll) -> Vec<&'a Maintenance> {
     let remains = |run: &&Maintenance| {
         (run.phase == Phase::Pending && !run.request.is_cancelled) || run.outcome == Outcome::RollStopped.as_str()
     };
     members(facts, roll).into_values().filter(remains).collect()
+}
+
+/// The requests that end because the roll has stopped, in order. Those before the cause of the stop still start.
+pub fn stopped<'a>(facts: &'a Facts, roll: &Roll, now: Timestamp) -> Vec<&'a Maintenance> {
+    let is_stopped = |run: &Maintenance| {
+        run.is_finished()
+            || run.request.roll.as_ref().is_some_and(|place| matches!(turn(facts, place, now), Turn::Stopped(_)))
+    };
+    remaining(facts, roll).into_iter().skip_while(|run| !is_stopped(run)).collect()
 }
 
 /// The nodes that the roll will still reboot after the request `name` has left it, in order.

@@ -43,7 +43,8 @@ fn a_request_starts_only_after_the_earlier_ones_succeeded_or_were_left_out() {
         ("Draining Cancelled/Cancelled Pending Pending", 3, "after n1"),
         ("Succeeded Pending Pending Pending", 2, "now, since 99s"),
         ("Succeeded Cancelled/Cancelled Pending Pending", 3, "now, since 98s"),
-        ("Succeeded Cancelled/WishWithdrawn Cancelled/Superseded Pending", 4, "now, since 97s"),
+        ("Succeeded Cancelled/WishWithdrawn Cancelled/Cancelled Pending", 4, "now, since 97s"),
+        ("Cancelled/Superseded Pending Pending Pending", 2, "another request replaced the one for n1 (r8)"),
         ("Failed/DrainDeadline Pending Pending Pending", 4, "the run on n1 ended with DrainDeadline (r8)"),
         ("Cancelled/StartTimeout Pending Pending Pending", 2, "the run on n1 ended with StartTimeout (r8)"),
         ("Cancelled/RecordDeleted Pending Pending Pending", 2, "the run on n1 ended with RecordDeleted (r8)"),
@@ -79,4 +80,11 @@ fn the_queue_lists_a_roll_by_position() {
     let requests = facts.maintenances.valid().map(|run| (Request::from(run), run.node_name.as_str()));
     assert_eq!(Queue::new(&facts, &settings, Some("n2"), now()).order(requests), ["n1", "n2", "n3", "n4"]);
     assert_eq!(continues_with(&facts, &place(2), "r7"), ["n1", "n3", "n4"]);
+}
+
+#[test]
+fn a_replaced_request_stops_only_the_later_ones() {
+    let facts = facts("Pending Cancelled/Superseded Cancelled/RollStopped Pending", 5);
+    let nodes: Vec<&str> = stopped(&facts, &place(4), now()).into_iter().map(|run| run.node_name.as_str()).collect();
+    assert_eq!(nodes, ["n3", "n4"]);
 }
