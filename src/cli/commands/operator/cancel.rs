@@ -66,7 +66,7 @@ impl Cancel {
 
     async fn cancel_one(&self, session: &Session, common: &Common, name: &str) -> anyhow::Result<Exit> {
         let mut run = session.maintenance(name).await?;
-        let mut effect = cancel_effect(&run, self.accept);
+        let mut effect = self.effect(session, &run);
         if matches!(run.phase(), Phase::Failed | Phase::Cancelled) {
             let facts = session.facts(after_end::SOURCES).await;
             let is_meant = |request: &&str| name == *request || name == run.spec.node_name;
@@ -84,7 +84,18 @@ impl Cancel {
         let ([run], facts) = (runs, session.facts(after_end::SOURCES).await);
         let message = with_notes(describe_cancel(&run, &confirmation, effect), notes(session, &facts, &run));
         print_result(common, run.name(), Field::Cancel, &command, &message, Some(confirmation.is_ok()))?;
-        Ok(Exit::Success)
+        Ok(if is_ignored_accept(&run) { Exit::Conflict } else { Exit::Success })
+    }
+
+    /// The effect of the cancel with this cluster's leader, or why it is rejected.
+    fn effect(&self, session: &Session, run: &Maintenance) -> Result<&'static str, String> {
+        // The release that stores rolls is also the first to abort an external action that has not failed.
+        let is_earlier = session.installation.published.as_ref().is_some_and(|leader| !leader.supports_rolls);
+        if self.accept && is_earlier && awaits_external(run) {
+            let hint = abort_hint(run);
+            return Err(format!("the leader is of an earlier release, which ignores --accept here\n  hint: {hint}"));
+        }
+        cancel_effect(run, self.accept)
     }
 
     /// Cancels what can be cancelled. The exit code is 0 only if no selected run continues.
@@ -177,7 +188,7 @@ impl Cancel {
         let plan = |run: Maintenance| {
             let returns =
                 run.phase().is_terminal() && returning_request(&facts, &run.spec.node_name) == Some(run.name());
-            let effect = if returns { Ok(DOES_NOT_RETURN) } else { cancel_effect(&run, self.accept) };
+            let effect = if returns { Ok(DOES_NOT_RETURN) } else { self.effect(session, &run) };
             (run, effect)
         };
         Ok((runs.into_iter().map(plan).collect(), idle))
@@ -221,6 +232,28 @@ fn takes_effect(run: &Maintenance) -> bool {
     run.phase() != Phase::Succeeded && (!run.phase().is_committed() || awaits_accept)
 }
 
+/// Whether the leader has answered a `cancel --accept` without ending the run.
+fn is_ignored_accept(run: &Maintenance) -> bool {
+    run.spec.cancel.as_ref().is_some_and(|command| command.accept) && !takes_effect(run)
+}
+
+/// Whether the run waits for an external action that has not reported a failure.
+fn awaits_external(run: &Maintenance) -> bool {
+    let has_failed = run.status.as_ref().is_some_and(|status| status.action_failure.is_some());
+    run.phase() == Phase::Returning && run.spec.action == Action::External && !has_failed
+}
+
+/// How to end such a run with a leader of an earlier release. `maint done` works only once.
+fn abort_hint(run: &Maintenance) -> String {
+    let name = run.name();
+    let first = if run.spec.action_done.is_some() {
+        "wait until the run is Held".to_owned()
+    } else {
+        format!("run `maint done {name} --failed`")
+    };
+    format!("if the action will not happen, {first}, and then run `maint cancel {name} --accept`")
+}
+
 /// Rereads the runs until the leader has handled the cancel in the spec of each.
 pub async fn confirm_cancels(session: &Session, runs: &mut [Maintenance]) -> Result<(), Unconfirmed> {
     await_leader(session, runs, is_handled).await
@@ -241,6 +274,9 @@ pub fn describe_cancel(run: &Maintenance, confirmation: &Result<(), Unconfirmed>
     };
     if can_abort(run) && run.spec.cancel.as_ref().is_some_and(|command| !command.accept) {
         text.extend(["\n  to uncordon the node and end the run: maint cancel ", run.name(), " --accept"]);
+    }
+    if is_ignored_accept(run) && awaits_external(run) {
+        text.extend(["\n  hint: ", abort_hint(run).as_str()]);
     }
     if may_still_act(run) {
         text.extend(["\n  warning: ", MAY_STILL_ACT]);
@@ -298,5 +334,31 @@ pub(super) fn cancel_effect(maintenance: &Maintenance, accept: bool) -> Result<&
         Phase::Pending => Ok("the run ends Cancelled, and the node was not changed"),
         phase if is_before_commit(phase) => Ok("the run rolls back and ends Cancelled"),
         _ => Ok("the run is NOT cancelled: it is already committed and continues until the node is verified"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use maint_core::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
+
+    use super::*;
+
+    #[test]
+    fn an_accept_that_is_acknowledged_without_effect_fails_and_names_the_next_step() {
+        let accept = OperatorCommand {
+            by: "anna".into(),
+            at: "2026-11-30T01:00:00Z".into(),
+            accept: true,
+            ..OperatorCommand::default()
+        };
+        let rows = [("Returning", true, true), ("Returning", false, false), ("Cancelled", true, false)];
+        for (phase, is_heard, is_ignored) in rows {
+            let (action, cancel) = ("external".into(), Some(accept.clone()));
+            let mut run = Maintenance::new("r", MaintenanceSpec { action, cancel, ..MaintenanceSpec::default() });
+            let heard_cancel = is_heard.then(|| accept.clone());
+            run.status = Some(MaintenanceStatus { phase: phase.into(), heard_cancel, ..MaintenanceStatus::default() });
+            let has_hint = describe_cancel(&run, &Ok(()), "").contains("maint done r --failed");
+            assert_eq!((is_ignored_accept(&run), has_hint), (is_ignored, is_ignored), "{phase} {is_heard}");
+        }
     }
 }
