@@ -52,6 +52,9 @@ pub struct RebootRow {
     pub result: RebootResult,
     /// The name of its Maintenance, if it has one.
     pub run: Option<String>,
+    /// Whether a user cancelled its request.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub cancelled: bool,
     /// With `--dry-run`: whether the run could start and complete.
     pub verdict: Option<Verdict>,
     /// With `--tonight`: when the run can start.
@@ -78,6 +81,9 @@ impl RebootReport {
         let others = if skipped == 0 { String::new() } else { format!(", {skipped} rebooted otherwise") };
         let blocked = self.nodes.iter().filter_map(|row| row.begins.as_ref()).filter(|at| at.when == Begin::Blocked);
         let blocked = blocked.count();
+        let cancelled = self.nodes.iter().filter(|row| row.result == RebootResult::Stopped && row.cancelled).count();
+        let (unfinished, rebooted) = (with(RebootResult::Unfinished), succeeded + skipped);
+        let done = format!("{succeeded} of {all} rebooted and verified{others}");
         match self.verdict() {
             Some(Verdict::Clear) => (Status::Pass, format!("CLEAR: {all} would be rebooted; nothing was requested")),
             Some(Verdict::Blocked) => (Status::Block, "BLOCKED: nothing was requested".to_owned()),
@@ -86,11 +92,15 @@ impl RebootReport {
                 (Status::Warn, format!("QUEUED {all}, but {blocked} cannot start yet"))
             }
             None if queued == total => (Status::Pass, format!("QUEUED {all}")),
-            None if queued > 0 => (Status::Block, format!("STOPPED: {queued} of {all} queued")),
-            None if succeeded + skipped == total => {
-                (Status::Pass, format!("DONE: {succeeded} of {all} rebooted and verified{others}"))
+            None if unfinished > 0 && unfinished + queued + rebooted + cancelled == total => {
+                (Status::Warn, format!("UNFINISHED: {done} so far; see `maint status`"))
             }
-            None => (Status::Block, format!("STOPPED: {succeeded} of {all} rebooted and verified{others}")),
+            None if queued > 0 => (Status::Block, format!("STOPPED: {queued} of {all} queued")),
+            None if rebooted == total => (Status::Pass, format!("DONE: {done}")),
+            None if rebooted > 0 && rebooted + cancelled == total => {
+                (Status::Warn, format!("DONE: {done}, {cancelled} cancelled"))
+            }
+            None => (Status::Block, format!("STOPPED: {done}")),
         }
     }
 }
@@ -104,4 +114,38 @@ pub fn reboot(report: &RebootReport, style: Style) -> String {
         rows.push([row.node.as_str(), action, row.result.as_str(), run, row.message.as_str()].map(sanitize).to_vec());
     }
     format!("{} {}\n{}", style.mark(status), style.status(status, &headline), table(&rows))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::RebootResult::{NotRequested, Queued, Stopped, Succeeded, Unfinished};
+    use super::*;
+
+    #[test]
+    fn the_headline_says_stopped_only_if_the_roll_has_stopped() {
+        // The results, whether a user cancelled the second node, and the headline.
+        let rows = [
+            ([Succeeded, Stopped, Succeeded], true, "DONE: 2 of 3 nodes rebooted and verified, 1 cancelled"),
+            ([Succeeded, Stopped, Succeeded], false, "STOPPED: 2 of 3"),
+            ([Succeeded, Stopped, NotRequested], true, "STOPPED: 1 of 3"),
+            ([Succeeded, Unfinished, Queued], false, "UNFINISHED: 1 of 3"),
+            ([Succeeded, Unfinished, NotRequested], false, "STOPPED: 1 of 3"),
+        ];
+        for (results, cancelled, expected) in rows {
+            let row = |result| RebootRow {
+                node: "n".to_owned(),
+                action: None,
+                result,
+                run: None,
+                cancelled: false,
+                verdict: None,
+                begins: None,
+                message: String::new(),
+            };
+            let mut nodes = results.map(row).to_vec();
+            nodes[1].cancelled = cancelled;
+            let (_, headline) = RebootReport::new(nodes, Timestamp::UNIX_EPOCH).headline();
+            assert!(headline.starts_with(expected), "{headline}");
+        }
+    }
 }

@@ -27,6 +27,9 @@ const NODES: [&str; 2] = ["worker1", "worker2"];
 /// Updates a Maintenance. The number is the poll count, starting at 1.
 type Leader = Box<dyn FnMut(&mut Value, usize) + Send>;
 
+/// Changes the cluster, or injects a fault.
+type Event = Box<dyn FnOnce(&mut Inner) + Send>;
+
 /// What happens at the requests of a subcommand.
 #[derive(Default)]
 struct Script {
@@ -36,6 +39,8 @@ struct Script {
     /// The values that another client writes to kured's lock just before the next writes.
     locks: Vec<Option<String>>,
     writes: Vec<String>,
+    /// What happens just before the write with this number, starting at 1.
+    event: Option<(usize, Event)>,
     /// Whether the leader has published that it supports rolls.
     supports_rolls: bool,
 }
@@ -52,6 +57,15 @@ fn start() -> Timestamp {
 
 fn maintenance_key(name: &str) -> ObjectKey {
     ObjectKey::new("maint.dev", "maintenances", "", name)
+}
+
+fn maintenance_of_worker2(name: &str, phase: &str) -> Value {
+    json!({
+        "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance",
+        "metadata": {"name": name, "uid": name, "creationTimestamp": "2026-11-30T00:50:00Z"},
+        "spec": {"nodeName": "worker2", "scope": "reboot", "action": "pod", "trigger": "manual"},
+        "status": status(phase, ""),
+    })
 }
 
 fn kured_key() -> ObjectKey {
@@ -137,14 +151,39 @@ impl Cluster {
         self
     }
 
+    /// Applies a fault to the write with this number, starting at 1.
+    pub fn fault_at_write(self, number: usize, fault: Fault) -> Self {
+        let event: Event = Box::new(move |inner: &mut Inner| {
+            inner.faults.on_next(CLIENT, fault);
+        });
+        self.script().event = Some((number, event));
+        self
+    }
+
+    /// Cancels this Maintenance for worker2 at the first write. Unless it exists by then, it is created.
+    pub fn cancelled_later(self, name: &'static str) -> Self {
+        let event: Event = Box::new(move |inner: &mut Inner| {
+            if inner.store.object(&maintenance_key(name)).is_none() {
+                inner.store.seed(maintenance_of_worker2(name, "Cancelled"), start()).expect("a known kind");
+            }
+            inner.store.edit(&maintenance_key(name), |maintenance: &mut Value| {
+                maintenance["spec"]["cancel"] = json!({"by": "ben", "at": "2026-11-30T01:00:00Z"});
+            });
+        });
+        self.script().event = Some((1, event));
+        self
+    }
+
+    /// Adds a Maintenance for worker2 that was cancelled earlier.
+    pub fn cancelled(self, name: &str) -> Self {
+        self.maintenance(name, "Cancelled").edit(&maintenance_key(name), |maintenance| {
+            maintenance["spec"]["cancel"] = json!({"by": "ben", "at": "2026-11-30T00:55:00Z"});
+        })
+    }
+
     /// Adds a Maintenance for worker2.
     pub fn maintenance(self, name: &str, phase: &str) -> Self {
-        self.with(json!({
-            "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance",
-            "metadata": {"name": name, "uid": name, "creationTimestamp": "2026-11-30T00:50:00Z"},
-            "spec": {"nodeName": "worker2", "scope": "reboot", "action": "pod", "trigger": "manual"},
-            "status": status(phase, ""),
-        }))
+        self.with(maintenance_of_worker2(name, phase))
     }
 
     /// Installs kured, with this lock.
@@ -251,6 +290,10 @@ impl Script {
         }
         if request.is_mutating() && request.parameter("dryRun").is_empty() {
             self.writes.push(line);
+            let count = self.writes.len();
+            if let Some((_, event)) = self.event.take_if(|(number, _)| *number == count) {
+                event(inner);
+            }
             if let Some(lock) = self.locks.pop() {
                 inner.store.edit(&kured_key(), |kured| set_lock(kured, lock.as_deref()));
             }

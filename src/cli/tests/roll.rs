@@ -1,6 +1,7 @@
 //! Tests `maint reboot` for several nodes and with `--tonight`.
 
 use maint_core::config::Settings;
+use maint_sim::faults::Fault::{LoseRequest, LoseResponse};
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, status};
@@ -85,16 +86,40 @@ async fn a_roll_that_no_leader_picks_up_is_cancelled_from_its_end() {
 
 #[tokio::test(start_paused = true)]
 async fn a_roll_that_is_not_stored_leaves_out_a_node_whose_request_was_cancelled() {
-    let cluster = Cluster::new().maintenance("tonight", "Pending").leader(|maintenance: &mut Value, _| {
-        if maintenance["metadata"]["name"] == "tonight" {
-            maintenance["spec"]["cancel"] = json!({"by": "ben", "at": "2026-11-30T01:00:00Z"});
-        } else {
-            maintenance["status"] = status("Succeeded", "Proven");
-        }
-    });
-    let result = reboot(&cluster, &["--all", "--action", "pod"], "", Interrupts::none()).await;
-    assert_eq!(result, (Exit::NeedsAttention, String::new()));
-    assert_eq!(cluster.created(&["tonight"])["spec"]["nodeName"], "worker1");
+    let rows = [
+        (first_ends("Succeeded").maintenance("w", "Pending").cancelled_later("w"), Exit::NeedsAttention, 1),
+        (first_ends("Succeeded").cancelled_later("w"), Exit::NeedsAttention, 1),
+        (first_ends("Succeeded").cancelled("w"), Exit::Success, 2),
+    ];
+    for (cluster, exit, runs) in rows {
+        let result = reboot(&cluster, &["--all", "--action", "pod"], "", Interrupts::none()).await;
+        assert_eq!((result, cluster.writes().len()), ((exit, String::new()), runs));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_ctrl_c_cancels_and_only_requests_that_have_not_started() {
+    // Whether the signal is SIGTERM, the phase of the second run, and whether that is cancelled.
+    let rows =
+        [(false, "Pending", true), (false, "Draining", false), (false, "Returning", false), (true, "Pending", false)];
+    for (terminates, phase, cancels) in rows {
+        let cluster = Cluster::new().with_rolls().leader(move |maintenance: &mut Value, _| {
+            let is_first = maintenance["spec"]["roll"]["position"] == 1;
+            maintenance["status"] = status(if is_first { "Settling" } else { phase }, "");
+        });
+        let (exit, text) = reboot(&cluster, &["--all", "--action", "pod"], POD, Interrupts::after(2, terminates)).await;
+        let found = (exit, cluster.writes().len());
+        assert_eq!(found, (Exit::Interrupted, 2 + usize::from(cancels)), "{terminates} {phase}: {text}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_roll_is_stored_even_if_the_last_response_is_lost() {
+    for (fault, is_stored) in [(LoseResponse, true), (LoseRequest, false)] {
+        let cluster = Cluster::new().with_rolls().fault_at_write(2, fault);
+        let (exit, text) = reboot(&cluster, &["--all", "--action", "pod", "--detach"], POD, Interrupts::none()).await;
+        assert_eq!((exit == Exit::Success, cluster.specs().len() == 2), (is_stored, is_stored), "{text}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

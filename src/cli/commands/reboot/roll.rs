@@ -22,6 +22,8 @@ use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 /// The number of random characters in the ID of a roll.
 const ID_LENGTH: usize = 10;
+/// How many of a node's newest Maintenances are searched for a cancel.
+const MAX_SEARCHED: usize = 50;
 
 /// Who starts the runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,7 +72,7 @@ pub(super) async fn run(
     interrupts: Interrupts,
 ) -> anyhow::Result<Exit> {
     let rows = targets.iter().map(|target| target.row(RebootResult::NotRequested, None, "")).collect();
-    let mut progress = Progress { session, common, targets, rows, stored: Vec::new() };
+    let mut progress = Progress { session, common, targets, rows, stored: Vec::new(), cancelled: Vec::new() };
     // A closed pipe counts as success elsewhere, but here nodes may be left out.
     let result =
         Box::pin(progress.run(mode, interrupts)).await.map_err(|error| match error.downcast::<std::io::Error>() {
@@ -101,12 +103,22 @@ struct Progress<'a> {
     rows: Vec<RebootRow>,
     /// The request of each target, if the roll is stored.
     stored: Vec<Maintenance>,
+    /// If it is not: the Maintenances of the targets that were cancelled before this command began.
+    cancelled: Vec<String>,
 }
 
 impl Progress<'_> {
     async fn run(&mut self, mode: Mode, mut interrupts: Interrupts) -> anyhow::Result<Exit> {
         let (session, targets) = (self.session, self.targets);
-        if mode != Mode::Local {
+        if mode == Mode::Local {
+            for target in targets {
+                // The prompt may have been open for long.
+                let was_open =
+                    |name: &str| target.pending.iter().any(|run| run.name() == name && run.spec.cancel.is_none());
+                let names = cancelled_runs(session, target).await?;
+                self.cancelled.extend(names.into_iter().filter(|name| !was_open(name)));
+            }
+        } else {
             if !self.store(&mut interrupts).await? {
                 return Ok(Exit::Interrupted);
             }
@@ -132,7 +144,7 @@ impl Progress<'_> {
                 },
             };
             let name = maintenance.name();
-            self.rows[index] = target.row(RebootResult::Unfinished, Some(name), format!("see: maint show {name}"));
+            self.rows[index] = unfinished(target, name);
             terminal::stderr(&format!(
                 "{} of {}: requested {name} with action {} (Ctrl-C lets this run continue and starts no other)\n",
                 index + 1,
@@ -143,7 +155,8 @@ impl Progress<'_> {
             let ended = watcher.watch(None).await?;
             interrupts = watcher.into_interrupts();
             let continues = self.record(index, name, &ended);
-            if !continues {
+            let keeps_rest = matches!(ended, WatchEnd::Interrupted(_)) && interrupts.was_terminated();
+            if !continues && !keeps_rest {
                 // Before the current run is cancelled for lack of a leader, which would let the next one start.
                 self.end_after(index, matches!(ended, WatchEnd::Interrupted(_) | WatchEnd::NoLeader)).await;
             }
@@ -175,7 +188,7 @@ impl Progress<'_> {
             return Err(in_progress(running));
         }
         let (id, size) = (session.rng.suffix(ID_LENGTH), i64::try_from(targets.len())?);
-        for ((position, target), row) in (1..).zip(targets).zip(&mut self.rows) {
+        for (index, (position, target)) in (1..).zip(targets).enumerate() {
             if interrupts.is_pending().await {
                 return Ok(false);
             }
@@ -186,9 +199,14 @@ impl Progress<'_> {
             };
             let pending: Vec<Maintenance> =
                 active.iter().filter(|run| run.spec.node_name == spec.node_name).cloned().collect();
-            "the request failed".clone_into(&mut row.message);
-            let created = create(session, &spec, &target.node, &pending).await?;
-            *row = target.row(RebootResult::NotRequested, Some(created.name()), "never starts: the roll is incomplete");
+            "the request failed".clone_into(&mut self.rows[index].message);
+            let created = match create(session, &spec, &target.node, &pending).await {
+                Ok(created) => created,
+                Err(error) if position == size => self.find_last(&spec).await.ok_or(error)?,
+                Err(error) => return Err(error),
+            };
+            let why = "never starts: the roll is incomplete";
+            self.rows[index] = target.row(RebootResult::NotRequested, Some(created.name()), why);
             self.stored.push(created);
         }
         for (row, stored) in self.rows.iter_mut().zip(&self.stored) {
@@ -196,6 +214,16 @@ impl Progress<'_> {
             row.message = stored.spec.roll.as_ref().map(ToString::to_string).unwrap_or_default();
         }
         Ok(true)
+    }
+
+    /// Looks for the last request after its creation has failed. Unless it is found, the fate of all is unknown: the
+    /// write may still take effect, and it completes the roll.
+    async fn find_last(&mut self, spec: &MaintenanceSpec) -> Option<Maintenance> {
+        for row in &mut self.rows {
+            row.result = RebootResult::Unfinished;
+            row.message = format!("starts if the last request was stored; to prevent it: maint cancel {}", row.node);
+        }
+        self.session.unfinished().await.ok()?.into_iter().find(|run| run.spec.roll == spec.roll)
     }
 
     /// Requests a run of a roll that is not stored. Returns `None` if the node has rebooted or was cancelled meanwhile.
@@ -206,13 +234,11 @@ impl Progress<'_> {
             *row = target.row(RebootResult::Skipped, None, "it has rebooted since this command started");
             return Ok(None);
         }
-        for earlier in target.pending.iter().filter(|earlier| earlier.spec.cancel.is_none()) {
-            let current = session.maintenances.get(earlier.name()).await;
-            if current.map_err(|error| explain(error, Permission::READ))?.is_some_and(|run| run.spec.cancel.is_some()) {
-                let why = "its request was cancelled since this command started";
-                *row = target.row(RebootResult::Stopped, Some(earlier.name()), why);
-                return Ok(None);
-            }
+        let names = cancelled_runs(session, target).await?;
+        if let Some(name) = names.iter().find(|name| !self.cancelled.contains(name)) {
+            let why = "its request was cancelled since this command started";
+            *row = RebootRow { cancelled: true, ..target.row(RebootResult::Stopped, Some(name.as_str()), why) };
+            return Ok(None);
         }
         *row = target.row(RebootResult::Stopped, None, "the request failed");
         create(session, &target.spec, &node, &pending).await.map(Some)
@@ -235,6 +261,7 @@ impl Progress<'_> {
     }
 
     /// Waits for the end of the stored requests after this one. Unless this process `cancels` them, the leader ends them.
+    /// The watcher may lag behind the leader, so some may have started. Those continue.
     async fn end_after(&mut self, index: usize, cancels: bool) {
         let session = self.session;
         let Some(rest) = self.stored.get_mut(index + 1..).filter(|rest| !rest.is_empty()) else { return };
@@ -242,14 +269,22 @@ impl Progress<'_> {
         let mut ours = Vec::new();
         // From the last, so that none gets its turn meanwhile.
         for ((run, target), row) in rest.iter_mut().zip(targets).zip(rows.iter_mut()).rev() {
-            if let Ok(Some(current)) = session.maintenances.get(run.name()).await {
+            let current = session.maintenances.get(run.name()).await.ok().flatten();
+            let is_known = current.is_some();
+            if let Some(current) = current {
                 *run = current;
             }
-            *row = target.row(RebootResult::NotRequested, Some(run.name()), "the rolling reboot has stopped");
-            if cancels && !run.phase().is_terminal() && run.spec.cancel.is_none() {
+            *row = unfinished(target, run.name());
+            if cancels && run.phase() == Phase::Pending && run.spec.cancel.is_none() {
                 let command = session.command(&target.spec.author(), run);
                 match send(session, run.name(), Field::Cancel, &command).await {
-                    Ok(()) => ours.push(run.name().to_owned()),
+                    Ok(()) => {
+                        ours.push(run.name().to_owned());
+                        if is_known {
+                            let why = "the rolling reboot has stopped";
+                            *row = target.row(RebootResult::NotRequested, Some(run.name()), why);
+                        }
+                    }
                     Err(error) => {
                         let why =
                             format!("NOT cancelled, so it still starts ({error}); run `maint cancel {}`", run.name());
@@ -259,16 +294,18 @@ impl Progress<'_> {
             }
         }
         // Without a response, they end once a leader handles them.
-        let _ = await_leader(session, rest, |run| run.phase().is_terminal()).await;
+        let _ = await_leader(session, rest, |run| run.phase() != Phase::Pending).await;
         for ((run, target), row) in rest.iter().zip(targets).zip(rows) {
             if run.phase().is_terminal() {
                 let is_ours = run.phase() == Phase::Cancelled && ours.iter().any(|name| name == run.name());
                 let ended = finished(target, run);
                 *row = RebootRow { result: if is_ours { RebootResult::NotRequested } else { ended.result }, ..ended };
+            } else if run.phase() != Phase::Pending {
+                *row = unfinished(target, run.name());
             }
         }
         let facts = session.facts(after_end::SOURCES).await;
-        for run in rest.iter() {
+        for run in rest.iter().filter(|run| matches!(run.phase(), Phase::Pending | Phase::Cancelled)) {
             let is_cancelled = run.spec.cancel.is_some() || ours.iter().any(|name| name == run.name());
             for note in after_end::notes(session, &facts, run.name(), is_cancelled) {
                 // The result matters more than a failure to print a note.
@@ -276,6 +313,17 @@ impl Progress<'_> {
             }
         }
     }
+}
+
+/// The names of the node's newest Maintenances that a user has cancelled.
+async fn cancelled_runs(session: &Session, target: &Target) -> anyhow::Result<Vec<String>> {
+    let runs = session.newest(Some(target.spec.node_name.as_str()), MAX_SEARCHED).await?.runs;
+    Ok(runs.iter().filter(|run| run.spec.cancel.is_some()).map(|run| run.name().to_owned()).collect())
+}
+
+/// The row of a run whose end was not observed.
+fn unfinished(target: &Target, name: &str) -> RebootRow {
+    target.row(RebootResult::Unfinished, Some(name), format!("see: maint show {name}"))
 }
 
 fn outcome(run: &Maintenance) -> &str {
@@ -291,5 +339,6 @@ fn finished(target: &Target, run: &Maintenance) -> RebootRow {
         _ => RebootResult::Stopped,
     };
     let message = run.status.as_ref().map_or("", |status| status.message.as_str());
-    target.row(result, Some(run.name()), format!("{} ({}): {message}", run.phase(), outcome(run)))
+    let row = target.row(result, Some(run.name()), format!("{} ({}): {message}", run.phase(), outcome(run)));
+    RebootRow { cancelled: run.phase() == Phase::Cancelled && outcome(run) == Outcome::Cancelled.as_str(), ..row }
 }

@@ -28,6 +28,7 @@ impl Target {
             action: self.action.action,
             result,
             run: run.map(str::to_owned),
+            cancelled: false,
             verdict: None,
             begins: self.begins.clone(),
             message: message.into(),
