@@ -21,15 +21,20 @@ sed "s|@BUSYBOX@|$(<"$STATE/busybox.reference")|" "$HERE/manifests/maint-0.1.0.t
 echo "https://$HUB_ADDRESS:8443/slack" >"$user/overlay/slack-url"
 mv "$user/maint/deploy" "$user/current"
 git -C "$ROOT" archive "$RELEASE" deploy | tar -x -C "$user/maint"
+# Both runs avoid the leader's node, because a hand-over of 0.1.0 can stall for ten minutes.
+kubectl cordon worker2
 apply_overlay released
+kubectl uncordon worker2
 kubectl apply --server-side -f "$user/maint/deploy/kured/rbac.yaml"
 install_kured
 wait_until 300 released check
-released reboot worker3 --action pod --yes
+first=worker3
+[[ $(leader_node) != "$first" ]] || first=worker1
+released reboot "$first" --action pod --yes
 before=$(boot_id worker2)
 start_slow_run pod released
 records=$(record_ids)
-finished=$(latest_run worker3 | jq '.status | {phase, outcome, timeline}')
+finished=$(latest_run "$first" | jq '.status | {phase, outcome, timeline}')
 
 rm -r "$user/maint/deploy"
 mv "$user/current" "$user/maint/deploy"
@@ -41,8 +46,8 @@ run_has worker2 '.outcome == "Proven" and .matrix.after == "9/9"'
 has_rebooted worker2 "$before"
 wait_until 30 notified "worker2 is rebooted and verified"
 has_records "$records"
-assert_equal "$(latest_run worker3 | jq '.status | {phase, outcome, timeline}')" "$finished"
-expect 0 "worker2.*worker3" maint history
+assert_equal "$(latest_run "$first" | jq '.status | {phase, outcome, timeline}')" "$finished"
+expect 0 "worker2.*$first" maint history
 
 run_documented base/README.md "--take-ownership"
 wait_until 240 is_clear
