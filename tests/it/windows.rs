@@ -1,6 +1,6 @@
 //! Tests `maint windows`.
 
-use crate::support::{assert_run, folder, maint};
+use crate::support::{DUMP, assert_run, folder, maint};
 
 const TEXT: &str = r#"
 mode = "auto"
@@ -49,4 +49,12 @@ fn defaults_to_the_system_clock() {
     assert!(run.stdout.contains("(local clock)\n"), "{run}");
     let odd = maint(&["windows", "--at", "tomorrow"]);
     assert_eq!(odd.code, 2, "{odd}");
+}
+
+#[test]
+fn plan_has_no_latest_start_in_a_window_that_is_always_open() {
+    let text = "mode = 'auto'\nwindows = [{ name = 'always', cron = '@daily', end = '24:00', zone = 'UTC' }]";
+    let (_folder, path) = folder(&[("maint.toml", text)]);
+    let run = maint(&["plan", "worker2", "--from", DUMP, "--config", &format!("{path}/maint.toml")]);
+    assert!(run.stdout.contains("window always is open\n"), "{run}");
 }

@@ -41,7 +41,7 @@ pub struct StartTime {
     pub occurrence: Option<String>,
     /// The earliest start.
     pub at: Option<Timestamp>,
-    /// The latest start in that window occurrence.
+    /// The latest start in that window occurrence; `None` if the window stays open for more than a week.
     pub latest_start: Option<Timestamp>,
     /// A description for users.
     pub message: String,
@@ -162,31 +162,32 @@ fn in_windows(settings: &Settings, pool: Option<&Pool>, at: Timestamp, blocked: 
         WindowState::Closed(_) => None,
     };
     if let Some(open) = open.as_ref().filter(|open| !blocked && at <= open.latest_start) {
-        let zone = &open.occurrence.zone;
-        let message = format!(
-            "when the gates pass: window {} is open, latest start {}",
-            open.occurrence.window,
-            local_and_utc(open.latest_start, zone)
-        );
+        let latest_start = open.has_end.then_some(open.latest_start);
+        let latest = latest_start.map(|at| format!(", latest start {}", local_and_utc(at, &open.occurrence.zone)));
+        let message =
+            format!("when the gates pass: window {} is open{}", open.occurrence.window, latest.unwrap_or_default());
         return StartTime {
             occurrence: Some(open.occurrence.id()),
             at: Some(at),
-            latest_start: Some(open.latest_start),
+            latest_start,
             ..StartTime::of(Begin::Now, message)
         };
     }
     match schedule.next_start(at) {
         Some((occurrence, latest)) => {
+            let closes = matches!(schedule.state(occurrence.starts_at), WindowState::Open(open) if open.has_end);
+            let latest_start = closes.then_some(latest);
+            let latest = latest_start.map(|at| format!("; latest start {}", local_and_utc(at, &occurrence.zone)));
             let message = format!(
-                "not before {}, when window {} opens; latest start {}",
+                "not before {}, when window {} opens{}",
                 local_and_utc(occurrence.starts_at, &occurrence.zone),
                 occurrence.window,
-                local_and_utc(latest, &occurrence.zone)
+                latest.unwrap_or_default()
             );
             StartTime {
                 occurrence: Some(occurrence.id()),
                 at: Some(occurrence.starts_at),
-                latest_start: Some(latest),
+                latest_start,
                 ..StartTime::of(Begin::Window, message)
             }
         }
