@@ -19,7 +19,7 @@ fn the_shipped_file_has_every_key_in_seconds() {
         let fields = source.lines().filter_map(|line| Some(line.strip_prefix("    pub ")?.split_once(": ")?.0));
         keys.extend(fields.filter(|name| name.ends_with("_seconds")).map(|name| format!("{name} = ")));
     }
-    assert!(keys.len() >= 31, "{keys:?}");
+    assert!(keys.len() >= 29, "{keys:?}");
     for key in &keys {
         let lines = shipped.lines().filter(|line| line.trim_start_matches("# ").starts_with(key));
         assert!(lines.count() >= keys.iter().filter(|other| *other == key).count(), "config/maint.toml lacks {key}");

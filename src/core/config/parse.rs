@@ -278,7 +278,8 @@ fn syntax_error(error: &toml::de::Error, text: &str) -> ConfigError {
     let line = text.lines().nth(position(text, error.span.start).0 - 1).unwrap_or_default();
     let lookalike = line.chars().find(|c| matches!(c, '\u{a0}' | '\u{2018}'..='\u{201f}'));
     let help = lookalike.map(|c| format!("replace U+{:04X} in this line with a plain space or quote", u32::from(c)));
-    ConfigError { help: error.help.or(help), ..error }
+    let fence = line.starts_with("```").then(|| "remove this line, which marks code in Markdown".to_owned());
+    ConfigError { help: error.help.or(help).or(fence), ..error }
 }
 
 /// Converts a TOML or serde error, and suggests the closest key for an unknown one.

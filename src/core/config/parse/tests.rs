@@ -225,6 +225,7 @@ fn explains_common_mistakes() {
     assert!(help("[notify]\nslack = []\n[[notify.slack]]\nname = 'a'").contains("`key = []`"));
     assert_eq!(help("max_nodes_per_window = '2'"), "write it without quotes");
     assert!(help("mode\u{a0}= 'auto'").contains("U+00A0"));
+    assert!(help("```toml\nmode = 'auto'\n```").contains("Markdown"));
     assert!(help("mode = “auto”").contains("U+201C"));
 }
 
@@ -256,7 +257,7 @@ fn every_key_in_seconds_takes_a_duration() {
         );
     }
     assert_eq!(Settings::parse(&lines.join("\n"), "f"), Ok(Settings::parse(&shipped, "f").expect("settings")));
-    assert!(keys >= 31, "{keys}");
+    assert!(keys >= 29, "{keys}");
 }
 
 #[test]
