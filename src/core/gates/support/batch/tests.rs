@@ -115,6 +115,8 @@ const ROWS: &[(&str, fn(&mut World))] = &[
     ("an instance manager under its budget", |w| {
         w1(w, TargetPods)["metadata"]["namespace"] = json!("longhorn-system");
         w1(w, TargetPods)["metadata"]["labels"] = json!({"longhorn.io/component": "instance-manager", "longhorn.io/node": "w1"});
+        // Its budget is routine and changes no finding. The grace period shows that the pod is counted.
+        w1(w, TargetPods)["spec"]["terminationGracePeriodSeconds"] = json!(60);
     }),
     ("a budget", |w| w.of(PodDisruptionBudgets).push(budget("web", 6, 6, 6))),
     ("a degraded StatefulSet", |w| {
