@@ -94,7 +94,7 @@ macro_rules! reason_table {
         PostCheckRed: Cluster, Perhaps, "the reported problems to be fixed, or a user to accept the post-check";
         /// A post-check is in progress.
         PostCheckRunning: Cluster, Yes, "the post-check to finish";
-        /// A node has rebooted since it was last verified.
+        /// A node has not been verified since it booted.
         PostCheckMissing: Cluster, Perhaps, "a post-check by the service, or a run that verifies the node";
         /// The leader's own pod runs on the target and cannot move away.
         LeaderOnTarget: Target, Perhaps, "a Ready maint replica on another node";
@@ -130,7 +130,7 @@ macro_rules! reason_table {
         TooManyUnavailable: Cluster, Perhaps, "the other nodes to be Ready and uncordoned, and their runs to finish";
         /// The node may not be down together with the node of another run.
         ParallelRunConflict: Cluster, Yes, "the other run to finish";
-        /// Another existing node holds kured's lock.
+        /// Another node holds kured's lock.
         KuredLockHeld: Cluster, Perhaps, "the holder to release the lock";
         /// kured's lock annotation cannot be read.
         KuredLockUnreadable: Cluster, No, "a valid lock annotation (`maint lock show`)";
