@@ -40,6 +40,13 @@ pub struct Note {
     pub objects: Vec<String>,
 }
 
+impl Note {
+    /// The note as one line that names at most `limit` objects.
+    pub fn line(&self, limit: usize) -> String {
+        format!("note: {}: {}", self.message, crate::text::list(&self.objects, limit))
+    }
+}
+
 impl NoteKind {
     fn message(self, node: &str) -> String {
         match self {

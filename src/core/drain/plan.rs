@@ -157,6 +157,11 @@ impl DrainPlan {
         self.budgets_with(BudgetVerdict::Now).filter(|budget| budget.checked_by.is_none()).count()
     }
 
+    /// Returns the warnings that no note summarizes.
+    pub fn other_warnings(&self) -> impl Iterator<Item = &Warning> {
+        self.warnings.iter().filter(|warning| !warning.kind.has_note())
+    }
+
     /// Returns the budgets with this verdict.
     pub fn budgets_with(&self, verdict: BudgetVerdict) -> impl Iterator<Item = &BudgetSummary> {
         self.budgets.iter().filter(move |budget| budget.verdict == verdict)

@@ -215,8 +215,9 @@ fn plan(run: &Run<'_>, findings: &[Finding]) -> Vec<String> {
             let drain = DrainPlan::of(&view, settings.run.drain_timeout_seconds);
             // A gate reports some of the drain's warnings too.
             let is_new = |message: &str| !findings.iter().any(|finding| finding.message.contains(message));
-            let own = drain.warnings.iter().filter(|warning| is_new(&warning.message));
+            let own = drain.other_warnings().filter(|warning| is_new(&warning.message));
             warnings.extend(own.map(|evidence| format!("warning: {} {}", evidence.object, evidence.message)));
+            warnings.extend(drain.notes.iter().map(|note| note.line(MAX_PODS)));
             let pods =
                 drain.waves.iter().flat_map(|wave| &wave.pods).map(|pod| format!("{}/{}", pod.namespace, pod.name));
             let pods = (drain.planned() > 0).then(|| format!("evicts {}", list(pods, MAX_PODS)));

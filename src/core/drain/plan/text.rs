@@ -69,14 +69,14 @@ impl fmt::Display for DrainPlan {
                 writeln!(f, "  {}/{} ({})", pod.namespace, pod.name, pod.why)?;
             }
         }
-        for warning in self.warnings.iter().filter(|warning| !warning.kind.has_note()) {
+        for warning in self.other_warnings() {
             writeln!(f, "warning: {} {}", warning.object, warning.message)?;
             if !warning.remedy.is_empty() {
                 writeln!(f, "  {}", warning.remedy)?;
             }
         }
         for note in &self.notes {
-            writeln!(f, "note: {}: {}", note.message, note.objects.join(", "))?;
+            writeln!(f, "{}", note.line(usize::MAX))?;
         }
         Ok(())
     }
