@@ -31,11 +31,15 @@ impl Expiry {
 }
 
 /// A warning if an unattended run can start in the next window once the hold of `node` has ended, or without a node,
-/// the halt.
+/// the halt. Each pool has its own next window, and the warning names the last of them.
 pub fn early_end(settings: &Settings, node: Option<&Node>, until: Option<Timestamp>, now: Timestamp) -> Option<String> {
     let until = until.filter(|_| settings.mode != Mode::Observe)?;
-    let schedule = node.map_or_else(|| settings.schedule(), |node| settings.schedule_for(node));
-    let period = schedule.next_period(now).filter(|period| period.has_time_at(until))?;
+    let pools = match node {
+        Some(node) => vec![settings.pool_of(node)],
+        None => settings.pools.iter().map(Some).chain([None]).collect(),
+    };
+    let periods = pools.into_iter().filter_map(|pool| settings.schedule_of(pool).next_period(now));
+    let period = periods.filter(|period| period.has_time_at(until)).max_by_key(|period| period.ends_at)?;
     let ends_at = period.ends_at?;
     let (window, zone) = (&period.occurrence.window, &period.occurrence.zone);
     let when = if until <= period.occurrence.starts_at {
@@ -57,6 +61,24 @@ pub fn early_end(settings: &Settings, node: Option<&Node>, until: Option<Timesta
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_halt_must_cover_the_next_window_of_every_pool() {
+        let config = "mode = 'auto'
+windows = [
+  { name = 'early', days = ['tue'], start = '02:00', duration = '3h', zone = 'UTC' },
+  { name = 'late', days = ['sun'], start = '02:00', duration = '3h', zone = 'UTC' },
+]
+pools = [{ name = 'storage', selector = 'role=storage', windows = ['late'] }]";
+        let settings = Settings::parse(config, "f").expect("settings");
+        let at = |day: &str| format!("2026-{day}T12:00:00Z").parse::<Timestamp>().expect("a time");
+        let warning = |until: &str| early_end(&settings, None, Some(at(until)), at("11-29"));
+        for until in ["11-30", "12-02"] {
+            let text = warning(until).expect("a warning");
+            assert!(text.contains("window late") && text.ends_with(" --until 2026-12-06T05:00:00Z\n"), "{text}");
+        }
+        assert_eq!(warning("12-06"), None);
+    }
 
     #[test]
     fn warns_if_a_run_can_still_start_in_the_next_window() {

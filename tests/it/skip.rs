@@ -95,3 +95,35 @@ fn warns_of_a_hold_or_halt_that_ends_before_the_window() {
         assert_eq!(weekly().maint(&[command, &["--for", "1h", "--until", "2h"]].concat()).code, 2);
     }
 }
+
+fn with_run(phase: &str, change: impl FnOnce(&mut Value)) -> Api {
+    let mut run = json!({
+        "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance", "metadata": {"name": "worker1-a"},
+        "spec": {"nodeName": "worker1", "scope": "reboot", "action": "pod", "trigger": "manual"},
+        "status": {"phase": phase},
+    });
+    change(&mut run);
+    weekly().with_run(&run)
+}
+
+#[test]
+fn refuses_a_committed_run_and_warns_of_a_granted_action() {
+    let api = with_run("Returning", |_| {});
+    let run = api.maint(&["skip", "worker1"]);
+    assert!(run.code == 6 && run.stderr.contains("worker1-a (Returning) can no longer be stopped"), "{run}");
+    assert!(run.stdout.is_empty() && api.writes().is_empty(), "{run}");
+    let api = with_run("Acting", |run| run["status"]["offeredAt"] = json!("2026-11-30T01:00:00Z"));
+    let run = api.maint(&["skip", "worker1"]);
+    assert!(run.code == 0 && run.stdout.contains("warning: the action was already granted"), "{run}");
+}
+
+#[test]
+fn warns_that_a_hold_stops_a_rolling_reboot() {
+    for command in [&["skip", "worker1"][..], &["hold", "worker1", "--reason", "r"]] {
+        let api = with_run("Pending", |run| run["spec"]["roll"] = json!({"id": "r", "position": 2, "size": 3}));
+        let run = api.maint(command);
+        assert!(run.code == 0 && run.stdout.contains("also stops the nodes after it"), "{run}");
+        assert!(run.stdout.contains("maint cancel worker1"), "{run}");
+        assert!(!with_run("Pending", |_| {}).maint(command).stdout.contains("rolling"));
+    }
+}

@@ -6,11 +6,13 @@ use clap::Args;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Author, Hold as HoldDocument, Phase};
 use maint_core::facts::{Node, Restriction};
+use maint_core::text::quoted;
 use maint_engine::execute::WriteError;
 use serde_json::json;
 
 use crate::cli::author::Requester;
 use crate::cli::cluster::{Permission, Session, conflict, explain, is_before_commit, name_and_phase};
+use crate::cli::confirmation::{MAY_STILL_ACT, may_still_act};
 use crate::cli::expiry::{Expiry, early_end};
 use crate::cli::{Common, Exit, Failure, terminal};
 
@@ -134,7 +136,24 @@ fn describe_hold(node: &str, hold: &HoldDocument, maintenances: Option<&[Mainten
 pub(super) fn push_effects(text: &mut String, maintenances: &[Maintenance]) {
     for maintenance in maintenances {
         let _ = writeln!(text, "  {}: {}", name_and_phase(maintenance), hold_effect(maintenance.phase()));
+        if may_still_act(maintenance) {
+            let _ = writeln!(text, "    warning: {MAY_STILL_ACT}");
+        }
+        let can_cancel = is_before_commit(maintenance.phase());
+        if maintenance.spec.roll.is_some() && (can_cancel || is_past_hold(maintenance)) {
+            text.push_str("    warning: it is part of a rolling reboot, so the hold also stops the nodes after it\n");
+            if can_cancel {
+                let node = quoted(&maintenance.spec.node_name);
+                let _ = writeln!(text, "    hint: to leave out only this node: maint cancel {node}");
+            }
+        }
     }
+}
+
+/// Whether a hold cannot stop an unfinished run, and would only keep its node cordoned.
+pub(super) fn is_past_hold(maintenance: &Maintenance) -> bool {
+    let phase = maintenance.phase();
+    !is_before_commit(phase) && !matches!(phase, Phase::BackingOut | Phase::Settling)
 }
 
 /// The effect of a hold on a run in this phase.

@@ -10,9 +10,9 @@ use maint_core::text::quoted;
 use maint_core::windows::{Occurrence, Schedule, local};
 use serde_json::json;
 
-use super::hold::{place, push_effects};
+use super::hold::{is_past_hold, place, push_effects};
 use crate::cli::author::Requester;
-use crate::cli::cluster::{Session, name_and_phase};
+use crate::cli::cluster::{Session, conflict, name_and_phase};
 use crate::cli::{Common, Exit, Failure, terminal};
 
 /// Arguments of `skip`.
@@ -29,7 +29,8 @@ pub struct Skip {
 
 impl Skip {
     /// Runs the subcommand. A hold that already covers the window stays as it is.
-    /// Fails if the node does not exist, its next window is unknown or has no end, or the API server rejects the write.
+    /// Fails if the node does not exist, its next window is unknown or has no end, its run is already committed, or the
+    /// API server rejects the write.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let given = self.who.name()?;
         if self.reason.as_ref().is_some_and(|reason| reason.trim().is_empty()) {
@@ -38,6 +39,15 @@ impl Skip {
         let session = Session::open_for_writes(common).await?;
         let Author { by, username } = session.author(given).await;
         let (node, name) = (session.node(&self.node).await?, &self.node);
+        // A failure to list the runs is reported below, and does not prevent the hold.
+        if let Some(run) = session.active_of(name).await.unwrap_or_default().iter().find(|run| is_past_hold(run)) {
+            return Err(conflict(format!(
+                "cannot skip {name}, because {} can no longer be stopped; nothing was changed\n  hint: to see the run: \
+                 maint show {}",
+                name_and_phase(run),
+                quoted(run.name())
+            )));
+        }
         if session.installation.published.is_none() && !session.installation.is_configured() {
             return Err(self.refusal(Exit::Unknown, "the leader's windows are unknown").into());
         }
@@ -76,10 +86,12 @@ impl Skip {
             "opening": window, "changed": is_new,
         });
         common.print_result(&text, "Hold", fields)?;
+        // A run may have been committed since the first read.
+        let exit = if runs.iter().any(is_past_hold) { Exit::Conflict } else { Exit::Success };
         if let Err(error) = maintenances {
             terminal::stderr(&format!("on hold, but cannot list the affected runs: {error}\n"))?;
         }
-        Ok(Exit::Success)
+        Ok(exit)
     }
 
     fn refusal(&self, exit: Exit, why: &str) -> Failure {

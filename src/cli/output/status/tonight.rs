@@ -47,10 +47,13 @@ impl<'a> Boots<'a> {
 pub(super) fn ways_out(cluster: &HealthInput<'_>, forecast: &Forecast) -> Vec<NextStep> {
     let HealthInput { facts, settings, now, .. } = *cluster;
     let is_unattended = |node: &&NodeForecast| node.need.as_ref().is_some_and(|need| !need.is_manual());
-    let mut starts =
-        forecast.nodes.iter().filter(is_unattended).filter_map(|node| Some((node.node.as_str(), node.starts_at?)));
-    let Some((node, first)) = starts.next() else { return Vec::new() };
-    let last = starts.map(|(_, at)| at).fold(first, Timestamp::max);
+    let starts: Vec<(&str, Timestamp)> = forecast
+        .nodes
+        .iter()
+        .filter(is_unattended)
+        .filter_map(|node| Some((node.node.as_str(), node.starts_at?)))
+        .collect();
+    let Some(&(node, first)) = starts.first() else { return Vec::new() };
     let hours = |end: Timestamp| end.duration_since(now).as_hours() + 1;
     let (schedule, name) = (schedule_of(facts, settings, node), quoted(node));
     let own = schedule.period_at(first).and_then(|period| period.ends_at).map(|end| {
@@ -62,7 +65,10 @@ pub(super) fn ways_out(cluster: &HealthInput<'_>, forecast: &Forecast) -> Vec<Ne
         };
         NextStep::optional(format!("To keep {node} up"), command)
     });
-    let all = settings.schedule().period_at(last).and_then(|period| period.ends_at);
+    // No halt with an end covers a window that never closes.
+    let ends: Option<Vec<Timestamp>> =
+        starts.iter().map(|&(node, at)| schedule_of(facts, settings, node).period_at(at)?.ends_at).collect();
+    let all = ends.and_then(|ends| ends.into_iter().max());
     let all = all.map(|end| NextStep::optional("To keep all nodes up", format!("maint halt --for {}h", hours(end))));
     own.into_iter().chain(all).collect()
 }
