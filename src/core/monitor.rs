@@ -44,7 +44,7 @@ pub use conditions::{CONDITION_REASON, ConditionChange, NodeCondition};
 pub use dns::DnsHealth;
 pub use expected::expected_run;
 pub use reports::{acceptance, is_monitor_report, open, verdict_of};
-pub use warnings::can_forecast;
+pub use warnings::{MAX_FORECAST_NODES, can_forecast};
 
 /// The sources that every poll reads, to detect a node or API server that returned, the runs in flight, a halt and
 /// kured's lock.

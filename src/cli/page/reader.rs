@@ -8,6 +8,7 @@ use maint_core::api::{Moment, SourceId, Trigger, names};
 use maint_core::config::{Scope, Settings};
 use maint_core::gates::sources_of;
 use maint_core::health::HealthInput;
+use maint_core::monitor::MAX_FORECAST_NODES;
 use maint_core::preview::Forecast;
 use maint_core::state::installation::{Choice, Installation};
 use maint_core::state::{data_of, parse_api_servers};
@@ -35,8 +36,6 @@ const SCAN_TIMEOUT: Duration = Duration::from_secs(300);
 const CHECK_SECONDS: i64 = 60;
 /// In a larger cluster, the gates are evaluated for one node.
 const MAX_CHECKED_NODES: usize = 10;
-/// A forecast holds the pods of all nodes in memory, which a replica cannot afford in a larger cluster.
-const MAX_FORECAST_NODES: usize = 250;
 
 /// The cluster that the page shows.
 pub struct Source {

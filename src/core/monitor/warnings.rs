@@ -19,8 +19,8 @@ use crate::preview::{Expectation, Forecast, Need, NodeForecast, needs_gates};
 use crate::text::{list, quoted};
 use crate::windows::{Schedule, WindowState};
 
-/// The largest cluster for which the leader forecasts. A forecast holds the pods of all nodes in memory.
-const MAX_NODES: usize = 250;
+/// The largest cluster for which the service forecasts. A forecast holds the pods of all nodes in memory.
+pub const MAX_FORECAST_NODES: usize = 250;
 /// How long before a window a warning may be sent, in seconds.
 const NOTICE_SECONDS: i64 = 86_400;
 /// The seconds until the first forecast, so that a request that starts at once needs none, and between forecasts.
@@ -31,7 +31,7 @@ const MAX_LISTED: usize = 3;
 
 /// Whether the cluster is small enough for the leader to read all that a forecast needs.
 pub fn can_forecast(facts: &Facts) -> bool {
-    facts.nodes.known().is_some_and(|nodes| nodes.len() <= MAX_NODES)
+    facts.nodes.known().is_some_and(|nodes| nodes.len() <= MAX_FORECAST_NODES)
 }
 
 /// A node, and the finding that it needs a user for.
