@@ -129,11 +129,23 @@ pub struct Problem {
     pub since: Option<Timestamp>,
     /// The command that helps.
     pub next: NextStep,
+    /// The nodes and the reason, if the problem is that a gate blocks their requests.
+    #[serde(skip)]
+    pub blocked: Vec<(String, String)>,
 }
 
 impl Problem {
     fn new(kind: ProblemKind, level: Level, summary: impl Into<String>, next: NextStep) -> Self {
-        Self { kind, level, summary: summary.into(), details: Vec::new(), explanation: None, since: None, next }
+        Self {
+            kind,
+            level,
+            summary: summary.into(),
+            details: Vec::new(),
+            explanation: None,
+            since: None,
+            next,
+            blocked: Vec::new(),
+        }
     }
 
     fn detail(mut self, detail: impl Into<String>) -> Self {

@@ -194,3 +194,30 @@ fn usage_errors() {
         assert!(run.stderr.starts_with(expected), "{name}: {run}");
     }
 }
+
+#[test]
+fn names_the_next_attempt_after_a_backoff() {
+    let cancelled = |node: &str, boot: &str| {
+        let run = serde_json::json!({
+            "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance",
+            "metadata": {"name": format!("{node}-1"), "creationTimestamp": "2026-11-30T00:55:00Z"},
+            "spec": {"nodeName": node, "scope": "reboot", "action": "kured", "trigger": "unattended", "bootID": boot},
+            "status": {"phase": "Cancelled", "outcome": "Cancelled", "stepStartedAt": "2026-11-30T00:59:00Z"},
+        });
+        format!("---\n{run}\n")
+    };
+    let ((_dump, path), (_folder, config)) = (copied_dump(), night());
+    let runs = [
+        cancelled("worker1", "5d0a3c0e-7f5b-4a0c-9a52-1f6f1f0d6a11"),
+        cancelled("worker2", "a1b7e9c2-02c3-4f6e-8d0b-6f3f6b1c2b22"),
+    ];
+    fs::write(path.join("maintenances.yaml"), runs.concat()).expect("written");
+    let run = maint(&["plan", "--from", &path.display().to_string(), "--complete", "--config", &config]);
+    for part in [
+        "  worker1: blocked by longhorn-volumes",
+        "  worker1: next attempt at Mon 2026-11-30 01:05 UTC or later\n",
+        "  worker2: next attempt at Mon 2026-11-30 01:05 UTC\n",
+    ] {
+        assert!(run.stdout.contains(part), "{part}: {run}");
+    }
+}

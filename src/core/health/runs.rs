@@ -124,7 +124,8 @@ pub(super) fn blocked(input: &HealthInput<'_>) -> Vec<Problem> {
             NextStep::required("It does not resolve by itself; see", format!("maint explain {}", quoted(reason)));
         let first = maintenances.first().and_then(|first| blockers(first).find(|finding| finding.needs_fix()));
         let summary = format!("BLOCKED {}: {reason}", nodes_of(&maintenances));
-        Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next)
+        let blocked = maintenances.iter().map(|request| (request.spec.node_name.clone(), reason.to_owned())).collect();
+        Problem { blocked, ..Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next) }
             .explained(first.map(FindingStatus::explain))
     };
     by_reason.into_iter().map(problem).collect()

@@ -159,6 +159,15 @@ impl NodeForecast {
         StartTime { message: format!("{}{addition}", earliest.message), ..earliest.clone() }
     }
 
+    /// The next attempt in words, if the node is in a backoff. A blocker may delay it further.
+    pub fn after_backoff(&self, zone: &Zone) -> Option<String> {
+        let end = self.need.as_ref()?.backoff_ends?;
+        Some(match self.next_attempt {
+            Some(at) => format!("next attempt at {}", local(at, zone)),
+            None => format!("next attempt at {} or later", local(end, zone)),
+        })
+    }
+
     /// Whether a blocker has this reason.
     pub fn is_blocked_by(&self, reason: Reason) -> bool {
         self.blockers.iter().any(|blocker| blocker.finding.reason == reason)

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use maint_core::config::{Mode, Zone};
-use maint_core::preview::{Basis, Estimate, Expectation, Night, NightRun, NodeForecast, Obstacle};
+use maint_core::preview::{Basis, Estimate, Expectation, Forecast, Night, NightRun, NodeForecast, Obstacle};
 use maint_core::text::{count, duration, list, sanitize};
 use maint_core::windows::{local, local_and_utc};
 
@@ -35,6 +35,22 @@ pub(super) fn push_night(text: &mut String, report: &PlanOrderReport) {
     }
     for ((_, why), nodes) in left_out {
         push(text, &sanitize(&format!("  {}: {why}", list(nodes, MAX_NAMED_NODES))));
+    }
+    push_backoffs(text, forecast);
+}
+
+/// Prints the next attempt of each node in a backoff, unless the reason why it does not start has named it.
+fn push_backoffs(text: &mut String, forecast: &Forecast) {
+    let zone = forecast.time_zone();
+    let nodes = forecast.nodes.iter().filter(|node| node.obstacle.is_none() || node.next_attempt.is_none());
+    let lines: Vec<String> =
+        nodes.filter_map(|node| Some(format!("  {}: {}", node.node, node.after_backoff(&zone)?))).collect();
+    if !lines.is_empty() {
+        push(text, "");
+        push(text, "waiting after a run that did not reboot the node");
+    }
+    for line in lines {
+        push(text, &sanitize(&line));
     }
 }
 

@@ -8,7 +8,6 @@ use maint_core::config::Zone;
 use maint_core::gates::replace_node_name;
 use maint_core::preview::{Blocker, Expectation, NodeForecast, Obstacle};
 use maint_core::text::{duration, list};
-use maint_core::windows::local;
 use serde::Serialize;
 
 use super::{NodeRow, RunRow, StatusReport};
@@ -85,7 +84,8 @@ impl Overview {
             }
         };
         let mut notes = rolls(&report.runs);
-        notes.extend(grouped(forecasts.iter().filter_map(|node| note(node, &zone))));
+        notes.extend(grouped(forecasts.iter().copied().filter_map(note)));
+        notes.extend(grouped(forecasts.iter().filter_map(|node| backoff_note(node, &zone))));
         let mut states = grouped(report.nodes.iter().flat_map(states));
         states.sort_by_key(|note| std::cmp::Reverse(note.status));
         Self { rows: forecasts.iter().map(row).collect(), notes, states }
@@ -159,8 +159,8 @@ fn next(node: &NodeForecast, zone: &Zone, now: Timestamp) -> String {
     text.to_owned()
 }
 
-/// Why a node waits. A halt, a hold and the mode have lines of their own.
-fn note(node: &NodeForecast, zone: &Zone) -> Option<Note> {
+/// Why a node waits. A halt, a hold, the mode and a backoff have lines of their own.
+fn note(node: &NodeForecast) -> Option<Note> {
     let backoff = node.need.as_ref().and_then(|need| need.backoff_ends);
     let (text, next) = match (node.needs_fix().or_else(|| stopping(node)), backoff) {
         (Some(blocker), _) if blocker.is_intended() => return None,
@@ -173,19 +173,21 @@ fn note(node: &NodeForecast, zone: &Zone) -> Option<Note> {
             };
             (explanation.cause, hint.map(|hint| NextStep::required(advice, hint)))
         }
-        (None, Some(end)) => {
-            let at = node
-                .next_attempt
-                .map_or_else(|| format!("not before {}", local(end, zone)), |at| format!("at {}", local(at, zone)));
-            (format!("needs a reboot; next attempt {at}"), None)
-        }
         (None, None) if matches!(node.expected, Expectation::Waits | Expectation::NotNeeded) => {
             (node.message.clone(), None)
         }
-        (None, None) => return None,
+        (None, _) => return None,
     };
-    let status = if node.expected == Expectation::Starts { Status::NotApplicable } else { mark(node) };
-    (!text.is_empty()).then(|| Note { status, title: node.node.clone(), text, next })
+    (!text.is_empty()).then(|| Note { status: note_mark(node), title: node.node.clone(), text, next })
+}
+
+fn backoff_note(node: &NodeForecast, zone: &Zone) -> Option<Note> {
+    let text = format!("needs a reboot; {}", node.after_backoff(zone)?);
+    Some(Note { status: note_mark(node), title: node.node.clone(), text, next: None })
+}
+
+fn note_mark(node: &NodeForecast) -> Status {
+    if node.expected == Expectation::Starts { Status::NotApplicable } else { mark(node) }
 }
 
 fn states(node: &NodeRow) -> impl Iterator<Item = Note> {

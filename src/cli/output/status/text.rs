@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use maint_core::api::{Phase, Reason, Status};
-use maint_core::health::{Level, ProblemKind};
+use maint_core::health::{Level, Problem, ProblemKind};
 use maint_core::preview::NodeForecast;
 use maint_core::report::FindingReport;
 use maint_core::report::findings::{self, NodeFindings};
@@ -28,7 +28,9 @@ pub fn status(report: &StatusReport, style: Style) -> String {
 
 pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> String {
     let now = report.header.generated_at;
-    let (overview, problems) = (overview(report, style, limit), problems(&report.health, style, now));
+    let mut health = report.health.clone();
+    health.problems.retain(|problem| !has_notes(report, problem));
+    let (overview, problems) = (overview(report, style, limit), problems(&health, style, now));
     let parts = if report.health.level > Level::Warning { [problems, overview] } else { [overview, problems] };
     let mut text = parts.concat();
     if !report.runs.is_empty() {
@@ -53,6 +55,15 @@ pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> Strin
     }
     push(&mut text, &style.dim(&sanitize(&format!("{}, {}", report.source, now.strftime("%Y-%m-%dT%H:%M:%SZ")))));
     text
+}
+
+/// Whether the notes on the nodes already name the blocker of every node that a problem is about.
+fn has_notes(report: &StatusReport, problem: &Problem) -> bool {
+    let has_note = |(node, reason): &(String, String)| {
+        let blocker = report.forecast.node(node).and_then(NodeForecast::needs_fix);
+        blocker.is_some_and(|blocker| blocker.finding.reason.as_str() == reason.as_str())
+    };
+    !problem.blocked.is_empty() && problem.blocked.iter().all(has_note)
 }
 
 /// The headline with the nodes, and the notes on them.

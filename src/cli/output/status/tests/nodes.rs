@@ -1,5 +1,7 @@
 //! Tests the table of nodes and its notes.
 
+use maint_core::preview::{Blocker, NodeForecast};
+
 use super::*;
 use crate::cli::forecast::needs_only;
 
@@ -61,4 +63,58 @@ fn without_the_gates_a_node_has_a_need_but_no_start() {
     assert_eq!(forecast.headline, "The forecast is unknown: it is slow.");
     let node = forecast.node("worker2").expect("the node");
     assert_eq!((node.need.is_some(), node.expected, node.starts_at), (true, Expectation::Unknown, None));
+}
+
+fn lasting_blocker() -> Blocker {
+    let finding = Finding {
+        gate: GateId::Control,
+        status: Status::Block,
+        reason: Reason::LonghornLastReplicaOnTarget,
+        message: "it has the last replica".into(),
+        evidence: Vec::new(),
+        evidence_left_out: 0,
+        explanation: None,
+        parts: Vec::new(),
+        outlook: Some(Remediation { needs: "another replica".into(), heals: SelfResolving::No, wait_ends: None }),
+        observed_at: None,
+        since: None,
+    };
+    Blocker { finding, heals: SelfResolving::No, ends_in_time: false }
+}
+
+/// The text for a pending request of worker2, after a change to the forecast of that node.
+fn shown_with(request: Maintenance, change: impl FnOnce(&mut NodeForecast)) -> String {
+    let mut report = World::with_runs(vec![request]).report();
+    let node = report.forecast.nodes.iter_mut().find(|node| node.node == "worker2").expect("the node");
+    (node.expected, node.blockers) = (Expectation::Waits, Vec::new());
+    change(node);
+    status(&report, Style::PLAIN)
+}
+
+#[test]
+fn names_the_next_attempt_after_a_backoff_even_if_a_blocker_leads() {
+    let rows =
+        [(Vec::new(), Some(at("02:00:00")), "02:00 UTC\n"), (vec![lasting_blocker()], None, "01:40 UTC or later\n")];
+    for (blockers, next_attempt, time) in rows {
+        let is_blocked = !blockers.is_empty();
+        let shown = shown_with(maintenance("Pending", |_| {}), |node| {
+            node.need.as_mut().expect("a need").backoff_ends = Some(at("01:40:00"));
+            (node.blockers, node.next_attempt) = (blockers, next_attempt);
+        });
+        assert!(shown.contains(&format!("worker2: needs a reboot; next attempt at Mon 2026-11-30 {time}")), "{shown}");
+        assert_eq!(shown.contains("it has the last replica"), is_blocked, "{shown}");
+    }
+}
+
+#[test]
+fn states_a_lasting_blocker_once() {
+    // If the forecast does not have the blocker, the warning about the request states it.
+    for blockers in [vec![lasting_blocker()], Vec::new()] {
+        let has_note = !blockers.is_empty();
+        let request =
+            maintenance("Pending", |status| status.findings = vec![maintenance_of(&lasting_blocker().finding)]);
+        let shown = shown_with(request, |node| node.blockers = blockers);
+        assert_eq!(shown.contains("BLOCKED worker2: "), !has_note, "{shown}");
+        assert_eq!(shown.contains("worker2: it has the last replica"), has_note, "{shown}");
+    }
 }

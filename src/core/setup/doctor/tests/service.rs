@@ -65,6 +65,7 @@ impl Setup {
             details: Vec::new(),
             explanation: None,
             since: None,
+            blocked: Vec::new(),
             next,
         });
     }
