@@ -312,10 +312,6 @@ pub(super) const RULES: &[Rule] = &[
         check: |s| at_least(&["max_nodes_per_window"], s.max_nodes_per_window.into(), 1),
     },
     Rule {
-        help: "one window can open on several days and at several times, as with `cron = \"0 2,14 * * MON-FRI\"`",
-        check: windows::number,
-    },
-    Rule {
         help: "each window needs a unique kebab-case name, which identifies its occurrences and reports",
         check: |s| unique_names(&["windows"], "window", &s.windows, |window| &window.name),
     },

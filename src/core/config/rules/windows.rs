@@ -3,22 +3,12 @@
 use super::{Violations, path};
 use crate::config::{Settings, TimeOfDay, Window, WindowDuration};
 
-/// Every decision about a run expands all windows.
-const MAX_WINDOWS: usize = 256;
-
 /// Applies `problem` to every window and reports the results under `key`.
 fn check_windows<'s>(s: &'s Settings, key: &str, problem: impl Fn(usize, &'s Window) -> Option<String>) -> Violations {
     let windows = s.windows.iter().enumerate();
     windows
         .filter_map(|(index, window)| Some((path(&["windows", &index.to_string(), key]), problem(index, window)?)))
         .collect()
-}
-
-pub(super) fn number(s: &Settings) -> Violations {
-    check_windows(s, "name", |index, _| {
-        (index == MAX_WINDOWS)
-            .then(|| format!("is over the limit of {MAX_WINDOWS} windows; the file has {}", s.windows.len()))
-    })
 }
 
 pub(super) fn starts(s: &Settings) -> Violations {
@@ -83,12 +73,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_number_of_windows_is_limited() {
+    fn a_file_can_have_hundreds_of_windows() {
         let window = |index| format!("[[windows]]\nname = 'w{index}'\ndays = 1\nstart = 2\nend = 3\nzone = 'UTC'\n");
-        let parse = |count| Settings::parse(&(0..count).map(window).collect::<String>(), "f");
-        assert_eq!(parse(MAX_WINDOWS).expect("settings").windows.len(), MAX_WINDOWS);
-        let expected = "f:1538:8: `windows[256].name` is over the limit of 256 windows; the file has 300";
-        assert_eq!(parse(300).expect_err("too many").lines(), [expected]);
+        let settings = Settings::parse(&(0..300).map(window).collect::<String>(), "f").expect("settings");
+        assert_eq!(settings.windows.len(), 300);
     }
 
     #[test]
