@@ -70,6 +70,9 @@ pub struct NightWindow {
     pub latest_start: Timestamp,
     /// When it closes.
     pub ends_at: Timestamp,
+    /// When the adjacent windows have closed too, or `None` if one is always open.
+    #[serde(skip)]
+    pub closes_at: Option<Timestamp>,
     /// The window's time zone.
     #[serde(skip)]
     pub time_zone: Zone,
@@ -85,6 +88,7 @@ impl NightWindow {
             // An adjacent window is another occurrence, with its own limit and canary.
             latest_start: open.latest_start.min(after(open.occurrence.ends_at, -1)),
             ends_at: open.occurrence.ends_at,
+            closes_at: schedule.period_at(at).and_then(|period| period.ends_at),
             time_zone: open.occurrence.zone,
         })
     }

@@ -195,3 +195,18 @@ fn an_approval_request_gets_its_turn_or_its_blocker_from_the_forecast() {
     let blocked = expected_run(&evening.forecast(), "worker2");
     assert!(matches!(blocked, Some(ExpectedRun::Blocked(found)) if found.reason == Reason::TargetCordonedByOther));
 }
+
+#[test]
+fn the_headline_names_the_end_of_adjacent_windows() {
+    let window = |name: &str, start: &str, end: &str| {
+        format!("{{ name = '{name}', days = ['mon-sun'], start = '{start}', end = '{end}', zone = 'UTC' }}")
+    };
+    let rows = [(("02:00", "04:00", "06:00"), "Tonight 02:00-06:00 UTC: "), (("00:00", "12:00", "00:00"), "Now: ")];
+    for ((start, middle, end), expected) in rows {
+        let text = format!("mode = 'auto'\nwindows = [{}, {}]", window("a", start, middle), window("b", middle, end));
+        let mut evening = Evening::at(1, &["worker2"]);
+        evening.settings.windows = Settings::parse(&text, "test").expect("settings").windows;
+        let headline = evening.forecast().headline;
+        assert!(headline.starts_with(expected), "{headline}");
+    }
+}

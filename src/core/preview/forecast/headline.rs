@@ -117,7 +117,14 @@ pub(super) fn of(
 
 /// `Tonight 02:00-05:00 CET`, `Sat 2026-12-05 02:00-05:00 CET` or `Now, until Mon 05:00 CET`.
 fn name(window: &NightWindow, now: Timestamp) -> String {
-    let NightWindow { starts_at, ends_at, time_zone, .. } = window;
+    let NightWindow { starts_at, closes_at, time_zone, .. } = window;
+    let Some(ends_at) = closes_at else {
+        return if *starts_at <= now {
+            "Now".to_owned()
+        } else {
+            format!("From {}", local_time(*starts_at, time_zone))
+        };
+    };
     if *starts_at <= now {
         return format!("Now, until {}", local_time(*ends_at, time_zone));
     }
