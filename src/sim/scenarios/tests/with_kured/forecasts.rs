@@ -21,8 +21,8 @@ use crate::scenarios::transport;
 /// The first letter is the zone.
 const WORKERS: [&str; 3] = ["a1", "a2", "b1"];
 /// Minutes after 02:00, when every simulation starts. By `LATE`, all other runs have ended.
-const EVENING: i64 = 2;
-const BEFORE: i64 = 3;
+const EVENING: i64 = 3;
+const BEFORE: i64 = 4;
 const OPENS: i64 = 5;
 const LATE: i64 = 21;
 const CLOSES: i64 = 26;
@@ -30,6 +30,14 @@ const AFTER: i64 = 40;
 
 fn minute(minutes: i64) -> Timestamp {
     start_time() + jiff::SignedDuration::from_mins(minutes)
+}
+
+fn set_window(settings: &mut Settings, opens: i64, closes: i64) {
+    let text = format!(
+        "expected_duration_seconds = 120\n\
+         windows = [{{ name = 'night', days = ['mon'], start = '02:{opens:02}', end = '02:{closes:02}', zone = 'UTC' }}]"
+    );
+    settings.windows = Settings::parse(&text, "scenario").expect("valid").windows;
 }
 
 async fn until(sim: &Simulation, minutes: i64) {
@@ -120,7 +128,7 @@ impl Site {
     }
 
     fn configure(&self, settings: &mut Settings) {
-        scenario::window(settings, &format!("02:{OPENS:02}"), &format!("02:{CLOSES:02}"));
+        set_window(settings, OPENS, CLOSES);
         (settings.expected_duration_seconds, settings.max_nodes_per_window) = (120, self.nodes_per_window);
         settings.action.pod = defaults::settings(&scenario::SUCCESS).action.pod;
         if let Some(keys) = &self.pool {
@@ -276,9 +284,9 @@ fn notifications<'a>(result: &'a KuredResult, kind: &str) -> Vec<&'a str> {
 
 #[test]
 fn a_lasting_blocker_is_reported_once_before_the_window_by_any_leader() {
-    let configure = |settings: &mut Settings| scenario::window(settings, "02:40", "02:43");
+    let configure = |settings: &mut Settings| set_window(settings, 40, 43);
     let result = last_replica_on_n2(Request::None).run(1, configure, async |sim| {
-        until(sim, 19).await;
+        until(sim, 21).await;
         assert!(sim.mail.kinds().contains(&"forecast".to_owned()), "{:?}", sim.mail.notifications());
         super::super::unattended::restart(sim);
     });
@@ -293,7 +301,7 @@ fn a_lasting_blocker_is_reported_once_before_the_window_by_any_leader() {
 #[test]
 fn approval_requests_name_the_expected_start_or_the_blocker() {
     let configure = |settings: &mut Settings| {
-        scenario::window(settings, "02:05", "02:08");
+        set_window(settings, 5, 8);
         settings.mode = Mode::Approve;
     };
     let result = last_replica_on_n2(Request::Queued).run(1, configure, async |_| {});
