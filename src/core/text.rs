@@ -85,7 +85,8 @@ pub(crate) fn shorten_name(name: &str, limit: usize) -> String {
     if name.chars().count() <= limit {
         return name.to_owned();
     }
-    name.chars().take(limit.saturating_sub(1) / 2).chain(tail(name, limit / 2).chars()).collect()
+    let end = name.char_indices().nth(limit.saturating_sub(1) / 2).map_or(name.len(), |(at, _)| at);
+    format!("{}{}", name.split_at(end).0, tail(name, limit / 2))
 }
 
 /// The sentence with `it` in place of its subject, if that is `name`.

@@ -566,6 +566,35 @@ spec:
                       format: int64
                       nullable: true
                       type: integer
+                    explanation:
+                      description: >-
+                        The problem in separate parts, if the gate has more to say than the message and
+                        the reason do.
+                      nullable: true
+                      properties:
+                        cause:
+                          default: ""
+                          description: What maint found.
+                          type: string
+                        effect:
+                          default: ""
+                          description: What it means for the node and for other runs.
+                          type: string
+                        evidence:
+                          default: []
+                          description: The first few observations that support it.
+                          items:
+                            type: string
+                          type: array
+                        headline:
+                          default: ""
+                          description: What is wrong, in a few words.
+                          type: string
+                        remedy:
+                          default: ""
+                          description: What resolves it.
+                          type: string
+                      type: object
                     gate:
                       description: ID of the gate.
                       type: string
@@ -890,6 +919,33 @@ spec:
                 description: When maint observed that it had excluded the node from external load balancers.
                 nullable: true
                 type: string
+              explanation:
+                description: Why the run is held, has failed or could not start, in separate parts.
+                nullable: true
+                properties:
+                  cause:
+                    default: ""
+                    description: What maint found.
+                    type: string
+                  effect:
+                    default: ""
+                    description: What it means for the node and for other runs.
+                    type: string
+                  evidence:
+                    default: []
+                    description: The first few observations that support it.
+                    items:
+                      type: string
+                    type: array
+                  headline:
+                    default: ""
+                    description: What is wrong, in a few words.
+                    type: string
+                  remedy:
+                    default: ""
+                    description: What resolves it.
+                    type: string
+                type: object
               findings:
                 description: The latest findings that did not pass, worst first.
                 items:
@@ -926,6 +982,35 @@ spec:
                       format: int64
                       nullable: true
                       type: integer
+                    explanation:
+                      description: >-
+                        The problem in separate parts, if the gate has more to say than the message and
+                        the reason do.
+                      nullable: true
+                      properties:
+                        cause:
+                          default: ""
+                          description: What maint found.
+                          type: string
+                        effect:
+                          default: ""
+                          description: What it means for the node and for other runs.
+                          type: string
+                        evidence:
+                          default: []
+                          description: The first few observations that support it.
+                          items:
+                            type: string
+                          type: array
+                        headline:
+                          default: ""
+                          description: What is wrong, in a few words.
+                          type: string
+                        remedy:
+                          default: ""
+                          description: What resolves it.
+                          type: string
+                      type: object
                     gate:
                       description: ID of the gate.
                       type: string
@@ -1463,12 +1548,42 @@ spec:
                         stored only `text`.
                       nullable: true
                       properties:
+                        attention:
+                          description: "How soon: `now`, `before-window`, `tomorrow` or `none`. If it is empty, it follows from the kind and severity."
+                          type: string
                         command:
                           description: The command that helps.
                           type: string
                         expiresAt:
                           description: When an instruction stops being valid. It is not sent after that.
                           type: string
+                        explanation:
+                          description: The problem in separate parts. `lines` contains them too.
+                          nullable: true
+                          properties:
+                            cause:
+                              default: ""
+                              description: What maint found.
+                              type: string
+                            effect:
+                              default: ""
+                              description: What it means for the node and for other runs.
+                              type: string
+                            evidence:
+                              default: []
+                              description: The first few observations that support it.
+                              items:
+                                type: string
+                              type: array
+                            headline:
+                              default: ""
+                              description: What is wrong, in a few words.
+                              type: string
+                            remedy:
+                              default: ""
+                              description: What resolves it.
+                              type: string
+                          type: object
                         headline:
                           default: ""
                           description: The node and the verdict, such as `worker2 rebooted and verified`.
@@ -1481,6 +1596,9 @@ spec:
                         needsAction:
                           description: Whether the user has to act.
                           type: boolean
+                        node:
+                          description: The node of the run, if the notification is about one.
+                          type: string
                         outcome:
                           description: The outcome of the run, if it has one.
                           type: string
@@ -1841,7 +1959,7 @@ spec:
                 - round
                 type: object
               kind:
-                description: "`window`, `post-check`, `sweep`, `halt`, `dns` or `breaker`."
+                description: "`window`, `post-check`, `sweep`, `halt`, `dns`, `breaker` or `forecast`."
                 type: string
               window:
                 description: The window occurrence that the report covers. Set for kind `window`.
@@ -1936,6 +2054,35 @@ spec:
                           format: int64
                           nullable: true
                           type: integer
+                        explanation:
+                          description: >-
+                            The problem in separate parts, if the gate has more to say than the message and
+                            the reason do.
+                          nullable: true
+                          properties:
+                            cause:
+                              default: ""
+                              description: What maint found.
+                              type: string
+                            effect:
+                              default: ""
+                              description: What it means for the node and for other runs.
+                              type: string
+                            evidence:
+                              default: []
+                              description: The first few observations that support it.
+                              items:
+                                type: string
+                              type: array
+                            headline:
+                              default: ""
+                              description: What is wrong, in a few words.
+                              type: string
+                            remedy:
+                              default: ""
+                              description: What resolves it.
+                              type: string
+                          type: object
                         gate:
                           description: ID of the gate.
                           type: string
@@ -2034,12 +2181,42 @@ spec:
                         stored only `text`.
                       nullable: true
                       properties:
+                        attention:
+                          description: "How soon: `now`, `before-window`, `tomorrow` or `none`. If it is empty, it follows from the kind and severity."
+                          type: string
                         command:
                           description: The command that helps.
                           type: string
                         expiresAt:
                           description: When an instruction stops being valid. It is not sent after that.
                           type: string
+                        explanation:
+                          description: The problem in separate parts. `lines` contains them too.
+                          nullable: true
+                          properties:
+                            cause:
+                              default: ""
+                              description: What maint found.
+                              type: string
+                            effect:
+                              default: ""
+                              description: What it means for the node and for other runs.
+                              type: string
+                            evidence:
+                              default: []
+                              description: The first few observations that support it.
+                              items:
+                                type: string
+                              type: array
+                            headline:
+                              default: ""
+                              description: What is wrong, in a few words.
+                              type: string
+                            remedy:
+                              default: ""
+                              description: What resolves it.
+                              type: string
+                          type: object
                         headline:
                           default: ""
                           description: The node and the verdict, such as `worker2 rebooted and verified`.
@@ -2052,6 +2229,9 @@ spec:
                         needsAction:
                           description: Whether the user has to act.
                           type: boolean
+                        node:
+                          description: The node of the run, if the notification is about one.
+                          type: string
                         outcome:
                           description: The outcome of the run, if it has one.
                           type: string
