@@ -163,11 +163,11 @@ pub fn last_replica_stays(rules: &Rules, history: &History) -> Vec<Violation> {
 }
 
 /// Checks for a halt or a hold.
-pub(super) fn control(_: &Rules, objects: &Objects, _: &Value, node: &str) -> Vec<(&'static str, String)> {
+pub(super) fn control(_: &Rules, objects: &Objects, maintenance: &Value, node: &str) -> Vec<(&'static str, String)> {
     let mut found = Vec::new();
     if views::is_halted(objects) {
         found.push(("control", "maintenance is halted".to_owned()));
-    } else if views::node(objects, node).is_some_and(|node| object::annotation(node, views::HOLD).is_some()) {
+    } else if views::node(objects, node).is_some_and(|node| views::is_on_hold(node, maintenance)) {
         found.push(("control", "the node is on hold".to_owned()));
     }
     found

@@ -142,12 +142,12 @@ pub fn own_cordon_only(rules: &Rules, history: &History) -> Vec<Violation> {
 
 fn foreign_cordon(objects: &Objects, node: &Value) -> Option<String> {
     let Some((uid, _)) = views::owner(node) else { return Some("it has no owner annotation".to_owned()) };
-    if object::annotation(node, HOLD).is_some() {
-        return Some("it is on hold".to_owned());
-    }
     let Some(maintenance) = views::maintenances(objects).find(|maintenance| object::uid(maintenance) == uid) else {
         return Some(format!("its owner {uid} is not a Maintenance"));
     };
+    if views::is_on_hold(node, maintenance) {
+        return Some("it is on hold".to_owned());
+    }
     if maintenance.at("/status/node/wasUnschedulable").and_then(Value::as_bool) == Some(true) {
         return Some("it was cordoned before".to_owned());
     }

@@ -247,6 +247,15 @@ fn has_halt(map: &Value) -> bool {
     map.at("/data/halt").is_some_and(|halt| !halt.is_null())
 }
 
+/// Whether a node has a hold, other than one that had expired when this run started.
+pub fn is_on_hold(node: &Value, maintenance: &Value) -> bool {
+    let Some(text) = object::annotation(node, HOLD) else { return false };
+    let until = serde_json::from_str::<Value>(text).ok().and_then(|hold| object::time(&hold, "/until"));
+    let mut timeline = maintenance.at("/status/timeline").and_then(Value::as_array).into_iter().flatten();
+    let started = timeline.find(|entry| entry["phase"] == "Cordoning").and_then(|entry| object::time(entry, "/at"));
+    until.zip(started).is_none_or(|(until, started)| started < until)
+}
+
 /// Whether maintenance is halted.
 pub fn is_halted(objects: &Objects) -> bool {
     objects.get(&ObjectKey::new("", "configmaps", "maint", "maint-control")).is_some_and(|map| has_halt(map))
