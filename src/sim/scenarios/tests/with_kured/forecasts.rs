@@ -97,7 +97,9 @@ impl Site {
             let delay = match random.below(12) {
                 0 => Delay::Hold(None),
                 1 | 2 => Delay::Hold(Some(ends)),
-                3 | 4 if request != Request::Queued && (ends == AFTER || !has_backoff) => Delay::Backoff(ends),
+                3 | 4 if matches!(request, Request::Kured | Request::Annotation) && (ends == AFTER || !has_backoff) => {
+                    Delay::Backoff(ends)
+                }
                 5 => Delay::BarePod,
                 6 if NODES.contains(name) => Delay::LastReplica,
                 _ => Delay::None,
