@@ -21,6 +21,8 @@ const WAITING_SECONDS: i64 = 300;
 /// Within a stage, a request that waits for a slot is ahead only if it is older by this much. Among requests of about
 /// the same age, the first to be evaluated takes the slot.
 const SENIORITY_SECONDS: i64 = 3_600;
+/// Up to this many requests start in the order that the forecast shows. More would delay a start while each is evaluated.
+const ORDERED_REQUESTS: usize = 10;
 
 /// The reasons that apply to many requests at once, and say nothing about one node.
 const QUEUE_REASONS: &[Reason] = &[
@@ -52,6 +54,8 @@ struct View<'q, 'a> {
     topology: Topology<'a>,
     passing_since: Option<Timestamp>,
     groups: BTreeMap<Option<&'a str>, Group>,
+    /// Whether the queue is short enough for every request to keep its place.
+    is_ordered: bool,
 }
 
 /// Why `own` must wait, if so.
@@ -99,7 +103,8 @@ impl<'q, 'a> View<'q, 'a> {
             let changed_at = soaked.fold(open.occurrence.starts_at, Timestamp::max);
             groups.insert(pool.map(|pool| pool.name.as_str()), Group { open, changed_at });
         }
-        Self { queue, own, topology: fleet.topology(&own.node_name), passing_since, groups }
+        let is_ordered = queue.unattended().nth(ORDERED_REQUESTS).is_none();
+        Self { queue, own, topology: fleet.topology(&own.node_name), passing_since, groups, is_ordered }
     }
 
     /// Whether less than this time has passed since the group changed or this request's gates started to pass.
@@ -125,8 +130,10 @@ impl<'q, 'a> View<'q, 'a> {
         let is_on_leader = self.queue.leader == Some(self.own.node_name.as_str());
         let is_senior = is_on_leader || request.created.map(|at| after(at, SENIORITY_SECONDS)) < self.own.created;
         let has_conflict = request.blockers.iter().any(|reason| reason == Reason::ParallelRunConflict.as_str());
-        !request.blocked
-            || (is_senior && waits_in_queue(request) && !has_conflict && self.is_recent(group, BLOCKED_SECONDS))
+        // The stage may have opened after a run of another group, which a blocked request then held for a while.
+        let keeps_place = (is_senior && self.is_recent(group, BLOCKED_SECONDS))
+            || (self.is_ordered && self.groups.values().any(|any| self.is_recent(any, 2 * BLOCKED_SECONDS)));
+        !request.blocked || (keeps_place && waits_in_queue(request) && !has_conflict)
     }
 
     fn usage(&self) -> Usage<'a> {
