@@ -137,6 +137,12 @@ impl<'a> Fields<'a> {
         self.required(key, self.optional_i64(key))
     }
 
+    /// Reads a required 32-bit integer, so that sums and differences cannot overflow.
+    pub fn int32(&self, key: &str) -> Result<i64, Malformed> {
+        let value = self.i64(key)?;
+        i32::try_from(value).map(i64::from).map_err(|_| self.malformed(key, format!("is {value}, expected 32 bits")))
+    }
+
     /// Reads an optional RFC 3339 time. An empty string, which Longhorn writes, counts as unset.
     pub fn optional_time(&self, key: &str) -> Result<Option<Timestamp>, Malformed> {
         match self.optional_str(key)? {
