@@ -55,7 +55,7 @@ fn the_log_tells_each_run_and_is_quiet_afterward() {
     demo::runtime().expect("a runtime").block_on(async {
         let start = "2026-11-30T02:00:00Z".parse().expect("a time");
         let night = Demo::new(DemoScenario::named("smooth").expect("a scenario"), start, Pace::Unlimited, None);
-        night.run(&mut log).await.expect("the night ends");
+        Box::pin(night.run(&mut log)).await.expect("the night ends");
     });
     let lines: Vec<Value> = log.text().lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
     assert!(lines[0]["fields"]["version"].is_string() && lines[0]["fields"]["config_hash"].is_string(), "{}", lines[0]);

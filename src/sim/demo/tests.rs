@@ -33,8 +33,9 @@ fn start_time() -> Timestamp {
 fn run_demo(scenario: &DemoScenario, begin: Timestamp, pace: Pace) -> (Outcome, Vec<Line>, Vec<StoryLine>) {
     runtime().expect("a runtime").block_on(async {
         let mut collector = Collector::default();
-        let outcome =
-            Demo::new(scenario, begin, pace, None).run(&mut collector).await.expect("the output does not fail");
+        let outcome = Box::pin(Demo::new(scenario, begin, pace, None).run(&mut collector))
+            .await
+            .expect("the output does not fail");
         (outcome, collector.0, collector.1)
     })
 }

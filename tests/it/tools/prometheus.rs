@@ -228,7 +228,7 @@ fn every_dashboard_query_has_data_after_a_night() {
     demo::runtime().expect("a runtime").block_on(async {
         let start = "2026-11-30T02:00:00Z".parse().expect("a time");
         let night = Demo::new(DemoScenario::named("smooth").expect("a scenario"), start, Pace::Speed(100.0), None);
-        night.run(&mut Exporter(&night, pages.clone())).await.expect("the night ends");
+        Box::pin(night.run(&mut Exporter(&night, pages.clone()))).await.expect("the night ends");
     });
     prometheus.wait_for("maint_runs_total{result='Succeeded'} == 3 and on () maint_report_last_timestamp_seconds");
     let dashboard = read_text(&root().join("deploy/monitoring/dashboard.json"));
