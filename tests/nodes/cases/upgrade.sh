@@ -28,6 +28,12 @@ kubectl uncordon worker2
 kubectl apply --server-side -f "$user/maint/deploy/kured/rbac.yaml"
 install_kured
 wait_until 300 released check
+# The first holder of the Lease may not keep it.
+lease_is_renewed() {
+  kubectl -n "$NAMESPACE" get lease maint -o json |
+    jq -e '.spec | [.acquireTime, .renewTime] | map(.[:19] + "Z" | fromdate) | .[1] - .[0] > 5'
+}
+wait_until 120 lease_is_renewed
 first=worker3
 [[ $(leader_node) != "$first" ]] || first=worker1
 released reboot "$first" --action pod --yes
