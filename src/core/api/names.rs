@@ -22,6 +22,8 @@ pub const ANNOTATION_PROVEN: &str = "maint.dev/proven";
 pub const ANNOTATION_EXCLUDED: &str = "maint.dev/excluded-from-load-balancers";
 /// The node label that external load balancers respect, and the value that maint gives it.
 pub const LABEL_EXCLUDED: (&str, &str) = ("node.kubernetes.io/exclude-from-external-load-balancers", "true");
+/// Node taint with the effect `PreferNoSchedule` and no value: the node reboots after the one that is being drained.
+pub const TAINT_REBOOT_PENDING: &str = "maint.dev/reboot-pending";
 
 /// Pod annotation: "true" allows a drain to evict a pod that no controller would recreate.
 pub const ANNOTATION_EVICT: &str = "maint.dev/evict";

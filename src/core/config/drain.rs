@@ -10,6 +10,9 @@ pub use selector::PodSelection;
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct DrainSettings {
+    /// Steers replacement pods away from the nodes that still wait for their reboot, and lets pods affect the order.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub steer: bool,
     /// The first rule that selects a pod applies.
     pub rules: Vec<DrainRule>,
 }

@@ -95,6 +95,15 @@ pub struct Taint {
     pub added: Option<jiff::Timestamp>,
 }
 
+impl Taint {
+    /// Whether this is maint's own taint, [`names::TAINT_REBOOT_PENDING`]. With another effect or a value, it is not.
+    pub fn is_reboot_pending(&self) -> bool {
+        self.key == names::TAINT_REBOOT_PENDING
+            && self.effect == TaintEffect::PreferNoSchedule
+            && self.value.as_ref().is_none_or(String::is_empty)
+    }
+}
+
 impl Node {
     /// The owner annotation, if it is present and valid.
     pub fn owner(&self) -> Option<Owner> {
