@@ -48,6 +48,16 @@ canary:
 hooks:
   enabled: false
 
+# Starts the replacement of a Deployment's last Ready pod before that pod is evicted. See runbooks/guide/drain.md. This
+# grants `patch pods`, which needs the admission policies, and appends a drain rule for all pods. The first matching rule
+# applies, so a rule of your own needs `surge: true`.
+surge:
+  enabled: false
+
+# Steers evicted pods to nodes that have already rebooted, by a PreferNoSchedule taint on those that still wait.
+steering:
+  enabled: false
+
 # An autoscaler that keeps two CoreDNS replicas, for k3s. See deploy/coredns-floor/README.md.
 corednsFloor:
   enabled: false

@@ -10,3 +10,11 @@ patches:
       $patch: delete
       kind: any
       metadata: {name: any}
+  # Without its policy, the permission of ../surge could change the image of any pod.
+  - target:
+      kind: ClusterRole(Binding)?
+      name: maint-surge
+    patch: |
+      $patch: delete
+      kind: any
+      metadata: {name: any}

@@ -6,7 +6,7 @@
 # The chart has a copy, kept equal by `MAINT_BLESS=1 cargo test --test it deploy`, in which it replaces that condition
 # and some variables. `dyn` lets an expression compare all fields, including those of later Kubernetes releases.
 ---
-# Nodes: the cordon, maint's annotations and conditions, and the labels that kured would set.
+# Nodes: the cordon, maint's annotations, conditions and taint, and the labels that kured would set.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -29,6 +29,9 @@ spec:
     # Patterns for the keys of kured's --post-reboot-node-labels. Without any, all but reserved keys are allowed.
     - name: nodeLabels
       expression: "[]"
+    # Whether maint may add its taint. It may always remove it.
+    - name: steering
+      expression: "false"
     - name: labels
       expression: object.metadata.?labels.orValue({})
     - name: oldLabels
@@ -56,6 +59,14 @@ spec:
       expression: >-
         [object, oldObject].map(node, node.?status.?conditions.orValue([]).filter(condition,
         !(condition.type in ['MaintenancePlanned', 'MaintenanceInProgress', 'DrainInProgress', 'Drained'])))
+    - name: ownTaints
+      expression: >-
+        [object, oldObject].map(node, node.?spec.?taints.orValue([]).filter(taint,
+        taint.key == 'maint.dev/reboot-pending' && taint.effect == 'PreferNoSchedule'))
+    - name: otherTaints
+      expression: >-
+        [object, oldObject].map(node, node.?spec.?taints.orValue([]).filter(taint,
+        !(taint.key == 'maint.dev/reboot-pending' && taint.effect == 'PreferNoSchedule')))
   validations:
     - reason: Forbidden
       messageExpression: >-
@@ -75,11 +86,18 @@ spec:
         key in ['labels', 'annotations', 'managedFields', 'resourceVersion', 'generation'] ||
         dyn(object).metadata[?key] == dyn(oldObject).metadata[?key]))
     - reason: Forbidden
-      message: maint may change only `unschedulable` in a node's spec; do it as a user
+      message: maint may change only `unschedulable` and its own taint in a node's spec; do it as a user
       expression: >-
+        size(variables.otherTaints[0]) == size(variables.otherTaints[1]) &&
+        variables.otherTaints[1].all(taint, taint in variables.otherTaints[0]) &&
         [dyn(object).spec, dyn(oldObject).spec].all(fields, fields.all(key,
-        key in ['unschedulable'] ||
+        key in ['unschedulable', 'taints'] ||
         dyn(object).spec[?key] == dyn(oldObject).spec[?key]))
+    - reason: Forbidden
+      message: >-
+        maint may add its taint only for steering, and without a value; set steering.enabled, or apply deploy/steering
+      expression: >-
+        variables.ownTaints[0].all(taint, taint in variables.ownTaints[1] || variables.steering && !has(taint.value))
     - reason: Forbidden
       message: maint may change only its own conditions in a node's status; do it as a user
       expression: >-
@@ -337,6 +355,69 @@ metadata:
   name: maint-pods
 spec:
   policyName: maint-pods
+  validationActions: [Deny]
+---
+# The pods of workloads: one label, whose move releases a pod from its ReplicaSet or gives it back. Only ../surge grants
+# the permission. A policy does not see the pod's node, so it cannot require the cordon.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: maint-surge
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: ["*"]
+        operations: [UPDATE]
+        resources: [pods]
+  matchConditions:
+    - name: is-the-service
+      expression: >-
+        request.userInfo.?username.orValue('').matches('^system:serviceaccount:[^:]+:maint$') &&
+        authorizer.group('maint.dev').resource('maintenances').subresource('status').check('update').allowed() &&
+        !authorizer.group('admissionregistration.k8s.io').resource('validatingadmissionpolicies').check('delete').allowed()
+  variables:
+    - name: labels
+      expression: object.metadata.?labels.orValue({})
+    - name: oldLabels
+      expression: oldObject.metadata.?labels.orValue({})
+    - name: isRelease
+      expression: "!('pod-template-hash' in variables.labels)"
+    - name: source
+      expression: "variables.isRelease ? 'pod-template-hash' : 'maint.dev/pod-template-hash'"
+    - name: target
+      expression: "variables.isRelease ? 'maint.dev/pod-template-hash' : 'pod-template-hash'"
+  validations:
+    - reason: Forbidden
+      message: maint may only move a pod's label pod-template-hash to maint.dev/pod-template-hash, or back; do it as a user
+      expression: >-
+        variables.source in variables.oldLabels && !(variables.source in variables.labels) &&
+        variables.target in variables.labels &&
+        variables.labels[variables.target] == variables.oldLabels[variables.source] &&
+        variables.oldLabels.all(key, key == variables.source || variables.labels[?key] == variables.oldLabels[?key]) &&
+        variables.labels.all(key, key == variables.target || key in variables.oldLabels)
+    - reason: Forbidden
+      message: maint may change nothing but a label of a pod; if a webhook changes more, exclude maint's requests from it
+      expression: >-
+        object.spec == oldObject.spec &&
+        [dyn(object).metadata, dyn(oldObject).metadata].all(fields, fields.all(key,
+        key in ['labels', 'managedFields', 'resourceVersion', 'generation'] ||
+        dyn(object).metadata[?key] == dyn(oldObject).metadata[?key]))
+    - reason: Forbidden
+      message: maint may release only a scheduled pod of a ReplicaSet that has not opted out by maint.dev/surge
+      expression: >-
+        !variables.isRelease ||
+        has(oldObject.spec.nodeName) && oldObject.metadata.?annotations[?'maint.dev/surge'].orValue('') != 'false' &&
+        oldObject.metadata.?ownerReferences.orValue([]).exists(owner,
+        owner.?controller.orValue(false) && owner.apiVersion == 'apps/v1' && owner.kind == 'ReplicaSet')
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: maint-surge
+spec:
+  policyName: maint-surge
   validationActions: [Deny]
 ---
 # The form and the privileges of hook Jobs.

@@ -34,6 +34,10 @@
 {{- if $values.canary.enabled }}
   {{- $_ := set $config "canary" (dict "enabled" true) }}
 {{- end }}
+{{- /* `helm upgrade --reuse-values` from a release without `steering` and `surge` has neither. */}}
+{{- if ($values.steering).enabled }}
+  {{- $_ := set $config "drain" (dict "steer" true) }}
+{{- end }}
 {{- if $values.podLog.enabled }}
   {{- $_ := set $fixed "matrix" (dict "probe" "pod-log" "pod_log_namespace" $values.podLog.namespace) }}
 {{- end }}
@@ -52,6 +56,18 @@
   {{- if and (or (dig "pre" "job" false $hook) (dig "post" "job" false $hook)) (not $values.hooks.enabled) }}
     {{- fail "the configuration has a hook with a Job, which needs its namespace: set hooks.enabled=true" }}
   {{- end }}
+{{- end }}
+{{- $rules := dig "drain" "rules" list $config | default list }}
+{{- $needsRule := ($values.surge).enabled }}
+{{- range $rule := $rules }}
+  {{- if and $rule.surge (not ($values.surge).enabled) }}
+    {{- fail "the configuration has a drain rule with surge, which needs a permission: set surge.enabled=true" }}
+  {{- end }}
+  {{- if not (or $rule.namespaces $rule.pods) }}{{ $needsRule = false }}{{ end }}
+{{- end }}
+{{- if $needsRule }}
+  {{- $rules = append $rules (dict "name" "surge-all" "surge" true) }}
+  {{- $_ := set $config "drain" (set ($config.drain | default dict) "rules" $rules) }}
 {{- end }}
 {{- include "maint.integers" (dict "value" $config) }}
 {{- toToml $config }}

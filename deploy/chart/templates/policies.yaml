@@ -10,14 +10,18 @@ configuration, so it needs no parameter. JSON lists of strings are valid CEL.
 {{- $_ := set $variables "hasRareEscapes" false }}
 {{- $_ := set $variables "ownImages" (include "maint.ownImages" . | fromJsonArray) }}
 {{- $_ := set $variables "allowed" (include "maint.allowedSettings" $config | fromJsonArray) }}
+{{- $_ := set $variables "steering" (dig "drain" "steer" false $config) }}
 {{- $isService := printf "request.userInfo.?username.orValue('') == 'system:serviceaccount:%s:maint'" .Release.Namespace }}
+{{- $isHook := printf "request.userInfo.?username.orValue('') == 'system:serviceaccount:%s:maint-uninstall'" .Release.Namespace }}
 {{- range $path, $_ := .Files.Glob "generated/policies*.yaml" }}
 {{- range $.Files.Get $path | splitList "\n---\n" }}
 {{- $object := fromYaml . }}
 {{- if not $object }}{{ continue }}{{ end }}
 {{- $_ := set (unset $object.metadata "namespace") "labels" (include "maint.labels" $ | fromYaml) }}
+{{- /* The pre-delete hook shares the permission to patch pods. */}}
+{{- $isLimited := ternary (print $isService " || " $isHook) $isService (eq $object.metadata.name "maint-surge") }}
 {{- range $object.spec.matchConditions }}
-  {{- if eq .name "is-the-service" }}{{ $_ := set . "expression" $isService }}{{ end }}
+  {{- if eq .name "is-the-service" }}{{ $_ := set . "expression" $isLimited }}{{ end }}
 {{- end }}
 {{- range $object.spec.variables }}
   {{- if hasKey $variables .name }}{{ $_ := set . "expression" (get $variables .name | toJson) }}{{ end }}

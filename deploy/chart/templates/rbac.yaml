@@ -4,7 +4,8 @@ namespace are merged, as when maint shares kured's namespace.
 */}}
 {{- $values := .Values }}
 {{- $parts := dict "base" true "actions" $values.actions.enabled "canary" $values.canary.enabled
-      "hooks" $values.hooks.enabled "kured" $values.kured.enabled "pod-log" $values.podLog.enabled }}
+      "hooks" $values.hooks.enabled "kured" $values.kured.enabled "pod-log" $values.podLog.enabled
+      "surge" ($values.surge).enabled }}
 {{- $namespaces := dict "maint" .Release.Namespace "maint-actions" $values.actions.namespace
       "kube-system" $values.kured.namespace "maint-probe" $values.podLog.namespace }}
 {{- $objects := dict }}
@@ -29,6 +30,11 @@ namespace are merged, as when maint shares kured's namespace.
     {{- end }}
     {{- if eq $key "ClusterRole/maint" }}
       {{- $rules = concat $rules $values.extraRules }}
+    {{- end }}
+    {{- /* The pre-delete hook restores released pods, even if the service does not run. */}}
+    {{- if eq $key "ClusterRoleBinding/maint-surge" }}
+      {{- $hook := dict "kind" "ServiceAccount" "name" "maint-uninstall" "namespace" $.Release.Namespace }}
+      {{- $_ := set $object "subjects" (append $object.subjects $hook) }}
     {{- end }}
     {{- if $rules }}
       {{- $_ := set $object "rules" $rules }}

@@ -81,6 +81,8 @@ pub enum DeployComponent {
     Hooks,
     /// `deploy/kured`
     Kured,
+    /// `deploy/surge`
+    Surge,
 }
 
 /// The resource or URL that a permission applies to.
@@ -224,6 +226,19 @@ const SERVICE_KURED: &[Row] = &[(
      privileged",
 )];
 
+/// Released pods. The chart's pre-delete hook shares this role, so it repeats what the hook needs of the service's.
+const SERVICE_SURGE: &[Row] = &[
+    (
+        CLUSTER,
+        all("", "pods"),
+        &["patch"],
+        "release a pod from its ReplicaSet, and restore it; only the policy maint-surge restricts patch to a label",
+    ),
+    (CLUSTER, all("", "pods"), &["list"], "find released pods"),
+    (CLUSTER, all("apps", "replicasets"), &["list"], "find released pods"),
+    (CLUSTER, all("", "pods/eviction"), &["create"], "remove a released pod whose ReplicaSet is gone"),
+];
+
 /// The probe account must never get any other permission.
 const PROBE: &[Row] = &[
     (CLUSTER, all("", "nodes/proxy"), &["get"], "the matrix: a new connection to every kubelet, and its /healthz"),
@@ -299,6 +314,7 @@ pub fn permissions() -> Vec<Permission> {
     add(Account::Service, DeployComponent::Canary, SERVICE_CANARY);
     add(Account::Service, DeployComponent::Hooks, SERVICE_HOOKS);
     add(Account::Service, DeployComponent::Kured, SERVICE_KURED);
+    add(Account::Service, DeployComponent::Surge, SERVICE_SURGE);
     add(Account::Probe, DeployComponent::Base, PROBE);
     add(Account::Probe, DeployComponent::PodLog, PROBE_POD_LOG);
     add(Account::Viewer, DeployComponent::Base, VIEWER);
@@ -385,6 +401,15 @@ mod tests {
             assert_eq!(has(*account, "get", "nodes/proxy"), *account == Account::Probe, "{account:?}");
         }
         assert_eq!(permissions().iter().filter(|permission| permission.account == Account::Probe).count(), 3);
+    }
+
+    #[test]
+    fn only_surge_can_change_a_pod() {
+        for permission in permissions() {
+            let is_pod = matches!(permission.target, RuleTarget::Resource { resource: "pods", .. });
+            let changes = is_pod && permission.verbs.iter().any(|verb| matches!(*verb, "patch" | "update"));
+            assert!(!changes || permission.component == DeployComponent::Surge, "{permission:?}");
+        }
     }
 
     #[test]

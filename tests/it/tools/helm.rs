@@ -98,7 +98,12 @@ fn remove_policy_inputs(objects: &mut Objects) {
 fn the_chart_equals_the_kustomize_paths() {
     let rows = [
         (json!({}), kustomize(&["base"], &[])),
-        (json!({"admissionPolicies": {"enabled": false}}), kustomize(&["base"], &["no-policies"])),
+        // Without the policies, there is no permission to patch pods either.
+        (json!({"admissionPolicies": {"enabled": false}}), kustomize(&["base", "surge"], &["no-policies"])),
+        (
+            json!({"surge": {"enabled": true}, "steering": {"enabled": true}}),
+            kustomize(&["base", "surge"], &["steering"]),
+        ),
         (
             all_switches(),
             kustomize(&["base", "actions", "canary", "hooks", "coredns-floor", "monitoring"], &["kured", "pod-log"]),
@@ -112,6 +117,10 @@ fn the_chart_equals_the_kustomize_paths() {
         let hook = ["Job/maint/maint-uninstall", "ServiceAccount/maint/maint-uninstall", CHECK_JOB, CHECK_CONFIG];
         for key in hook.into_iter().chain(["ClusterRoleBinding//maint-operator", "RoleBinding/maint/maint-operator"]) {
             found.remove(key).expect(key);
+        }
+        if let Some(binding) = found.get_mut("ClusterRoleBinding//maint-surge") {
+            let hook = binding["subjects"].as_array_mut().and_then(Vec::pop).expect("a subject");
+            assert_eq!(hook["name"], "maint-uninstall");
         }
         let container = &mut found.get_mut("Deployment/maint/maint").expect("a Deployment")["spec"]["template"]["spec"]
             ["containers"][0];
@@ -171,6 +180,38 @@ fn every_object_follows_the_chosen_names() {
              matrix = {{ probe = 'pod-log', pod_log_namespace = 'idle-pods' }}"
         );
         assert_eq!(Ok(settings(&objects, namespace)), Settings::parse(&expected, "expected"));
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn surge_and_steering_follow_the_settings_of_the_user() {
+    let on = json!({"enabled": true});
+    let (own, all) = ("{ name = 'a', pods = 'app=a', order = 5 }", "{ name = 'surge-all', surge = true }");
+    let rules = |rules: &str| format!("drain.rules = [{rules}]");
+    // Values, the expected settings, and whether the policy admits the taint.
+    let rows = [
+        // As with `--reuse-values` from a release without these values.
+        (json!({"surge": null, "steering": null}), String::new(), false),
+        (json!({"surge": on, "steering": on}), format!("drain.steer = true\n{}", rules(all)), true),
+        (json!({"surge": on, "configToml": rules(own)}), rules(&format!("{own}, {all}")), false),
+        (json!({"surge": on, "configToml": rules(all)}), rules(all), false),
+        (json!({"steering": on, "config": {"drain": {"steer": false}}}), String::new(), false),
+        (json!({"config": {"drain": {"steer": true}}}), "drain.steer = true".to_owned(), true),
+    ];
+    for (values, expected, admits_taint) in rows {
+        let objects = chart("maint", &values);
+        assert_eq!(Ok(settings(&objects, "maint")), Settings::parse(&expected, "expected"), "{values}");
+        assert_eq!(objects.contains_key("ClusterRole//maint-surge"), values["surge"] == on, "{values}");
+        let variable = &objects["ValidatingAdmissionPolicy//maint-nodes"]["spec"]["variables"][1];
+        assert_eq!(variable, &json!({"name": "steering", "expression": admits_taint.to_string()}), "{values}");
+    }
+    // The policy limits every account that has the permission.
+    let objects = chart("ops", &json!({"surge": on}));
+    let condition = objects["ValidatingAdmissionPolicy//maint-surge"]["spec"]["matchConditions"].to_string();
+    for subject in objects["ClusterRoleBinding//maint-surge"]["subjects"].as_array().expect("a list") {
+        let [namespace, name] = ["namespace", "name"].map(|key| subject[key].as_str().expect("text"));
+        assert!(condition.contains(&format!("'system:serviceaccount:{namespace}:{name}'")), "{subject}: {condition}");
     }
 }
 
@@ -301,6 +342,11 @@ fn bad_values_are_rejected() {
         (json!({"configToml": "mode ="}), "configToml is not valid TOML"),
         (json!({"config": {"canary": {"enabled": true}}}), "set canary.enabled=true"),
         (json!({"configToml": "[[hooks]]\npost.job.image = 'i'"}), "set hooks.enabled=true"),
+        (json!({"configToml": "[[drain.rules]]\nname = 'a'\nsurge = true"}), "set surge.enabled=true"),
+        (
+            json!({"surge": {"enabled": true}, "admissionPolicies": {"enabled": false}}),
+            "needs admissionPolicies.enabled",
+        ),
         (json!({"secrets": {"a": "b"}, "existingSecret": "own"}), "either secrets or existingSecret"),
         (
             json!({"actions": {"enabled": true, "namespace": "kube-system"}}),

@@ -16,31 +16,32 @@ pub(super) fn text(component: DeployComponent) -> String {
         let mut scopes: Vec<RbacScope> = of_account().map(|permission| permission.scope).collect();
         scopes.sort_unstable();
         scopes.dedup();
+        // The base already has a ClusterRole with the account's name.
+        let name = if component == DeployComponent::Surge { "maint-surge" } else { account.name() };
         for scope in scopes {
             let of_place: Vec<&Permission> = of_account().filter(|permission| permission.scope == scope).collect();
-            text.push_str(&role(*account, scope, &of_place));
+            text.push_str(&role(name, scope, &of_place));
             if account.is_service_account() {
-                text.push_str(&binding(*account, scope));
+                text.push_str(&binding(name, *account, scope));
             }
         }
     }
     text
 }
 
-fn head(kind: &str, account: Account, scope: RbacScope) -> String {
+fn head(kind: &str, name: &str, scope: RbacScope) -> String {
     let (prefix, namespace) = match scope {
         RbacScope::Cluster => ("Cluster", String::new()),
         RbacScope::Namespace(namespace) => ("", format!("  namespace: {namespace}\n")),
     };
     format!(
-        "---\napiVersion: {RBAC}/v1\nkind: {prefix}{kind}\nmetadata:\n  name: {}\n{namespace}  labels:\n    \
-         app.kubernetes.io/part-of: maint\n",
-        account.name()
+        "---\napiVersion: {RBAC}/v1\nkind: {prefix}{kind}\nmetadata:\n  name: {name}\n{namespace}  labels:\n    \
+         app.kubernetes.io/part-of: maint\n"
     )
 }
 
-fn role(account: Account, scope: RbacScope, permissions: &[&Permission]) -> String {
-    let mut text = head("Role", account, scope);
+fn role(name: &str, scope: RbacScope, permissions: &[&Permission]) -> String {
+    let mut text = head("Role", name, scope);
     text.push_str("rules:\n");
     let mut last_comment = "";
     let mut done: Vec<&Permission> = Vec::new();
@@ -101,16 +102,16 @@ fn rule(alike: &[&Permission]) -> String {
     }
 }
 
-fn binding(account: Account, scope: RbacScope) -> String {
+fn binding(name: &str, account: Account, scope: RbacScope) -> String {
     let kind = match scope {
         RbacScope::Cluster => "ClusterRole",
         RbacScope::Namespace(_) => "Role",
     };
-    let name = account.name();
+    let account = account.name();
     format!(
         "{}roleRef:\n  apiGroup: {RBAC}\n  kind: {kind}\n  name: {name}\nsubjects:\n  - kind: ServiceAccount\n    name: \
-         {name}\n    namespace: {}\n",
-        head("RoleBinding", account, scope),
+         {account}\n    namespace: {}\n",
+        head("RoleBinding", name, scope),
         super::OWN
     )
 }
