@@ -27,6 +27,12 @@ pub const TAINT_REBOOT_PENDING: &str = "maint.dev/reboot-pending";
 
 /// Pod annotation: "true" allows a drain to evict a pod that no controller would recreate.
 pub const ANNOTATION_EVICT: &str = "maint.dev/evict";
+/// Pod annotation: "false" keeps a drain from starting the pod's replacement first.
+pub const ANNOTATION_SURGE: &str = "maint.dev/surge";
+/// The pod label by which the ReplicaSet of a Deployment selects its pods.
+pub const LABEL_TEMPLATE_HASH: &str = "pod-template-hash";
+/// Pod label that holds the value of [`LABEL_TEMPLATE_HASH`] while the pod is released from its ReplicaSet.
+pub const LABEL_RELEASED: &str = "maint.dev/pod-template-hash";
 /// Annotation of any object that gates check: the reason why its problems only warn.
 pub const ANNOTATION_EXEMPT: &str = "maint.dev/exempt";
 /// Canary pod annotation: the UID of the Maintenance and the attempt number, as `uid/2`.

@@ -105,6 +105,8 @@ macro_rules! source_table {
         WorkloadPods = "workload-pods", workload_pods: Pod, WORKLOADS, FollowUp, Required;
         /// Pods in the namespaces of workloads whose replicas a drain counts. Read only during a drain.
         ReplicaPods = "replica-pods", replica_pods: Pod, REPLICAS, FollowUp, Never;
+        /// Pods that maint has released from their ReplicaSets, on all nodes.
+        ReleasedPods = "released-pods", released_pods: Pod, RELEASED, Direct, Never;
         /// Network agent pods (Cilium, Calico, flannel and others) on all nodes.
         NetworkAgentPods = "network-agent-pods", network_agent_pods: Pod, NETWORK_AGENTS, Dependent, Required;
         /// `ciliumnodes.cilium.io`: pod CIDRs of Cilium's agents.

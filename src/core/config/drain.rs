@@ -45,6 +45,31 @@ pub struct DrainRule {
     /// Keeps a workload's last Ready pod until a replacement is Ready, and evicts DNS pods one at a time.
     #[serde(default = "enabled")]
     pub keep_last_replica: bool,
+    /// Starts the replacement of a Deployment's only pod on another node before the pod is evicted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub surge: bool,
+}
+
+impl DrainSettings {
+    /// Whether any rule sets `surge`.
+    pub fn has_surge(&self) -> bool {
+        self.rules.iter().any(|rule| rule.surge)
+    }
+
+    /// Appends the rule that the chart's `surge.enabled` appends: `surge` for every pod that no other rule selects.
+    pub fn enable_surge(&mut self) {
+        self.rules.push(DrainRule {
+            name: "surge".to_owned(),
+            namespaces: Vec::new(),
+            pods: PodSelection::default(),
+            then: Then::Evict,
+            order: 0,
+            grace_seconds: None,
+            force: false,
+            keep_last_replica: true,
+            surge: true,
+        });
+    }
 }
 
 const fn enabled() -> bool {

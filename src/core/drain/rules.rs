@@ -40,6 +40,8 @@ pub struct Treatment {
     pub force: bool,
     /// Whether the pod stays while it is the last Ready replica of its workload.
     pub keep_last_replica: bool,
+    /// Whether a rule asks to start the pod's replacement first.
+    pub surge: bool,
 }
 
 impl Treatment {
@@ -60,6 +62,7 @@ impl Treatment {
             grace_seconds: rule.and_then(|rule| rule.grace_seconds),
             force: annotated || rule.is_some_and(|rule| rule.force),
             keep_last_replica: rule.is_none_or(|rule| rule.keep_last_replica),
+            surge: then == Then::Evict && rule.is_some_and(|rule| rule.surge),
         }
     }
 }

@@ -55,7 +55,8 @@ pub struct Pod {
     pub conditions: Vec<Condition>,
     /// `status.startTime`, when the kubelet first saw the pod.
     pub started: Option<Timestamp>,
-    /// The controlling `ownerReference`; none for a bare pod.
+    /// The controlling `ownerReference`; none for a bare pod. A [released](Self::released_hash) pod still has its
+    /// ReplicaSet here, without a UID.
     pub controller: Option<OwnerReference>,
     /// The sum of `status.containerStatuses[].restartCount`.
     pub restarts: i64,
@@ -155,6 +156,10 @@ impl Pod {
     /// The source for the other replicas of the pods that a drain evicts. [`crate::gates::follow_up`] narrows it.
     pub const REPLICAS: SourceSpec = SourceSpec { id: SourceId::ReplicaPods, ..Self::OTHERS };
 
+    /// The source for released pods on all nodes.
+    pub const RELEASED: SourceSpec =
+        SourceSpec { id: SourceId::ReleasedPods, label_selector: Some(names::LABEL_RELEASED), ..Self::CNPG };
+
     /// The source for network agent pods on all nodes.
     pub const NETWORK_AGENTS: SourceSpec = SourceSpec {
         id: SourceId::NetworkAgentPods,
@@ -246,7 +251,20 @@ impl Pod {
     #[must_use]
     pub fn deployment(&self) -> Option<&str> {
         let owner = self.controller.as_ref().filter(|owner| owner.kind == "ReplicaSet")?;
-        owner.name.strip_suffix(self.metadata.labels.get("pod-template-hash")?.as_str())?.strip_suffix('-')
+        let hash = self.metadata.labels.get(names::LABEL_TEMPLATE_HASH).map(String::as_str);
+        owner.name.strip_suffix(hash.or_else(|| self.released_hash())?)?.strip_suffix('-')
+    }
+
+    /// The template hash, if maint has moved it to its own label to release the pod from its ReplicaSet.
+    pub fn released_hash(&self) -> Option<&str> {
+        let labels = &self.metadata.labels;
+        let is_released = self.is_controlled_by("ReplicaSet") && !labels.contains_key(names::LABEL_TEMPLATE_HASH);
+        labels.get(names::LABEL_RELEASED).filter(|_| is_released).map(String::as_str)
+    }
+
+    /// Whether maint has released the pod from its ReplicaSet, so that a replacement starts while it runs.
+    pub fn is_released(&self) -> bool {
+        self.released_hash().is_some()
     }
 
     /// Whether this is one of maint's own pods, by namespace and label.
@@ -277,13 +295,13 @@ impl Source for Pod {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let (metadata, spec, status) = (root.object("metadata")?, root.object("spec")?, root.object("status")?);
         let limited = |seconds: i64| seconds.min(MAX_GRACE_SECONDS);
+        let own = Metadata::of(root)?;
         Ok(Self {
-            metadata: Metadata::of(root)?,
             node_name: spec.optional_str("nodeName")?.map(str::to_owned),
             phase: status.optional_str("phase")?.unwrap_or_default().into(),
             conditions: Condition::list(&status)?,
             started: status.optional_time("startTime")?,
-            controller: OwnerReference::list(&metadata)?.into_iter().find(|owner| owner.controller),
+            controller: controller(&metadata, &own)?,
             restarts: restarts(&status)?,
             ips: ips(&status)?,
             mirror: metadata.string_map("annotations")?.contains_key(Self::MIRROR_ANNOTATION),
@@ -300,8 +318,27 @@ impl Source for Pod {
             devices: super::devices::requested_by(&spec).unwrap_or_default(),
             restarts_always: spec.optional_str("restartPolicy")? == Some("Always"),
             diagnosis: Diagnosis::of(&status)?,
+            metadata: own,
         })
     }
+}
+
+/// A ReplicaSet removes its reference from a released pod. The pod's `generateName` still names it.
+fn controller(fields: &Fields<'_>, metadata: &Metadata) -> Result<Option<OwnerReference>, Malformed> {
+    let found = OwnerReference::list(fields)?.into_iter().find(|owner| owner.controller);
+    let labels = &metadata.labels;
+    if found.is_some() || !labels.contains_key(names::LABEL_RELEASED) || labels.contains_key(names::LABEL_TEMPLATE_HASH)
+    {
+        return Ok(found);
+    }
+    let prefix = fields.optional_str("generateName")?.unwrap_or(&metadata.name);
+    Ok(Some(OwnerReference {
+        api_version: "apps/v1".to_owned(),
+        kind: "ReplicaSet".to_owned(),
+        name: prefix.rsplit_once('-').map_or(prefix, |(name, _)| name).to_owned(),
+        uid: String::new(),
+        controller: true,
+    }))
 }
 
 fn restarts(status: &Fields<'_>) -> Result<i64, Malformed> {

@@ -14,13 +14,18 @@ fn check_rules<'s>(s: &'s Settings, key: &str, problem: impl Fn(usize, &'s Drain
         .collect()
 }
 
+fn changes_eviction(rule: &DrainRule) -> bool {
+    rule.order != 0 || rule.grace_seconds.is_some() || rule.force
+}
+
 pub(super) fn selections(s: &Settings) -> Violations {
     let mut violations = check_rules(s, "namespaces", |_, rule| {
         let invalid = rule.namespaces.iter().find(|name| !is_dns_label(name))?;
         Some(format!("contains `{invalid}`, which is not a valid namespace"))
     });
     violations.extend(check_rules(s, "name", |_, rule| {
-        let all = rule.namespaces.is_empty() && rule.pods.is_empty();
+        let only_surges = rule.surge && rule.keep_last_replica && !changes_eviction(rule);
+        let all = rule.namespaces.is_empty() && rule.pods.is_empty() && !only_surges;
         all.then(|| {
             format!("is `{}`, a rule that selects every pod because it has neither `namespaces` nor `pods`", rule.name)
         })
@@ -38,9 +43,12 @@ pub(super) fn grace_periods(s: &Settings) -> Violations {
 
 pub(super) fn without_effect(s: &Settings) -> Violations {
     check_rules(s, "then", |_, rule| {
-        let set = rule.order != 0 || rule.grace_seconds.is_some() || rule.force;
-        let stays = rule.then != Then::Evict;
-        (stays && set).then(|| format!("is {}, so `order`, `grace_seconds` and `force` have no effect", rule.then))
+        let keys = match (changes_eviction(rule), rule.surge) {
+            (true, _) => "`order`, `grace_seconds` and `force` have",
+            (false, true) => "`surge` has",
+            (false, false) => return None,
+        };
+        (rule.then != Then::Evict).then(|| format!("is {}, so {keys} no effect", rule.then))
     })
 }
 

@@ -1,0 +1,106 @@
+//! Releases a pod from its ReplicaSet, and decides what happens to a released pod that no drain needs.
+//!
+//! The value of `pod-template-hash` moves to a label of maint, so a released pod can be found and restored without any
+//! record (`runbooks/decisions`, "Surge").
+
+use serde_json::{Value, json};
+
+use super::eviction::{Eviction, EvictionQueue};
+use crate::api::names::{LABEL_RELEASED, LABEL_TEMPLATE_HASH};
+use crate::facts::{Item, Listed, Pod, ReplicaSet};
+
+/// The only change that maint makes to a workload's pod.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LabelMove {
+    /// Namespace of the pod.
+    pub namespace: String,
+    /// Name of the pod.
+    pub name: String,
+    /// Its UID.
+    pub uid: String,
+    /// Its resourceVersion as read.
+    pub resource_version: String,
+    /// The value that moves.
+    pub hash: String,
+    /// Whether this releases the pod. Otherwise it restores it.
+    pub releases: bool,
+}
+
+impl LabelMove {
+    /// Releases a pod. `None` if it has no template hash.
+    pub fn release(pod: &Pod) -> Option<Self> {
+        Some(Self::new(pod, pod.metadata.labels.get(LABEL_TEMPLATE_HASH)?, true))
+    }
+
+    /// Restores a pod. `None` if it is not released.
+    pub fn restore(pod: &Pod) -> Option<Self> {
+        Some(Self::new(pod, pod.released_hash()?, false))
+    }
+
+    fn new(pod: &Pod, hash: &str, releases: bool) -> Self {
+        let metadata = &pod.metadata;
+        Self {
+            namespace: metadata.namespace.clone(),
+            name: metadata.name.clone(),
+            uid: metadata.uid.clone(),
+            resource_version: metadata.resource_version.clone(),
+            hash: hash.to_owned(),
+            releases,
+        }
+    }
+
+    /// The label that is removed, and the one that is set.
+    pub const fn labels(&self) -> (&'static str, &'static str) {
+        if self.releases { (LABEL_TEMPLATE_HASH, LABEL_RELEASED) } else { (LABEL_RELEASED, LABEL_TEMPLATE_HASH) }
+    }
+
+    /// The merge patch. It fails if the pod has changed or was replaced.
+    pub fn patch(&self) -> Value {
+        let (from, to) = self.labels();
+        json!({"metadata": {
+            "uid": self.uid, "resourceVersion": self.resource_version, "labels": {from: null, to: self.hash},
+        }})
+    }
+
+    /// The same change as a command for a user.
+    pub fn command(&self) -> String {
+        let (from, to) = self.labels();
+        format!("kubectl -n {} label pod {} {to}={} {from}-", self.namespace, self.name, self.hash)
+    }
+}
+
+/// What happens to a released pod that no drain needs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Leftover {
+    /// Its ReplicaSet adopts it again, and deletes the pod that it then has too many of.
+    Restore(LabelMove),
+    /// Nothing would adopt it: its ReplicaSet is gone, or it has finished.
+    Evict(Eviction),
+    /// The ReplicaSets are unknown, so it stays released and can still be found.
+    Unknown,
+}
+
+impl Leftover {
+    /// Decides for a pod. `None` if it is not released, or is terminating.
+    pub fn of(pod: &Pod, replica_sets: &Listed<ReplicaSet>) -> Option<Self> {
+        let restore = LabelMove::restore(pod).filter(|_| !pod.is_terminating())?;
+        let LabelMove { namespace, name, uid, hash, .. } = restore.clone();
+        // ReplicaSets with the same hash have the same template, so any of them would select the pod.
+        let suffix = format!("-{hash}");
+        let adopts = |set: &ReplicaSet| {
+            let metadata = &set.metadata;
+            metadata.namespace == namespace && metadata.name.ends_with(&suffix) && metadata.deletion_timestamp.is_none()
+        };
+        let may_adopt = |item: &Item<ReplicaSet>| matches!(item, Item::Malformed(set) if set.object.namespace.as_ref().is_none_or(|other| *other == namespace));
+        if !pod.is_finished() {
+            if replica_sets.valid().any(adopts) {
+                return Some(Self::Restore(restore));
+            }
+            if replica_sets.known().is_none_or(|sets| sets.iter().any(may_adopt)) {
+                return Some(Self::Unknown);
+            }
+        }
+        let queue = EvictionQueue::Pod(uid.clone());
+        Some(Self::Evict(Eviction { namespace, name, uid, grace_seconds: None, queue, basis: String::new() }))
+    }
+}
