@@ -36,7 +36,7 @@ pub fn early_end(settings: &Settings, node: Option<&Node>, until: Option<Timesta
     let until = until.filter(|_| settings.mode != Mode::Observe)?;
     let pools = match node {
         Some(node) => vec![settings.pool_of(node)],
-        None => settings.pools.iter().map(Some).chain([None]).collect(),
+        None => settings.pools_and_rest().collect(),
     };
     let periods = pools.into_iter().filter_map(|pool| settings.schedule_of(pool).next_period(now));
     let period = periods.filter(|period| period.has_time_at(until)).max_by_key(|period| period.ends_at)?;

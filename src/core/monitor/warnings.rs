@@ -80,7 +80,7 @@ impl Warnings {
         let is_idle = is_complete(&facts.maintenances) && input.in_flight().is_empty();
         let is_known = is_idle && is_complete(&facts.nodes) && facts.daemon_sets.known().is_some();
         let has_need = is_known && needs_gates(facts, settings, now);
-        let mut pools = settings.pools.iter().map(Some).chain([None]);
+        let mut pools = settings.pools_and_rest();
         let is_wanted = has_need
             && settings.monitor.is_enabled()
             && settings.mode != Mode::Observe

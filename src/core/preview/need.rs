@@ -129,7 +129,7 @@ pub(super) fn needs<'a>(input: &Input<'a>) -> BTreeMap<&'a str, Need> {
     let mut found = BTreeMap::new();
     // The uptime of a node may reach its limit until the latest start of its window.
     let fleet = Fleet::of(facts, settings);
-    let pools = settings.pools.iter().map(Some).chain([None]);
+    let pools = settings.pools_and_rest();
     let horizons: BTreeMap<Option<&str>, Timestamp> =
         pools.map(|pool| (pool.map(|pool| pool.name.as_str()), horizon(input, &fleet, pool))).collect();
     for request in due(facts, settings, horizons.values().copied().max().unwrap_or(now)) {

@@ -56,6 +56,11 @@ impl Settings {
         self.schedule_of(self.pool_of(node))
     }
 
+    /// Each pool, and `None` for the nodes without one.
+    pub fn pools_and_rest(&self) -> impl Iterator<Item = Option<&Pool>> {
+        self.pools.iter().map(Some).chain([None])
+    }
+
     /// The schedule of a pool, or of the nodes without one.
     pub fn schedule_of(&self, pool: Option<&Pool>) -> Schedule<'_> {
         match pool {

@@ -95,7 +95,7 @@ impl<'q, 'a> View<'q, 'a> {
     fn new(queue: &'q Queue<'a>, own: &'q Maintenance, passing_since: Option<Timestamp>) -> Self {
         let (fleet, settings, now) = (&queue.fleet, queue.settings, queue.now);
         let mut groups = BTreeMap::new();
-        for pool in settings.pools.iter().map(Some).chain([None]) {
+        for pool in settings.pools_and_rest() {
             let WindowState::Open(open) = settings.schedule_of(pool).state(now) else { continue };
             let ended =
                 fleet.runs_of(pool).filter(|run| run.phase != Phase::Pending).filter_map(|run| run.step_started);
