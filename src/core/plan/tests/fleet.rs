@@ -25,6 +25,8 @@ struct Roll {
     limit: usize,
     soak_ticks: i64,
     canary: bool,
+    /// The pool's limit per window.
+    per_window: Option<usize>,
     /// A worker that is on hold throughout.
     blocked: Option<&'static str>,
     /// Two workers with replicas of one volume.
@@ -75,11 +77,12 @@ fn advance_to(facts: &mut Facts, at: Timestamp) {
 impl Roll {
     fn plain(limit: usize) -> Self {
         let nodes = SERVERS.into_iter().chain(WORKERS.into_iter().rev()).map(|node| (node, 2)).collect();
-        Self { limit, soak_ticks: 0, canary: true, blocked: None, shared: None, nodes }
+        Self { limit, soak_ticks: 0, canary: true, per_window: None, blocked: None, shared: None, nodes }
     }
 
     fn facts(&self, maintenances: &[Maintenance]) -> Facts {
-        let mut world = world(&WORKERS);
+        let workers = self.nodes.iter().map(|(node, _)| *node).filter(|node| !SERVERS.contains(node));
+        let mut world = world(&Vec::from_iter(workers.collect::<BTreeSet<_>>()));
         if let Some(node) = self.blocked {
             let hold = json!({"by": "anna", "reason": "repair"});
             world.named(SourceId::Nodes, node)["metadata"]["annotations"] = json!({ANNOTATION_HOLD: hold.to_string()});
@@ -96,8 +99,9 @@ impl Roll {
         let mut sim = Simulation::new(spec("reboot", "external"));
         sim.scene.settings = settings(&format!(
             "max_nodes_per_window = 9\n[[pools]]\nname = 'workers'\nselector = 'role=worker'\n\
-             max_unavailable = {limit}\ncanary = {canary}\nsoak_seconds = {}",
-            self.soak_ticks * TICK
+             max_unavailable = {limit}\ncanary = {canary}\nsoak_seconds = {}\n{}",
+            self.soak_ticks * TICK,
+            self.per_window.map(|limit| format!("max_nodes_per_window = {limit}")).unwrap_or_default()
         ));
         let others = GateId::ALL.iter().filter(|id| ![GateId::Control, GateId::Window, GateId::Exclusive].contains(id));
         sim.scene.settings.gates = others.map(|id| (*id, Policy::Off)).collect();
@@ -125,7 +129,7 @@ impl Roll {
                     intervals.insert(self.nodes[index].0, (tick, tick + self.nodes[index].1));
                 }
             }
-            if intervals.len() + usize::from(self.blocked.is_some()) == maintenances.len() {
+            if intervals.len() == self.per_window.unwrap_or(maintenances.len() - usize::from(self.blocked.is_some())) {
                 return intervals;
             }
         }
@@ -178,6 +182,17 @@ fn a_blocked_node_delays_the_next_zone_by_a_minute() {
     assert_eq!(["b1", "b2"].map(|node| intervals[node].0), [zone_a + 2; 2], "{intervals:?}");
 }
 
+#[test]
+fn the_first_requests_get_the_slots_of_a_window_however_they_are_evaluated() {
+    let names = ["a01", "a02", "a03", "a04", "a05", "a06", "a07", "a08", "a09", "a10", "a11", "a12"];
+    for waiting in [4, 12] {
+        let nodes = names[..waiting].iter().rev().map(|node| (*node, 2)).collect();
+        let intervals = Roll { canary: false, per_window: Some(3), nodes, ..Roll::plain(1) }.run();
+        assert_eq!(intervals.keys().copied().collect::<Vec<_>>(), names[..3], "{intervals:?}");
+        assert!(intervals.values().is_sorted(), "{intervals:?}");
+    }
+}
+
 fn rolls() -> impl Strategy<Value = Roll> {
     let worker = || prop::sample::select(WORKERS.to_vec());
     let order = Just([&WORKERS[..], &SERVERS[..]].concat()).prop_shuffle();
@@ -188,6 +203,7 @@ fn rolls() -> impl Strategy<Value = Roll> {
             limit,
             soak_ticks,
             canary,
+            per_window: None,
             blocked,
             shared,
             nodes,

@@ -10,6 +10,7 @@ use jiff::Timestamp;
 
 use super::{Queue, Usage, Wait};
 use crate::api::{Phase, Reason, after};
+use crate::config::Settings;
 use crate::facts::Maintenance;
 use crate::scheduling::fleet::{CanaryNode, Order, Topology};
 use crate::windows::{Open, WindowState};
@@ -54,7 +55,7 @@ struct View<'q, 'a> {
     topology: Topology<'a>,
     passing_since: Option<Timestamp>,
     groups: BTreeMap<Option<&'a str>, Group>,
-    /// Whether the queue is short enough for every request to keep its place.
+    /// Whether every request keeps its place.
     is_ordered: bool,
 }
 
@@ -87,6 +88,11 @@ pub(super) fn wait(queue: &Queue<'_>, own: &Maintenance, passing_since: Option<T
     })
 }
 
+/// Whether this many waiting requests are certain to start in the order that the forecast shows.
+pub fn keeps_order(settings: &Settings, requests: usize) -> bool {
+    !settings.is_parallel() || requests <= ORDERED_REQUESTS
+}
+
 fn waits_in_queue(request: &Maintenance) -> bool {
     request.blockers.iter().all(|reason| reason.parse().is_ok_and(|reason: Reason| QUEUE_REASONS.contains(&reason)))
 }
@@ -103,8 +109,11 @@ impl<'q, 'a> View<'q, 'a> {
             let changed_at = soaked.fold(open.occurrence.starts_at, Timestamp::max);
             groups.insert(pool.map(|pool| pool.name.as_str()), Group { open, changed_at });
         }
-        let is_ordered = queue.unattended().nth(ORDERED_REQUESTS).is_none();
-        Self { queue, own, topology: fleet.topology(&own.node_name), passing_since, groups, is_ordered }
+        let (topology, waiting) = (fleet.topology(&own.node_name), queue.unattended().count());
+        // Under a limit per window, the order decides which nodes reboot at all.
+        let limit = fleet.nodes_per_window(topology.pool).and_then(|limit| usize::try_from(limit).ok());
+        let is_ordered = keeps_order(settings, waiting) || limit.is_some_and(|limit| limit < waiting);
+        Self { queue, own, topology, passing_since, groups, is_ordered }
     }
 
     /// Whether less than this time has passed since the group changed or this request's gates started to pass.
