@@ -73,7 +73,7 @@ pub(super) struct Warnings {
 }
 
 impl Warnings {
-    /// Returns whether a forecast is due, and closes the report once no node needs a reboot.
+    /// Returns whether a forecast is due, and closes the report once no node waits for a window.
     pub(super) fn step(&mut self, input: &Input<'_>) -> (bool, Option<Update>) {
         let Input { facts, settings, now, .. } = *input;
         // During a run, many gates block for that reason alone. A held run has its own notification.
@@ -81,14 +81,21 @@ impl Warnings {
         let is_known = is_idle && is_complete(&facts.nodes) && facts.daemon_sets.known().is_some();
         let has_need = is_known && needs_gates(facts, settings, now);
         let mut pools = settings.pools_and_rest();
+        // An open warning is resolved as soon as its cause is fixed, also far from a window.
+        let is_open = reports::open(input.reports, ReportKind::Forecast).is_some();
         let is_wanted = has_need
             && settings.monitor.is_enabled()
             && settings.mode != Mode::Observe
             && can_forecast(facts)
-            && pools.any(|pool| is_time_to_warn(&settings.schedule_of(pool), now));
+            && (is_open || pools.any(|pool| is_time_to_warn(&settings.schedule_of(pool), now)));
         if !is_wanted {
             *self = Self::default();
-            return (false, (is_known && !has_need).then(|| closed(input, "no node waits for a reboot")).flatten());
+            let outlook = match settings.mode {
+                _ if is_known && !has_need => Some("no node waits for a reboot"),
+                Mode::Observe => Some("no unattended run starts in mode observe"),
+                _ => None,
+            };
+            return (false, outlook.and_then(|outlook| closed(input, outlook)));
         }
         // The clock may have been set back.
         let due_at = self.due_at.unwrap_or_else(|| after(now, FIRST_SECONDS)).min(after(now, INTERVAL_SECONDS));

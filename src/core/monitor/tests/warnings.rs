@@ -106,6 +106,17 @@ fn a_lasting_blocker_is_reported_once_and_again_if_the_cause_changes() {
 }
 
 #[test]
+fn a_warning_ends_without_a_near_window() {
+    let changes: [Change; 2] = [|evening| evening.block(false), |evening| evening.settings.mode = Mode::Observe];
+    for change in changes {
+        let mut evening = Evening::blocked_at(23);
+        assert_eq!(evening.pass(5 * 60 + 30), [WARNING]);
+        change(&mut evening);
+        assert_eq!(evening.pass(30), [WARNING, RESOLVED], "at 05:00, after the window");
+    }
+}
+
+#[test]
 fn a_cause_that_comes_and_goes_is_reported_at_most_twice() {
     for (minutes, expected) in [(10, &[][..]), (30, &[WARNING, RESOLVED, WARNING][..])] {
         let mut evening = Evening::blocked_at(10);
