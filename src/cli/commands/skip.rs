@@ -88,10 +88,9 @@ impl Skip {
         common.print_result(&text, "Hold", fields)?;
         // A run may have been committed since the first read.
         let exit = if runs.iter().any(is_past_hold) { Exit::Conflict } else { Exit::Success };
-        if let Err(error) = maintenances {
-            terminal::stderr(&format!("on hold, but cannot list the affected runs: {error}\n"))?;
-        }
-        Ok(exit)
+        let Err(error) = maintenances else { return Ok(exit) };
+        terminal::stderr(&format!("on hold, but it is unknown whether a run is already committed: {error}\n"))?;
+        Ok(Exit::Unknown)
     }
 
     fn refusal(&self, exit: Exit, why: &str) -> Failure {
