@@ -137,7 +137,10 @@ impl RequestArgs {
         if self.dry_run {
             common.print(&report, output::plan)?;
             for maintenance in pending {
-                terminal::stderr(&format!("the request would replace {}\n", sanitize(&name_and_phase(maintenance))))?;
+                terminal::stderr(&format!(
+                    "the request would replace {}\n",
+                    sanitize(&describe_replaced(maintenance))
+                ))?;
             }
             return Ok(Some(report.verdict.into()));
         }
@@ -240,13 +243,25 @@ async fn supersede(session: &Session, active: &[Maintenance], name: &str) -> any
     for pending in active.iter().filter(|maintenance| maintenance.spec.superseded_by.is_none()) {
         let old = pending.name().to_owned();
         match session.requests.supersede(&old, name).await {
-            Ok(()) => terminal::stderr(&format!("{name} replaces the pending run {old}\n"))?,
+            Ok(()) => terminal::stderr(&format!("{name} replaces the pending run {old}{}\n", effect_on_roll(pending)))?,
             // It was deleted, or already superseded by an earlier attempt or another client.
             Err(WriteError::NotFound(_) | WriteError::Invalid(_)) => {}
             Err(error) => return Err(explain(error, Permission::COMMAND)),
         }
     }
     Ok(())
+}
+
+/// Names a request that a new one replaces, and what else that ends.
+pub fn describe_replaced(pending: &Maintenance) -> String {
+    format!("{}{}", name_and_phase(pending), effect_on_roll(pending))
+}
+
+fn effect_on_roll(replaced: &Maintenance) -> &'static str {
+    match &replaced.spec.roll {
+        Some(roll) if roll.position < roll.size => ", which stops the later nodes of its rolling reboot",
+        _ => "",
+    }
 }
 
 fn maintenance_name(node: &str, suffix: &str) -> String {
@@ -311,7 +326,7 @@ fn prompt(cluster: &str, spec: &MaintenanceSpec, scope: &Scope, pending: &[Maint
         lines.push(format!("override  {}: {}", gate_override.gate, gate_override.reason));
     }
     for maintenance in pending {
-        lines.push(format!("replaces  {}", name_and_phase(maintenance)));
+        lines.push(format!("replaces  {}", describe_replaced(maintenance)));
     }
     let list = lines.iter().map(|line| sanitize(line)).collect::<Vec<_>>().join("\n  ");
     format!("Maintenance request:\n  {list}\n\n{summary}\nType the node name to confirm: ")
@@ -357,6 +372,15 @@ mod tests {
         }
         assert!(format!("maint-{}", maintenance_name(&long, "x7k2m")).len() <= 253);
         assert_eq!(maintenance_name(&format!("{}.{long}", "a".repeat(239)), "x"), format!("{}-x", "a".repeat(239)));
+    }
+
+    #[test]
+    fn replacing_a_request_of_a_roll_says_what_stops() {
+        for (position, stops) in [(2, true), (3, false)] {
+            let roll = Some(maint_core::api::v1alpha1::Roll { id: "r".into(), position, size: 3 });
+            let old = Maintenance::new("old", MaintenanceSpec { roll, ..MaintenanceSpec::default() });
+            assert_eq!(describe_replaced(&old).contains("stops the later nodes"), stops);
+        }
     }
 
     #[test]

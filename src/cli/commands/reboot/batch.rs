@@ -10,10 +10,10 @@ use maint_core::text::{count, sanitize};
 use super::target::{Target, select_nodes};
 use super::{Reboot, roll, tonight};
 use crate::cli::action::choose_action;
-use crate::cli::cluster::{Session, name_and_phase};
+use crate::cli::cluster::Session;
 use crate::cli::interrupt::Interrupts;
 use crate::cli::output::{self, Clock, Origin, PlanHeader, PlanReport, RebootReport, RebootResult, RebootRow};
-use crate::cli::request::{confirm, in_progress};
+use crate::cli::request::{confirm, describe_replaced, in_progress};
 use crate::cli::{Common, Exit};
 
 /// What the order, the actions and the start times depend on.
@@ -113,7 +113,8 @@ fn prompt(cluster: &str, spec: &MaintenanceSpec, targets: &[Target], what: &str)
     });
     lines.extend(spec.overrides.iter().map(|entry| format!("override  {}: {}", entry.gate, entry.reason)));
     for target in targets {
-        let replaced = target.pending.iter().map(|maintenance| format!(", replaces {}", name_and_phase(maintenance)));
+        let replaced =
+            target.pending.iter().map(|maintenance| format!(", replaces {}", describe_replaced(maintenance)));
         let (node, action) = (&target.spec.node_name, &target.spec.action);
         lines.push(format!("node      {node}, action {action}{}", replaced.collect::<String>()));
     }
