@@ -212,6 +212,15 @@ pub(super) mod tests {
         }),
     ];
 
+    fn uncordon_with_hold(history: &mut HistoryBuilder, until: &str) {
+        history.start("n1");
+        history
+            .record("n1", |status| status["timeline"] = json!([{"phase": "Cordoning", "at": "2026-01-01T00:01:00Z"}]));
+        let hold = json!({"until": until}).to_string();
+        history.edit("other-client", "n1", |node| object::annotate(node, HOLD, &hold));
+        history.uncordon("n1");
+    }
+
     pub(crate) const OWN_CORDON_ONLY: &[Row] = &[
         ("maint's own cordon", false, |history| {
             history.start("n1");
@@ -226,6 +235,8 @@ pub(super) mod tests {
             history.edit("other-client", "n1", |node| object::annotate(node, HOLD, "{}"));
             history.uncordon("n1");
         }),
+        ("a hold that expired before the run", false, |history| uncordon_with_hold(history, "2026-01-01T00:00:00Z")),
+        ("a hold that expired in the run", true, |history| uncordon_with_hold(history, "2026-01-01T00:02:00Z")),
         ("cordoned again by a user", true, |history| {
             history.start("n1");
             history.edit("other-client", "n1", |node| {
