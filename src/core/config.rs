@@ -148,6 +148,9 @@ pub struct Settings {
     pub exemptions: Vec<Exemption>,
     /// Additional scopes, and overrides of built-in scopes.
     pub scopes: BTreeMap<String, ScopeSettings>,
+    /// Whether these are the defaults in place of settings that could not be found. It is no key.
+    #[serde(skip)]
+    pub are_assumed: bool,
 }
 
 impl Default for Settings {
@@ -157,6 +160,7 @@ impl Default for Settings {
             trusted_namespaces: Vec::new(),
             cluster_name: None,
             image: None,
+            are_assumed: false,
             mode: Mode::Observe,
             expected_duration_seconds: 1800,
             max_nodes_per_window: 1,

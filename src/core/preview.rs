@@ -11,6 +11,7 @@ mod hooks;
 mod need;
 mod night;
 mod order;
+mod readiness;
 mod start;
 mod steps;
 #[cfg(test)]
@@ -43,6 +44,7 @@ pub use need::{Need, Requester};
 pub(crate) use night::ESTIMATE_RUNS;
 pub use night::{Basis, Estimate, LeftOut, Night, NightRun, NightWindow, Obstacle};
 pub use order::{Candidate, Candidates, InFlight, candidates};
+pub use readiness::{Problem, Readiness};
 pub use start::{Begin, StartTime};
 pub use steps::Step;
 
@@ -92,7 +94,7 @@ pub fn sources(settings: &Settings) -> BTreeSet<SourceId> {
 pub struct Preview {
     /// The node.
     pub node: String,
-    /// The worst verdict of the gates, the drain and any run in flight on the node.
+    /// The worst verdict of the gates, the drain, the readiness and any run in flight on the node.
     pub verdict: Verdict,
     /// The scope of the maintenance.
     pub scope: Scope,
@@ -102,6 +104,8 @@ pub struct Preview {
     pub strategy_reason: String,
     /// The action that would be used.
     pub acts: ActionChoice,
+    /// Whether the run has an action and its images.
+    pub readiness: Readiness,
     /// Whether the run is manual or unattended.
     pub trigger: Trigger,
     /// The name of the pending Maintenance, if any.
@@ -258,18 +262,20 @@ fn finish(
         finding.status = Status::Warn;
     }
     let drain = (strategy == Strategy::Drain).then(|| drain_of(input, name, acts.action));
-    let busy = if in_flight.is_some() { Verdict::Blocked } else { Verdict::Clear };
+    let readiness = Readiness::of(input, name, &acts, trigger, active);
+    let stopped = if in_flight.is_some() || readiness.problem.is_some() { Verdict::Blocked } else { Verdict::Clear };
     let drains = drain.as_ref().map_or(Verdict::Clear, Drain::verdict);
     let steps = steps::steps(input.settings, &query, acts.action, drain.as_ref());
     Preview {
         node: name.to_owned(),
-        verdict: Verdict::of(&findings).max(drains).max(busy),
+        verdict: Verdict::of(&findings).max(drains).max(stopped),
         unread: if drain.is_some() { unread(input.facts) } else { Vec::new() },
         begins: start::start_time(input, name, trigger, is_approved, &findings, held_back.as_ref()),
         held_back,
         strategy,
         strategy_reason,
         acts,
+        readiness,
         trigger,
         request,
         in_flight,

@@ -103,7 +103,7 @@ pub fn creation(
     maintenance: &Maintenance,
     effect: &Effect,
 ) -> Result<(Request, Value), WriteError> {
-    let pod = match effect {
+    let mut pod = match effect {
         Effect::CreateActionPod { name, node, boot_id } => {
             mutant!(ActsOnAnyBoot => let boot_id = "");
             action_pod::manifest(settings, action_pod::RUN, name, node, boot_id)
@@ -113,7 +113,7 @@ pub fn creation(
             sentinel_pod::manifest(settings, &request)
         }
         Effect::CreatePreflightPod { name, node, of } => preflight_pod::manifest(settings, of, name, node),
-        Effect::CreateCanaryPod { name, node, mark } => canary_pod::manifest(settings, maintenance, name, node, mark),
+        Effect::CreateCanaryPod { name, node, mark } => canary_pod::manifest(settings, name, node, mark),
         Effect::CreateHookJob(attempt) => {
             let missing = || WriteError::Invalid(format!("hook {} has no such Job", attempt.hook));
             let job = hook_job::manifest(settings, maintenance, attempt).ok_or_else(missing)?;
@@ -121,6 +121,10 @@ pub fn creation(
         }
         _ => return Err(WriteError::Invalid(format!("{} creates nothing", effect.as_str()))),
     };
+    if pod.metadata.namespace.as_deref() == Some(names::CANARY) {
+        // The pod is garbage collected even if a user removes the finalizer of the Maintenance.
+        pod.metadata.owner_references = Some(Vec::from_iter(kube::Resource::owner_ref(maintenance, &())));
+    }
     Ok((api::namespaced::<Pod>(pod.metadata.namespace.as_deref().unwrap_or_default()), json!(pod)))
 }
 

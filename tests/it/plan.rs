@@ -32,6 +32,21 @@ fn clear_node() {
 }
 
 #[test]
+fn without_an_action_the_headline_says_so() {
+    let (_folder, config) = night();
+    let rows = [
+        (vec!["--config", config.as_str()], 3, "worker2 BLOCKED: no action can reboot it"),
+        // The leader's settings may have one.
+        (vec![], 0, "worker2 CLEAR for reboot, but no action is known that can reboot it"),
+    ];
+    for (arguments, code, headline) in rows {
+        let run = maint(&[vec!["plan", "worker2", "--manual", "--from", DUMP], arguments].concat());
+        assert!(run.stdout.starts_with(headline) && !run.stdout.contains("maint reboot"), "{}", run.stdout);
+        assert_eq!(run.code, code);
+    }
+}
+
+#[test]
 fn blocked_node() {
     assert_run!("plan_worker1", maint(&["plan", "worker1", "--from", DUMP]));
 }

@@ -7,7 +7,8 @@ use jiff::Timestamp;
 use maint_core::api::{Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, Verdict, names};
 use maint_core::config::Mode;
 use maint_core::preview::{
-    ActionChoice, Candidate, Candidates, Drain, Forecast, InFlight, Night, Preview, StartTime, Step, precedence,
+    ActionChoice, Candidate, Candidates, Drain, Forecast, InFlight, Night, Preview, Problem, Readiness, StartTime,
+    Step, precedence,
 };
 use maint_core::report::FindingReport;
 use maint_core::scheduling::requests::HeldBack;
@@ -82,6 +83,8 @@ pub struct PlanReport {
     pub strategy_reason: String,
     /// The action that takes the node down.
     pub acts: ActionChoice,
+    /// Whether the run has an action and its images.
+    pub readiness: Readiness,
     /// What triggers the run.
     pub trigger: Trigger,
     /// Name of the node's pending Maintenance, if any.
@@ -135,6 +138,7 @@ impl PlanReport {
             strategy,
             strategy_reason,
             acts,
+            readiness,
             trigger,
             request: wish,
             held_back,
@@ -163,6 +167,7 @@ impl PlanReport {
             strategy,
             strategy_reason,
             acts,
+            readiness,
             trigger,
             wish,
             held_back,
@@ -334,6 +339,13 @@ fn headline(preview: &Preview) -> (Status, String) {
     let tally = Tally(findings.iter().map(|finding| (finding.status, finding.gate, finding.reason)).collect());
     let (status, line) = if let Some(run) = &preview.in_flight {
         (Status::Block, format!("IN PROGRESS: {} is {}", run.maintenance, run.phase))
+    } else if let Some(problem) = &preview.readiness.problem {
+        let what = match problem {
+            Problem::NoAction(_) => "no action can reboot it",
+            Problem::NoImage(_) => "a pod of the run can never get its image",
+        };
+        let also = tally.first(Status::Block).map(|first| format!("; also blocked by {first}")).unwrap_or_default();
+        (Status::Block, format!("BLOCKED: {what}{also}"))
     } else if never > 0 {
         let others: Vec<String> = findings
             .iter()
@@ -350,12 +362,20 @@ fn headline(preview: &Preview) -> (Status, String) {
         (Status::Unknown, format!("UNKNOWN because its pods could not be read ({})", Reason::ObservationFailed))
     } else {
         let held = planned.map_or(0, |plan| plan.exhausted_budgets());
-        let waits = match held {
-            0 => String::new(),
-            1 => ", but 1 disruption budget currently allows no eviction".to_owned(),
-            _ => format!(", but {held} disruption budgets currently allow no eviction"),
+        let budgets = match held {
+            0 => None,
+            1 => Some("1 disruption budget currently allows no eviction".to_owned()),
+            _ => Some(format!("{held} disruption budgets currently allow no eviction")),
         };
-        (if held > 0 { Status::Warn } else { Status::Pass }, format!("CLEAR for {}{waits}", preview.scope.name))
+        // With the leader's or the user's settings, a missing action is a problem and blocks.
+        let action = preview.acts.action.is_none().then(|| "no action is known that can reboot it".to_owned());
+        let image = preview.readiness.missing_images.first().map(|_| "it seems to lack an image".to_owned());
+        let doubts: Vec<String> = [action, image, budgets].into_iter().flatten().collect();
+        if doubts.is_empty() {
+            (Status::Pass, format!("CLEAR for {}", preview.scope.name))
+        } else {
+            (Status::Warn, format!("CLEAR for {}, but {}", preview.scope.name, doubts.join(", and ")))
+        }
     };
     (status, line + &tally.warnings())
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Devices, Fields, Item, Listed, Malformed, Metadata, Resources, Shared, TriState};
+use super::{Condition, Devices, Fields, Item, Listed, LocalImages, Malformed, Metadata, Resources, Shared, TriState};
 use crate::api::{Document, Lenient, Owner, SourceId, names};
 use crate::config::Settings;
 use crate::meta::selector::LabelSelector;
@@ -46,6 +46,8 @@ pub struct Node {
     pub devices: Devices,
     /// The manager that owns `spec.unschedulable` (`metadata.managedFields`), if the document shows it.
     pub unschedulable_manager: Option<String>,
+    /// The images in `status.images` that cannot be pulled. `None` if the list may be incomplete.
+    pub local_images: Option<LocalImages>,
 }
 
 /// Kubernetes distributions that imply a particular datastore.
@@ -254,6 +256,7 @@ impl Source for Node {
             allocatable: status.object("allocatable").and_then(|all| Resources::of(&all)).ok(),
             devices: Devices::of(&status).unwrap_or_default(),
             unschedulable_manager: unschedulable_manager(&root.object("metadata")?)?,
+            local_images: LocalImages::of(&status),
         })
     }
 }

@@ -82,7 +82,7 @@ pub enum Effect {
         /// Its uid.
         uid: String,
     },
-    /// Creates a pod that checks what the action's pod needs, and changes nothing.
+    /// Creates a pod that checks what another pod of the run needs, and changes nothing.
     CreatePreflightPod {
         /// Name of the pod.
         name: String,
@@ -174,6 +174,8 @@ pub enum Preflight {
     ActionPod,
     /// The pod that creates kured's sentinel at this host path.
     Sentinel(String),
+    /// The canary.
+    Canary,
 }
 
 impl Preflight {
@@ -182,6 +184,7 @@ impl Preflight {
         match self {
             Self::ActionPod => &settings.action.pod.namespace,
             Self::Sentinel(_) => &settings.kured.sentinel.namespace,
+            Self::Canary => crate::api::names::CANARY,
         }
     }
 }

@@ -62,19 +62,29 @@ pub(super) fn final_rejection<'a>(run: &Run<'a>, name: &str) -> Option<&'a str> 
     rejection.map(|rejection| rejection.message.as_str())
 }
 
-/// Before commit: backs out if this pod was rejected, cannot start or has failed.
-pub(super) fn back_out_on_failure(run: &mut Run<'_>, name: &str, summary: &str) -> bool {
-    let failure = match (run.own_pod(name), final_rejection(run, name)) {
+/// Before commit: the failure of a pod that was rejected, cannot start or has failed.
+pub(super) fn before_commit(run: &Run<'_>, pod: ActionPod<'_>, name: &str) -> Option<ActionFailure> {
+    match (pod, final_rejection(run, name)) {
         (ActionPod::Found(pod), _) => of_pod(run, pod),
         (ActionPod::Missing, Some(message)) => {
             let output = tail(message, OUTPUT_CHARS);
             Some(ActionFailure { reason: "Rejected".to_owned(), output, ..ActionFailure::default() })
         }
         _ => None,
-    };
-    let Some(failure) = failure else { return false };
-    run.back_out(Outcome::ActionNotStarted, Phase::Failed, format!("{summary}: {failure}; run `maint doctor`"));
+    }
+}
+
+/// Before commit: backs out because of this failure. `remedy` is set if the cause is known.
+pub(super) fn back_out(run: &mut Run<'_>, failure: ActionFailure, summary: &str, remedy: Option<&str>) {
+    let why = format!("{summary}: {failure}; {}", remedy.unwrap_or("run `maint doctor`"));
+    run.back_out(Outcome::ActionNotStarted, Phase::Failed, why);
     run.status.action_failure = Some(failure);
+}
+
+/// Before commit: backs out if this pod was rejected, cannot start or has failed.
+pub(super) fn back_out_on_failure(run: &mut Run<'_>, name: &str, summary: &str) -> bool {
+    let Some(failure) = before_commit(run, run.own_pod(name), name) else { return false };
+    back_out(run, failure, summary, None);
     true
 }
 

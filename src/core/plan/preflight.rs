@@ -1,20 +1,32 @@
-//! The preflight check: before the cordon, a harmless copy of the action's pod runs on the target.
+//! The preflight check: before the cordon, a harmless copy of each pod that the run will need runs on the target.
 //!
 //! Only a real pod shows that the namespace exists, RBAC and admission allow it, the image can be pulled and the path
-//! or command exists. The finished pod is the evidence, so it stays until the run ends.
+//! or command exists. The finished pods are the evidence, so they stay until the run ends.
 
 use super::grant::is_requested_by_kured;
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run};
-use super::{Effect, Preflight, failure, sentinel};
-use crate::api::{Action, Outcome, Phase};
-use crate::facts::{Metadata, Node, PodPhase};
+use super::{Effect, PodImage, Preflight, failure, sentinel};
+use crate::api::{Action, Outcome, Phase, names};
+use crate::facts::{CanaryPod, Metadata, Node, Pod, PodPhase, Source};
 
-pub(super) fn pod_name(run: &Run<'_>) -> String {
+/// The kubelet's reasons for an image that it cannot get (`pkg/kubelet/images/types.go`).
+const NO_IMAGE: &[&str] = &["ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull"];
+
+fn action_pod_name(run: &Run<'_>) -> String {
     format!("maint-{}-preflight", run.name())
 }
 
+fn canary_pod_name(run: &Run<'_>) -> String {
+    format!("maint-{}-canary-preflight", run.name())
+}
+
+/// The names of the run's preflight pods.
+pub(super) fn pod_names(run: &Run<'_>) -> [String; 2] {
+    [action_pod_name(run), canary_pod_name(run)]
+}
+
 /// The pod that the action will need, if any.
-fn needed(run: &Run<'_>) -> Option<Preflight> {
+fn of_action(run: &Run<'_>) -> Option<Preflight> {
     match run.action() {
         Ok(Action::Pod) => Some(Preflight::ActionPod),
         Ok(Action::Kured) if !run.is_kured_request() && !is_requested_by_kured(run, None) => {
@@ -24,16 +36,34 @@ fn needed(run: &Run<'_>) -> Option<Preflight> {
     }
 }
 
-/// Whether the node may be cordoned. Otherwise the check is running, or the run backs out.
+/// Whether the node may be cordoned. Otherwise a check is running, or the run backs out.
 pub(super) fn has_passed(run: &mut Run<'_>, node: &Node) -> bool {
+    let mut needed = of_action(run).into_iter().chain(run.input.settings.canary.enabled.then_some(Preflight::Canary));
     // A node that is not Ready may be unable to start a pod. The operator has overridden that gate.
-    let Some(of) = needed(run).filter(|_| node.is_ready()) else { return true };
-    let name = pod_name(run);
-    if failure::back_out_on_failure(run, &name, "the preflight check of the action failed before the cordon") {
+    // The pods run one after another, because the leader counts the rejections of only one.
+    !node.is_ready() || needed.all(|of| passes(run, node, of))
+}
+
+fn passes(run: &mut Run<'_>, node: &Node, of: Preflight) -> bool {
+    let settings = run.input.settings;
+    let (name, found, subject) = if of == Preflight::Canary {
+        let name = canary_pod_name(run);
+        let found = in_canary_namespace(run, &name);
+        (name, found, "canary")
+    } else {
+        let name = action_pod_name(run);
+        let found = run.own_pod(&name);
+        (name, found, "action")
+    };
+    if let Some(failure) = failure::before_commit(run, found, &name) {
+        let image = PodImage::of(&of, settings).filter(|_| NO_IMAGE.contains(&failure.reason.as_str()));
+        let remedy = image.map(|image| image.remedy(node.distribution, &node.metadata.name));
+        let summary = format!("the preflight check of the {subject} failed before the cordon");
+        failure::back_out(run, failure, &summary, remedy.as_deref());
         return false;
     }
-    let pod = format!("preflight pod {}/{name}", of.namespace(run.input.settings));
-    match run.own_pod(&name) {
+    let pod = format!("preflight pod {}/{name}", of.namespace(settings));
+    match found {
         ActionPod::Found(pod) if pod.phase == PodPhase::Succeeded => return true,
         _ if run.is_past_deadline() => {
             run.back_out(Outcome::ActionNotStarted, Phase::Failed, format!("{pod} did not finish in time"));
@@ -47,15 +77,31 @@ pub(super) fn has_passed(run: &mut Run<'_>, node: &Node) -> bool {
     false
 }
 
-/// Deletes the pod of a run that has ended. False if the pods could not be read.
+/// Finds a pod among those of the target, which each step before the cordon reads anew.
+fn in_canary_namespace<'a>(run: &Run<'a>, name: &str) -> ActionPod<'a> {
+    let pods = &run.input.facts.target_pods;
+    if run.current(pods, Pod::ON_TARGET.max_age_seconds).is_none() {
+        return ActionPod::Unreadable;
+    }
+    let found = pods.valid().find(|pod| pod.metadata.namespace == names::CANARY && pod.metadata.name == name);
+    found.map_or(ActionPod::Missing, ActionPod::Found)
+}
+
+/// Deletes the pods of a run that has ended. False if the pods could not be read.
 pub(super) fn clean_up(run: &mut Run<'_>) -> bool {
-    match run.own_pod(&pod_name(run)) {
-        ActionPod::Unreadable => return run.action() == Ok(Action::External),
-        ActionPod::Found(pod) if !pod.is_terminating() => {
-            let Metadata { namespace, name, uid, .. } = pod.metadata.clone();
-            run.emit(Effect::DeletePreflightPod { namespace, name, uid });
-        }
-        ActionPod::Found(_) | ActionPod::Missing => {}
+    let of_action = match run.own_pod(&action_pod_name(run)) {
+        ActionPod::Unreadable if run.action() != Ok(Action::External) => return false,
+        ActionPod::Found(pod) => Some(&pod.metadata),
+        ActionPod::Unreadable | ActionPod::Missing => None,
+    };
+    let (canaries, name) = (&run.input.facts.canary_pods, canary_pod_name(run));
+    if run.input.settings.canary.enabled && run.current(canaries, CanaryPod::SPEC.max_age_seconds).is_none() {
+        return false;
+    }
+    let of_canary = canaries.valid().map(|pod| &pod.metadata).find(|pod| pod.name == name);
+    for pod in of_action.into_iter().chain(of_canary).filter(|pod| pod.deletion_timestamp.is_none()) {
+        let Metadata { namespace, name, uid, .. } = pod.clone();
+        run.emit(Effect::DeletePreflightPod { namespace, name, uid });
     }
     true
 }

@@ -121,7 +121,7 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
         sources.extend(super::storage::gate(settings).into_iter().flat_map(|gate| gate.reads_at(Moment::Settle)));
     }
     let had_canary = maintenance.status.as_ref().is_some_and(|status| status.canary.is_some());
-    if had_canary || (settings.canary.enabled && phase == Phase::Verifying) {
+    if had_canary || (settings.canary.enabled && (phase == Phase::Verifying || phase.is_terminal())) {
         sources.insert(SourceId::CanaryPods);
     }
     if maintenance.status.as_ref().is_some_and(super::hooks::has_active_job) {

@@ -360,6 +360,38 @@ fn kured_gate_is_skipped_for_other_actions() {
 }
 
 #[test]
+fn a_run_that_cannot_work_is_blocked_and_not_forecast() {
+    const IMAGE: &str = "image = 'maint.invalid/maint:a'\n";
+    let mut case = world(|world| {
+        world.named(SourceId::Nodes, "worker2")["status"]["images"] = json!([{"names": ["docker.io/library/a:1"]}]);
+    })
+    .case();
+    // The settings, whether the run is manual, whether it is blocked, its missing images, and whether it can be requested.
+    let rows = [
+        ("", true, true, 0, false),
+        ("", false, false, 0, false),
+        ("kured.sentinel.enabled = true", true, false, 1, true),
+        ("kured.sentinel.enabled = true", false, false, 0, true),
+        ("action.pod.enabled = true\ncanary = {enabled = true, always_pull = false}", true, false, 1, true),
+        ("canary = {enabled = true, always_pull = false}", false, false, 1, false),
+        ("canary.enabled = true", false, true, 0, false),
+    ];
+    for (text, manual, is_blocked, missing, can_request) in rows {
+        let settings = settings(&format!("{NIGHT}{IMAGE}{text}"));
+        let options = Options { settings: &settings, leader: None, scope: None, manual, now: now(), at: None };
+        let found = candidates(&options.with(&case.facts), &["worker2".to_owned()]);
+        let (forecast, previews) = forecast_with(&mut case.facts, options, &found, |all| all).expect("a scope");
+        let Preview { verdict, readiness, .. } = &previews[0];
+        assert_eq!(*verdict, if is_blocked { Verdict::Blocked } else { Verdict::Clear }, "{text}: {readiness:?}");
+        assert_eq!((readiness.missing_images.len(), readiness.can_request), (missing, can_request), "{text}");
+        assert_eq!(forecast.if_allowed.expect("a timetable").runs.is_empty(), is_blocked, "{text}");
+    }
+    let assumed = Settings { are_assumed: true, ..Settings::default() };
+    let preview = node(&Input { manual: true, ..input(&case, &assumed) }, "worker2").expect("a scope");
+    assert_eq!((preview.verdict, preview.readiness.can_request), (Verdict::Clear, false));
+}
+
+#[test]
 fn candidates_are_in_queue_order() {
     let settings = settings(NIGHT);
     let all: Vec<String> = ["worker1", "worker2", "worker3"].map(str::to_owned).to_vec();

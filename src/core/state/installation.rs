@@ -170,7 +170,11 @@ impl Installation {
         let published = published.ok().flatten();
         let leader_version = published.as_ref().map(|published| published.version.clone());
         Self {
-            settings: Settings { namespace: namespace.clone(), ..settings },
+            settings: Settings {
+                namespace: namespace.clone(),
+                are_assumed: origin == SettingsOrigin::Defaults,
+                ..settings
+            },
             source: SettingsSource { origin, namespace, leader_version, ignored, message },
             presence,
             published,

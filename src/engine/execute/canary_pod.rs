@@ -1,9 +1,7 @@
 //! The canary pod. It has no privileges, token or volumes, and reports its result in its termination message.
 
 use k8s_openapi::api::core::v1::{Container, Pod, PodSecurityContext, PodSpec, SeccompProfile};
-use kube::Resource as _;
 use maint_core::api::names;
-use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
 
 use super::pod;
@@ -15,12 +13,10 @@ const USER: i64 = 65532;
 const RESULT_FILE: &str = "/dev/termination-log";
 
 /// Builds the pod. It sets `nodeName`, because the scheduler would not place a pod on a cordoned node.
-pub(super) fn manifest(settings: &Settings, maintenance: &Maintenance, name: &str, node: &str, mark: &str) -> Pod {
+pub(super) fn manifest(settings: &Settings, name: &str, node: &str, mark: &str) -> Pod {
     let canary = &settings.canary;
     let mut metadata = pod::metadata(names::CANARY, name, "app.kubernetes.io/name", names::CANARY);
     metadata.annotations = Some(pod::map(&[(names::ANNOTATION_CANARY, mark)]));
-    // The pod is garbage collected even if a user removes the finalizer of the Maintenance.
-    metadata.owner_references = Some(Vec::from_iter(maintenance.owner_ref(&())));
     let (queries, max_lost) = (canary.queries.to_string(), canary.max_lost.to_string());
     let args = [
         "canary",

@@ -1,11 +1,11 @@
-//! The preflight pod. It is the action pod or the sentinel pod with a program that only checks.
+//! The preflight pod. It is the action pod, the sentinel pod or the canary with a program that only checks.
 
 use k8s_openapi::api::core::v1::Pod;
 use maint_core::config::Settings;
 use maint_core::plan::Preflight;
 
-use super::pod::Program;
-use super::{action_pod, sentinel_pod};
+use super::pod::{Program, strings};
+use super::{action_pod, canary_pod, sentinel_pod};
 
 /// Checks that the command exists on the host. Exit code 127 means that the host has no shell for the check.
 const FIND_COMMAND: &str = r#"command -v nsenter >/dev/null || { echo "the image has no nsenter"; exit 1; }
@@ -24,6 +24,14 @@ pub(crate) fn manifest(settings: &Settings, of: &Preflight, name: &str, node: &s
         Preflight::Sentinel(path) => {
             let request = sentinel_pod::SentinelRequest { name, node, path, mark: "", wanted_on: None };
             sentinel_pod::running(settings, Program { subcommand: "check-sentinel", script: CHECK_DIRECTORY }, &request)
+        }
+        Preflight::Canary => {
+            let mut pod = canary_pod::manifest(settings, name, node, "");
+            // This shows that the image runs. It sends no query, and every release of maint understands it.
+            for container in pod.spec.iter_mut().flat_map(|spec| &mut spec.containers) {
+                container.args = Some(strings(&["canary", "--help"]));
+            }
+            pod
         }
     };
     pod.metadata.labels.get_or_insert_default().insert("maint.dev/action".into(), "preflight".into());
@@ -52,6 +60,16 @@ mod tests {
             assert_ne!(action.pointer_mut(&pointer).unwrap().take(), expected);
             assert_eq!(preflight["spec"], action["spec"]);
         }
+    }
+
+    #[test]
+    fn differs_from_the_canary_only_in_its_arguments() {
+        let settings = Settings::default();
+        let preflight = json!(manifest(&settings, &Preflight::Canary, "a", "worker2"));
+        let mut canary = json!(canary_pod::manifest(&settings, "a", "worker2", "uid/1"));
+        canary["spec"]["containers"][0]["args"] = json!(["canary", "--help"]);
+        assert_eq!(preflight["spec"], canary["spec"]);
+        assert_eq!(preflight["metadata"]["namespace"], Preflight::Canary.namespace(&settings));
     }
 
     #[test]

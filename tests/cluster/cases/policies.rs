@@ -99,6 +99,7 @@ fn effects(uid: &str) -> Vec<Effect> {
         sentinel(None),
         Effect::CreatePreflightPod { name: name(), node: node(), of: Preflight::ActionPod },
         Effect::CreatePreflightPod { name: name(), node: node(), of: Preflight::Sentinel(path()) },
+        Effect::CreatePreflightPod { name: name(), node: node(), of: Preflight::Canary },
         Effect::CreateCanaryPod { name: name(), node: node(), mark: format!("{uid}/1") },
         hook(HookStage::Pre, ""),
         hook(HookStage::Post, "rolled-back"),

@@ -60,6 +60,9 @@ async fn wait_gone(cluster: &Cluster) -> Result<()> {
 /// The writes to the canary pod, the canary status updates and the uncordon, in order.
 fn order(log: &Log) -> String {
     let item = |entry: &Entry| match entry.request["status"]["canary"].as_object() {
+        _ if entry.namespace == CANARY && entry.name.ends_with("-preflight") => {
+            Some(format!("preflight:{}", entry.verb))
+        }
         _ if entry.namespace == CANARY => Some(entry.verb.clone()),
         _ if entry.sets_unschedulable() == Some(false) => Some("uncordon".to_owned()),
         canary => canary.map(|canary| {
@@ -112,6 +115,7 @@ async fn holds_and_is_retried(cluster: Arc<Cluster>) -> Result<()> {
     // A new leader writes its term to the node first, and may delete the pod in that step.
     let done =
         order(&cluster.audit_since(&mark)?.by(&Maint::user("maint"))).replace("uncordon delete", "delete uncordon");
-    ensure!(done == "1:begun create 1:CanaryFailed delete 2:begun create 2:Passed delete uncordon", "{done}");
+    let attempts = "1:begun create 1:CanaryFailed delete 2:begun create 2:Passed delete uncordon";
+    ensure!(done == format!("preflight:create {attempts} preflight:delete"), "{done}");
     Ok(())
 }

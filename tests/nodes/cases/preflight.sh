@@ -35,4 +35,9 @@ refused kured "ErrImagePull|ImagePullBackOff"
 refused pod "/no/such/command was not found on the node"
 reconfigure "$missing_command"$'\n''/^\[action.pod\]/a image = "@BUSYBOX@"'
 refused pod "/no/such/command was not found on the node"
+
+reconfigure '/^\[canary\]/a image = "maint.invalid/maint:missing"'
+refused pod "check of the canary failed.*images import maint-missing.tar"
+expect 0 "" grep "images import maint-missing.tar" <<<"$(maint doctor)"
+expect 0 "" grep "worker2 does not list image maint.invalid/maint:missing" <<<"$(maint plan worker2 --manual)"
 reconfigure

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use maint_core::api::Status;
-use maint_core::preview::{Begin, Drain, TIME_DEPENDENT_GATES};
+use maint_core::preview::{Begin, Drain, Problem, TIME_DEPENDENT_GATES};
 use maint_core::text::{duration, sanitize};
 
 use super::night::push_night;
@@ -57,6 +57,9 @@ pub fn summary(report: &PlanReport, style: Style) -> String {
     push(&mut text, &format!("{} {}", sanitize(&report.node), style.status(report.status, &sanitize(&report.message))));
     for finding in &report.gates.stopping {
         push(&mut text, &format!("  {} {}: {}", style.mark(finding.status), finding.id, sanitize(&finding.message)));
+    }
+    for problem in image_problems(report) {
+        indented(&mut text, problem);
     }
     match &report.drain {
         None => push(&mut text, "no pods are evicted"),
@@ -182,13 +185,14 @@ fn overview(text: &mut String, report: &PlanReport) {
     let pending = report.wish.as_ref().map(|name| format!("{name} (maint show {name})"));
     let request = pending
         .or_else(|| report.held_back.as_ref()?.request())
-        .unwrap_or_else(|| format!("none pending; to create one: {}", request_command(report)));
+        .unwrap_or_else(|| format!("none pending; {}", how_to_request(report)));
     let mut rows = vec![
         ["starts".to_owned(), format!("{}{wait}", report.begins.message)],
         ["action".to_owned(), format!("{acts}: {}", report.acts.reason)],
         ["duration".to_owned(), takes],
         ["request".to_owned(), request],
     ];
+    rows.extend(image_problems(report).map(|problem| ["image".to_owned(), problem.clone()]));
     if let Some(run) = &report.in_flight {
         rows.push([
             "in progress".to_owned(),
@@ -199,15 +203,22 @@ fn overview(text: &mut String, report: &PlanReport) {
     text.push_str(&table(&rows));
 }
 
-/// Returns the command that requests this run.
-fn request_command(report: &PlanReport) -> String {
-    let node = &report.node;
-    match report.scope.as_str() {
-        "reboot" => format!("maint reboot {node}"),
-        scope if report.steps.iter().any(|step| step.what.contains("new boot ID")) => {
-            format!("maint reboot {node} --scope {scope}")
-        }
-        scope => format!("maint run {node} --scope {scope} -- COMMAND"),
+/// What is wrong with the images of the run's pods, with the remedies.
+fn image_problems(report: &PlanReport) -> impl Iterator<Item = &String> {
+    let certain = if let Some(Problem::NoImage(why)) = &report.readiness.problem { Some(why) } else { None };
+    certain.into_iter().chain(&report.readiness.missing_images)
+}
+
+/// Names the command that requests this run. `maint reboot` needs an action.
+fn how_to_request(report: &PlanReport) -> String {
+    let (node, scope) = (&report.node, report.scope.as_str());
+    let run = format!("maint run {node} --scope {scope} -- COMMAND");
+    let reboots = scope == "reboot" || report.steps.iter().any(|step| step.what.contains("new boot ID"));
+    match (reboots, report.readiness.can_request) {
+        (true, true) if scope == "reboot" => format!("to create one: maint reboot {node}"),
+        (true, true) => format!("to create one: maint reboot {node} --scope {scope}"),
+        (true, false) => format!("to reboot it with your own command: {run}"),
+        (false, _) => format!("to create one: {run}"),
     }
 }
 

@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use crate::api::names;
 use crate::facts::rbac::ClusterRoleBinding;
 use crate::facts::{
-    CiliumConfig, ConfigMap, Container, DaemonSet, Fields, Item, Metadata, Node, Pod, Source, SourceSpec, Violations,
-    cnpg, fields_read,
+    CiliumConfig, ConfigMap, Container, DaemonSet, Fields, ImageName, Item, Metadata, Node, Pod, Source, SourceSpec,
+    Violations, cnpg, fields_read,
 };
 use crate::kured;
 use crate::text::{REDACTED, redact_urls};
@@ -45,6 +45,12 @@ pub fn reduced(spec: &SourceSpec, object: &Value) -> Value {
                 remove(status.pointer_mut("/state/terminated"), "message");
                 remove(status.pointer_mut("/lastState/terminated"), "message");
             }
+        }
+    }
+    // The names of a node's other images tell what it runs.
+    for image in entries(saved.pointer_mut("/status/images")) {
+        if let Some(listed) = image.get_mut("names").and_then(Value::as_array_mut) {
+            listed.retain(|name| name.as_str().is_none_or(|name| ImageName::of(name).is_local()));
         }
     }
     // The other subjects of a binding are the names of users.

@@ -38,7 +38,8 @@ pub(crate) fn classify_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>)
     }
 }
 
-/// Whether a pod is one of maint's action or sentinel pods, which a drain ignores.
+/// Whether a pod is one of maint's action, sentinel or preflight pods, which a drain ignores.
 pub(crate) fn is_action_pod(settings: &Settings, pod: &Pod) -> bool {
     [&settings.action.pod.namespace, &settings.kured.sentinel.namespace].contains(&&pod.metadata.namespace)
+        || (pod.metadata.namespace == crate::api::names::CANARY && pod.metadata.name.ends_with("-preflight"))
 }

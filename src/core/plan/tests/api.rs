@@ -61,16 +61,17 @@ impl Scene {
             Effect::CreateSentinelPod { name, path, wanted_on, .. } => {
                 self.create_sentinel_pod(name, path, wanted_on.as_deref());
             }
-            Effect::CreatePreflightPod { name, node, .. } => {
+            Effect::CreatePreflightPod { name, node, of } => {
                 let pod = json!({
-                    "metadata": {"name": name, "namespace": "maint-actions", "uid": format!("uid-{name}"), "creationTimestamp": self.now},
+                    "metadata": {"name": name, "namespace": of.namespace(&self.settings), "uid": format!("uid-{name}"), "creationTimestamp": self.now},
                     "spec": {"nodeName": node}, "status": self.cluster.preflight_status,
                 });
-                self.world.of(SourceId::ActionPods).push(pod.clone());
+                let is_canary = *of == crate::plan::Preflight::Canary;
+                self.world.of(if is_canary { SourceId::CanaryPods } else { SourceId::ActionPods }).push(pod.clone());
                 self.world.of(SourceId::TargetPods).push(pod);
             }
             Effect::DeleteSentinelPod { uid, .. } | Effect::DeletePreflightPod { uid, .. } => {
-                for source in [SourceId::ActionPods, SourceId::TargetPods] {
+                for source in [SourceId::ActionPods, SourceId::CanaryPods, SourceId::TargetPods] {
                     self.world.of(source).retain(|pod| pod["metadata"]["uid"] != json!(uid));
                 }
             }

@@ -36,7 +36,7 @@ impl Scene {
             CanaryBehavior::Refused => return Err("403".to_owned()),
         };
         let pods = self.world.of(SourceId::CanaryPods);
-        assert!(pods.is_empty(), "a second canary");
+        assert!(pods.iter().all(|pod| pod["metadata"]["name"] != name), "a second canary");
         pods.push(json!({
             "metadata": {"name": name, "namespace": names::CANARY, "uid": mark, "annotations": {names::ANNOTATION_CANARY: mark}},
             "status": {"phase": phase, "containerStatuses": [{"name": names::CANARY, "state": state}]},

@@ -55,6 +55,45 @@ fn a_failed_preflight_check_ends_the_run_without_a_cordon() {
 }
 
 #[test]
+fn an_image_that_the_node_cannot_get_is_found_before_the_cordon_with_its_remedy() {
+    // The run, the canary's `always_pull` if it is enabled, the pod that fails, and the remedy.
+    let rows = [
+        (reboot(), None, "action", "worker2 and load it there: sudo "),
+        (manual_by_kured(), None, "action", "maint-a.tar"),
+        (program(), Some(false), "canary", "maint-a.tar"),
+        (program(), Some(true), "canary", "set [canary] always_pull = false"),
+    ];
+    for (spec, always_pull, pod, remedy) in rows {
+        let mut sim = Simulation::new(spec);
+        quiet_kured(&mut sim.scene);
+        let settings = &mut sim.scene.settings;
+        settings.action.pod.image = "maint.invalid/maint:a".to_owned();
+        settings.kured.sentinel.image = "maint.invalid/maint:a".to_owned();
+        settings.image = Some("maint.invalid/maint:a".to_owned());
+        (settings.canary.enabled, settings.canary.always_pull) = (always_pull.is_some(), always_pull == Some(true));
+        sim.scene.cluster.preflight_status = cannot_pull();
+        assert_ends(&mut sim, "Failed ActionNotStarted");
+        let why = sim.status().ends_because;
+        assert!(why.starts_with(&format!("the preflight check of the {pod} failed")) && why.contains(remedy), "{why}");
+        assert!(!sim.effect_line().contains("cordon"), "{:?}", sim.effects);
+    }
+}
+
+#[test]
+fn the_canary_is_checked_after_the_action_and_both_pods_are_deleted() {
+    let mut sim = Simulation::new(reboot());
+    sim.scene.settings.canary.enabled = true;
+    assert_ends(&mut sim, "Succeeded Proven");
+
+    let mut sim = Simulation::new(reboot());
+    sim.scene.settings.canary.enabled = true;
+    sim.run_until(crate::api::Phase::Draining, 0);
+    for source in [SourceId::ActionPods, SourceId::CanaryPods] {
+        assert_eq!(sim.scene.world.of(source).len(), 1, "{source}");
+    }
+}
+
+#[test]
 fn a_rejected_action_pod_is_reported_with_the_api_servers_message() {
     let mut sim = Simulation::new(reboot());
     sim.run_until(Acting, 0);

@@ -13,7 +13,7 @@ use crate::facts::KuredPod;
 use crate::gates::{self, BatchEvaluation, Draft, GateInput, RunContext};
 use crate::kured;
 use crate::preview::night::{Entry, NightWindow, Obstacle};
-use crate::preview::{Drain, Input, Need, Preview, Requester, TIME_DEPENDENT_GATES, clock, gate_input};
+use crate::preview::{Drain, Input, Need, Preview, Problem, Requester, TIME_DEPENDENT_GATES, clock, gate_input};
 use crate::scheduling::fleet::is_active;
 use crate::scheduling::requests::trigger_action;
 use crate::windows::local;
@@ -72,7 +72,8 @@ impl Evaluator {
         let mut findings: Vec<Finding> = findings.filter(|finding| finding.blocks()).cloned().collect();
         let drain = preview.drain.as_ref().and_then(|drain| drain_finding(&query, drain));
         findings.extend(drain.filter(|drain| findings.iter().all(|known| known.reason != drain.reason)));
-        findings.extend(need.and_then(|need| action_finding(&query, need)));
+        let problem = preview.readiness.problem.clone().or_else(|| trigger_problem(&query, need?));
+        findings.extend(problem.map(|problem| problem_finding(&query, problem)));
         findings.extend(leader_finding(input, &query));
         findings.extend(mode_finding(&query, begins.by_itself));
         for finding in findings {
@@ -225,17 +226,23 @@ fn drain_finding(query: &GateInput<'_>, drain: &Drain) -> Option<Finding> {
 }
 
 /// The service creates no request for a trigger while it has no action.
-fn action_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding> {
+fn trigger_problem(query: &GateInput<'_>, need: &Need) -> Option<Problem> {
     let is_trigger = matches!(need.by, Requester::Other(cause) if cause != RequestCause::User);
     // The gates report unreadable DaemonSets.
     let is_due = is_trigger && need.maintenance.is_none() && query.facts.daemon_sets.known().is_some();
-    is_due.then(|| trigger_action(query.facts, query.settings))?.err().map(|why| {
-        finding(query, GateId::Control, |draft| {
-            let message = format!("no action can reboot node {}: {why}", query.target);
-            draft.block(Reason::NotInstalled, message, Evidence::new("the configuration", "action", "none", "one"));
-            let needs = "an action that maint may use".to_owned();
-            draft.set_remediation(Remediation { needs, ..Remediation::of(Reason::NotInstalled) });
-        })
+    is_due.then(|| trigger_action(query.facts, query.settings))?.err().map(Problem::NoAction)
+}
+
+fn problem_finding(query: &GateInput<'_>, problem: Problem) -> Finding {
+    let (message, field, needs) = match problem {
+        Problem::NoAction(why) => {
+            (format!("no action can reboot node {}: {why}", query.target), "action", "an action that maint may use")
+        }
+        Problem::NoImage(why) => (why, "usable image", "an image that the node can get"),
+    };
+    finding(query, GateId::Control, |draft| {
+        draft.block(Reason::NotInstalled, message, Evidence::new("the configuration", field, "none", "one"));
+        draft.set_remediation(Remediation { needs: needs.to_owned(), ..Remediation::of(Reason::NotInstalled) });
     })
 }
 

@@ -1,13 +1,16 @@
-//! Family `actions`: whether maint can create the pods that request or perform a reboot.
+//! Family `actions`: whether maint has a way to reboot a node, and can run the pods that a reboot needs.
 
 use std::collections::BTreeSet;
 
-use super::{CheckResult, Family, FamilyId, Input, read};
+use super::{CheckResult, Family, FamilyId, Input, MAX_NAMES, read};
 use crate::api::{Reason, SourceId, Status};
 use crate::config::Settings;
-use crate::facts::{DaemonSet, Facts};
+use crate::facts::{DaemonSet, Distribution, Facts, Node};
 use crate::kured::{SentinelError, kured_container, sentinel_of};
-use crate::plan::Preflight;
+use crate::plan::{PodImage, Preflight};
+use crate::preview::Reboot;
+use crate::scheduling::requests::unattended_action;
+use crate::text::list;
 
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Actions,
@@ -36,13 +39,26 @@ fn sentinels(facts: &Facts) -> impl Iterator<Item = (&DaemonSet, Result<String, 
 /// The pods that this configuration lets maint create.
 pub fn configured_pods(facts: &Facts, settings: &Settings) -> BTreeSet<Preflight> {
     let paths = sentinels(facts).filter_map(|(_, path)| path.ok()).filter(|_| settings.kured.sentinel.is_enabled());
-    paths.map(Preflight::Sentinel).chain(settings.action.pod.enabled.then_some(Preflight::ActionPod)).collect()
+    let others = [(settings.action.pod.enabled, Preflight::ActionPod), (settings.canary.enabled, Preflight::Canary)];
+    paths
+        .map(Preflight::Sentinel)
+        .chain(others.into_iter().filter_map(|(enabled, pod)| enabled.then_some(pod)))
+        .collect()
 }
 
 fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let mut results = Vec::new();
     read(SourceId::DaemonSets, &input.facts.daemon_sets, &mut results);
-    results.extend(configured_pods(input.facts, input.settings).iter().map(|pod| check_pod(input, pod)));
+    let pods = configured_pods(input.facts, input.settings);
+    results.extend(pods.iter().map(|pod| check_pod(input, pod)));
+    for result in
+        pods.iter().filter_map(|pod| PodImage::of(pod, input.settings)).filter_map(|image| check_image(input, &image))
+    {
+        // The pods usually share one image.
+        if !results.contains(&result) {
+            results.push(result);
+        }
+    }
     let status = if input.settings.kured.sentinel.is_enabled() { Status::Block } else { Status::Warn };
     for (set, sentinel) in sentinels(input.facts) {
         // Family `kured-settings` reports a sentinel command and unreadable flags.
@@ -51,6 +67,10 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
             results.push(CheckResult::new(status, Some(Reason::KuredSettingRisky), message));
         }
     }
+    // A sentinel that cannot work has its own result.
+    if results.iter().all(|result| result.status != Status::Block) {
+        results.extend(check_action(input));
+    }
     if results.is_empty() {
         results
             .push(CheckResult::not_applicable("this configuration uses no pod: see [kured.sentinel] and [action.pod]"));
@@ -58,12 +78,52 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     results
 }
 
+/// Warns if `maint reboot` has no action. It does not block, because kured or the user's own command may suffice.
+fn check_action(input: &Input<'_>) -> Option<CheckResult> {
+    let Input { facts, settings, .. } = *input;
+    let routes = Reboot { facts, settings, node: "", is_queried: false, insists_on_kured: false }.routes().ok()?;
+    if !input.is_configured || !routes.usable.is_empty() {
+        return None;
+    }
+    let message = if unattended_action(facts, settings).is_ok() {
+        "`maint reboot` has no action, so a node reboots only when kured asks"
+    } else {
+        "no action can reboot a node"
+    };
+    let mut result = CheckResult::new(Status::Warn, None, message);
+    result.remedy.extend(routes.obstacles.iter().map(|(action, why)| format!("{action}: {why}")));
+    Some(result.help("maint's privileged pods need the chart's actions.enabled, or deploy/actions"))
+}
+
+/// A node's list of images is no proof, so it only causes a warning.
+fn check_image(input: &Input<'_>, image: &PodImage<'_>) -> Option<CheckResult> {
+    if let Some((why, remedy)) = image.obstacle() {
+        return Some(CheckResult::new(Status::Block, None, why).help(remedy));
+    }
+    let lacks = |node: &&Node| image.seems_missing_on(node) && !node.is_ignored(input.settings);
+    let nodes: Vec<&Node> = input.facts.nodes.valid().filter(lacks).collect();
+    let names = |of: Option<Distribution>| {
+        let chosen = nodes.iter().filter(|node| of.is_none_or(|of| node.distribution == of));
+        list(chosen.map(|node| &node.metadata.name), MAX_NAMES)
+    };
+    let message = format!("image {} cannot be pulled, and seems to be missing on {}", image.name, names(None));
+    let mut result = CheckResult::new(Status::Warn, None, message);
+    for distribution in [Distribution::K3s, Distribution::Talos, Distribution::Other] {
+        if nodes.iter().any(|node| node.distribution == distribution) {
+            result.remedy.push(image.remedy(distribution, &names(Some(distribution))));
+        }
+    }
+    (!nodes.is_empty()).then_some(result)
+}
+
 fn check_pod(input: &Input<'_>, pod: &Preflight) -> CheckResult {
     let namespace = pod.namespace(input.settings);
     let name = match pod {
         Preflight::ActionPod => "the action pod".to_owned(),
         Preflight::Sentinel(path) => format!("the pod for kured's sentinel {path}"),
+        Preflight::Canary => "the canary".to_owned(),
     };
+    let part = if *pod == Preflight::Canary { "canary" } else { "actions" };
     match input.dry_runs.iter().find(|(tried, _)| tried == pod).map(|(_, result)| result) {
         None => CheckResult::not_applicable(format!("{name} can only be checked in a live cluster")),
         Some(DryRun::Accepted) => CheckResult::pass(format!(
@@ -71,7 +131,7 @@ fn check_pod(input: &Input<'_>, pod: &Preflight) -> CheckResult {
         )),
         Some(DryRun::Rejected(why)) => {
             CheckResult::new(Status::Block, None, format!("maint cannot create {name}: {why}")).help(format!(
-                "set the chart's actions.enabled or apply deploy/actions, and exempt namespace {namespace} from \
+                "set the chart's {part}.enabled or apply deploy/{part}, and exempt namespace {namespace} from \
                      admission policies"
             ))
         }

@@ -250,3 +250,36 @@ fn a_sentinel_pod_that_cannot_work_is_reported() {
         );
     }
 }
+
+#[test]
+fn a_missing_action_is_a_warning_unless_the_settings_are_unknown() {
+    for (mut world, is_configured, status, text) in [
+        (World::healthy().with_kured(), true, Status::Warn, "a node reboots only when kured asks"),
+        (World::healthy(), true, Status::Warn, "no action can reboot a node"),
+        (World::healthy(), false, Status::NotApplicable, "uses no pod"),
+    ] {
+        let case = world.case();
+        let results = (actions::FAMILY.check)(&Input { is_configured, ..input(&case.facts, &case.settings) });
+        assert!(matches!(&results[..], [only] if only.status == status && only.message.contains(text)), "{results:?}");
+        assert_eq!(results[0].remedy.concat().contains("set [action.pod] enabled = true"), is_configured);
+    }
+}
+
+#[test]
+fn an_image_that_cannot_be_pulled_blocks_only_if_that_is_certain() {
+    let mut world = World::healthy().with_kured();
+    for (node, image) in [("worker1", "maint.invalid/maint:a"), ("worker2", "maint.invalid/maint:old")] {
+        world.named(SourceId::Nodes, node)["status"]["images"] = json!([{"names": [image]}]);
+    }
+    let mut case = world.case();
+    case.settings.image = Some("maint.invalid/maint:a".to_owned());
+    (case.settings.action.pod.enabled, case.settings.canary.enabled) = (true, true);
+    for (always_pull, expected) in [(false, &[Status::Warn][..]), (true, &[Status::Warn, Status::Block][..])] {
+        case.settings.canary.always_pull = always_pull;
+        let mut results = (actions::FAMILY.check)(&input(&case.facts, &case.settings));
+        results.retain(|result| result.status != Status::NotApplicable);
+        assert_eq!(results.iter().map(|result| result.status).collect::<Vec<_>>(), expected, "{results:?}");
+        assert!(results[0].message.ends_with("seems to be missing on worker2"), "{results:?}");
+        assert!(results[0].remedy[0].contains("maint-a.tar"), "{results:?}");
+    }
+}

@@ -1,0 +1,108 @@
+//! Image names, and the images that a node reports.
+
+use super::Fields;
+
+/// The kubelet lists at most this many images, the largest first (the default of `nodeStatusMaxImages`).
+const MAX_LISTED: usize = 50;
+
+/// The parts of `REPOSITORY[:TAG][@DIGEST]`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ImageName<'a> {
+    /// The host and the path.
+    pub repository: &'a str,
+    /// The tag.
+    pub tag: Option<&'a str>,
+    /// The digest.
+    pub digest: Option<&'a str>,
+}
+
+impl<'a> ImageName<'a> {
+    /// Splits a name without validating it.
+    pub fn of(name: &'a str) -> Self {
+        let (name, digest) = name.split_once('@').map_or((name, None), |(name, digest)| (name, Some(digest)));
+        let tagged = name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'));
+        let (repository, tag) = tagged.map_or((name, None), |(repository, tag)| (repository, Some(tag)));
+        Self { repository, tag, digest }
+    }
+
+    /// Whether its host is under `.invalid`, where no registry can be. Such an image is loaded on each node.
+    pub fn is_local(&self) -> bool {
+        let host = self.repository.split_once('/').and_then(|(host, _)| host.split(':').next());
+        host.and_then(|host| host.rsplit_once('.')).is_some_and(|(_, domain)| domain == "invalid")
+    }
+
+    /// Whether the API server gives a container of this image the pull policy `Always`, unless it has another.
+    pub fn is_latest(&self) -> bool {
+        self.tag.map_or(self.digest.is_none(), |tag| tag == "latest")
+    }
+}
+
+/// The names in a node's `status.images` that are [local](ImageName::is_local).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LocalImages(Box<[String]>);
+
+impl LocalImages {
+    /// `None` if the list is missing, invalid or so long that the kubelet may have cut it.
+    pub(super) fn of(status: &Fields<'_>) -> Option<Self> {
+        let images = status.objects("images").ok().filter(|images| (1..MAX_LISTED).contains(&images.len()))?;
+        let mut local = Vec::new();
+        for image in images {
+            local.extend(image.strings("names").ok()?.into_iter().filter(|name| ImageName::of(name).is_local()));
+        }
+        Some(Self(local.into()))
+    }
+
+    /// Whether a local image is not listed. This is no proof: the list lags, and the kubelet's limit can be lower.
+    pub fn omits(&self, image: &ImageName<'_>) -> bool {
+        let is_same = |listed: ImageName<'_>| {
+            let is_version =
+                if image.digest.is_some() { listed.digest == image.digest } else { listed.tag == image.tag };
+            listed.repository == image.repository && is_version
+        };
+        image.is_local() && !self.0.iter().any(|name| is_same(ImageName::of(name)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[test]
+    fn a_name_tells_whether_it_is_pulled() {
+        for (name, is_local, is_latest) in [
+            ("maint.invalid/maint:a", true, false),
+            ("maint.invalid:5000/maint", true, true),
+            ("maint.invalid/maint:latest", true, true),
+            ("maint.invalid/maint@sha256:0", true, false),
+            ("maint.invalid:a", false, false),
+            ("invalid/maint:a", false, false),
+            ("registry.example/maint.invalid/maint", false, true),
+        ] {
+            let image = ImageName::of(name);
+            assert_eq!((image.is_local(), image.is_latest()), (is_local, is_latest), "{name}");
+        }
+    }
+
+    #[test]
+    fn only_a_short_list_shows_that_an_image_is_missing() {
+        let own = json!([{"names": ["maint.invalid/maint@sha256:0", "maint.invalid/maint:a"]}, {"names": null}]);
+        let others = |number| Value::from(vec![json!({"names": ["docker.io/library/a:1"]}); number]);
+        for (images, name, expected) in [
+            (own.clone(), "maint.invalid/maint:a", Some(false)),
+            (own.clone(), "maint.invalid/maint:b@sha256:0", Some(false)),
+            (own.clone(), "maint.invalid/maint:b", Some(true)),
+            (own.clone(), "maint.invalid/other:a", Some(true)),
+            (own, "registry.example/maint:a", Some(false)),
+            (others(49), "maint.invalid/maint:a", Some(true)),
+            (others(50), "maint.invalid/maint:a", None),
+            (Value::Null, "maint.invalid/maint:a", None),
+            (json!([{"names": 1}]), "maint.invalid/maint:a", None),
+        ] {
+            let status = json!({"images": images});
+            let listed = LocalImages::of(&Fields::root("Node", &status).expect("an object"));
+            assert_eq!(listed.map(|listed| listed.omits(&ImageName::of(name))), expected, "{name} in {status}");
+        }
+    }
+}

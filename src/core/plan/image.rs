@@ -1,0 +1,117 @@
+//! The image of a pod that a run needs on its node: whether the node can get it, and what to do if not.
+
+use super::Preflight;
+use crate::config::Settings;
+use crate::facts::{Distribution, ImageName, Node};
+use crate::text::quoted;
+
+/// The image of one of maint's pods.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PodImage<'a> {
+    /// Its full name.
+    pub name: &'a str,
+    /// The pod, for users.
+    pod: &'static str,
+    /// How to stop the kubelet from pulling an image that the node has, if it does.
+    stop_pulling: Option<&'static str>,
+}
+
+impl<'a> PodImage<'a> {
+    /// `None` if the pod uses maint's own image, and these settings do not name it.
+    pub fn of(pod: &Preflight, settings: &'a Settings) -> Option<Self> {
+        let (configured, description) = match pod {
+            Preflight::ActionPod => (&settings.action.pod.image, "the action pod"),
+            Preflight::Sentinel(_) => (&settings.kured.sentinel.image, "the pod for kured's sentinel"),
+            Preflight::Canary => (&settings.canary.image, "the canary"),
+        };
+        let name = [Some(configured), settings.image.as_ref()].into_iter().flatten().find(|name| !name.is_empty())?;
+        let stop_pulling = if *pod == Preflight::Canary {
+            settings.canary.always_pull.then_some("set [canary] always_pull = false")
+        } else {
+            ImageName::of(name).is_latest().then_some("give the image a tag other than `latest`")
+        };
+        Some(Self { name, pod: description, stop_pulling })
+    }
+
+    /// Why the pod can start on no node, and the remedy.
+    pub fn obstacle(&self) -> Option<(String, &'static str)> {
+        let remedy = self.stop_pulling.filter(|_| ImageName::of(self.name).is_local())?;
+        Some((format!("{} always pulls image {}, which no registry can have", self.pod, self.name), remedy))
+    }
+
+    /// Whether the node cannot pull the image and does not list it. Only the preflight pod proves that it is missing.
+    pub fn seems_missing_on(&self, node: &Node) -> bool {
+        node.local_images.as_ref().is_some_and(|listed| listed.omits(&ImageName::of(self.name)))
+    }
+
+    /// What to do if a node cannot get the image. `on` names the node or nodes.
+    pub fn remedy(&self, distribution: Distribution, on: &str) -> String {
+        let image = ImageName::of(self.name);
+        let check = format!("check the name, the registry and the pull secret of image {}", self.name);
+        match (image.is_local(), self.stop_pulling, self.load_command(distribution)) {
+            (true, Some(remedy), _) => format!("no registry can have image {}, so {remedy}", self.name),
+            (true, None, Some(command)) => format!("copy the image's archive to {on} and load it there: {command}"),
+            (true, None, None) => "Talos cannot load an archive, so push the image to a registry".to_owned(),
+            (false, None, Some(command)) => format!("{check}, or load its archive on {on}: {command}"),
+            (false, ..) => check,
+        }
+    }
+
+    /// The command of `deploy/image/archive`, with the same file name.
+    fn load_command(&self, distribution: Distribution) -> Option<String> {
+        let ImageName { repository, tag, .. } = ImageName::of(self.name);
+        let base = repository.rsplit('/').next().unwrap_or(repository);
+        let archive = tag.map_or_else(|| format!("{base}.tar"), |tag| format!("{base}-{tag}.tar"));
+        let file = quoted(&archive);
+        match distribution {
+            Distribution::K3s => {
+                let target = format!("/var/lib/rancher/k3s/agent/images/{archive}");
+                Some(format!("sudo install -D -m 644 {file} {}", quoted(&target)))
+            }
+            Distribution::Other => Some(format!(
+                "sudo ctr -n k8s.io images import {file} && sudo ctr -n k8s.io images label {} \
+                 io.cri-containerd.pinned=pinned",
+                quoted(self.name)
+            )),
+            Distribution::Talos => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use Distribution::{K3s, Other, Talos};
+    use Preflight::{ActionPod, Canary};
+
+    #[test]
+    fn the_remedy_fits_the_image_and_the_node() {
+        const LOCAL: &str = "maint.invalid/maint:a";
+        let on_k3s = "on n1: sudo install -D -m 644 maint-a.tar /var/lib/rancher/k3s/agent/images/maint-a.tar";
+        // The pod, its image, the node, whether the pod can never start, and the end of the remedy.
+        let rows = [
+            (
+                ActionPod,
+                LOCAL,
+                K3s,
+                false,
+                "there: sudo install -D -m 644 maint-a.tar /var/lib/rancher/k3s/agent/images/maint-a.tar",
+            ),
+            (ActionPod, LOCAL, Other, false, "label maint.invalid/maint:a io.cri-containerd.pinned=pinned"),
+            (ActionPod, LOCAL, Talos, false, "push the image to a registry"),
+            (ActionPod, "maint.invalid/maint:$(a)", K3s, false, "images/maint-$(a).tar'"),
+            (ActionPod, "maint.invalid/maint", K3s, true, "a tag other than `latest`"),
+            (ActionPod, "registry.example/maint:a", K3s, false, on_k3s),
+            (Canary, LOCAL, K3s, true, "set [canary] always_pull = false"),
+            (Canary, "registry.example/maint:a", K3s, false, "pull secret of image registry.example/maint:a"),
+        ];
+        for (pod, name, distribution, never_starts, end) in rows {
+            let settings = Settings { image: Some(name.to_owned()), ..Settings::default() };
+            let image = PodImage::of(&pod, &settings).expect("an image");
+            assert_eq!(image.obstacle().is_some(), never_starts, "{pod:?} {name}");
+            let remedy = image.remedy(distribution, "n1");
+            assert!(remedy.ends_with(end), "{remedy}");
+        }
+        assert_eq!(PodImage::of(&Canary, &Settings::default()), None);
+    }
+}

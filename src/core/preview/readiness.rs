@@ -1,0 +1,77 @@
+//! Whether a run has what it needs besides its gates: an action, and the images of its pods.
+
+use serde::Serialize;
+
+use super::{ActionChoice, Input, Reboot};
+use crate::api::{Action, Trigger};
+use crate::facts::Maintenance;
+use crate::kured::{LockLocations, find_locks};
+use crate::plan::{PodImage, Preflight};
+use crate::scheduling::requests::triggers_of;
+
+/// What is known about a run's action and images before it starts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Readiness {
+    /// Why the run cannot work.
+    pub problem: Option<Problem>,
+    /// The images that the node seems to lack and cannot pull, each with the remedy. They never block.
+    pub missing_images: Vec<String>,
+    /// Whether `maint reboot` has an action, as far as is known.
+    #[serde(skip)]
+    pub can_request: bool,
+}
+
+/// Why a run cannot work until a user changes the configuration.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase", tag = "kind", content = "message")]
+pub enum Problem {
+    /// No action can reboot the node, for this reason.
+    NoAction(String),
+    /// A pod can never get its image, for this reason.
+    NoImage(String),
+}
+
+impl Readiness {
+    /// `active` holds the node's active Maintenances.
+    pub(super) fn of(
+        input: &Input<'_>,
+        node: &str,
+        acts: &ActionChoice,
+        trigger: Trigger,
+        active: &[&Maintenance],
+    ) -> Self {
+        let Input { facts, settings, now, .. } = *input;
+        let target = facts.nodes.named(node);
+        let has_kured_asked = active.iter().any(|run| run.trigger != Trigger::Manual && run.request.cause.is_none());
+        let awaits_kured = trigger == Trigger::Unattended
+            && active.is_empty()
+            && target.is_none_or(|node| triggers_of(node, settings, now).is_empty());
+        let routes = Reboot { facts, settings, node, is_queried: has_kured_asked, insists_on_kured: false }.routes();
+        let of_action = match acts.action {
+            Some(Action::Pod) => Some(Preflight::ActionPod),
+            Some(Action::Kured) if !awaits_kured => {
+                let mut usable = routes.iter().flat_map(|routes| &routes.usable);
+                usable.find(|route| route.action == Action::Kured).and_then(|route| route.pod.clone())
+            }
+            _ => None,
+        };
+        let pods = of_action.into_iter().chain(settings.canary.enabled.then_some(Preflight::Canary));
+        let images: Vec<PodImage<'_>> = pods.filter_map(|pod| PodImage::of(&pod, settings)).collect();
+        // The gates report unreadable DaemonSets.
+        let is_known = || !settings.are_assumed && !matches!(find_locks(facts), LockLocations::Unreadable(_));
+        let problem = if acts.action.is_none() && is_known() {
+            Some(Problem::NoAction(acts.reason.clone()))
+        } else {
+            images.iter().find_map(PodImage::obstacle).map(|(why, remedy)| Problem::NoImage(format!("{why}: {remedy}")))
+        };
+        let missing = images.iter().filter(|image| image.obstacle().is_none()).filter_map(|image| {
+            let remedy = image.remedy(target.filter(|node| image.seems_missing_on(node))?.distribution, node);
+            Some(format!("{node} does not list image {}, and cannot pull it; {remedy}", image.name))
+        });
+        let mut missing_images: Vec<String> = missing.collect();
+        missing_images.dedup();
+        let has_route = settings.are_assumed || !routes.is_ok_and(|routes| routes.usable.is_empty());
+        Self { problem, missing_images, can_request: acts.action.is_some() && has_route }
+    }
+}
