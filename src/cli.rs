@@ -121,6 +121,9 @@ pub struct Common {
     /// Whether the subcommand writes to maint's namespace, which must then be certain. Set by [`Cli::checked`].
     #[arg(skip)]
     writes_to_namespace: bool,
+    /// Whether the subcommand waits for the first leader of a new installation. Set by [`Cli::checked`].
+    #[arg(skip)]
+    awaits_first_leader: bool,
     #[arg(skip)]
     connection: tokio::sync::OnceCell<connection::Connection>,
 }
@@ -327,6 +330,7 @@ impl Cli {
                 | Command::Notify(_)
                 | Command::PreDelete(_)
         );
+        self.common.awaits_first_leader = matches!(self.verb, Command::Reboot(_) | Command::Run(_));
         Ok(self)
     }
 }

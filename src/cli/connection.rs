@@ -4,6 +4,7 @@
 mod cache;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use maint_core::api::names;
 use maint_core::config::Settings;
@@ -12,7 +13,7 @@ use maint_core::state::parse_api_servers;
 use maint_core::text::sanitize;
 use maint_engine::client::{Access, ClientError, ProbeIdentity, connect_any, install_crypto_provider};
 use maint_engine::execute::KubeCalls;
-use maint_engine::observe::installation::{api_server_ips, bound, search};
+use maint_engine::observe::installation::{api_server_ips, bound, own_lease, search};
 use maint_engine::observe::{KubeReader, LiveObserver};
 use maint_engine::probe::ProbeServers;
 use maint_engine::runtime::Clock;
@@ -20,6 +21,10 @@ use maint_engine::runtime::Clock;
 use super::live::ConnectError;
 use super::{Common, Failure, Output, config, terminal};
 use cache::{Cache, Remembered};
+
+/// How often, and at what interval, a subcommand looks for the settings of a new installation's first leader.
+const FIRST_LEADER_POLLS: usize = 30;
+const FIRST_LEADER_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A connection to a cluster, and maint's installation in it.
 pub struct Connection {
@@ -65,13 +70,29 @@ impl Connection {
         let reader = KubeReader::new(client.clone(), clock.clone());
         let default = Settings::default().namespace;
         let likely = [remembered.namespace.as_deref().unwrap_or(&default), access.namespace(), &default];
-        let searching = async {
+        let searching = || async {
             let bound = bound(&KubeCalls::new(client.clone(), clock.clone())).await;
             search(&reader, &clock, bound, choice.named_namespace(), &likely).await
         };
-        let (found, ips) = tokio::join!(Box::pin(searching), api_server_ips(&reader, &clock));
-        let installation = Installation::find(&found, &choice, clock.now())
-            .map_err(|ambiguous| Failure::usage(ambiguous.to_string()))?;
+        let (found, ips) = tokio::join!(Box::pin(searching()), api_server_ips(&reader, &clock));
+        let find = |found| {
+            Installation::find(&found, &choice, clock.now()).map_err(|ambiguous| Failure::usage(ambiguous.to_string()))
+        };
+        let mut installation = find(found)?;
+        for poll in 0..FIRST_LEADER_POLLS {
+            if !common.awaits_first_leader || !installation.state.is_empty() {
+                break;
+            }
+            let lease = Box::pin(own_lease(&reader, &clock, &installation.settings.namespace)).await;
+            if !installation.is_starting(&lease, clock.now()) {
+                break;
+            }
+            if poll == 0 && common.output == Output::Text {
+                terminal::stderr("maint was just installed; waiting up to 1m for its first leader\n")?;
+            }
+            clock.sleep(FIRST_LEADER_INTERVAL).await;
+            installation = find(Box::pin(searching()).await)?;
+        }
         if let Some(doubt) = installation.doubt.as_ref().filter(|_| common.writes_to_namespace) {
             return Err(Failure::usage(doubt.to_string()).into());
         }

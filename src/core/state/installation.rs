@@ -15,7 +15,7 @@ use serde::Serialize;
 
 use crate::api::names;
 use crate::config::Settings;
-use crate::facts::ConfigMap;
+use crate::facts::{ConfigMap, Lease, Listed};
 use crate::state::{Published, QueryResults, VERSION};
 use crate::text;
 
@@ -192,6 +192,15 @@ impl Installation {
     /// Whether the settings are the leader's or the user's, as opposed to the built-in defaults.
     pub fn is_configured(&self) -> bool {
         self.source.origin != SettingsOrigin::Defaults
+    }
+
+    /// Whether maint was just installed, and its settings are about to be published. Its pods are Ready at once, but the
+    /// first leader starts one lease duration after it has created the Lease.
+    pub fn is_starting(&self, own_lease: &Listed<Lease>, now: Timestamp) -> bool {
+        let is_new = |created: Timestamp| now.duration_since(created).as_secs().abs() <= LEADING_SECONDS;
+        self.presence == Presence::Here
+            && self.state.is_empty()
+            && own_lease.valid().any(|lease| lease.metadata.created.is_some_and(is_new))
     }
 
     /// The results that replace queries outside the Kubernetes API, if the settings come from the cluster.

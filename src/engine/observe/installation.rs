@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use k8s_openapi::api::rbac::v1::ClusterRoleBinding;
 use kube::api::GetParams;
 use maint_core::api::names;
-use maint_core::facts::{ConfigMap, DaemonSet, EndpointSlice, FailureKind, Item, Listed, Observation, Source};
+use maint_core::facts::{ConfigMap, DaemonSet, EndpointSlice, FailureKind, Item, Lease, Listed, Observation, Source};
 use maint_core::state::installation::{Search, Traces, bound_namespaces};
 
 use super::list::{Selectors, read_parts};
@@ -73,6 +73,16 @@ pub async fn api_server_ips(reader: &impl Reader, clock: &Clock) -> Vec<String> 
     let slices: Listed<EndpointSlice> = list(reader, clock, Some("default"), Some(&label), None).await;
     let servers = slices.valid().filter(|slice| slice.lists_api_servers());
     servers.flat_map(|slice| &slice.endpoints).flat_map(|endpoint| &endpoint.addresses).cloned().collect()
+}
+
+/// Reads maint's Lease in this namespace.
+pub async fn own_lease(reader: &impl Reader, clock: &Clock, namespace: &str) -> Listed<Lease> {
+    list(reader, clock, Some(namespace), None, Some(&format!("metadata.name={}", names::LEASE))).await
+}
+
+/// Lists a kind that no gate reads, in all namespaces.
+pub async fn list_all<S: Source>(reader: &impl Reader, clock: &Clock) -> Listed<S> {
+    list(reader, clock, None, None, None).await
 }
 
 /// The items of the lists that could be read.

@@ -6,7 +6,7 @@ use super::*;
 use crate::config::Mode;
 use crate::facts::{FailureKind, Item, Listed, Observation, Source};
 use crate::state::{self, Decision, ObservedState};
-use crate::testing::now;
+use crate::testing::{ago, now, valid};
 
 fn add<S: Source>(listed: &mut Listed<S>, object: &serde_json::Value) {
     let mut value: Vec<Item<S>> = listed.known().cloned().unwrap_or_default();
@@ -196,5 +196,17 @@ fn a_failed_search_is_not_an_absent_installation() {
             Observation::Failed { kind: FailureKind::Forbidden, detail: "HTTP 403".to_owned(), at: now() };
         let found = Installation::find(&search, &Choice::default(), now()).expect("one");
         assert!(found.source.message.contains("not the cluster's, which cannot be read: HTTP 403"), "{}", found.source);
+    }
+}
+
+#[test]
+fn only_a_new_installation_without_state_is_starting() {
+    // The traces, the age of the Lease, and whether the first leader is expected.
+    let rows =
+        [("ops:BD", Some(5), true), ("ops:BD", Some(600), false), ("ops:BD", None, false), ("ops:BP", Some(5), false)];
+    for (traces, age, expected) in rows {
+        let lease = age.map(|age| json!({"metadata": {"name": "maint", "creationTimestamp": ago(age)}, "spec": {}}));
+        let installation = Installation::find(&search(&[traces]), &Choice::default(), now()).expect("one installation");
+        assert_eq!(installation.is_starting(&valid(lease.as_slice()), now()), expected, "{traces} {age:?}");
     }
 }
