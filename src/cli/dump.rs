@@ -114,6 +114,11 @@ impl Dump {
         Traces { states: all(objects, at), leases: all(objects, at), deployments: all(objects, at) }
     }
 
+    /// Lists a kind that no gate reads, if the dump has it.
+    pub fn list_all<S: Source>(&self, settings: &Settings, at: Timestamp) -> Listed<S> {
+        Reader { dump: self, settings, at }.list_optional(&S::SPEC)
+    }
+
     /// Returns the facts that live lists would return for these settings and this node, observed at `at`.
     pub fn facts(&self, settings: &Settings, node: Option<&str>, at: Timestamp) -> Facts {
         let mut facts = Facts::default();

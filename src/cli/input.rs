@@ -7,11 +7,13 @@ use std::sync::OnceLock;
 use clap::Args;
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
-use maint_core::facts::{Facts, FailureKind, Observation};
+use maint_core::facts::{Facts, FailureKind, Listed, Observation, Source};
 use maint_core::jiff::Timestamp;
 use maint_core::state::installation::Installation;
 pub use maint_core::text::quoted;
+use maint_engine::observe::KubeReader;
 use maint_engine::observe::custom::queries;
+use maint_engine::observe::installation::list_all;
 use maint_engine::ports::Wanted;
 
 use super::dump::{Dump, Limits};
@@ -111,6 +113,18 @@ impl Input {
             Some(loaded) => loaded.0.snapshot()?.context.clone(),
             None => context_of(&origin.name),
         }
+    }
+
+    /// Lists a kind that no gate reads. A dump without it yields `NotQueried`.
+    /// Fails if the cluster is unreachable or the dump is invalid.
+    pub async fn list_all<S: Source>(&self, common: &Common, now: Timestamp) -> anyhow::Result<Listed<S>> {
+        let Some(path) = &self.from else {
+            let connection = common.connection().await?;
+            let reader = KubeReader::new(connection.client.clone(), connection.clock.clone());
+            return Ok(list_all(&reader, &connection.clock).await);
+        };
+        let (dump, installation) = self.load(path, common)?;
+        Ok(dump.list_all(&installation.settings, now))
     }
 
     /// Reads the sources from the cluster or the dump. With a live cluster and a `node`, reads only that node's pods,

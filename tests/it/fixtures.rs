@@ -4,7 +4,7 @@ mod agreement;
 mod cluster;
 mod fixture;
 mod fuzz;
-mod init;
+pub mod init;
 mod mutations;
 mod observe;
 #[path = "../../src/core/gates/testing/paths.rs"]

@@ -80,6 +80,20 @@ fn reads_a_dump_and_a_configuration_from_pipes() {
 }
 
 #[test]
+fn init_prints_values_and_the_remaining_steps() {
+    let arguments = ["init", "--values", "--image", "maint.invalid/maint:amd64-3f9c0a71d2be", "--from", DUMP];
+    crate::support::assert_run!("init-values", maint(&arguments));
+    let run = maint(&[&arguments[..], &["-o", "json"]].concat());
+    let document: Value = serde_json::from_str(&run.stdout).expect("one document");
+    let values: Value = serde_saphyr::from_str(document["values"].as_str().expect("text")).expect("YAML");
+    assert_eq!(values["configToml"], document["config"], "{run}");
+    assert_eq!(document["steps"][2]["lines"], json!(["maint reboot NODE"]), "{run}");
+    // What a failed build leaves in the README's variable.
+    let run = maint(&["init", "--values", "--image", "", "--from", DUMP]);
+    assert_eq!((run.code, run.stdout.as_str()), (2, ""), "{run}");
+}
+
+#[test]
 fn init_prints_a_configuration_and_its_obstacles() {
     crate::support::assert_run!("init", maint(&["init", "--from", DUMP]));
     let run = maint(&["init", "--from", DUMP, "-o", "json"]);

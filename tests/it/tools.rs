@@ -4,6 +4,7 @@ mod alertmanager;
 #[cfg(target_os = "linux")]
 mod chromium;
 mod helm;
+mod init;
 mod prometheus;
 #[cfg(target_os = "linux")]
 mod terminal;

@@ -1,11 +1,11 @@
-//! `maint init`: prints a configuration for a cluster, and what would block its runs. Read-only.
+//! `maint init`: prints a configuration or the chart's values for a cluster, and what would block its runs. Read-only.
 
 use std::fmt::Write as _;
 
 use clap::Args;
 use maint_core::api::{Status, names};
 use maint_core::config::Settings;
-use maint_core::setup::init::{self, InitInput, Obstacle};
+use maint_core::setup::init::{self, ClusterOptions, Image, InitInput, Obstacle, Step, ValuesInput};
 use maint_core::text::{count, list, sanitize};
 use maint_core::trust;
 use serde_json::json;
@@ -19,15 +19,22 @@ const MAX_NODES: usize = 5;
 
 const HELP: &str = "\
 Examples:
-  maint init > maint.toml  write a configuration for the current cluster
+  maint init --values --image NAME > values.yaml  write the Helm values for the current cluster
+  maint init > maint.toml  write only its configuration
   maint init --from dump.json  do the same for a saved cluster
 
-The configuration goes to stdout, and the problems that would block reboots go to stderr.";
+The file goes to stdout. The problems that would block reboots, and the remaining steps, go to stderr.";
 
 /// Arguments of `init`.
 #[derive(Debug, Args)]
 #[command(after_help = HELP)]
 pub struct Init {
+    /// Print the values of the Helm chart, which include the configuration
+    #[arg(long)]
+    values: bool,
+    /// maint's image, as deploy/image/archive prints it
+    #[arg(long, value_name = "NAME", requires = "values")]
+    image: Option<Image>,
     #[command(flatten)]
     input: Input,
 }
@@ -42,31 +49,55 @@ impl Init {
         targets(&gathered.facts, None)?;
         let context = self.input.context(&gathered.origin);
         let Gathered { facts, now, .. } = &gathered;
-        let proposal =
-            init::propose(&InitInput { facts, namespace: &namespace, context: context.as_deref(), now: *now });
+        let input = InitInput { facts, namespace: &namespace, context: context.as_deref(), now: *now };
+        let values = if self.values {
+            let prometheuses = Box::pin(self.input.list_all(common, *now)).await?;
+            let kubeconfig = common.kubeconfig.as_ref().map(|path| path.display().to_string());
+            let cluster = ClusterOptions { kubeconfig: kubeconfig.as_deref(), context: common.context.as_deref() };
+            let image = self.image.as_ref();
+            Some(init::values(&ValuesInput { init: input, image, prometheuses: &prometheuses, cluster }))
+        } else {
+            None
+        };
+        let proposal = values.as_ref().map_or_else(|| init::propose(&input), |values| values.config.clone());
         let settings = &proposal.settings;
         if settings.longhorn != defaults.longhorn || settings.coredns.namespace != defaults.coredns.namespace {
             gathered = self.input.gather(common, settings, init::sources(), None).await?;
         }
-        let obstacles = init::obstacles(&mut gathered.facts, settings, gathered.now);
+        let mut obstacles = init::obstacles(&mut gathered.facts, settings, gathered.now);
+        obstacles.retain(|obstacle| !values.as_ref().is_some_and(|values| values.resolves(obstacle)));
         let look_alikes = trust::look_alikes(&gathered.facts);
         match common.output {
             Output::Text => {
-                terminal::document(&proposal.text)?;
+                terminal::document(values.as_ref().map_or(&proposal.text, |values| &values.text))?;
                 for found in &look_alikes {
                     let (message, remedy) = (found.to_string(), found.remedy());
                     terminal::stderr(&format!("\nwarning: {}\n  help: {}\n", sanitize(&message), sanitize(&remedy)))?;
                 }
+                for warning in values.iter().flat_map(|values| &values.warnings) {
+                    terminal::stderr(&format!("\nwarning: {}\n", sanitize(warning)))?;
+                }
                 terminal::stderr(&describe(&obstacles))?;
+                if let Some(values) = &values {
+                    terminal::stderr(&describe_steps(&values.steps))?;
+                }
             }
-            Output::Json => terminal::json(&json!({
-                "apiVersion": names::OUTPUT_API_VERSION,
-                "kind": "InitReport",
-                "source": gathered.origin,
-                "config": proposal.text,
-                "obstacles": obstacles,
-                "lookAlikes": look_alikes,
-            }))?,
+            Output::Json => {
+                let mut report = json!({
+                    "apiVersion": names::OUTPUT_API_VERSION,
+                    "kind": "InitReport",
+                    "source": gathered.origin,
+                    "config": proposal.text,
+                    "obstacles": obstacles,
+                    "lookAlikes": look_alikes,
+                });
+                if let Some(values) = &values {
+                    report["values"] = json!(values.text);
+                    report["warnings"] = json!(values.warnings);
+                    report["steps"] = json!(values.steps);
+                }
+                terminal::json(&report)?;
+            }
         }
         Ok(Exit::Success)
     }
@@ -89,4 +120,15 @@ fn describe(obstacles: &[Obstacle]) -> String {
         None => "\nWith this configuration, nothing that was checked would block reboots every night.\n".to_owned(),
         Some(first) => format!("{text}\nEach problem has a runbook, such as `maint explain {}`.\n", first.reason),
     }
+}
+
+fn describe_steps(steps: &[Step]) -> String {
+    let mut text = "\nNext, with the output saved as values.yaml in the repository's root:\n".to_owned();
+    for (number, step) in (1..).zip(steps) {
+        let _ = writeln!(text, "\n{number}. {}", step.text);
+        for line in &step.lines {
+            let _ = writeln!(text, "     {line}");
+        }
+    }
+    text
 }

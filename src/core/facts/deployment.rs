@@ -26,6 +26,16 @@ pub struct Deployment {
     pub ready_replicas: i64,
 }
 
+impl Deployment {
+    /// Whether it is a cluster-proportional autoscaler, judging by its image or by the labels that the Kubernetes
+    /// addon, RKE2 and AKS use. Its target argument is not read. One in the DNS namespace is assumed to scale DNS.
+    pub fn is_proportional_autoscaler(&self) -> bool {
+        let label = self.pod_labels.get(crate::api::names::LABEL_DNS.0).map(String::as_str);
+        matches!(label, Some("kube-dns-autoscaler" | "coredns-autoscaler"))
+            || self.images.iter().any(|image| image.contains("cluster-proportional-autoscaler"))
+    }
+}
+
 impl Source for Deployment {
     const SPEC: SourceSpec = SourceSpec {
         id: SourceId::Deployments,

@@ -101,14 +101,6 @@ fn targets(autoscaler: &HorizontalPodAutoscaler, deployment: &Deployment) -> boo
     autoscaler.target.0 == "Deployment" && autoscaler.target.1 == deployment.metadata.name
 }
 
-/// Whether a Deployment is a cluster-proportional autoscaler, judging by its image or by the labels that the Kubernetes
-/// addon, RKE2 and AKS use. Its target argument is not read. One in the DNS namespace is assumed to scale DNS.
-fn is_proportional_autoscaler(deployment: &Deployment) -> bool {
-    let label = deployment.pod_labels.get(crate::api::names::LABEL_DNS.0).map(String::as_str);
-    matches!(label, Some("kube-dns-autoscaler" | "coredns-autoscaler"))
-        || deployment.images.iter().any(|image| image.contains("cluster-proportional-autoscaler"))
-}
-
 fn check_conflict(
     draft: &mut Draft<'_>,
     deployment: &Deployment,
@@ -119,7 +111,7 @@ fn check_conflict(
     if names.is_empty() {
         return;
     }
-    let proportional = all.iter().filter(|each| is_proportional_autoscaler(each) && each.replicas > 0);
+    let proportional = all.iter().filter(|each| each.is_proportional_autoscaler() && each.replicas > 0);
     names.extend(proportional.map(|each| format!("Deployment {}", each.metadata.full_name())));
     if names.len() > 1 {
         let target = format!("Deployment {}", deployment.metadata.full_name());
@@ -247,7 +239,7 @@ fn without_autoscaler<'a>(
     all: &[&Deployment],
     complete: bool,
 ) -> String {
-    if let Some(holder) = all.iter().find(|each| is_proportional_autoscaler(each) && each.ready_replicas > 0) {
+    if let Some(holder) = all.iter().find(|each| each.is_proportional_autoscaler() && each.ready_replicas > 0) {
         return format!("no HorizontalPodAutoscaler; Deployment {} scales the replicas", holder.metadata.full_name());
     }
     let budgets = read_built_in(draft, SourceId::PodDisruptionBudgets, &input.facts.pod_disruption_budgets);

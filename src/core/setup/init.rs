@@ -1,7 +1,13 @@
-//! Proposes a configuration for a cluster, and finds what would block its runs every night.
+//! Proposes a configuration or the chart's values for a cluster, and finds what would block its runs every night.
 
+mod dns;
+mod image;
 mod kured;
+mod kured_flags;
+mod monitoring;
 mod obstacles;
+mod steps;
+mod values;
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -14,10 +20,16 @@ use crate::facts::{Distribution, Facts, Node, longhorn, spec_of};
 use crate::gates::{self, GateInput};
 use crate::{text, trust};
 
+pub use image::{Image, InvalidImage};
+pub use monitoring::Prometheus;
 pub use obstacles::{Obstacle, obstacles};
+pub use steps::{ClusterOptions, Step};
+pub use values::{Values, ValuesInput, values};
 
 /// The width of the comments.
 const COLUMNS: usize = 80;
+/// Talos has no `systemctl`, which kured and action `pod` run.
+const TALOS_REBOOT: &str = "maint run NODE --scope reboot -- talosctl reboot --nodes ADDRESS";
 
 /// What a proposal is derived from.
 #[derive(Debug, Clone, Copy)]
@@ -59,6 +71,10 @@ pub fn propose(input: &InitInput<'_>) -> Proposal {
         servers.len()
     );
     file.add(&title, "");
+    if nodes.iter().any(|node| node.distribution == Distribution::Talos) {
+        file.add("Neither maint nor kured can reboot Talos, so unattended reboots are not supported there. Use:", "");
+        let _ = writeln!(file.text, "#   {TALOS_REBOOT}");
+    }
     match input.context.and_then(cluster_name) {
         Some(name) => {
             file.add("The name of the cluster in notifications.", &format!("cluster_name = {}", quoted(name)));
@@ -98,11 +114,11 @@ pub fn propose(input: &InitInput<'_>) -> Proposal {
 
 impl Proposal {
     /// Appends a comment and its keys.
-    fn add(&mut self, comment: &str, keys: &str) {
+    fn add(&mut self, words: &str, keys: &str) {
         if !self.text.is_empty() {
             self.text.push('\n');
         }
-        self.comment(comment);
+        self.text.push_str(&comment(words));
         self.set(keys);
     }
 
@@ -115,7 +131,7 @@ impl Proposal {
             }
             Err(invalid) => {
                 let problem = invalid.errors.first().map_or("", |error| &error.message);
-                self.comment(&format!("Correct this before you use it: {problem}."));
+                self.text.push_str(&comment(&format!("Correct this before you use it: {problem}.")));
                 "# "
             }
         };
@@ -123,21 +139,22 @@ impl Proposal {
             let _ = writeln!(self.text, "{prefix}{line}");
         }
     }
-
-    fn comment(&mut self, comment: &str) {
-        let mut line = "#".to_owned();
-        for word in text::sanitize(comment).split_whitespace() {
-            if line.len() > 1 && line.len() + word.len() >= COLUMNS {
-                let _ = writeln!(self.text, "{line}");
-                line.truncate(1);
-            }
-            line.extend([" ", word]);
-        }
-        let _ = writeln!(self.text, "{line}");
-    }
 }
 
-/// A TOML string on one line. JSON's escapes are valid in TOML.
+/// A wrapped comment for TOML or YAML.
+fn comment(words: &str) -> String {
+    let (mut lines, mut line) = (String::new(), "#".to_owned());
+    for word in text::sanitize(words).split_whitespace() {
+        if line.len() > 1 && line.len() + word.len() >= COLUMNS {
+            let _ = writeln!(lines, "{line}");
+            line.truncate(1);
+        }
+        line.extend([" ", word]);
+    }
+    format!("{lines}{line}\n")
+}
+
+/// A TOML or YAML string on one line. JSON's escapes are valid in both.
 fn quoted(text: &str) -> String {
     serde_json::Value::from(text::sanitize(text)).to_string()
 }

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::Serialize;
 
+use super::dns;
 use super::kured::{NODE, all_flags};
-use crate::api::{Finding, Moment, Reason, SelfResolving, Status, Trigger, names};
+use crate::api::{Finding, Moment, Reason, SelfResolving, Status, Trigger};
 use crate::config::{Scope, Settings};
 use crate::facts::Facts;
 use crate::gates::BatchEvaluation;
@@ -46,11 +47,7 @@ pub fn obstacles(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Vec<
     for (node, findings) in nodes.iter().zip(&findings) {
         for finding in findings.iter().filter(persists) {
             let Finding { status, reason, .. } = *finding;
-            let is_dns = matches!(
-                reason,
-                Reason::CoreDNSReplicasInsufficient | Reason::CoreDNSReplicasColocated | Reason::CoreDNSOnlyOnTarget
-            );
-            let command = scale_dns.clone().filter(|_| is_dns);
+            let command = scale_dns.clone().filter(|_| dns::SHORTAGES.contains(&reason));
             let is_same =
                 |obstacle: &&mut Obstacle| obstacle.reason == reason || Some(&obstacle.fix) == command.as_ref();
             match found.iter_mut().find(is_same) {
@@ -91,11 +88,7 @@ fn of_kured(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Obstacle>
 
 /// The command that adds DNS replicas, if the Deployment asks for too few. k3s starts with one.
 fn scale_dns(facts: &Facts, settings: &Settings) -> Option<String> {
-    let (label, value) = names::LABEL_DNS;
-    let dns = facts
-        .deployments
-        .valid()
-        .find(|deployment| deployment.pod_labels.get(label).is_some_and(|found| found == value))?;
+    let dns = dns::deployment(facts)?;
     let (metadata, replicas) = (&dns.metadata, settings.coredns.min_replicas);
     (dns.replicas < i64::from(replicas)).then(|| {
         format!("run: kubectl -n {} scale deployment/{} --replicas={replicas}", metadata.namespace, metadata.name)

@@ -1,0 +1,45 @@
+//! Whether the cluster's DNS needs the chart's autoscaler for a second replica.
+
+use crate::api::{Reason, names};
+use crate::facts::{Deployment, Facts, HorizontalPodAutoscaler};
+use crate::meta::selector::Labels;
+
+/// The problems that another replica resolves.
+pub(super) const SHORTAGES: [Reason; 3] =
+    [Reason::CoreDNSReplicasInsufficient, Reason::CoreDNSReplicasColocated, Reason::CoreDNSOnlyOnTarget];
+
+fn has(labels: &Labels, key: &str, value: &str) -> bool {
+    labels.get(key).is_some_and(|found| found == value)
+}
+
+/// The Deployment of the DNS pods.
+pub(super) fn deployment(facts: &Facts) -> Option<&Deployment> {
+    let (key, value) = names::LABEL_DNS;
+    facts.deployments.valid().find(|deployment| has(&deployment.pod_labels, key, value))
+}
+
+/// The Deployment that the chart's autoscaler must target: one with a single replica that nothing else scales, or the
+/// one that it already targets, because an upgrade would otherwise delete it.
+pub(super) fn floor_target(facts: &Facts) -> Option<&Deployment> {
+    let dns = deployment(facts)?;
+    facts.horizontal_pod_autoscalers.known()?;
+    let is_of_dns = |autoscaler: &&HorizontalPodAutoscaler| autoscaler.target.1 == dns.metadata.name;
+    let is_needed = match facts.horizontal_pod_autoscalers.valid().find(is_of_dns) {
+        Some(HorizontalPodAutoscaler { metadata, .. }) => {
+            has(&metadata.labels, "app.kubernetes.io/part-of", "maint")
+                && has(&metadata.labels, "app.kubernetes.io/managed-by", "Helm")
+        }
+        None => {
+            let is_scaler = |other: &Deployment| other.is_proportional_autoscaler() && other.replicas > 0;
+            dns.replicas == 1 && !facts.deployments.valid().any(is_scaler)
+        }
+    };
+    is_needed.then_some(dns)
+}
+
+/// Whether the metrics server is installed, by the labels of its manifest and of its chart.
+pub(super) fn has_metrics_server(facts: &Facts) -> bool {
+    let templates = facts.deployments.valid().map(|deployment| &deployment.pod_labels);
+    let mut all = templates.chain(facts.target_pods.valid().map(|pod| &pod.metadata.labels));
+    all.any(|labels| ["k8s-app", "app.kubernetes.io/name"].iter().any(|key| has(labels, key, "metrics-server")))
+}

@@ -1,0 +1,176 @@
+//! Proposes the values of the Helm chart for a cluster.
+
+use std::fmt::Write as _;
+
+use super::steps::{ClusterOptions, Step, steps};
+use super::{Image, InitInput, Obstacle, Prometheus, Proposal, comment, dns, monitoring, propose, quoted};
+use crate::api::Reason;
+use crate::facts::{Deployment, Distribution, Facts, Listed};
+use crate::kured::{LockLocation, LockLocations, find_locks, is_gated};
+
+/// What the values are derived from.
+#[derive(Debug, Clone, Copy)]
+pub struct ValuesInput<'a> {
+    /// The cluster.
+    pub init: InitInput<'a>,
+    /// maint's image, if it has been built.
+    pub image: Option<&'a Image>,
+    /// The Prometheus objects of all namespaces.
+    pub prometheuses: &'a Listed<Prometheus>,
+    /// How the user chose the cluster.
+    pub cluster: ClusterOptions<'a>,
+}
+
+/// A values file, and what it leaves to the user.
+#[derive(Debug, Clone)]
+pub struct Values {
+    /// The commented YAML.
+    pub text: String,
+    /// The configuration in it.
+    pub config: Proposal,
+    /// What the values could not be made to cover.
+    pub warnings: Vec<String>,
+    /// The remaining steps, in order.
+    pub steps: Vec<Step>,
+    /// The problems that the values or the steps resolve.
+    resolved: Vec<Reason>,
+}
+
+/// Proposes values with which `maint reboot` works, and nothing starts by itself.
+pub fn values(input: &ValuesInput<'_>) -> Values {
+    let facts = input.init.facts;
+    let mut file = Values {
+        text: comment("The values of maint's chart for this cluster. deploy/chart/values.yaml has the other values."),
+        config: propose(&input.init),
+        warnings: input.image.and_then(|image| image.architecture_warning(facts)).into_iter().collect(),
+        steps: Vec::new(),
+        resolved: Vec::new(),
+    };
+    let has_action = facts.nodes.valid().any(|node| node.distribution != Distribution::Talos);
+    file.add_image(input.image);
+    file.add_actions(has_action);
+    file.add_kured(facts);
+    if facts.nodes.valid().count() == 1 {
+        file.add("One replica, which tolerates the cordon. Remove this when you add a node.", "singleNode: true");
+    } else if let Some(target) = dns::floor_target(facts) {
+        file.add_floor(target, dns::has_metrics_server(facts));
+    }
+    file.add(
+        "Steers evicted pods to nodes that have already rebooted, so that they move only once. It lets maint set its \
+         own PreferNoSchedule taint on nodes.",
+        "steering:\n  enabled: true",
+    );
+    file.add_monitoring(input);
+    file.add(
+        "Tests DNS on a node after its reboot. It lets maint create unprivileged pods in the namespace maint-canary.",
+        "canary:\n  enabled: false",
+    );
+    file.config.add(
+        "The canary uses the image on the node. With a registry, true also tests that the node can pull.",
+        "[canary]\nalways_pull = false",
+    );
+    let indented = file.config.text.lines().map(|line| format!("  {line}").trim_end().to_owned());
+    let block = format!("configToml: |\n{}", indented.collect::<Vec<_>>().join("\n"));
+    file.add("config/maint.toml describes every key.", &block);
+    file.steps = steps(input, &file.config.settings, has_action);
+    if has_action && !is_gated(facts, &file.config.settings) {
+        file.resolved.extend([Reason::KuredNotGated, Reason::KuredPeriodTooLong]);
+    }
+    file
+}
+
+impl Values {
+    /// Whether a problem is gone once the values are installed and the steps are done.
+    pub fn resolves(&self, obstacle: &Obstacle) -> bool {
+        self.resolved.contains(&obstacle.reason)
+    }
+
+    /// Appends a comment and its keys.
+    fn add(&mut self, words: &str, keys: &str) {
+        let _ = writeln!(self.text, "\n{}{keys}", comment(words));
+    }
+
+    fn add_image(&mut self, image: Option<&Image>) {
+        let Image { repository, tag, digest } = image.cloned().unwrap_or_default();
+        let mut keys = format!("image:\n  repository: {}\n", quoted(&repository));
+        let _ = writeln!(keys, "  tag: {}", quoted(&tag.unwrap_or_default()));
+        if let Some(digest) = digest {
+            let _ = writeln!(keys, "  digest: {}", quoted(&digest));
+        }
+        let words = "The name that deploy/image/archive prints. A node that has this image needs no registry.";
+        self.add(words, &format!("{keys}  pullPolicy: IfNotPresent"));
+    }
+
+    fn add_actions(&mut self, has_action: bool) {
+        let words = if has_action {
+            "Lets `maint reboot` start a reboot. It lets maint create privileged pods in the namespace maint-actions, \
+             which is root access to every node."
+        } else {
+            "maint's pods cannot reboot Talos, so it gets no permission to create them."
+        };
+        self.add(words, &format!("actions:\n  enabled: {has_action}"));
+    }
+
+    fn add_kured(&mut self, facts: &Facts) {
+        let locks = match find_locks(facts) {
+            LockLocations::Found(locks) => locks,
+            LockLocations::NotInstalled => Vec::new(),
+            LockLocations::Unreadable(why) => {
+                self.warnings.push(format!("kured is off in the values, because its lock cannot be found: {why}"));
+                Vec::new()
+            }
+        };
+        let Some((LockLocation { name, namespace, .. }, others)) = locks.split_first() else {
+            return self.add("maint found no lock of kured to take.", "kured:\n  enabled: false");
+        };
+        self.add(
+            "Lets maint take kured's lock, so that they never reboot two nodes at once. It lets maint patch this \
+             DaemonSet, which is root access to every node.",
+            &format!("kured:\n  enabled: true\n  name: {}\n  namespace: {}", quoted(name), quoted(namespace)),
+        );
+        self.warnings.extend(
+            others
+                .iter()
+                .filter(|other| (&other.name, &other.namespace) != (name, namespace))
+                .map(|other| format!("the chart covers one lock of kured: also let maint patch {}", other.object())),
+        );
+    }
+
+    fn add_floor(&mut self, target: &Deployment, has_metrics: bool) {
+        let (name, namespace) = (quoted(&target.metadata.name), quoted(&target.metadata.namespace));
+        self.add(
+            "A single DNS replica blocks every reboot. This autoscaler keeps at least two.",
+            &format!("corednsFloor:\n  enabled: true\n  namespace: {namespace}\n  deployment: {name}"),
+        );
+        if !has_metrics {
+            self.config.add(
+                "Without the metrics server, the autoscaler keeps two DNS replicas but reports that it is inactive. The \
+                 other gates still require both replicas. Remove this key if you install the metrics server.",
+                "[gates]\ncoredns-hpa = \"warn\"",
+            );
+        }
+        if target.replicas == 1 {
+            self.resolved.extend(dns::SHORTAGES);
+        }
+    }
+
+    fn add_monitoring(&mut self, input: &ValuesInput<'_>) {
+        let found = monitoring::find(input.prometheuses, input.init.namespace).unwrap_or_else(|warning| {
+            self.warnings.push(warning);
+            None
+        });
+        let Some((name, labels)) = found else {
+            return self
+                .add("Metrics and alerts, which need the Prometheus Operator.", "monitoring:\n  enabled: false");
+        };
+        let labels: Vec<String> =
+            labels.iter().map(|(key, value)| format!("{}: {}", quoted(key), quoted(value))).collect();
+        self.add(
+            &format!("Metrics, alerts and a dashboard, with the labels that Prometheus {name} selects."),
+            &format!("monitoring:\n  enabled: true\n  labels: {{{}}}", labels.join(", ")),
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,181 @@
+//! Tests the values and the steps for different clusters.
+
+use serde_json::{Value, json};
+
+use super::*;
+use crate::api::SourceId::{DaemonSets, Deployments, HorizontalPodAutoscalers, Jobs, Nodes};
+use crate::gates::testing::{World, dns_autoscaler, dns_deployment};
+use crate::testing::{absent, now};
+
+const IMAGE: &str = "maint.invalid/maint:amd64-3f9c";
+
+fn values_with(world: &mut World, image: Option<&str>, cluster: ClusterOptions<'_>) -> Values {
+    let (facts, image) = (world.case().facts, image.map(|name| name.parse().expect("an image")));
+    let init = InitInput { facts: &facts, namespace: "ops", context: None, now: now() };
+    values(&ValuesInput { init, image: image.as_ref(), prometheuses: &absent(), cluster })
+}
+
+fn values_of(world: &mut World) -> Values {
+    values_with(world, Some(IMAGE), ClusterOptions::default())
+}
+
+fn is_on(values: &Values, switch: &str) -> bool {
+    values.text.contains(&format!("\n{switch}:\n  enabled: true\n"))
+}
+
+/// The step that connects kured, as one text.
+fn kured_step(values: &Values) -> Option<String> {
+    let step = values.steps.iter().find(|step| step.text.starts_with("Connect kured"))?;
+    Some(format!("{}\n{}", step.text, step.lines.join("\n")))
+}
+
+/// A cluster whose kured has these labels and arguments.
+fn with_kured(labels: Value, args: Value) -> World {
+    let mut world = World::healthy().with_kured();
+    let set = world.named(DaemonSets, "kured");
+    set["metadata"]["labels"] = labels;
+    set["spec"]["template"]["spec"]["containers"][0]["args"] = args;
+    world
+}
+
+#[test]
+fn without_kured_only_the_action_is_granted() {
+    let values = values_of(&mut World::healthy());
+    let switches = ["actions", "steering", "kured", "corednsFloor", "monitoring", "canary"];
+    assert_eq!(switches.map(|switch| is_on(&values, switch)), [true, true, false, false, false, false]);
+    assert!(!values.config.settings.canary.always_pull);
+    assert!(values.text.contains("tag: \"amd64-3f9c\"") && !values.text.contains("digest:"), "{}", values.text);
+    assert_eq!((kured_step(&values), values.warnings), (None, Vec::new()));
+}
+
+#[test]
+fn the_floor_is_set_only_where_nothing_else_scales_dns() {
+    let other = |label: &str| {
+        let mut deployment = dns_deployment(1);
+        deployment["metadata"]["name"] = json!(label);
+        deployment["spec"]["template"]["metadata"]["labels"]["k8s-app"] = json!(label);
+        deployment
+    };
+    let mut own = dns_autoscaler();
+    own["metadata"]["labels"] = json!({"app.kubernetes.io/part-of": "maint", "app.kubernetes.io/managed-by": "Helm"});
+    // The DNS replicas, another Deployment, the autoscaler, whether the floor is on, and whether its gate only warns.
+    let rows = [
+        (1, "metrics-server", None, true, false),
+        (1, "other", None, true, true),
+        (2, "other", None, false, false),
+        (1, "coredns-autoscaler", None, false, false),
+        (1, "metrics-server", Some(dns_autoscaler()), false, false),
+        (2, "metrics-server", Some(own), true, false),
+    ];
+    for (replicas, label, autoscaler, has_floor, warns) in rows {
+        let mut world = World::healthy();
+        world.set(Deployments, &[dns_deployment(replicas), other(label)]);
+        world.set(HorizontalPodAutoscalers, autoscaler.as_slice());
+        let values = values_of(&mut world);
+        let found = (is_on(&values, "corednsFloor"), values.text.contains("\n  coredns-hpa = \"warn\"\n"));
+        assert_eq!(found, (has_floor, warns), "{replicas} {label}: {}", values.text);
+        let is_resolved = values.resolved.contains(&Reason::CoreDNSReplicasInsufficient);
+        assert_eq!(is_resolved, has_floor && replicas == 1, "{replicas} {label}");
+    }
+}
+
+#[test]
+fn one_node_gets_one_replica_and_no_floor() {
+    let mut world = World::healthy();
+    world.of(Nodes).truncate(1);
+    world.set(Deployments, &[dns_deployment(1)]);
+    world.set(HorizontalPodAutoscalers, &[]);
+    let values = values_of(&mut world);
+    assert!(values.text.contains("\nsingleNode: true\n") && !is_on(&values, "corednsFloor"), "{}", values.text);
+}
+
+#[test]
+fn talos_gets_no_action_and_the_supported_command() {
+    let mut world = with_kured(json!({}), json!([]));
+    for node in world.of(Nodes) {
+        node["status"]["nodeInfo"]["osImage"] = json!("Talos (v1.11.0)");
+    }
+    let values = values_of(&mut world);
+    assert!(!is_on(&values, "actions") && values.config.text.contains("talosctl reboot"), "{}", values.text);
+    let [push, _, reboot] = values.steps.as_slice() else { panic!("{:#?}", values.steps) };
+    assert!(push.text.contains("registry") && reboot.lines[0].contains("-- talosctl reboot"), "{:#?}", values.steps);
+}
+
+#[test]
+fn the_values_name_the_daemon_set_with_the_lock() {
+    let mut world = with_kured(json!({}), json!(["--ds-name=reboots", "--ds-namespace=kured"]));
+    world.named(DaemonSets, "kured")["metadata"] = json!({"name": "reboots", "namespace": "kured"});
+    let text = values_of(&mut world).text;
+    assert!(text.contains("\nkured:\n  enabled: true\n  name: \"reboots\"\n  namespace: \"kured\"\n"), "{text}");
+
+    let values = values_of(&mut with_kured(json!({}), json!(["--ds-name=gone"])));
+    assert!(!is_on(&values, "kured") && values.warnings[0].contains("does not exist"), "{:?}", values.warnings);
+}
+
+#[test]
+fn the_flags_have_the_form_in_which_kured_was_installed() {
+    let chart = json!({"helm.sh/chart": "kured-5.6.1", "app.kubernetes.io/instance": "boot"});
+    let with = |labels: &Value, key: &str| {
+        let mut labels = labels.clone();
+        labels[key] = json!("infra");
+        labels
+    };
+    let rows = [
+        (json!({}), "\nkubectl -n kube-system patch daemonset kured --type json -p '["),
+        (
+            chart.clone(),
+            "\nhelm upgrade boot kubereboot/kured --version 5.6.1 -n kube-system --reuse-values --set-json",
+        ),
+        (with(&chart, "helm.toolkit.fluxcd.io/name"), "HelmRelease infra:\nconfiguration: {"),
+        (with(&chart, "argocd.argoproj.io/instance"), "Application:\nconfiguration: {"),
+        (with(&json!({}), "kustomize.toolkit.fluxcd.io/name"), "Kustomization infra:\nargs: ["),
+        (with(&json!({}), "objectset.rio.cattle.io/hash"), "auto-deployed manifest:\nargs: ["),
+    ];
+    for (labels, expected) in rows {
+        let args = json!(["--lock-ttl=1h", "--concurrency=2", "--notify-url=slack://secret"]);
+        let step = kured_step(&values_of(&mut with_kured(labels, args))).expect("a step");
+        assert!(step.contains(expected) && step.contains("http://maint.ops.svc/kured/$(KURED_NODE_ID)"), "{step}");
+        assert!(step.contains("--lock-ttl=0") || step.contains(r#""lockTtl":"0""#), "{step}");
+        assert!(!["secret", "concurrency", "23:59"].iter().any(|part| step.contains(part)), "{step}");
+    }
+    let mut world = with_kured(chart, json!([]));
+    world.set(
+        Jobs,
+        &[json!({"metadata": {"name": "helm-install-boot", "namespace": "kube-system"}, "spec": {}, "status": {}})],
+    );
+    assert!(kured_step(&values_of(&mut world)).is_some_and(|step| step.contains("HelmChart boot:\nconfiguration: {")));
+
+    let values =
+        values_of(&mut with_kured(json!({}), json!(["--prometheus-url=http://maint.ops/kured/$(KURED_NODE_ID)"])));
+    assert_eq!((kured_step(&values), values.resolved), (None, Vec::new()), "its long period stays an obstacle");
+}
+
+#[test]
+fn commands_reach_the_same_cluster_and_keep_text_as_text() {
+    let mut world = with_kured(json!({"chart": "kured-1;id", "release": "a'\n$(id)"}), json!([]));
+    let values =
+        values_with(&mut world, Some(IMAGE), ClusterOptions { kubeconfig: Some("/a b"), context: Some("`id`") });
+    let lines: Vec<&String> = values.steps.iter().flat_map(|step| &step.lines).collect();
+    let [install, reboot, kured, _] = lines.as_slice() else { panic!("{lines:#?}") };
+    assert!(
+        install.ends_with("-n ops --create-namespace -f values.yaml --wait --kubeconfig '/a b' --kube-context '`id`'")
+    );
+    assert_eq!(*reboot, "maint reboot NODE --kubeconfig '/a b' --context '`id`'");
+    assert!(kured.starts_with(r"helm upgrade 'a'\''\n$(id)' kubereboot/kured --version '1;id' "), "{kured}");
+}
+
+#[test]
+fn the_first_step_and_a_warning_follow_from_the_image() {
+    let mut world = World::healthy();
+    world.named(Nodes, "worker2")["metadata"]["labels"]["kubernetes.io/arch"] = json!("arm64");
+    let rows = [(None, "Build", false), (Some(IMAGE), "Load", true), (Some("registry.example/maint:1"), "Read", false)];
+    for (image, first, warns) in rows {
+        let Values { steps, warnings, .. } = values_with(&mut world, image, ClusterOptions::default());
+        assert!(steps[0].text.starts_with(first), "{steps:#?}");
+        assert_eq!(
+            warnings.iter().any(|warning| warning.contains("cannot run on worker2 (arm64)")),
+            warns,
+            "{image:?}"
+        );
+    }
+}
