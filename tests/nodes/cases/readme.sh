@@ -1,0 +1,29 @@
+# The README's installation leads to a verified reboot beside a stock kured. After the step that `maint init` printed,
+# kured reboots the next node, and the canary runs without a registry.
+load_kured_image
+kubectl apply -f "$HERE/manifests/kured-rbac.yaml"
+sed 's|image: kured:test|image: nodes.test/kured:1.23.0|' "$ROOT/tests/fixtures/kured-raw/kured.yaml" | kubectl apply -f -
+kubectl -n kube-system rollout status daemonset/kured --timeout=120s
+prepare_for_readme
+
+before=$(boot_id worker2)
+run_readme worker2
+was_verified worker2 "$before" pod
+wait_until 120 nothing_is_left
+assert_equal "$(kubectl -n kube-system get deployment coredns -o 'jsonpath={.spec.replicas}')" 2
+
+connect=$(grep -E '^ +kubectl .* patch daemonset ' "$CHECKOUT/output")
+as_user "$connect"
+sed -i '/^canary:/{n; s/false/true/}' "$CHECKOUT/values.yaml"
+as_user "$(documented ../README.md "helm upgrade --install" | grep ^helm)"
+kubectl -n kube-system rollout status daemonset/kured --timeout=180s
+kubectl -n maint rollout status deployment/maint --timeout=120s
+wait_until 120 as_user "maint doctor"
+
+before=$(boot_id worker3)
+as_user "maint reboot worker3 --yes" </dev/null
+was_verified worker3 "$before" kured
+run_has worker3 '.canary.reason == "Passed"'
+
+remove_readme_installation
+kubectl -n kube-system delete daemonset kured --cascade=foreground

@@ -1,0 +1,57 @@
+# Runs the README's installation on a cluster without maint. Its commands are read from the README.
+
+readonly CHECKOUT=$STATE/user/readme
+
+# as_user COMMANDS: in a copy of the checkout, with the prebuilt binary and with Cargo's directory first in the PATH.
+as_user() {
+  (cd "$CHECKOUT" && in_hub env "MAINT_BINARY=$STATE/bin/maint" "PATH=$STATE/home/.cargo/bin:$STATE/bin:/usr/sbin:/usr/bin" \
+    SHELL=/bin/bash timeout --foreground 1200 bash -exc "$1")
+}
+
+# One CoreDNS replica as on k3s, and workloads to drain.
+prepare_for_readme() {
+  rm -rf "$CHECKOUT" "$STATE/home/.cargo"
+  mkdir -p "$CHECKOUT" "$STATE/user/overlay"
+  cp -r "$ROOT/deploy" "$CHECKOUT"
+  # For the diagnostics.
+  : >"$STATE/user/overlay/maint.toml"
+  kubectl -n kube-system scale deployment coredns --replicas=1
+  kubectl apply -f "$HERE/manifests/shop.yaml"
+  kubectl -n kube-system rollout status deployment/coredns --timeout=120s
+  kubectl -n shop rollout status deployment/web --timeout=120s
+  kubectl -n shop rollout status statefulset/db --timeout=120s
+}
+
+# run_readme NODE: runs the commands unchanged, except for the loop that copies the image and the name of the node.
+# Their output is also in $CHECKOUT/output.
+run_readme() {
+  local commands last
+  cat >"$CHECKOUT/copy-image" <<END
+source $STATE/lib/common.sh
+for node in "\${NODES[@]}"; do on "\$node" ctr -n k8s.io images import $CHECKOUT/target/maint-image.tar; done
+END
+  commands=$(documented ../README.md "helm upgrade --install" | sed '/^for node in /,/^done$/c bash -e copy-image')
+  (($(wc -l <<<"$commands") <= 5)) || fail "the README's installation has more than five commands"
+  last=$(tail -n 1 <<<"$commands")
+  [[ $last == "maint reboot NODE"* ]] || fail "the README's installation ends with: $last"
+  as_user "$(head -n -1 <<<"$commands")" </dev/null 2>&1 | tee "$CHECKOUT/output"
+  cmp "$STATE/bin/maint" "$STATE/home/.cargo/bin/maint"
+  # The last command needs a terminal, on which the user types the node's name.
+  as_user "script --quiet --return --command $(printf %q "${last/NODE/$1}") /dev/null" <<<"$1"
+}
+
+# was_verified NODE BOOT_ID_BEFORE ACTION
+was_verified() {
+  has_rebooted "$1" "$2"
+  run_has "$1" '.phase == "Succeeded" and .outcome == "Proven" and .matrix.after == "9/9"'
+  assert_equal "$(latest_run "$1" | jq -r .spec.action)" "$3"
+  assert_equal "$(cordoned_nodes)" ""
+}
+
+# Leaves the cluster as if maint had never been installed.
+remove_readme_installation() {
+  as_user "$(documented README.md "helm uninstall")"
+  kubectl delete crd maintenances.maint.dev maintenancereports.maint.dev
+  kubectl delete namespace maint
+  kubectl annotate nodes --all maint.dev/proven-
+}
