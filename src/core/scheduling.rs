@@ -8,3 +8,4 @@ pub mod queue;
 pub mod repeats;
 pub mod requests;
 pub mod roll;
+pub mod steering;

@@ -29,6 +29,7 @@ use maint_core::config::Settings;
 use maint_core::drain::{Eviction, EvictionResponse};
 use maint_core::mutant;
 use maint_core::plan::{Effect, FINALIZER};
+use maint_core::scheduling::steering::TaintChange;
 use serde_json::{Value, json};
 
 pub(crate) use call::decode;
@@ -164,6 +165,11 @@ impl<C: Calls> Fenced for KubeFenced<C> {
             Some(_) => config_maps.patch(names::STATE_CONFIG_MAP, &patch_as(FIELD_MANAGER), &Patch::Merge(body)),
         };
         self.write(guard, request?).await
+    }
+
+    async fn set_taints(&self, guard: &LeaseGuard, change: &TaintChange) -> Result<(), WriteError> {
+        let patch = Patch::Merge(node::taints_patch(change));
+        self.write(guard, api::all::<Node>().patch(&change.node, &patch_as(FIELD_MANAGER), &patch)?).await
     }
 
     async fn evict(

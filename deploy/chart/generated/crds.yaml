@@ -1700,6 +1700,11 @@ spec:
                 default: ""
                 description: The phase of the run. Empty means Pending.
                 type: string
+              podsWithOutage:
+                description: "With `[drain] steer`: how many pods of a request's node cannot move without an outage. The fewest go first."
+                format: int64
+                nullable: true
+                type: integer
               pool:
                 description: The node's pool, if it has one. Fixed when the run starts.
                 type: string

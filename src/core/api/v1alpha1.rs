@@ -197,6 +197,9 @@ pub struct MaintenanceStatus {
     /// Set while a pending request waits for Longhorn to become healthy and stay so.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub storage_wait: Option<StorageWait>,
+    /// With `[drain] steer`: how many pods of a request's node cannot move without an outage. The fewest go first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pods_with_outage: Option<i64>,
     /// In mode `approve`: whether the request is approved, and for what.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub approval: Option<ApprovalStatus>,

@@ -14,7 +14,7 @@ use crate::config::Scope;
 use crate::facts::{Item, Maintenance, Node, Source};
 use crate::gates;
 use crate::scheduling::fleet::{self, Quorums};
-use crate::scheduling::queue::{Queue, Wait};
+use crate::scheduling::queue::{Queue, Request, Wait};
 use crate::scheduling::roll::Turn;
 use crate::windows::WindowState;
 
@@ -86,6 +86,7 @@ pub(super) fn step(run: &mut Run<'_>) {
         return wait_or_time_out(run, "the node reports no boot ID, so a reboot cannot be verified");
     }
     run.notify_repeat();
+    count_outages(run);
     let unapproved = approval::update(run, node);
     let findings = run.findings(Moment::Start);
     if let Some(window) = &unapproved {
@@ -124,6 +125,17 @@ pub(super) fn step(run: &mut Run<'_>) {
         return;
     }
     start(run, node, &findings);
+}
+
+/// Stores what the queue needs to know of the node's pods. The other requests read only their own node's.
+fn count_outages(run: &mut Run<'_>) {
+    let StepInput { facts, settings, now, .. } = *run.input;
+    if !settings.drain.steer || run.trigger() == Trigger::Manual {
+        run.status.pods_with_outage = None;
+    } else if listed(run).is_ok_and(|own| !Request::from(own).is_count_final(facts)) {
+        let count = crate::drain::pods_with_outage(facts, settings, run.node_name(), now);
+        run.status.pods_with_outage = count.or(run.status.pods_with_outage);
+    }
 }
 
 fn wait_while_blocked(run: &mut Run<'_>, why: &str) {

@@ -62,6 +62,7 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
         // Shows whether another replica could lead if the leader's pod is on the target.
         sources.insert(SourceId::OwnPods);
         sources.extend(crate::scheduling::fleet::READS.into_iter().filter(|_| settings.is_parallel()));
+        sources.extend(crate::scheduling::steering::ORDER_SOURCES.into_iter().filter(|_| settings.drain.steer));
     }
     if super::is_retry_due(maintenance, settings) {
         sources.extend(super::overlap_sources());

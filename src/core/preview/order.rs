@@ -1,13 +1,19 @@
 //! Lists the nodes that need a reboot, in the order of the queue.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use serde::Serialize;
 
 use super::need::{Need, needs};
 use super::{Input, maintenances};
 use crate::api::{Lenient, Phase};
+use crate::drain::pods_with_outage;
 use crate::facts::{Item, Maintenance};
 use crate::scheduling::queue::Request;
+
+/// The most nodes whose pods are counted for the order. Each count reads the pods of all nodes.
+const MAX_COUNTED_NODES: usize = 100;
 
 /// A node that would be maintained.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -74,19 +80,37 @@ pub fn candidates(input: &Input<'_>, all: &[String]) -> Candidates {
         let free = |name: &&String| !in_flight.iter().any(|run| run.node == **name);
         nodes = all.iter().filter(free).map(|name| Candidate { node: name.clone(), need: None }).collect();
     }
-    let nodes =
-        input.queue().order(nodes.iter().map(|candidate| (request_of(candidate, input.now), candidate.clone())));
+    let mut requests: Vec<Request<'_>> = nodes.iter().map(|candidate| request_of(candidate, input.now)).collect();
+    if input.settings.drain.steer {
+        add_counts(input, &mut requests);
+    }
+    let nodes = input.queue().order(requests.into_iter().zip(nodes.iter().cloned()));
     Candidates { nodes, requested, unknown, in_flight }
+}
+
+/// Adds the number of pods with an outage: the one that the leader has stored, or else the one that it will find.
+fn add_counts(input: &Input<'_>, requests: &mut [Request<'_>]) {
+    let Input { facts, settings, now, .. } = *input;
+    let stored: BTreeMap<&str, i64> = facts
+        .maintenances
+        .valid()
+        .filter_map(|run| Some((run.metadata.name.as_str(), run.pods_with_outage?)))
+        .collect();
+    for request in &mut *requests {
+        request.pods_with_outage = stored.get(request.name).copied();
+    }
+    let uncounted = requests.iter_mut().filter(|request| !request.is_manual && request.pods_with_outage.is_none());
+    for request in uncounted.take(MAX_COUNTED_NODES) {
+        request.pods_with_outage = pods_with_outage(facts, settings, request.node, now);
+    }
 }
 
 /// A request without a Maintenance counts as created now, or once its backoff has ended and its trigger applies.
 fn request_of(Candidate { node, need }: &Candidate, now: Timestamp) -> Request<'_> {
     let is_manual = need.as_ref().is_some_and(Need::is_manual);
-    match need {
-        Some(Need { maintenance: Some(name), created, .. }) => Request { node, name, created: *created, is_manual },
-        _ => {
-            let created = need.as_ref().and_then(|need| need.backoff_ends.max(need.applies_at)).unwrap_or(now);
-            Request { node, name: node, created: Some(created), is_manual }
-        }
-    }
+    let (name, created) = match need {
+        Some(Need { maintenance: Some(name), created, .. }) => (name, *created),
+        _ => (node, Some(need.as_ref().and_then(|need| need.backoff_ends.max(need.applies_at)).unwrap_or(now))),
+    };
+    Request { node, name, created, is_manual, pods_with_outage: None }
 }

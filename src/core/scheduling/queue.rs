@@ -6,8 +6,14 @@
 //! that one unhealthy node does not delay all others. A request that a run blocked keeps its position until it has been
 //! evaluated after that run. The gates enforce the limits; the queue only decides who starts. If runs may overlap,
 //! `parallel` adds its rules.
+//!
+//! With `[drain] steer`, requests count as equally old unless a run ended between their creation. Among them, the node
+//! with the fewest pods that cannot move without an outage is first, because the first node's pods move twice. A node's
+//! next request is younger than its run, so none starves.
 
 mod parallel;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 
@@ -34,13 +40,33 @@ pub struct Request<'a> {
     pub created: Option<Timestamp>,
     /// Whether it is a manual request.
     pub is_manual: bool,
+    /// How many pods of the node cannot move without an outage, if known.
+    pub pods_with_outage: Option<i64>,
 }
 
 impl<'a> From<&'a Maintenance> for Request<'a> {
     fn from(maintenance: &'a Maintenance) -> Self {
-        let Maintenance { node_name, metadata, created, trigger, .. } = maintenance;
-        Self { node: node_name, name: &metadata.name, created: *created, is_manual: *trigger == Trigger::Manual }
+        let Maintenance { node_name, metadata, created, trigger, pods_with_outage, .. } = maintenance;
+        let (name, is_manual) = (&metadata.name, *trigger == Trigger::Manual);
+        Self { node: node_name, name, created: *created, is_manual, pods_with_outage: *pods_with_outage }
     }
+}
+
+impl Request<'_> {
+    /// Whether a run may have moved pods since the request was created. It then keeps the count that it has, so that
+    /// the order does not change during the night.
+    pub fn is_count_final(&self, facts: &Facts) -> bool {
+        let is_later = |run: &Maintenance| run.in_flight() || (run.started && run.ended() > self.created);
+        self.pods_with_outage.is_some() && facts.maintenances.valid().any(is_later)
+    }
+}
+
+/// The part of the order that steering adds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Cost {
+    /// The number of runs that had ended when the request was created.
+    earlier_runs: usize,
+    pods_with_outage: i64,
 }
 
 /// Why a request waits in the queue.
@@ -85,6 +111,8 @@ pub struct Queue<'a> {
     settings: &'a Settings,
     leader: Option<&'a str>,
     repeats: Repeats<'a>,
+    /// When each run that had started ended, in order. `None` without steering.
+    ends: Option<Vec<Timestamp>>,
     now: Timestamp,
 }
 
@@ -92,7 +120,13 @@ impl<'a> Queue<'a> {
     /// `leader` is the node that runs the leader's pod, if known.
     pub fn new(facts: &'a Facts, settings: &'a Settings, leader: Option<&'a str>, now: Timestamp) -> Self {
         let (fleet, concurrency) = (Fleet::of(facts, settings), kured_concurrency(facts));
-        Self { fleet, concurrency, facts, settings, leader, repeats: Repeats::of(facts, now), now }
+        let ends = settings.drain.steer.then(|| {
+            let started = facts.maintenances.valid().filter(|run| run.started);
+            let mut ends: Vec<Timestamp> = started.filter_map(Maintenance::ended).collect();
+            ends.sort_unstable();
+            ends
+        });
+        Self { fleet, concurrency, facts, settings, leader, repeats: Repeats::of(facts, now), ends, now }
     }
 
     /// Puts requests in the order in which they start. Manual ones are first.
@@ -113,9 +147,13 @@ impl<'a> Queue<'a> {
         requests.into_iter().map(|(_, item)| item).collect()
     }
 
-    /// The order within a stage: nodes that repeat last, before them the leader's node, then by age, then by name.
-    fn key<'r>(&self, request: Request<'r>) -> (Rank, bool, Option<Timestamp>, &'r str) {
-        (self.repeats.rank(request.node), self.leader == Some(request.node), request.created, request.name)
+    /// The order within a stage: nodes that repeat last, before them the leader's node, then by cost, age and name.
+    fn key<'r>(&self, request: Request<'r>) -> (Rank, bool, Option<Cost>, Option<Timestamp>, &'r str) {
+        let cost = self.ends.as_ref().filter(|_| !request.is_manual).map(|ends| Cost {
+            earlier_runs: ends.partition_point(|end| Some(*end) <= request.created),
+            pods_with_outage: request.pods_with_outage.unwrap_or(i64::MAX),
+        });
+        (self.repeats.rank(request.node), self.leader == Some(request.node), cost, request.created, request.name)
     }
 
     /// The unattended requests that are not blocked, or whose status still shows a run that has just ended, in order.

@@ -228,6 +228,8 @@ where
                 cached: None,
                 awaits: None,
                 rejection: None,
+                steering: Arc::clone(&self.sinks.steering),
+                is_steered: false,
                 hook_calls: HookCalls::new(Arc::clone(&wake)),
             };
             let (run_state, finished_signal) = (Arc::clone(run_state), Arc::clone(finished_signal));

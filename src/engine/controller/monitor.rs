@@ -127,6 +127,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, 
         let reports = self.reports(outboxes).await?;
         let sources = memory.required_sources(&reports, settings, clock.now());
         let facts = self.ports.observe.observe(&Wanted { sources, target: None, all_paths: true }).await;
+        self.sinks.steering.on_nodes(&facts);
         let now = clock.now();
         let input = Input { facts: &facts, reports: &reports, settings, term: guard.term().0, now };
         let (step, next) = memory.step(&input);

@@ -13,7 +13,7 @@ use maint_core::kured::request::affects_requests;
 use maint_core::scheduling::requests;
 
 use super::maintenances::{CurrentRuns, KubeMaintenances, MaintenanceStore};
-use super::{Ports, ReportContext};
+use super::{Ports, ReportContext, Steering};
 use crate::execute::WriteError;
 use crate::ports::{Observe, Wanted};
 
@@ -44,11 +44,13 @@ pub async fn poll_requests<O: Observe, F, R: MaintenanceStore + RebootRequests>(
     ports: Arc<Ports<O, F, R>>,
     context: ReportContext,
     settings: Arc<Settings>,
+    steering: Arc<Steering>,
 ) {
     let mut creator = RequestCreator::default();
     let wanted = Wanted { sources: requests::SOURCES.iter().copied().collect(), target: None, all_paths: false };
     loop {
         let facts = ports.observe.observe(&wanted).await;
+        steering.on_nodes(&facts);
         creator.update(&ports.maintenances, &context, &facts, &settings).await;
         let seconds = facts.nodes.valid().count().clamp(POLL_SECONDS.0, POLL_SECONDS.1);
         drop(facts);

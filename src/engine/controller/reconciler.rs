@@ -26,6 +26,7 @@ use super::pods::PodWatch;
 use super::recorder::Recorder;
 use super::run_reads::RunReads;
 use super::run_state::{Changes, SharedRunState};
+use super::steering::Steering;
 use super::triggers::{Refresh, RequeueTriggers};
 use super::waiting::{Check, Permit, Waiting};
 use super::write_pace::WritePace;
@@ -111,6 +112,10 @@ pub struct Reconciler<O, F, R> {
     pub(super) awaits: Option<DrainTriggers>,
     /// The pod that the API server keeps rejecting.
     pub(super) rejection: Option<Rejection>,
+    /// Wakes the task that taints the waiting nodes.
+    pub(super) steering: Arc<Steering>,
+    /// Whether the drain has waited for those taints since it began or was last halted.
+    pub(super) is_steered: bool,
     /// The HTTP calls of hooks.
     pub(super) hook_calls: HookCalls,
 }
@@ -297,7 +302,11 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
             // The node can reboot during the drain. No eviction may take effect after the status says so.
             self.evictions.wait_until_idle().await;
         }
-        let progress_only = is_progress_only(&maintenance, &step);
+        let steers =
+            self.settings.drain.steer && step.status.phase == Phase::Draining && step.status.halted_since.is_none();
+        self.is_steered &= steers;
+        let awaits_taints = steers && !self.is_steered;
+        let progress_only = !awaits_taints && is_progress_only(&maintenance, &step);
         if progress_only {
             self.apply_effects(&maintenance, &step).await;
             if let Some(at) = self.deferred_write_time(&maintenance, &step, pace) {
@@ -312,6 +321,12 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
         self.recorder.record_status(old.as_ref(), &maintenance, self.clock.now());
         if step.hand_over {
             return Requeue::End(ReconcilerEnd::HandOver);
+        }
+        if awaits_taints {
+            // The taints follow the stored phase. They take time, so the effects are decided again.
+            self.steering.before_drain(&self.clock).await;
+            (self.is_steered, self.cached) = (true, None);
+            return Requeue::WaitUntil(self.clock.now());
         }
         if !progress_only && let Some(requeue) = self.apply_effects(&maintenance, &step).await {
             return requeue;

@@ -16,6 +16,7 @@ use maint_core::state::receivers::ReceiverKeys;
 use tokio::sync::{Notify, mpsc};
 
 use super::state_writer::PendingState;
+use super::steering::Steering;
 use crate::metrics::{Metrics, ReconcileResult};
 use crate::notify::Events;
 
@@ -32,6 +33,8 @@ pub struct Sinks {
     pub metrics: Arc<Metrics>,
     /// Wakes the monitor when the conditions of a node or the circuit breaker may have changed.
     pub run_changed: Arc<Notify>,
+    /// Wakes the [`TaintWriter`](super::TaintWriter).
+    pub steering: Arc<Steering>,
 }
 
 /// Records the Events and observations of one reconciler.
@@ -74,6 +77,9 @@ impl Recorder {
         log_changes(old, status);
         if old.is_none_or(|old| old.phase != status.phase) && concerns_monitor(maintenance.phase()) {
             self.sinks.run_changed.notify_one();
+        }
+        if old.is_none() {
+            self.sinks.steering.on_request();
         }
         for note in events::changes(maintenance, old, status) {
             self.sinks.events.offer(note);

@@ -3,9 +3,11 @@
 
 use jiff::Timestamp;
 use maint_core::api::{Time, names};
+use maint_core::facts::Taint;
 use maint_core::monitor::{CONDITION_REASON, ConditionChange};
 use maint_core::plan::{Effect, NodeCleanup};
 use maint_core::scheduling::requests::TriggerMarks;
+use maint_core::scheduling::steering::TaintChange;
 use serde_json::{Value, json};
 
 /// Returns the merge patch for an effect, or `None` if the effect does not change a node.
@@ -67,6 +69,22 @@ pub(super) fn verified_patch(resource_version: &str, boot_id: &str, at: Timestam
 pub(super) fn triggers_patch(marks: &TriggerMarks) -> Value {
     let annotations = json!({names::ANNOTATION_TRIGGERS: marks.value});
     json!({"metadata": {"resourceVersion": marks.resource_version, "annotations": annotations}})
+}
+
+/// Builds the merge patch that replaces a node's taints. The API has no merge key for them.
+pub(super) fn taints_patch(change: &TaintChange) -> Value {
+    let entry = |taint: &Taint| {
+        let mut entry = json!({"key": taint.key, "effect": taint.effect.as_str()});
+        if let Some(value) = taint.value.as_ref().filter(|value| !value.is_empty()) {
+            entry["value"] = json!(value);
+        }
+        if let Some(at) = taint.added {
+            entry["timeAdded"] = json!(Time::from(at));
+        }
+        entry
+    };
+    let taints: Option<Vec<Value>> = (!change.taints.is_empty()).then(|| change.taints.iter().map(entry).collect());
+    json!({"metadata": {"resourceVersion": change.resource_version}, "spec": {"taints": taints}})
 }
 
 /// Builds the strategic merge patch that changes a node's conditions and leaves the kubelet's alone.

@@ -5,6 +5,7 @@ use std::future::Future;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use maint_core::drain::{Eviction, EvictionResponse};
 use maint_core::plan::Effect;
+use maint_core::scheduling::steering::TaintChange;
 
 use super::{PodPresence, StateWrite, WriteError};
 use crate::leader::LeaseGuard;
@@ -30,6 +31,16 @@ pub trait Fenced: Send + Sync {
         &self,
         guard: &LeaseGuard,
         write: &StateWrite,
+    ) -> impl Future<Output = Result<(), WriteError>> + Send;
+
+    /// Replaces the taints of a node, guarded by its resourceVersion.
+    ///
+    /// # Errors
+    /// [`WriteError::Conflict`] if the node changed since it was read. The caller must read it again.
+    fn set_taints(
+        &self,
+        guard: &LeaseGuard,
+        change: &TaintChange,
     ) -> impl Future<Output = Result<(), WriteError>> + Send;
 
     /// Evicts one pod, guarded by its UID, and returns the response. It does not retry.

@@ -18,7 +18,7 @@ use tracing::Instrument as _;
 use super::Health;
 use crate::controller::{
     Controller, ControllerEnd, Dispatcher, MaintenanceStore, Monitor, Ports, RebootRequests, Receipts, ReceiverChecks,
-    ReportContext, Reporter, Sinks, StateWriter, Watches,
+    ReportContext, Reporter, Sinks, StateWriter, TaintWriter, Watches,
 };
 use crate::execute::{Fenced, Reports};
 use crate::leader::{Candidacy, Leadership, LeaseGuard, LeaseStore, Release, start_election};
@@ -188,7 +188,16 @@ where
         };
         let (receiver_keys, polled_keys) = mpsc::channel(1);
         let (metrics, run_changed) = (Arc::clone(&self.metrics), Arc::default());
-        let aside = Sinks { events, pending_state: Arc::default(), receiver_keys, metrics, run_changed };
+        let (pending_state, steering) = (Arc::default(), Arc::default());
+        let aside = Sinks { events, pending_state, receiver_keys, metrics, run_changed, steering };
+        let taint_writer = TaintWriter {
+            ports: Arc::clone(&self.ports),
+            clock: self.env.clock.clone(),
+            guard: guard.clone(),
+            settings: Arc::clone(&self.settings),
+            steering: Arc::clone(&aside.steering),
+        };
+        let taint_task = self.env.tasks.spawn(taint_writer.run());
         let state_writer = StateWriter {
             ports: Arc::clone(&self.ports),
             clock: self.env.clock.clone(),
@@ -213,7 +222,7 @@ where
             sinks: aside,
         };
         let ended = controller.run().await;
-        for task in event_task.into_iter().chain(reporting).chain(notifying).chain([state_task]) {
+        for task in event_task.into_iter().chain(reporting).chain(notifying).chain([state_task, taint_task]) {
             task.abort();
             let _ = task.await;
         }
@@ -290,7 +299,8 @@ where
             let (watches, sinks) = (self.watches.clone(), aside.clone());
             tasks.push(self.env.tasks.spawn(Monitor { ports, context, settings, watches, placement, sinks }.run()));
         } else {
-            tasks.push(self.env.tasks.spawn(crate::controller::poll_requests(ports, context, settings)));
+            let steering = Arc::clone(&aside.steering);
+            tasks.push(self.env.tasks.spawn(crate::controller::poll_requests(ports, context, settings, steering)));
         }
         tasks
     }

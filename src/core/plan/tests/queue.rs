@@ -45,6 +45,25 @@ fn run_with_others(others: Vec<Value>, trigger: &str, leader_on: Option<&str>) -
 }
 
 #[test]
+fn a_request_stores_its_count_for_steering_until_a_run_has_started() {
+    let in_flight = other("worker1", "00:10:00", &json!({"phase": "Draining"}));
+    for (steer, others, expected) in [(false, vec![], None), (true, vec![], Some(0)), (true, vec![in_flight], Some(7))]
+    {
+        let mut request = spec("reboot", "pod");
+        request.trigger = "unattended".into();
+        let mut sim = Simulation::new(request);
+        sim.scene.settings.drain.steer = steer;
+        sim.scene.others = others;
+        sim.scene.world.set(SourceId::TargetPods, &[]);
+        let maintenance = sim.scene.maintenance.as_mut().expect("a record");
+        let status = maintenance.status.get_or_insert_default();
+        (status.phase, status.pods_with_outage) = (Phase::Pending.into(), Some(7));
+        sim.advance();
+        assert_eq!(sim.status().pods_with_outage, expected, "steer = {steer}");
+    }
+}
+
+#[test]
 fn oldest_unblocked_request_starts_first() {
     let none = json!({});
     let rows = [

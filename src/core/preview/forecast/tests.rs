@@ -87,6 +87,24 @@ fn end_request(world: &mut World, at: &str, outcome: &str) {
 }
 
 #[test]
+fn steering_begins_with_the_node_that_has_the_fewest_outages() {
+    let config = format!("{AUTO}\ndrain.steer = true");
+    let single_replica = |world: &mut World| {
+        world.of(SourceId::TargetPods).push(crate::testing::pod("web"));
+        let metadata = json!({"name": "web-1", "namespace": "shop", "uid": "uid-web-1"});
+        let set = json!({"metadata": metadata, "spec": {"replicas": 1}, "status": {"readyReplicas": 1}});
+        world.of(SourceId::ReplicaSets).push(set);
+    };
+    assert_eq!(summary(&forecast_of(AUTO, single_replica)), "worker2 22:00, worker3 22:10");
+    assert_eq!(summary(&forecast_of(&config, single_replica)), "worker3 22:00, worker2 22:10");
+    let counted_by_leader = |world: &mut World| {
+        single_replica(world);
+        world.named(Maintenances, "worker3-1")["status"]["podsWithOutage"] = json!(2);
+    };
+    assert_eq!(summary(&forecast_of(&config, counted_by_leader)), "worker2 22:00, worker3 22:10");
+}
+
+#[test]
 fn nodes_are_evaluated_for_their_window() {
     let both = "worker2 22:00, worker3 22:10";
     let rows: [(&str, fn(&mut World), &str); 17] = [

@@ -60,6 +60,14 @@ impl Fenced for Api {
         Err(WriteError::Invalid("unexpected call".to_owned()))
     }
 
+    async fn set_taints(
+        &self,
+        _: &LeaseGuard,
+        _: &maint_core::scheduling::steering::TaintChange,
+    ) -> Result<(), WriteError> {
+        Err(WriteError::Invalid("unexpected call".to_owned()))
+    }
+
     async fn evict(
         &self,
         guard: &LeaseGuard,

@@ -1,0 +1,57 @@
+//! What a move of a node's pods costs. The queue begins with the node where it costs least.
+
+use jiff::Timestamp;
+
+use super::pinning::Destination;
+use super::view::{DrainInput, DrainView, PodEntry};
+use crate::config::Settings;
+use crate::facts::Facts;
+
+/// How many pods of the node cannot move without an outage. `None` if its pods are unknown.
+///
+/// These are the pods with a volume that only one node can mount, and the only replicas that do not surge. A pod that
+/// no other node admits does not move, so it does not count.
+pub fn pods_with_outage(facts: &Facts, settings: &Settings, node: &str, now: Timestamp) -> Option<i64> {
+    let view = DrainView::of(facts, &DrainInput { node, settings, action: None, cutoff: None, now }, |_| false).ok()?;
+    let has_outage = |entry: &&PodEntry<'_>| {
+        let has_volume = facts.volumes_of(entry.pod).any(|volume| volume.exclusive);
+        let is_only_replica = view.workloads.replicas(entry.pod) == Some(1);
+        entry.pod.is_recreated() && (has_volume || is_only_replica) && view.destination(entry) == Destination::OtherNode
+    };
+    let count = view.to_evict().filter(has_outage).count();
+    count.try_into().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::drain::testing::{Cluster, NODE, now, pod_document, settings, workload};
+    use crate::facts::{Observation, PersistentVolume, Source};
+
+    #[test]
+    fn counts_the_pods_that_move_with_an_outage() {
+        let claim = json!({"spec": {"volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]}});
+        let skip = json!({"metadata": {"labels": {"cluster.x-k8s.io/drain": "skip"}}});
+        let rows = [
+            ("one of two replicas", 2, json!({}), "ReadWriteOnce", 0),
+            ("the only replica", 1, json!({}), "ReadWriteOnce", 1),
+            ("a volume for one node", 2, claim.clone(), "ReadWriteOnce", 1),
+            ("a volume for all nodes", 2, claim.clone(), "ReadWriteMany", 0),
+            ("both count once", 1, claim, "ReadWriteOnce", 1),
+            ("pinned", 1, json!({"spec": {"nodeSelector": {"kubernetes.io/hostname": NODE}}}), "ReadWriteOnce", 0),
+            ("skipped", 1, skip, "ReadWriteOnce", 0),
+            ("on another node", 1, json!({"spec": {"nodeName": "n2"}}), "ReadWriteOnce", 0),
+        ];
+        for (row, replicas, over, mode, expected) in rows {
+            let (pods, replica_sets) = (vec![pod_document("a", over)], vec![workload("web", replicas, replicas)]);
+            let mut facts = Cluster { pods, replica_sets, ..Cluster::default() }.facts(now());
+            let volume = json!({"metadata": {"name": "pv"},
+                "spec": {"accessModes": [mode], "claimRef": {"namespace": "shop", "name": "data"}}});
+            facts.persistent_volumes = Observation::Known { value: vec![PersistentVolume::item(&volume)], at: now() };
+            assert_eq!(pods_with_outage(&facts, &settings(""), NODE, now()), Some(expected), "{row}");
+        }
+        assert_eq!(pods_with_outage(&Facts::default(), &settings(""), NODE, now()), None);
+    }
+}

@@ -1,0 +1,78 @@
+//! Tests of the order with steering.
+
+use serde_json::{Value, json};
+
+use super::*;
+use crate::gates::testing::{ago, known, now};
+use crate::testing::settings;
+
+/// A request that is this many seconds old, with the count of its node.
+fn request(node: &str, age: i64, pods: Option<i64>) -> Value {
+    json!({"metadata": {"name": node, "creationTimestamp": ago(age)},
+        "spec": {"nodeName": node, "trigger": "unattended"}, "status": {"phase": "Pending", "podsWithOutage": pods}})
+}
+
+/// A run that started, and entered its phase this many seconds ago.
+fn run(phase: &str, seconds: i64) -> Value {
+    json!({"metadata": {"name": "earlier"}, "spec": {"nodeName": "other", "trigger": "unattended"},
+        "status": {"phase": phase, "stepStartedAt": ago(seconds), "node": {}}})
+}
+
+fn facts(counts: [Option<i64>; 3], other: Option<Value>) -> Facts {
+    let requests = [("a", 300), ("b", 200), ("c", 100)].into_iter().zip(counts);
+    let runs: Vec<Value> = requests.map(|((node, age), pods)| request(node, age, pods)).chain(other).collect();
+    Facts { maintenances: known(&runs), ..Facts::default() }
+}
+
+#[test]
+fn the_fewest_outages_go_first_among_requests_that_no_run_separates() {
+    let falling = [Some(2), Some(1), Some(0)];
+    let rows = [
+        ("off", false, falling, None, None, "abc"),
+        ("on", true, falling, None, None, "cba"),
+        ("equal counts", true, [Some(1), Some(0), Some(0)], None, None, "bca"),
+        ("an unknown count", true, [None, Some(9), None], None, None, "bac"),
+        ("the leader's node stays last", true, falling, Some("c"), None, "bac"),
+        ("a run before all requests", true, falling, None, Some(run("Succeeded", 400)), "cba"),
+        ("a run in flight", true, falling, None, Some(run("Draining", 50)), "cba"),
+        ("a run after all requests", true, falling, None, Some(run("Succeeded", 50)), "cba"),
+        ("older requests have waited through a run", true, falling, None, Some(run("Succeeded", 150)), "bac"),
+    ];
+    for (row, steer, counts, leader, other, expected) in rows {
+        let (facts, settings) = (facts(counts, other), settings(&format!("drain.steer = {steer}")));
+        let queue = Queue::new(&facts, &settings, leader, now());
+        let queued = queue.queued();
+        assert_eq!(queued.iter().map(|request| request.node_name.as_str()).collect::<String>(), expected, "{row}");
+        let waits: Vec<bool> = queued.iter().map(|request| queue.wait(request, None).is_some()).collect();
+        assert_eq!(waits, [false, true, true], "{row}");
+    }
+}
+
+#[test]
+fn a_count_is_final_once_a_run_has_started() {
+    let rows = [
+        ("no run", Some(1), None, false),
+        ("a run before the request", Some(1), Some(run("Succeeded", 400)), false),
+        ("a run in flight", Some(1), Some(run("Draining", 50)), true),
+        ("a run since", Some(1), Some(run("Failed", 50)), true),
+        ("not counted yet", None, Some(run("Draining", 50)), false),
+    ];
+    for (row, count, other, expected) in rows {
+        let facts = facts([count; 3], other);
+        let first = facts.maintenances.valid().next().expect("a request");
+        assert_eq!(Request::from(first).is_count_final(&facts), expected, "{row}");
+    }
+}
+
+#[test]
+fn a_roll_keeps_its_order() {
+    let member = |(node, position): (&str, i64)| {
+        let mut member = request(node, 100, Some(9 - position));
+        member["spec"] =
+            json!({"nodeName": node, "trigger": "manual", "roll": {"id": "r", "position": position, "size": 2}});
+        member
+    };
+    let facts = Facts { maintenances: known(&[("b", 1), ("a", 2)].map(member)), ..Facts::default() };
+    let requests = facts.maintenances.valid().map(|run| (Request::from(run), run.node_name.as_str()));
+    assert_eq!(Queue::new(&facts, &settings("drain.steer = true"), None, now()).order(requests), ["b", "a"]);
+}
