@@ -7,6 +7,7 @@
 mod autoscaler;
 mod cnpg;
 mod controllers;
+mod deployments;
 pub mod fixture;
 mod garbage;
 pub(crate) mod jobs;
@@ -26,6 +27,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
+pub(crate) use deployments::{HASH_LABEL, controller_uid};
 pub(crate) use nodes::next_kernel;
 pub use settings::{Outage, Settings};
 
@@ -92,6 +94,8 @@ pub enum ClusterEvent {
     Act(ObjectKey, String),
     /// A controller reconciles its Deployment, ReplicaSet, StatefulSet or DaemonSet.
     Workload(ObjectKey),
+    /// The ReplicaSet controller notices new labels on a pod without a controller.
+    Orphan(ObjectKey),
     /// The Job controller reconciles the Job of a hook.
     Job(ObjectKey),
     /// The disruption controller reconciles all budgets.
@@ -429,7 +433,8 @@ fn fire(state: &mut State, store: &Store, due: &ClusterEvent, now: Timestamp) ->
         ClusterEvent::Free(key, uid) => pods::remove_finalizers(store, key, uid),
         ClusterEvent::Operator(key) => operator::reconcile(store, key),
         ClusterEvent::Act(key, uid) => pods::run_action(state, store, key, uid),
-        ClusterEvent::Workload(key) => controllers::workload(state, store, key),
+        ClusterEvent::Workload(key) => controllers::workload(state, store, key, now),
+        ClusterEvent::Orphan(key) => deployments::offer(store, key),
         ClusterEvent::Job(key) => jobs::reconcile(store, key, now),
         ClusterEvent::Budgets => controllers::budgets(store, now),
         ClusterEvent::Slices => controllers::slices(store),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Map, Value, json};
 
-use super::{State, Write, observe};
+use super::{State, Write, deployments, observe};
 use crate::apiserver::object::At as _;
 use crate::apiserver::select::Labels;
 use crate::apiserver::{ObjectKey, Store, object};
@@ -13,11 +13,11 @@ use crate::apiserver::{ObjectKey, Store, object};
 /// After this time, a pod in `disruptedPods` is assumed not to have been evicted.
 const DELETION_TIMEOUT: SignedDuration = SignedDuration::from_secs(120);
 
-fn number(value: &Value, pointer: &str) -> i64 {
+pub(super) fn number(value: &Value, pointer: &str) -> i64 {
     value.at(pointer).and_then(Value::as_i64).unwrap_or(0)
 }
 
-fn owned<'a>(store: &'a Store, group: &str, resource: &str, owner: &ObjectKey, uid: &str) -> Vec<&'a Value> {
+pub(super) fn owned<'a>(store: &'a Store, group: &str, resource: &str, owner: &ObjectKey, uid: &str) -> Vec<&'a Value> {
     let mine = |object: &&Value| {
         let owners = object.at("/metadata/ownerReferences").and_then(Value::as_array);
         object::namespace(object) == owner.namespace
@@ -26,26 +26,26 @@ fn owned<'a>(store: &'a Store, group: &str, resource: &str, owner: &ObjectKey, u
     store.all(group, resource).map(AsRef::as_ref).filter(mine).collect()
 }
 
-fn is_active(pod: &Value) -> bool {
+pub(super) fn is_active(pod: &Value) -> bool {
     !object::is_deleting(pod) && !matches!(object::text(pod, "/status/phase"), "Succeeded" | "Failed")
 }
 
 /// Reconciles a workload.
-pub fn workload(state: &mut State, store: &Store, key: &ObjectKey) -> Vec<Write> {
+pub fn workload(state: &mut State, store: &Store, key: &ObjectKey, now: Timestamp) -> Vec<Write> {
     let Some(found) = store.object(key) else { return Vec::new() };
     if object::is_deleting(found) {
         return Vec::new();
     }
     let uid = object::uid(found).to_owned();
     match key.resource.resource.as_str() {
-        "deployments" => deployment(store, key, found, &uid),
+        "deployments" => deployments::deployment(store, key, found),
         "daemonsets" => daemon_set(state, store, key, found, &uid),
-        "statefulsets" => replicas(state, store, key, found, &uid, true),
-        _ => replicas(state, store, key, found, &uid, false),
+        "statefulsets" => stateful_set(store, key, found, &uid),
+        _ => deployments::replica_set(state, store, key, found, now),
     }
 }
 
-fn from_template(owner: &Value, name: &str) -> Value {
+pub(super) fn from_template(owner: &Value, name: &str) -> Value {
     let template = owner.at("/spec/template").cloned().unwrap_or(Value::Null);
     let mut metadata = template.get("metadata").and_then(Value::as_object).cloned().unwrap_or_else(Map::new);
     metadata.insert("name".to_owned(), json!(name));
@@ -55,12 +55,12 @@ fn from_template(owner: &Value, name: &str) -> Value {
     json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
 }
 
-fn reference(owner: &Value) -> Value {
+pub(super) fn reference(owner: &Value) -> Value {
     json!([{"apiVersion": "apps/v1", "kind": object::text(owner, "/kind"), "name": object::name(owner),
         "uid": object::uid(owner), "controller": true, "blockOwnerDeletion": true}])
 }
 
-fn put_status(key: &ObjectKey, found: &Value, members: &[(&str, i64)]) -> Write {
+pub(super) fn put_status(key: &ObjectKey, found: &Value, members: &[(&str, i64)]) -> Write {
     let mut new = found.clone();
     let generation = number(found, "/metadata/generation");
     let status = object::map(&mut new, "status");
@@ -71,68 +71,19 @@ fn put_status(key: &ObjectKey, found: &Value, members: &[(&str, i64)]) -> Write 
     Write::Put(key.clone(), new)
 }
 
-fn deployment(store: &Store, key: &ObjectKey, found: &Value, uid: &str) -> Vec<Write> {
-    let sets = owned(store, "apps", "replicasets", key, uid);
-    let desired = found.at("/spec/replicas").and_then(Value::as_i64).unwrap_or(1);
-    let Some(set) = sets.first() else {
-        let mut spec = json!({"replicas": desired, "selector": found.at("/spec/selector").cloned(),
-            "template": found.at("/spec/template").cloned()});
-        let spec = spec.take();
-        return vec![Write::Create(json!({"apiVersion": "apps/v1", "kind": "ReplicaSet",
-            "metadata": {"name": format!("{}-1", key.name), "namespace": key.namespace,
-                "labels": found.at("/spec/template/metadata/labels").cloned(),
-                "ownerReferences": reference(found)},
-            "spec": spec}))];
-    };
-    let sum = |field: &str| sets.iter().map(|set| number(set, &format!("/status/{field}"))).sum::<i64>();
-    let members = [
-        ("replicas", sum("replicas")),
-        ("updatedReplicas", sum("replicas")),
-        ("readyReplicas", sum("readyReplicas")),
-        ("availableReplicas", sum("readyReplicas")),
-        ("unavailableReplicas", (desired - sum("readyReplicas")).max(0)),
-    ];
-    let mut writes = vec![put_status(key, found, &members)];
-    if number(set, "/spec/replicas") != desired {
-        let mut new = Value::clone(set);
-        object::map(&mut new, "spec").insert("replicas".to_owned(), json!(desired));
-        writes.push(Write::Put(ObjectKey::new("apps", "replicasets", &key.namespace, object::name(set)), new));
-    }
-    writes
-}
-
-fn replicas(state: &mut State, store: &Store, key: &ObjectKey, found: &Value, uid: &str, ordinal: bool) -> Vec<Write> {
-    let desired = usize::try_from(found.at("/spec/replicas").and_then(Value::as_i64).unwrap_or(1)).unwrap_or(0);
+fn stateful_set(store: &Store, key: &ObjectKey, found: &Value, uid: &str) -> Vec<Write> {
     let all = owned(store, "", "pods", key, uid);
-    let living: Vec<&Value> = all.iter().copied().filter(|pod| is_active(pod)).collect();
-    let count = |ready: bool| living.iter().filter(|pod| !ready || object::is_true(pod, "Ready")).count();
-    // As in `computeReplicaStatus`, terminating StatefulSet pods count as ready but belong to no revision.
-    let ready = all.iter().filter(|pod| object::is_true(pod, "Ready")).count();
-    let ready = if ordinal { ready } else { count(true) };
-    let mut members = vec![
-        ("replicas", i64::try_from(count(false)).unwrap_or(0)),
-        ("readyReplicas", i64::try_from(ready).unwrap_or(0)),
-        ("availableReplicas", i64::try_from(ready).unwrap_or(0)),
-    ];
-    if ordinal {
-        members.push(("currentReplicas", i64::try_from(count(false)).unwrap_or(0)));
-    }
+    let count = |test: fn(&Value) -> bool| i64::try_from(all.iter().filter(|pod| test(pod)).count()).unwrap_or(0);
+    // As in `computeReplicaStatus`, terminating pods count as ready but belong to no revision.
+    let (living, ready) = (count(is_active), count(|pod| object::is_true(pod, "Ready")));
+    let members =
+        [("replicas", living), ("readyReplicas", ready), ("availableReplicas", ready), ("currentReplicas", living)];
     let mut writes = vec![put_status(key, found, &members)];
-    if ordinal {
-        for index in 0..desired {
-            let name = format!("{}-{index}", key.name);
-            if !all.iter().any(|pod| object::name(pod) == name) {
-                writes.push(Write::Create(from_template(found, &name)));
-            }
+    for index in 0..found.at("/spec/replicas").and_then(Value::as_i64).unwrap_or(1) {
+        let name = format!("{}-{index}", key.name);
+        if !all.iter().any(|pod| object::name(pod) == name) {
+            writes.push(Write::Create(from_template(found, &name)));
         }
-        return writes;
-    }
-    for _ in living.len()..desired {
-        let name = format!("{}-{}", key.name, state.random.suffix(5));
-        writes.push(Write::Create(from_template(found, &name)));
-    }
-    for pod in living.iter().skip(desired) {
-        writes.push(Write::Delete(ObjectKey::pod(object::namespace(pod), object::name(pod))));
     }
     writes
 }
@@ -248,12 +199,14 @@ fn sync_failure(budget: &Value, pods: &[&Value]) -> Option<String> {
 }
 
 /// Returns the expected and the desired healthy pod counts. An integer `minAvailable` counts the pods; the other forms
-/// use the owners' replicas. Percentages round up.
+/// use the owners' replicas, so a pod without a controller counts as healthy but not as expected. Percentages round up.
 fn budget_targets(store: &Store, budget: &Value, pods: &[&Value]) -> (i64, i64) {
     let mut owners: BTreeMap<ObjectKey, i64> = BTreeMap::new();
     for pod in pods {
         let key = ObjectKey::pod(object::namespace(pod), object::name(pod));
         if let Some(owner) = observe::owner(&key, Some(pod)) {
+            // The ReplicaSets of a Deployment count once, with its replicas.
+            let owner = observe::owner(&owner, store.object(&owner).map(AsRef::as_ref)).unwrap_or(owner);
             let replicas = store.object(&owner).map_or(0, |owner| number(owner, "/spec/replicas"));
             owners.insert(owner, replicas);
         }

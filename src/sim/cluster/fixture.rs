@@ -231,6 +231,7 @@ pub fn application(namespace: &str, name: &str, labels: &Value, replicas: i64) -
     vec![
         json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name, "namespace": namespace, "labels": labels},
             "spec": {"replicas": replicas, "selector": {"matchLabels": labels},
+                "strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": "25%", "maxUnavailable": "25%"}},
                 "template": {"metadata": {"labels": labels},
                     "spec": {"terminationGracePeriodSeconds": 30, "containers": [{"name": "main", "image": name}]}}}}),
         json!({"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": name, "namespace": namespace},

@@ -76,6 +76,10 @@ fn pod(
         );
         return found;
     };
+    let is_relabeled = before.is_some_and(|before| before.at("/metadata/labels") != pod.at("/metadata/labels"));
+    if is_relabeled && pod.at("/metadata/ownerReferences").is_none() {
+        found.push((settings.reaction, ClusterEvent::Orphan(key.clone())));
+    }
     let uid = object::uid(pod).to_owned();
     if object::text(pod, "/spec/nodeName").is_empty() {
         found.push((settings.reaction, ClusterEvent::Schedule));

@@ -63,8 +63,16 @@ fn prefers(pod: &Value, node: &str) -> bool {
     terms.is_some_and(|terms| terms[0]["preference"]["matchFields"][0]["values"][0] == node)
 }
 
-/// Binds every pending pod. Chooses the node that it prefers, then the one with the fewest pods of the same owner, then
-/// the fewest pods, then the first by name.
+/// The node's `PreferNoSchedule` taints that the pod does not tolerate.
+fn soft_taints(pod: &Value, node: &Value) -> usize {
+    const EFFECT: &str = "PreferNoSchedule";
+    let taints = node.at("/spec/taints").and_then(Value::as_array).into_iter().flatten();
+    taints.filter(|taint| taint["effect"] == EFFECT && !tolerates(pod, object::text(taint, "/key"), EFFECT)).count()
+}
+
+/// Binds every pending pod. Chooses the node with the fewest `PreferNoSchedule` taints, whose score has the highest
+/// weight in the real scheduler. Then the node that the pod prefers, the one with the fewest pods of the same owner, the
+/// fewest pods, and the first by name.
 pub fn schedule(store: &Store, now: Timestamp) -> Vec<Write> {
     let owner = |pod: &Value| {
         let key = ObjectKey::pod(object::namespace(pod), object::name(pod));
@@ -94,7 +102,7 @@ pub fn schedule(store: &Store, now: Timestamp) -> Vec<Write> {
         let weight = |node: &&&Value| {
             let name = object::name(node).to_owned();
             let same = owner.clone().and_then(|owner| per_owner.get(&(name.clone(), owner)).copied()).unwrap_or(0);
-            (!prefers(pod, &name), same, total.get(&name).copied().unwrap_or(0), name)
+            (soft_taints(pod, node), !prefers(pod, &name), same, total.get(&name).copied().unwrap_or(0), name)
         };
         let (key, mut new) = (ObjectKey::pod(object::namespace(pod), object::name(pod)), Value::clone(pod));
         let fits = |node: &&&Value| {

@@ -1,5 +1,7 @@
 //! Tests of the fake cluster: drains, short and long reboots, and action pods.
 
+mod deployments;
+
 use super::*;
 use crate::clock::Clock;
 use serde_json::json;
