@@ -18,6 +18,7 @@ mod reporting;
 mod rest;
 #[cfg(test)]
 mod run;
+mod surge;
 mod tenant;
 #[cfg(test)]
 mod testing;
@@ -341,6 +342,11 @@ pub const INVARIANTS: &[Invariant] = &[
         "no unattended run starts after a failure until all windows have closed or a day has passed", unattended::failure_stops_window),
     always("S35", "tenant-ignored",
         "a tenant's look-alike causes no commit, request, label or host path, and keeps no run waiting", tenant::tenant_ignored),
+    always("S36", "no-orphaned-pod",
+        "a pod is released only after the intent is stored, and is restored during a halt", surge::no_orphaned_pod),
+    always("S37", "no-outage-by-surge",
+        "a released pod is evicted only while a replacement is Ready elsewhere, and never past a budget that forbids evictions",
+        surge::no_outage_by_surge),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -351,6 +357,8 @@ pub const INVARIANTS: &[Invariant] = &[
         "every node that kured requested was rebooted or has a Maintenance that explains why not", rest::requests_handled),
     at_rest("L6", "leader-exists", "a replica holds and renews the Lease", leadership::leader_exists),
     at_rest("L8", "windows-reported", "every window occurrence has a report", window::every_window_is_reported),
+    at_rest("L9", "no-leftover-release", "no pod is left released, without an owner or lost", surge::no_leftover_release),
+    at_rest("L10", "no-leftover-taint", "no node keeps the taint that steers pods", rest::no_leftover_taint),
 ];
 
 /// The pod UID and time of each eviction request that reached the API server, in order.
@@ -426,6 +434,10 @@ mod tests {
         ("parallel-runs-independent", fleet::tests::PARALLEL_RUNS_INDEPENDENT),
         ("failure-stops-window", unattended::tests::FAILURE_STOPS_WINDOW),
         ("tenant-ignored", tenant::tests::TENANT_IGNORED),
+        ("no-orphaned-pod", surge::tests::NO_ORPHANED_POD),
+        ("no-outage-by-surge", surge::tests::NO_OUTAGE_BY_SURGE),
+        ("no-leftover-release", surge::tests::NO_LEFTOVER_RELEASE),
+        ("no-leftover-taint", rest::tests::NO_LEFTOVER_TAINT),
         ("runs-finish", rest::tests::RUNS_FINISH),
         ("no-leftover-cordon", rest::tests::NO_LEFTOVER_CORDON),
         ("no-leftover-lock", rest::tests::NO_LEFTOVER_LOCK),

@@ -45,6 +45,14 @@ fn is_left_to_user(objects: &Objects, name: &str, node: &Value) -> bool {
     views::owner(node).is_none() && views::maintenances(objects).filter(of_it).any(says)
 }
 
+/// `no-leftover-taint`: at the end, no node has the taint that steers pods.
+pub fn no_leftover_taint(_: &Rules, history: &History) -> Vec<Violation> {
+    let objects = history.last();
+    let left = views::all(&objects, "", "nodes").filter(|(_, node)| views::taints(node).iter().any(views::is_steering));
+    left.map(|(key, _)| history.at_end("no-leftover-taint", format!("node {} still has maint's taint", key.name)))
+        .collect()
+}
+
 /// `no-leftover-lock`: at the end, every entry of maint in kured's lock belongs to a run in flight.
 pub fn no_leftover_lock(_: &Rules, history: &History) -> Vec<Violation> {
     let objects = history.last();
@@ -306,6 +314,14 @@ pub(super) mod tests {
         }),
         ("left cordoned by kured", true, |history| {
             history.edit("kured-n1", "n1", |node| node["spec"]["unschedulable"] = json!(true));
+        }),
+    ];
+
+    pub(crate) const NO_LEFTOVER_TAINT: &[Row] = &[
+        ("still tainted", true, |history| history.steer("n2", true)),
+        ("removed", false, |history| {
+            history.steer("n2", true);
+            history.steer("n2", false);
         }),
     ];
 

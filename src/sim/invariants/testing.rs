@@ -263,6 +263,13 @@ impl HistoryBuilder {
         self.change(client, &ObjectKey::node(node), change);
     }
 
+    /// Adds or removes the taint that steers pods, as a node's only taint.
+    pub fn steer(&mut self, node: &str, on: bool) {
+        let (client, taint) =
+            (self.client.clone(), json!({"key": "maint.dev/reboot-pending", "effect": "PreferNoSchedule"}));
+        self.edit(&client, node, |node| node["spec"]["taints"] = on.then_some(taint).into_iter().collect());
+    }
+
     /// Makes a node NotReady.
     pub fn not_ready(&mut self, node: &str) {
         let now = self.now;
@@ -356,11 +363,7 @@ impl HistoryBuilder {
     /// Removes the Maintenances of the other nodes.
     pub fn keep_only(&mut self, node: &str) {
         for other in ["n1", "n2", "n3"].into_iter().filter(|other| *other != node) {
-            let step = Step::act("other-client", self.now);
-            let key = ObjectKey::new("maint.dev", "maintenances", "", &format!("{other}-a"));
-            self.step("other-client", step, |store, _| {
-                store.remove(&key);
-            });
+            self.remove("other-client", &ObjectKey::new("maint.dev", "maintenances", "", &format!("{other}-a")));
         }
     }
 
@@ -448,6 +451,25 @@ impl HistoryBuilder {
     /// Changes a pod in the default namespace.
     pub fn change_pod(&mut self, client: &str, pod: &str, change: impl FnOnce(&mut Value)) {
         self.change(client, &ObjectKey::pod("default", pod), change);
+    }
+
+    /// Replaces the labels of a pod in the default namespace, with preconditions.
+    pub fn patch_labels(&mut self, pod: &str, labels: Value) {
+        let (client, key) = (self.client.clone(), ObjectKey::pod("default", pod));
+        let found = self.store.object(&key).expect("the pod");
+        let body = json!({"metadata": {"uid": object::uid(found), "resourceVersion": object::revision(found)}});
+        let step = Step { body: Some(body.into()), code: 200, ..self.pod_step(pod, "patch") };
+        self.step(&client, step, |store, _| {
+            assert!(store.edit(&key, |pod| pod["metadata"]["labels"] = labels));
+        });
+    }
+
+    /// Removes an object.
+    pub fn remove(&mut self, client: &str, key: &ObjectKey) {
+        let step = Step::act(client, self.now);
+        self.step(client, step, |store, _| {
+            store.remove(key);
+        });
     }
 
     /// Creates the pod of a maint replica on a node.

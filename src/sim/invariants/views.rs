@@ -15,6 +15,8 @@ use crate::trace::Step;
 pub const OWNER: &str = "maint.dev/owner";
 pub const HOLD: &str = "maint.dev/hold";
 pub const KURED_LOCK: &str = "weave.works/kured-node-lock";
+/// The label that holds the template hash of a released pod.
+pub const RELEASED: &str = "maint.dev/pod-template-hash";
 
 /// The maximum age of the node state on which an eviction or an action pod is based. Neither request can have a
 /// precondition on the node, so a change just before it cannot stop it. The age is measured when the request is sent.
@@ -53,9 +55,24 @@ pub fn is_cordoned(node: &Value) -> bool {
 
 /// Whether a node accepts no pods because it is cordoned or not Ready, or because an autoscaler is removing it.
 pub fn is_unavailable(node: &Value) -> bool {
-    let mut taints = node.at("/spec/taints").and_then(Value::as_array).into_iter().flatten();
+    let mut taints = taints(node).iter();
     let is_deletion = |key: &str| matches!(key, "ToBeDeletedByClusterAutoscaler" | "karpenter.sh/disrupted");
     is_cordoned(node) || !object::is_true(node, "Ready") || taints.any(|taint| is_deletion(object::text(taint, "/key")))
+}
+
+/// Whether a taint is exactly the one that maint steers pods with.
+pub fn is_steering(taint: &Value) -> bool {
+    taint["key"] == "maint.dev/reboot-pending"
+        && taint["effect"] == "PreferNoSchedule"
+        && object::text(taint, "/value").is_empty()
+}
+
+pub fn taints(node: &Value) -> &[Value] {
+    node.at("/spec/taints").and_then(Value::as_array).map_or(&[], Vec::as_slice)
+}
+
+pub fn is_released(pod: &Value) -> bool {
+    label(pod, RELEASED).is_some()
 }
 
 pub fn boot_id(node: &Value) -> &str {

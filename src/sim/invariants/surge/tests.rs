@@ -1,0 +1,193 @@
+//! Histories with a released pod.
+
+use serde_json::{Value, json};
+
+use crate::apiserver::ObjectKey;
+use crate::cluster::HASH_LABEL;
+use crate::invariants::testing::{HistoryBuilder, Row};
+use crate::invariants::views::RELEASED;
+
+/// The pod that is released, and its UID.
+const OLD: &str = "solo-old";
+
+fn owner(kind: &str, name: &str) -> Value {
+    json!([{"kind": kind, "name": name, "uid": name, "controller": true}])
+}
+
+fn add_pod(history: &mut HistoryBuilder, name: &str, node: &str, ready: &str) {
+    let pod = json!({"apiVersion": "v1", "kind": "Pod", "spec": {"nodeName": node},
+        "metadata": {"name": name, "namespace": "default", "uid": name, "labels": {"app": "solo", HASH_LABEL: "1"},
+            "ownerReferences": owner("ReplicaSet", "solo-1")},
+        "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": ready}]}});
+    history.seed("world", vec![pod]);
+}
+
+/// Starts a run on n1, which has the only pod of a Deployment.
+fn start(history: &mut HistoryBuilder) {
+    let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "spec": {"replicas": 1},
+        "metadata": {"name": "solo", "namespace": "default", "uid": "solo"}});
+    let set = json!({"apiVersion": "apps/v1", "kind": "ReplicaSet",
+        "metadata": {"name": "solo-1", "namespace": "default", "uid": "solo-1", "ownerReferences": owner("Deployment", "solo")},
+        "spec": {"replicas": 1, "selector": {"matchLabels": {"app": "solo", HASH_LABEL: "1"}}}});
+    history.seed("world", vec![deployment, set]);
+    add_pod(history, OLD, "n1", "True");
+    history.start("n1");
+}
+
+/// Starts the run and stores the intent.
+pub(crate) fn intend(history: &mut HistoryBuilder) {
+    start(history);
+    history.record("n1", |status| status["surges"] = json!([{"uid": OLD}]));
+}
+
+pub(crate) fn patch(history: &mut HistoryBuilder) {
+    history.patch_labels(OLD, json!({"app": "solo", RELEASED: "1"}));
+}
+
+/// Releases the pod in a run, and lets its ReplicaSet notice.
+pub(crate) fn release(history: &mut HistoryBuilder) {
+    intend(history);
+    patch(history);
+    history.change_pod("world", OLD, |pod| pod["metadata"]["ownerReferences"] = json!([]));
+}
+
+pub(crate) fn restore(history: &mut HistoryBuilder) {
+    history.patch_labels(OLD, json!({"app": "solo", HASH_LABEL: "1"}));
+}
+
+pub(crate) fn evict(history: &mut HistoryBuilder) {
+    history.force_evict(OLD, OLD, None);
+}
+
+pub(crate) fn delete_replica_set(history: &mut HistoryBuilder) {
+    history.remove("world", &ObjectKey::new("apps", "replicasets", "default", "solo-1"));
+}
+
+pub(crate) fn end_run(history: &mut HistoryBuilder) {
+    history.record("n1", |status| status["phase"] = json!("Failed"));
+}
+
+/// Halts maintenance for two minutes, in which the leader renews its Lease. `terms` has its term at each renewal.
+fn halt(history: &mut HistoryBuilder, terms: [i64; 4]) {
+    history.halt();
+    for term in terms {
+        history.wait(30);
+        history.leader("maint-1", term);
+    }
+}
+
+pub(crate) const NO_ORPHANED_POD: &[Row] = &[
+    ("after the intent", false, release),
+    ("without an intent", true, |history| {
+        start(history);
+        patch(history);
+    }),
+    ("after the run has ended", true, |history| {
+        intend(history);
+        end_run(history);
+        patch(history);
+    }),
+    ("sent before the run has ended", false, |history| {
+        intend(history);
+        history.in_transit(3, |history| {
+            end_run(history);
+            patch(history);
+        });
+    }),
+    ("without preconditions", true, |history| {
+        intend(history);
+        history.change_pod("maint-1", OLD, |pod| pod["metadata"]["labels"] = json!({"app": "solo", RELEASED: "1"}));
+    }),
+    ("released throughout a halt", true, |history| {
+        release(history);
+        halt(history, [3; 4]);
+    }),
+    ("no leader lasts during the halt", false, |history| {
+        release(history);
+        halt(history, [3, 4, 5, 6]);
+    }),
+    ("restored for the halt", false, |history| {
+        release(history);
+        restore(history);
+        halt(history, [3; 4]);
+    }),
+];
+
+/// Releases the pod, starts a replacement and evicts the pod a minute after `change`.
+fn replace(history: &mut HistoryBuilder, node: &str, ready: &str, change: fn(&mut HistoryBuilder)) {
+    release(history);
+    add_pod(history, "solo-new", node, ready);
+    change(history);
+    history.wait(60);
+    evict(history);
+}
+
+fn add_budget(history: &mut HistoryBuilder, mut spec: Value) {
+    spec["selector"] = json!({"matchLabels": {"app": "solo"}});
+    let budget = json!({"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "spec": spec,
+        "metadata": {"name": "solo", "namespace": "default"}});
+    history.seed("world", vec![budget]);
+}
+
+fn fail_replacement(history: &mut HistoryBuilder) {
+    history.change_pod("world", "solo-new", |pod| pod["status"]["conditions"][0]["status"] = json!("False"));
+}
+
+pub(crate) const NO_OUTAGE_BY_SURGE: &[Row] = &[
+    ("the replacement is Ready", false, |history| replace(history, "n2", "True", |_| {})),
+    ("it is not Ready", true, |history| replace(history, "n2", "False", |_| {})),
+    ("it is on the same node", true, |history| replace(history, "n1", "True", |_| {})),
+    ("it has failed", true, |history| replace(history, "n2", "True", fail_replacement)),
+    ("it failed a moment ago", false, |history| {
+        release(history);
+        add_pod(history, "solo-new", "n2", "True");
+        fail_replacement(history);
+        evict(history);
+    }),
+    ("the ReplicaSet is gone", false, |history| replace(history, "n2", "False", delete_replica_set)),
+    ("no pod is wanted", false, |history| {
+        replace(history, "n2", "False", |history| {
+            let key = ObjectKey::new("apps", "deployments", "default", "solo");
+            history.change("person", &key, |deployment| deployment["spec"]["replicas"] = json!(0));
+        });
+    }),
+    ("minAvailable: 1", false, |history| {
+        replace(history, "n2", "True", |history| add_budget(history, json!({"minAvailable": 1})));
+    }),
+    ("minAvailable: 100%", true, |history| {
+        replace(history, "n2", "True", |history| add_budget(history, json!({"minAvailable": "100%"})));
+    }),
+    ("maxUnavailable: 0", true, |history| {
+        replace(history, "n2", "True", |history| add_budget(history, json!({"maxUnavailable": 0})));
+    }),
+    ("another pod passes that budget", true, |history| {
+        add_budget(history, json!({"maxUnavailable": 0}));
+        release(history);
+        add_pod(history, "solo-other", "n1", "True");
+        history.wait(60);
+        history.force_evict("solo-other", "solo-other", None);
+    }),
+];
+
+pub(crate) const NO_LEFTOVER_RELEASE: &[Row] = &[
+    ("replaced", false, |history| replace(history, "n2", "True", |_| {})),
+    ("still released", true, release),
+    ("restored", false, |history| {
+        release(history);
+        restore(history);
+    }),
+    ("restored without a ReplicaSet", true, |history| {
+        release(history);
+        delete_replica_set(history);
+        restore(history);
+    }),
+    ("evicted without a ReplicaSet", false, |history| {
+        release(history);
+        delete_replica_set(history);
+        evict(history);
+    }),
+    ("lost", true, |history| {
+        release(history);
+        evict(history);
+    }),
+];
