@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde_json::Value;
 
+use super::surge::{evicts_abandoned_pod, releases, restores};
 use super::views::{self, MAX_NODE_STATE_AGE, changes, is_cordoned, is_eviction};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object::At as _;
@@ -57,9 +58,9 @@ fn lost(step: &Step) -> impl Iterator<Item = &str> {
         .map(|change| change.key.name.as_str())
 }
 
-/// Returns the first reason why the pod must not be evicted. `just_lost` reports whether maint owned a node a moment
-/// ago.
-fn eviction_error(objects: &Objects, pod: &Value, uid: &str, just_lost: impl Fn(&str) -> bool) -> Option<String> {
+/// Returns the first reason why the pod must not be evicted. `is_excused` reports whether it may be on a node that maint
+/// does not own.
+fn eviction_error(objects: &Objects, pod: &Value, uid: &str, is_excused: impl Fn(&str) -> bool) -> Option<String> {
     if uid != object::uid(pod) {
         return Some("another pod of that name was evicted".to_owned());
     }
@@ -70,7 +71,7 @@ fn eviction_error(objects: &Objects, pod: &Value, uid: &str, just_lost: impl Fn(
         return Some("is a static pod".to_owned());
     }
     let name = object::text(pod, "/spec/nodeName");
-    if !views::node(objects, name).is_some_and(is_cordoned_by_maint) && !just_lost(name) {
+    if !views::node(objects, name).is_some_and(is_cordoned_by_maint) && !is_excused(name) {
         return Some(format!("is on node {name}, which maint does not own"));
     }
     let guards: Vec<_> = budgets(objects, pod).collect();
@@ -80,7 +81,7 @@ fn eviction_error(objects: &Objects, pod: &Value, uid: &str, just_lost: impl Fn(
     (guards.len() > 1).then(|| "was evicted under two budgets".to_owned())
 }
 
-/// Describes a change to a pod or budget other than an eviction. Only action pods are exempt.
+/// Describes a change to a pod or budget other than an eviction, a release or a restore. Action pods are exempt.
 fn eviction_bypass(step: &Step) -> Option<String> {
     if step.resource == "pods" && step.verb == "delete" && step.namespace != ACTION_NAMESPACE {
         return Some("deleted instead of evicted".to_owned());
@@ -101,6 +102,8 @@ fn eviction_bypass(step: &Step) -> Option<String> {
             && change.before.is_some()
             && !is_eviction(step)
             && step.verb != "delete"
+            && !releases(change)
+            && !restores(change)
     });
     touched.map(|change| format!("pod {} was changed", change.key.name))
 }
@@ -115,8 +118,8 @@ fn without_revision(parts: Option<(Option<Value>, Option<Value>)>) -> Option<(Op
 }
 
 /// `safe-evictions`: evictions name the UID, allow a grace period, respect budgets, and affect only evictable pods on a
-/// node that maint owns. maint never deletes a pod instead, and never changes a budget, label or finalizer to remove
-/// one.
+/// node that maint owns, or released pods without a ReplicaSet. maint never deletes a pod instead. It changes no budget
+/// or finalizer to remove one, and no label but the template hash.
 pub fn safe_evictions(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     let mut lost_at: BTreeMap<String, Timestamp> = BTreeMap::new();
@@ -146,8 +149,9 @@ pub fn safe_evictions(rules: &Rules, history: &History) -> Vec<Violation> {
         let taken = step.changes.iter().any(|change| change.key.resource.resource == "pods");
         let just_lost =
             |name: &str| lost_at.get(name).is_some_and(|at| step.sent.duration_since(*at) <= MAX_NODE_STATE_AGE);
+        let is_excused = |name: &str| just_lost(name) || evicts_abandoned_pod(objects, step);
         if let Some(why) =
-            pod(objects, step).filter(|_| taken).and_then(|pod| eviction_error(objects, pod, &uid, just_lost))
+            pod(objects, step).filter(|_| taken).and_then(|pod| eviction_error(objects, pod, &uid, is_excused))
         {
             report(why);
         }
@@ -241,6 +245,7 @@ pub fn no_repair_after_return(rules: &Rules, history: &History) -> Vec<Violation
 
 #[cfg(test)]
 pub(super) mod tests {
+    use super::super::surge::tests as surge;
     use super::super::testing::Row;
     use serde_json::json;
 
@@ -335,6 +340,25 @@ pub(super) mod tests {
         ("the pod taken out of its budget", true, |history| {
             history.start("n1");
             history.change_pod("maint-1", "web-n1", |pod| pod["metadata"]["labels"] = json!({}));
+        }),
+        ("released and restored", false, |history| {
+            surge::release(history);
+            surge::restore(history);
+        }),
+        ("released and taken out of its budget", true, |history| {
+            surge::intend(history);
+            history.patch_labels("solo-old", json!({super::views::RELEASED: "1"}));
+        }),
+        ("a released pod after the cordon is gone", true, |history| {
+            surge::release(history);
+            history.uncordon("n1");
+            surge::evict(history);
+        }),
+        ("the same without a ReplicaSet", false, |history| {
+            surge::release(history);
+            history.uncordon("n1");
+            surge::delete_replica_set(history);
+            surge::evict(history);
         }),
         ("its finalizer removed by an operator", false, |history| {
             history.start("n1");
