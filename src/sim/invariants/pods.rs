@@ -168,13 +168,14 @@ fn drain_ends(step: &Step) -> impl Iterator<Item = &str> {
         .map(|run| object::text(run, "/spec/nodeName"))
 }
 
-/// `cordon-only-no-evictions`: maint requests no eviction unless the strategy is `drain`.
+/// `cordon-only-no-evictions`: maint requests no eviction unless the strategy is `drain`, or the pod is a released one
+/// without a ReplicaSet.
 pub fn cordon_only_evicts_nothing(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     let mut ended_at: BTreeMap<String, Timestamp> = BTreeMap::new();
     history.replay(|objects, step| {
         ended_at.extend(drain_ends(step).map(|node| (node.to_owned(), step.at)));
-        if !rules.is_by_maint(step) || !is_eviction(step) {
+        if !rules.is_by_maint(step) || !is_eviction(step) || evicts_abandoned_pod(objects, step) {
             return;
         }
         let mut report = |node: &str, strategy: &str| {
@@ -409,6 +410,12 @@ pub(super) mod tests {
             history.start("n1");
             history.record("n1", |status| status["phase"] = json!("Failed"));
             history.in_transit(3, |history| history.evict("web-n1", Some("uid-web-n1")));
+        }),
+        ("a released pod without a ReplicaSet, after its run", false, |history| {
+            surge::release(history);
+            surge::end_run(history);
+            surge::delete_replica_set(history);
+            surge::evict(history);
         }),
         ("the strategy was lost", true, |history| {
             history.start("n1");
