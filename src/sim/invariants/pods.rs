@@ -212,7 +212,7 @@ fn spec(object: Option<&Value>) -> Option<&Value> {
 }
 
 /// `no-repair-after-return`: from Returning on, maint does not evict, delete, restart or reboot anything on the node.
-/// It never changes a workload.
+/// It never changes a workload. It may still end the release of a pod.
 pub fn no_repair_after_return(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -233,7 +233,7 @@ pub fn no_repair_after_return(rules: &Rules, history: &History) -> Vec<Violation
         };
         for change in changes(step, "", "pods").filter(|change| change.key.namespace != ACTION_NAMESPACE) {
             let node = change.before.as_ref().map_or("", |pod| object::text(pod, "/spec/nodeName"));
-            if returned(node) {
+            if returned(node) && !restores(change) && !evicts_abandoned_pod(objects, step) {
                 report(format!("pod {} on node {node} was changed after the node returned", change.key.name));
             }
         }
@@ -446,6 +446,16 @@ pub(super) mod tests {
             history.start("n1");
             history.record("n1", |status| status["phase"] = json!("Verifying"));
             history.evict("web-n1", Some("uid-web-n1"));
+        }),
+        ("restored after an unexpected reboot", false, |history| {
+            surge::release(history);
+            history.record("n1", |status| status["phase"] = json!("Verifying"));
+            surge::restore(history);
+        }),
+        ("released after the return", true, |history| {
+            surge::intend(history);
+            history.record("n1", |status| status["phase"] = json!("Verifying"));
+            surge::patch(history);
         }),
         ("rebooted again", true, |history| {
             history.start("n1");
