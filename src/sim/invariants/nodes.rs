@@ -105,7 +105,7 @@ fn annotations(node: &Value) -> serde_json::Map<String, Value> {
     node.at("/metadata/annotations").and_then(Value::as_object).cloned().unwrap_or_default()
 }
 
-/// `own-cordon-only`: maint removes only a cordon that one of its runs owns, and changes no taints or third-party
+/// `own-cordon-only`: maint removes only a cordon that one of its runs owns, and changes no third-party taints or
 /// annotations.
 pub fn own_cordon_only(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
@@ -132,7 +132,9 @@ pub fn own_cordon_only(rules: &Rules, history: &History) -> Vec<Violation> {
                     report(format!("annotation {key} was changed although maint does not own it"));
                 }
             }
-            if before.at("/spec/taints") != after.at("/spec/taints") {
+            let [old, new] =
+                [before, after].map(|node| views::taints(node).iter().filter(|it| !views::is_steering(it)));
+            if !old.eq(new) {
                 report("its taints were changed".to_owned());
             }
         }
@@ -252,6 +254,11 @@ pub(super) mod tests {
         }),
         ("a foreign annotation", true, |history| {
             history.edit("maint-1", "n1", |node| object::annotate(node, "example.com/x", "y"));
+        }),
+        ("its own taint", false, |history| history.steer("n2", true)),
+        ("its own taint in place of another", true, |history| {
+            history.edit("person", "n2", |node| node["spec"]["taints"] = json!([{"key": "x", "effect": "NoSchedule"}]));
+            history.steer("n2", true);
         }),
         ("a taint", true, |history| {
             history.edit("maint-1", "n1", |node| {
