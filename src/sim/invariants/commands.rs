@@ -6,6 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
 use super::handover::{CheckAt, control, exclusive, missed_blockers, quorum};
+use super::surge::{evicts_abandoned_pod, releases};
 use super::views::{self, acted_on, changes, is_eviction, offers, starts_run};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object::At as _;
@@ -16,7 +17,8 @@ use crate::trace::Step;
 const HALT_LATENCY: SignedDuration = SignedDuration::from_secs(20);
 
 /// `halt-respected`: once maint can know of a halt, it starts no run, evicts no pod, offers or runs no action, starts
-/// no hook and writes to no node. A canceled run is still rolled back, which includes its post-hooks.
+/// no hook and writes to no node. A canceled run is still rolled back, which includes its post-hooks. maint may
+/// also remove its taint, and evict a released pod without a ReplicaSet.
 pub fn halt_respected(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     let mut since: Option<Timestamp> = None;
@@ -48,12 +50,14 @@ fn effects(objects: &Objects, step: &Step) -> Vec<String> {
         }
     }
     found.extend(changes(step, "", "pods").filter_map(acted_on).map(|node| format!("the action ran on {node}")));
-    if is_eviction(step) && step.code != 0 {
+    let released = changes(step, "", "pods").filter(|change| releases(change));
+    found.extend(released.map(|change| format!("pod {} was released", change.key.name)));
+    if is_eviction(step) && step.code != 0 && !evicts_abandoned_pod(objects, step) {
         found.push(format!("pod {}/{} was evicted", step.namespace, step.name));
     }
     // Conditions report on a run, as its status does, and continue during a halt.
     let nodes = changes(step, "", "nodes")
-        .filter(|change| !sets_only_own_conditions(change))
+        .filter(|change| !is_allowed_in_halt(change))
         .filter(|change| !is_rollback(objects, change));
     found.extend(nodes.map(|change| format!("node {} was written", change.key.name)));
     let created = changes(step, "batch", "jobs").filter(|change| change.before.is_none());
@@ -78,14 +82,18 @@ fn is_rollback(objects: &Objects, change: &Change) -> bool {
     (was || !is) && views::maintenance_of(objects, &change.key.name).is_some_and(is_rolled_back)
 }
 
-/// Whether a change to a node affects nothing but the conditions that maint reports.
-fn sets_only_own_conditions(change: &Change) -> bool {
+/// Whether a change to a node only sets the conditions that maint reports, or removes its taint.
+fn is_allowed_in_halt(change: &Change) -> bool {
+    let is_steered = change.after.as_deref().is_some_and(|node| views::taints(node).iter().any(views::is_steering));
     const OWN: [&str; 4] = ["MaintenancePlanned", "MaintenanceInProgress", "DrainInProgress", "Drained"];
     let rest = |node: &Arc<Value>| {
         let mut node = Value::clone(node);
         for bookkeeping in ["resourceVersion", "managedFields"] {
             object::map(&mut node, "metadata").remove(bookkeeping);
         }
+        let kept = views::taints(&node).iter().filter(|taint| is_steered || !views::is_steering(taint));
+        let kept: Value = kept.cloned().collect();
+        node["spec"]["taints"] = kept;
         if let Some(conditions) = node.pointer_mut("/status/conditions").and_then(Value::as_array_mut) {
             conditions.retain(|condition| {
                 !(OWN.contains(&object::text(condition, "/type")) && condition["reason"] == "MaintRun")
@@ -126,6 +134,7 @@ pub fn overrides_have_limits(rules: &Rules, history: &History) -> Vec<Violation>
 
 #[cfg(test)]
 pub(super) mod tests {
+    use super::super::surge::tests as surge;
     use super::super::testing::{HistoryBuilder, Row};
     use crate::apiserver::{ObjectKey, object};
     use serde_json::json;
@@ -177,6 +186,25 @@ pub(super) mod tests {
             history.halt();
             history.wait(60);
             history.record("n1", |status| status["message"] = json!("halted"));
+        }),
+        ("a pod is released", true, |history| {
+            surge::intend(history);
+            history.halt();
+            history.wait(60);
+            surge::patch(history);
+        }),
+        ("a node is tainted", true, |history| {
+            history.halt();
+            history.wait(60);
+            history.steer("n2", true);
+        }),
+        ("a taint is removed, and a pod restored", false, |history| {
+            surge::release(history);
+            history.steer("n2", true);
+            history.halt();
+            history.wait(60);
+            history.steer("n2", false);
+            surge::restore(history);
         }),
         ("canceled and rolled back", false, |history| {
             cancel(history, "BackingOut");
