@@ -31,7 +31,7 @@ fn lock(object: Option<&Value>) -> Option<&str> {
 }
 
 /// Describes a write that requires the Lease: to a node, a Maintenance status, kured's lock or the state ConfigMap, an
-/// eviction, or a new action pod.
+/// eviction, a change to a workload's pod, or a new action pod.
 fn fenced(step: &Step) -> Option<String> {
     if views::is_eviction(step) && !step.changes.is_empty() {
         return Some(format!("eviction of pod {}/{}", step.namespace, step.name));
@@ -43,7 +43,7 @@ fn fenced(step: &Step) -> Option<String> {
             "nodes" => true,
             "maintenances" => status(before) != status(after),
             "daemonsets" => lock(before) != lock(after),
-            "pods" => key.namespace == ACTION_NAMESPACE && change.before.is_none(),
+            "pods" => key.namespace != ACTION_NAMESPACE || change.before.is_none(),
             "configmaps" => key.name == "maint-state",
             _ => false,
         };
@@ -207,6 +207,12 @@ pub(super) mod tests {
             history.leader("maint-2", 4);
             history.record("n1", |status| status["term"] = 4.into());
             history.uncordon("n1");
+        }),
+        ("a former leader restores a pod", true, |history| {
+            super::super::surge::tests::release(history);
+            history.leader("maint-2", 4);
+            history.client = "maint-1".to_owned();
+            super::super::surge::tests::restore(history);
         }),
         ("an expired lease", true, |history| {
             history.start("n1");
