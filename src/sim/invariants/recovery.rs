@@ -103,7 +103,7 @@ fn broken_node_service(objects: &Objects, node: &str) -> Option<String> {
     set.at("/status/numberUnavailable")?.as_i64().filter(|unavailable| *unavailable > 0)?;
     let accepts_pods = |name: &str| {
         views::node(objects, name)
-            .is_some_and(|node| !views::is_unavailable(node) && node.at("/spec/taints/0").is_none())
+            .is_some_and(|node| !views::is_unavailable(node) && views::taints(node).iter().all(views::is_steering))
     };
     let (_, pod) = all(objects, "", "pods").find(|(_, pod)| {
         label(pod, "app") == Some(NODE_SERVICE)
