@@ -27,7 +27,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-pub(crate) use deployments::{HASH_LABEL, controller_uid};
+pub(crate) use deployments::{HASH_LABEL, controller_uid, template_hash};
 pub(crate) use nodes::next_kernel;
 pub use settings::{Outage, Settings};
 

@@ -1,11 +1,12 @@
 //! The Deployment and ReplicaSet controllers, after `pkg/controller/{deployment,replicaset}` of Kubernetes.
 //!
-//! Every rollout is a rolling update, a Ready pod is available at once, and the hash of a template is its revision.
+//! Every rollout is a rolling update, and a Ready pod is available at once.
 
 use std::cmp::Reverse;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use maint_core::text::{FNV_OFFSET, fnv1a};
 use serde_json::{Value, json};
 
 use super::controllers::{from_template, is_active, number, owned, put_status, reference};
@@ -44,10 +45,9 @@ fn limits(deployment: &Value) -> (i64, i64) {
     }
 }
 
-fn template_with_hash(deployment: &Value, hash: &str) -> Value {
-    let mut template = deployment["spec"]["template"].clone();
-    template["metadata"]["labels"][HASH_LABEL] = json!(hash);
-    template
+/// The value of [`HASH_LABEL`] for the current template of a Deployment.
+pub fn template_hash(deployment: &Value) -> String {
+    format!("{:08x}", fnv1a(FNV_OFFSET, deployment["spec"]["template"].to_string().as_bytes()) & 0xFFFF_FFFF)
 }
 
 /// Sets the size of a ReplicaSet, and the annotations that record its Deployment's limits.
@@ -61,13 +61,14 @@ fn resize(mut set: Value, deployment: &Value, size: i64) -> Value {
 }
 
 fn new_set(deployment: &Value, revision: usize, size: i64) -> Value {
-    let hash = revision.to_string();
-    let (template, mut selector) = (template_with_hash(deployment, &hash), deployment["spec"]["selector"].clone());
+    let hash = template_hash(deployment);
+    let [mut template, mut selector] = ["template", "selector"].map(|field| deployment["spec"][field].clone());
+    template["metadata"]["labels"][HASH_LABEL] = json!(hash);
     selector["matchLabels"][HASH_LABEL] = json!(hash);
     let set = json!({"apiVersion": "apps/v1", "kind": "ReplicaSet",
         "metadata": {"name": format!("{}-{hash}", object::name(deployment)), "namespace": object::namespace(deployment),
-            "labels": template["metadata"]["labels"], "annotations": {"deployment.kubernetes.io/revision": hash},
-            "ownerReferences": reference(deployment)},
+            "labels": template["metadata"]["labels"], "ownerReferences": reference(deployment),
+            "annotations": {"deployment.kubernetes.io/revision": revision.to_string()}},
         "spec": {"selector": selector, "template": template}});
     resize(set, deployment, size)
 }
@@ -79,10 +80,8 @@ pub fn deployment(store: &Store, key: &ObjectKey, found: &Value) -> Vec<Write> {
     let sum = |pointer: &str| sets.iter().map(|set| number(set, pointer)).sum::<i64>();
     let (total, available) = (sum("/spec/replicas"), sum("/status/availableReplicas"));
     let grown = |size: i64| (size + (desired + surge - total).max(0)).min(desired);
-    let is_current = |set: &&Value| {
-        label(set, HASH_LABEL).is_some_and(|hash| set["spec"]["template"] == template_with_hash(found, hash))
-    };
-    let Some(current) = sets.iter().copied().find(is_current) else {
+    let hash = template_hash(found);
+    let Some(current) = sets.iter().copied().find(|set| label(set, HASH_LABEL) == Some(hash.as_str())) else {
         return vec![Write::Create(new_set(found, sets.len() + 1, grown(0)))];
     };
     let members = [

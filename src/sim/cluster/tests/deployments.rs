@@ -60,7 +60,7 @@ async fn adoption_deletes_the_pod_that_has_served_least() {
         let (harness, pod) = solo(json!({"minAvailable": 1})).await;
         set_hash(&harness, &pod, "other");
         harness.run_for(seconds).await;
-        set_hash(&harness, &pod, "1");
+        set_hash(&harness, &pod, &template_hash(&get(&harness, "apps", "deployments", "solo")));
         harness.run_for(5).await;
         let pods = harness.pods("solo");
         assert_eq!(pods.iter().map(object::name).collect::<Vec<_>>(), [pod.name.as_str()]);
@@ -80,7 +80,7 @@ async fn rollout_keeps_the_old_pod_until_the_new_one_is_ready() {
     assert_eq!([&status["replicas"], &status["updatedReplicas"], &status["readyReplicas"]], [2, 1, 1]);
     assert_eq!(get(&harness, "policy", "poddisruptionbudgets", "solo")["status"]["expectedPods"], 1);
     harness.run_for(20).await;
-    assert_eq!((harness.pods("solo-1").len(), harness.pods("solo-2").len()), (0, 1));
+    assert_eq!((harness.pods(&pod.name).len(), harness.pods("solo").len()), (0, 1));
 }
 
 #[tokio::test(start_paused = true)]
