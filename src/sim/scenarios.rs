@@ -21,6 +21,7 @@ mod replica_pods;
 pub mod round;
 mod runner;
 pub mod scenario;
+mod surges;
 #[cfg(test)]
 mod tests;
 mod transport;
@@ -38,6 +39,7 @@ pub use people::Person;
 pub use replica::FakeReceiver;
 pub use runner::{Setup, Simulation, SimulationResult};
 pub use scenario::{SCENARIOS, Scenario, UNATTENDED, simulate};
+pub use surges::{SURGES, Surge};
 pub use transport::Transport;
 
 use crate::faults::{Chances, Fault, FaultKind};
@@ -76,4 +78,8 @@ pub struct Plan {
     pub events: Vec<FaultKind>,
     /// Conditions to inject concurrently with the events.
     pub conditions: Vec<FaultKind>,
+    /// Enables `surge` for every pod, and adds Deployments that need it.
+    pub surge: Option<Surge>,
+    /// Enables `steer`.
+    pub steers: bool,
 }

@@ -61,10 +61,14 @@ pub struct Setup<'a> {
 
 impl<'a> Setup<'a> {
     /// The defaults: no kured, replicas outside the cluster, and a limit of 30 minutes.
-    pub(super) fn new(plan: &Plan, settings: Settings, prepare: impl FnOnce(&mut Inner, Timestamp) + 'a) -> Self {
+    pub(super) fn new(plan: &Plan, mut settings: Settings, prepare: impl FnOnce(&mut Inner, Timestamp) + 'a) -> Self {
         let (seed, mut timing) = (plan.seed, defaults::timing());
         for fault in &plan.workload_faults {
             fault.adjust_timing(&mut timing);
+        }
+        settings.drain.steer |= plan.steers;
+        if plan.surge.is_some() {
+            settings.drain.enable_surge();
         }
         Self {
             settings,
@@ -168,6 +172,9 @@ impl Simulation {
             for fault in &plan.workload_faults {
                 fault.prepare(&mut inner, now);
             }
+            if let Some(surge) = plan.surge {
+                surge.prepare(&mut inner, now);
+            }
             for (name, node) in REPLICAS.iter().zip(setup.replica_nodes.into_iter().flatten()) {
                 inner.store.seed(replica_pods::pod(name, Some(node), setup.replicas_tolerate_cordon), now);
             }
@@ -253,11 +260,16 @@ impl Simulation {
             let [first, second] = REPLICAS.map(|name| replica::supervise(Arc::clone(self), name));
             tokio::join!(biased; first, second);
         };
+        let edits = async {
+            OptionFuture::from(self.plan.surge.map(|surge| surge.disturb(self))).await;
+            std::future::pending::<()>().await;
+        };
         let service = async {
             sleep(self.timing.warm_up).await;
             tokio::select! {
                 biased;
                 () = replicas => {}
+                () = edits => {}
                 () = script => {}
             }
         };

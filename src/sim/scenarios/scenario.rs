@@ -62,6 +62,7 @@ impl Scenario {
             .chain(UNATTENDED)
             .chain(super::DRAINS)
             .chain(super::HOOKS)
+            .chain(super::SURGES)
             .chain([&super::two_drains::LAST_TWO_REPLICAS])
             .find(|scenario| scenario.name == name)
     }
@@ -126,8 +127,8 @@ impl Simulation {
         self.until(|sim| phases.contains(&sim.phase().as_str())).await;
     }
 
-    /// Whether the run has finished, its notifications are delivered, its finalizer is removed, and the pods that it
-    /// deleted have terminated.
+    /// Whether the run has finished, its notifications are delivered, its finalizer is removed, the pods that it
+    /// deleted have terminated, and no pod is released or node tainted.
     pub fn is_at_rest(&self) -> bool {
         let Some(maintenance) = self.object(&maintenance_key(MAINTENANCE)) else { return false };
         let list = |pointer: &str| maintenance.at(pointer).and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
@@ -140,6 +141,7 @@ impl Simulation {
         notified
             && list("/metadata/finalizers").is_empty()
             && self.is_finished()
+            && !self.has_leftovers()
             && !self.cluster.lock().store.all("", "pods").any(|pod| is_terminating(pod))
     }
 }

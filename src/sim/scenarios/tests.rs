@@ -16,6 +16,8 @@ mod retries;
 mod roll;
 mod scenarios;
 mod seeds;
+mod steering;
+mod surges;
 mod tenant;
 mod transports;
 mod unattended;
@@ -58,7 +60,7 @@ fn details(result: &SimulationResult) -> String {
 }
 
 /// The writes of a client since the warm-up, in order.
-fn writes_of<'a>(result: &'a SimulationResult, client: &'a str) -> impl Iterator<Item = &'a crate::trace::Step> {
+fn writes_of<'a, E>(result: &'a SimulationResult<E>, client: &'a str) -> impl Iterator<Item = &'a crate::trace::Step> {
     let verbs = ["create", "update", "patch", "delete"];
     let all = result.history.steps.iter().filter(move |step| step.client == client && verbs.contains(&step.verb));
     let uncounted = all.clone().count().saturating_sub(usize::try_from(result.writes[client]).expect("few"));

@@ -206,6 +206,7 @@ impl KuredSimulation {
             report.status.as_ref().is_some_and(|status| !status.verdict.is_empty() && delivered(&status.outbox))
         });
         reported
+            && !self.base.has_leftovers()
             && !self.lock().is_some_and(|text| has_maint_lock(&text))
             && self.maintenances().iter().all(|maintenance| {
                 let phase = maintenance.phase();

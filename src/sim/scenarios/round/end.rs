@@ -96,6 +96,7 @@ pub(super) fn unfinished(sim: &Simulation, shape: &Shape) -> Vec<String> {
         }
     }
     left.extend(unverified(sim));
+    left.extend(sim.has_leftovers().then(|| "a pod is still released, or a node still tainted".to_owned()));
     sim.with(|world, inner, _| {
         let marked = inner.store.all("", "nodes").filter(|node| is_cordoned(node) || owner(node).is_some());
         left.extend(marked.map(|node| format!("node {} is still cordoned or owned by a run", object::name(node))));

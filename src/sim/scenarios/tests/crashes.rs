@@ -6,7 +6,7 @@ use super::*;
 const MODES: [Fault; 3] = [Fault::StopBefore, Fault::StopUnanswered, Fault::StopAnswered];
 
 /// The crash modes for write `k`. A sample rotates through them.
-fn modes(k: u64) -> impl Iterator<Item = Fault> {
+pub(super) fn modes(k: u64) -> impl Iterator<Item = Fault> {
     (0..).zip(MODES).filter(move |(index, _)| sample::is_full() || k % 3 == *index).map(|(_, mode)| mode)
 }
 

@@ -20,7 +20,12 @@ fn phases(result: &SimulationResult) -> Vec<String> {
 
 /// Runs a scenario and checks its result.
 pub(super) fn check(scenario: &Scenario) -> SimulationResult {
-    let result = run_scenario(scenario, &Plan { seed: 1, ..Plan::default() });
+    check_with(Transport::Api, scenario)
+}
+
+/// The same with the given transport.
+pub(super) fn check_with(transport: Transport, scenario: &Scenario) -> SimulationResult {
+    let result = run_scenario_with(transport, scenario, &Plan { seed: 1, ..Plan::default() });
     let (name, end) = (scenario.name, &result.end);
     println!("{name}: {} virtual seconds, writes {:?}", result.seconds, result.writes);
     assert_eq!((end.phase.as_str(), end.outcome.as_str()), scenario.ends, "{name}: {}", details(&result));

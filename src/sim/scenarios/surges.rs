@@ -1,0 +1,209 @@
+//! Deployments with one replica whose replacement starts before the eviction, and what happens to them meanwhile.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use maint_engine::request::Field;
+use serde_json::{Value, json};
+
+use super::scenario::{SUCCESS, Scenario};
+use super::{Person, Simulation, TARGET};
+use crate::apiserver::http::Inner;
+use crate::apiserver::{ObjectKey, object};
+use crate::clock::sleep;
+use crate::cluster::{HASH_LABEL, START_ANNOTATION, fixture, template_hash};
+use crate::invariants::views::{is_released, is_steering, taints};
+use crate::random::Random;
+
+/// The Deployments. The first has no budget, and the second has one with `minAvailable: 1`.
+pub(super) const DEPLOYMENTS: [&str; 2] = ["solo", "guarded"];
+/// More seconds than any simulation lasts.
+const NEVER: u64 = 100_000;
+
+/// What a user does to the Deployments.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Edit {
+    /// Changes the pod template.
+    Rollout,
+    /// Sets the number of replicas.
+    Scale(i64),
+    /// Deletes them with their budget.
+    Delete,
+}
+
+/// The surges of a random simulation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Surge {
+    /// Seconds from binding a replacement until it is Ready.
+    start: u64,
+    /// An edit, and how long after the first release it happens.
+    edit: Option<(Edit, Duration)>,
+}
+
+impl Surge {
+    /// Draws the parameters. With `may_fail`, some replacements never become Ready.
+    pub fn random(random: &mut Random, may_fail: bool) -> Self {
+        let start = random.one_of([1, 4, 8, 20, if may_fail { NEVER } else { 8 }]);
+        let edit = random.one_of([Edit::Rollout, Edit::Rollout, Edit::Scale(0), Edit::Scale(2), Edit::Delete]);
+        let delay = Duration::from_millis(random.below(1000 * (start.min(20) + 2)));
+        Self { start, edit: random.chance(400).then_some((edit, delay)) }
+    }
+
+    pub(super) fn prepare(self, inner: &mut Inner, now: Timestamp) {
+        add_deployments(inner, now, self.start);
+    }
+
+    /// Applies the edit after the first release.
+    pub(super) async fn disturb(self, sim: &Simulation) {
+        // A deletion starts the garbage collector, which would take the replicas' pods, whose owner is not simulated.
+        let Some((edit, delay)) = self.edit.filter(|(edit, _)| !(sim.in_cluster && *edit == Edit::Delete)) else {
+            return;
+        };
+        while sim.released_pods() == 0 {
+            sleep(Duration::from_millis(500)).await;
+        }
+        sleep(delay).await;
+        edit.apply(sim);
+    }
+}
+
+impl Edit {
+    fn apply(self, sim: &Simulation) {
+        for name in DEPLOYMENTS {
+            let key = ObjectKey::new("apps", "deployments", "default", name);
+            let change = |deployment: &mut Value| {
+                deployment["metadata"]["generation"] = json!(2);
+                match self {
+                    Self::Scale(replicas) => deployment["spec"]["replicas"] = json!(replicas),
+                    _ => deployment["spec"]["template"]["spec"]["containers"][0]["image"] = json!("newer"),
+                }
+            };
+            sim.with(|_, inner, _| match self {
+                Self::Delete => inner.store.remove(&key) && inner.store.remove(&budget_key(name)),
+                _ => inner.store.edit(&key, change),
+            });
+        }
+    }
+}
+
+impl Simulation {
+    fn released_pods(&self) -> usize {
+        self.cluster.lock().store.all("", "pods").filter(|pod| is_released(pod) && !object::is_deleting(pod)).count()
+    }
+
+    /// Whether a pod is released or a node has maint's taint. The leader ends both, also after the last run.
+    pub(super) fn has_leftovers(&self) -> bool {
+        self.released_pods() > 0
+            || self.cluster.lock().store.all("", "nodes").any(|node| taints(node).iter().any(is_steering))
+    }
+}
+
+fn budget_key(name: &str) -> ObjectKey {
+    ObjectKey::new("policy", "poddisruptionbudgets", "default", name)
+}
+
+/// Creates the Deployments with their Services and their pods on the target. Only later pods take `start` seconds.
+fn add_deployments(inner: &mut Inner, now: Timestamp, start: u64) {
+    for name in DEPLOYMENTS {
+        let labels = json!({"app": name});
+        let mut deployment = fixture::application("default", name, &labels, 1).swap_remove(0);
+        object::annotate(&mut deployment["spec"]["template"], START_ANNOTATION, &start.to_string());
+        let hash = template_hash(&deployment);
+        // The ReplicaSet adopts it.
+        let mut pod = json!({"apiVersion": "v1", "kind": "Pod", "status": {"phase": "Pending"},
+            "metadata": {"name": format!("{name}-{hash}-first"), "generateName": format!("{name}-{hash}-"),
+                "namespace": "default", "labels": {"app": name, HASH_LABEL: hash}},
+            "spec": deployment["spec"]["template"]["spec"]});
+        pod["spec"]["nodeName"] = json!(TARGET);
+        let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name, "namespace": "default"},
+            "spec": {"selector": labels}});
+        for object in [deployment, pod, service] {
+            inner.store.seed(object, now);
+        }
+    }
+    let [_, name] = DEPLOYMENTS;
+    let budget = json!({"apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
+        "metadata": {"name": name, "namespace": "default"},
+        "spec": {"minAvailable": 1, "selector": {"matchLabels": {"app": name}}}});
+    inner.store.seed(budget, now);
+}
+
+const SURGE: Scenario = Scenario {
+    name: "surge",
+    prepare: |inner, now| add_deployments(inner, now, 20),
+    configure: |settings| settings.drain.enable_surge(),
+    script: |sim| Box::pin(request(sim)),
+    ..SUCCESS
+};
+
+const CANCELED: Scenario = Scenario {
+    ends: ("Cancelled", "Cancelled"),
+    boots: 0,
+    phases: &["Pending", "Cordoning", "Draining", "BackingOut", "Cancelled"],
+    ..SURGE
+};
+
+/// The scenarios.
+pub const SURGES: &[Scenario] = &[
+    SURGE,
+    Scenario {
+        name: "surge-never-ready",
+        prepare: |inner, now| add_deployments(inner, now, NEVER),
+        ends: ("Failed", "DrainDeadline"),
+        boots: 0,
+        phases: &["Pending", "Cordoning", "Draining", "BackingOut", "Failed"],
+        ..SURGE
+    },
+    Scenario {
+        name: "surge-forbidden",
+        script: |sim| Box::pin(forbid(sim)),
+        evicts: false,
+        phases: &["Pending", "Cancelled"],
+        ..CANCELED
+    },
+    Scenario { name: "surge-halted", script: |sim| Box::pin(halt(sim, false)), ..SURGE },
+    Scenario { name: "surge-halted-and-cancelled", script: |sim| Box::pin(halt(sim, true)), ..CANCELED },
+    Scenario { name: "surge-cancelled", script: |sim| Box::pin(cancel(sim)), ..CANCELED },
+    Scenario { name: "surge-rollout", script: |sim| Box::pin(edit(sim, Edit::Rollout)), ..SURGE },
+    Scenario { name: "surge-scaled-up", script: |sim| Box::pin(edit(sim, Edit::Scale(2))), ..SURGE },
+    Scenario { name: "surge-scaled-to-zero", script: |sim| Box::pin(edit(sim, Edit::Scale(0))), ..SURGE },
+    Scenario { name: "surge-deleted", script: |sim| Box::pin(edit(sim, Edit::Delete)), ..SURGE },
+];
+
+async fn request(sim: &Simulation) {
+    Person::new(sim, "person").request("reboot", "pod", false).await;
+}
+
+/// Requests the reboot, and waits until the replacements are starting.
+async fn begin(sim: &Simulation) {
+    request(sim).await;
+    sim.until(|sim| sim.released_pods() == DEPLOYMENTS.len()).await;
+    sleep(Duration::from_secs(2)).await;
+}
+
+async fn forbid(sim: &Simulation) {
+    let forbid = |budget: &mut Value| budget["spec"]["minAvailable"] = json!("100%");
+    sim.with(|_, inner, _| inner.store.edit(&budget_key(DEPLOYMENTS[1]), forbid));
+    sleep(Duration::from_secs(60)).await;
+    request(sim).await;
+    sleep(Duration::from_secs(60)).await;
+    Person::new(sim, "person").send(Field::Cancel).await;
+}
+
+async fn halt(sim: &Simulation, cancels: bool) {
+    let person = Person::new(sim, "person");
+    begin(sim).await;
+    person.set_halt(true).await;
+    sleep(Duration::from_secs(120)).await;
+    if cancels { person.send(Field::Cancel).await } else { person.set_halt(false).await }
+}
+
+async fn cancel(sim: &Simulation) {
+    begin(sim).await;
+    Person::new(sim, "person").send(Field::Cancel).await;
+}
+
+async fn edit(sim: &Simulation, edit: Edit) {
+    begin(sim).await;
+    edit.apply(sim);
+}
