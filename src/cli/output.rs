@@ -4,6 +4,7 @@ mod check;
 mod details;
 mod dns;
 mod doctor;
+mod downtime;
 mod header;
 mod health;
 mod history;

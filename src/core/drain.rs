@@ -46,6 +46,7 @@ pub use guarded::guarded_namespaces;
 pub use history::EvictionHistory;
 pub use moves::pods_with_outage;
 pub use next::{DrainStep, MAX_EVICTIONS_PER_STEP, next_step};
+pub use notes::downtime::{DownUntil, ExpectedDowntime, expected_downtime, ready_daemon_pods, workload_of};
 pub use notes::{Note, NoteKind};
 pub use obstacle::{Obstacle, ReplacementCheck};
 pub use operator::Operator;

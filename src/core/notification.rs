@@ -8,7 +8,7 @@ mod tests;
 
 use jiff::Timestamp;
 
-use crate::api::v1alpha1::{Content, MaintenanceStatus, OutboxEntry};
+use crate::api::v1alpha1::{Content, DowntimeStatus, MaintenanceStatus, OutboxEntry};
 use crate::api::{Attention, Explanation, MessageKind, NextStep, Phase, Time, after};
 use crate::config::{Settings, Severity, Zone};
 use crate::mutant;
@@ -19,6 +19,8 @@ const MAX_OUTBOX: usize = 40;
 /// Maximum number of lines in a notification, and of characters in a line.
 const MAX_LINES: usize = 16;
 const MAX_LINE_CHARS: usize = 400;
+/// Maximum number of workloads in a notification's `downtime`.
+const MAX_WORKLOADS: usize = 20;
 /// The interval between reminders grows up to this, in seconds.
 const DAY_SECONDS: i64 = 86_400;
 /// The end of a reminder's headline.
@@ -77,6 +79,13 @@ impl Notification {
         self.content.lines.extend(explanation.lines());
         self.content.explanation = Some(explanation);
         self
+    }
+
+    /// Adds how long workloads had no Ready pod, as a field and as a line, if there is anything to say.
+    pub(crate) fn downtime(mut self, downtime: Option<&DowntimeStatus>) -> Self {
+        let Some((downtime, summary)) = downtime.zip(downtime.and_then(DowntimeStatus::summary)) else { return self };
+        self.content.downtime = DowntimeStatus::total([Some(downtime)]).map(|total| total.truncated(MAX_WORKLOADS));
+        self.line(summary)
     }
 
     pub(crate) fn command(mut self, command: impl Into<String>) -> Self {

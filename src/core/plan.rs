@@ -57,6 +57,7 @@ mod commands;
 mod conditions;
 mod denial;
 pub mod dns;
+mod downtime;
 mod drain;
 mod effect;
 mod failure;
@@ -100,6 +101,7 @@ use crate::facts::Facts;
 
 pub use approval::{ExpectedRun, Turn};
 pub use canary::CANARY_REASONS;
+pub use downtime::DowntimeTracker;
 pub use effect::{Effect, LockChange, NodeCleanup, Preflight, SetLock};
 pub use failure::{Rejection, can_abort, can_retry, is_retry_due};
 pub(crate) use grant::silence_limit;
@@ -145,6 +147,8 @@ pub struct StepInput<'a> {
     pub watched: bool,
     /// DNS statistics of the run so far, from [`crate::plan::dns::Tally`]. `None` leaves those in the status unchanged.
     pub dns: Option<&'a DnsStatus>,
+    /// What this leader has observed of the run's workloads. `None` leaves the figures in the status unchanged.
+    pub downtime: Option<&'a DowntimeTracker>,
     /// The latest outage that this replica has observed.
     pub outage: Option<Outage>,
     /// The pod that the API server keeps rejecting, or by [`Effect::as_str`] another write that a policy keeps denying.
@@ -200,6 +204,7 @@ pub fn step_with_forecast(input: &StepInput<'_>, expected: Option<&ExpectedRun>)
     run.status.term = input.term;
     run.status.observed_generation = input.maintenance.metadata.generation.unwrap_or_default();
     run.store_dns();
+    run.store_downtime();
     incidents::record(&mut run, phase);
     labels::store(&mut run, phase);
     canary::evaluate(&mut run);

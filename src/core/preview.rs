@@ -25,7 +25,7 @@ use serde::Serialize;
 use crate::api::v1alpha1::MaintenanceSpec;
 use crate::api::{Action, Finding, GateId, Moment, Phase, SourceId, Status, Strategy, Trigger, UnknownName, Verdict};
 use crate::config::{Scope, Settings};
-use crate::drain::{self, DrainPlan, DrainView};
+use crate::drain::{self, DrainPlan, DrainView, ExpectedDowntime};
 use crate::facts::{Facts, Item, Listed, Maintenance, Observation, Source};
 use crate::gates::{self, BatchEvaluation, GateInput, RunContext, evaluate, is_action_pod, sources_of};
 use crate::scheduling::queue::Queue;
@@ -119,6 +119,8 @@ pub struct Preview {
     pub findings: Vec<Finding>,
     /// The drain, or `None` with strategy cordon-only.
     pub drain: Option<Drain>,
+    /// The workloads that will have no Ready pod, or `None` if the node's pods are unknown.
+    pub downtime: Option<Vec<ExpectedDowntime>>,
     /// Drain warnings that are unavailable because a source could not be read. No gate needs these sources.
     pub unread: Vec<String>,
     /// When the run would start.
@@ -262,7 +264,12 @@ fn finish(
     {
         finding.status = Status::Warn;
     }
-    let drain = (strategy == Strategy::Drain).then(|| drain_of(input, name, acts.action));
+    let (view, evicts) = (view_of(input, name, acts.action), strategy == Strategy::Drain);
+    let downtime = view.as_ref().ok().map(|view| drain::expected_downtime(view, evicts, scope.reboots));
+    let drain = evicts.then(|| match view {
+        Ok(view) => Drain::Planned(Box::new(DrainPlan::of(&view, input.settings.run.drain_timeout_seconds))),
+        Err(unknown) => Drain::Unknown { unknown },
+    });
     let readiness = Readiness::of(input, name, &acts, trigger, active);
     let stopped = if in_flight.is_some() || readiness.problem.is_some() { Verdict::Blocked } else { Verdict::Clear };
     let drains = drain.as_ref().map_or(Verdict::Clear, Drain::verdict);
@@ -282,6 +289,7 @@ fn finish(
         in_flight,
         findings,
         drain,
+        downtime,
         steps,
         scope,
     }
@@ -368,12 +376,9 @@ fn excuse_kured(findings: &mut [Finding], query: &GateInput<'_>, action: Option<
     }
 }
 
-fn drain_of(input: &Input<'_>, node: &str, action: Option<Action>) -> Drain {
+fn view_of<'a>(input: &Input<'a>, node: &'a str, action: Option<Action>) -> Result<DrainView<'a>, String> {
     let query = drain::DrainInput { node, settings: input.settings, action, cutoff: None, now: input.now };
-    match DrainView::of(input.facts, &query, |pod| is_action_pod(input.settings, pod)) {
-        Ok(view) => Drain::Planned(Box::new(DrainPlan::of(&view, input.settings.run.drain_timeout_seconds))),
-        Err(unknown) => Drain::Unknown { unknown },
-    }
+    DrainView::of(input.facts, &query, |pod| is_action_pod(input.settings, pod))
 }
 
 /// Lists the unreadable sources that only the drain warnings need.

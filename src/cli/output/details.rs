@@ -64,7 +64,11 @@ pub fn verdict(maintenance: &Maintenance, style: Style, now: Timestamp) -> Strin
     let (status, explanation) = (severity_of(maintenance), maintenance.explain());
     let line = line(maintenance, explanation.as_ref(), now);
     let mut text = format!("{} {}", style.mark(status), style.status(status, &line));
-    for part in explanation.iter().flat_map(Explanation::lines) {
+    // The message of a successful run contains the downtime.
+    let has_failed = matches!(maintenance.phase(), Phase::Held | Phase::Failed | Phase::Cancelled);
+    let downtime =
+        maintenance.status.as_ref().filter(|_| has_failed).and_then(|status| status.downtime.as_ref()?.summary());
+    for part in explanation.iter().flat_map(Explanation::lines).chain(downtime) {
         let _ = write!(text, "\n  {}", sanitize(&part));
     }
     text
@@ -237,6 +241,9 @@ fn progress(text: &mut String, status: &MaintenanceStatus) {
     }
     if let Some(dns) = &status.dns {
         section(text, "dns", &super::dns::rows(dns));
+    }
+    if let Some(downtime) = &status.downtime {
+        section(text, super::downtime::TITLE, &super::downtime::rows(downtime));
     }
     if let Some(canary) = &status.canary {
         section(text, "canary", &[vec![format!("attempt {}", canary.attempt), sanitize(&canary.message)]]);

@@ -6,6 +6,7 @@ mod text;
 use jiff::Timestamp;
 use maint_core::api::{Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, Verdict, names};
 use maint_core::config::Mode;
+use maint_core::drain::ExpectedDowntime;
 use maint_core::preview::{
     ActionChoice, Candidate, Candidates, Drain, Forecast, InFlight, Night, Preview, Problem, Readiness, StartTime,
     Step, precedence,
@@ -100,6 +101,8 @@ pub struct PlanReport {
     pub begins: StartTime,
     /// The drain plan; `None` with strategy cordon-only.
     pub drain: Option<Drain>,
+    /// The workloads that will have no Ready pod; `None` if the node's pods are unknown.
+    pub downtime: Option<Vec<ExpectedDowntime>>,
     /// What could not be read, and what the plan omits as a result.
     pub unread: Vec<String>,
     /// The steps of the run, in order.
@@ -145,6 +148,7 @@ impl PlanReport {
             in_flight,
             mut findings,
             drain,
+            downtime,
             unread,
             begins,
             steps,
@@ -175,6 +179,7 @@ impl PlanReport {
             gates,
             begins,
             drain,
+            downtime,
             unread,
             steps,
             expected_duration_seconds,

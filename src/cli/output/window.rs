@@ -14,7 +14,7 @@ use serde::Serialize;
 use super::header::Header;
 use super::table::table;
 use super::text::{format_age, format_ago};
-use super::{details, dns};
+use super::{details, dns, downtime};
 use crate::cli::terminal::Style;
 
 /// A report as a machine-readable document of `kind: MaintenanceReport`.
@@ -113,6 +113,8 @@ fn runs(text: &mut String, status: &MaintenanceReportStatus) {
     section(text, "runs", &["NODE", "RESULT", "DURATION", "RUN", "MESSAGE"], rows);
     let rows = status.runs.iter().filter_map(|run| Some(vec![sanitize(&run.node), dns::summary(run.dns.as_ref()?)]));
     section(text, "dns", &["NODE", "DURING THE RUN"], rows.collect());
+    let rows = status.downtime.as_ref().map(downtime::rows).unwrap_or_default();
+    section(text, downtime::TITLE, &["WORKLOAD", "TIME"], rows);
 }
 
 fn skipped(text: &mut String, status: &MaintenanceReportStatus, now: Timestamp) {

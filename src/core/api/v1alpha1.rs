@@ -10,6 +10,7 @@ mod cause;
 mod check;
 mod command;
 mod dns;
+mod downtime;
 mod drain;
 mod explanation;
 mod hook;
@@ -33,6 +34,7 @@ pub(crate) use cause::{describe_request, describe_requester};
 pub use check::{Acceptance, CheckStatus, ReportKind};
 pub use command::{OperatorCommand, Override};
 pub use dns::{DnsEvent, DnsStatus};
+pub use downtime::{DowntimeStatus, WorkloadDowntime};
 pub use drain::{DrainStatus, PodWait, RemainingPod};
 pub use explanation::Explanation;
 pub use hook::{HeldFrom, HookStage, HookState, HookStatus, HookStepStatus};
@@ -290,6 +292,9 @@ pub struct MaintenanceStatus {
     /// DNS availability during the run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dns: Option<DnsStatus>,
+    /// How long the node's workloads had no Ready pod. Absent if the run did not measure it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub downtime: Option<DowntimeStatus>,
     /// The latest canary attempt, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub canary: Option<CanaryStatus>,

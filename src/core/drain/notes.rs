@@ -1,5 +1,6 @@
 //! The routine effects of a drain. Each kind is one note that lists its workloads, because nothing needs to be fixed.
 
+pub(super) mod downtime;
 #[cfg(test)]
 mod tests;
 

@@ -45,6 +45,7 @@ pub(super) fn cordoning(run: &mut Run<'_>) {
             Ok(workloads) => run.status.workloads = workloads,
             Err(why) => return wait_while_blocked(run, &why),
         }
+        run.start_downtime();
         // From here on, kured has observed the cordon when it queries.
         run.raise_epoch();
         mutant!(CordonOnlyEvicts => return run.enter(Phase::Draining, "cordoned"));

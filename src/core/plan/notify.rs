@@ -151,6 +151,7 @@ impl Run<'_> {
         Notification::new(kind, severity, explanation.headline.clone())
             .explained(explanation)
             .lines(self.dns_outage())
+            .downtime(self.status.downtime.as_ref())
             .line(details)
             .reason(self.cause())
             .needs_action(step.required)
@@ -228,6 +229,7 @@ impl Run<'_> {
             .lines(notification::kernel_change(status))
             .lines(matrix.map(|matrix| format!("matrix {} -> {}", matrix.before, matrix.after)))
             .lines(status.dns.as_ref().map(ToString::to_string))
+            .downtime(status.downtime.as_ref())
             .lines(status.canary.as_ref().map(|canary| canary.message.clone()).filter(|message| !message.is_empty()))
     }
 
@@ -243,6 +245,7 @@ impl Run<'_> {
             .line(why)
             .lines(notification::earlier_hold(&self.status).map(|held| format!("no longer {held}")))
             .lines(self.dns_outage())
+            .downtime(self.status.downtime.as_ref())
             .lines((is_schedulable && self.status.node.is_some()).then(|| format!("{node} is schedulable")))
             .lines(self.other_requests())
             .reason(self.cause())

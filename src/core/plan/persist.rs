@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 
 use super::run::Run;
-use crate::api::v1alpha1::{DnsStatus, EvidenceStatus, FindingStatus, RemediationStatus};
-use crate::api::{Evidence, Finding, Moment, Remediation, Status, Time};
+use crate::api::v1alpha1::{DnsStatus, DowntimeStatus, EvidenceStatus, FindingStatus, RemediationStatus};
+use crate::api::{Evidence, Finding, Moment, Phase, Remediation, Status, Time};
 use crate::gates::parallel::busy_nodes;
 use crate::matrix::PathVerdict;
 
@@ -19,13 +19,19 @@ impl Run<'_> {
         }
     }
 
-    /// Avoids a write when only the DNS timers advanced. They are written with the next other change.
-    pub(super) fn skip_idle_dns_write(&mut self) {
+    /// Avoids a write when only the DNS timers or the downtime advanced. They are written with the next other change. A
+    /// held run can wait days for one, so it also writes when a workload goes down or recovers.
+    pub(super) fn skip_idle_write(&mut self) {
         let Some(written) = &self.input.maintenance.status else { return };
         let counters = |dns: &DnsStatus| (dns.changes, dns.min_ready);
         let counted = std::mem::replace(&mut self.status.dns, written.dns.clone());
-        if self.status != *written || counted.as_ref().map(counters) != written.dns.as_ref().map(counters) {
-            self.status.dns = counted;
+        let measured = std::mem::replace(&mut self.status.downtime, written.downtime.clone());
+        let down = |downtime: &DowntimeStatus| downtime.affected().filter(|workload| workload.still_down).count();
+        if self.status != *written
+            || counted.as_ref().map(counters) != written.dns.as_ref().map(counters)
+            || (written.phase == Phase::Held && measured.as_ref().map(down) != written.downtime.as_ref().map(down))
+        {
+            (self.status.dns, self.status.downtime) = (counted, measured);
         }
     }
 

@@ -80,7 +80,7 @@ impl<'a> Run<'a> {
             self.status.phase = Phase::Pending.into();
         }
         conditions::update(&mut self.status, self.input.now);
-        self.skip_idle_dns_write();
+        self.skip_idle_write();
         Step {
             status: self.status,
             effects: self.effects,

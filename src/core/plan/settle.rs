@@ -5,6 +5,7 @@ use super::ownership::is_verified;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use super::verify::{all_pass, restart_if_rebooted, update_owner_term};
 use super::{Effect, held, hooks};
+use crate::api::v1alpha1::DowntimeStatus;
 use crate::api::{Finding, GateId, Moment, Outcome, Phase, Time, after};
 use crate::config::Severity;
 use crate::facts::Node;
@@ -165,6 +166,7 @@ fn succeed(run: &mut Run<'_>) {
     } else {
         Outcome::Proven
     };
+    run.end_downtime();
     let why = success_summary(run);
     run.end(Phase::Succeeded, outcome.as_str(), why);
 }
@@ -194,6 +196,7 @@ fn success_summary(run: &Run<'_>) -> String {
         parts.push(dns.to_string());
     }
     parts.extend(run.status.canary.iter().map(|canary| canary.message.clone()));
+    parts.extend(run.status.downtime.as_ref().and_then(DowntimeStatus::summary));
     parts.join(", ")
 }
 

@@ -178,6 +178,7 @@ impl Run<'_> {
     /// Ends the run and queues the final notification.
     pub(super) fn end(&mut self, phase: Phase, outcome: &str, why: impl Into<String>) {
         let why = why.into();
+        self.end_downtime();
         let new_problems = regressions::maintenance(self);
         let findings = std::mem::take(&mut self.status.findings);
         outcome.clone_into(&mut self.status.outcome);

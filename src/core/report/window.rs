@@ -10,7 +10,9 @@ mod summary;
 
 use jiff::Timestamp;
 
-use crate::api::v1alpha1::{Maintenance, MaintenanceReport, MaintenanceReportStatus, ReportedRun, WindowSpan};
+use crate::api::v1alpha1::{
+    DowntimeStatus, Maintenance, MaintenanceReport, MaintenanceReportStatus, ReportedRun, WindowSpan,
+};
 use crate::api::{Outcome, Phase, Time, Trigger};
 use crate::config::{Mode, Settings};
 use crate::mutant;
@@ -20,6 +22,8 @@ use skipped::Skipped;
 
 /// Maximum number of runs, and of waiting nodes, that a report lists.
 const MAX_LISTED: usize = 50;
+/// Maximum number of workloads that a report lists.
+const MAX_WORKLOADS: usize = 100;
 
 crate::api::names! {
     /// The overall result of a window.
@@ -103,6 +107,16 @@ impl<'a> Results<'a> {
         last
     }
 
+    /// The downtime of all runs. One that did not get past the cordon stopped no pod.
+    fn downtime(&self) -> Option<DowntimeStatus> {
+        let is_early = |phase| matches!(phase, Phase::Pending | Phase::Cordoning | Phase::BackingOut);
+        let statuses = self.runs.iter().filter_map(|run| run.maintenance.status.as_ref()).filter(|status| {
+            let mut phases = status.timeline.iter().map(|entry| entry.phase.effective());
+            status.downtime.is_some() || phases.any(|phase| phase.is_in_flight() && !is_early(phase))
+        });
+        DowntimeStatus::total(statuses.map(|status| status.downtime.as_ref())).map(|all| all.truncated(MAX_WORKLOADS))
+    }
+
     fn verdict(&self, mode: Mode) -> WindowVerdict {
         match self.last_runs().iter().map(|run| NodeResult::of(&run.reported)).min() {
             Some(NodeResult::Held | NodeResult::Failed | NodeResult::Unverified) => WindowVerdict::Attention,
@@ -152,6 +166,7 @@ pub fn window_report(input: &WindowInput<'_>, report: &MaintenanceReport) -> Mai
         mode: input.settings.mode.as_str().to_owned(),
         backlog: i64::try_from(results.skipped.len()).unwrap_or(i64::MAX),
         next_window_at: next.map(|next| Time::from(next.starts_at)).unwrap_or_default(),
+        downtime: results.downtime(),
         runs: results.runs.into_iter().take(MAX_LISTED).map(|run| run.reported).collect(),
         skipped: results.skipped.into_iter().take(MAX_LISTED).map(|skipped| skipped.reported).collect(),
         check: None,

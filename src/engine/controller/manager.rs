@@ -224,6 +224,7 @@ where
                 evictions: evictions.clone(),
                 pods: PodWatch::new(self.watches.clone(), maintenance.spec.node_name.clone()),
                 dns: DnsWatch::new(self.watches.clone(), self.settings.coredns.namespace.clone()),
+                downtime: maint_core::plan::DowntimeTracker::default(),
                 triggers: RequeueTriggers::default(),
                 cached: None,
                 awaits: None,

@@ -12,7 +12,9 @@ use maint_core::drain::{DrainTriggers, Eviction, EvictionQueue};
 use maint_core::facts::Facts;
 use maint_core::monitor::can_forecast;
 use maint_core::mutant;
-use maint_core::plan::{self, Effect, LeaderPlacement, ReadPolicy, Rejection, RequiredFacts, Step, StepInput};
+use maint_core::plan::{
+    self, DowntimeTracker, Effect, LeaderPlacement, ReadPolicy, Rejection, RequiredFacts, Step, StepInput,
+};
 use tokio::sync::Notify;
 
 use super::cached_facts::CachedFacts;
@@ -104,6 +106,8 @@ pub struct Reconciler<O, F, R> {
     pub(super) pods: PodWatch,
     /// The watch on the DNS endpoints.
     pub(super) dns: DnsWatch,
+    /// The time that the run's workloads have no Ready pod.
+    pub(super) downtime: DowntimeTracker,
     /// The requeue triggers of a drain.
     pub(super) triggers: RequeueTriggers,
     /// The last full refresh of a drain whose gates passed.
@@ -449,6 +453,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
             }
         }
         let mut required = plan::required_facts(maintenance, &self.settings, self.awaits.as_ref());
+        required.sources.extend(self.downtime.sources(maintenance));
         if self.placement.as_ref().is_none_or(|placement| placement.node != required.node) {
             // Only a leader on the target looks for another replica.
             required.sources.remove(&SourceId::OwnPods);
@@ -502,6 +507,8 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
     }
 
     fn step(&mut self, maintenance: &Maintenance, facts: &Facts) -> Step {
+        let (term, now) = (self.guard.term().0, self.clock.now());
+        self.downtime.observe((maintenance, term), facts, &self.settings, &self.evictions.responses(), now);
         let mut step = self.with_input(maintenance, facts, plan::step);
         self.outbox.mark(&mut step.status.outbox);
         self.awaits.clone_from(&step.awaits);
@@ -526,6 +533,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
             placement: self.placement.as_ref(),
             watched: self.pods.is_watching(),
             dns: dns.as_ref(),
+            downtime: Some(&self.downtime),
             outage: self.guard.availability().outage,
             rejection: self.rejection.as_ref(),
             hook_response: self.hook_calls.response().as_ref(),

@@ -3,6 +3,7 @@
 mod conditions;
 mod crashes;
 mod delivery;
+mod downtime;
 mod drain_speed;
 mod drains;
 mod frozen;

@@ -3,8 +3,9 @@
 use std::fmt::Write as _;
 
 use maint_core::api::Status;
+use maint_core::drain::DownUntil;
 use maint_core::preview::{Begin, Drain, Problem, TIME_DEPENDENT_GATES};
-use maint_core::text::{duration, sanitize};
+use maint_core::text::{duration, list, sanitize};
 
 use super::night::push_night;
 use super::{PlanHeader, PlanOrderReport, PlanReport};
@@ -77,7 +78,24 @@ pub fn summary(report: &PlanReport, style: Style) -> String {
             }
         }
     }
+    if report.downtime.as_ref().is_some_and(|workloads| !workloads.is_empty()) {
+        push(&mut text, &sanitize(&downtime(report, MAX_PODS_IN_SUMMARY)));
+    }
     text
+}
+
+/// Names the workloads that will be down, at most `limit` for each duration.
+fn downtime(report: &PlanReport, limit: usize) -> String {
+    let Some(workloads) = &report.downtime else { return "unknown: the node's pods cannot be read".to_owned() };
+    if workloads.is_empty() {
+        return "no workload is expected to be down".to_owned();
+    }
+    let group = |until: &DownUntil| {
+        let names = workloads.iter().filter(|one| one.until == *until);
+        let names = list(names.map(|one| format!("{}/{}", one.namespace, one.name)), limit);
+        (!names.is_empty()).then(|| format!("{}: {names}", until.label()))
+    };
+    DownUntil::ALL.iter().filter_map(group).collect::<Vec<_>>().join("; ")
 }
 
 /// Renders the order in which nodes would be maintained.
@@ -190,6 +208,7 @@ fn overview(text: &mut String, report: &PlanReport) {
         ["starts".to_owned(), format!("{}{wait}", report.begins.message)],
         ["action".to_owned(), format!("{acts}: {}", report.acts.reason)],
         ["duration".to_owned(), takes],
+        ["downtime".to_owned(), downtime(report, usize::MAX)],
         ["request".to_owned(), request],
     ];
     rows.extend(image_problems(report).map(|problem| ["image".to_owned(), problem.clone()]));

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Explanation;
+use super::{DowntimeStatus, Explanation};
 use crate::api::{Lenient, Time, names};
 
 names! {
@@ -81,6 +81,9 @@ pub struct Content {
     /// The problem in separate parts. `lines` contains them too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub explanation: Option<Explanation>,
+    /// In the result of a run or a window: how long workloads had no Ready pod. `lines` contains a summary.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub downtime: Option<DowntimeStatus>,
     /// Whether it repeats an earlier notification.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub reminder: bool,

@@ -4,7 +4,7 @@ use kube_derive::CustomResource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Acceptance, CheckStatus, DnsStatus, OutboxEntry};
+use super::{Acceptance, CheckStatus, DnsStatus, DowntimeStatus, OutboxEntry};
 use crate::api::{Lenient, Phase, Time};
 
 /// The subject of a report.
@@ -75,6 +75,9 @@ pub struct MaintenanceReportStatus {
     /// The runs in the window, in start order. The list can be truncated.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub runs: Vec<ReportedRun>,
+    /// How long workloads had no Ready pod, summed over the runs. Absent if no run measured it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub downtime: Option<DowntimeStatus>,
     /// Nodes whose requested maintenance did not start, longest waiting first. The list can be truncated.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub skipped: Vec<SkippedNode>,

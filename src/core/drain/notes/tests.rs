@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::super::DrainPlan;
 use super::super::testing::{Cluster, budget_document, now, pod_document, settings, status, with_view, workload};
+use super::super::{DrainPlan, expected_downtime};
 use crate::facts::{Facts, Listed, Observation, Source};
 
 fn known<S: Source>(documents: &[Value]) -> Listed<S> {
@@ -59,6 +59,49 @@ fn one_line_lists_the_workloads_of_each_effect() {
     let warnings = plan(&facts).warnings;
     let scalable: Vec<_> = warnings.iter().filter(|warning| !warning.remedy.is_empty()).map(|w| &w.object).collect();
     assert_eq!(scalable, ["ReplicaSet shop/flux-7d", "ReplicaSet shop/sonarr-7d"]);
+}
+
+#[test]
+fn a_workload_is_down_if_it_loses_its_last_ready_pod() {
+    let pod = |name: &str, over: Value| pod_document(name, over);
+    let web = || pod("web-1", json!({}));
+    let owned_by = |kind: &str| {
+        let owner = json!({"apiVersion": "apps/v1", "kind": kind, "name": "other", "uid": "u", "controller": true});
+        let restart = if kind == "Job" { "Never" } else { "Always" };
+        pod("x", json!({"metadata": {"ownerReferences": [owner]}, "spec": {"restartPolicy": restart}}))
+    };
+    let bare = pod("bare", json!({"metadata": {"ownerReferences": []}, "spec": {"restartPolicy": "Always"}}));
+    let failing = pod("web-1", json!({"status": {"conditions": []}}));
+    let nowhere = pod("web-1", json!({"spec": {"nodeSelector": {"usb": "zwave"}}}));
+    let skipped = pod("web-1", json!({"metadata": {"labels": {"app": "skipped"}}}));
+    let unguarded = |name: &str| pod(name, json!({"metadata": {"labels": {"app": "unguarded"}}}));
+    let (drain, cordon_only, restart) = ((true, true), (false, true), (false, false));
+    // Columns: the pods, the desired and Ready replicas of `web`, whether the run evicts and reboots, and the result.
+    let rows = [
+        ("one replica", vec![web()], (1, 1), drain, "web replaced"),
+        ("already down", vec![failing], (1, 0), drain, ""),
+        ("a replica elsewhere", vec![web()], (2, 2), drain, ""),
+        ("the last replica waits", vec![web(), pod("web-2", json!({}))], (2, 2), drain, ""),
+        ("all replicas leave at once", vec![unguarded("web-1"), unguarded("web-2")], (2, 2), drain, "web replaced"),
+        ("no node admits it", vec![nowhere], (1, 1), drain, "web repaired"),
+        ("no controller", vec![bare], (0, 0), drain, "bare repaired"),
+        ("it stays", vec![skipped], (1, 1), drain, "web node-returns"),
+        ("a reboot without a drain", vec![web(), pod("web-2", json!({}))], (2, 2), cordon_only, "web node-returns"),
+        ("the same with a replica elsewhere", vec![web()], (2, 2), cordon_only, ""),
+        ("neither a drain nor a reboot", vec![web()], (1, 1), restart, ""),
+        ("an operator's pod", vec![owned_by("Operator")], (0, 0), drain, "other unknown"),
+        ("a Job", vec![owned_by("Job")], (0, 0), drain, ""),
+    ];
+    let settings = settings(
+        "[[drain.rules]]\nname = 'a'\npods = 'app=skipped'\nthen = 'skip'\n\
+         [[drain.rules]]\nname = 'b'\npods = 'app=unguarded'\nkeep_last_replica = false",
+    );
+    for (row, pods, (desired, ready), (evicts, reboots), expected) in rows {
+        let cluster = Cluster { pods, replica_sets: vec![workload("web", desired, ready)], ..Cluster::default() };
+        let found = with_view(&cluster.facts(now()), &settings, now(), |view| expected_downtime(view, evicts, reboots));
+        let found: Vec<String> = found.iter().map(|one| format!("{} {}", one.name, one.until)).collect();
+        assert_eq!(found.join(", "), expected, "{row}");
+    }
 }
 
 #[test]

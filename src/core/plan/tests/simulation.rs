@@ -7,6 +7,7 @@ use crate::api::v1alpha1::{Maintenance, MaintenanceSpec, MaintenanceStatus, Oper
 use crate::api::{Action, Author, Document, LastQuery, Phase, SourceId, Time, names};
 use crate::drain::EvictionHistory;
 use crate::facts::Facts;
+use crate::plan::DowntimeTracker;
 use crate::plan::dns::DnsTracker;
 use crate::plan::{Effect, FINALIZER, Step, StepInput, step};
 
@@ -38,6 +39,7 @@ pub(super) struct Simulation {
     pub crash: Option<Crash>,
     quiet_since: Timestamp,
     dns: DnsTracker,
+    downtime: DowntimeTracker,
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "only assigned to optional fields")]
@@ -79,6 +81,7 @@ impl Simulation {
             crash: None,
             quiet_since,
             dns: DnsTracker::default(),
+            downtime: DowntimeTracker::default(),
         }
     }
 
@@ -143,6 +146,7 @@ impl Simulation {
             placement: self.scene.placement.as_ref(),
             watched: false,
             dns: dns.as_ref(),
+            downtime: Some(&self.downtime),
             outage: self.scene.outage,
             rejection: self.scene.rejection.as_ref(),
             hook_response: self.scene.hooks.response.as_ref(),
@@ -170,6 +174,8 @@ impl Simulation {
         let facts = self.scene.facts();
         self.dns.on_refresh(&maintenance, self.scene.term, &facts, &self.scene.settings, self.scene.now);
         let responses = self.scene.responses.clone();
+        let Scene { term, settings, now, .. } = &self.scene;
+        self.downtime.observe((&maintenance, *term), &facts, settings, &responses, *now);
         let decided = self.decide(&maintenance, &facts, &responses);
         self.check(&maintenance, &facts, &decided);
         if self.keeps_inputs {
@@ -209,6 +215,7 @@ impl Simulation {
         self.scene.term += 1;
         self.scene.hooks.response = None;
         self.dns = DnsTracker::default();
+        self.downtime = DowntimeTracker::default();
         self.scene.responses = EvictionHistory::default();
         self.scene.now = later(self.scene.now, 35);
     }

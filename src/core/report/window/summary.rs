@@ -68,6 +68,7 @@ pub(super) fn verdict_line(input: &WindowInput<'_>, results: &Results<'_>, verdi
     }
     let new_problems = regressions(results).count();
     parts.extend((new_problems > 0).then(|| count(new_problems, "new problem")));
+    parts.extend(results.downtime().and_then(|downtime| downtime.summary()));
     let mode = match (verdict, results.skipped.first()) {
         (WindowVerdict::Observed, None) => "observe mode started no run; ".to_owned(),
         (WindowVerdict::Observed, Some(oldest)) => {
@@ -133,6 +134,7 @@ pub(super) fn notification(
     let severity = if is_problem { Severity::Warning } else { Severity::Info };
     let report = Notification::new(MessageKind::Report, severity, headline(results))
         .lines(lines)
+        .downtime(results.downtime().as_ref())
         .lines(backlog)
         .lines(next.map(|next| next_window(input, next)));
     let is_stranded = |run: &&WindowRun<'_>| {

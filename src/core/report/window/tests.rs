@@ -2,7 +2,7 @@
 
 use super::super::testing::{at, maintenance};
 use super::*;
-use crate::api::v1alpha1::{NodeStatus, TimelineEntry, WaitStatus, WindowStatus};
+use crate::api::v1alpha1::{NodeStatus, TimelineEntry, WaitStatus, WindowStatus, WorkloadDowntime};
 
 fn span() -> WindowSpan {
     WindowSpan {
@@ -104,6 +104,34 @@ fn the_report_names_a_blackout_that_delays_the_next_window() {
         lines.iter().any(|line| line == "next window: Mon 2027-01-04 01:00 UTC, after blackout freeze"),
         "{lines:?}"
     );
+}
+
+#[test]
+fn the_report_adds_up_the_downtime_of_its_runs() {
+    let measured = |node: &str, seconds: i64| {
+        let web = WorkloadDowntime { namespace: "shop".into(), name: "web".into(), seconds, ..Default::default() };
+        let mut run = started_run(node, "01:10:00", "Succeeded", "Proven");
+        run.status.get_or_insert_default().downtime =
+            Some(DowntimeStatus { complete: true, workloads: vec![web], workloads_left_out: 0 });
+        run
+    };
+    let early = started_run("n3", "01:15:00", "Failed", "HandoverTimeout");
+    let mut older = started_run("n3", "01:15:00", "Succeeded", "Proven");
+    let drained = TimelineEntry { phase: "Draining".into(), ..TimelineEntry::default() };
+    older.status.get_or_insert_default().timeline.push(drained);
+    let rows = [
+        (vec![measured("n1", 12), measured("n2", 9)], Some("time without a Ready pod: shop/web 21s")),
+        (vec![measured("n1", 0), early], Some("no workload was down")),
+        (vec![measured("n1", 0), older], None),
+    ];
+    for (runs, expected) in rows {
+        let status = report("auto", &runs);
+        let is_about_downtime = |part: &&str| part.contains("Ready pod") || part.contains("workload");
+        assert_eq!(status.message.split("; ").find(is_about_downtime), expected);
+        let content = status.outbox[0].content.clone().expect("content");
+        assert_eq!(content.lines.iter().map(String::as_str).find(is_about_downtime), expected);
+        assert_eq!(content.downtime, status.downtime.filter(|_| expected.is_some()));
+    }
 }
 
 #[test]

@@ -78,6 +78,11 @@ fn event(notification: &Notification, origin: &Origin, layout: &Layout) -> Value
     let entry = &notification.entry;
     let content = entry.content.clone().unwrap_or_default();
     let explanation = content.explanation.unwrap_or_default().map(inert);
+    let mut downtime = content.downtime;
+    for workload in downtime.iter_mut().flat_map(|downtime| &mut downtime.workloads) {
+        // Whoever creates a pod chooses the kind and name of its owner.
+        (workload.kind, workload.name) = (inert(&workload.kind), inert(&workload.name));
+    }
     json!({
         "type": format!("maint.run.{}", entry.kind.replace('-', "_")),
         "timestamp": entry.created_at,
@@ -100,6 +105,7 @@ fn event(notification: &Notification, origin: &Origin, layout: &Layout) -> Value
             "effect": explanation.effect,
             "remedy": explanation.remedy,
             "evidence": explanation.evidence,
+            "downtime": downtime,
             "resolves": content.resolves,
         },
     })

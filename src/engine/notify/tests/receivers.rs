@@ -88,7 +88,7 @@ async fn the_reference_library_verifies_the_webhook() {
             "attention": "now", "headline": "worker2 <!channel> & more",
             "cause": "a; b", "effect": "@\u{200b}c\\n", "remedy": "d", "evidence": ["e"],
             "outcome": "NotVerified", "reason": "KubeletUnreachable", "needsAction": true,
-            "command": "maint show worker2-a", "resolves": [],
+            "command": "maint show worker2-a", "resolves": [], "downtime": null,
         },
     });
     assert_eq!(signed.json(), expected);

@@ -1,0 +1,21 @@
+//! The time that workloads had no Ready pod, as table rows.
+
+use maint_core::api::v1alpha1::{DowntimeStatus, WorkloadDowntime};
+use maint_core::text::sanitize;
+
+/// The title of the rows.
+pub(super) const TITLE: &str = "time without a Ready pod";
+
+/// One row for each workload that was or may have been down.
+pub(super) fn rows(downtime: &DowntimeStatus) -> Vec<Vec<String>> {
+    let row =
+        |one: &WorkloadDowntime| vec![sanitize(&format!("{} {}/{}", one.kind, one.namespace, one.name)), one.time()];
+    let mut rows: Vec<Vec<String>> = downtime.affected().map(row).collect();
+    if downtime.workloads_left_out > 0 {
+        rows.push(vec![format!("{} more", downtime.workloads_left_out), "not listed".to_owned()]);
+    }
+    if !downtime.complete && !rows.is_empty() {
+        rows.push(vec!["(incomplete)".to_owned(), String::new()]);
+    }
+    rows
+}

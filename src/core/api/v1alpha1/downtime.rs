@@ -1,0 +1,177 @@
+//! The stored time that workloads had no Ready pod.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::fmt;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::api::Time;
+use crate::text::{count, duration};
+
+/// The time without a Ready pod of the workloads that had one on the node before the drain.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct DowntimeStatus {
+    /// The measurement has ended. If it also lists and omits no workload, none was down.
+    pub complete: bool,
+    /// The workloads that were or may have been down, worst first. A run in flight also lists the others.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub workloads: Vec<WorkloadDowntime>,
+    /// The number of workloads omitted. They may have been down.
+    #[serde(skip_serializing_if = "super::is_zero")]
+    pub workloads_left_out: i64,
+}
+
+/// One workload's time without a Ready pod.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct WorkloadDowntime {
+    /// The workload's kind, such as Deployment.
+    pub kind: String,
+    /// The workload's namespace.
+    pub namespace: String,
+    /// The workload's name.
+    pub name: String,
+    /// Seconds without a Ready pod, rounded up.
+    pub seconds: i64,
+    /// Further seconds in which it is unknown whether the workload had a Ready pod, rounded up.
+    #[serde(skip_serializing_if = "super::is_zero")]
+    pub unknown_seconds: i64,
+    /// The workload had no Ready pod when it was last observed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub still_down: bool,
+    /// While the run is in flight: the end of the measured period, RFC 3339 UTC.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub counted_until: Option<Time>,
+}
+
+impl WorkloadDowntime {
+    /// Whether the workload was or may have been down.
+    pub const fn is_affected(&self) -> bool {
+        self.still_down || self.seconds > 0 || self.unknown_seconds > 0
+    }
+
+    /// The time, without the workload's name.
+    pub fn time(&self) -> String {
+        let most = duration(self.seconds.saturating_add(self.unknown_seconds));
+        let time = match (self.seconds, self.unknown_seconds) {
+            (_, 0) => most,
+            (0, _) => format!("unknown (at most {most})"),
+            (least, _) => format!("{} to {most}", duration(least)),
+        };
+        if self.still_down { format!("{time} and still down when last observed") } else { time }
+    }
+}
+
+impl fmt::Display for WorkloadDowntime {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{} {}", self.namespace, self.name, self.time())
+    }
+}
+
+impl DowntimeStatus {
+    /// The number of workloads that [`Self::summary`] names.
+    const NAMED: usize = 5;
+
+    /// The workloads that were or may have been down.
+    pub fn affected(&self) -> impl Iterator<Item = &WorkloadDowntime> {
+        self.workloads.iter().filter(|workload| workload.is_affected())
+    }
+
+    /// Sorts the workloads, worst first, and keeps at most `limit`.
+    #[must_use]
+    pub fn truncated(mut self, limit: usize) -> Self {
+        self.workloads.sort_by_key(|one| Reverse((one.still_down, one.seconds.saturating_add(one.unknown_seconds))));
+        let surplus = i64::try_from(self.workloads.len().saturating_sub(limit)).unwrap_or(i64::MAX);
+        self.workloads.truncate(limit);
+        self.workloads_left_out = self.workloads_left_out.saturating_add(surplus);
+        self
+    }
+
+    /// Adds up the affected workloads of runs, given in start order. `None` is a run that was not measured. Returns
+    /// `None` if no run was.
+    pub fn total<'a>(runs: impl IntoIterator<Item = Option<&'a Self>>) -> Option<Self> {
+        let runs: Vec<Option<&Self>> = runs.into_iter().collect();
+        let mut sums: BTreeMap<(&str, &str, &str), WorkloadDowntime> = BTreeMap::new();
+        for one in runs.iter().flatten().flat_map(|run| run.affected()) {
+            let key = (one.namespace.as_str(), one.name.as_str(), one.kind.as_str());
+            let earlier = sums.remove(&key).unwrap_or_default();
+            let seconds = one.seconds.saturating_add(earlier.seconds);
+            let unknown_seconds = one.unknown_seconds.saturating_add(earlier.unknown_seconds);
+            sums.insert(key, WorkloadDowntime { seconds, unknown_seconds, counted_until: None, ..one.clone() });
+        }
+        runs.iter().any(Option::is_some).then(|| Self {
+            complete: runs.iter().all(|run| run.is_some_and(|run| run.complete)),
+            workloads: sums.into_values().collect(),
+            workloads_left_out: runs.iter().flatten().map(|run| run.workloads_left_out).fold(0, i64::saturating_add),
+        })
+    }
+
+    /// One line for messages. `None` if no workload is known to be affected, but the measurement is incomplete.
+    pub fn summary(&self) -> Option<String> {
+        let named: Vec<String> = self.affected().take(Self::NAMED).map(ToString::to_string).collect();
+        let unnamed = i64::try_from(self.affected().count() - named.len()).unwrap_or(i64::MAX);
+        let times = match (named.join(", "), unnamed.saturating_add(self.workloads_left_out)) {
+            (named, _) if named.is_empty() && !self.complete => return None,
+            (named, 0) if named.is_empty() => return Some("no workload was down".to_owned()),
+            (named, more) if named.is_empty() => format!("unknown for {}", count(more, "workload")),
+            (named, 0) => named,
+            (named, more) => format!("{named}, and {more} more"),
+        };
+        Some(format!("time without a Ready pod{}: {times}", if self.complete { "" } else { " (incomplete)" }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn run(complete: bool, workloads: &[(&str, i64, i64, bool)]) -> DowntimeStatus {
+        let workload = |&(name, seconds, unknown_seconds, still_down): &(&str, i64, i64, bool)| WorkloadDowntime {
+            namespace: "shop".into(),
+            name: name.into(),
+            seconds,
+            unknown_seconds,
+            still_down,
+            ..WorkloadDowntime::default()
+        };
+        DowntimeStatus { complete, workloads: workloads.iter().map(workload).collect(), workloads_left_out: 0 }
+    }
+
+    #[test]
+    fn only_complete_measurements_say_that_no_workload_was_down() {
+        let (quiet, web) = (run(true, &[]), run(true, &[("web", 12, 0, false)]));
+        let in_flight = run(false, &[("web", 0, 0, false)]);
+        let mixed = run(true, &[("a", 0, 40, false), ("b", 2, 25, false), ("c", 3, 0, true)]);
+        let many = run(true, &["a", "b", "c", "d", "e", "f", "g"].map(|name| (name, 1, 0, false))).truncated(6);
+        let omitted = web.clone().truncated(0);
+        let rows: [(&[Option<&DowntimeStatus>], Option<&str>); 11] = [
+            (&[], None),
+            (&[None], None),
+            (&[Some(&DowntimeStatus::default())], None),
+            (&[Some(&quiet), Some(&quiet)], Some("no workload was down")),
+            (&[Some(&quiet), None], None),
+            (&[Some(&quiet), Some(&in_flight)], None),
+            (&[Some(&web), Some(&quiet), Some(&web)], Some("time without a Ready pod: shop/web 24s")),
+            (&[Some(&web), None], Some("time without a Ready pod (incomplete): shop/web 12s")),
+            (&[Some(&omitted)], Some("time without a Ready pod: unknown for 1 workload")),
+            (
+                &[Some(&many)],
+                Some("time without a Ready pod: shop/a 1s, shop/b 1s, shop/c 1s, shop/d 1s, shop/e 1s, and 2 more"),
+            ),
+            (
+                &[Some(&mixed)],
+                Some(
+                    "time without a Ready pod: shop/c 3s and still down when last observed, \
+                     shop/a unknown (at most 40s), shop/b 2s to 27s",
+                ),
+            ),
+        ];
+        for (runs, expected) in rows {
+            let total = DowntimeStatus::total(runs.iter().copied());
+            assert_eq!(total.and_then(|total| total.truncated(10).summary()).as_deref(), expected, "{runs:?}");
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! Predicts which workloads a run leaves without a Ready pod.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+
+use crate::drain::classify::Disposition;
+use crate::drain::eviction::EvictionQueue;
+use crate::drain::guard::is_replaceable;
+use crate::drain::pinning::Destination;
+use crate::drain::view::{DrainView, PodEntry};
+use crate::facts::{Facts, Pod};
+
+crate::api::names! {
+    /// Until when a workload has no Ready pod, shortest first.
+    DownUntil, "end of the downtime", {
+        /// A replacement is Ready on another node.
+        Replaced = "replaced",
+        /// The node returns.
+        NodeReturns = "node-returns",
+        /// A user intervenes, because no controller recreates the pod or no node admits it.
+        Repaired = "repaired",
+        /// It is unknown whether the workload has a Ready pod on another node.
+        Unknown = "unknown",
+    }
+}
+
+impl DownUntil {
+    /// A description that precedes the workloads.
+    pub const fn label(self) -> &'static str {
+        match self {
+            Self::Replaced => "briefly down",
+            Self::NodeReturns => "down until the node returns",
+            Self::Repaired => "down until you intervene",
+            Self::Unknown => "may be down",
+        }
+    }
+}
+
+/// A workload that is expected to have no Ready pod during a run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ExpectedDowntime {
+    /// The workload's kind, such as Deployment.
+    pub kind: String,
+    /// The workload's namespace.
+    pub namespace: String,
+    /// The workload's name.
+    pub name: String,
+    /// Until when it is down.
+    pub until: DownUntil,
+}
+
+/// The kind and name of the pod's workload. `None` for a static pod, and for one that runs to completion.
+pub fn workload_of(pod: &Pod) -> Option<(&str, &str)> {
+    let own = ("Pod", pod.metadata.name.as_str());
+    let (kind, name) = pod.controller.as_ref().map_or(own, |owner| (owner.kind.as_str(), owner.name.as_str()));
+    let is_service = pod.restarts_always || matches!(kind, "ReplicaSet" | "StatefulSet" | "DaemonSet");
+    (is_service && !pod.mirror).then(|| pod.deployment().map_or((kind, name), |name| ("Deployment", name)))
+}
+
+/// The number of Ready pods in the status of the pod's DaemonSet, if it has one and that is known.
+pub fn ready_daemon_pods(pod: &Pod, facts: &Facts) -> Option<i64> {
+    let owner = pod.controller.as_ref().filter(|owner| owner.kind == "DaemonSet")?;
+    let mut sets = facts.daemon_sets.valid().filter(|set| set.metadata.namespace == pod.metadata.namespace);
+    sets.find(|set| set.metadata.name == owner.name).map(|set| set.ready)
+}
+
+/// Returns the workloads that have a Ready pod now and will have none, by namespace and name. `evicts` is false for
+/// strategy cordon-only.
+pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> Vec<ExpectedDowntime> {
+    fn key_of(pod: &Pod) -> Option<(&str, &str, &str)> {
+        workload_of(pod).filter(|_| pod.is_ready()).map(|(kind, name)| (pod.metadata.namespace.as_str(), name, kind))
+    }
+    let mut workloads: BTreeMap<_, Vec<&PodEntry<'_>>> = BTreeMap::new();
+    for entry in &view.entries {
+        if let Some(key) = key_of(entry.pod) {
+            workloads.entry(key).or_default().push(entry);
+        }
+    }
+    let Facts { target_pods, other_pods, cnpg_pods, .. } = view.facts;
+    let listed = target_pods.valid().chain(other_pods.valid()).chain(cnpg_pods.valid());
+    let elsewhere: BTreeSet<_> =
+        listed.filter(|pod| pod.node_name.as_deref() != Some(view.node)).filter_map(key_of).collect();
+    let mut found = Vec::new();
+    for ((namespace, name, kind), entries) in workloads.into_iter().filter(|(key, _)| !elsewhere.contains(key)) {
+        // The pod that is down for the shortest time decides.
+        let Some(until) = entries.iter().map(|entry| down_until(view, entry, evicts, reboots)).min().flatten() else {
+            continue;
+        };
+        let others: Option<Vec<i64>> = entries.iter().map(|entry| ready_elsewhere(view, entry, &entries)).collect();
+        if !others.iter().flatten().any(|ready| *ready > 0) {
+            let until = if others.is_some() { until } else { DownUntil::Unknown };
+            found.push(ExpectedDowntime { kind: kind.into(), namespace: namespace.into(), name: name.into(), until });
+        }
+    }
+    found
+}
+
+/// The number of Ready pods that the pod's controller has on other nodes, if known. `here` are those on this node.
+fn ready_elsewhere(view: &DrainView<'_>, entry: &PodEntry<'_>, here: &[&PodEntry<'_>]) -> Option<i64> {
+    let pod = entry.pod;
+    let ready = match &pod.controller {
+        None => return Some(0),
+        // The pods of CloudNativePG are listed on all nodes.
+        Some(_) if view.facts.cnpg_pods.valid().any(|other| other.metadata == pod.metadata) => return Some(0),
+        Some(_) => view.workloads.ready_replicas(pod).or_else(|| ready_daemon_pods(pod, view.facts))?,
+    };
+    Some(ready - here.iter().map(|other| i64::from(other.pod.controller == pod.controller)).sum::<i64>())
+}
+
+/// Until when neither the pod nor its replacement is Ready. `None` if one of them always is.
+fn down_until(view: &DrainView<'_>, entry: &PodEntry<'_>, evicts: bool, reboots: bool) -> Option<DownUntil> {
+    if !evicts || matches!(entry.disposition, Disposition::Stays(_)) {
+        return reboots.then_some(DownUntil::NodeReturns);
+    }
+    if entry.pod.controller.is_none() {
+        return Some(DownUntil::Repaired);
+    }
+    let is_one_at_a_time = matches!(entry.queue, EvictionQueue::StatefulSet(_)) && !entry.treatment.force;
+    let waits_for_replica = view.workloads.replicas(entry.pod).is_some_and(|replicas| replicas > 1)
+        && (is_one_at_a_time
+            || is_replaceable(view, entry)
+            || entry.budgets.iter().any(|budget| budget.desired_healthy > 0));
+    match view.destination(entry) {
+        Destination::OtherNode if waits_for_replica => None,
+        Destination::OtherNode => Some(DownUntil::Replaced),
+        Destination::SameNode => Some(DownUntil::NodeReturns),
+        Destination::NoNode => Some(DownUntil::Repaired),
+    }
+}

@@ -1,0 +1,217 @@
+//! Measures how long the workloads of a run have no Ready pod. The result is informational and affects no decision.
+//!
+//! The leader measures in memory, and the figures are stored with the next other change of the status. The pods of other
+//! nodes are read only while a workload has no known Ready pod, and at the end of the run.
+
+mod account;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use super::run::Run;
+use crate::api::v1alpha1::{DowntimeStatus, Maintenance, MaintenanceStatus, WorkloadDowntime};
+use crate::api::{Phase, SourceId, Time};
+use crate::config::Settings;
+use crate::drain::{EvictionHistory, EvictionResponse, workload_of};
+use crate::facts::{Facts, Item, Listed, Pod};
+use crate::gates::follow_up::selections;
+use account::{Account, Listing, Reboot, Sighting};
+
+/// Maximum number of workloads that a run measures. It is the kubelet's default limit of pods.
+const MAX_MEASURED: usize = 110;
+/// Maximum number of workloads in the result of a run.
+const MAX_LISTED: usize = 50;
+
+/// Namespace, kind and name.
+type Key = (String, String, String);
+
+fn key(namespace: &str, kind: &str, name: &str) -> Key {
+    (namespace.to_owned(), kind.to_owned(), name.to_owned())
+}
+
+/// Whether workloads of this kind are measured only if the node has their only Ready pod.
+fn is_local(kind: &str) -> bool {
+    matches!(kind, "DaemonSet" | "Pod")
+}
+
+/// What one leader has observed of the workloads during one run.
+#[derive(Debug, Clone, Default)]
+pub struct DowntimeTracker {
+    /// `None` until this leader continues from the stored figures.
+    accounts: Option<BTreeMap<Key, Account>>,
+    left_out: i64,
+    /// The measured workload of each ReplicaSet. `None` until the ReplicaSets were read.
+    owners: Option<BTreeMap<Key, Key>>,
+}
+
+impl DowntimeTracker {
+    /// The sources that the measurement needs in the next step of the run.
+    pub fn sources(&self, maintenance: &Maintenance) -> BTreeSet<SourceId> {
+        let (phase, mut sources) = (maintenance.phase(), BTreeSet::new());
+        let Some((status, stored)) = measured(maintenance) else { return sources };
+        let stays_cordoned = status.node.as_ref().is_some_and(|node| node.was_unschedulable);
+        let may_end = matches!(phase, Phase::Settling | Phase::BackingOut | Phase::Held)
+            || (stays_cordoned && matches!(phase, Phase::Verifying | Phase::Uncordoning));
+        for workload in &stored.workloads {
+            let key = key(&workload.namespace, &workload.kind, &workload.name);
+            let account = self.accounts.as_ref().and_then(|accounts| accounts.get(&key));
+            if is_local(&workload.kind) {
+                sources.insert(SourceId::TargetPods);
+            } else if may_end || !account.is_some_and(|account| account.has_ready_pod(!phase.is_committed())) {
+                // The Maintenances supply the namespaces to list.
+                sources.extend([SourceId::WorkloadPods, SourceId::Maintenances]);
+                sources.extend(self.owners.is_none().then_some(SourceId::ReplicaSets));
+            }
+        }
+        sources
+    }
+
+    /// Records the facts of a step by the leader of `term`.
+    pub fn observe(
+        &mut self,
+        (maintenance, term): (&Maintenance, i64),
+        facts: &Facts,
+        settings: &Settings,
+        evictions: &EvictionHistory,
+        now: Timestamp,
+    ) {
+        // Until the status has this term, the previous leader can still add to it.
+        let Some((status, stored)) = measured(maintenance).filter(|(status, _)| status.term == term) else { return };
+        self.left_out = stored.workloads_left_out;
+        let accounts = self.accounts.get_or_insert_with(|| {
+            let resume =
+                |one: &WorkloadDowntime| (key(&one.namespace, &one.kind, &one.name), Account::resume(one, now));
+            stored.workloads.iter().map(resume).collect()
+        });
+        if facts.replica_sets.known().is_some() {
+            let owned = facts.replica_sets.valid().filter_map(|set| {
+                let (owner, namespace) = (set.controller.as_ref()?, &set.metadata.namespace);
+                Some((key(namespace, "ReplicaSet", &set.metadata.name), key(namespace, &owner.kind, &owner.name)))
+            });
+            self.owners = Some(owned.filter(|(_, owner)| accounts.contains_key(owner)).collect());
+        }
+        let accepted = evictions.last().into_iter().filter(|result| result.response == EvictionResponse::Accepted);
+        let evicted: BTreeMap<&str, Timestamp> =
+            accepted.map(|result| (result.eviction.uid.as_str(), result.at)).collect();
+        let (node, owners) = (maintenance.spec.node_name.as_str(), self.owners.as_ref());
+        let reboot = reboot_of(status, facts, node);
+        let lists = [&facts.target_pods, &facts.replica_pods, &facts.workload_pods];
+        let lists = lists.map(|list| (list.at(), by_workload(list, owners)));
+        let selected = selections(SourceId::WorkloadPods, facts, settings);
+        for (key, account) in accounts {
+            for (at, pods) in lists.iter().filter_map(|(at, pods)| Some(((*at)?, pods.get(key)?))) {
+                for pod in pods {
+                    let is_on_target = pod.node_name.as_deref() == Some(node);
+                    let evicted_at = evicted.get(pod.metadata.uid.as_str()).copied();
+                    let reboot = if is_on_target { reboot } else { Reboot::NotStarted };
+                    account.see(&Sighting { pod, at, is_on_target, reboot, evicted_at });
+                }
+            }
+            let is_selected = selected.iter().any(|(namespace, _)| namespace.is_empty() || *namespace == key.0);
+            let (at, pods) = if is_local(&key.1) {
+                (complete_at(&facts.target_pods, &key.0, now), &lists[0].1)
+            } else {
+                (
+                    complete_at(&facts.workload_pods, &key.0, now).filter(|_| is_selected && owners.is_some()),
+                    &lists[2].1,
+                )
+            };
+            let pods = pods.get(key).map_or(&[][..], Vec::as_slice);
+            account.count(&evicted, at.map(|at| Listing { at, pods }));
+        }
+    }
+
+    /// The figures so far, or `None` before the first step of a measured run.
+    pub(super) fn record(&self) -> Option<DowntimeStatus> {
+        let workloads = self.accounts.as_ref()?.iter().map(|(key, account)| named(key, account.record())).collect();
+        Some(DowntimeStatus { complete: false, workloads, workloads_left_out: self.left_out }.truncated(MAX_MEASURED))
+    }
+
+    /// The figures of a run that ends in this step.
+    fn result(&self, now: Timestamp) -> Option<DowntimeStatus> {
+        let all = self.accounts.as_ref()?.iter().map(|(key, account)| named(key, account.result(now)));
+        let workloads = all.filter(WorkloadDowntime::is_affected).collect();
+        Some(DowntimeStatus { complete: true, workloads, workloads_left_out: self.left_out }.truncated(MAX_LISTED))
+    }
+}
+
+/// The status of a run in flight, and its figures. There are none before the drain, if an older version began it, or if
+/// an older CRD drops them.
+fn measured(maintenance: &Maintenance) -> Option<(&MaintenanceStatus, &DowntimeStatus)> {
+    let status = maintenance.status.as_ref().filter(|_| maintenance.phase().is_in_flight())?;
+    Some((status, status.downtime.as_ref()?))
+}
+
+fn named(key: &Key, figures: WorkloadDowntime) -> WorkloadDowntime {
+    let (namespace, kind, name) = key.clone();
+    WorkloadDowntime { kind, namespace, name, ..figures }
+}
+
+fn by_workload<'a>(list: &'a Listed<Pod>, owners: Option<&BTreeMap<Key, Key>>) -> BTreeMap<Key, Vec<&'a Pod>> {
+    let mut groups: BTreeMap<Key, Vec<&Pod>> = BTreeMap::new();
+    for pod in list.valid() {
+        let Some((kind, name)) = workload_of(pod) else { continue };
+        let namespace = &pod.metadata.namespace;
+        let of_set = pod.controller.as_ref().and_then(|set| owners?.get(&key(namespace, &set.kind, &set.name)));
+        groups.entry(of_set.cloned().unwrap_or_else(|| key(namespace, kind, name))).or_default().push(pod);
+    }
+    groups
+}
+
+/// When the pods were listed, if the list is current and has no malformed pod in the namespace.
+fn complete_at(list: &Listed<Pod>, namespace: &str, now: Timestamp) -> Option<Timestamp> {
+    let is_malformed = |item: &Item<Pod>| matches!(item, Item::Malformed(pod) if pod.object.may_be_in(namespace));
+    let is_whole = !list.known()?.iter().any(is_malformed);
+    list.at().filter(|at| is_whole && now.duration_since(*at).as_secs() <= Pod::WORKLOADS.max_age_seconds)
+}
+
+fn reboot_of(status: &MaintenanceStatus, facts: &Facts, node: &str) -> Reboot {
+    let before = status.node.as_ref().map_or("", |node| node.boot_id_before.as_str());
+    let has_new_boot = facts.nodes.named(node).is_some_and(|node| !node.boot_id.is_empty() && node.boot_id != before);
+    if has_new_boot || (status.reboots && status.phase.effective().is_committed()) {
+        status.returned_at.as_ref().and_then(Time::instant).map_or(Reboot::Started, Reboot::ReturnedAt)
+    } else {
+        Reboot::NotStarted
+    }
+}
+
+/// The figures at the start: the run's workloads, and the DaemonSets and bare pods whose only Ready pod is on the node.
+fn initial(status: &MaintenanceStatus, facts: &Facts, node: &str, now: Timestamp) -> DowntimeStatus {
+    let mut keys: BTreeSet<Key> =
+        status.workloads.iter().map(|one| key(&one.namespace, &one.kind, &one.name)).collect();
+    for pod in facts.target_pods.valid().filter(|pod| pod.is_ready() && pod.node_name.as_deref() == Some(node)) {
+        if let Some((kind, name)) = workload_of(pod).filter(|(kind, _)| is_local(kind))
+            && crate::drain::ready_daemon_pods(pod, facts).is_none_or(|ready| ready <= 1)
+        {
+            keys.insert(key(&pod.metadata.namespace, kind, name));
+        }
+    }
+    let zero = WorkloadDowntime { counted_until: Some(Time::from(now)), ..WorkloadDowntime::default() };
+    let workloads = keys.iter().map(|key| named(key, zero.clone())).collect();
+    DowntimeStatus { workloads, ..DowntimeStatus::default() }.truncated(MAX_MEASURED)
+}
+
+impl Run<'_> {
+    /// Starts the measurement, once the run's workloads are stored.
+    pub(super) fn start_downtime(&mut self) {
+        self.status.downtime = Some(initial(&self.status, self.input.facts, self.node_name(), self.input.now));
+    }
+
+    /// Stores the figures while the run is in flight.
+    pub(super) fn store_downtime(&mut self) {
+        let tracker = self.input.downtime.filter(|_| measured(self.input.maintenance).is_some());
+        if let Some(downtime) = tracker.and_then(DowntimeTracker::record) {
+            self.status.downtime = Some(downtime);
+        }
+    }
+
+    /// Stores the final figures.
+    pub(super) fn end_downtime(&mut self) {
+        if let Some(downtime) = self.input.downtime.and_then(|tracker| tracker.result(self.input.now)) {
+            self.status.downtime = Some(downtime);
+        }
+    }
+}

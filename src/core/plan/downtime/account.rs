@@ -1,0 +1,220 @@
+//! Counts each moment of one workload as served by a Ready pod, down or unknown.
+//!
+//! A pod's Ready condition shows since when it has been Ready, so one read also covers the time before it. Time that no
+//! pod covers counts as down only if the end of the last Ready pod is known.
+
+use std::collections::BTreeMap;
+
+use jiff::{SignedDuration, Timestamp};
+
+use crate::api::v1alpha1::WorkloadDowntime;
+use crate::api::{Time, after};
+use crate::facts::Pod;
+
+/// A started pod that was not observed for longer than this may have changed its readiness more than once.
+const MAX_UNOBSERVED: SignedDuration = SignedDuration::from_secs(30);
+/// Maximum number of periods retained for one workload.
+const MAX_PERIODS: usize = 1_000;
+
+/// The reboot of a pod's node. A pod keeps its Ready condition while its node is down, sometimes for the entire reboot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reboot {
+    NotStarted,
+    Started,
+    ReturnedAt(Timestamp),
+}
+
+/// A pod in a list.
+pub(super) struct Sighting<'a> {
+    pub(super) pod: &'a Pod,
+    /// When the list was requested.
+    pub(super) at: Timestamp,
+    pub(super) is_on_target: bool,
+    pub(super) reboot: Reboot,
+    /// When the API server accepted the pod's eviction.
+    pub(super) evicted_at: Option<Timestamp>,
+}
+
+/// All pods of the workload at one time.
+#[derive(Clone, Copy)]
+pub(super) struct Listing<'a> {
+    pub(super) at: Timestamp,
+    pub(super) pods: &'a [&'a Pod],
+}
+
+/// A period in which one pod was Ready.
+#[derive(Debug, Clone)]
+struct Period {
+    from: Timestamp,
+    until: Timestamp,
+    /// The pod stopped being Ready at `until`. Otherwise it was last observed then.
+    has_ended: bool,
+    is_on_target: bool,
+}
+
+impl Period {
+    fn end(&mut self, at: Timestamp) {
+        if !self.has_ended && at.duration_since(self.until) <= MAX_UNOBSERVED {
+            (self.until, self.has_ended) = (self.until.max(at), true);
+        }
+    }
+}
+
+/// The measurement of one workload.
+#[derive(Debug, Clone)]
+pub(super) struct Account {
+    /// The end of the time that is counted.
+    until: Timestamp,
+    down: SignedDuration,
+    unknown: SignedDuration,
+    /// A complete list had no Ready pod at `until`.
+    is_down: bool,
+    /// The latest step showed the state of the workload.
+    is_current: bool,
+    /// By the pod's UID and the time at which it became Ready.
+    periods: BTreeMap<(String, Timestamp), Period>,
+}
+
+/// When the pod's Ready condition last changed.
+fn last_transition(pod: &Pod) -> Option<Timestamp> {
+    pod.conditions.iter().find(|condition| condition.kind == "Ready")?.last_transition
+}
+
+/// When the pod's deletion was requested. The API rounds that down to a second, and the eviction's response does not.
+fn deleted_at(Sighting { pod, evicted_at, .. }: &Sighting<'_>) -> Option<Timestamp> {
+    let grace = pod.deletion_grace_seconds.unwrap_or(pod.grace_seconds);
+    let requested = after(pod.metadata.deletion_timestamp?, -grace.max(0));
+    Some(evicted_at.map_or(requested, |at| at.max(requested).min(after(requested, 1))))
+}
+
+fn rounded_up(time: SignedDuration) -> i64 {
+    time.as_secs().saturating_add(i64::from(time.subsec_nanos() > 0))
+}
+
+impl Account {
+    /// Continues from stored figures. Without a valid time, an unknown part of the run is missing from them.
+    pub(super) fn resume(stored: &WorkloadDowntime, now: Timestamp) -> Self {
+        let until = stored.counted_until.as_ref().and_then(Time::instant);
+        Self {
+            until: until.unwrap_or(now),
+            down: SignedDuration::from_secs(stored.seconds.max(0)),
+            unknown: SignedDuration::from_secs(stored.unknown_seconds.max(i64::from(until.is_none()))),
+            is_down: stored.still_down,
+            is_current: false,
+            periods: BTreeMap::new(),
+        }
+    }
+
+    /// Whether a pod is known to be Ready. One on the target counts only if `target_counts`.
+    pub(super) fn has_ready_pod(&self, target_counts: bool) -> bool {
+        let serves = |period: &Period| !period.has_ended && period.from <= self.until && !self.is_down;
+        self.periods.values().any(|period| serves(period) && (target_counts || !period.is_on_target))
+    }
+
+    /// Records the state of one pod. Lists can arrive out of order, and more than once.
+    pub(super) fn see(&mut self, sighting: &Sighting<'_>) {
+        let Sighting { pod, at, is_on_target, reboot, .. } = *sighting;
+        let returned = match reboot {
+            Reboot::NotStarted => Timestamp::MIN,
+            Reboot::Started => return,
+            Reboot::ReturnedAt(returned) => returned,
+        };
+        let (uid, deleted) = (&pod.metadata.uid, deleted_at(sighting).map(|deleted| deleted.min(after(at, 1))));
+        if !pod.has_ready_condition() || pod.is_finished() {
+            let own = self.periods.range_mut((uid.clone(), returned)..=(uid.clone(), Timestamp::MAX));
+            let latest = own.map(|(_, period)| period).next_back().filter(|period| period.until <= at);
+            let ended = deleted.into_iter().chain(last_transition(pod).map(|ended| ended.min(at))).min();
+            if let Some((period, ended)) = latest.zip(ended) {
+                period.end(ended);
+            }
+            return;
+        }
+        // Times are rounded down and come from two clocks. A pod is never Ready as soon as it is created.
+        let earliest = pod.metadata.created.map_or(returned, |created| after(created, 1).max(returned));
+        let since = last_transition(pod).unwrap_or(at).max(earliest);
+        let (from, until) = (since.min(at), deleted.unwrap_or(at));
+        if from > until || (self.periods.len() >= MAX_PERIODS && !self.periods.contains_key(&(uid.clone(), since))) {
+            return;
+        }
+        let new = Period { from, until, has_ended: false, is_on_target };
+        let period = self.periods.entry((uid.clone(), since)).or_insert(new);
+        period.from = period.from.min(from);
+        if !period.has_ended {
+            (period.until, period.has_ended) = (period.until.max(until), deleted.is_some());
+        }
+    }
+
+    /// Counts the time that the pods cover. Only a complete list shows that no pod covers the rest.
+    pub(super) fn count(&mut self, evicted: &BTreeMap<&str, Timestamp>, listing: Option<Listing<'_>>) {
+        for ((uid, _), period) in &mut self.periods {
+            if let Some(at) = evicted.get(uid.as_str()) {
+                period.end(*at);
+            }
+        }
+        self.advance();
+        self.is_current = false;
+        let Some(Listing { at, pods }) = listing else { return };
+        let started = pods.iter().filter(|pod| !pod.is_terminating()).filter_map(|pod| pod.started).min();
+        while let Some(next) = self.periods.values().map(|period| period.from).filter(|from| *from > self.until).min()
+            && next <= at
+        {
+            self.count_gap(next, started);
+            self.is_down = false;
+            self.advance();
+        }
+        // A Ready pod without a current period is on the node that reboots.
+        if self.until < at && !pods.iter().any(|pod| pod.is_ready()) {
+            self.count_gap(at, started);
+            self.is_down = true;
+        }
+        let counted = self.until.min(at);
+        self.periods.retain(|_, period| period.until >= counted);
+        self.is_current = self.until >= at && (self.is_down || self.has_ready_pod(true));
+    }
+
+    /// Moves over the periods that continue the counted time without a gap.
+    fn advance(&mut self) {
+        let mut periods: Vec<&Period> = self.periods.values().collect();
+        periods.sort_by_key(|period| period.from);
+        for period in periods {
+            if period.from <= self.until && period.until > self.until {
+                (self.until, self.is_down) = (period.until, false);
+            }
+        }
+    }
+
+    /// Counts the time until `end`, which no known pod covers. `started` is the earliest start of a current pod.
+    fn count_gap(&mut self, end: Timestamp, started: Option<Timestamp>) {
+        let earlier = || self.periods.values().filter(|period| period.from <= self.until);
+        let has_known_start = self.is_down
+            || (earlier().all(|period| period.has_ended) && earlier().any(|period| period.until == self.until));
+        let gap = end.duration_since(self.until);
+        let unobserved = started.map(|started| end.duration_since(started).min(gap));
+        let unknown =
+            if has_known_start { unobserved.filter(|time| *time > MAX_UNOBSERVED).unwrap_or_default() } else { gap };
+        self.down = self.down.saturating_add(gap.saturating_sub(unknown));
+        self.unknown = self.unknown.saturating_add(unknown);
+        self.until = end;
+    }
+
+    /// The figures so far, without the workload's name.
+    pub(super) fn record(&self) -> WorkloadDowntime {
+        WorkloadDowntime {
+            seconds: rounded_up(self.down),
+            unknown_seconds: rounded_up(self.unknown),
+            still_down: self.is_down,
+            counted_until: Some(Time::from(self.until)),
+            ..WorkloadDowntime::default()
+        }
+    }
+
+    /// The final figures. If the last step did not show the workload, the time since the last one that did is unknown.
+    pub(super) fn result(&self, now: Timestamp) -> WorkloadDowntime {
+        let mut result = WorkloadDowntime { counted_until: None, ..self.record() };
+        if !self.is_current {
+            let unobserved = rounded_up(now.duration_since(self.until)).max(1);
+            result.unknown_seconds = result.unknown_seconds.saturating_add(unobserved);
+        }
+        result
+    }
+}

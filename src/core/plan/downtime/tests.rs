@@ -1,0 +1,263 @@
+//! Measures Deployment `shop/web` through sequences of observations. Times are seconds since the start of the drain.
+
+use serde_json::{Value, json};
+
+use super::*;
+use crate::api::after;
+use crate::api::v1alpha1::{MaintenanceSpec, NodeStatus, WorkloadStatus};
+use crate::drain::{Eviction, EvictionQueue, EvictionResult};
+use crate::facts::{Observation, Source};
+
+fn at(second: i64) -> Timestamp {
+    after(crate::testing::now(), second)
+}
+
+fn known<S: Source>(documents: &[Value], second: i64) -> Listed<S> {
+    Observation::Known { value: documents.iter().map(S::item).collect(), at: at(second) }
+}
+
+/// A pod whose Ready condition has not changed since `since`. Names that start with `a` are on the target.
+fn pod(name: &str, is_ready: bool, since: i64) -> Value {
+    json!({
+        "metadata": {"name": name, "namespace": "shop", "uid": name, "labels": {"pod-template-hash": "7d"},
+            "ownerReferences": [{"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web-7d", "uid": "set", "controller": true}]},
+        "spec": {"nodeName": if name.starts_with('a') { "n1" } else { "n2" }},
+        "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": if is_ready { "True" } else { "False" },
+            "lastTransitionTime": at(since).to_string()}]},
+    })
+}
+
+fn ready(name: &str, since: i64) -> Value {
+    pod(name, true, since)
+}
+
+fn old(name: &str) -> Value {
+    ready(name, -1_000)
+}
+
+fn with_time(mut pod: Value, part: &str, field: &str, second: i64) -> Value {
+    pod[part][field] = json!(at(second).to_string());
+    pod
+}
+
+fn deleted(mut pod: Value, second: i64) -> Value {
+    pod["metadata"]["deletionGracePeriodSeconds"] = json!(30);
+    with_time(pod, "metadata", "deletionTimestamp", second + 30)
+}
+
+fn released(mut pod: Value) -> Value {
+    pod["metadata"]["labels"] = json!({"maint.dev/pod-template-hash": "7d"});
+    pod["metadata"]["ownerReferences"] = json!([]);
+    pod["metadata"]["generateName"] = json!("web-7d-");
+    pod
+}
+
+enum Event {
+    /// A step that reads all pods.
+    Read(i64, Vec<Value>),
+    /// A step that can read no pods.
+    Unreadable(i64),
+    Evicted(i64, &'static str),
+    NewLeader,
+    Commit,
+    Return(i64),
+}
+use Event::{Commit, Evicted, NewLeader, Read, Return, Unreadable};
+
+fn facts(second: i64, pods: &[Value]) -> Facts {
+    let node = json!({"metadata": {"name": "n1"}, "spec": {}, "status": {"nodeInfo": {"bootID": "b"}}});
+    let here: Vec<Value> = pods.iter().filter(|pod| pod["spec"]["nodeName"] == "n1").cloned().collect();
+    Facts {
+        nodes: known(&[node], second),
+        replica_sets: known(&[], second),
+        target_pods: known(&here, second),
+        workload_pods: known(pods, second),
+        ..Facts::default()
+    }
+}
+
+struct Measurement {
+    maintenance: Maintenance,
+    tracker: DowntimeTracker,
+    evictions: EvictionHistory,
+    now: i64,
+}
+
+impl Measurement {
+    fn new(workloads: &[&str], facts: &Facts) -> Self {
+        let workload = |name: &&str| WorkloadStatus {
+            kind: "Deployment".into(),
+            namespace: "shop".into(),
+            name: (*name).into(),
+            ready: 1,
+        };
+        let mut status = MaintenanceStatus {
+            phase: Phase::Draining.into(),
+            reboots: true,
+            node: Some(NodeStatus { boot_id_before: "b".into(), ..NodeStatus::default() }),
+            workloads: workloads.iter().map(workload).collect(),
+            ..MaintenanceStatus::default()
+        };
+        status.downtime = Some(initial(&status, facts, "n1", at(0)));
+        let mut maintenance = Maintenance::new("m", MaintenanceSpec { node_name: "n1".into(), ..Default::default() });
+        maintenance.status = Some(status);
+        Self { maintenance, tracker: DowntimeTracker::default(), evictions: EvictionHistory::default(), now: 0 }
+    }
+
+    fn status(&mut self) -> &mut MaintenanceStatus {
+        self.maintenance.status.get_or_insert_default()
+    }
+
+    fn step(&mut self, second: i64, facts: &Facts) {
+        self.now = second;
+        self.tracker.observe((&self.maintenance, 0), facts, &Settings::default(), &self.evictions, at(second));
+        let record = self.tracker.record();
+        self.status().downtime = record;
+    }
+
+    fn apply(&mut self, event: Event) {
+        match event {
+            Read(second, pods) => self.step(second, &facts(second, &pods)),
+            Unreadable(second) => self.step(second, &Facts::default()),
+            Evicted(second, uid) => {
+                let (namespace, name, queue) = ("shop".into(), uid.into(), EvictionQueue::Pod(uid.into()));
+                let eviction =
+                    Eviction { namespace, name, uid: uid.into(), grace_seconds: None, queue, basis: String::new() };
+                self.evictions.record(EvictionResult {
+                    eviction,
+                    response: EvictionResponse::Accepted,
+                    at: at(second),
+                });
+            }
+            NewLeader => (self.tracker, self.evictions) = Default::default(),
+            Commit => self.status().phase = Phase::Returning.into(),
+            Return(second) => self.status().returned_at = Some(at(second).into()),
+        }
+    }
+
+    fn summary(&self) -> String {
+        let summary = self.tracker.result(at(self.now)).and_then(|result| result.summary()).unwrap_or_default();
+        summary.trim_start_matches("time without a Ready pod: ").to_owned()
+    }
+}
+
+const NONE: &str = "no workload was down";
+
+#[test]
+fn time_is_counted_as_ready_down_or_unknown() {
+    let start = || Read(1, vec![old("a")]);
+    let gone = || Read(4, vec![deleted(old("a"), 2), pod("b", false, 2)]);
+    let back = || Read(100, vec![ready("b", 14)]);
+    let malformed = json!({"metadata": {"name": "x", "namespace": "shop"}, "spec": 1});
+    #[rustfmt::skip]
+    let rows: Vec<(&str, Vec<Event>, &str)> = vec![
+        ("from the deletion to the Ready condition", vec![start(), gone(), back()], "shop/web 12s"),
+        ("the evicted pod is never seen terminating", vec![start(), Evicted(2, "a"), back()], "shop/web 12s"),
+        ("the pod vanishes", vec![start(), back()], "shop/web unknown (at most 13s)"),
+        ("the pod fails before its eviction", vec![start(), Read(9, vec![deleted(pod("a", false, 3), 8)]), back()], "shop/web 11s"),
+        ("another replica stays Ready", vec![Read(1, vec![old("a"), old("c")]), Evicted(2, "a"), Read(900, vec![ready("b", 14), old("c")])], NONE),
+        ("the other replica was Ready again only later", vec![Read(1, vec![old("a"), old("c")]), Evicted(2, "a"), Read(900, vec![ready("b", 14), ready("c", 50)])], "shop/web unknown (at most 12s)"),
+        ("a surge", vec![start(), Read(20, vec![released(old("a")), pod("b", false, 2)]), Read(50, vec![released(old("a"))]), Evicted(51, "a"), Read(100, vec![ready("b", 51)])], NONE),
+        ("a replacement that is Ready within its first second", vec![start(), Evicted(2, "a"), Read(9, vec![with_time(ready("b", 2), "metadata", "creationTimestamp", 2)])], "shop/web 1s"),
+        ("a kubelet whose clock is behind", vec![start(), gone(), Read(9, vec![ready("b", -60)])], "shop/web 2s"),
+        ("a kubelet whose clock is ahead", vec![start(), gone(), Read(9, vec![ready("b", 60)]), Read(12, vec![ready("b", 60)])], "shop/web 7s"),
+        ("two outages", vec![start(), gone(), Read(20, vec![ready("b", 14)]), Read(30, vec![pod("b", false, 25)]), Read(40, vec![ready("b", 33)])], "shop/web 20s"),
+        ("still down at the end", vec![start(), gone(), Read(30, vec![pod("b", false, 2)])], "shop/web 28s and still down when last observed"),
+        ("a new leader during the outage", vec![start(), gone(), NewLeader, back()], "shop/web 12s"),
+        ("a new leader after the outage", vec![start(), gone(), back(), NewLeader, Read(200, vec![ready("b", 14)])], "shop/web 12s"),
+        ("a new leader that missed the eviction", vec![start(), Evicted(2, "a"), NewLeader, back()], "shop/web unknown (at most 13s)"),
+        ("a new leader while a replica stays Ready", vec![Read(1, vec![old("a"), old("c")]), NewLeader, Read(90, vec![old("c")])], NONE),
+        ("a started pod is not observed for long", vec![start(), gone(), Read(200, vec![with_time(ready("b", 150), "status", "startTime", 10)])], "shop/web 8s to 2m28s"),
+        ("the pods are unreadable at the end", vec![start(), Evicted(2, "a"), Unreadable(4)], "shop/web unknown (at most 2s)"),
+        ("a malformed pod at the end", vec![start(), Evicted(2, "a"), Read(6, vec![malformed])], "shop/web unknown (at most 4s)"),
+        ("the pods are unreadable in between", vec![start(), Unreadable(50), Read(99, vec![old("a")])], NONE),
+        ("a pod stays Ready through the reboot", vec![start(), Commit, Read(20, vec![old("a")]), Return(41), Read(50, vec![old("a")])], "shop/web unknown (at most 40s)"),
+        ("a pod goes down with the node", vec![start(), Commit, Read(51, vec![pod("a", false, 45)]), Return(70), Read(80, vec![ready("a", 76)])], "shop/web 25s to 1m15s"),
+    ];
+    for (row, events, expected) in rows {
+        let mut measurement = Measurement::new(&["web"], &Facts::default());
+        for event in events {
+            measurement.apply(event);
+        }
+        assert_eq!(measurement.summary(), expected, "{row}");
+    }
+}
+
+#[test]
+fn only_workloads_with_a_ready_pod_on_the_node_are_measured() {
+    let of = |name: &str, kind: &str, is_ready: bool| {
+        let mut pod = pod(name, is_ready, -1_000);
+        pod["spec"]["restartPolicy"] = json!(if kind == "Job" { "Never" } else { "Always" });
+        let owner = json!({"apiVersion": "apps/v1", "kind": kind, "name": name, "uid": name, "controller": true});
+        pod["metadata"]["ownerReferences"] = if kind.is_empty() { json!([]) } else { json!([owner]) };
+        pod
+    };
+    let set = |name: &str, ready: i64| {
+        json!({"metadata": {"name": name, "namespace": "shop"},
+            "spec": {"selector": {}, "template": {"spec": {"containers": []}}},
+            "status": {"desiredNumberScheduled": 3, "numberReady": ready}})
+    };
+    let pods = [
+        of("agent", "DaemonSet", true),
+        of("alone", "DaemonSet", true),
+        of("a-bare", "", true),
+        of("a-broken", "", false),
+        of("a-job", "Job", true),
+        of("b-bare", "", true),
+    ];
+    let before = Facts { daemon_sets: known(&[set("agent", 3), set("alone", 1)], 0), ..facts(0, &pods) };
+    let mut measurement = Measurement::new(&[], &before);
+    assert_eq!(measurement.tracker.sources(&measurement.maintenance), [SourceId::TargetPods].into());
+    measurement.apply(Read(1, pods.map(|pod| deleted(pod, 0)).to_vec()));
+    let down = "1s and still down when last observed";
+    assert_eq!(measurement.summary(), format!("shop/alone {down}, shop/a-bare {down}"));
+}
+
+#[test]
+fn other_pods_are_read_only_while_no_ready_pod_is_known_and_at_the_end() {
+    let mut measurement = Measurement::new(&["web"], &Facts::default());
+    let reads = |measurement: &Measurement| !measurement.tracker.sources(&measurement.maintenance).is_empty();
+    assert!(reads(&measurement));
+    let rows = [
+        (Read(1, vec![old("a")]), false),
+        (Read(3, vec![deleted(old("a"), 2)]), true),
+        (Commit, true),
+        (Read(20, vec![ready("b", 14)]), false),
+    ];
+    for (index, (event, expected)) in rows.into_iter().enumerate() {
+        measurement.apply(event);
+        assert_eq!(reads(&measurement), expected, "{index}");
+    }
+    measurement.status().phase = Phase::BackingOut.into();
+    assert!(reads(&measurement));
+}
+
+#[test]
+fn a_run_without_stored_figures_is_not_measured() {
+    let mut measurement = Measurement::new(&["web"], &Facts::default());
+    measurement.status().downtime = None;
+    measurement.apply(Read(1, vec![old("a")]));
+    assert!(measurement.tracker.sources(&measurement.maintenance).is_empty());
+    assert_eq!(measurement.tracker.result(at(1)), None);
+}
+
+#[test]
+fn a_list_without_the_namespace_shows_nothing() {
+    let mut settings = Settings::default();
+    settings.workloads.capacity_max_nodes = 0;
+    let mut measurement = Measurement::new(&["web"], &Facts::default());
+    let Measurement { maintenance, tracker, evictions, .. } = &mut measurement;
+    tracker.observe((maintenance, 0), &facts(9, &[]), &settings, evictions, at(9));
+    measurement.now = 9;
+    assert_eq!(measurement.summary(), "shop/web unknown (at most 9s)");
+}
+
+#[test]
+fn the_figures_are_bounded_and_count_what_they_omit() {
+    let names: Vec<String> = (0..300).map(|index| format!("web-{index}")).collect();
+    let mut measurement = Measurement::new(&names.iter().map(String::as_str).collect::<Vec<_>>(), &Facts::default());
+    measurement.apply(Read(5, Vec::new()));
+    let size = |figures: DowntimeStatus| (figures.workloads.len(), figures.workloads_left_out);
+    assert_eq!(measurement.tracker.record().map(size), Some((110, 190)));
+    assert_eq!(measurement.tracker.result(at(5)).map(size), Some((50, 250)));
+}
