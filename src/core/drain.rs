@@ -8,6 +8,7 @@
 //! not sent, except to operators that wait for one. A pod is not evicted if its state cannot be read or parsed.
 
 mod budgets;
+mod capacity;
 mod classify;
 mod dead_end;
 mod eviction;
@@ -25,6 +26,7 @@ mod release;
 mod returns;
 mod rules;
 mod servers;
+mod surge;
 mod triggers;
 mod view;
 mod wait;
@@ -38,6 +40,7 @@ mod model;
 mod testing;
 
 pub use budgets::{BudgetSummary, BudgetVerdict, EvictionCheck, Refusal};
+pub use capacity::{FreeCapacity, is_small_cluster};
 pub use classify::{Disposition, StayReason, UnevictableReason};
 pub use dead_end::{DeadEnd, PERMANENTLY_STUCK_SECONDS};
 pub use eviction::{Eviction, EvictionQueue, EvictionResponse, EvictionResult};
@@ -52,10 +55,11 @@ pub use obstacle::{Obstacle, ReplacementCheck};
 pub use operator::Operator;
 pub use pinning::{Destination, ReturnCause, is_only_node, is_pinned};
 pub use plan::{DrainPlan, PlannedPod, PlannedWave, StayingPod, UnevictablePod};
-pub use release::{LabelMove, Leftover};
+pub use release::{LEFTOVER_READS, LabelMove, Leftover, leftovers};
 pub use returns::{BudgetConflict, budget_conflict, cordon_cutoff, cutoff};
 pub use rules::{Treatment, TreatmentSource};
 pub use servers::{VolumeClient, remote_clients};
+pub use surge::{NoSurge, SURGE_READS, Surge, SurgeWait, surge_namespaces, surge_timeout, surging_workloads};
 pub use triggers::DrainTriggers;
 pub use view::{DrainInput, DrainView, PodEntry};
 pub use wait::{BlockedBy, WaitReason, WaitingPod};

@@ -282,6 +282,7 @@ pub fn sources_of(moment: Moment, settings: &Settings) -> BTreeSet<SourceId> {
         .iter()
         .filter(|gate| gate.applies_at(moment, settings) && gate.policy(settings) != Policy::Off)
         .flat_map(|gate| gate.reads_at(moment))
+        .chain(crate::drain::SURGE_READS.into_iter().filter(|_| moment == Moment::Start && settings.drain.has_surge()))
         .chain(settings.custom_at(moment).filter_map(|_| SourceId::custom_at(moment)))
         .collect()
 }

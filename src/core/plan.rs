@@ -10,7 +10,7 @@
 //!   timestamp. A `resume` outside Held and Verifying is acknowledged and ignored, so that it cannot take effect hours
 //!   later. `cancel --accept` applies only in Held, and while the run waits for a failed or external action.
 //! - *Halt.* An unreadable halt blocks every effect, also in BackingOut, and does not pause deadlines. After commit, a
-//!   halt also defers writes of the owner and `proven` annotations.
+//!   halt also defers writes of the owner and `proven` annotations. No halt keeps a released pod from being restored.
 //! - *Hold.* A hold, even an unreadable one, keeps the cordon during any rollback and under `cancel --accept`.
 //! - *Deletion.* Deleting a Maintenance after commit works like a cancel: it adds one warning, and the finalizer
 //!   retains the object.
@@ -85,6 +85,7 @@ mod sentinel;
 mod settle;
 mod stability;
 mod storage;
+mod surge;
 mod transitions;
 mod verify;
 mod waited;
@@ -235,6 +236,7 @@ pub fn step_with_forecast(input: &StepInput<'_>, expected: Option<&ExpectedRun>)
         run.keep_lock(node);
     }
     canary::clean_up(&mut run);
+    surge::restore(&mut run);
     hooks::delete_failed_jobs(&mut run);
     denial::report(&mut run);
     run.remind();

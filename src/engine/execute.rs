@@ -26,7 +26,7 @@ use kube::core::Request;
 use maint_core::api::names::{self, FIELD_MANAGER};
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use maint_core::config::Settings;
-use maint_core::drain::{Eviction, EvictionResponse};
+use maint_core::drain::{Eviction, EvictionResponse, LabelMove};
 use maint_core::mutant;
 use maint_core::plan::{Effect, FINALIZER};
 use maint_core::scheduling::steering::TaintChange;
@@ -129,6 +129,12 @@ pub fn creation(
     Ok((api::namespaced::<Pod>(pod.metadata.namespace.as_deref().unwrap_or_default()), json!(pod)))
 }
 
+/// Builds the patch that releases or restores a pod.
+fn label_request(change: &LabelMove) -> Result<ApiRequest, WriteError> {
+    let pods = api::namespaced::<Pod>(&change.namespace);
+    Ok(pods.patch(&change.name, &patch_as(FIELD_MANAGER), &Patch::Merge(change.patch()))?)
+}
+
 /// Builds the patch that adds or removes maint's finalizer.
 fn set_finalizer(maintenance: &Maintenance, present: bool) -> Result<ApiRequest, WriteError> {
     let mut finalizers = maintenance.metadata.finalizers.clone().unwrap_or_default();
@@ -188,6 +194,7 @@ impl<C: Calls> Fenced for KubeFenced<C> {
             Effect::RemoveFinalizer => self.remove(guard, set_finalizer(maintenance, false)?).await,
             // Evictions go through `evict`, so that no response is lost.
             Effect::Evict(_) => Err(WriteError::Invalid("evictions must be sent individually".to_owned())),
+            Effect::MoveLabel(change) => self.remove(guard, label_request(change)?).await,
             Effect::CreateActionPod { .. }
             | Effect::CreateSentinelPod { .. }
             | Effect::CreatePreflightPod { .. }

@@ -105,6 +105,12 @@ macro_rules! source_table {
         WorkloadPods = "workload-pods", workload_pods: Pod, WORKLOADS, FollowUp, Required;
         /// Pods in the namespaces of workloads whose replicas a drain counts. Read only during a drain.
         ReplicaPods = "replica-pods", replica_pods: Pod, REPLICAS, FollowUp, Never;
+        /// Deployments in the namespaces of the target's pods. Read only for pods that a rule asks to surge.
+        SurgeDeployments = "surge-deployments", surge_deployments: Deployment, OF_SURGES, FollowUp, Optional;
+        /// Services in the same namespaces.
+        SurgeServices = "surge-services", surge_services: Service, OF_SURGES, FollowUp, Optional;
+        /// EndpointSlices in the namespaces of the target's released pods.
+        SurgeEndpoints = "surge-endpoints", surge_endpoints: EndpointSlice, OF_SURGES, FollowUp, Never;
         /// Pods that maint has released from their ReplicaSets, on all nodes.
         ReleasedPods = "released-pods", released_pods: Pod, RELEASED, Direct, Never;
         /// Network agent pods (Cilium, Calico, flannel and others) on all nodes.

@@ -35,7 +35,7 @@ pub use check::{Acceptance, CheckStatus, ReportKind};
 pub use command::{OperatorCommand, Override};
 pub use dns::{DnsEvent, DnsStatus};
 pub use downtime::{DowntimeStatus, WorkloadDowntime};
-pub use drain::{DrainStatus, PodWait, RemainingPod};
+pub use drain::{DrainStatus, PodWait, RemainingPod, SurgeStatus};
 pub use explanation::Explanation;
 pub use hook::{HeldFrom, HookStage, HookState, HookStatus, HookStepStatus};
 pub use incident::{Incident, IncidentKind};
@@ -277,6 +277,9 @@ pub struct MaintenanceStatus {
     /// Progress of the drain.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub drain: Option<DrainStatus>,
+    /// The pods that the drain releases from their ReplicaSets, until each is evicted or restored.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub surges: Vec<SurgeStatus>,
     /// The workloads that had a Ready pod on the node when it was cordoned. Each must recover.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub workloads: Vec<WorkloadStatus>,

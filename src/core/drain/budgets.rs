@@ -7,7 +7,7 @@ use super::view::PodEntry;
 use crate::facts::{PodDisruptionBudget, PodPhase, UnhealthyPolicy};
 
 pub use summary::{BudgetSummary, BudgetVerdict};
-pub(super) use summary::{count_disruptions, exceeded_limit, is_static, summaries};
+pub(super) use summary::{count_disruptions, exceeded_limit, is_met_by_surge, is_static, summaries};
 
 /// The API server refuses evictions if `status.disruptedPods` has more entries than this (`MaxDisruptedPodSize`).
 const MAX_DISRUPTED_PODS: usize = 2000;

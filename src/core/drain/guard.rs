@@ -18,7 +18,7 @@ const FAILING_SECONDS: i64 = 600;
 const CRASHING_SECONDS: i64 = 300;
 
 /// The ReplicaSets of one Deployment count as one workload.
-fn is_same_workload(first: &Pod, other: &Pod) -> bool {
+pub(super) fn is_same_workload(first: &Pod, other: &Pod) -> bool {
     first.metadata.namespace == other.metadata.namespace
         && (first.controller == other.controller
             || first.deployment().is_some_and(|name| other.deployment() == Some(name)))

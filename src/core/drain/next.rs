@@ -14,6 +14,7 @@ use super::obstacle::unknown_claims;
 use super::operator::{Operator, database_cluster};
 use super::returns;
 use super::servers;
+use super::surge::{self, Surge, SurgeWait};
 use super::triggers::DrainTriggers;
 use super::view::{DrainView, PodEntry, StatefulSetLookup, current};
 use super::wait::{BlockedBy, WaitReason, WaitingPod};
@@ -43,7 +44,8 @@ pub struct DrainStep {
     pub triggers: DrainTriggers,
     /// When to re-evaluate even if nothing changes. `None` means that only a change can help.
     pub wake_at: Option<Timestamp>,
-    /// Set if no eviction can succeed, because a permission is missing or the request is invalid.
+    /// Set if no eviction can succeed, because a permission is missing or the request is invalid, or if one could
+    /// bypass a budget.
     pub fatal: Option<String>,
     /// The waits that only a user can end.
     pub dead_ends: Vec<DeadEnd>,
@@ -58,12 +60,15 @@ enum Eligibility<'v, 'a> {
 /// Decides which evictions to send now, what the other pods wait for, and when to re-evaluate.
 pub fn next_step(view: &DrainView<'_>, history: &EvictionHistory, now: Timestamp) -> DrainStep {
     let to_evict: Vec<&PodEntry<'_>> = view.to_evict().collect();
-    let mut found =
-        DrainStep { fatal: to_evict.iter().find_map(|entry| history.fatal(uid(entry))), ..DrainStep::default() };
+    let fatal = to_evict.iter().find_map(|entry| history.fatal(uid(entry))).or_else(|| surge::forbidden(view));
+    let mut found = DrainStep { fatal, ..DrainStep::default() };
     found.terminating = to_evict.iter().filter(|entry| entry.pod.is_terminating()).count();
     let states: Vec<Eligibility<'_, '_>> =
         to_evict.iter().map(|entry| eligibility(entry, view, history, now)).collect();
     let active_wave = current_wave(&to_evict, &states);
+    // Releases come first. Their replacements then get room, and a release that is denied has disrupted nothing.
+    let releases =
+        states.iter().any(|state| matches!(state, Eligibility::Waiting(WaitReason::Surge(SurgeWait::Release(_)))));
     let mut queues = Queues::new(view, history, now);
     let mut waits = Vec::new();
     for (entry, state) in to_evict.iter().zip(states) {
@@ -73,7 +78,7 @@ pub fn next_step(view: &DrainView<'_>, history: &EvictionHistory, now: Timestamp
                 let behind = active_wave.filter(|active_wave| entry.wave().is_some_and(|wave| wave > *active_wave));
                 match behind.or_else(|| first_client_wave(entry, &to_evict)) {
                     Some(first) => WaitReason::Wave { first },
-                    None if found.fatal.is_some() => WaitReason::Queued,
+                    None if found.fatal.is_some() || releases => WaitReason::Queued,
                     None => match queues.take(entry, &check) {
                         Ok(eviction) => {
                             found.send.push(eviction);
@@ -150,6 +155,9 @@ fn eligibility<'v, 'a>(
     if let Some(why) = history.pod_wait(uid(entry), view.pods_at, now) {
         return Eligibility::Waiting(why);
     }
+    if let Some(why) = surge::wait(view, entry, now) {
+        return Eligibility::Waiting(WaitReason::Surge(why));
+    }
     if let Some(why) = unknown_claims(pod, view.facts).or_else(|| outdated_claims(pod, view, now)) {
         return Eligibility::Waiting(WaitReason::ClaimsUnknown(why));
     }
@@ -172,6 +180,13 @@ fn eligibility<'v, 'a>(
             return Eligibility::Waiting(unscheduled(BlockedBy::Budget(budget.clone()), replacement, message));
         }
         return Eligibility::Waiting(WaitReason::Budget(why));
+    }
+    // A budget can allow too much while it counts a released pod, so that pod goes first.
+    let is_released = |other: &PodEntry<'_>| other.surge == Surge::Released && other.queue == entry.queue;
+    if let Some(budget) = entry.budgets.first().filter(|_| check == EvictionCheck::UsesBudget && !is_released(entry))
+        && view.to_evict().any(is_released)
+    {
+        return Eligibility::Waiting(WaitReason::Budget(Refusal::Spent(budget.metadata.full_name())));
     }
     let version = entry.budgets.first().map_or("", |budget| budget.metadata.resource_version.as_str());
     if let Some(why) = history.queue_wait(&entry.queue, version, now) {

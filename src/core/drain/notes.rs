@@ -86,7 +86,7 @@ pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
 
 fn downtime(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<NoteKind> {
     // An instance manager belongs to its node, and has no replacement.
-    if !entry.pod.is_recreated() || entry.pod.is_controlled_by("InstanceManager") {
+    if !entry.pod.is_recreated() || entry.pod.is_controlled_by("InstanceManager") || entry.surge.is_planned() {
         return None;
     }
     match view.destination(entry) {

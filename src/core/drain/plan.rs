@@ -80,6 +80,12 @@ pub struct PlannedPod {
     /// The other pods that the eviction waits for, as an explanation that follows the pod's name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub waits: Option<String>,
+    /// Whether its replacement starts on another node before it is evicted.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub surge: bool,
+    /// Why it does not although a rule asks for that, as an explanation that follows the pod's name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub no_surge: Option<String>,
 }
 
 /// A pod that stays.
@@ -233,6 +239,9 @@ fn planned(view: &DrainView<'_>, entry: &PodEntry<'_>) -> PlannedPod {
     let (uses_budget, held) = match check_eviction(entry) {
         EvictionCheck::Unrestricted | EvictionCheck::Unhealthy => (false, None),
         EvictionCheck::UsesBudget => (true, None),
+        EvictionCheck::Refused(_) if entry.budgets.iter().any(|budget| budgets::is_met_by_surge(budget, entry)) => {
+            (true, None)
+        }
         EvictionCheck::Refused(why) => (true, Some(format!("{}: {}", why.summary(), why.detail()))),
     };
     let last_replica =
@@ -248,6 +257,8 @@ fn planned(view: &DrainView<'_>, entry: &PodEntry<'_>) -> PlannedPod {
             .into_iter()
             .chain(last_replica)
             .reduce(|first, other| format!("{first}; it also {other}")),
+        surge: entry.surge.is_planned(),
+        no_surge: entry.surge.obstacle(),
     }
 }
 
@@ -265,7 +276,8 @@ fn estimate(view: &DrainView<'_>, entries: &[&PodEntry<'_>]) -> i64 {
         let queue = queues.entry(&entry.queue).or_insert((0, i64::MAX, 0));
         queue.0 += i64::from(at_once != i64::MAX);
         queue.1 = queue.1.min(at_once);
-        let delay = guard::predicted_wait(view, entry).map_or(0, |_| STARTUP_SECONDS);
+        let waits = entry.surge.is_planned() || guard::predicted_wait(view, entry).is_some();
+        let delay = if waits { STARTUP_SECONDS } else { 0 };
         queue.2 = queue.2.max(grace_of(entry).saturating_add(delay));
     }
     let of_lane = |&(counted, at_once, grace): &(i64, i64, i64)| {

@@ -1,13 +1,19 @@
 //! Releases a pod from its ReplicaSet, and decides what happens to a released pod that no drain needs.
 //!
 //! The value of `pod-template-hash` moves to a label of maint, so a released pod can be found and restored without any
-//! record (`runbooks/decisions`, "Surge").
+//! record (`runbooks/decisions/0035-surge.md`).
 
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::eviction::{Eviction, EvictionQueue};
 use crate::api::names::{LABEL_RELEASED, LABEL_TEMPLATE_HASH};
-use crate::facts::{Item, Listed, Pod, ReplicaSet};
+use crate::api::{Phase, SourceId};
+use crate::config::Settings;
+use crate::facts::{Facts, Item, Listed, Maintenance, Pod, ReplicaSet};
+
+/// The sources of [`leftovers`]. Read them after the pods, so that they show the run that released each.
+pub const LEFTOVER_READS: [SourceId; 3] = [SourceId::Maintenances, SourceId::ReplicaSets, SourceId::ConfigMaps];
 
 /// The only change that maint makes to a workload's pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -91,7 +97,8 @@ impl Leftover {
             let metadata = &set.metadata;
             metadata.namespace == namespace && metadata.name.ends_with(&suffix) && metadata.deletion_timestamp.is_none()
         };
-        let may_adopt = |item: &Item<ReplicaSet>| matches!(item, Item::Malformed(set) if set.object.namespace.as_ref().is_none_or(|other| *other == namespace));
+        let may_adopt =
+            |item: &Item<ReplicaSet>| matches!(item, Item::Malformed(set) if set.object.may_be_in(&namespace));
         if !pod.is_finished() {
             if replica_sets.valid().any(adopts) {
                 return Some(Self::Restore(restore));
@@ -103,4 +110,25 @@ impl Leftover {
         let queue = EvictionQueue::Pod(uid.clone());
         Some(Self::Evict(Eviction { namespace, name, uid, grace_seconds: None, queue, basis: String::new() }))
     }
+}
+
+/// Decides for the released pods that no run in flight is responsible for. During a halt, none is evicted.
+pub fn leftovers<'p>(
+    pods: &'p Listed<Pod>,
+    facts: &Facts,
+    settings: &Settings,
+    now: Timestamp,
+) -> Vec<(&'p Pod, Leftover)> {
+    let runs = &facts.maintenances;
+    if runs.known().is_none_or(|all| all.len() > runs.valid().count()) {
+        return Vec::new();
+    }
+    // A drain also takes over the pods that an earlier run has left on its node.
+    let surges = |run: &&Maintenance| run.in_flight() && (run.surges > 0 || run.phase == Phase::Draining);
+    let nodes: Vec<&String> = runs.valid().filter(surges).map(|run| &run.node_name).collect();
+    let may_evict = facts.halt(settings, now).is_ok_and(|halt| !halt.is_set());
+    let left = pods.valid().filter(|pod| pod.node_name.as_ref().is_none_or(|node| !nodes.contains(&node)));
+    left.filter_map(|pod| Some((pod, Leftover::of(pod, &facts.replica_sets)?)))
+        .filter(|(_, leftover)| may_evict || !matches!(leftover, Leftover::Evict(_)))
+        .collect()
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::eviction::EvictionQueue;
 use super::operator::{Operator, database_cluster};
+use super::surge::{self, Surge};
 use super::view::PodEntry;
 use super::wait::WaitReason;
 
@@ -35,6 +36,10 @@ pub struct DrainTriggers {
     pub claims: bool,
     /// Only Longhorn's budgets hold the drain, so its volumes show what it waits for.
     pub storage: bool,
+    /// A remaining pod may surge.
+    pub surge: bool,
+    /// A remaining pod is released, so its replacement must be read.
+    pub released: bool,
 }
 
 impl DrainTriggers {
@@ -52,6 +57,8 @@ impl DrainTriggers {
         for (entry, why) in waiting {
             let of_a_set = entry.pod.controller.as_ref().is_some_and(|owner| owner.kind == "StatefulSet");
             triggers.stateful_sets |= of_a_set || matches!(entry.queue, EvictionQueue::StatefulSet(_));
+            triggers.surge |= surge::is_candidate(entry.pod, &entry.treatment);
+            triggers.released |= entry.surge == Surge::Released;
             // An eviction that fails is sent again.
             if !entry.pod.is_terminating() {
                 triggers.replicas |= of_a_set || entry.pod.is_controlled_by("ReplicaSet");

@@ -12,6 +12,7 @@ use super::operator::Operator;
 use super::pinning::{ReturnCause, can_share_volumes, has_returned, is_only_node, is_pinned, may_use_host};
 use super::rules::Treatment;
 use super::servers::{self, VolumeClient};
+use super::surge::{self, Surge};
 use super::waves::Wave;
 use crate::api::Action;
 use crate::config::{Settings, Then};
@@ -87,6 +88,8 @@ pub struct PodEntry<'a> {
     pub dns: bool,
     /// The pods on the node that mount a volume from this one.
     pub clients: Vec<VolumeClient<'a>>,
+    /// Whether its replacement starts before its eviction.
+    pub surge: Surge,
 }
 
 impl PodEntry<'_> {
@@ -210,7 +213,12 @@ impl<'a> Workloads<'a> {
                 })
             }
             "ReplicaSet" => {
-                let set = self.replica_sets.as_ref()?.get(owner.uid.as_str()).copied()?;
+                let sets = self.replica_sets.as_ref()?;
+                let is_named = |set: &&&ReplicaSet| {
+                    set.metadata.name == owner.name && set.metadata.namespace == pod.metadata.namespace
+                };
+                let set = if pod.is_released() { sets.values().find(is_named) } else { sets.get(owner.uid.as_str()) };
+                let set = set.copied()?;
                 Some(Controller {
                     metadata: &set.metadata,
                     replicas: set.replicas,
@@ -375,6 +383,7 @@ impl<'a> DrainView<'a> {
                 guarded,
                 dns,
                 clients: Vec::new(),
+                surge: Surge::NotNeeded,
             });
         }
         servers::order(&mut entries, facts, input.node);
@@ -386,7 +395,7 @@ impl<'a> DrainView<'a> {
             |_| facts.unscheduled_pods.valid().filter(|pod| pod.unschedulable().is_some()).collect(),
         );
         let budgets_at = budgets.at;
-        Ok(Self {
+        let mut view = Self {
             node: input.node,
             entries,
             pods_at,
@@ -396,7 +405,9 @@ impl<'a> DrainView<'a> {
             facts,
             workloads,
             unscheduled,
-        })
+        };
+        surge::assess(&mut view, input);
+        Ok(view)
     }
 
     /// Returns the name and scheduler message of the first unschedulable pod, by name, with the same controller.

@@ -5,6 +5,7 @@ use jiff::Timestamp;
 
 use super::budgets::Refusal;
 use super::classify::UnevictableReason;
+use super::surge::SurgeWait;
 use super::waves::Wave;
 
 /// Maximum number of clients that a wait names.
@@ -99,6 +100,8 @@ pub enum WaitReason {
         /// All other replicas have been crashing for so long that the drain should give up.
         is_hopeless: bool,
     },
+    /// The pod's replacement starts first.
+    Surge(SurgeWait),
     /// Another DNS pod is being evicted.
     Dns,
     /// A replacement pod cannot be scheduled, so the budget or StatefulSet allows no further eviction.
@@ -138,7 +141,7 @@ pub enum WaitReason {
         /// When the eviction is retried.
         until: Timestamp,
     },
-    /// The limit of evictions per step has been reached.
+    /// The limit of evictions per step has been reached, or other pods are released first.
     Queued,
 }
 
@@ -193,6 +196,7 @@ impl WaitReason {
             }
             Self::Returned { .. } => "is on the node again after its eviction".to_owned(),
             Self::LastReplica { workload, .. } => format!("is the last Ready replica of {workload}"),
+            Self::Surge(wait) => wait.summary().to_owned(),
             Self::Dns => "waits for another DNS pod to leave".to_owned(),
             Self::Database { first } => format!("waits for database cluster {first}"),
             Self::Throttled { .. } => "is waiting because the API server is throttling requests".to_owned(),
@@ -221,6 +225,7 @@ impl WaitReason {
                 causes.join("; ")
             }
             Self::Budget(refusal) => refusal.detail(),
+            Self::Surge(wait) => wait.detail().to_owned(),
             Self::Refused { message, .. } | Self::Failed { message, .. } => message.trim_end_matches('.').to_owned(),
             Self::StatefulSet { why, .. }
             | Self::LastReplica { why, .. }

@@ -199,7 +199,7 @@ fn scale_up_remedy(pod: &Pod) -> Option<String> {
 
 fn workload_warnings(view: &DrainView<'_>) -> Vec<Warning> {
     let mut here: BTreeMap<(String, String), (&PodEntry<'_>, i64)> = BTreeMap::new();
-    for entry in view.to_evict() {
+    for entry in view.to_evict().filter(|entry| !entry.surge.is_planned()) {
         let Some(owner) = &entry.pod.controller else { continue };
         let name = format!("{} {}/{}", owner.kind, entry.pod.metadata.namespace, owner.name);
         here.entry((name, owner.uid.clone())).or_insert((entry, 0)).1 += 1;

@@ -30,7 +30,12 @@ pub fn lost_webhooks<'a>(view: &DrainView<'a>) -> Vec<LostWebhook<'a>> {
         let slices = view.facts.webhook_endpoints.valid();
         let own = slices.filter(|slice| slice.belongs_to(&webhook.namespace, &webhook.service));
         let ready = own.flat_map(|slice| &slice.endpoints).filter(|endpoint| endpoint.ready && !endpoint.terminating);
-        let nodes: BTreeSet<Option<&str>> = ready.map(|endpoint| endpoint.node_name.as_deref()).collect();
+        let surges =
+            |uid: &String| view.to_evict().any(|entry| entry.surge.is_planned() && entry.pod.metadata.uid == *uid);
+        // The replacement of a pod that surges is on another node.
+        let nodes: BTreeSet<Option<&str>> = ready
+            .map(|endpoint| endpoint.node_name.as_deref().filter(|_| !endpoint.target_uid.as_ref().is_some_and(surges)))
+            .collect();
         nodes == BTreeSet::from([Some(view.node)])
     };
     let describe = |webhook: &'a FailClosedWebhook| {

@@ -1,4 +1,4 @@
-//! Deployments in the DNS namespace: CoreDNS and its autoscaler.
+//! Deployments: CoreDNS and its autoscaler, and those whose pods may surge.
 
 use std::collections::BTreeMap;
 
@@ -24,6 +24,31 @@ pub struct Deployment {
     pub updated_replicas: i64,
     /// `status.readyReplicas`. The API omits zero.
     pub ready_replicas: i64,
+    /// `status.replicas`: the pods of all its templates.
+    pub current_replicas: i64,
+    /// Whether a rollout runs more pods than `replicas`: the strategy is `RollingUpdate` with a `maxSurge` above zero.
+    pub allows_surge: bool,
+    /// `spec.paused`
+    pub is_paused: bool,
+    /// `spec.minReadySeconds`
+    pub min_ready_seconds: i64,
+    /// `spec.progressDeadlineSeconds`
+    pub progress_deadline_seconds: Option<i64>,
+}
+
+impl Deployment {
+    /// The source for the Deployments whose pods may surge. [`crate::gates::follow_up`] narrows it.
+    pub const OF_SURGES: SourceSpec =
+        SourceSpec { id: SourceId::SurgeDeployments, namespaces: Namespaces::All, ..<Self as Source>::SPEC };
+}
+
+/// The defaults are `RollingUpdate` and 25%. A percentage is rounded up (apps/v1).
+fn allows_surge(spec: &Fields<'_>) -> Result<bool, Malformed> {
+    let Some(strategy) = spec.optional_object("strategy")? else { return Ok(true) };
+    let is_rolling = matches!(strategy.optional_str("type")?, None | Some("RollingUpdate"));
+    let Some(rolling) = strategy.optional_object("rollingUpdate")? else { return Ok(is_rolling) };
+    let is_positive = |text: String| text.trim_end_matches('%').parse::<i64>().is_ok_and(|number| number > 0);
+    Ok(rolling.optional_int_or_string("maxSurge")?.is_none_or(is_positive) && is_rolling)
 }
 
 impl Deployment {
@@ -66,6 +91,11 @@ impl Source for Deployment {
             observed_generation: status.optional_i64("observedGeneration")?,
             updated_replicas: status.optional_i64("updatedReplicas")?.unwrap_or(0),
             ready_replicas: status.optional_i64("readyReplicas")?.unwrap_or(0),
+            current_replicas: status.optional_i64("replicas")?.unwrap_or(0),
+            allows_surge: allows_surge(&spec)?,
+            is_paused: spec.optional_bool("paused")?.unwrap_or(false),
+            min_ready_seconds: spec.optional_i64("minReadySeconds")?.unwrap_or(0),
+            progress_deadline_seconds: spec.optional_i64("progressDeadlineSeconds")?,
         })
     }
 }

@@ -61,6 +61,8 @@ pub struct Maintenance {
     pub waits_since: Vec<((String, String, String), Timestamp)>,
     /// The namespaces of `status.workloads`.
     pub workload_namespaces: BTreeSet<String>,
+    /// The number of pods in `status.surges`.
+    pub surges: usize,
 }
 
 /// Reads the key and start time of a stored finding. An invalid one is skipped, because it only supplies a date.
@@ -172,6 +174,7 @@ impl Source for Maintenance {
                 .iter()
                 .map(|workload| workload.str("namespace").map(str::to_owned))
                 .collect::<Result<_, _>>()?,
+            surges: unfinished.and_then(|status| status.objects("surges").ok()).map_or(0, |pods| pods.len()),
             phase: phase.unwrap_or("Pending").into(),
             occurrence: occurrence.map(str::to_owned),
         })

@@ -35,6 +35,11 @@ impl PersistentVolume {
     /// The name of Longhorn's CSI driver.
     pub const LONGHORN_DRIVER: &'static str = "driver.longhorn.io";
 
+    /// Whether it is a `hostPath` volume, whose content differs from node to node.
+    pub const fn is_host_path(&self) -> bool {
+        self.is_file_share && self.csi_driver.is_none() && self.servers.is_empty()
+    }
+
     /// Whether the pod mounts this volume's claim.
     pub fn is_used_by(&self, pod: &Pod) -> bool {
         let Some((namespace, claim)) = &self.claim else { return false };

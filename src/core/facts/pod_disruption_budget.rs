@@ -60,6 +60,12 @@ impl PodDisruptionBudget {
         self.expected_pods > 0 && self.desired_healthy >= self.expected_pods
     }
 
+    /// Whether the spec forbids every eviction, however many pods there are.
+    pub fn forbids_evictions(&self) -> bool {
+        let is_zero = |most: &str| most.trim_end_matches('%').parse::<i64>() == Ok(0);
+        self.max_unavailable.as_deref().is_some_and(is_zero) || self.min_available.as_deref() == Some("100%")
+    }
+
     /// Whether `status.expectedPods` may include pods that never become healthy. With an integer `minAvailable`, it
     /// counts all selected pods, even finished ones (`getExpectedPodCount` in Kubernetes' `disruption.go`).
     #[must_use]

@@ -32,6 +32,8 @@ impl Service {
         SourceSpec { id: SourceId::WebhookServices, namespaces: Namespaces::All, ..<Self as Source>::SPEC };
     /// The source for the Services that may serve volumes.
     pub const OF_VOLUMES: SourceSpec = SourceSpec { id: SourceId::VolumeServices, ..Self::OF_WEBHOOKS };
+    /// The source for the Services that may select a pod that surges.
+    pub const OF_SURGES: SourceSpec = SourceSpec { id: SourceId::SurgeServices, ..Self::OF_WEBHOOKS };
 
     /// Whether the Service selects the pods in its namespace that have these labels.
     pub fn selects(&self, labels: &Labels) -> bool {

@@ -3,6 +3,7 @@
 //! Checks:
 //! - Two budgets on one pod block, as does a budget that never allows an eviction, or fewer than its pinned pods need.
 //!   Several pinned pods of a StatefulSet without a budget block too.
+//! - A budget does not block a pod that surges, unless it forbids all evictions.
 //! - A budget that is only exhausted right now warns, because the drain waits for it until its deadline. Budgets that
 //!   Longhorn, CloudNativePG and KubeVirt keep at zero by design are left to their own gates.
 //! - A budget blocks if it is used up by pods on other nodes that have been failing for ten minutes.
@@ -36,7 +37,7 @@ use super::support::reading::require_readable;
 use super::{Draft, GateInput, GateSpec, Options, spec_of};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 use crate::drain::{
-    BudgetSummary, BudgetVerdict, DrainPlan, DrainView, Operator, PodEntry, failing_sibling, is_failing,
+    BudgetSummary, BudgetVerdict, DrainPlan, DrainView, Operator, PodEntry, Surge, failing_sibling, is_failing,
 };
 use crate::facts::{Facts, Pod, PodDisruptionBudget};
 
@@ -175,6 +176,10 @@ fn require_related<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &D
         read_built_in(draft, SourceId::OtherPods, &input.facts.other_pods);
     } else if view.to_evict().any(|entry| entry.guarded) {
         require_readable(draft, SourceId::OtherPods, &input.facts.other_pods);
+    }
+    if view.to_evict().any(|entry| matches!(entry.surge, Surge::Unknown(_))) {
+        require_readable(draft, SourceId::SurgeDeployments, &input.facts.surge_deployments);
+        require_readable(draft, SourceId::SurgeServices, &input.facts.surge_services);
     }
     let mut queues = BTreeSet::new();
     if view.to_evict().any(|entry| !entry.pod.placement.claims.is_empty() && !queues.insert(&entry.queue)) {

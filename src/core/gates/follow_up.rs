@@ -8,7 +8,7 @@ use super::support::other_pods::{is_small_cluster, may_have_failing_replica, nee
 use super::support::storage::other_engine_images;
 use crate::api::{SourceId, names};
 use crate::config::Settings;
-use crate::drain::{is_only_node, is_pinned};
+use crate::drain::{is_only_node, is_pinned, surge_namespaces};
 use crate::facts::network::is_cilium;
 use crate::facts::{
     DaemonSet, EndpointSlice, Facts, FailClosedWebhook, MirrorPod, Node, Pod, PodSelector, VolumeServer,
@@ -25,6 +25,7 @@ pub const fn is_read_last(source: SourceId) -> bool {
 /// if no gate needs the source. The target's pods, the nodes, DaemonSets and webhooks must be read first.
 pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(String, String)> {
     let pods = || facts.target_pods.valid();
+    let released = || pods().filter(|pod| pod.is_released() && !pod.is_terminating());
     let everything = || BTreeSet::from([(String::new(), String::new())]);
     let control_plane = || {
         let (namespace, labels) = MirrorPod::CONTROL_PLANE_SELECTION;
@@ -96,9 +97,13 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
             // Concurrent drains also count the pods of StatefulSets.
             let members = pods().filter(|pod| settings.is_parallel() && pod.is_controlled_by("StatefulSet"));
             let guarded = crate::drain::guarded_namespaces(pods(), facts, settings);
-            let namespaces = guarded.chain(members.map(|pod| &pod.metadata.namespace));
+            let namespaces = guarded.chain(members.chain(released()).map(|pod| &pod.metadata.namespace));
             namespaces.map(|namespace| (namespace.clone(), String::new())).collect()
         }
+        SourceId::SurgeDeployments | SourceId::SurgeServices => {
+            surge_namespaces(facts, settings).map(|namespace| (namespace.clone(), String::new())).collect()
+        }
+        SourceId::SurgeEndpoints => released().map(|pod| (pod.metadata.namespace.clone(), String::new())).collect(),
         SourceId::DatabasePods => {
             settings.databases.iter().map(|database| (database.namespace.clone(), database.pods.to_string())).collect()
         }

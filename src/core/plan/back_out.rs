@@ -41,6 +41,10 @@ pub(super) fn step(run: &mut Run<'_>) {
         run.notify_if_closing_is_slow(MessageKind::Held, Severity::Critical, &what);
         return;
     }
+    if !run.status.surges.is_empty() {
+        // The released pods are restored first, at the end of this step.
+        return run.requeue_in(FAST_POLL_SECONDS);
+    }
     if is_paused_by_halt(run) {
         return run.requeue_in(POLL_SECONDS);
     }

@@ -4,7 +4,7 @@ use super::commands::Restriction;
 use super::drain::{self, DrainState};
 use super::run::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
 use super::storage::{self, Recheck};
-use super::{Effect, closing, failure, grant, hooks, kured_commit, preflight};
+use super::{Effect, closing, failure, grant, hooks, kured_commit, preflight, surge};
 use crate::api::v1alpha1::Intent;
 use crate::api::{
     Action, Finding, GateId, Lenient, Moment, Outcome, Owner, Phase, Reason, Status, Strategy, Time, after,
@@ -101,6 +101,7 @@ pub(super) fn draining(run: &mut Run<'_>) {
         DrainState::Unknown => run.requeue_in(FAST_POLL_SECONDS),
         // The next poll is already scheduled.
         DrainState::InProgress(next, awaits) => drain::evict(run, next, awaits),
+        DrainState::Surging(moves) => surge::move_labels(run, moves),
         DrainState::Impossible(outcome, why) => run.back_out(outcome, Phase::Failed, why),
     }
 }

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::Effect;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
+use super::{Effect, surge};
 use crate::api::v1alpha1::{DrainStatus, PodWait, RemainingPod};
 use crate::api::{Outcome, Phase, Policy, Time, after};
 use crate::drain::{
-    DeadEnd, DrainInput, DrainPlan, DrainStep, DrainTriggers, DrainView, Eviction, PodEntry, Refusal, WaitReason,
-    WaitingPod, Warning, WarningKind, cutoff, next_step,
+    DeadEnd, DrainInput, DrainPlan, DrainStep, DrainTriggers, DrainView, Eviction, LabelMove, PodEntry, Refusal,
+    WaitReason, WaitingPod, Warning, WarningKind, cutoff, next_step,
 };
 use crate::facts::Maintenance as Summary;
 use crate::mutant;
@@ -35,6 +35,8 @@ pub(super) enum DrainState {
     Empty,
     /// The evictions to send now, possibly none, and what the drain waits for.
     InProgress(Vec<Eviction>, DrainTriggers),
+    /// The pods to release or restore before any other is evicted. None while the intent is stored.
+    Surging(Vec<LabelMove>),
     /// The drain cannot finish, so the run backs out with this outcome and message.
     Impossible(Outcome, String),
 }
@@ -49,6 +51,7 @@ fn view<'a>(run: &Run<'a>) -> Result<DrainView<'a>, String> {
         now: run.input.now,
     };
     let mut view = DrainView::of(run.input.facts, &question, |pod| run.is_helper_pod(pod))?;
+    view.keep_surges(|pod| surge::is_announced(run, pod));
     // Gate `exclusive` handles unreadable Maintenances in every step.
     let (maintenances, now) = (&run.input.facts.maintenances, run.input.now);
     let started = run.status.step_started_at.as_ref().and_then(Time::instant);
@@ -110,6 +113,11 @@ pub(super) fn evaluate(run: &mut Run<'_>) -> DrainState {
     if let Some(at) = found.wake_at {
         run.wake_at = run.wake_at.min(at.max(run.input.now));
     }
+    if found.fatal.is_none()
+        && let Some(state) = surge::advance(run, &view, &found)
+    {
+        return state;
+    }
     let hopeless =
         found.waiting.iter().find(|pod| matches!(pod.why, WaitReason::LastReplica { is_hopeless: true, .. }));
     match (found.fatal, hopeless) {
@@ -160,8 +168,10 @@ pub(super) fn evict(run: &mut Run<'_>, next: Vec<Eviction>, awaits: DrainTrigger
 /// The poll interval. A watch reports deleted pods, but only polling shows eviction results and Ready replacements.
 fn poll_interval(waiting: &[WaitingPod], watched: bool) -> i64 {
     let any = |which: fn(&WaitReason) -> bool| waiting.iter().any(|pod| which(&pod.why));
-    let soon =
-        any(|why| why.is_evicting() || matches!(why, WaitReason::StatefulSet { .. } | WaitReason::LastReplica { .. }));
+    let soon = any(|why| {
+        why.is_evicting()
+            || matches!(why, WaitReason::StatefulSet { .. } | WaitReason::LastReplica { .. } | WaitReason::Surge(_))
+    });
     if soon || (!watched && any(WaitReason::is_leaving)) {
         FAST_POLL_SECONDS
     } else if waiting.iter().all(|pod| pod.why.is_leaving()) {

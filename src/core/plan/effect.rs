@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use super::HookAttempt;
 use crate::api::Owner;
 use crate::config::Settings;
-use crate::drain::Eviction;
+use crate::drain::{Eviction, LabelMove};
 
 /// One write to the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,6 +46,8 @@ pub enum Effect {
     },
     /// Evicts pods, each guarded by its uid.
     Evict(Vec<Eviction>),
+    /// Releases a pod from its ReplicaSet or restores it, guarded by its uid and resourceVersion.
+    MoveLabel(LabelMove),
     /// Creates the pod that runs the action. It is named after the Maintenance, so there can be only one.
     CreateActionPod {
         /// Name of the pod.
@@ -210,6 +212,8 @@ impl Effect {
             Self::Uncordon { .. } => "uncordon",
             Self::DropOwner { .. } => "drop-owner",
             Self::Evict(_) => "evict",
+            Self::MoveLabel(LabelMove { releases: true, .. }) => "release-pod",
+            Self::MoveLabel(LabelMove { releases: false, .. }) => "restore-pod",
             Self::CreateActionPod { .. } => "create-action-pod",
             Self::DeleteActionPod { .. } => "delete-action-pod",
             Self::CreateSentinelPod { wanted_on: Some(_), .. } => "create-sentinel",

@@ -76,7 +76,7 @@ impl ReadPolicy {
         if phase == Phase::Draining {
             // Everything that makes one eviction safe is read for it.
             fresh.extend([SourceId::PodDisruptionBudgets, SourceId::StatefulSets, SourceId::ReplicaPods]);
-            fresh.insert(SourceId::PersistentVolumeClaims);
+            fresh.extend([SourceId::PersistentVolumeClaims, SourceId::SurgeEndpoints]);
             let is_storage = |id: &SourceId| spec_of(*id).is_some_and(|spec| spec.group == "longhorn.io");
             fresh.extend(super::storage::sources(settings).filter(is_storage));
             fresh.extend(drain_order_source(settings));

@@ -5,8 +5,11 @@ use std::collections::BTreeSet;
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{Action, Moment, Outcome, Phase, SourceId};
 use crate::config::Settings;
-use crate::drain::DrainTriggers;
+use crate::drain::{DrainTriggers, SURGE_READS};
 use crate::gates;
+
+/// The sources that show whether the replacement of a released pod serves.
+const REPLACEMENT_READS: [SourceId; 2] = [SourceId::ReplicaPods, SourceId::SurgeEndpoints];
 
 /// The facts that the next step needs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -43,6 +46,9 @@ pub fn required_drain_facts(maintenance: &Maintenance, settings: &Settings, awai
     }
     if awaits.last_replica {
         sources.insert(SourceId::ReplicaPods);
+    }
+    if awaits.released {
+        sources.extend(REPLACEMENT_READS);
     }
     if let Some(runs) = super::reads::drain_order_source(settings).filter(|_| awaits.replicas) {
         sources.extend([runs, SourceId::ReplicaPods]);
@@ -112,6 +118,14 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
             // The previous step may have postponed the eviction of an instance manager until the volumes are read.
             sources.extend(super::storage::sources(settings));
         }
+    }
+    let has_surges = maintenance.status.as_ref().is_some_and(|status| !status.surges.is_empty());
+    if has_surges {
+        // Shows the pods to restore, and whether anything would adopt them.
+        sources.extend([SourceId::TargetPods, SourceId::ReplicaSets]);
+    }
+    if phase == Phase::Draining && awaits.map_or(has_surges || settings.drain.has_surge(), |awaits| awaits.surge) {
+        sources.extend(SURGE_READS.into_iter().chain(REPLACEMENT_READS));
     }
     if phase == Phase::BackingOut {
         // The result says which requests return.

@@ -32,6 +32,7 @@ mod roll;
 mod simulation;
 mod stability;
 mod storage;
+mod surge;
 mod table;
 mod windows;
 mod world;

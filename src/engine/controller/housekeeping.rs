@@ -1,23 +1,33 @@
-//! The monitor's writes that nothing waits for: node conditions, new requests and the removal of expired objects.
+//! The monitor's writes that nothing waits for: node conditions, new requests, released pods and the removal of
+//! expired objects.
 
 use std::time::Duration;
 
+use maint_core::api::SourceId;
 use maint_core::api::v1alpha1::MaintenanceReport;
-use maint_core::facts::Maintenance;
+use maint_core::config::Settings;
+use maint_core::drain::{EvictionResponse, LEFTOVER_READS, Leftover, leftovers};
+use maint_core::facts::{Maintenance, Pod};
 use maint_core::monitor::ConditionChange;
 
-use super::ReportContext;
 use super::reboot_requests::RequestCreator;
-use crate::execute::WriteError;
+use super::{Ports, ReportContext};
+use crate::execute::{Fenced, PodPresence, WriteError};
+use crate::ports::{Observe, Wanted};
+use crate::runtime::Instant;
 
 /// How long one poll may spend on the writes of each kind. The next poll continues.
 const TIME_LIMIT: Duration = Duration::from_secs(5);
+/// The least interval between two searches for released pods, which select from all pods of the cluster.
+const POD_INTERVAL: Duration = Duration::from_secs(20);
 
 /// Performs the writes, and warns only once about a failure that repeats.
 #[derive(Default)]
 pub(super) struct Housekeeping {
     /// The writes whose last attempt failed.
     failing: std::collections::BTreeSet<&'static str>,
+    /// When to look for released pods again.
+    pods_due: Option<Instant>,
     /// Creates the requests that are due.
     pub(super) requests: RequestCreator,
 }
@@ -37,6 +47,47 @@ impl Housekeeping {
             }
         }
         has_conflict
+    }
+
+    /// Restores or evicts the released pods that no run is responsible for. Reads nothing unless a rule sets `surge`.
+    pub(super) async fn restore_pods<O: Observe, F: Fenced, R>(
+        &mut self,
+        ports: &Ports<O, F, R>,
+        context: &ReportContext,
+        settings: &Settings,
+    ) {
+        let ReportContext { reports, guard, clock, .. } = context;
+        if !settings.drain.has_surge() || self.pods_due.is_some_and(|due| clock.instant() < due) {
+            return;
+        }
+        self.pods_due = Some(clock.instant() + POD_INTERVAL);
+        let wanted = |sources: &[SourceId]| Wanted { sources: sources.iter().copied().collect(), ..Wanted::default() };
+        let pods = Box::pin(ports.observe.observe(&wanted(&[SourceId::ReleasedPods]))).await.released_pods;
+        if pods.valid().all(Pod::is_terminating) {
+            return;
+        }
+        let facts = Box::pin(ports.observe.observe_around(&wanted(&LEFTOVER_READS))).await;
+        let (until, found) = (clock.instant() + TIME_LIMIT, leftovers(&pods, &facts, settings, clock.now()));
+        for (pod, leftover) in found.iter().take_while(|_| clock.instant() < until) {
+            let (what, result) = match leftover {
+                Leftover::Unknown => continue,
+                Leftover::Restore(change) => ("restore a released pod", reports.restore_pod(guard, change).await),
+                Leftover::Evict(eviction) => {
+                    let node = pod.node_name.as_deref().unwrap_or_default();
+                    let result = match ports.fenced.evict(guard, node, eviction, PodPresence::Present).await {
+                        Ok(EvictionResponse::Accepted | EvictionResponse::Gone) => Ok(()),
+                        Ok(other) => Err(WriteError::Refused(other.category().to_owned())),
+                        Err(error) => Err(error),
+                    };
+                    ("evict a released pod that no ReplicaSet would adopt", result)
+                }
+            };
+            if result.is_ok() {
+                tracing::info!(pod = pod.metadata.full_name(), "cleaned up a released pod");
+            }
+            // A budget or a webhook that refuses one pod must not keep the others released.
+            self.may_continue(what, result);
+        }
     }
 
     /// Deletes expired objects.

@@ -163,6 +163,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, 
         }
         let has_conflict = housekeeping.set_conditions(&self.context, &step.conditions).await;
         housekeeping.requests.update(&self.ports.maintenances, &self.context, &facts, settings).await;
+        Box::pin(housekeeping.restore_pods(&self.ports, &self.context, settings)).await;
         let mut expired = retention::expired_reports(&reports, settings, now);
         expired.extend(&step.expired);
         // A run that the breaker has not stored must stay.

@@ -413,6 +413,11 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
             match (effect.created_pod(), &result) {
                 (Some(pod), _) => self.count_rejection(pod, result.as_ref().err()),
                 (None, Err(error)) if error.is_policy_denial() => self.count_rejection(effect.as_str(), Some(error)),
+                (None, Err(error @ (WriteError::Forbidden(_) | WriteError::Refused(_) | WriteError::Invalid(_))))
+                    if matches!(effect, Effect::MoveLabel(_)) =>
+                {
+                    self.count_rejection(effect.as_str(), Some(error));
+                }
                 (None, Ok(())) => drop(self.rejection.take_if(|known| known.pod == effect.as_str())),
                 (None, Err(_)) => {}
             }

@@ -6,13 +6,14 @@ use kube::api::Patch;
 use kube::core::Request;
 use maint_core::api::names::FIELD_MANAGER;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, MaintenanceReportStatus};
+use maint_core::drain::LabelMove;
 use maint_core::facts::Metadata;
 use maint_core::history::thin_reports;
 use maint_core::monitor::{ConditionChange, VerifiedBoot};
 use maint_core::scheduling::requests::TriggerMarks;
 use serde_json::Value;
 
-use super::{Calls, KubeCalls, WriteError, decode, fenced, node, read_page, visit_pages};
+use super::{Calls, KubeCalls, WriteError, decode, fenced, label_request, node, read_page, visit_pages};
 use crate::client::api::{self, patch_as, post_as};
 use crate::leader::LeaseGuard;
 use crate::runtime::Clock;
@@ -82,6 +83,10 @@ pub trait Reports: Send + Sync {
         guard: &'a LeaseGuard,
         change: &'a ConditionChange,
     ) -> BoxFuture<'a, Result<(), WriteError>>;
+
+    /// Restores a released pod, guarded by its uid and resourceVersion.
+    fn restore_pod<'a>(&'a self, guard: &'a LeaseGuard, change: &'a LabelMove)
+    -> BoxFuture<'a, Result<(), WriteError>>;
 
     /// Deletes a finished Maintenance, guarded by its uid.
     fn delete_run<'a>(&'a self, guard: &'a LeaseGuard, run: &'a Metadata) -> BoxFuture<'a, Result<(), WriteError>>;
@@ -215,6 +220,14 @@ impl<C: Calls> Reports for KubeReports<C> {
                 api::all::<Node>().patch_subresource("status", &change.node, &patch_as(FIELD_MANAGER), &patch)?;
             fenced(&self.calls, guard, request).await.map(drop)
         })
+    }
+
+    fn restore_pod<'a>(
+        &'a self,
+        guard: &'a LeaseGuard,
+        change: &'a LabelMove,
+    ) -> BoxFuture<'a, Result<(), WriteError>> {
+        Box::pin(async move { fenced(&self.calls, guard, label_request(change)?).await.map(drop) })
     }
 
     fn delete_run<'a>(&'a self, guard: &'a LeaseGuard, run: &'a Metadata) -> BoxFuture<'a, Result<(), WriteError>> {

@@ -61,6 +61,20 @@ pub struct RemainingPod {
     pub wave: Option<String>,
 }
 
+/// A pod whose replacement starts before its eviction. The entry is stored before the pod is released from its
+/// ReplicaSet.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct SurgeStatus {
+    /// `namespace/name`
+    pub name: String,
+    /// The pod's UID.
+    pub uid: String,
+    /// Since when the drain has waited for the replacement, RFC 3339 UTC. Not set during a halt.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub since: Option<Time>,
+}
+
 impl DrainStatus {
     /// Each listed pod, with its line of `waiting`.
     pub fn remaining(&self) -> impl Iterator<Item = (RemainingPod, &str)> {

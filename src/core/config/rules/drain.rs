@@ -76,6 +76,9 @@ mod tests {
         let valid = "pods = \"app=a\"";
         let rows: &[(&str, String, Option<&str>)] = &[
             ("valid", valid.to_owned(), None),
+            ("surge for every pod", "surge = true".to_owned(), None),
+            ("surge and more for every pod", "surge = true\nforce = true".to_owned(), Some("f:2:8: ")),
+            ("surge without an eviction", format!("{valid}\nthen = \"skip\"\nsurge = true"), Some("f:4:8: ")),
             ("by namespace", "namespaces = [\"a\"]".to_owned(), None),
             ("every pod", String::new(), Some("f:2:8: `drain.rules[0].name` is `r`, a rule that selects every pod")),
             (

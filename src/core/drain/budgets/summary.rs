@@ -101,16 +101,34 @@ fn count_budgeted(entries: &[&PodEntry<'_>]) -> usize {
         .count()
 }
 
+/// Whether the pod's replacement gives the budget the disruption that its eviction needs.
+pub(in crate::drain) fn is_met_by_surge(budget: &PodDisruptionBudget, entry: &PodEntry<'_>) -> bool {
+    entry.surge.is_planned()
+        && !budget.forbids_evictions()
+        && budget.is_observed()
+        && budget.sync_failure().is_none()
+        && budget.current_healthy >= budget.desired_healthy
+}
+
 fn summarize(view: &DrainView<'_>, budget: &PodDisruptionBudget, entries: &[&PodEntry<'_>]) -> BudgetSummary {
+    let (surging, entries): (Vec<&PodEntry<'_>>, Vec<&PodEntry<'_>>) =
+        entries.iter().copied().partition(|entry| is_met_by_surge(budget, entry));
+    let entries = entries.as_slice();
     let pods = count_budgeted(entries);
     let operator = operator_of(budget, entries);
     let allowed = budget.disruptions_allowed;
-    let (verdict, why, advice) = if pods == 0 {
-        (BudgetVerdict::Free, "no pod on this node counts against it".to_owned(), String::new())
+    let (verdict, mut why, advice) = if pods == 0 {
+        let why = if surging.is_empty() { "no pod on this node counts against it" } else { "its pods surge" };
+        (BudgetVerdict::Free, why.to_owned(), String::new())
     } else {
         let expected = budget.expected_pods - count_leftovers(view, budget);
         pinned_verdict(view, budget, entries).unwrap_or_else(|| evaluate(budget, entries, operator, expected))
     };
+    if verdict == BudgetVerdict::Permanent
+        && let Some((pod, obstacle)) = entries.iter().find_map(|entry| Some((entry.pod, entry.surge.obstacle()?)))
+    {
+        why = format!("{why}; pod {} {obstacle}", pod.metadata.name);
+    }
     let rounds = match verdict {
         BudgetVerdict::Waves => i64::try_from(pods).ok().map(|pods| (pods - 1) / allowed.max(1) + 1),
         BudgetVerdict::Free => Some(0),

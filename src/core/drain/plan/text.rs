@@ -89,9 +89,11 @@ fn line(pod: &PlannedPod) -> String {
         (None, Some(budget)) => format!("{name} (grace {}, budget {budget})", crate::text::duration(pod.grace_seconds)),
         (None, None) => format!("{name} (grace {})", crate::text::duration(pod.grace_seconds)),
     };
-    match (&pod.waits, &pod.held) {
-        (None, _) => line,
-        (Some(waits), None) => format!("{line} {waits}"),
-        (Some(waits), Some(_)) => format!("{line}; it also {waits}"),
+    let surge = pod.surge.then_some("surges: its replacement starts first").or(pod.no_surge.as_deref());
+    let remarks: Vec<&str> = pod.waits.as_deref().into_iter().chain(surge).collect();
+    match (remarks.join("; it also ").as_str(), &pod.held) {
+        ("", _) => line,
+        (remarks, None) => format!("{line} {remarks}"),
+        (remarks, Some(_)) => format!("{line}; it also {remarks}"),
     }
 }

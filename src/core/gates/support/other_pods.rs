@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::config::Settings;
+pub(crate) use crate::drain::is_small_cluster;
 use crate::facts::{Facts, Pod, Resources};
 
 /// Returns a test of whether another pod of a pod's ReplicaSet may have been failing for minutes. A large cluster relies
@@ -12,11 +13,6 @@ pub(crate) fn may_have_failing_replica<'a>(facts: &'a Facts, settings: &Settings
     let ready = facts.replica_sets.valid().filter(|set| is_large && set.is_ready() && !set.metadata.uid.is_empty());
     let ready: BTreeSet<&str> = ready.map(|set| set.metadata.uid.as_str()).collect();
     move |pod: &Pod| pod.controller.as_ref().is_none_or(|owner| !ready.contains(owner.uid.as_str()))
-}
-
-/// Whether the cluster is small enough to list all of its pods.
-pub(crate) fn is_small_cluster(facts: &Facts, settings: &Settings) -> bool {
-    facts.nodes.known().is_some_and(|nodes| nodes.len() <= settings.workloads.capacity_max_nodes)
 }
 
 /// Whether a pod would be recreated on another node and may request resources there.

@@ -198,6 +198,7 @@ impl Scene {
         facts.own_pods = pods(SourceId::OwnPods);
         facts.workload_pods = pods(SourceId::WorkloadPods);
         facts.replica_pods = pods(SourceId::WorkloadPods);
+        facts.surge_endpoints = SceneReader(self).list(&crate::facts::EndpointSlice::OF_SURGES);
         let third = if self.cluster.server_down {
             Readiness::Unreachable { detail: "refused".into() }
         } else {

@@ -41,6 +41,8 @@ impl Focus {
         };
         let namespace = |pod: &Pod| vec![pod.metadata.namespace.clone()];
         focus.add(facts, |facts| &mut facts.pod_disruption_budgets, budget_keys, namespace);
+        focus.add(facts, |facts| &mut facts.surge_deployments, |one| vec![one.metadata.namespace.clone()], namespace);
+        focus.add(facts, |facts| &mut facts.surge_services, |one| vec![one.metadata.namespace.clone()], namespace);
         if is_for_drain(SourceId::ReplicaSets) {
             focus.add(facts, |facts| &mut facts.replica_sets, |set| identity(&set.metadata), controller);
         }

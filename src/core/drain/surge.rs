@@ -1,0 +1,331 @@
+//! Decides which pods surge: their replacement starts on another node before they are evicted.
+//!
+//! Only the pod of a Deployment with one replica needs that. With more replicas, [`super::guard`] keeps the last one.
+
+mod replacement;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+
+use super::capacity::{FreeCapacity, is_destination, is_small_cluster};
+use super::pinning::may_use_host;
+use super::rules::Treatment;
+use super::view::{DrainInput, DrainView, PodEntry, current};
+use crate::api::SourceId;
+use crate::api::names::{ANNOTATION_SURGE, LABEL_RELEASED, LABEL_TEMPLATE_HASH};
+use crate::config::Settings;
+use crate::facts::{
+    Constraints, Deployment, Facts, Item, Listed, Metadata, Pod, PodDisruptionBudget, Resources, Source, Taints,
+};
+
+pub use replacement::{SurgeWait, surge_timeout};
+pub(super) use replacement::{forbidden, wait};
+
+/// The sources that show whether a pod can surge.
+pub const SURGE_READS: [SourceId; 8] = [
+    SourceId::Nodes,
+    SourceId::TargetPods,
+    SourceId::PodDisruptionBudgets,
+    SourceId::PersistentVolumes,
+    SourceId::ReplicaSets,
+    SourceId::OtherPods,
+    SourceId::SurgeDeployments,
+    SourceId::SurgeServices,
+];
+
+/// The most pods of one node that surge. Each has an entry in the status of the run, whose size is limited.
+const MAX_SURGES: usize = 100;
+
+/// Whether a pod's replacement starts before its eviction.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Surge {
+    /// No rule asks for it, or the pod is not the only pod of a Deployment, or it is not Ready.
+    NotNeeded,
+    /// The drain releases the pod from its ReplicaSet.
+    Possible,
+    /// The pod has been released.
+    Released,
+    /// The pod is evicted without it.
+    Impossible(NoSurge),
+    /// It cannot be decided now, for this reason. The pod is not evicted meanwhile.
+    Unknown(String),
+}
+
+impl Surge {
+    /// Whether the pod is evicted only after its replacement serves.
+    pub const fn is_planned(&self) -> bool {
+        matches!(self, Self::Possible | Self::Released)
+    }
+
+    /// Why the pod does not surge although a rule asks for it, as an explanation that follows its name.
+    pub fn obstacle(&self) -> Option<String> {
+        match self {
+            Self::Impossible(why) => Some(format!("does not surge, because {why}")),
+            Self::Unknown(why) => Some(format!("may not surge: {why}")),
+            Self::NotNeeded | Self::Possible | Self::Released => None,
+        }
+    }
+}
+
+impl From<NoSurge> for Surge {
+    fn from(why: NoSurge) -> Self {
+        Self::Impossible(why)
+    }
+}
+
+/// Why a pod cannot surge.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum NoSurge {
+    /// The pod has the annotation.
+    #[error("it has the annotation {ANNOTATION_SURGE}: \"false\"")]
+    OptedOut,
+    /// The label that would hold the hash is in use.
+    #[error("it already has the label {LABEL_RELEASED}")]
+    Labelled,
+    /// Nothing would create a replacement.
+    #[error("its Deployment or ReplicaSet is deleted")]
+    Deleted,
+    /// The strategy is `Recreate`, or `maxSurge` is zero.
+    #[error("the strategy of its Deployment never runs two pods at once")]
+    Strategy,
+    /// The Deployment is paused.
+    #[error("its Deployment is paused")]
+    Paused,
+    /// The Deployment has pods of two templates, or is about to.
+    #[error("its Deployment is in a rollout")]
+    Rollout,
+    /// The volume of this claim is `ReadWriteOnce`, `ReadWriteOncePod` or a host path.
+    #[error("only one node can use its claim {0}")]
+    Volume(String),
+    /// It has a `hostPath` volume, a device or privileges.
+    #[error("it may use files or devices of its node")]
+    Host,
+    /// Its selectors, affinity, tolerations or volumes admit no other node.
+    #[error("it can run only on this node")]
+    Pinned,
+    /// The replacement could start on the cordoned node.
+    #[error("it tolerates the cordon")]
+    ToleratesCordon,
+    /// It has a required pod affinity on the host name.
+    #[error("it must share a node with other pods")]
+    Companions,
+    /// No Ready, schedulable node admits it and has the resources that it requests.
+    #[error("no other node has room for it")]
+    NoRoom,
+    /// This budget has `maxUnavailable: 0` or `minAvailable: 100%`.
+    #[error("budget {0} forbids all evictions")]
+    Forbidden(String),
+    /// This Service or budget would treat the released pod differently.
+    #[error("{0} selects pods by {LABEL_TEMPLATE_HASH}")]
+    SelectedByHash(String),
+    /// The limit of surges is reached.
+    #[error("{MAX_SURGES} other pods of the node do")]
+    TooMany,
+}
+
+/// Whether the pod may surge, as far as the pod itself shows.
+pub(super) fn is_candidate(pod: &Pod, treatment: &Treatment) -> bool {
+    !pod.is_terminating() && (pod.is_released() || (treatment.surge && pod.deployment().is_some()))
+}
+
+/// The namespaces of the target's pods that may surge. They can repeat.
+pub fn surge_namespaces<'a>(facts: &'a Facts, settings: &'a Settings) -> impl Iterator<Item = &'a String> {
+    let has_rule = settings.drain.has_surge();
+    let pods = facts.target_pods.valid().filter(move |pod| has_rule || pod.is_released());
+    pods.filter(|pod| is_candidate(pod, &Treatment::of(pod, &settings.drain))).map(|pod| &pod.metadata.namespace)
+}
+
+/// The Deployments whose pods would surge, as sorted `namespace/name`. The facts must cover [`SURGE_READS`] for all
+/// nodes, and must have been read with these settings.
+pub fn surging_workloads(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<String> {
+    let mut found = BTreeSet::new();
+    for node in facts.nodes.valid() {
+        let input = DrainInput { node: &node.metadata.name, settings, action: None, cutoff: None, now };
+        let Ok(view) = DrainView::of(facts, &input, |_| false) else { continue };
+        let pods = view.to_evict().filter(|entry| entry.surge.is_planned()).map(|entry| entry.pod);
+        found.extend(pods.filter_map(|pod| Some(format!("{}/{}", pod.metadata.namespace, pod.deployment()?))));
+    }
+    found.into_iter().collect()
+}
+
+/// The objects of a list that is current, and has no malformed object that may be in the pod's namespace.
+fn read<'a, T: Source>(
+    listed: &'a Listed<T>,
+    pod: &Pod,
+    now: Timestamp,
+) -> Result<impl Iterator<Item = &'a T> + use<'a, T>, String> {
+    let (items, _) =
+        current(listed, now, T::SPEC.max_age_seconds).map_err(|why| format!("cannot read {}s: {why}", T::SPEC.kind))?;
+    for item in items {
+        if let Item::Malformed(malformed) = item
+            && malformed.object.may_be_in(&pod.metadata.namespace)
+        {
+            return Err(malformed.to_string());
+        }
+    }
+    Ok(listed.valid())
+}
+
+fn deployment_of<'a>(pod: &Pod, facts: &'a Facts, now: Timestamp) -> Result<Option<&'a Deployment>, String> {
+    let (namespace, name) = (&pod.metadata.namespace, pod.deployment());
+    let mut all = read(&facts.surge_deployments, pod, now)?;
+    Ok(all.find(|found| found.metadata.namespace == *namespace && name == Some(found.metadata.name.as_str())))
+}
+
+/// The pod's metadata after it is released, or after it is restored if it is released now.
+fn with_moved_hash(pod: &Pod) -> Metadata {
+    let (from, to) =
+        if pod.is_released() { (LABEL_RELEASED, LABEL_TEMPLATE_HASH) } else { (LABEL_TEMPLATE_HASH, LABEL_RELEASED) };
+    let labels = pod.metadata.labels.entries().map(|(key, value)| (if key == from { to } else { key.as_str() }, value));
+    Metadata { labels: labels.collect(), ..pod.metadata.clone() }
+}
+
+/// Finds a budget that a surge would bypass. A released pod counts as healthy but not as expected, so the API server
+/// would allow an eviction even under a budget that forbids all.
+fn bypassed_budget(pod: &Pod, facts: &Facts) -> Option<NoSurge> {
+    let moved = with_moved_hash(pod);
+    facts.pod_disruption_budgets.valid().find_map(|budget: &PodDisruptionBudget| {
+        match (budget.covers(&pod.metadata), budget.covers(&moved)) {
+            (true, true) => budget.forbids_evictions().then(|| NoSurge::Forbidden(budget.metadata.full_name())),
+            (false, false) => None,
+            _ => Some(NoSurge::SelectedByHash(format!("budget {}", budget.metadata.full_name()))),
+        }
+    })
+}
+
+/// Decides for each pod of the view.
+pub(super) fn assess(view: &mut DrainView<'_>, input: &DrainInput<'_>) {
+    if !view.entries.iter().any(|entry| is_candidate(entry.pod, &entry.treatment)) {
+        return;
+    }
+    let decide = |entry: &PodEntry<'_>| decide(view, entry, input.now).unwrap_or_else(Surge::Unknown);
+    let mut found: Vec<Surge> = view.entries.iter().map(decide).collect();
+    check_room(view, input, &mut found);
+    let released = found.iter().filter(|surge| **surge == Surge::Released).count();
+    for surge in found.iter_mut().filter(|surge| **surge == Surge::Possible).skip(MAX_SURGES.saturating_sub(released)) {
+        *surge = NoSurge::TooMany.into();
+    }
+    for (entry, surge) in view.entries.iter_mut().zip(found) {
+        entry.surge = surge;
+    }
+}
+
+/// Checks everything but the requests. Fails with what is unknown.
+fn decide(view: &DrainView<'_>, entry: &PodEntry<'_>, now: Timestamp) -> Result<Surge, String> {
+    let (pod, facts) = (entry.pod, view.facts);
+    if !is_candidate(pod, &entry.treatment) {
+        return Ok(Surge::NotNeeded);
+    }
+    if pod.is_released() {
+        return Ok(Surge::Released);
+    }
+    let replicas = view.workloads.replicas(pod);
+    if !pod.is_ready() || entry.wave().is_none_or(|wave| wave.own) || replicas.is_some_and(|count| count != 1) {
+        return Ok(Surge::NotNeeded);
+    }
+    if let Some(why) = obstacle_of_pod(entry, facts) {
+        return Ok(why.into());
+    }
+    if !view.workloads.has_replica_sets() {
+        return Err("cannot read ReplicaSets".to_owned());
+    }
+    let deployment = deployment_of(pod, facts, now)?.filter(|found| found.metadata.deletion_timestamp.is_none());
+    let Some(deployment) = deployment.filter(|_| replicas.is_some()) else { return Ok(NoSurge::Deleted.into()) };
+    if deployment.replicas != 1 {
+        return Ok(Surge::NotNeeded);
+    }
+    if let Some(why) = obstacle_of_deployment(deployment)? {
+        return Ok(why.into());
+    }
+    if let Some(why) = &entry.budgets_unknown {
+        return Err(why.clone());
+    }
+    if facts.volumes_of(pod).count() < pod.placement.lasting_claims().count() {
+        return Err("cannot read the volumes of its claims".to_owned());
+    }
+    let (own, moved) = (&pod.metadata, with_moved_hash(pod));
+    let mut services = read(&facts.surge_services, pod, now)?.filter(|found| found.metadata.namespace == own.namespace);
+    if let Some(service) = services.find(|service| service.selects(&own.labels) != service.selects(&moved.labels)) {
+        return Ok(NoSurge::SelectedByHash(format!("Service {}", service.metadata.full_name())).into());
+    }
+    let constraints = Constraints::of(pod, facts);
+    let mut nodes = read(&facts.nodes, pod, now)?;
+    let is_admitted = nodes.any(|node| is_destination(node, view.node) && constraints.allow(node, Taints::All));
+    Ok(if is_admitted { Surge::Possible } else { NoSurge::NoRoom.into() })
+}
+
+fn obstacle_of_pod(entry: &PodEntry<'_>, facts: &Facts) -> Option<NoSurge> {
+    let pod = entry.pod;
+    let mut volumes = facts.volumes_of(pod).filter(|volume| volume.exclusive || volume.is_host_path());
+    if pod.metadata.annotations.get(ANNOTATION_SURGE).is_some_and(|value| value.eq_ignore_ascii_case("false")) {
+        Some(NoSurge::OptedOut)
+    } else if pod.metadata.labels.contains_key(LABEL_RELEASED) {
+        Some(NoSurge::Labelled)
+    } else if let Some((_, claim)) = volumes.find_map(|volume| volume.claim.as_ref()) {
+        Some(NoSurge::Volume(claim.clone()))
+    } else if may_use_host(pod) {
+        Some(NoSurge::Host)
+    } else if entry.pinned {
+        Some(NoSurge::Pinned)
+    } else if entry.returns.is_some() {
+        Some(NoSurge::ToleratesCordon)
+    } else if !pod.placement.companions.is_empty() {
+        Some(NoSurge::Companions)
+    } else {
+        bypassed_budget(pod, facts)
+    }
+}
+
+fn obstacle_of_deployment(deployment: &Deployment) -> Result<Option<NoSurge>, String> {
+    let generations = deployment.observed_generation.zip(deployment.metadata.generation);
+    if !deployment.allows_surge {
+        Ok(Some(NoSurge::Strategy))
+    } else if deployment.is_paused {
+        Ok(Some(NoSurge::Paused))
+    } else if generations.is_some_and(|(observed, latest)| observed < latest) {
+        Err("the status of its Deployment is not up to date yet".to_owned())
+    } else {
+        Ok((deployment.updated_replicas < deployment.current_replicas).then_some(NoSurge::Rollout))
+    }
+}
+
+/// Places the replacements together. Requests count only where gate `workloads` can count them too.
+fn check_room(view: &DrainView<'_>, input: &DrainInput<'_>, found: &mut [Surge]) {
+    let facts = view.facts;
+    let requests = |pod: &Pod| pod.requests.filter(|requests| *requests != Resources::default());
+    let possible = view.entries.iter().zip(found.iter()).filter(|(_, surge)| **surge == Surge::Possible);
+    let wanted: Vec<(&Pod, Resources)> =
+        possible.filter_map(|(entry, _)| Some((entry.pod, requests(entry.pod)?))).collect();
+    if wanted.is_empty() || !is_small_cluster(facts, input.settings) {
+        return;
+    }
+    let (left, result) = match current(&facts.other_pods, input.now, Pod::OTHERS.max_age_seconds) {
+        Err(why) => (wanted, Surge::Unknown(format!("cannot read the pods of other nodes: {why}"))),
+        Ok(_) => {
+            let empty = FreeCapacity::of(facts.nodes.valid(), view.node);
+            let Some(mut free) = empty.and_then(|free| free.without(facts.other_pods.valid())) else { return };
+            (free.place(wanted, facts), NoSurge::NoRoom.into())
+        }
+    };
+    for (entry, surge) in view.entries.iter().zip(found) {
+        if left.iter().any(|(pod, _)| std::ptr::eq(*pod, entry.pod)) {
+            surge.clone_from(&result);
+        }
+    }
+}
+
+impl DrainView<'_> {
+    /// Keeps the pods that a run has announced to surge from being evicted without it, unless they opt out.
+    pub fn keep_surges(&mut self, is_announced: impl Fn(&Pod) -> bool) {
+        for entry in self.entries.iter_mut().filter(|entry| is_announced(entry.pod)) {
+            if let Surge::Impossible(why) = &entry.surge
+                && *why != NoSurge::OptedOut
+            {
+                entry.surge = Surge::Unknown(why.to_string());
+            }
+        }
+    }
+}
