@@ -59,7 +59,7 @@ impl DrainSettings {
     /// Appends the rule that the chart's `surge.enabled` appends: `surge` for every pod that no other rule selects.
     pub fn enable_surge(&mut self) {
         self.rules.push(DrainRule {
-            name: "surge".to_owned(),
+            name: "surge-all".to_owned(),
             namespaces: Vec::new(),
             pods: PodSelection::default(),
             then: Then::Evict,
