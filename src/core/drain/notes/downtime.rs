@@ -123,7 +123,7 @@ fn down_until(view: &DrainView<'_>, entry: &PodEntry<'_>, evicts: bool, reboots:
             || is_replaceable(view, entry)
             || entry.budgets.iter().any(|budget| budget.desired_healthy > 0));
     match view.destination(entry) {
-        Destination::OtherNode if waits_for_replica => None,
+        Destination::OtherNode if waits_for_replica || entry.surge.is_planned() => None,
         Destination::OtherNode => Some(DownUntil::Replaced),
         Destination::SameNode => Some(DownUntil::NodeReturns),
         Destination::NoNode => Some(DownUntil::Repaired),

@@ -6,7 +6,7 @@ use super::surging_workloads;
 use crate::api::after;
 use crate::config::Settings;
 use crate::drain::testing::{Cluster, budget_document, merge, now, pod_document, settings, with_view, workload};
-use crate::drain::{DrainPlan, EvictionHistory, LabelMove, Leftover, leftovers, next_step};
+use crate::drain::{DrainPlan, EvictionHistory, LabelMove, Leftover, expected_downtime, leftovers, next_step};
 use crate::facts::{Facts, Listed, Observation, Source};
 
 /// Deployment `shop/web`, whose only pod is on `n1`.
@@ -185,6 +185,8 @@ fn plan_says_which_pods_surge_and_why_others_do_not() {
         let plan = world.plan();
         assert!(plan.contains(expected), "{row}: {plan}");
         assert!(*expected != SURGES || !plan.contains("briefly down"), "{row}: {plan}");
+        let down = with_view(&world.facts(), &world.settings, now(), |view| expected_downtime(view, true, true));
+        assert!(*expected != SURGES || down.is_empty(), "{row}: {down:?}");
         let gains = surging_workloads(&world.facts(), &world.settings, now());
         assert_eq!(gains == ["shop/web"], *expected == SURGES, "{row}");
     }
