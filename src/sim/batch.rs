@@ -81,7 +81,7 @@ fn outcome<E>(
 ) -> Outcome {
     let steps = &result.history.steps;
     let timeline = (with_details || !failures.is_empty())
-        .then(|| format!("{}\n{}", details(&result), last_steps(steps, &failures)));
+        .then(|| format!("{}{}\n{}", switches(case), details(&result), last_steps(steps, &failures)));
     Outcome {
         case: case.clone(),
         ends,
@@ -92,6 +92,12 @@ fn outcome<E>(
         hits: result.kinds,
         details: timeline.unwrap_or_default(),
     }
+}
+
+/// A line for each switch that is on.
+fn switches(case: &SimulationCase) -> String {
+    let surge = case.surge.map(|surge| format!("with {surge:?}\n")).unwrap_or_default();
+    surge + if case.steers { "with steering\n" } else { "" }
 }
 
 /// The same for a year, which keeps its history only where a check failed.

@@ -10,7 +10,7 @@ use crate::scenarios::inject::workloads::{WorkloadFault, distinct};
 use crate::scenarios::kured::Chaos;
 use crate::scenarios::round::Shape;
 use crate::scenarios::year::Site;
-use crate::scenarios::{Plan, SCENARIOS, Scenario};
+use crate::scenarios::{Plan, SCENARIOS, Scenario, Surge};
 
 /// The probability, per thousand, that an applicable fault kind is enabled.
 const SWARM: u32 = 330;
@@ -18,6 +18,8 @@ const SWARM: u32 = 330;
 const SWARM_ENDLESS: u32 = 60;
 /// The probability for each condition. Conditions are many and long, and half of the simulations should have none.
 const SWARM_CONDITION: u32 = 80;
+/// The probability that `surge` is enabled, and that `steer` is.
+const SWITCH: u32 = 250;
 /// Scenarios that support drain faults. Repeated entries are picked more often.
 const DRAINED: &[&str] = &["drain", "drain", "drain", "back-out", "cancelled", "halted", "command", "on-hold"];
 
@@ -32,6 +34,10 @@ pub struct SimulationCase {
     pub scenario: &'static str,
     /// The enabled fault kinds.
     pub kinds: BTreeSet<FaultKind>,
+    /// The surges, if they are enabled.
+    pub surge: Option<Surge>,
+    /// Whether replacements are steered.
+    pub steers: bool,
 }
 
 impl SimulationCase {
@@ -61,7 +67,11 @@ impl SimulationCase {
             Family::Year => FaultKind::ALL.iter().copied().filter(|kind| kind.families().contains(&family)).collect(),
             _ => swarm(family, &mut random),
         };
-        Self { seed, family, scenario: scenario.unwrap_or(family.name()), kinds }
+        // The switches have their own sequence, so that they shift no other choice.
+        let mut random = Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x0050_26e5);
+        let [surges, steers] = [SWITCH; 2].map(|often| family != Family::Year && random.chance(often));
+        let surge = surges.then(|| Surge::random(&mut random, family == Family::Drains));
+        Self { seed, family, scenario: scenario.unwrap_or(family.name()), kinds, surge, steers }
     }
 
     /// The same case without one fault kind.
@@ -113,15 +123,16 @@ impl SimulationCase {
         Plan { chances, events, ..self.base_plan() }
     }
 
-    /// A plan with only the seed and the conditions.
+    /// A plan with only the seed, the conditions and the switches.
     fn base_plan(&self) -> Plan {
         let conditions = self.kinds.iter().copied().filter(|kind| kind.is_condition_of(self.family)).collect();
-        Plan { seed: self.seed, conditions, ..Plan::default() }
+        Plan { seed: self.seed, conditions, surge: self.surge, steers: self.steers, ..Plan::default() }
     }
 
     /// The faults of a simulation with kured.
     pub(super) fn chaos(&self) -> Chaos {
-        Chaos::of(self.seed).only(&self.kinds)
+        let chaos = Chaos::of(self.seed).only(&self.kinds);
+        Chaos { plan: Plan { surge: self.surge, steers: self.steers, ..chaos.plan }, ..chaos }
     }
 }
 
