@@ -87,6 +87,9 @@ mutants! {
     EvictsLastReplica, "evicts-last-replica", "the last Ready replica of a workload is evicted without waiting";
     OverlooksOtherDrain, "overlooks-other-drain", "a drain counts the replica of a run that it last saw in Cordoning";
     AsksAgainAtOnce, "asks-again-at-once", "a refused eviction is retried immediately";
+    SkipsReplacement, "skips-replacement", "a released pod is evicted without waiting for its replacement";
+    KeepsPodsReleased, "keeps-pods-released", "a released pod is never restored";
+    LeavesTheTaint, "leaves-the-taint", "the taint that steers pods is never removed";
     // After commit.
     RedTunnelPasses, "red-tunnel-passes", "a broken path does not keep the node cordoned";
     ToleratesLostPaths, "tolerates-lost-paths", "a path that a rebooted server has lost counts as a failed worker";

@@ -89,6 +89,7 @@ pub enum Leftover {
 impl Leftover {
     /// Decides for a pod. `None` if it is not released, or is terminating.
     pub fn of(pod: &Pod, replica_sets: &Listed<ReplicaSet>) -> Option<Self> {
+        crate::mutant!(KeepsPodsReleased => return None);
         let restore = LabelMove::restore(pod).filter(|_| !pod.is_terminating())?;
         let LabelMove { namespace, name, uid, hash, .. } = restore.clone();
         // ReplicaSets with the same hash have the same template, so any of them would select the pod.

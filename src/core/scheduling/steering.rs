@@ -44,6 +44,7 @@ pub struct TaintChange {
 impl TaintChange {
     /// Removes maint's taint and keeps all others. `None` if the node does not have it.
     pub fn remove(node: &Node) -> Option<Self> {
+        crate::mutant!(LeavesTheTaint => return None);
         let others = node.taints.iter().filter(|taint| !taint.is_reboot_pending());
         has_taint(node).then(|| Self::of(node, others.cloned().collect()))
     }

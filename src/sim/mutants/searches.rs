@@ -60,6 +60,9 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::AsksAgainAtOnce, Plain("webhook-refuses-always"), 1),
     search(Mutant::EvictsLastReplica, Sweep(Family::Drains), 1),
     search(Mutant::OverlooksOtherDrain, Plain("last-two-replicas"), 1),
+    search(Mutant::SkipsReplacement, Plain("surge"), 1),
+    search(Mutant::KeepsPodsReleased, Plain("surge-halted-and-cancelled"), 1),
+    search(Mutant::LeavesTheTaint, Sweep(Family::Kured), 1),
     // After commit.
     search(Mutant::RedTunnelPasses, Plain("held"), 1),
     search(Mutant::ToleratesLostPaths, Plain("server-loses-worker"), 1),

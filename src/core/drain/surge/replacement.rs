@@ -76,6 +76,7 @@ pub(in crate::drain) fn wait(view: &DrainView<'_>, entry: &PodEntry<'_>, now: Ti
 
 /// Fails with the reason why no replacement serves. After a rollout, it belongs to another ReplicaSet.
 fn check(view: &DrainView<'_>, pod: &Pod, now: Timestamp) -> Result<Option<SurgeWait>, String> {
+    crate::mutant!(SkipsReplacement => return Ok(None));
     let facts = view.facts;
     let sets: Vec<&ReplicaSet> = read(&facts.replica_sets, pod, now)?.filter(|set| creates_pods(set, pod)).collect();
     if sets.is_empty() {
