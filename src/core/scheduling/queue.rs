@@ -19,7 +19,6 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-pub use self::parallel::keeps_order;
 use crate::api::{GateId, Phase, Reason, Trigger, after};
 use crate::config::Settings;
 use crate::facts::{Facts, Maintenance};

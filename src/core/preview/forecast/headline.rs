@@ -9,7 +9,6 @@ use crate::api::{Phase, Reason, Status};
 use crate::config::{Scope, Zone};
 use crate::preview::need::kured_silent_until;
 use crate::preview::{Input, NightWindow, Obstacle};
-use crate::scheduling::queue::keeps_order;
 use crate::text::{list, plural};
 use crate::windows::local_time;
 
@@ -112,8 +111,10 @@ pub(super) fn of(
         format!("{} {}.", list(names, MAX_NAMED), plural(names.len(), one, many))
     });
     let waiting = nodes.iter().filter(|node| node.expected != Expectation::NotNeeded).count();
-    let starts = nodes.iter().any(|node| node.expected == Expectation::Starts);
-    let order = (starts && !keeps_order(input.settings, waiting)).then(|| "The order in a zone can differ.".to_owned());
+    let queue = input.queue();
+    let may_differ =
+        |node: &NodeForecast| node.expected == Expectation::Starts && !queue.keeps_order(&node.node, waiting);
+    let order = nodes.iter().any(may_differ).then(|| "The order in a zone can differ.".to_owned());
     let sentences: Vec<String> =
         lead.map(str::to_owned).into_iter().chain(sentences).chain(order).chain(kured).collect();
     let status = groups.keys().map(|fate| fate.words().0).max().unwrap_or(Status::Pass);

@@ -10,7 +10,6 @@ use jiff::Timestamp;
 
 use super::{Queue, Usage, Wait};
 use crate::api::{Phase, Reason, after};
-use crate::config::Settings;
 use crate::facts::Maintenance;
 use crate::scheduling::fleet::{CanaryNode, Order, Topology};
 use crate::windows::{Open, WindowState};
@@ -88,9 +87,14 @@ pub(super) fn wait(queue: &Queue<'_>, own: &Maintenance, passing_since: Option<T
     })
 }
 
-/// Whether this many waiting requests are certain to start in the order that the forecast shows.
-pub fn keeps_order(settings: &Settings, requests: usize) -> bool {
-    !settings.is_parallel() || requests <= ORDERED_REQUESTS
+impl Queue<'_> {
+    /// Whether the node is certain to keep its place among this many waiting requests. Under a limit per window it
+    /// always does, because the order decides which nodes reboot at all.
+    pub fn keeps_order(&self, node: &str, requests: usize) -> bool {
+        !self.settings.is_parallel()
+            || requests <= ORDERED_REQUESTS
+            || self.fleet.nodes_per_window(self.fleet.topology(node).pool).is_some()
+    }
 }
 
 fn waits_in_queue(request: &Maintenance) -> bool {
@@ -109,11 +113,8 @@ impl<'q, 'a> View<'q, 'a> {
             let changed_at = soaked.fold(open.occurrence.starts_at, Timestamp::max);
             groups.insert(pool.map(|pool| pool.name.as_str()), Group { open, changed_at });
         }
-        let (topology, waiting) = (fleet.topology(&own.node_name), queue.unattended().count());
-        // Under a limit per window, the order decides which nodes reboot at all.
-        let limit = fleet.nodes_per_window(topology.pool).and_then(|limit| usize::try_from(limit).ok());
-        let is_ordered = keeps_order(settings, waiting) || limit.is_some_and(|limit| limit < waiting);
-        Self { queue, own, topology, passing_since, groups, is_ordered }
+        let is_ordered = queue.keeps_order(&own.node_name, queue.unattended().count());
+        Self { queue, own, topology: fleet.topology(&own.node_name), passing_since, groups, is_ordered }
     }
 
     /// Whether less than this time has passed since the group changed or this request's gates started to pass.
