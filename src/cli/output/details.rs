@@ -65,7 +65,7 @@ pub fn verdict(maintenance: &Maintenance, style: Style, now: Timestamp) -> Strin
     let line = line(maintenance, explanation.as_ref(), now);
     let mut text = format!("{} {}", style.mark(status), style.status(status, &line));
     // The message of a successful run contains the downtime.
-    let has_failed = matches!(maintenance.phase(), Phase::Held | Phase::Failed | Phase::Cancelled);
+    let has_failed = matches!(maintenance.phase(), Phase::Failed | Phase::Cancelled);
     let downtime =
         maintenance.status.as_ref().filter(|_| has_failed).and_then(|status| status.downtime.as_ref()?.summary());
     for part in explanation.iter().flat_map(Explanation::lines).chain(downtime) {

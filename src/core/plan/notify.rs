@@ -151,7 +151,7 @@ impl Run<'_> {
         Notification::new(kind, severity, explanation.headline.clone())
             .explained(explanation)
             .lines(self.dns_outage())
-            .downtime(self.status.downtime.as_ref())
+            .downtime(self.status.downtime.as_ref().filter(|downtime| downtime.complete))
             .line(details)
             .reason(self.cause())
             .needs_action(step.required)
