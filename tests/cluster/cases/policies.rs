@@ -216,6 +216,13 @@ async fn bound_the_service(cluster: Arc<Cluster>) -> Result<()> {
         wait::until(LOADED, what, || async { try_all(&service, &attempts).await.map(Some) }).await?;
         try_as_others(&admin).await?;
     }
+    // The chart's pre-delete hook shares the permission to patch pods, and so its policy.
+    let token = cluster.kubeconfig_for(NAMESPACE, "maint-uninstall").await?;
+    let hook = Client::for_context(&token, Some("server-3"), "the-hook").await?;
+    let mut of_pods = attempts("other-images", true, &maintenance)?;
+    of_pods.retain(|attempt| attempt.request.starts_with("PATCH /api/v1/namespaces/case-tenant/pods/"));
+    ensure!(!of_pods.is_empty(), "writes.yaml patches no pod");
+    wait::until(LOADED, "the policy of the hook", || async { try_all(&hook, &of_pods).await.map(Some) }).await?;
     // The role alone allows all of it.
     run(&cluster, Command::new(cluster.kubectl()), &["delete", "validatingadmissionpolicybindings", "--all"]).await?;
     let mut attempts = attempts("other-images", true, &maintenance)?;
