@@ -13,4 +13,4 @@ end_broken_night maint
 # The held run would stop the window for the next case.
 wait_for_phase "$(<"$STATE/broken")" Succeeded
 kubectl delete maintenances --all
-kubectl delete namespace night
+remove_workloads

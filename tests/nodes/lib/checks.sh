@@ -101,8 +101,9 @@ leader_node() {
   kubectl -n "$NAMESPACE" get pod "${holder%_*}" -o 'jsonpath={.spec.nodeName}'
 }
 
+# use_default_waits [SED_SCRIPT [HELM_FLAG...]]
 use_default_waits() {
-  reconfigure '/^\[run\]/,/^$/d; /^\[monitor\]/,/^$/d; /^\[canary\]/,/^$/d' --set canary.enabled=false
+  reconfigure '/^\[run\]/,/^$/d; /^\[monitor\]/,/^$/d; /^\[canary\]/,/^$/d; '"${1:-}" --set canary.enabled=false "${@:2}"
   wait_until 240 is_clear
 }
 

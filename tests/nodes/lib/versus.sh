@@ -3,12 +3,25 @@
 # A broken night has no end, so both sides are observed for this long.
 readonly BROKEN_NIGHT_SECONDS=240
 
-declare -rA VERSUS_TARGETS=([versus.pair.down_seconds]=0 [versus.broken.write.down_seconds]=5 [versus.ratio]=1.1)
+declare -rA VERSUS_TARGETS=([versus.single.down_seconds]=0 [versus.budgeted.down_seconds]=0 [versus.pair.down_seconds]=0
+  [versus.volume.moves]=1 [versus.volume.first_node.moves]=2 [versus.broken.write.down_seconds]=5 [versus.ratio]=1.1)
+# The targets that this case has missed.
+MISSED=()
 
 # figure NAME VALUE UNIT
 figure() {
+  local missed
   echo "figure $*"
-  jq -rn "select($2 > ${VERSUS_TARGETS[$1]:-infinite}) | \"missed: $1 should be at most ${VERSUS_TARGETS[$1]:-}\""
+  missed=$(jq -n "$2 > ${VERSUS_TARGETS[$1]:-infinite}")
+  [[ $missed == false ]] || { echo "missed: $1 should be at most ${VERSUS_TARGETS[$1]}" && MISSED+=("$1=$2"); }
+}
+
+# use_surge [reconfigure|use_default_waits]: surge and steering, until install_maint. The file gets the settings that the
+# chart would add, because the command line reads it.
+use_surge() {
+  # shellcheck disable=SC2016 # $ is sed's last line.
+  "${1:-reconfigure}" '$a [drain]\nsteer = true\n[[drain.rules]]\nname = "surge-all"\nsurge = true' \
+    --set surge.enabled=true,steering.enabled=true
 }
 
 # use_side SIDE: plain kured has its defaults and the period that it has with maint, which is not running.
@@ -26,15 +39,45 @@ use_side() {
   fi
 }
 
-# The same start for every night: `single`, `pair` and the volume's pod on worker1, and `trio` on all nodes.
-place_workloads() {
-  kubectl -n night delete deployments --all --cascade=foreground
+# place_on NODE POD_COUNT SELECTOR: applies these objects of standard input, and waits until their pods are on the node.
+place_on() {
+  local node
+  local -a others=()
+  for node in "${NODES[@]}"; do [[ $node == "$1" ]] || others+=("$node"); done
   # A cordon would also keep Longhorn from placing replicas.
-  kubectl taint nodes worker2 worker3 versus=start:NoSchedule
-  kubectl apply -f "$HERE/manifests/versus.yaml" -l 'app!=trio'
-  wait_until 60 expect 0 "^(pod/[^ ]+ condition met.?){3}$" kubectl -n night wait pods --all --for=condition=PodScheduled
-  kubectl taint nodes worker2 worker3 versus-
-  kubectl apply -f "$HERE/manifests/versus.yaml"
+  kubectl taint nodes "${others[@]}" versus=start:NoSchedule </dev/null
+  kubectl apply -f - -l "$3"
+  wait_until 90 expect 0 "^(pod/[^ ]+.?){$2}$" kubectl -n night get pods --field-selector "spec.nodeName=$1" -o name
+  kubectl taint nodes "${others[@]}" versus-
+}
+
+remove_workloads() {
+  local node
+  kubectl delete namespace night --ignore-not-found
+  kubectl delete persistentvolumes -l test/case=versus
+  for node in "${NODES[@]}"; do on "$node" rm -rf /var/lib/versus; done
+} >/dev/null
+
+# place_workloads SIDE NAME: the same start for every night, and sets WORKLOADS. `trio` is on all nodes, and each node of
+# a healthy night has a pod `data-NODE` with a volume. The others are on worker1.
+place_workloads() {
+  local node selector='app notin (trio,budgeted)'
+  local -i pods=3
+  WORKLOADS=(single pair trio)
+  remove_workloads
+  if [[ $1 == maint && $2 != broken ]]; then
+    selector='app!=trio' pods=4
+    WORKLOADS+=(budgeted)
+  fi
+  place_on worker1 "$pods" "$selector" <"$HERE/manifests/versus.yaml"
+  if [[ $2 != broken ]]; then
+    for node in "${NODES[@]}"; do
+      [[ $node == worker1 ]] || pods=0
+      place_on "$node" $((pods + 1)) '!app' < <(sed "s/@NAME@/data-$node/g" "$HERE/manifests/versus-volume.yaml")
+      WORKLOADS+=("data-$node")
+    done
+  fi
+  kubectl apply -f "$HERE/manifests/versus.yaml" -l app=trio
   if has_longhorn; then
     create_volume notes 3 worker1
     VOLUME_HASH=$(volume_data notes fill 128)
@@ -42,7 +85,8 @@ place_workloads() {
   kubectl -n night wait deployments --all --for=jsonpath='{.status.conditions[?(@.type=="Progressing")].reason}'=NewReplicaSetAvailable --timeout=120s
 } >/dev/null
 
-reboots_since_start() { tail -n "+$((POWER_LINES + 1))" "$STATE/hub.log" | grep -c 'is on$' || true; }
+rebooted_nodes() { awk -v skip="$POWER_LINES" 'NR > skip && / is on$/ { print $(NF - 2) }' "$STATE/hub.log"; }
+reboots_since_start() { rebooted_nodes | wc -l; }
 
 # kured does nothing for up to 90 seconds after it starts, which must not count toward a night.
 kured_has_started() {
@@ -54,10 +98,12 @@ kured_has_started() {
 start_night() {
   local name node
   local -a targets=()
-  place_workloads
+  # maint starts at most three runs on a node in a window, and puts a node last that has asked again.
+  [[ $1 == kured ]] || kubectl delete maintenances --all >/dev/null
+  place_workloads "$@"
   [[ $2 == broken ]] || wait_until 120 kured_has_started
   [[ $1 == kured ]] || wait_until 120 is_clear
-  for name in single pair trio; do targets+=("$name=get:$(service_address night "$name")"); done
+  for name in "${WORKLOADS[@]}"; do targets+=("$name=get:$(service_address night "$name")"); done
   start_recording "$2.$1"
   if has_longhorn; then
     targets+=("volume=put:$(service_address shop notes)")
@@ -78,13 +124,54 @@ figure_prefix() { if [[ $1 == kured ]]; then echo versus.kured; else echo versus
 
 # stop_night PREFIX: prints the figures of the probes.
 stop_night() {
-  local name end=$EPOCHSECONDS
-  local -a targets=(single pair trio write)
+  local name
+  local -a targets=("${WORKLOADS[@]}" write)
+  NIGHT_END=$EPOCHSECONDS
   ! has_longhorn || targets+=(volume)
   # The last probes may take a second.
   sleep 2
   stop_recording
-  for name in "${targets[@]}"; do figure "$1.$name.down_seconds" "$(down_seconds "$name" "$NIGHT_START" "$end")" s; done
+  for name in "${targets[@]}"; do figure "$1.$name.down_seconds" "$(down_seconds "$name" "$NIGHT_START" "$NIGHT_END")" s; done
+}
+
+# count_moves PREFIX: the moves of the pod with a volume that started on the first node to reboot, and the most of another.
+count_moves() {
+  local node order
+  local -i moves most=0
+  order=$(rebooted_nodes | xargs)
+  echo "order: $order"
+  for node in "${NODES[@]}"; do
+    moves=$(($(find "$STATE"/worker?/lib/versus/"data-$node" -type f | wc -l) - 1))
+    ((moves > 0)) || fail "the pod of data-$node did not move"
+    if [[ $node == "${order%% *}" ]]; then
+      figure "$1.volume.first_node.moves" "$moves" moves
+    else
+      most=$((moves > most ? moves : most))
+    fi
+  done
+  figure "$1.volume.moves" "$most" moves
+}
+
+# compare_downtime: the time without a Ready pod that the night's runs report for each workload, against the probes.
+# Readiness, endpoints and routes follow each other within seconds, and both sides round.
+compare_downtime() {
+  local name runs least most slack probed
+  runs=$(for name in "${NODES[@]}"; do latest_run "$name"; done | jq -s 'map(.status.downtime)')
+  jq -e 'all(.complete)' <<<"$runs" >/dev/null || MISSED+=("a run has not measured its downtime: $runs")
+  for name in "${WORKLOADS[@]}"; do
+    read -r least most slack < <(jq -r --arg name "$name" '[.[].workloads[]? | select(.namespace == "night" and .name == $name)] |
+      [(map(.seconds) | add // 0), (map(.seconds + .unknownSeconds) | add // 0), 3 * ([length, 1] | max)] | @tsv' <<<"$runs")
+    probed=$(down_seconds "$name" "$NIGHT_START" "$NIGHT_END")
+    echo "downtime of $name: $least to $most s reported, $probed s probed"
+    ((least - slack <= probed && probed <= most + slack)) || MISSED+=("$name reported $least to $most s, probed $probed s")
+  done
+}
+
+# No node has maint's taint, and every pod of the workloads has an owner.
+nothing_is_steered_or_released() {
+  kubectl get nodes -o json | jq -e '[.items[].spec.taints[]?.key] | debug | index("maint.dev/reboot-pending") == null' &&
+    kubectl get pods -A -l maint.dev/pod-template-hash -o json | jq -e '[.items[].metadata.name] | debug | . == []' &&
+    kubectl -n night get pods -o json | jq -e '[.items[].metadata | select(.ownerReferences == null).name] | debug | . == []'
 }
 
 # check_volume PREFIX: the volume recovers, and has lost nothing.
@@ -107,8 +194,10 @@ healthy_night() {
   # The last node's pods may still be starting.
   wait_until 120 kubectl -n night wait pods --all --for=condition=Ready --timeout=5s
   stop_night "$prefix"
+  count_moves "$prefix"
   if [[ $1 == maint ]]; then
     for node in "${NODES[@]}"; do wait_for_phase "$node" Succeeded; done
+    wait_until 60 nothing_is_steered_or_released
   fi
   check_volume "$prefix"
 }

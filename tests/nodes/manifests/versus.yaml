@@ -1,4 +1,5 @@
-# The workloads of the comparison with plain kured. Each pod needs 10 seconds to become Ready. Only `trio` has a budget.
+# The workloads of the comparison with plain kured. Each pod needs 10 seconds to become Ready. `trio` and
+# `budgeted` have a budget.
 apiVersion: v1
 kind: Namespace
 metadata: {name: night}
@@ -71,3 +72,29 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: trio, namespace: night}
 spec: {minAvailable: 2, selector: {matchLabels: {app: trio}}}
+---
+# Only a surge can drain this pod.
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: budgeted, namespace: night, labels: {app: budgeted}}
+spec:
+  replicas: 1
+  selector: {matchLabels: {app: budgeted}}
+  template:
+    metadata: {labels: {app: budgeted}}
+    spec:
+      containers:
+        - name: web
+          image: nodes.test/busybox:1
+          command: [sh, -c, "trap exit TERM; sleep 10 & wait; httpd -f -p 8080 -h /etc & wait"]
+          readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: budgeted, namespace: night, labels: {app: budgeted}}
+spec: {selector: {app: budgeted}, ports: [{port: 80, targetPort: 8080}]}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: budgeted, namespace: night, labels: {app: budgeted}}
+spec: {minAvailable: 1, selector: {matchLabels: {app: budgeted}}}
