@@ -408,7 +408,8 @@ spec:
       message: maint may release only a scheduled pod of a ReplicaSet that has not opted out by maint.dev/surge
       expression: >-
         !variables.isRelease ||
-        has(oldObject.spec.nodeName) && oldObject.metadata.?annotations[?'maint.dev/surge'].orValue('') != 'false' &&
+        has(oldObject.spec.nodeName) &&
+        oldObject.metadata.?annotations[?'maint.dev/surge'].orValue('').lowerAscii() != 'false' &&
         oldObject.metadata.?ownerReferences.orValue([]).exists(owner,
         owner.?controller.orValue(false) && owner.apiVersion == 'apps/v1' && owner.kind == 'ReplicaSet')
 ---
