@@ -27,6 +27,7 @@ mod run_dns;
 mod run_leaders;
 mod run_parallel;
 mod run_users;
+mod surge;
 mod tenant;
 
 use std::future::Future;
@@ -74,6 +75,7 @@ pub const PER_COMMIT: &[&str] = &[
     "deploy::manifests_are_accepted_without_a_warning",
     "deploy::user_roles_are_minimal",
     "policies::bound_the_service",
+    "surge::under_a_budget",
     "authors::names_are_real",
     "installation::look_alike_does_not_divert_the_halt",
     "retention::deletes_only_expired_records",
@@ -95,6 +97,7 @@ pub fn all() -> Vec<Case> {
         drain::cases(),
         deploy::cases(),
         policies::cases(),
+        surge::cases(),
         authors::cases(),
         installation::cases(),
         power::cases(),
