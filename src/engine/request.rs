@@ -2,8 +2,10 @@
 //! node.
 //!
 //! These writes need no lease and cannot change a cordon, a pod or a Maintenance's status. The leader manages kured's
-//! lock. The only exception here is the operator command that removes a holder, by compare-and-swap.
+//! lock. The exceptions are the operator command that removes a holder, by compare-and-swap, and the cleanup before
+//! maint is uninstalled.
 
+mod cleanup;
 mod dry_run;
 mod events;
 mod inspect;

@@ -45,4 +45,5 @@ mod subcommands;
 mod support;
 mod tidy;
 mod tools;
+mod uninstall;
 mod windows;

@@ -1,4 +1,5 @@
-//! `maint pre-delete`: the chart's pre-delete hook. It ends all runs, so that maint can be removed.
+//! `maint pre-delete`: the chart's pre-delete hook. It ends all runs and removes maint's taints and pod labels, so
+//! that maint can be removed.
 
 use std::time::Duration;
 
@@ -66,7 +67,7 @@ async fn advance(session: &Session, author: &Author) -> anyhow::Result<Progress>
     let keep = |page: Vec<Maintenance>| maintenances.extend(page.into_iter().filter(|run| !plan::is_complete(run)));
     let malformed = match session.maintenances.visit(None, keep).await {
         // Without the CRD there are no runs.
-        Err(WriteError::NotFound(_)) => return Ok(Progress::Ready),
+        Err(WriteError::NotFound(_)) => return clean_up(session).await,
         listed => listed.context("cannot list the runs")?,
     };
     ensure!(malformed.is_empty(), "cannot read {}", malformed.join("; "));
@@ -84,5 +85,31 @@ async fn advance(session: &Session, author: &Author) -> anyhow::Result<Progress>
         session.requests.send_command(name, Field::Cancel, &session.command(author, maintenance), None).await?;
         terminal::stderr(&format!("cancelled run {name}\n"))?;
     }
-    Ok(step.progress)
+    if step.progress == Progress::Ready { clean_up(session).await } else { Ok(step.progress) }
+}
+
+/// Removes the taints and restores the released pods. The next step checks the result.
+async fn clean_up(session: &Session) -> anyhow::Result<Progress> {
+    let facts = session.facts(&uninstall::CLEANUP_SOURCES).await;
+    let (mut waiting, mut refused) = (None, None);
+    for found in uninstall::cleanups(&facts) {
+        let cleanup = match found {
+            Ok(cleanup) => cleanup,
+            Err(why) => {
+                waiting = Some(why);
+                continue;
+            }
+        };
+        match session.requests.clean_up(&cleanup).await {
+            Ok(()) => {
+                terminal::stderr(&format!("cleaned up: {cleanup}\n"))?;
+                waiting.get_or_insert_with(|| "checking for other leftovers".to_owned());
+            }
+            Err(error @ (WriteError::Forbidden(_) | WriteError::Refused(_))) => {
+                refused = Some(format!("{cleanup}: {error}\n  hint: run `{}`, and uninstall again", cleanup.command()));
+            }
+            Err(error) => waiting = Some(format!("{cleanup}: {error}")),
+        }
+    }
+    Ok(refused.map(Progress::Refused).or_else(|| waiting.map(Progress::Waiting)).unwrap_or(Progress::Ready))
 }

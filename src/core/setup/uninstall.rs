@@ -2,6 +2,9 @@
 //!
 //! Uncommitted runs are cancelled, committed runs finish, and a Held run stops the removal. A halt keeps new runs from
 //! starting. It would also pause an uncordon or the release of kured's lock, so it is set after the last run has ended.
+//! What is then left of steering and surges is removed without the leader.
+
+mod cleanup;
 
 use jiff::Timestamp;
 
@@ -9,6 +12,8 @@ use crate::api::v1alpha1::Maintenance;
 use crate::api::{Halt, Phase, after, is_expired};
 use crate::facts::Restriction;
 use crate::plan::FINALIZER;
+
+pub use cleanup::{CLEANUP_SOURCES, Cleanup, cleanups};
 
 /// The author of the cancellations and of the halt.
 pub const AUTHOR: &str = "helm uninstall";

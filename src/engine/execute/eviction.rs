@@ -86,7 +86,7 @@ fn compare_with_plan(pod: Option<&Value>, node: &str, eviction: &Eviction) -> Op
 }
 
 /// Builds the request. kube's `Request::evict` misspells `deleteOptions`, so the server would ignore the precondition.
-fn request(eviction: &Eviction) -> Result<ApiRequest, WriteError> {
+pub(crate) fn request(eviction: &Eviction) -> Result<ApiRequest, WriteError> {
     let (pods, body) = (api::namespaced::<Pod>(&eviction.namespace), api::body(&body(eviction))?);
     let request = pods.create_subresource("eviction", &eviction.name, &PostParams::default(), body)?;
     // Use strict validation, because the server would otherwise drop an unknown key and its precondition.

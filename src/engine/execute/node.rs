@@ -72,7 +72,7 @@ pub(super) fn triggers_patch(marks: &TriggerMarks) -> Value {
 }
 
 /// Builds the merge patch that replaces a node's taints. The API has no merge key for them.
-pub(super) fn taints_patch(change: &TaintChange) -> Value {
+pub(crate) fn taints_patch(change: &TaintChange) -> Value {
     let entry = |taint: &Taint| {
         let mut entry = json!({"key": taint.key, "effect": taint.effect.as_str()});
         if let Some(value) = taint.value.as_ref().filter(|value| !value.is_empty()) {

@@ -56,6 +56,7 @@ pub fn service_access(facts: &Facts, settings: &Settings) -> BTreeSet<Access> {
             DeployComponent::PodLog if reads_logs => vec![(settings.matrix.pod_log_namespace.as_str(), name)],
             DeployComponent::Canary if settings.canary.enabled => vec![(namespace, name)],
             DeployComponent::Hooks if settings.has_job_hooks() => vec![(namespace, name)],
+            DeployComponent::Surge if settings.drain.has_surge() => vec![(namespace, name)],
             DeployComponent::Base if !(permission.account == Account::Probe && reads_logs) => vec![(namespace, name)],
             _ => Vec::new(),
         };
@@ -91,4 +92,18 @@ pub fn install_access(settings: &Settings) -> BTreeSet<Access> {
         name: String::new(),
     };
     kinds.into_iter().map(create).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_surge_needs_to_patch_pods() {
+        let mut settings = Settings::default();
+        let without = service_access(&Facts::default(), &settings);
+        settings.drain.enable_surge();
+        let with = service_access(&Facts::default(), &settings);
+        assert_eq!(with.difference(&without).map(ToString::to_string).collect::<Vec<_>>(), ["patch pods"]);
+    }
 }

@@ -1,21 +1,32 @@
-//! Family `leftovers`: cordons, annotations and taints left by a kured that crashed or lost its lock.
+//! Family `leftovers`: cordons, annotations and taints left by a kured that crashed or lost its lock, and the
+//! taints and released pods that maint has not cleaned up.
 //!
 //! kured uncordons a node and removes its annotation only if it holds the lock at startup. Both remain if its lock
 //! entry expired or was removed, or if the API was down for minutes at startup (kured#63, kured#955).
 
 use jiff::Timestamp;
 
-use super::{CheckResult, Family, FamilyId, Input, KuredObjects, maintenances};
+use super::{CheckResult, Family, FamilyId, Input, KuredObjects, maintenances, read};
 use crate::api::names::{ANNOTATION_KURED_IN_PROGRESS, KURED_FIELD_MANAGER};
 use crate::api::{Evidence, Reason, SourceId, Status};
-use crate::facts::{KuredPod, Node, TaintEffect};
+use crate::facts::{KuredPod, Maintenance, Node, Observation, TaintEffect};
 use crate::kured::lock::Lock;
 use crate::kured::{Flag, LockLocations, Window, find_locks_in};
+use crate::scheduling::steering;
+use crate::setup::uninstall::Cleanup;
 
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Leftovers,
-    doc: "what kured left on nodes",
-    reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::KuredPods, SourceId::Maintenances],
+    doc: "what kured or maint left behind",
+    reads: &[
+        SourceId::Nodes,
+        SourceId::DaemonSets,
+        SourceId::KuredPods,
+        SourceId::Maintenances,
+        SourceId::ConfigMaps,
+        SourceId::ReleasedPods,
+        SourceId::ReplicaSets,
+    ],
     check,
 };
 
@@ -52,6 +63,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
         }
         check_taint(input, node, kured, &mut results);
     }
+    check_own(input, &runs, &mut results);
     if held.is_none() {
         results.push(CheckResult::new(
             Status::Unknown,
@@ -63,6 +75,26 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
         results.push(CheckResult::pass(format!("no leftovers on {}", crate::text::count(nodes.len(), "node"))));
     }
     results
+}
+
+/// The leader removes these by itself, unless it does not run or has lost the permission.
+fn check_own(input: &Input<'_>, runs: &[&Maintenance], results: &mut Vec<CheckResult>) {
+    let facts = input.facts;
+    let taints = steering::plan(facts, input.settings, input.now).unwrap_or_default().remove;
+    let mut found: Vec<_> = taints.into_iter().map(|change| Ok(Cleanup::Untaint(change))).collect();
+    // A dump has no such list.
+    if input.settings.drain.has_surge() && !matches!(facts.released_pods, Observation::NotQueried) {
+        read(SourceId::ReleasedPods, &facts.released_pods, results);
+    }
+    for pod in facts.released_pods.valid() {
+        if !runs.iter().any(|run| run.in_flight() && pod.node_name.as_ref() == Some(&run.node_name)) {
+            found.extend(Cleanup::of_pod(pod, facts).transpose());
+        }
+    }
+    results.extend(found.into_iter().map(|found| match found {
+        Ok(cleanup) => CheckResult::new(Status::Warn, None, cleanup.to_string()).help(cleanup.command()),
+        Err(why) => CheckResult::new(Status::Unknown, Some(Reason::ObservationFailed), why),
+    }));
 }
 
 fn check_cordon(node: &Node, results: &mut Vec<CheckResult>) {

@@ -144,7 +144,14 @@ fn check_access(input: &Input<'_>, live: &Live, severity: Status) -> CheckResult
         Observation::Known { value, .. } if value.is_empty() => CheckResult::pass("the service has its permissions"),
         Observation::Known { value, .. } => {
             let message = format!("the service may not {}", list(value, MAX_LISTED));
-            CheckResult::new(severity, None, message).help("apply the RBAC of this version again (deploy/README.md)")
+            let result = CheckResult::new(severity, None, message)
+                .help("apply the RBAC of this version again (deploy/README.md)");
+            let lacks_surge = value.iter().any(|access| (access.verb, access.resource) == ("patch", "pods"));
+            if lacks_surge {
+                result.help("for surge, set the chart's surge.enabled or apply deploy/surge")
+            } else {
+                result
+            }
         }
         Observation::Failed { kind: FailureKind::Forbidden, .. } => {
             CheckResult::new(Status::Warn, None, "the service's RBAC was not checked: you lack the permissions")
