@@ -78,8 +78,8 @@ pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> V
             workloads.entry(key).or_default().push(entry);
         }
     }
-    let Facts { target_pods, other_pods, cnpg_pods, .. } = view.facts;
-    let listed = target_pods.valid().chain(other_pods.valid()).chain(cnpg_pods.valid());
+    let Facts { target_pods, other_pods, dns_pods, cnpg_pods, .. } = view.facts;
+    let listed = target_pods.valid().chain(other_pods.valid()).chain(dns_pods.valid()).chain(cnpg_pods.valid());
     let elsewhere: BTreeSet<_> =
         listed.filter(|pod| pod.node_name.as_deref() != Some(view.node)).filter_map(key_of).collect();
     let mut found = Vec::new();
