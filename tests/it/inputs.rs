@@ -94,6 +94,40 @@ fn init_prints_values_and_the_remaining_steps() {
 }
 
 #[test]
+fn init_offers_the_surge_for_the_workloads_that_would_gain() {
+    let mut items = vec![
+        json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "a", "namespace": "blog"}, "spec": {}}),
+    ];
+    for (name, strategy) in [("web", "RollingUpdate"), ("db", "Recreate")] {
+        let set = format!("{name}-7d");
+        let metadata = |own: &str, kind: &str, owner: &str| {
+            json!({"name": own, "namespace": "blog", "uid": own, "labels": {"pod-template-hash": "7d"},
+                "ownerReferences": [{"apiVersion": "apps/v1", "kind": kind, "name": owner, "uid": owner, "controller": true}]})
+        };
+        let status = json!({"replicas": 1, "readyReplicas": 1, "updatedReplicas": 1});
+        items.extend([
+            json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name, "namespace": "blog"},
+                "spec": {"replicas": 1, "strategy": {"type": strategy}, "template": {"spec": {}}}, "status": status}),
+            json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": metadata(&set, "Deployment", name),
+                "spec": {"replicas": 1}, "status": status}),
+            json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata(&format!("{set}-a"), "ReplicaSet", &set),
+                "spec": {"nodeName": "worker2"},
+                "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}),
+        ]);
+    }
+    let (_folder, path) = crate::support::copied_dump();
+    let list = json!({"apiVersion": "v1", "kind": "List", "items": items});
+    std::fs::write(path.join("blog.json"), list.to_string()).expect("written");
+    let init = |more: &[&str]| maint(&[&["init", "--from", &path.display().to_string()], more].concat());
+    let offer = "1 Deployment with one replica would stay up during a drain: blog/web.";
+    let (plain, values) = (init(&[]), init(&["--values"]));
+    assert!(plain.stderr.contains(offer) && !plain.stdout.contains("surge"), "{plain}");
+    assert!(values.stdout.contains("blog/web.\nsurge:\n  enabled: false\n"), "{values}");
+    let report: Value = serde_json::from_str(&init(&["-o", "json"]).stdout).expect("one document");
+    assert_eq!(report["surge"], json!(["blog/web"]));
+}
+
+#[test]
 fn init_prints_a_configuration_and_its_obstacles() {
     crate::support::assert_run!("init", maint(&["init", "--from", DUMP]));
     let run = maint(&["init", "--from", DUMP, "-o", "json"]);

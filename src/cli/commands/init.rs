@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use clap::Args;
 use maint_core::api::{Status, names};
 use maint_core::config::Settings;
-use maint_core::setup::init::{self, ClusterOptions, Image, InitInput, Obstacle, Step, ValuesInput};
+use maint_core::setup::init::{self, ClusterOptions, Image, InitInput, Obstacle, Step, SurgeOffer, ValuesInput};
 use maint_core::text::{count, list, sanitize};
 use maint_core::trust;
 use serde_json::json;
@@ -45,7 +45,7 @@ impl Init {
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let namespace = self.input.settings(common).await?.namespace;
         let defaults = Settings { namespace: namespace.clone(), ..Settings::default() };
-        let mut gathered = self.input.gather(common, &defaults, init::sources(), None).await?;
+        let mut gathered = self.input.gather(common, &init::with_surge(&defaults), init::sources(), None).await?;
         targets(&gathered.facts, None)?;
         let context = self.input.context(&gathered.origin);
         let Gathered { facts, now, .. } = &gathered;
@@ -61,6 +61,7 @@ impl Init {
         };
         let proposal = values.as_ref().map_or_else(|| init::propose(&input), |values| values.config.clone());
         let settings = &proposal.settings;
+        let surge = SurgeOffer::of(&input, settings);
         if settings.longhorn != defaults.longhorn || settings.coredns.namespace != defaults.coredns.namespace {
             gathered = self.input.gather(common, settings, init::sources(), None).await?;
         }
@@ -78,6 +79,10 @@ impl Init {
                     terminal::stderr(&format!("\nwarning: {}\n", sanitize(warning)))?;
                 }
                 terminal::stderr(&describe(&obstacles))?;
+                if let Some(offer) = &surge {
+                    let guide = "runbooks/guide/drain.md";
+                    terminal::stderr(&format!("\nWith the chart's surge.enabled ({guide}), {offer}\n"))?;
+                }
                 if let Some(values) = &values {
                     terminal::stderr(&describe_steps(&values.steps))?;
                 }
@@ -90,6 +95,7 @@ impl Init {
                     "config": proposal.text,
                     "obstacles": obstacles,
                     "lookAlikes": look_alikes,
+                    "surge": surge.map_or_else(|| json!([]), |offer| json!(offer)),
                 });
                 if let Some(values) = &values {
                     report["values"] = json!(values.text);

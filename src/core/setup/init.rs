@@ -7,6 +7,7 @@ mod kured_flags;
 mod monitoring;
 mod obstacles;
 mod steps;
+mod surge;
 mod values;
 
 use std::collections::BTreeSet;
@@ -16,6 +17,7 @@ use jiff::Timestamp;
 
 use crate::api::{Finding, GateId, Moment, SourceId, Trigger, names};
 use crate::config::{Scope, Settings};
+use crate::drain::SURGE_READS;
 use crate::facts::{Distribution, Facts, Node, longhorn, spec_of};
 use crate::gates::{self, GateInput};
 use crate::{text, trust};
@@ -24,6 +26,7 @@ pub use image::{Image, InvalidImage};
 pub use monitoring::Prometheus;
 pub use obstacles::{Obstacle, obstacles};
 pub use steps::{ClusterOptions, Step};
+pub use surge::{SurgeOffer, with_surge};
 pub use values::{Values, ValuesInput, values};
 
 /// The width of the comments.
@@ -34,7 +37,7 @@ const TALOS_REBOOT: &str = "maint run NODE --scope reboot -- talosctl reboot --n
 /// What a proposal is derived from.
 #[derive(Debug, Clone, Copy)]
 pub struct InitInput<'a> {
-    /// The [`sources`].
+    /// The [`sources`], read with the settings of [`with_surge`].
     pub facts: &'a Facts,
     /// maint's namespace.
     pub namespace: &'a str,
@@ -53,10 +56,11 @@ pub struct Proposal {
     pub settings: Settings,
 }
 
-/// The lists that the gates read before a run. Probes are left out, because they say nothing about the configuration.
+/// The lists that the gates read before a run, and those for a [`SurgeOffer`]. Probes are left out, because they say
+/// nothing about the configuration.
 pub fn sources() -> BTreeSet<SourceId> {
     let read = gates::sources_of(Moment::Start, &Settings::default());
-    read.into_iter().filter(|id| spec_of(*id).is_some()).chain([SourceId::Deployments]).collect()
+    read.into_iter().filter(|id| spec_of(*id).is_some()).chain([SourceId::Deployments]).chain(SURGE_READS).collect()
 }
 
 /// Proposes a configuration in mode `observe`.

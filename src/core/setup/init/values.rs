@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::steps::{ClusterOptions, Step, steps};
-use super::{Image, InitInput, Obstacle, Prometheus, Proposal, comment, dns, monitoring, propose, quoted};
+use super::{Image, InitInput, Obstacle, Prometheus, Proposal, SurgeOffer, comment, dns, monitoring, propose, quoted};
 use crate::api::Reason;
 use crate::facts::{Deployment, Distribution, Facts, Listed};
 use crate::kured::{LockLocation, LockLocations, find_locks, is_gated};
@@ -60,6 +60,7 @@ pub fn values(input: &ValuesInput<'_>) -> Values {
          own PreferNoSchedule taint on nodes.",
         "steering:\n  enabled: true",
     );
+    file.add_surge(SurgeOffer::of(&input.init, &file.config.settings));
     file.add_monitoring(input);
     file.add(
         "Tests DNS on a node after its reboot. It lets maint create unprivileged pods in the namespace maint-canary.",
@@ -152,6 +153,15 @@ impl Values {
         if target.replicas == 1 {
             self.resolved.extend(dns::SHORTAGES);
         }
+    }
+
+    fn add_surge(&mut self, offer: Option<SurgeOffer>) {
+        let words = format!(
+            "Starts the replacement of a Deployment's only pod before it is evicted, so both run for a moment. It lets \
+             maint patch pods, which an admission policy limits to moving one label.{}",
+            offer.map(|offer| format!(" With it, {offer}")).unwrap_or_default()
+        );
+        self.add(&words, "surge:\n  enabled: false");
     }
 
     fn add_monitoring(&mut self, input: &ValuesInput<'_>) {

@@ -1,0 +1,42 @@
+//! Offers the surge, which is never on by default, with the workloads that would gain from it.
+
+use std::fmt;
+
+use serde::Serialize;
+
+use super::{InitInput, dns};
+use crate::config::Settings;
+use crate::drain::surging_workloads;
+use crate::text;
+
+/// The maximum number of workloads that the text names.
+const MAX_NAMES: usize = 10;
+
+/// The settings with a rule for all pods. What shows whether a pod can surge is read only under such a rule.
+pub fn with_surge(settings: &Settings) -> Settings {
+    let mut settings = settings.clone();
+    settings.drain.enable_surge();
+    settings
+}
+
+/// The Deployments that a drain takes down, and that would stay up with the surge, as `namespace/name`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct SurgeOffer(Vec<String>);
+
+impl SurgeOffer {
+    /// `None` if no workload is known to gain.
+    pub fn of(input: &InitInput<'_>, settings: &Settings) -> Option<Self> {
+        // DNS needs a second replica in any case.
+        let dns = dns::deployment(input.facts).map(|deployment| deployment.metadata.full_name());
+        let mut workloads = surging_workloads(input.facts, &with_surge(settings), input.now);
+        workloads.retain(|name| Some(name) != dns.as_ref());
+        (!workloads.is_empty()).then_some(Self(workloads))
+    }
+}
+
+impl fmt::Display for SurgeOffer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (number, names) = (text::count(self.0.len(), "Deployment"), text::list(&self.0, MAX_NAMES));
+        write!(f, "{number} with one replica would stay up during a drain: {}.", text::sanitize(&names))
+    }
+}
