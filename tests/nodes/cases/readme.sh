@@ -14,10 +14,8 @@ assert_equal "$(kubectl -n kube-system get deployment coredns -o 'jsonpath={.spe
 
 connect=$(grep -E '^ +kubectl .* patch daemonset ' "$CHECKOUT/output")
 as_user "$connect"
-sed -i '/^canary:/{n; s/false/true/}' "$CHECKOUT/values.yaml"
-as_user "$(documented ../README.md "helm upgrade --install" | grep ^helm)"
+enable_canary
 kubectl -n kube-system rollout status daemonset/kured --timeout=180s
-kubectl -n maint rollout status deployment/maint --timeout=120s
 wait_until 120 as_user "maint doctor"
 
 before=$(boot_id worker3)
