@@ -67,7 +67,8 @@ impl Image {
         let others: Vec<String> = others.collect();
         (!others.is_empty()).then(|| {
             format!(
-                "the image is for {built}, and cannot run on {}: see \"Another architecture\" in deploy/image/README.md",
+                "the image is for {built}, and cannot run on {}, unless they have an archive of their own: see \
+                 \"Another architecture\" in deploy/image/README.md",
                 text::list(&others, MAX_NODES)
             )
         })

@@ -6,8 +6,11 @@ use super::kured::NODE;
 use super::steps::{ClusterOptions, Step, word};
 use crate::api::names::LABELS_FLUX;
 use crate::config::Settings;
-use crate::facts::{Container, DaemonSet, Facts};
-use crate::kured::{Flag, FlagKind, FlagOrigin, Flags, kured_container, validate_url};
+use crate::facts::{Container, DaemonSet, Facts, KuredPod};
+use crate::kured::{Flag, FlagKind, FlagOrigin, Flags, kured_container, lint_resolver, pods_of, validate_url};
+
+/// The repository of kured's chart.
+const CHARTS: &str = "https://kubereboot.github.io/charts";
 
 /// The flags of `deploy/kured`, except the URL. `--concurrency` is left alone, because the lock's format depends on it.
 const FLAGS: [(Flag, &str); 11] = [
@@ -32,13 +35,23 @@ pub(super) fn steps(facts: &Facts, settings: &Settings, cluster: &ClusterOptions
         if url.is_ok_and(|url| validate_url(&url, NODE, settings).is_ok()) {
             return None;
         }
-        let (how, line) = change(facts, set, container, &missing(container, &settings.namespace), cluster);
+        let flags = missing(container, &settings.namespace);
+        let release = set.metadata.annotations.get("meta.helm.sh/release-name").map(String::as_str);
+        let source = reconciler(facts, set, release);
+        let (how, line) = change(set, container, &flags, source.as_deref(), release, cluster);
+        let (mut lines, mut first) = (vec![line], String::new());
+        if let Some(policy) = dns_policy(facts, set, &with_flags(container, &flags), settings) {
+            // kured's chart has no value for it.
+            first = format!(" Its pods need dnsPolicy {policy} to resolve maint's Service.");
+            let patch = word(&json!({"spec": {"template": {"spec": {"dnsPolicy": policy}}}}).to_string());
+            lines.insert(0, patch_command(set, "merge", &patch, cluster));
+        }
         let text = format!(
             "Connect kured (DaemonSet {}). Until then it reboots nodes without asking maint, and afterwards only in mode \
-             \"auto\" or \"approve\".{how}",
+             \"auto\" or \"approve\".{first}{how}",
             set.metadata.full_name()
         );
-        Some(Step::new(&text, &[line]))
+        Some(Step::new(&text, &lines))
     };
     facts.daemon_sets.valid().filter_map(step).collect()
 }
@@ -47,14 +60,31 @@ fn argument((flag, value): &(Flag, String)) -> String {
     format!("--{flag}={value}")
 }
 
+fn with_flags(container: &Container, flags: &[(Flag, String)]) -> Container {
+    let mut connected = container.clone();
+    connected.args.extend(flags.iter().map(argument));
+    connected
+}
+
+/// The DNS policy that the pods need for the new URL, if they have another.
+fn dns_policy(facts: &Facts, set: &DaemonSet, connected: &Container, settings: &Settings) -> Option<String> {
+    let pods: Vec<&KuredPod> = facts.kured_pods.valid().collect();
+    let pod = pods_of(set, &pods).find(|pod| pod.node_name.is_some())?;
+    let issue = lint_resolver(pod, &Flags::of(connected, pod.node_name.as_deref()), settings)?;
+    issue.flag.is_none().then_some(issue.expected)
+}
+
+fn patch_command(set: &DaemonSet, kind: &str, patch: &str, cluster: &ClusterOptions<'_>) -> String {
+    let (namespace, name) = (word(&set.metadata.namespace), word(&set.metadata.name));
+    format!("kubectl -n {namespace} patch daemonset {name} --type {kind} -p {patch}{}", cluster.for_kubectl())
+}
+
 /// The flags that would change what this kured does.
 fn missing(container: &Container, namespace: &str) -> Vec<(Flag, String)> {
     let url = (Flag::PrometheusUrl, format!("http://maint.{namespace}.svc/kured/$(KURED_NODE_ID)"));
     let mut flags: Vec<(Flag, String)> =
         [url].into_iter().chain(FLAGS.map(|(flag, value)| (flag, value.to_owned()))).collect();
-    let mut connected = container.clone();
-    connected.args.extend(flags.iter().map(argument));
-    let (before, after) = (Flags::of(container, Some(NODE)), Flags::of(&connected, Some(NODE)));
+    let (before, after) = (Flags::of(container, Some(NODE)), Flags::of(&with_flags(container, &flags), Some(NODE)));
     flags.retain(|(flag, _)| match *flag {
         Flag::PrometheusUrl => true,
         Flag::RebootDays => before.origin(*flag) != FlagOrigin::Default,
@@ -99,35 +129,38 @@ fn reconciler(facts: &Facts, set: &DaemonSet, release: Option<&str>) -> Option<S
 
 /// A sentence that says where the flags go, unless a command sets them, and that command or the text to add.
 fn change(
-    facts: &Facts,
     set: &DaemonSet,
     container: &Container,
     flags: &[(Flag, String)],
+    source: Option<&str>,
+    release: Option<&str>,
     cluster: &ClusterOptions<'_>,
 ) -> (String, String) {
-    // Older releases of the chart have the short labels.
-    let label = |keys: [&str; 2]| keys.into_iter().find_map(|key| set.metadata.labels.get(key));
-    let version = label(["helm.sh/chart", "chart"]).and_then(|chart| chart.strip_prefix("kured-"));
-    let chart = label(["app.kubernetes.io/instance", "release"]).map(String::as_str).zip(version);
-    let (namespace, arguments) = (word(&set.metadata.namespace), flags.iter().map(argument).collect::<Vec<_>>());
-    match (reconciler(facts, set, chart.map(|(release, _)| release)), chart) {
-        (Some(source), Some(_)) => {
-            (format!(" Merge this into the values in {source}:"), format!("configuration: {}", configuration(flags)))
-        }
-        (Some(source), None) => {
-            (format!(" Append these to the container's arguments in {source}:"), format!("args: {}", json!(arguments)))
-        }
-        (None, Some((release, version))) => {
+    // Older releases of the chart have the short label. Without a release, another tool has rendered the chart.
+    let chart = ["helm.sh/chart", "chart"].into_iter().find_map(|key| set.metadata.labels.get(key));
+    let version = chart.and_then(|chart| chart.strip_prefix("kured-"));
+    let arguments: Vec<String> = flags.iter().map(argument).collect();
+    match (source, version, release) {
+        (None, Some(version), Some(release)) => {
+            let namespace = set.metadata.annotations.get("meta.helm.sh/release-namespace");
+            let namespace = word(namespace.unwrap_or(&set.metadata.namespace));
             let (release, version) = (word(release), word(version));
             let values = word(&format!("configuration={}", configuration(flags)));
             let command = format!(
-                "helm upgrade {release} kubereboot/kured --version {version} -n {namespace} --reuse-values \
+                "helm upgrade {release} kured --repo {CHARTS} --version {version} -n {namespace} --reuse-values \
                  --set-json {values}{}",
                 cluster.for_helm()
             );
             (String::new(), command)
         }
-        (None, None) => {
+        (source, Some(_), _) => {
+            let place = source.map_or_else(|| "of its chart".to_owned(), |source| format!("in {source}"));
+            (format!(" Merge this into the values {place}:"), format!("configuration: {}", configuration(flags)))
+        }
+        (Some(source), None, _) => {
+            (format!(" Append these to the container's arguments in {source}:"), format!("args: {}", json!(arguments)))
+        }
+        (None, None, _) => {
             // The last occurrence of a flag wins. Appending keeps the others, which may hold secrets, off the screen.
             let index = set.containers.iter().position(|each| each == container).unwrap_or_default();
             let path = format!("/spec/template/spec/containers/{index}/args");
@@ -136,12 +169,8 @@ fn change(
             } else {
                 arguments.iter().map(|each| json!({"op": "add", "path": format!("{path}/-"), "value": each})).collect()
             };
-            let (name, patch) = (word(&set.metadata.name), word(&patch.to_string()));
-            let command = format!(
-                "kubectl -n {namespace} patch daemonset {name} --type json -p {patch}{}",
-                cluster.for_kubectl()
-            );
-            (" Also add the flags to your copy of its manifest.".to_owned(), command)
+            let command = patch_command(set, "json", &word(&patch.to_string()), cluster);
+            (" Make the same change in your copy of its manifest.".to_owned(), command)
         }
     }
 }

@@ -53,7 +53,7 @@ pub(super) fn word(value: &str) -> String {
     text::quoted(&text::sanitize(value))
 }
 
-pub(super) fn steps(input: &ValuesInput<'_>, settings: &Settings, has_action: bool) -> Vec<Step> {
+pub(super) fn steps(input: &ValuesInput<'_>, settings: &Settings, has_action: bool, needs_trigger: bool) -> Vec<Step> {
     let (facts, cluster) = (input.init.facts, &input.cluster);
     let options = cluster.for_kubectl();
     let has_talos = facts.nodes.valid().any(|node| node.distribution == Distribution::Talos);
@@ -84,9 +84,12 @@ pub(super) fn steps(input: &ValuesInput<'_>, settings: &Settings, has_action: bo
     if has_action {
         steps.push(Step::new("Reboot a node.", &[format!("maint reboot NODE{options}")]));
         steps.extend(kured_flags::steps(facts, settings, cluster));
-        let words = "For unattended reboots, check the window in the values, set mode = \"auto\", and install again. \
-                     Then check the installation.";
-        steps.push(Step::new(words, &[format!("maint doctor{options}")]));
+        let words = format!(
+            "For unattended reboots, check the window in the values, set mode = \"auto\"{}, and install again. Then check \
+             the installation.",
+            if needs_trigger { " and [requests] max_uptime" } else { "" }
+        );
+        steps.push(Step::new(&words, &[format!("maint doctor{options}")]));
     }
     steps
 }

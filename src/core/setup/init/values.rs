@@ -66,6 +66,13 @@ pub fn values(input: &ValuesInput<'_>) -> Values {
         "Tests DNS on a node after its reboot. It lets maint create unprivileged pods in the namespace maint-canary.",
         "canary:\n  enabled: false",
     );
+    let needs_trigger = has_action && find_locks(facts) == LockLocations::NotInstalled;
+    if needs_trigger {
+        file.config.add(
+            "Without kured, nothing requests an unattended reboot. This does, for a node that has been up for so long.",
+            "# [requests]\n# max_uptime = \"30d\"",
+        );
+    }
     file.config.add(
         "The canary uses the image on the node. With a registry, true also tests that the node can pull.",
         "[canary]\nalways_pull = false",
@@ -73,7 +80,7 @@ pub fn values(input: &ValuesInput<'_>) -> Values {
     let indented = file.config.text.lines().map(|line| format!("  {line}").trim_end().to_owned());
     let block = format!("configToml: |\n{}", indented.collect::<Vec<_>>().join("\n"));
     file.add("config/maint.toml describes every key.", &block);
-    file.steps = steps(input, &file.config.settings, has_action);
+    file.steps = steps(input, &file.config.settings, has_action, needs_trigger);
     if has_action && !is_gated(facts, &file.config.settings) {
         file.resolved.extend([Reason::KuredNotGated, Reason::KuredPeriodTooLong]);
     }

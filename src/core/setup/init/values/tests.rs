@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::api::SourceId::{DaemonSets, Deployments, HorizontalPodAutoscalers, Jobs, Nodes};
+use crate::api::SourceId::{DaemonSets, Deployments, HorizontalPodAutoscalers, Jobs, KuredPods, Nodes};
 use crate::gates::testing::{World, dns_autoscaler, dns_deployment};
 use crate::testing::{absent, now};
 
@@ -29,10 +29,14 @@ fn kured_step(values: &Values) -> Option<String> {
     Some(format!("{}\n{}", step.text, step.lines.join("\n")))
 }
 
-/// A cluster whose kured has these labels and arguments.
+/// A cluster whose kured has these labels and arguments. With the label `release`, Helm has installed it.
 fn with_kured(labels: Value, args: Value) -> World {
     let mut world = World::healthy().with_kured();
     let set = world.named(DaemonSets, "kured");
+    if let Some(release) = labels.get("release") {
+        set["metadata"]["annotations"] =
+            json!({"meta.helm.sh/release-name": release, "meta.helm.sh/release-namespace": "infra"});
+    }
     set["metadata"]["labels"] = labels;
     set["spec"]["template"]["spec"]["containers"][0]["args"] = args;
     world
@@ -114,7 +118,7 @@ fn the_values_name_the_daemon_set_with_the_lock() {
 
 #[test]
 fn the_flags_have_the_form_in_which_kured_was_installed() {
-    let chart = json!({"helm.sh/chart": "kured-5.6.1", "app.kubernetes.io/instance": "boot"});
+    let chart = json!({"helm.sh/chart": "kured-5.6.1", "release": "boot"});
     let with = |labels: &Value, key: &str| {
         let mut labels = labels.clone();
         labels[key] = json!("infra");
@@ -124,8 +128,9 @@ fn the_flags_have_the_form_in_which_kured_was_installed() {
         (json!({}), "\nkubectl -n kube-system patch daemonset kured --type json -p '["),
         (
             chart.clone(),
-            "\nhelm upgrade boot kubereboot/kured --version 5.6.1 -n kube-system --reuse-values --set-json",
+            "\nhelm upgrade boot kured --repo https://kubereboot.github.io/charts --version 5.6.1 -n infra --reuse-values",
         ),
+        (json!({"helm.sh/chart": "kured-5.6.1"}), "values of its chart:\nconfiguration: {"),
         (with(&chart, "helm.toolkit.fluxcd.io/name"), "HelmRelease infra:\nconfiguration: {"),
         (with(&chart, "argocd.argoproj.io/instance"), "Application:\nconfiguration: {"),
         (with(&json!({}), "kustomize.toolkit.fluxcd.io/name"), "Kustomization infra:\nargs: ["),
@@ -151,6 +156,29 @@ fn the_flags_have_the_form_in_which_kured_was_installed() {
 }
 
 #[test]
+fn a_kured_on_the_host_network_also_gets_a_dns_policy() {
+    let mut world = with_kured(json!({}), json!([]));
+    assert!(kured_step(&values_of(&mut world)).is_some_and(|step| !step.contains("dnsPolicy")));
+    for pod in world.of(KuredPods) {
+        pod["spec"]["hostNetwork"] = json!(true);
+        pod["spec"]["dnsPolicy"] = json!("ClusterFirst");
+    }
+    let step = kured_step(&values_of(&mut world)).expect("a step");
+    let patch = r#"--type merge -p '{"spec":{"template":{"spec":{"dnsPolicy":"ClusterFirstWithHostNet"}}}}'"#;
+    assert!(step.contains(patch) && step.contains("--prometheus-url"), "{step}");
+}
+
+#[test]
+fn without_kured_the_uptime_is_offered_as_a_trigger() {
+    for (mut world, is_offered) in [(World::healthy(), true), (World::healthy().with_kured(), false)] {
+        let Values { config, steps, .. } = values_of(&mut world);
+        assert_eq!(steps.iter().any(|step| step.text.contains("max_uptime")), is_offered, "{steps:#?}");
+        let enabled = config.text.replace("# [requests]\n# ", "[requests]\n");
+        assert_eq!(crate::testing::settings(&enabled) != config.settings, is_offered, "{enabled}");
+    }
+}
+
+#[test]
 fn commands_reach_the_same_cluster_and_keep_text_as_text() {
     let mut world = with_kured(json!({"chart": "kured-1;id", "release": "a'\n$(id)"}), json!([]));
     let values =
@@ -161,7 +189,7 @@ fn commands_reach_the_same_cluster_and_keep_text_as_text() {
         install.ends_with("-n ops --create-namespace -f values.yaml --wait --kubeconfig '/a b' --kube-context '`id`'")
     );
     assert_eq!(*reboot, "maint reboot NODE --kubeconfig '/a b' --context '`id`'");
-    assert!(kured.starts_with(r"helm upgrade 'a'\''\n$(id)' kubereboot/kured --version '1;id' "), "{kured}");
+    assert!(kured.starts_with(r"helm upgrade 'a'\''\n$(id)' kured ") && kured.contains(" '1;id' "), "{kured}");
 }
 
 #[test]
