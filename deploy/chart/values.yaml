@@ -48,7 +48,7 @@ canary:
 hooks:
   enabled: false
 
-# Starts the replacement of a Deployment's last Ready pod before that pod is evicted. See runbooks/guide/drain.md. This
+# Starts the replacement of a Deployment's only pod before that pod is evicted. See runbooks/guide/drain.md. This
 # grants `patch pods`, which needs the admission policies, and appends a drain rule for all pods. The first matching rule
 # applies, so a rule of your own needs `surge: true`.
 surge:
