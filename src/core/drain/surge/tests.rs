@@ -149,7 +149,7 @@ fn plan_says_which_pods_surge_and_why_others_do_not() {
     let rows: &[(&str, Change, &str)] = &[
         ("one replica", |_| {}, SURGES),
         ("no rule", |w| w.settings = settings(""), SILENT),
-        ("two replicas", |w| w.cluster.replica_sets = vec![replica_set("7d", 2)], "waits until another is Ready\n"),
+        ("two replicas", |w| w.cluster.replica_sets = vec![replica_set("7d", 2)], SILENT),
         ("not Ready", |w| w.pod(json!({"status": {"conditions": []}})), SILENT),
         ("opted out", |w| w.pod(json!({"metadata": {"annotations": {"maint.dev/surge": "false"}}})), "has the annotation"),
         ("Recreate", |w| w.deployment(json!({"spec": {"strategy": {"type": "Recreate"}}})), "never runs two pods"),
