@@ -75,6 +75,8 @@ struct Site {
     nodes_per_window: u32,
     concurrency: usize,
     replica_nodes: Option<[&'static str; 2]>,
+    /// The number of Deployments with one replica. With any, steering orders the nodes by them.
+    single_replicas: usize,
 }
 
 impl Site {
@@ -122,6 +124,7 @@ impl Site {
             nodes_per_window: random.one_of([1, 2, 9, 9]),
             concurrency,
             replica_nodes: random.one_of([None, Some(["n1", "n2"]), Some(["n3", "n1"])]),
+            single_replicas: random.one_of([0, 0, 1, 2]),
         }
     }
 
@@ -133,6 +136,7 @@ impl Site {
         set_window(settings, OPENS, CLOSES);
         (settings.expected_duration_seconds, settings.max_nodes_per_window) = (120, self.nodes_per_window);
         settings.action.pod = defaults::settings(&scenario::SUCCESS).action.pod;
+        settings.drain.steer = self.single_replicas > 0;
         if let Some(keys) = &self.pool {
             let text = format!("[[pools]]\nname = 'workers'\nselector = 'topology.kubernetes.io/zone'\n{keys}");
             settings.pools = Settings::parse(&text, "scenario").expect("valid").pools;
@@ -141,6 +145,10 @@ impl Site {
 
     fn prepare(&self, inner: &mut Inner, now: Timestamp) {
         add_workers(inner, &WORKERS[..self.nodes.len() - NODES.len()], now);
+        for name in (0..self.single_replicas).map(|number| format!("single{number}")) {
+            let deployment = fixture::application("default", &name, &json!({"app": name}), 1).swap_remove(0);
+            seed(inner, vec![deployment], now);
+        }
         for (name, request, delay) in &self.nodes {
             let mut annotate = |key: &str, value: &str| {
                 inner.store.edit(&ObjectKey::node(name), |node| object::annotate(node, key, value));
@@ -274,7 +282,7 @@ fn the_night_follows_the_forecast() {
 fn last_replica_on_n2(others: Request) -> Site {
     let nodes =
         vec![("n1", others, Delay::None), ("n2", Request::Kured, Delay::LastReplica), ("n3", others, Delay::None)];
-    Site { nodes, pool: None, nodes_per_window: 3, concurrency: 1, replica_nodes: None }
+    Site { nodes, pool: None, nodes_per_window: 3, concurrency: 1, replica_nodes: None, single_replicas: 0 }
 }
 
 /// The texts of the notifications of one kind, by their ID.
