@@ -845,6 +845,62 @@ spec:
                     format: int64
                     type: integer
                 type: object
+              downtime:
+                description: >-
+                  How long the node's workloads had no Ready pod. Absent if the run did not
+                  measure it.
+                nullable: true
+                properties:
+                  complete:
+                    default: false
+                    description: >-
+                      The measurement has ended. If it also lists and omits no workload, none was
+                      down.
+                    type: boolean
+                  workloads:
+                    description: >-
+                      The workloads that were or may have been down, worst first. A run in flight
+                      also lists the others.
+                    items:
+                      description: One workload's time without a Ready pod.
+                      properties:
+                        countedUntil:
+                          description: "While the run is in flight: the end of the measured period, RFC 3339 UTC."
+                          nullable: true
+                          type: string
+                        kind:
+                          default: ""
+                          description: The workload's kind, such as Deployment.
+                          type: string
+                        name:
+                          default: ""
+                          description: The workload's name.
+                          type: string
+                        namespace:
+                          default: ""
+                          description: The workload's namespace.
+                          type: string
+                        seconds:
+                          default: 0
+                          description: Seconds without a Ready pod, rounded up.
+                          format: int64
+                          type: integer
+                        stillDown:
+                          description: The workload had no Ready pod when it was last observed.
+                          type: boolean
+                        unknownSeconds:
+                          description: >-
+                            Further seconds in which it is unknown whether the workload had a Ready pod,
+                            rounded up.
+                          format: int64
+                          type: integer
+                      type: object
+                    type: array
+                  workloadsLeftOut:
+                    description: The number of workloads omitted. They may have been down.
+                    format: int64
+                    type: integer
+                type: object
               drain:
                 description: Progress of the drain.
                 nullable: true
@@ -1554,6 +1610,60 @@ spec:
                         command:
                           description: The command that helps.
                           type: string
+                        downtime:
+                          description: "In the result of a run or a window: how long workloads had no Ready pod. `lines` contains a summary."
+                          nullable: true
+                          properties:
+                            complete:
+                              default: false
+                              description: >-
+                                The measurement has ended. If it also lists and omits no workload, none was
+                                down.
+                              type: boolean
+                            workloads:
+                              description: >-
+                                The workloads that were or may have been down, worst first. A run in flight
+                                also lists the others.
+                              items:
+                                description: One workload's time without a Ready pod.
+                                properties:
+                                  countedUntil:
+                                    description: "While the run is in flight: the end of the measured period, RFC 3339 UTC."
+                                    nullable: true
+                                    type: string
+                                  kind:
+                                    default: ""
+                                    description: The workload's kind, such as Deployment.
+                                    type: string
+                                  name:
+                                    default: ""
+                                    description: The workload's name.
+                                    type: string
+                                  namespace:
+                                    default: ""
+                                    description: The workload's namespace.
+                                    type: string
+                                  seconds:
+                                    default: 0
+                                    description: Seconds without a Ready pod, rounded up.
+                                    format: int64
+                                    type: integer
+                                  stillDown:
+                                    description: The workload had no Ready pod when it was last observed.
+                                    type: boolean
+                                  unknownSeconds:
+                                    description: >-
+                                      Further seconds in which it is unknown whether the workload had a Ready pod,
+                                      rounded up.
+                                    format: int64
+                                    type: integer
+                                type: object
+                              type: array
+                            workloadsLeftOut:
+                              description: The number of workloads omitted. They may have been down.
+                              format: int64
+                              type: integer
+                          type: object
                         expiresAt:
                           description: When an instruction stops being valid. It is not sent after that.
                           type: string
@@ -1772,6 +1882,31 @@ spec:
               strategy:
                 description: "`cordon-only` or `drain`. Fixed when the run starts."
                 type: string
+              surges:
+                description: >-
+                  The pods that the drain releases from their ReplicaSets, until each is evicted
+                  or restored.
+                items:
+                  description: |-
+                    A pod whose replacement starts before its eviction. The entry is stored before the pod is released from its
+                    ReplicaSet.
+                  properties:
+                    name:
+                      default: ""
+                      description: "`namespace/name`"
+                      type: string
+                    since:
+                      description: >-
+                        Since when the drain has waited for the replacement, RFC 3339 UTC. Not set
+                        during a halt.
+                      nullable: true
+                      type: string
+                    uid:
+                      default: ""
+                      description: The pod's UID.
+                      type: string
+                  type: object
+                type: array
               term:
                 default: 0
                 description: Term of the leader that wrote this status.
@@ -2158,6 +2293,62 @@ spec:
                       type: string
                     type: array
                 type: object
+              downtime:
+                description: >-
+                  How long workloads had no Ready pod, summed over the runs. Absent if no run
+                  measured it.
+                nullable: true
+                properties:
+                  complete:
+                    default: false
+                    description: >-
+                      The measurement has ended. If it also lists and omits no workload, none was
+                      down.
+                    type: boolean
+                  workloads:
+                    description: >-
+                      The workloads that were or may have been down, worst first. A run in flight
+                      also lists the others.
+                    items:
+                      description: One workload's time without a Ready pod.
+                      properties:
+                        countedUntil:
+                          description: "While the run is in flight: the end of the measured period, RFC 3339 UTC."
+                          nullable: true
+                          type: string
+                        kind:
+                          default: ""
+                          description: The workload's kind, such as Deployment.
+                          type: string
+                        name:
+                          default: ""
+                          description: The workload's name.
+                          type: string
+                        namespace:
+                          default: ""
+                          description: The workload's namespace.
+                          type: string
+                        seconds:
+                          default: 0
+                          description: Seconds without a Ready pod, rounded up.
+                          format: int64
+                          type: integer
+                        stillDown:
+                          description: The workload had no Ready pod when it was last observed.
+                          type: boolean
+                        unknownSeconds:
+                          description: >-
+                            Further seconds in which it is unknown whether the workload had a Ready pod,
+                            rounded up.
+                          format: int64
+                          type: integer
+                      type: object
+                    type: array
+                  workloadsLeftOut:
+                    description: The number of workloads omitted. They may have been down.
+                    format: int64
+                    type: integer
+                type: object
               madeAt:
                 description: When the report was created, RFC 3339 UTC.
                 type: string
@@ -2192,6 +2383,60 @@ spec:
                         command:
                           description: The command that helps.
                           type: string
+                        downtime:
+                          description: "In the result of a run or a window: how long workloads had no Ready pod. `lines` contains a summary."
+                          nullable: true
+                          properties:
+                            complete:
+                              default: false
+                              description: >-
+                                The measurement has ended. If it also lists and omits no workload, none was
+                                down.
+                              type: boolean
+                            workloads:
+                              description: >-
+                                The workloads that were or may have been down, worst first. A run in flight
+                                also lists the others.
+                              items:
+                                description: One workload's time without a Ready pod.
+                                properties:
+                                  countedUntil:
+                                    description: "While the run is in flight: the end of the measured period, RFC 3339 UTC."
+                                    nullable: true
+                                    type: string
+                                  kind:
+                                    default: ""
+                                    description: The workload's kind, such as Deployment.
+                                    type: string
+                                  name:
+                                    default: ""
+                                    description: The workload's name.
+                                    type: string
+                                  namespace:
+                                    default: ""
+                                    description: The workload's namespace.
+                                    type: string
+                                  seconds:
+                                    default: 0
+                                    description: Seconds without a Ready pod, rounded up.
+                                    format: int64
+                                    type: integer
+                                  stillDown:
+                                    description: The workload had no Ready pod when it was last observed.
+                                    type: boolean
+                                  unknownSeconds:
+                                    description: >-
+                                      Further seconds in which it is unknown whether the workload had a Ready pod,
+                                      rounded up.
+                                    format: int64
+                                    type: integer
+                                type: object
+                              type: array
+                            workloadsLeftOut:
+                              description: The number of workloads omitted. They may have been down.
+                              format: int64
+                              type: integer
+                          type: object
                         expiresAt:
                           description: When an instruction stops being valid. It is not sent after that.
                           type: string
