@@ -55,7 +55,7 @@ pub use obstacle::{Obstacle, ReplacementCheck};
 pub use operator::Operator;
 pub use pinning::{Destination, ReturnCause, is_only_node, is_pinned};
 pub use plan::{DrainPlan, PlannedPod, PlannedWave, StayingPod, UnevictablePod};
-pub use release::{LEFTOVER_READS, LabelMove, Leftover, leftovers};
+pub use release::{LEFTOVER_READS, LabelMove, Leftover, leftovers, outlasts_rollout};
 pub use returns::{BudgetConflict, budget_conflict, cordon_cutoff, cutoff};
 pub use rules::{Treatment, TreatmentSource};
 pub use servers::{VolumeClient, remote_clients};

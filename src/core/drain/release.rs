@@ -113,6 +113,27 @@ impl Leftover {
     }
 }
 
+/// Whether the ReplicaSet is of the pod's Deployment and wants pods.
+pub(super) fn creates_pods(set: &ReplicaSet, pod: &Pod) -> bool {
+    let is_own = pod.controller.as_ref().is_some_and(|owner| owner.name == set.metadata.name);
+    let deployment = set.controller.as_ref().filter(|owner| owner.kind == "Deployment");
+    set.metadata.namespace == pod.metadata.namespace
+        && (is_own || deployment.is_some_and(|owner| pod.deployment() == Some(owner.name.as_str())))
+        && set.replicas > 0
+        && set.metadata.deletion_timestamp.is_none()
+}
+
+/// Whether a released pod stays released, because only it serves. A Deployment does not count it, so a stuck rollout
+/// can scale its ReplicaSet to zero, which would delete the pod on adoption.
+pub fn outlasts_rollout(pod: &Pod, replica_sets: &Listed<ReplicaSet>) -> bool {
+    let is_own = |set: &ReplicaSet| pod.controller.as_ref().is_some_and(|owner| owner.name == set.metadata.name);
+    let mut sets = replica_sets.valid().filter(|set| creates_pods(set, pod)).peekable();
+    pod.is_released()
+        && pod.is_ready()
+        && sets.peek().is_some()
+        && sets.all(|set| !is_own(set) && set.ready_replicas == 0)
+}
+
 /// Decides for the released pods that no run in flight is responsible for. During a halt, none is evicted.
 pub fn leftovers<'p>(
     pods: &'p Listed<Pod>,
@@ -129,7 +150,8 @@ pub fn leftovers<'p>(
     let nodes: Vec<&String> = runs.valid().filter(surges).map(|run| &run.node_name).collect();
     let may_evict = facts.halt(settings, now).is_ok_and(|halt| !halt.is_set());
     let left = pods.valid().filter(|pod| pod.node_name.as_ref().is_none_or(|node| !nodes.contains(&node)));
-    left.filter_map(|pod| Some((pod, Leftover::of(pod, &facts.replica_sets)?)))
+    left.filter(|pod| !outlasts_rollout(pod, &facts.replica_sets))
+        .filter_map(|pod| Some((pod, Leftover::of(pod, &facts.replica_sets)?)))
         .filter(|(_, leftover)| may_evict || !matches!(leftover, Leftover::Evict(_)))
         .collect()
 }

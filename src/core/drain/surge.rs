@@ -112,6 +112,12 @@ pub enum NoSurge {
     /// It has a required pod affinity on the host name.
     #[error("it must share a node with other pods")]
     Companions,
+    /// It has a required anti-affinity to other pods, or beyond its node.
+    #[error("its anti-affinity may leave no node for a second pod")]
+    AntiAffinity,
+    /// The port may be in use on every other node.
+    #[error("it listens on a port of its node")]
+    HostPort,
     /// No Ready, schedulable node admits it and has the resources that it requests.
     #[error("no other node has room for it")]
     NoRoom,
@@ -259,7 +265,7 @@ fn decide(view: &DrainView<'_>, entry: &PodEntry<'_>, now: Timestamp) -> Result<
 
 fn obstacle_of_pod(entry: &PodEntry<'_>, facts: &Facts) -> Option<NoSurge> {
     let pod = entry.pod;
-    let mut volumes = facts.volumes_of(pod).filter(|volume| volume.exclusive || volume.is_host_path());
+    let mut volumes = facts.volumes_of(pod).filter(|volume| !volume.is_for_many_nodes || volume.is_host_path());
     if pod.metadata.annotations.get(ANNOTATION_SURGE).is_some_and(|value| value.eq_ignore_ascii_case("false")) {
         Some(NoSurge::OptedOut)
     } else if pod.metadata.labels.contains_key(LABEL_RELEASED) {
@@ -274,6 +280,10 @@ fn obstacle_of_pod(entry: &PodEntry<'_>, facts: &Facts) -> Option<NoSurge> {
         Some(NoSurge::ToleratesCordon)
     } else if !pod.placement.companions.is_empty() {
         Some(NoSurge::Companions)
+    } else if pod.placement.avoids_others(&pod.metadata.labels) {
+        Some(NoSurge::AntiAffinity)
+    } else if !pod.host_ports.is_empty() {
+        Some(NoSurge::HostPort)
     } else {
         bypassed_budget(pod, facts)
     }

@@ -23,6 +23,8 @@ pub struct PersistentVolume {
     pub servers: Vec<VolumeServer>,
     /// Whether `spec.accessModes` lets only one node mount it at a time.
     pub exclusive: bool,
+    /// Whether several nodes can mount it however it is claimed: it has `ReadWriteMany`, or only `ReadOnlyMany`.
+    pub is_for_many_nodes: bool,
     /// Whether `spec.accessModes` is `ReadWriteOncePod`.
     pub is_for_one_pod: bool,
     /// Whether it is a host path, or an NFS or SMB share. These are not attached, so no node excludes another.
@@ -84,6 +86,7 @@ impl Source for PersistentVolume {
         let modes = spec.strings("accessModes")?;
         let exclusive = !modes.is_empty() && modes.iter().all(|mode| mode.starts_with("ReadWriteOnce"));
         let is_for_one_pod = modes == ["ReadWriteOncePod"];
+        let is_for_many_nodes = modes == ["ReadOnlyMany"] || modes.iter().any(|mode| mode == "ReadWriteMany");
         let mut words = csi_driver.as_deref().unwrap_or_default().split(['.', '-']);
         let is_file_share =
             spec.has_any_object(&["hostPath", "nfs"])? || words.any(|word| matches!(word, "nfs" | "smb"));
@@ -97,6 +100,7 @@ impl Source for PersistentVolume {
             longhorn_volume,
             servers,
             exclusive,
+            is_for_many_nodes,
             is_for_one_pod,
             is_file_share,
             is_being_deleted,

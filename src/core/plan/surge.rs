@@ -5,9 +5,10 @@ use super::Effect;
 use super::drain::DrainState;
 use super::failure::final_rejection;
 use super::run::{FAST_POLL_SECONDS, Run};
+use crate::api::names::ANNOTATION_SURGE;
 use crate::api::v1alpha1::{SurgeStatus, TimelineEntry};
 use crate::api::{Outcome, Phase, Time, after};
-use crate::drain::{DrainStep, DrainView, LabelMove, Leftover, SurgeWait, WaitReason, surge_timeout};
+use crate::drain::{DrainStep, DrainView, LabelMove, Leftover, SurgeWait, WaitReason, outlasts_rollout, surge_timeout};
 use crate::facts::Pod;
 use crate::text::{duration, excerpt, list};
 
@@ -86,7 +87,9 @@ fn overdue(run: &Run<'_>, view: &DrainView<'_>, found: &DrainStep) -> Option<Str
         let pod = view.entries.iter().find(|entry| entry.pod.metadata.uid == waiting.uid)?.pod;
         let limit = surge_timeout(pod, run.input.facts, now);
         let (name, why) = (waiting.full_name(), &waiting.why);
-        (now >= after(since, limit)).then(|| format!("no replacement served within {}: {name} {why}", duration(limit)))
+        let remedy = format!("to evict it without surge, annotate its pod template with {ANNOTATION_SURGE}: \"false\"");
+        (now >= after(since, limit))
+            .then(|| format!("no replacement served within {}: {name} {why}; {remedy}", duration(limit)))
     })
 }
 
@@ -108,7 +111,12 @@ pub(super) fn restore(run: &mut Run<'_>) {
     let mut is_known = pods.is_some_and(|all| all.len() == facts.target_pods.valid().count());
     let mut moves = Vec::new();
     let on_node = facts.target_pods.valid().filter(|pod| pod.node_name.as_deref() == Some(run.node_name()));
-    for leftover in on_node.filter_map(|pod| Leftover::of(pod, &facts.replica_sets)) {
+    let (kept, others): (Vec<&Pod>, Vec<&Pod>) = on_node.partition(|pod| outlasts_rollout(pod, &facts.replica_sets));
+    for pod in kept.iter().take(MAX_NAMED_PODS) {
+        let name = pod.metadata.full_name();
+        run.warn(format!("pod {name} stays released until the rollout of its Deployment has a Ready pod"));
+    }
+    for leftover in others.into_iter().filter_map(|pod| Leftover::of(pod, &facts.replica_sets)) {
         match leftover {
             Leftover::Restore(change) => moves.push(change),
             Leftover::Unknown => is_known = false,

@@ -28,6 +28,8 @@ pub(super) struct Housekeeping {
     failing: std::collections::BTreeSet<&'static str>,
     /// When to look for released pods again.
     pods_due: Option<Instant>,
+    /// No pod is released, and none will be.
+    has_no_more_pods: bool,
     /// Creates the requests that are due.
     pub(super) requests: RequestCreator,
 }
@@ -49,7 +51,8 @@ impl Housekeeping {
         has_conflict
     }
 
-    /// Restores or evicts the released pods that no run is responsible for. Reads nothing unless a rule sets `surge`.
+    /// Restores or evicts the released pods that no run is responsible for. Unless a rule sets `surge`, it
+    /// stops searching once there are none.
     pub(super) async fn restore_pods<O: Observe, F: Fenced, R>(
         &mut self,
         ports: &Ports<O, F, R>,
@@ -57,13 +60,14 @@ impl Housekeeping {
         settings: &Settings,
     ) {
         let ReportContext { reports, guard, clock, .. } = context;
-        if !settings.drain.has_surge() || self.pods_due.is_some_and(|due| clock.instant() < due) {
+        if self.has_no_more_pods || self.pods_due.is_some_and(|due| clock.instant() < due) {
             return;
         }
         self.pods_due = Some(clock.instant() + POD_INTERVAL);
         let wanted = |sources: &[SourceId]| Wanted { sources: sources.iter().copied().collect(), ..Wanted::default() };
         let pods = Box::pin(ports.observe.observe(&wanted(&[SourceId::ReleasedPods]))).await.released_pods;
         if pods.valid().all(Pod::is_terminating) {
+            self.has_no_more_pods = pods.known().is_some() && !settings.drain.has_surge();
             return;
         }
         let facts = Box::pin(ports.observe.observe_around(&wanted(&LEFTOVER_READS))).await;

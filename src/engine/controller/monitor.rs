@@ -85,6 +85,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, 
                     matches!(error, WriteError::Transport(_) | WriteError::NotRead(_) | WriteError::TimedOut { .. });
                 memory.record_failed_poll(no_response.then(|| clock.now()))
             });
+            Box::pin(housekeeping.restore_pods(&self.ports, &self.context, &self.settings)).await;
             let (soonest, mut next) = (clock.instant() + MIN_POLL_INTERVAL, clock.instant() + wait);
             let (after_run, mut is_busy) = (clock.instant() + run_delay, false);
             loop {
@@ -163,7 +164,6 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, 
         }
         let has_conflict = housekeeping.set_conditions(&self.context, &step.conditions).await;
         housekeeping.requests.update(&self.ports.maintenances, &self.context, &facts, settings).await;
-        Box::pin(housekeeping.restore_pods(&self.ports, &self.context, settings)).await;
         let mut expired = retention::expired_reports(&reports, settings, now);
         expired.extend(&step.expired);
         // A run that the breaker has not stored must stay.

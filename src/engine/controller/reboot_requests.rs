@@ -12,9 +12,10 @@ use maint_core::facts::Facts;
 use maint_core::kured::request::affects_requests;
 use maint_core::scheduling::requests;
 
+use super::housekeeping::Housekeeping;
 use super::maintenances::{CurrentRuns, KubeMaintenances, MaintenanceStore};
 use super::{Ports, ReportContext, Steering};
-use crate::execute::WriteError;
+use crate::execute::{Fenced, WriteError};
 use crate::ports::{Observe, Wanted};
 
 /// Minimum and maximum poll interval in seconds without a monitor. Between them, the interval is one second per node,
@@ -39,21 +40,22 @@ impl RebootRequests for KubeMaintenances {
     }
 }
 
-/// Polls for requests until it is dropped. It runs only while the monitor is disabled.
-pub async fn poll_requests<O: Observe, F, R: MaintenanceStore + RebootRequests>(
+/// Polls for requests and released pods until it is dropped. It runs only while the monitor is disabled.
+pub async fn poll_requests<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests>(
     ports: Arc<Ports<O, F, R>>,
     context: ReportContext,
     settings: Arc<Settings>,
     steering: Arc<Steering>,
 ) {
-    let mut creator = RequestCreator::default();
+    let mut housekeeping = Housekeeping::default();
     let wanted = Wanted { sources: requests::SOURCES.iter().copied().collect(), target: None, all_paths: false };
     loop {
         let facts = ports.observe.observe(&wanted).await;
         steering.on_nodes(&facts);
-        creator.update(&ports.maintenances, &context, &facts, &settings).await;
+        housekeeping.requests.update(&ports.maintenances, &context, &facts, &settings).await;
         let seconds = facts.nodes.valid().count().clamp(POLL_SECONDS.0, POLL_SECONDS.1);
         drop(facts);
+        Box::pin(housekeeping.restore_pods(&ports, &context, &settings)).await;
         context.clock.sleep(Duration::from_secs(u64::try_from(seconds).unwrap_or(600))).await;
     }
 }

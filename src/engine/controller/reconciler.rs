@@ -387,6 +387,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
         let until = self.cached.as_ref().map_or_else(|| self.clock.instant(), |cached| cached.at + MAX_GATE_AGE);
         self.evictions.submit(evictions.unwrap_or_default(), until, &self.clock);
         self.triggers.wait_for(step.awaits.as_ref());
+        let mut has_failed = false;
         for effect in &step.effects {
             if *effect == Effect::RemoveFinalizer && self.would_lose_notifications(maintenance) {
                 // A completed delivery wakes the reconciler earlier.
@@ -412,6 +413,8 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
             self.reads.on_effect(effect, &self.run_state);
             match (effect.created_pod(), &result) {
                 (Some(pod), _) => self.count_rejection(pod, result.as_ref().err()),
+                // One step counts as one attempt.
+                (None, _) if has_failed => {}
                 (None, Err(error)) if error.is_policy_denial() => self.count_rejection(effect.as_str(), Some(error)),
                 (None, Err(error @ (WriteError::Forbidden(_) | WriteError::Refused(_) | WriteError::Invalid(_))))
                     if matches!(effect, Effect::MoveLabel(_)) =>
@@ -423,11 +426,16 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
             }
             if let Err(error) = result {
                 tracing::info!(effect = effect.as_str(), category = error.category(), %error, "failed to apply effect");
-                return Some(Requeue::Failed);
+                has_failed = true;
+                // The pods do not depend on each other.
+                if matches!(effect, Effect::MoveLabel(_)) {
+                    continue;
+                }
+                break;
             }
             tracing::info!(effect = effect.as_str(), "wrote to the cluster");
         }
-        None
+        has_failed.then_some(Requeue::Failed)
     }
 
     fn count_rejection(&mut self, pod: &str, error: Option<&WriteError>) {

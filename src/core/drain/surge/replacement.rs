@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use super::{Surge, bypassed_budget, deployment_of, read};
 use crate::api::after;
 use crate::drain::guard::is_same_workload;
-use crate::drain::release::{LabelMove, Leftover};
+use crate::drain::release::{LabelMove, Leftover, creates_pods};
 use crate::drain::view::{DrainView, PodEntry};
 use crate::facts::{Endpoint, EndpointSlice, Facts, Node, Pod, ReplicaSet};
 use crate::text::{duration, excerpt};
@@ -102,16 +102,6 @@ fn check(view: &DrainView<'_>, pod: &Pod, now: Timestamp) -> Result<Option<Surge
     let failure = sets.iter().find_map(|set| set.failure.as_deref());
     let failure = failure.map(|message| format!("it cannot be created ({})", excerpt(message)));
     Err(first.or(failure).unwrap_or_else(|| "it does not exist yet".to_owned()))
-}
-
-/// Whether the ReplicaSet is of the pod's Deployment and wants pods.
-fn creates_pods(set: &ReplicaSet, pod: &Pod) -> bool {
-    let is_own = pod.controller.as_ref().is_some_and(|owner| owner.name == set.metadata.name);
-    let deployment = set.controller.as_ref().filter(|owner| owner.kind == "Deployment");
-    set.metadata.namespace == pod.metadata.namespace
-        && (is_own || deployment.is_some_and(|owner| pod.deployment() == Some(owner.name.as_str())))
-        && set.replicas > 0
-        && set.metadata.deletion_timestamp.is_none()
 }
 
 /// Why a replacement is not available on a node that stays up.

@@ -113,6 +113,12 @@ impl World {
         self.volumes.push(json!({"metadata": {"name": "pv"}, "spec": spec}));
     }
 
+    fn avoid(&mut self, app: &str, topology: &str) {
+        let term = json!({"labelSelector": {"matchLabels": {"app": app}}, "topologyKey": topology});
+        let terms = json!({"requiredDuringSchedulingIgnoredDuringExecution": [term]});
+        self.pod(json!({"spec": {"affinity": {"podAntiAffinity": terms}}}));
+    }
+
     fn requests(&mut self, cpu: &str) {
         self.pod(json!({"spec": {"containers": [{"resources": {"requests": {"cpu": cpu}}}]}}));
     }
@@ -166,6 +172,12 @@ fn plan_says_which_pods_surge_and_why_others_do_not() {
         ("ReadWriteOnce", |w| w.volume(json!({"accessModes": ["ReadWriteOnce"]})), "can use its claim data"),
         ("ReadWriteOncePod", |w| w.volume(json!({"accessModes": ["ReadWriteOncePod"]})), "can use its claim data"),
         ("ReadWriteMany", |w| w.volume(json!({"accessModes": ["ReadWriteMany"]})), SURGES),
+        ("ReadOnlyMany", |w| w.volume(json!({"accessModes": ["ReadOnlyMany"]})), SURGES),
+        ("a disk that many can only read", |w| w.volume(json!({"accessModes": ["ReadWriteOnce", "ReadOnlyMany"]})), "can use its claim data"),
+        ("a host port", |w| w.pod(json!({"spec": {"containers": [{"ports": [{"hostPort": 80}]}]}})), "a port of its node"),
+        ("avoids itself", |w| w.avoid("web", "kubernetes.io/hostname"), SURGES),
+        ("avoids its own zone", |w| w.avoid("web", "zone"), "its anti-affinity"),
+        ("avoids another pod", |w| w.avoid("db", "kubernetes.io/hostname"), "its anti-affinity"),
         ("a claim of a host path", |w| w.volume(json!({"accessModes": ["ReadWriteMany"], "hostPath": {}})), "can use its claim data"),
         ("an unread volume", |w| { w.volume(json!({})); w.volumes.clear(); }, "may not surge: cannot read the volumes"),
         ("a host path", |w| w.pod(json!({"spec": {"volumes": [{"hostPath": {"path": "/x"}}]}})), "files or devices"),
@@ -295,6 +307,11 @@ fn pod_that_no_run_needs_is_restored_or_evicted() {
     let rows: Vec<(&str, Change, Option<Vec<Value>>, bool, &str)> = vec![
         ("no run", |_| {}, Some(vec![]), false, "restore"),
         ("scaled to zero", |w| w.cluster.replica_sets = vec![replica_set("7d", 0)], Some(vec![]), false, "restore"),
+        ("a finished rollout", |w| w.cluster.replica_sets = vec![replica_set("7d", 0), replica_set("8e", 1)], Some(vec![]), false, "restore"),
+        ("a stuck rollout", |w| {
+            w.cluster.replica_sets = vec![replica_set("7d", 0), replica_set("8e", 1)];
+            w.cluster.replica_sets[1]["status"]["readyReplicas"] = json!(0);
+        }, Some(vec![]), false, ""),
         ("its ReplicaSet is gone", gone, Some(vec![]), false, "evict"),
         ("its ReplicaSet is being deleted", |w| w.cluster.replica_sets[0]["metadata"]["deletionTimestamp"] = json!(now().to_string()), Some(vec![]), false, "evict"),
         ("a malformed ReplicaSet", |w| w.cluster.replica_sets[0]["spec"] = json!(1), Some(vec![]), false, "unknown"),

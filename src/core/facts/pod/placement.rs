@@ -19,6 +19,9 @@ pub struct Placement {
     pub inline_drivers: Box<[String]>,
     /// The pods whose node it must share: the terms of its required pod affinity on the host name.
     pub companions: Box<[LabelSelector]>,
+    /// The pods that it must avoid: the terms of its required pod anti-affinity. `None` for one that is not on the
+    /// host name.
+    avoided: Box<[Option<LabelSelector>]>,
     /// The only nodes that the pod can run on, according to `nodeSelector` or required node affinity on the host name
     /// or node name. Empty if it is not pinned.
     pub pinned_to: Vec<String>,
@@ -97,13 +100,15 @@ impl Placement {
         let node_selector = Labels::from(spec.string_map("nodeSelector")?);
         let pinned_to = pins(&node_selector, &terms)?;
         let (ephemeral, tolerations) = (ephemeral.into(), tolerations(spec)?.into());
-        let (inline_drivers, companions) = (drivers.into(), companions(spec)?.into());
+        let companions = pod_terms(spec, "podAffinity")?.into_iter().flatten().collect();
+        let (inline_drivers, avoided) = (drivers.into(), pod_terms(spec, "podAntiAffinity")?.into());
         Ok(Self {
             empty_dirs,
             claims,
             ephemeral,
             inline_drivers,
             companions,
+            avoided,
             pinned_to,
             node_terms,
             node_selector,
@@ -114,6 +119,11 @@ impl Placement {
     /// The claims that the pod's replacement would also use. It gets new ephemeral volumes.
     pub fn lasting_claims(&self) -> impl Iterator<Item = &String> {
         self.claims.iter().enumerate().filter(|(at, _)| !self.ephemeral.contains(at)).map(|(_, claim)| claim)
+    }
+
+    /// Whether its required anti-affinity does more than keep pods with these labels, its own, on different nodes.
+    pub fn avoids_others(&self, own: &Labels) -> bool {
+        self.avoided.iter().any(|term| term.as_ref().is_none_or(|selector| !selector.matches(own)))
     }
 
     /// Whether the pod tolerates the taint without a time limit.
@@ -140,15 +150,16 @@ fn required_terms<'a>(spec: &Fields<'a>) -> Result<Vec<Fields<'a>>, Malformed> {
     required.map_or(Ok(Vec::new()), |required| required.objects("nodeSelectorTerms"))
 }
 
-fn companions(spec: &Fields<'_>) -> Result<Vec<LabelSelector>, Malformed> {
+/// The selectors of the required terms of a pod affinity or anti-affinity. `None` for one that is not on the host name.
+fn pod_terms(spec: &Fields<'_>, kind: &str) -> Result<Vec<Option<LabelSelector>>, Malformed> {
     let Some(affinity) = spec.optional_object("affinity")? else { return Ok(Vec::new()) };
-    let Some(pods) = affinity.optional_object("podAffinity")? else { return Ok(Vec::new()) };
+    let Some(pods) = affinity.optional_object(kind)? else { return Ok(Vec::new()) };
     let mut found = Vec::new();
     for term in pods.objects("requiredDuringSchedulingIgnoredDuringExecution")? {
-        if term.optional_str("topologyKey")? == Some(HOST_NAME)
-            && let Some(selector) = term.optional_object("labelSelector")?
-        {
-            found.push(LabelSelector::of(&selector)?);
+        if term.optional_str("topologyKey")? != Some(HOST_NAME) {
+            found.push(None);
+        } else if let Some(selector) = term.optional_object("labelSelector")? {
+            found.push(Some(LabelSelector::of(&selector)?));
         }
     }
     Ok(found)
