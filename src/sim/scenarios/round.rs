@@ -54,6 +54,22 @@ pub async fn simulate(transport: Transport, shape: &Shape, plan: &Plan) -> Round
     Box::pin(run_with_script(transport, shape, plan, script)).await
 }
 
+/// Runs a round with these additional objects, in which only the plan's scripted faults occur.
+#[cfg(test)]
+pub(super) async fn simulate_scripted(shape: &Shape, plan: &Plan, objects: Vec<Value>) -> RoundResult {
+    let script = async |sim: &Simulation| {
+        for object in objects {
+            sim.with(|_, inner, now| inner.store.seed(object, now));
+        }
+        sleep(POLL_INTERVAL).await;
+        let _duty = duty::OnCall::start(sim, shape);
+        while !end::unfinished(sim, shape).is_empty() {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    Box::pin(run_with_script(Transport::Typed, shape, plan, script)).await
+}
+
 /// Runs the cluster and maint until the script finishes.
 async fn run_with_script(
     transport: Transport,

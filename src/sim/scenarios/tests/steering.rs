@@ -1,13 +1,20 @@
 //! With steering, a round moves a pod with a volume once, or twice from the first node, and leaves no taint.
 
 use super::*;
+use crate::cluster::fixture;
 use crate::invariants::views::{changes, is_steering, node_of, started, taints};
 use crate::scenarios::round::{RoundResult, Shape};
 
-/// Reboots three nodes, each of which has a pod with a volume.
+/// Reboots three nodes, each of which has a pod with a volume. The first has so many pods that stay that the scheduler
+/// would not choose it by itself.
 fn run_round(plan: &Plan) -> RoundResult {
     let shape = Shape { instances: 0, strict: false, reboot: Duration::from_secs(20), ..Shape::tight() };
-    let round = sample::block_on(round::simulate(Transport::Typed, &shape, plan));
+    let residents = (0..8).map(|index| {
+        let mut set = fixture::daemon_set(&format!("resident{index}"));
+        set["spec"]["template"]["spec"]["nodeSelector"] = serde_json::json!({"kubernetes.io/hostname": TARGET});
+        set
+    });
+    let round = sample::block_on(round::simulate_scripted(&shape, plan, residents.collect()));
     assert_eq!((&round.violations, &round.end.left), (&Vec::new(), &Vec::new()), "{plan:?}\n{}", round.details());
     assert_eq!(round.ends(), ["Succeeded Proven"; 3], "{plan:?}\n{}", round.details());
     round
@@ -41,17 +48,15 @@ fn taint_writes(round: &RoundResult, adds: bool) -> Vec<u64> {
 }
 
 #[test]
-fn without_steering_a_pod_moves_to_a_node_that_still_waits() {
-    let round = run_round(&Plan { seed: 1, ..Plan::default() });
-    assert!(taint_writes(&round, true).is_empty());
-    assert!(!needless_moves(&round).is_empty());
-}
-
-#[test]
 fn steering_moves_a_pod_once_also_if_the_leader_crashes_at_a_taint() {
     let plan = Plan { seed: 1, steers: true, ..Plan::default() };
     let baseline = run_round(&plan);
     assert_eq!(needless_moves(&baseline), Vec::<Vec<&str>>::new());
+    if sample::is_full() {
+        let without = run_round(&Plan { steers: false, ..plan.clone() });
+        assert!(taint_writes(&without, true).is_empty());
+        assert!(!needless_moves(&without).is_empty(), "this cluster does not need steering");
+    }
     let writes = [true, false].map(|adds| taint_writes(&baseline, adds));
     assert_eq!(writes.each_ref().map(Vec::len), [2, 2], "each node that waits is written twice");
     // A sample takes the first write of each kind.

@@ -73,8 +73,11 @@ fn crash_at_any_write_of_a_surge_leaves_no_orphan_and_causes_no_outage() {
         let baseline = run_scenario_with(Transport::Typed, scenario, &Plan { seed: 1, ..Plan::default() });
         let writes: Vec<Option<&str>> = writes_of(&baseline, REPLICAS[0]).map(pod_write).collect();
         let mut crashed = Vec::new();
-        // A sample crashes only at the writes to the pods.
-        for (k, write) in (1..).zip(writes).filter(|(_, write)| sample::is_full() || write.is_some()) {
+        for (k, write) in (1..).zip(writes) {
+            // A sample crashes only at the first write of each kind to the pods.
+            if !sample::is_full() && (write.is_none() || crashed.contains(&write)) {
+                continue;
+            }
             for mode in super::crashes::modes(k) {
                 let plan = Plan { seed: 1, script: vec![(REPLICAS[0], k, mode)], ..Plan::default() };
                 let result = run_scenario_with(Transport::Typed, scenario, &plan);
