@@ -59,16 +59,14 @@
 {{- end }}
 {{- $rules := dig "drain" "rules" list $config | default list }}
 {{- $needsRule := ($values.surge).enabled }}
-{{- $name := "surge" }}
 {{- range $rule := $rules }}
   {{- if and $rule.surge (not ($values.surge).enabled) }}
     {{- fail "the configuration has a drain rule with surge, which needs a permission: set surge.enabled=true" }}
   {{- end }}
   {{- if not (or $rule.namespaces $rule.pods) }}{{ $needsRule = false }}{{ end }}
-  {{- if eq (toString $rule.name) "surge" }}{{ $name = "surge-all" }}{{ end }}
 {{- end }}
 {{- if $needsRule }}
-  {{- $rules = append $rules (dict "name" $name "surge" true) }}
+  {{- $rules = append $rules (dict "name" "surge-all" "surge" true) }}
   {{- $_ := set $config "drain" (set ($config.drain | default dict) "rules" $rules) }}
 {{- end }}
 {{- include "maint.integers" (dict "value" $config) }}

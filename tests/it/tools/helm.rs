@@ -187,7 +187,7 @@ fn every_object_follows_the_chosen_names() {
 #[ignore = "needs helm"]
 fn surge_and_steering_follow_the_settings_of_the_user() {
     let on = json!({"enabled": true});
-    let (own, all) = ("{ name = 'a', pods = 'app=a', order = 5 }", "{ name = 'surge', surge = true }");
+    let (own, all) = ("{ name = 'a', pods = 'app=a', order = 5 }", "{ name = 'surge-all', surge = true }");
     let rules = |rules: &str| format!("drain.rules = [{rules}]");
     // Values, the expected settings, and whether the policy admits the taint.
     let rows = [
@@ -196,11 +196,6 @@ fn surge_and_steering_follow_the_settings_of_the_user() {
         (json!({"surge": on, "steering": on}), format!("drain.steer = true\n{}", rules(all)), true),
         (json!({"surge": on, "configToml": rules(own)}), rules(&format!("{own}, {all}")), false),
         (json!({"surge": on, "configToml": rules(all)}), rules(all), false),
-        (
-            json!({"surge": on, "configToml": rules("{ name = 'surge', pods = 'a' }")}),
-            rules("{ name = 'surge', pods = 'a' }, { name = 'surge-all', surge = true }"),
-            false,
-        ),
         (json!({"steering": on, "config": {"drain": {"steer": false}}}), String::new(), false),
         (json!({"config": {"drain": {"steer": true}}}), "drain.steer = true".to_owned(), true),
     ];

@@ -20,7 +20,7 @@ figure() {
 # chart would add, because the command line reads it.
 use_surge() {
   # shellcheck disable=SC2016 # $ is sed's last line.
-  "${1:-reconfigure}" '$a [drain]\nsteer = true\n[[drain.rules]]\nname = "surge"\nsurge = true' \
+  "${1:-reconfigure}" '$a [drain]\nsteer = true\n[[drain.rules]]\nname = "surge-all"\nsurge = true' \
     --set surge.enabled=true,steering.enabled=true
 }
 
