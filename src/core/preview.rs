@@ -32,6 +32,7 @@ use crate::scheduling::queue::Queue;
 use crate::scheduling::requests::{HeldBack, held_back, trigger_action, triggers_of, unattended_action};
 use crate::state::{FindingTimes, fill_since_from_request};
 
+pub(crate) use action::TALOS_REBOOT;
 pub use action::{Reboot, Route, Routes};
 pub use all::Options;
 use all::nodes;
@@ -271,7 +272,7 @@ fn finish(
         Err(unknown) => Drain::Unknown { unknown },
     });
     let readiness = Readiness::of(input, name, &acts, trigger, active);
-    let stopped = if in_flight.is_some() || readiness.problem.is_some() { Verdict::Blocked } else { Verdict::Clear };
+    let stopped = if in_flight.is_some() || readiness.blocks { Verdict::Blocked } else { Verdict::Clear };
     let drains = drain.as_ref().map_or(Verdict::Clear, Drain::verdict);
     let steps = steps::steps(input.settings, &query, acts.action, drain.as_ref());
     Preview {
@@ -330,24 +331,27 @@ fn choose_action(input: &Input<'_>, node: &str, scope: &Scope, request: Option<&
         return ActionChoice { action: Some(Action::External), reason };
     }
     let Input { facts, settings, .. } = *input;
+    let reboot = Reboot { facts, settings, node, is_queried: false, insists_on_kured: false };
     if input.manual
-        && let Ok(routes) = (Reboot { facts, settings, node, is_queried: false, insists_on_kured: false }).routes()
+        && let Ok(mut routes) = reboot.routes()
     {
+        routes.obstacles.dedup_by(|next, first| next.1 == first.1);
         let obstacles: Vec<String> = routes.obstacles.iter().map(|(action, why)| format!("{action}: {why}")).collect();
         return match routes.usable.first() {
             Some(route) => ActionChoice { action: Some(route.action), reason: route.how.to_owned() },
             None => ActionChoice { action: None, reason: obstacles.join("; ") },
         };
     }
+    let supported = |action: Action| reboot.unsupported(action).map_or(Ok(action), Err);
     let target = facts.nodes.named(node);
     if let Some(trigger) = target.and_then(|node| triggers_of(node, settings, input.now).into_iter().next()) {
-        let (action, reason) = match trigger_action(facts, settings) {
+        let (action, reason) = match trigger_action(facts, settings).and_then(supported) {
             Ok(action) => (Some(action), format!("chosen for the request by {}", trigger.name)),
             Err(why) => (None, why),
         };
         return ActionChoice { action, reason };
     }
-    match unattended_action(input.facts, input.settings) {
+    match unattended_action(facts, settings).and_then(supported) {
         Ok(Action::Kured) => ActionChoice {
             action: Some(Action::Kured),
             reason: "kured queries maint before it reboots a node".to_owned(),

@@ -35,14 +35,14 @@ fn clear_node() {
 fn without_an_action_the_headline_says_so() {
     let (_folder, config) = night();
     let rows = [
-        (vec!["--config", config.as_str()], 3, "worker2 BLOCKED: no action can reboot it"),
+        (vec!["--config", config.as_str()], "worker2 CLEAR for reboot, but no action can reboot it"),
         // The leader's settings may have one.
-        (vec![], 0, "worker2 CLEAR for reboot, but no action is known that can reboot it"),
+        (vec![], "worker2 CLEAR for reboot, but no action is known that can reboot it"),
     ];
-    for (arguments, code, headline) in rows {
+    for (arguments, headline) in rows {
         let run = maint(&[vec!["plan", "worker2", "--manual", "--from", DUMP], arguments].concat());
         assert!(run.stdout.starts_with(headline) && !run.stdout.contains("maint reboot"), "{}", run.stdout);
-        assert_eq!(run.code, code);
+        assert_eq!(run.code, 0, "`maint run` can still reboot it");
     }
 }
 

@@ -24,8 +24,8 @@ Examples:
   maint plan                                         show which nodes reboot in the next window, and why not the others
   maint plan worker2 --from DUMP                     plan from a dump
 
-Exits with 0 if a run could start, 3 if it is blocked, has no action or its drain could never finish, and 4 if something
-could not be evaluated. With several nodes, the worst result sets the exit code.";
+Exits with 0 if a run could start, 3 if it is blocked or its drain could never finish, and 4 if something could not be
+evaluated. With several nodes, the worst result sets the exit code.";
 
 /// Arguments of `plan`.
 #[derive(Debug, Args)]

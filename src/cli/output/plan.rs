@@ -21,6 +21,8 @@ use super::tally::Tally;
 
 pub use text::{order, plan, summary};
 
+const NO_ACTION: &str = "no action can reboot it";
+
 /// Fields shared by [`PlanReport`] and [`PlanOrderReport`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -242,6 +244,8 @@ pub struct PlanOrderEntry {
     /// Summary of the drain; `None` with strategy cordon-only.
     pub drain: Option<DrainSummary>,
     #[serde(skip)]
+    lacks_action: bool,
+    #[serde(skip)]
     status: Status,
 }
 
@@ -317,6 +321,7 @@ impl PlanOrderEntry {
             }
         });
         Self {
+            lacks_action: lacks_action(&preview),
             node: preview.node,
             verdict: preview.verdict,
             message,
@@ -344,9 +349,9 @@ fn headline(preview: &Preview) -> (Status, String) {
     let tally = Tally(findings.iter().map(|finding| (finding.status, finding.gate, finding.reason)).collect());
     let (status, line) = if let Some(run) = &preview.in_flight {
         (Status::Block, format!("IN PROGRESS: {} is {}", run.maintenance, run.phase))
-    } else if let Some(problem) = &preview.readiness.problem {
+    } else if let Some(problem) = preview.readiness.problem.as_ref().filter(|_| preview.readiness.blocks) {
         let what = match problem {
-            Problem::NoAction(_) => "no action can reboot it",
+            Problem::NoAction(_) => NO_ACTION,
             Problem::NoImage(_) => "a pod of the run can never get its image",
         };
         let also = tally.first(Status::Block).map(|first| format!("; also blocked by {first}")).unwrap_or_default();
@@ -372,8 +377,9 @@ fn headline(preview: &Preview) -> (Status, String) {
             1 => Some("1 disruption budget currently allows no eviction".to_owned()),
             _ => Some(format!("{held} disruption budgets currently allow no eviction")),
         };
-        // With the leader's or the user's settings, a missing action is a problem and blocks.
-        let action = preview.acts.action.is_none().then(|| "no action is known that can reboot it".to_owned());
+        // Unknown settings may have an action.
+        let none = if lacks_action(preview) { NO_ACTION } else { "no action is known that can reboot it" };
+        let action = preview.acts.action.is_none().then(|| none.to_owned());
         let image = preview.readiness.missing_images.first().map(|_| "it seems to lack an image".to_owned());
         let doubts: Vec<String> = [action, image, budgets].into_iter().flatten().collect();
         if doubts.is_empty() {
@@ -382,5 +388,11 @@ fn headline(preview: &Preview) -> (Status, String) {
             (Status::Warn, format!("CLEAR for {}, but {}", preview.scope.name, doubts.join(", and ")))
         }
     };
-    (status, line + &tally.warnings())
+    let is_unsaid = lacks_action(preview) && preview.in_flight.is_none() && !line.contains(NO_ACTION);
+    let also = if is_unsaid { format!("; {NO_ACTION}") } else { String::new() };
+    (status, format!("{line}{}{also}", tally.warnings()))
+}
+
+const fn lacks_action(preview: &Preview) -> bool {
+    matches!(preview.readiness.problem, Some(Problem::NoAction(_)))
 }

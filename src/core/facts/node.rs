@@ -50,11 +50,15 @@ pub struct Node {
     pub local_images: Option<LocalImages>,
 }
 
-/// Kubernetes distributions that imply a particular datastore.
+/// Kubernetes distributions that imply a particular datastore or container runtime.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Distribution {
     /// The kubelet's version has `+k3s`.
     K3s,
+    /// The kubelet's version has `+rke2`.
+    Rke2,
+    /// The kubelet's version has `+k0s`.
+    K0s,
     /// The operating system is Talos.
     Talos,
     /// Any other.
@@ -277,6 +281,8 @@ fn distribution(info: &Fields<'_>) -> Result<Distribution, Malformed> {
     Ok(match (info.optional_str("osImage")?, info.optional_str("kubeletVersion")?) {
         (Some(image), _) if image.starts_with("Talos") => Distribution::Talos,
         (_, Some(version)) if version.contains("+k3s") => Distribution::K3s,
+        (_, Some(version)) if version.contains("+rke2") => Distribution::Rke2,
+        (_, Some(version)) if version.contains("+k0s") => Distribution::K0s,
         _ => Distribution::Other,
     })
 }

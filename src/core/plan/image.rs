@@ -44,62 +44,61 @@ impl<'a> PodImage<'a> {
         node.local_images.as_ref().is_some_and(|listed| listed.omits(&ImageName::of(self.name)))
     }
 
-    /// What to do if a node cannot get the image. `on` names the node or nodes.
-    pub fn remedy(&self, distribution: Distribution, on: &str) -> String {
-        let image = ImageName::of(self.name);
+    /// What to do if a node cannot get the image.
+    pub fn remedy(&self, distribution: Distribution, node: &str) -> String {
         let check = format!("check the name, the registry and the pull secret of image {}", self.name);
-        match (image.is_local(), self.stop_pulling, self.load_command(distribution)) {
+        match (ImageName::of(self.name).is_local(), self.stop_pulling, self.load_command(distribution, node)) {
             (true, Some(remedy), _) => format!("no registry can have image {}, so {remedy}", self.name),
-            (true, None, Some(command)) => format!("copy the image's archive to {on} and load it there: {command}"),
+            (true, None, Some(command)) => format!("load the image's archive: {command}"),
             (true, None, None) => "Talos cannot load an archive, so push the image to a registry".to_owned(),
-            (false, None, Some(command)) => format!("{check}, or load its archive on {on}: {command}"),
+            (false, None, Some(command)) => format!("{check}, or load its archive: {command}"),
             (false, ..) => check,
         }
     }
 
-    /// The command of `deploy/image/archive`, with the same file name.
-    fn load_command(&self, distribution: Distribution) -> Option<String> {
+    /// The commands that `deploy/image/archive` prints for its default output.
+    fn load_command(&self, distribution: Distribution, node: &str) -> Option<String> {
         let ImageName { repository, tag, .. } = ImageName::of(self.name);
-        let base = repository.rsplit('/').next().unwrap_or(repository);
-        let archive = tag.map_or_else(|| format!("{base}.tar"), |tag| format!("{base}-{tag}.tar"));
-        let file = quoted(&archive);
-        match distribution {
-            Distribution::K3s => {
-                let target = format!("/var/lib/rancher/k3s/agent/images/{archive}");
-                Some(format!("sudo install -D -m 644 {file} {}", quoted(&target)))
-            }
-            Distribution::Other => Some(format!(
-                "sudo ctr -n k8s.io images import {file} && sudo ctr -n k8s.io images label {} \
+        // The remote shell parses the words again.
+        let word = |text: &str| quoted(&quoted(text));
+        let copy = format!("{}-{}.tar", repository.rsplit('/').next().unwrap_or(repository), tag.unwrap_or("image"));
+        let (file, ssh) = (word(&copy), format!("ssh -t {} sudo", quoted(node)));
+        let install = |directory: &str| format!("{ssh} install -Dm644 {file} {}", word(&format!("{directory}/{copy}")));
+        let load = match distribution {
+            Distribution::K3s => install("/var/lib/rancher/k3s/agent/images"),
+            Distribution::Rke2 => install("/var/lib/rancher/rke2/agent/images"),
+            Distribution::K0s => install("/var/lib/k0s/images"),
+            Distribution::Other => format!(
+                "{ssh} ctr -n k8s.io images import {file} && {ssh} ctr -n k8s.io images label {} \
                  io.cri-containerd.pinned=pinned",
-                quoted(self.name)
-            )),
-            Distribution::Talos => None,
-        }
+                word(self.name)
+            ),
+            Distribution::Talos => return None,
+        };
+        Some(format!("scp target/maint-image.tar {} && {load}", quoted(&format!("{node}:{copy}"))))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use Distribution::{K3s, Other, Talos};
+    use Distribution::{K0s, K3s, Other, Rke2, Talos};
     use Preflight::{ActionPod, Canary};
 
     #[test]
     fn the_remedy_fits_the_image_and_the_node() {
         const LOCAL: &str = "maint.invalid/maint:a";
-        let on_k3s = "on n1: sudo install -D -m 644 maint-a.tar /var/lib/rancher/k3s/agent/images/maint-a.tar";
+        let on_k3s = "archive: scp target/maint-image.tar n1:maint-a.tar && ssh -t n1 sudo install -Dm644 maint-a.tar \
+                      /var/lib/rancher/k3s/agent/images/maint-a.tar";
+        let twice = quoted(&quoted("/var/lib/k0s/images/maint-$(a).tar"));
         // The pod, its image, the node, whether the pod can never start, and the end of the remedy.
         let rows = [
-            (
-                ActionPod,
-                LOCAL,
-                K3s,
-                false,
-                "there: sudo install -D -m 644 maint-a.tar /var/lib/rancher/k3s/agent/images/maint-a.tar",
-            ),
+            (ActionPod, LOCAL, K3s, false, on_k3s),
+            (ActionPod, LOCAL, Rke2, false, " /var/lib/rancher/rke2/agent/images/maint-a.tar"),
+            (ActionPod, LOCAL, K0s, false, " /var/lib/k0s/images/maint-a.tar"),
             (ActionPod, LOCAL, Other, false, "label maint.invalid/maint:a io.cri-containerd.pinned=pinned"),
             (ActionPod, LOCAL, Talos, false, "push the image to a registry"),
-            (ActionPod, "maint.invalid/maint:$(a)", K3s, false, "images/maint-$(a).tar'"),
+            (ActionPod, "maint.invalid/maint:$(a)", K0s, false, twice.as_str()),
             (ActionPod, "maint.invalid/maint", K3s, true, "a tag other than `latest`"),
             (ActionPod, "registry.example/maint:a", K3s, false, on_k3s),
             (Canary, LOCAL, K3s, true, "set [canary] always_pull = false"),

@@ -15,6 +15,10 @@ use crate::scheduling::requests::triggers_of;
 pub struct Readiness {
     /// Why the run cannot work.
     pub problem: Option<Problem>,
+    /// Whether the problem decides the verdict. A missing action does so only if a trigger waits for one, because the
+    /// user may reboot the node with `maint run`.
+    #[serde(skip)]
+    pub blocks: bool,
     /// The images that the node seems to lack and cannot pull, each with the remedy. They never block.
     pub missing_images: Vec<String>,
     /// Whether `maint reboot` has an action, as far as is known.
@@ -44,9 +48,9 @@ impl Readiness {
         let Input { facts, settings, now, .. } = *input;
         let target = facts.nodes.named(node);
         let has_kured_asked = active.iter().any(|run| run.trigger != Trigger::Manual && run.request.cause.is_none());
-        let awaits_kured = trigger == Trigger::Unattended
-            && active.is_empty()
-            && target.is_none_or(|node| triggers_of(node, settings, now).is_empty());
+        let is_unattended = trigger == Trigger::Unattended;
+        let is_triggered = is_unattended && target.is_some_and(|node| !triggers_of(node, settings, now).is_empty());
+        let awaits_kured = is_unattended && active.is_empty() && !is_triggered;
         let routes = Reboot { facts, settings, node, is_queried: has_kured_asked, insists_on_kured: false }.routes();
         let of_action = match acts.action {
             Some(Action::Pod) => Some(Preflight::ActionPod),
@@ -60,11 +64,10 @@ impl Readiness {
         let images: Vec<PodImage<'_>> = pods.filter_map(|pod| PodImage::of(&pod, settings)).collect();
         // The gates report unreadable DaemonSets.
         let is_known = || !settings.are_assumed && !matches!(find_locks(facts), LockLocations::Unreadable(_));
-        let problem = if acts.action.is_none() && is_known() {
-            Some(Problem::NoAction(acts.reason.clone()))
-        } else {
-            images.iter().find_map(PodImage::obstacle).map(|(why, remedy)| Problem::NoImage(format!("{why}: {remedy}")))
-        };
+        let no_image = images.iter().find_map(PodImage::obstacle).map(|(why, remedy)| format!("{why}: {remedy}"));
+        let no_action = (acts.action.is_none() && is_known()).then(|| acts.reason.clone());
+        let blocks = no_image.is_some() || (no_action.is_some() && is_triggered);
+        let problem = no_image.map(Problem::NoImage).or(no_action.map(Problem::NoAction));
         let missing = images.iter().filter(|image| image.obstacle().is_none()).filter_map(|image| {
             let remedy = image.remedy(target.filter(|node| image.seems_missing_on(node))?.distribution, node);
             Some(format!("{node} does not list image {}, and cannot pull it; {remedy}", image.name))
@@ -72,6 +75,6 @@ impl Readiness {
         let mut missing_images: Vec<String> = missing.collect();
         missing_images.dedup();
         let has_route = settings.are_assumed || !routes.is_ok_and(|routes| routes.usable.is_empty());
-        Self { problem, missing_images, can_request: acts.action.is_some() && has_route }
+        Self { problem, blocks, missing_images, can_request: acts.action.is_some() && has_route }
     }
 }

@@ -360,13 +360,13 @@ fn kured_gate_is_skipped_for_other_actions() {
 }
 
 #[test]
-fn a_run_that_cannot_work_is_blocked_and_not_forecast() {
+fn a_run_that_cannot_work_is_not_forecast() {
     const IMAGE: &str = "image = 'maint.invalid/maint:a'\n";
     let mut case = world(|world| {
         world.named(SourceId::Nodes, "worker2")["status"]["images"] = json!([{"names": ["docker.io/library/a:1"]}]);
     })
     .case();
-    // The settings, whether the run is manual, whether it is blocked, its missing images, and whether it can be requested.
+    // The settings, whether the run is manual, whether it cannot work, its missing images, and whether it can be requested.
     let rows = [
         ("", true, true, 0, false),
         ("", false, false, 0, false),
@@ -376,19 +376,50 @@ fn a_run_that_cannot_work_is_blocked_and_not_forecast() {
         ("canary = {enabled = true, always_pull = false}", false, false, 1, false),
         ("canary.enabled = true", false, true, 0, false),
     ];
-    for (text, manual, is_blocked, missing, can_request) in rows {
+    for (text, manual, fails, missing, can_request) in rows {
         let settings = settings(&format!("{NIGHT}{IMAGE}{text}"));
         let options = Options { settings: &settings, leader: None, scope: None, manual, now: now(), at: None };
         let found = candidates(&options.with(&case.facts), &["worker2".to_owned()]);
         let (forecast, previews) = forecast_with(&mut case.facts, options, &found, |all| all).expect("a scope");
         let Preview { verdict, readiness, .. } = &previews[0];
-        assert_eq!(*verdict, if is_blocked { Verdict::Blocked } else { Verdict::Clear }, "{text}: {readiness:?}");
+        // Without a request, a missing action does not block.
+        assert_eq!(*verdict, if fails && !manual { Verdict::Blocked } else { Verdict::Clear }, "{text}: {readiness:?}");
         assert_eq!((readiness.missing_images.len(), readiness.can_request), (missing, can_request), "{text}");
-        assert_eq!(forecast.if_allowed.expect("a timetable").runs.is_empty(), is_blocked, "{text}");
+        assert_eq!(forecast.if_allowed.expect("a timetable").runs.is_empty(), fails, "{text}");
     }
     let assumed = Settings { are_assumed: true, ..Settings::default() };
     let preview = node(&Input { manual: true, ..input(&case, &assumed) }, "worker2").expect("a scope");
     assert_eq!((preview.verdict, preview.readiness.can_request), (Verdict::Clear, false));
+}
+
+#[test]
+fn a_missing_action_blocks_a_node_that_a_trigger_wants_to_reboot() {
+    let preview = preview_of(&settings(NIGHT), |world| {
+        let request = json!({crate::api::names::ANNOTATION_REBOOT_REQUESTED: "true"});
+        world.named(SourceId::Nodes, "worker2")["metadata"]["annotations"] = request;
+    });
+    assert_eq!((preview.verdict, blocking_reasons(&preview)), (Verdict::Blocked, vec![]));
+    assert!(matches!(preview.readiness.problem, Some(Problem::NoAction(_))), "{:?}", preview.readiness);
+}
+
+#[test]
+fn talos_has_an_action_only_with_a_command_of_its_own() {
+    let case = world(|world| {
+        world.named(SourceId::Nodes, "worker2")["status"]["nodeInfo"]["osImage"] = json!("Talos (v1.11.0)");
+    })
+    .case();
+    for (name, command, manual, action) in [
+        ("worker2", "systemctl", true, None),
+        ("worker2", "systemctl", false, None),
+        ("worker2", "shutdown", true, Some(Action::Pod)),
+        ("worker3", "systemctl", true, Some(Action::Kured)),
+    ] {
+        let pod = format!("action.pod = {{enabled = true, command = ['{command}']}}");
+        let settings = settings(&format!("{NIGHT}kured.sentinel.enabled = true\n{pod}"));
+        let Preview { acts, .. } = node(&Input { manual, ..input(&case, &settings) }, name).expect("a scope");
+        assert_eq!(acts.action, action, "{name} {command}: {}", acts.reason);
+        assert_eq!(acts.reason.contains("maint run worker2 --scope reboot -- talosctl reboot"), action.is_none());
+    }
 }
 
 #[test]

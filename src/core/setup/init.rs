@@ -20,6 +20,7 @@ use crate::config::{Scope, Settings};
 use crate::drain::SURGE_READS;
 use crate::facts::{Distribution, Facts, Node, longhorn, spec_of};
 use crate::gates::{self, GateInput};
+use crate::preview::TALOS_REBOOT;
 use crate::{text, trust};
 
 pub use image::{Image, InvalidImage};
@@ -31,8 +32,6 @@ pub use values::{Values, ValuesInput, values};
 
 /// The width of the comments.
 const COLUMNS: usize = 80;
-/// Talos has no `systemctl`, which kured and action `pod` run.
-const TALOS_REBOOT: &str = "maint run NODE --scope reboot -- talosctl reboot --nodes ADDRESS";
 
 /// What a proposal is derived from.
 #[derive(Debug, Clone, Copy)]

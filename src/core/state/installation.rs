@@ -169,8 +169,11 @@ impl Installation {
         };
         let published = published.ok().flatten();
         let leader_version = published.as_ref().map(|published| published.version.clone());
+        // A file rarely names maint's own image, which the leader reads from its pod.
+        let image = settings.image.clone().or_else(|| published.as_ref()?.settings.image.clone());
         Self {
             settings: Settings {
+                image,
                 namespace: namespace.clone(),
                 are_assumed: origin == SettingsOrigin::Defaults,
                 ..settings

@@ -8,7 +8,7 @@ use maint_core::preview::{Begin, Drain, Problem, TIME_DEPENDENT_GATES};
 use maint_core::text::{duration, list, sanitize};
 
 use super::night::push_night;
-use super::{PlanHeader, PlanOrderReport, PlanReport};
+use super::{NO_ACTION, PlanHeader, PlanOrderReport, PlanReport};
 use crate::cli::output::table::table;
 use crate::cli::output::text::{format_age, push, push_finding, push_not_checked};
 use crate::cli::terminal::Style;
@@ -108,6 +108,9 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
         (None, None, 0) if report.in_flight.is_empty() => (Status::Unknown, "UNKNOWN: no nodes to evaluate".to_owned()),
         (None, ..) if report.requested || !report.in_flight.is_empty() => {
             (report.forecast.status, report.forecast.headline.clone())
+        }
+        (None, Some(next), _) if report.nodes.iter().any(|entry| entry.node == *next && entry.lacks_action) => {
+            (Status::Warn, format!("NO NODE has requested a reboot; {next} would be first, but {NO_ACTION}"))
         }
         (None, Some(next), _) => (Status::Pass, format!("NO NODE has requested a reboot; {next} would be first")),
         (None, None, _) => (Status::Block, "NO NODE has requested a reboot, and none could start now".to_owned()),

@@ -16,7 +16,7 @@ fn exited(code: i64) -> Value {
 }
 
 fn cannot_pull() -> Value {
-    json!({"phase": "Pending", "containerStatuses": [{"restartCount": 0, "state": {"waiting": {"reason": "ErrImagePull"}}}]})
+    json!({"phase": "Pending", "containerStatuses": [{"name": "a", "restartCount": 0, "state": {"waiting": {"reason": "ErrImagePull"}}}]})
 }
 
 fn failing_with(status: Value) -> Simulation {
@@ -58,7 +58,7 @@ fn a_failed_preflight_check_ends_the_run_without_a_cordon() {
 fn an_image_that_the_node_cannot_get_is_found_before_the_cordon_with_its_remedy() {
     // The run, the canary's `always_pull` if it is enabled, the pod that fails, and the remedy.
     let rows = [
-        (reboot(), None, "action", "worker2 and load it there: sudo "),
+        (reboot(), None, "action", "scp target/maint-image.tar worker2:maint-a.tar && ssh -t worker2 sudo "),
         (manual_by_kured(), None, "action", "maint-a.tar"),
         (program(), Some(false), "canary", "maint-a.tar"),
         (program(), Some(true), "canary", "set [canary] always_pull = false"),

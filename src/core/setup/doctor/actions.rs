@@ -81,11 +81,16 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
 /// Warns if `maint reboot` has no action. It does not block, because kured or the user's own command may suffice.
 fn check_action(input: &Input<'_>) -> Option<CheckResult> {
     let Input { facts, settings, .. } = *input;
-    let routes = Reboot { facts, settings, node: "", is_queried: false, insists_on_kured: false }.routes().ok()?;
-    if !input.is_configured || !routes.usable.is_empty() {
+    // Only Talos restricts the actions of a node.
+    let example = facts.nodes.valid().min_by_key(|node| node.distribution == Distribution::Talos);
+    let node = example.map_or("", |node| node.metadata.name.as_str());
+    let reboot = Reboot { facts, settings, node, is_queried: false, insists_on_kured: false };
+    let routes = reboot.routes().ok()?;
+    // A route without a pod applies only to this node, and only for now.
+    if !input.is_configured || routes.usable.iter().any(|route| route.pod.is_some()) {
         return None;
     }
-    let message = if unattended_action(facts, settings).is_ok() {
+    let message = if unattended_action(facts, settings).is_ok_and(|action| reboot.unsupported(action).is_none()) {
         "`maint reboot` has no action, so a node reboots only when kured asks"
     } else {
         "no action can reboot a node"
@@ -102,17 +107,11 @@ fn check_image(input: &Input<'_>, image: &PodImage<'_>) -> Option<CheckResult> {
     }
     let lacks = |node: &&Node| image.seems_missing_on(node) && !node.is_ignored(input.settings);
     let nodes: Vec<&Node> = input.facts.nodes.valid().filter(lacks).collect();
-    let names = |of: Option<Distribution>| {
-        let chosen = nodes.iter().filter(|node| of.is_none_or(|of| node.distribution == of));
-        list(chosen.map(|node| &node.metadata.name), MAX_NAMES)
-    };
-    let message = format!("image {} cannot be pulled, and seems to be missing on {}", image.name, names(None));
+    let names = list(nodes.iter().map(|node| &node.metadata.name), MAX_NAMES);
+    let message = format!("image {} cannot be pulled, and seems to be missing on {names}", image.name);
     let mut result = CheckResult::new(Status::Warn, None, message);
-    for distribution in [Distribution::K3s, Distribution::Talos, Distribution::Other] {
-        if nodes.iter().any(|node| node.distribution == distribution) {
-            result.remedy.push(image.remedy(distribution, &names(Some(distribution))));
-        }
-    }
+    result.remedy.extend(nodes.iter().take(MAX_NAMES).map(|node| image.remedy(node.distribution, &node.metadata.name)));
+    result.remedy.dedup();
     (!nodes.is_empty()).then_some(result)
 }
 
