@@ -44,7 +44,10 @@ pub(super) fn steps(facts: &Facts, settings: &Settings, cluster: &ClusterOptions
             // kured's chart has no value for it.
             first = format!(" Its pods need dnsPolicy {policy} to resolve maint's Service.");
             let patch = word(&json!({"spec": {"template": {"spec": {"dnsPolicy": policy}}}}).to_string());
-            lines.insert(0, patch_command(set, "merge", &patch, cluster));
+            // A reconciler would undo the patch.
+            if source.is_none() {
+                lines.insert(0, patch_command(set, "merge", &patch, cluster));
+            }
         }
         let text = format!(
             "Connect kured (DaemonSet {}). Until then it reboots nodes without asking maint, and afterwards only in mode \
