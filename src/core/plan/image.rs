@@ -14,6 +14,8 @@ pub struct PodImage<'a> {
     pod: &'static str,
     /// How to stop the kubelet from pulling an image that the node has, if it does.
     stop_pulling: Option<&'static str>,
+    /// Whether maint's archive can hold the image.
+    is_own: bool,
 }
 
 impl<'a> PodImage<'a> {
@@ -30,7 +32,8 @@ impl<'a> PodImage<'a> {
         } else {
             ImageName::of(name).is_latest().then_some("give the image a tag other than `latest`")
         };
-        Some(Self { name, pod: description, stop_pulling })
+        let is_own = settings.image.as_ref() == Some(name);
+        Some(Self { name, pod: description, stop_pulling, is_own })
     }
 
     /// Why the pod can start on no node, and the remedy.
@@ -51,7 +54,7 @@ impl<'a> PodImage<'a> {
             (true, Some(remedy), _) => format!("no registry can have image {}, so {remedy}", self.name),
             (true, None, Some(command)) => format!("load the image's archive: {command}"),
             (true, None, None) => "Talos cannot load an archive, so push the image to a registry".to_owned(),
-            (false, None, Some(command)) => format!("{check}, or load its archive: {command}"),
+            (false, None, Some(command)) if self.is_own => format!("{check}, or load its archive: {command}"),
             (false, ..) => check,
         }
     }
@@ -111,6 +114,10 @@ mod tests {
             let remedy = image.remedy(distribution, "n1");
             assert!(remedy.ends_with(end), "{remedy}");
         }
+        let mut settings = Settings::default();
+        "busybox:1".clone_into(&mut settings.action.pod.image);
+        let remedy = PodImage::of(&ActionPod, &settings).expect("an image").remedy(K3s, "n1");
+        assert!(remedy.ends_with("pull secret of image busybox:1"), "{remedy}");
         assert_eq!(PodImage::of(&Canary, &Settings::default()), None);
     }
 }
