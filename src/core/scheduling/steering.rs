@@ -122,7 +122,7 @@ fn waiting_nodes<'a>(facts: &'a Facts, settings: &'a Settings, now: Timestamp) -
     // A replacement can be scheduled after its predecessor is gone, which ends the drain.
     let pods_move = facts.maintenances.valid().any(|run| run.phase == Phase::Draining || run.phase == Phase::Acting);
     let is_stopped = Breaker::of(facts, settings, now).is_ok_and(|breaker| breaker.is_open());
-    let pools = settings.pools.iter().map(Some).chain([None]);
+    let pools = settings.pools_and_rest();
     let open: BTreeSet<Option<&str>> = pools
         .filter(|pool| !is_stopped && has_room(facts, settings, &fleet, *pool, now))
         .map(|pool| pool.map(|pool| pool.name.as_str()))
