@@ -77,7 +77,7 @@ fn passes(run: &mut Run<'_>, node: &Node, of: Preflight) -> bool {
     false
 }
 
-/// Finds a pod among those of the target, which each step before the cordon reads anew.
+/// Finds a pod among those of the target, which each step before the cordon reads again.
 fn in_canary_namespace<'a>(run: &Run<'a>, name: &str) -> ActionPod<'a> {
     let pods = &run.input.facts.target_pods;
     if run.current(pods, Pod::ON_TARGET.max_age_seconds).is_none() {

@@ -80,7 +80,7 @@ fn event(notification: &Notification, origin: &Origin, layout: &Layout) -> Value
     let explanation = content.explanation.unwrap_or_default().map(inert);
     let mut downtime = content.downtime;
     for workload in downtime.iter_mut().flat_map(|downtime| &mut downtime.workloads) {
-        // Whoever creates a pod chooses the kind and name of its owner.
+        // The pod's creator chooses the kind and name of its owner.
         (workload.kind, workload.name) = (inert(&workload.kind), inert(&workload.name));
     }
     json!({

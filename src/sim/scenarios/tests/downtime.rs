@@ -67,7 +67,7 @@ fn reported_time_agrees_with_the_history_also_after_a_crash() {
             let truth = true_seconds(&result.history, &workload.name);
             let number = |seconds: i64| f64::from(i32::try_from(seconds).expect("few"));
             let (least, unknown) = (number(workload.seconds), number(workload.unknown_seconds));
-            // Times in the API are whole seconds, and each leader rounds its figures up.
+            // Times in the API are whole seconds, and each leader rounds its durations up.
             let error = if crash.is_some() { 3.0 } else { 2.0 };
             assert!(least - error < truth && truth < least + unknown + 1.0, "{truth}s for {workload}, {row}");
             assert!(!workload.still_down && (crash.is_some() || workload.unknown_seconds == 0), "{row}");
