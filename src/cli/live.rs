@@ -8,7 +8,7 @@ use maint_engine::runtime::Clock;
 
 use super::terminal;
 
-/// The name of the context in the text of [`Live::source`], if it has one.
+/// The name of the context in the description of a live source, if it has one.
 pub fn context_of(source: &str) -> Option<String> {
     Some(source.strip_prefix("context ")?.rsplit_once(" (")?.0.to_owned())
 }

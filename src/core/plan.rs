@@ -146,7 +146,7 @@ pub struct StepInput<'a> {
     pub placement: Option<&'a LeaderPlacement>,
     /// A watch reports when the node's pods are gone, so they need not be polled every two seconds.
     pub watched: bool,
-    /// DNS statistics of the run so far, from [`crate::plan::dns::Tally`]. `None` leaves those in the status unchanged.
+    /// DNS statistics of the run so far, from [`crate::plan::dns::DnsTracker`]. `None` leaves those in the status unchanged.
     pub dns: Option<&'a DnsStatus>,
     /// What this leader has observed of the run's workloads. `None` leaves the figures in the status unchanged.
     pub downtime: Option<&'a DowntimeTracker>,

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::listing::Listing;
 
-/// The tone of something that is in progress. The other tones are the names of [`Status`].
+/// The tone of something that is in progress. The other tones are the names of [`maint_core::api::Status`].
 pub const BUSY: &str = "busy";
 
 /// Runs that started this long before the latest one belong to the same night.

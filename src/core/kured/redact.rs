@@ -18,7 +18,7 @@ const PRIVATE: [Flag; 8] = [
     Flag::RebootCommand,
 ];
 
-/// Returns a container with the same variables and flags, in which only the known flags that are not [`PRIVATE`] keep
+/// Returns a container with the same variables and flags, in which only the known flags that are not `PRIVATE` keep
 /// their values. References to literal variables are expanded, so no other variable needs its value, except
 /// that of the time zone.
 pub fn redacted(container: &Container) -> Container {

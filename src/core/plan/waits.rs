@@ -19,7 +19,7 @@ const QUEUE_GATES: [GateId; 3] = [GateId::Control, GateId::Exclusive, GateId::Wi
 /// Why it is not a request's turn.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QueueWait {
-    /// The reasons of the blocking [`TURN_GATES`].
+    /// The reasons of the blocking [`QUEUE_GATES`].
     reasons: Vec<Reason>,
     /// The runs in flight, and whether each is held.
     runs: Vec<(String, bool)>,
@@ -46,7 +46,7 @@ impl QueueWait {
     }
 }
 
-/// The sources of [`turn_wait`]. They are the same for every request.
+/// The sources of [`queue_wait`]. They are the same for every request.
 pub fn queue_sources() -> BTreeSet<SourceId> {
     QUEUE_GATES.into_iter().filter_map(gates::spec_of).flat_map(|gate| gate.reads_at(Moment::Start)).collect()
 }

@@ -10,10 +10,10 @@ pub trait LeaseStore: Send + Sync + 'static {
     /// Reads the most recent state.
     fn get(&self) -> impl Future<Output = LeaseResponse> + Send;
 
-    /// Creates the Lease. Returns [`Answer::Conflict`] if it exists.
+    /// Creates the Lease. Returns [`LeaseResponse::Conflict`] if it exists.
     fn create(&self, record: LeaseRecord) -> impl Future<Output = LeaseResponse> + Send;
 
-    /// Replaces the Lease. Returns [`Answer::Conflict`] unless its UID and resourceVersion still match.
+    /// Replaces the Lease. Returns [`LeaseResponse::Conflict`] unless its UID and resourceVersion still match.
     fn update(&self, record: LeaseRecord, version: Version) -> impl Future<Output = LeaseResponse> + Send;
 
     /// Called after a failed attempt. The next attempt uses a new connection, to another server if one is known.

@@ -1,6 +1,6 @@
 //! Injects the events of the [fault catalog](crate::faults::FaultKind), one at a time.
 //!
-//! This module has the effects that work in any cluster. [`kured`] and [`round`] add those that need their family's
+//! This module has the effects that work in any cluster. `kured` and `round` add those that need their family's
 //! cluster. Each family draws its own intervals and targets.
 
 pub mod conditions;

@@ -1,7 +1,7 @@
 //! Rounds: node-by-node maintenance in a cluster that reacts to it.
 //!
 //! Volume replicas fail with their node and recover after the uncordon, a database moves its primary, and the
-//! autoscaler loses its metrics. A [`Shape`] describes the cluster, and [`inject::round`] injects faults. When the
+//! autoscaler loses its metrics. A [`Shape`] describes the cluster, and `inject::round` injects faults. When the
 //! faults stop, the on-call user (`duty`) follows maint's advice. Then every request must succeed, the cluster must be
 //! healthy, and every boot must be verified.
 
