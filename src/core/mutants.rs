@@ -110,6 +110,7 @@ mutants! {
     OverwritesLock, "overwrites-lock", "kured's lock is taken regardless of its holder";
     KeepsLock, "keeps-lock", "maint never releases kured's lock";
     IgnoresRequests, "ignores-requests", "kured's query does not create a Maintenance";
+    TrustsEveryone, "trusts-everyone", "a look-alike of kured counts in any namespace";
     // Leadership.
     TakesAnyLease, "takes-any-lease", "a candidate takes a Lease that another replica still renews";
     NeverTakesOver, "never-takes-over", "an expired Lease is never taken";

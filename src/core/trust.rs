@@ -37,6 +37,7 @@ pub struct Claim {
 
 /// Whether a namespace is trusted without evidence. So is an unknown one, whose objects may be anywhere.
 pub(crate) fn is_trusted_by_name(namespace: &str, settings: &Settings) -> bool {
+    crate::mutant!(TrustsEveryone => return true);
     let configured = [
         &settings.namespace,
         &settings.coredns.namespace,

@@ -80,6 +80,7 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::OverwritesLock, Kured("foreign-lock-after-grant"), 1),
     search(Mutant::KeepsLock, Kured("drain-fails"), 1),
     search(Mutant::IgnoresRequests, Kured("in-order"), 1),
+    search(Mutant::TrustsEveryone, Sweep(Family::Kured), 1),
     // Leadership.
     search(Mutant::TakesAnyLease, Slow("drain"), 1),
     search(Mutant::NeverTakesOver, Crash("drain"), 6),
