@@ -85,6 +85,14 @@ fn refuses_without_a_window_that_closes() {
 }
 
 #[test]
+fn holds_but_reports_unknown_if_the_runs_cannot_be_listed() {
+    let api = weekly().refuse("GET /apis/maint.dev/v1alpha1/maintenances", 403, "no");
+    let run = api.maint(&["skip", "worker1"]);
+    assert!(run.code == 4 && run.stderr.contains("unknown whether a run is already committed"), "{run}");
+    assert_eq!(end_of(&written(&api)).strftime("%a %H:%M").to_string(), "Sat 05:00");
+}
+
+#[test]
 fn warns_of_a_hold_or_halt_that_ends_before_the_window() {
     let rows = [(&["hold", "worker1", "--reason", "r"][..], "maint skip worker1"), (&["halt"], "maint halt --until ")];
     for (command, hint) in rows {
