@@ -1,4 +1,4 @@
-"""client.py TARGET...: probes each target until it is ended, and prints `TIME NAME 0|1 [BLOCK]` for each probe.
+"""client.py TARGET...: probes each target until it is ended, and prints `TIME NAME 0|1 [BLOCK] [ERROR]` for each probe.
 
   write                 an API write through the load balancer, five times a second
   NAME=get:ADDRESS      a request to a Service, twice a second
@@ -31,7 +31,7 @@ async def request(address: Address, method: str, path: str, body: str = "") -> b
 
 
 async def probe(name: str, kind: str, address: Address) -> None:
-    started, block = time.time(), ""
+    started, block, cause = time.time(), "", ""
     if kind == "write":
         sent = request(address, "PATCH", "/api/v1/namespaces/night/configmaps/probe", json.dumps({"data": {"at": str(started)}}))
     elif kind == "put":
@@ -42,9 +42,9 @@ async def probe(name: str, kind: str, address: Address) -> None:
         sent = request(address, "GET", "/hostname")
     try:
         passed = await asyncio.wait_for(sent, 1)
-    except (OSError, TimeoutError):
-        passed = False
-    sys.stdout.write(f"{started:.2f} {name} {passed:d} {block}\n")
+    except (OSError, TimeoutError) as error:
+        passed, cause = False, type(error).__name__
+    sys.stdout.write(f"{started:.2f} {name} {passed:d} {block} {cause}\n")
     sys.stdout.flush()
 
 
