@@ -89,3 +89,20 @@ fn the_hook_fails_if_a_leftover_may_remain() {
         );
     }
 }
+
+#[test]
+fn the_hook_keeps_a_released_pod_that_alone_serves() {
+    let mut pod = released_pod("blog");
+    pod["status"]["conditions"] = json!([{"type": "Ready", "status": "True"}]);
+    let replica_set = |name: &str, replicas: i64| {
+        let owner = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "blog", "controller": true});
+        json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "spec": {"replicas": replicas}, "status": {},
+            "metadata": {"name": name, "namespace": "shop", "ownerReferences": [owner]}})
+    };
+    let api = cluster().with_objects([pod, replica_set("blog-5d8f", 0), replica_set("blog-9c7b", 1)]);
+    let run = api.maint(&HOOK);
+    assert_eq!((run.code, run.stderr.contains("only the released pod shop/blog-5d8f-x serves")), (7, true), "{run}");
+    assert!(writes(&api).iter().all(|(line, _)| !line.contains("blog")), "{:?}", writes(&api));
+    let run = api.maint(&["doctor"]);
+    assert!(run.stdout.contains("shop/blog-5d8f-x stays released") && !run.stdout.contains("pod blog-5d8f-x"), "{run}");
+}

@@ -1896,9 +1896,9 @@ spec:
                       description: "`namespace/name`"
                       type: string
                     since:
-                      description: >-
-                        Since when the drain has waited for the replacement, RFC 3339 UTC. Not set
-                        during a halt.
+                      description: |-
+                        Since when the drain has waited for the replacement, RFC 3339 UTC. Not set while the pod waits for
+                        something else, or during a halt.
                       nullable: true
                       type: string
                     uid:

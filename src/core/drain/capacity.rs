@@ -11,8 +11,13 @@ pub fn is_small_cluster(facts: &Facts, settings: &Settings) -> bool {
 }
 
 /// Whether the scheduler may now place pods on a node other than the target.
-pub(super) fn is_destination(node: &Node, target: &str) -> bool {
+pub(crate) fn is_destination(node: &Node, target: &str) -> bool {
     node.metadata.name != target && !node.is_cordoned() && node.is_ready()
+}
+
+/// The pod with its requests, if it has any.
+pub(super) fn with_requests(pod: &Pod) -> Option<(&Pod, Resources)> {
+    pod.requests.filter(|requests| *requests != Resources::default()).map(|requests| (pod, requests))
 }
 
 /// The other Ready, schedulable nodes with their unrequested resources.
@@ -27,6 +32,12 @@ impl<'a> FreeCapacity<'a> {
         free.collect::<Option<_>>().map(Self)
     }
 
+    /// What the pods that were read leave free. `None` if that is unknown.
+    pub(super) fn observed(facts: &'a Facts, target: &str) -> Option<Self> {
+        facts.other_pods.known()?;
+        Self::of(facts.nodes.valid(), target)?.without(facts.other_pods.valid())
+    }
+
     /// Subtracts the pods that are on the nodes. `None` if the requests of one are unknown.
     pub fn without<'p>(mut self, pods: impl IntoIterator<Item = &'p Pod>) -> Option<Self> {
         for pod in pods {
@@ -39,11 +50,21 @@ impl<'a> FreeCapacity<'a> {
     }
 
     /// Places the pods by best fit, largest first, and returns those that do not fit.
-    pub fn place<'p>(&mut self, mut pods: Vec<(&'p Pod, Resources)>, facts: &Facts) -> Vec<(&'p Pod, Resources)> {
+    pub fn place<'p>(&mut self, pods: Vec<(&'p Pod, Resources)>, facts: &Facts) -> Vec<(&'p Pod, Resources)> {
+        self.place_if(pods, facts, |_, _| true)
+    }
+
+    /// The same, with another condition on the node of each pod.
+    pub(super) fn place_if<'p>(
+        &mut self,
+        mut pods: Vec<(&'p Pod, Resources)>,
+        facts: &Facts,
+        may_use: impl Fn(&Pod, &Node) -> bool,
+    ) -> Vec<(&'p Pod, Resources)> {
         pods.sort_by_key(|(_, requests)| Reverse((requests.bytes, requests.millicores)));
         pods.retain(|&(pod, requests)| {
             let constraints = Constraints::of(pod, facts);
-            let nodes = self.0.values_mut();
+            let nodes = self.0.values_mut().filter(|(node, _)| may_use(pod, node));
             let fitting = nodes.filter(|(node, left)| constraints.allow(node, Taints::All) && left.can_fit(requests));
             let Some((_, left)) = fitting.min_by_key(|(_, left)| left.bytes) else { return true };
             *left = left.combine(requests, u64::saturating_sub);

@@ -82,6 +82,8 @@ pub enum Leftover {
     Restore(LabelMove),
     /// Nothing would adopt it: its ReplicaSet is gone, or it has finished.
     Evict(Eviction),
+    /// Only it serves, so it stays released until the rollout of its Deployment has an available pod.
+    Keep,
     /// The ReplicaSets are unknown, so it stays released and can still be found.
     Unknown,
 }
@@ -91,6 +93,9 @@ impl Leftover {
     pub fn of(pod: &Pod, replica_sets: &Listed<ReplicaSet>) -> Option<Self> {
         crate::mutant!(KeepsPodsReleased => return None);
         let restore = LabelMove::restore(pod).filter(|_| !pod.is_terminating())?;
+        if outlasts_rollout(pod, replica_sets) {
+            return Some(Self::Keep);
+        }
         let LabelMove { namespace, name, uid, hash, .. } = restore.clone();
         // ReplicaSets with the same hash have the same template, so any of them would select the pod.
         let suffix = format!("-{hash}");
@@ -123,15 +128,12 @@ pub(super) fn creates_pods(set: &ReplicaSet, pod: &Pod) -> bool {
         && set.metadata.deletion_timestamp.is_none()
 }
 
-/// Whether a released pod stays released, because only it serves. A Deployment does not count it, so a stuck rollout
-/// can scale its ReplicaSet to zero, which would delete the pod on adoption.
-pub fn outlasts_rollout(pod: &Pod, replica_sets: &Listed<ReplicaSet>) -> bool {
+/// Whether a released pod is the only one that can serve in a stuck rollout, even if it is not Ready just now. A
+/// Deployment does not count it, so it can scale the pod's ReplicaSet to zero, which would delete the pod on adoption.
+fn outlasts_rollout(pod: &Pod, replica_sets: &Listed<ReplicaSet>) -> bool {
     let is_own = |set: &ReplicaSet| pod.controller.as_ref().is_some_and(|owner| owner.name == set.metadata.name);
     let mut sets = replica_sets.valid().filter(|set| creates_pods(set, pod)).peekable();
-    pod.is_released()
-        && pod.is_ready()
-        && sets.peek().is_some()
-        && sets.all(|set| !is_own(set) && set.ready_replicas == 0)
+    !pod.is_finished() && sets.peek().is_some() && sets.all(|set| !is_own(set) && set.available_replicas == 0)
 }
 
 /// Decides for the released pods that no run in flight is responsible for. During a halt, none is evicted.
@@ -150,8 +152,7 @@ pub fn leftovers<'p>(
     let nodes: Vec<&String> = runs.valid().filter(surges).map(|run| &run.node_name).collect();
     let may_evict = facts.halt(settings, now).is_ok_and(|halt| !halt.is_set());
     let left = pods.valid().filter(|pod| pod.node_name.as_ref().is_none_or(|node| !nodes.contains(&node)));
-    left.filter(|pod| !outlasts_rollout(pod, &facts.replica_sets))
-        .filter_map(|pod| Some((pod, Leftover::of(pod, &facts.replica_sets)?)))
+    left.filter_map(|pod| Some((pod, Leftover::of(pod, &facts.replica_sets)?)))
         .filter(|(_, leftover)| may_evict || !matches!(leftover, Leftover::Evict(_)))
         .collect()
 }

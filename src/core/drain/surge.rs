@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::capacity::{FreeCapacity, is_destination, is_small_cluster};
+use super::capacity::{FreeCapacity, is_destination, is_small_cluster, with_requests};
 use super::pinning::may_use_host;
 use super::rules::Treatment;
 use super::view::{DrainInput, DrainView, PodEntry, current};
@@ -18,7 +18,7 @@ use crate::api::SourceId;
 use crate::api::names::{ANNOTATION_SURGE, LABEL_RELEASED, LABEL_TEMPLATE_HASH};
 use crate::config::Settings;
 use crate::facts::{
-    Constraints, Deployment, Facts, Item, Listed, Metadata, Pod, PodDisruptionBudget, Resources, Source, Taints,
+    Constraints, Deployment, Facts, Item, Listed, Metadata, Node, Pod, PodDisruptionBudget, Resources, Source, Taints,
 };
 
 pub use replacement::{SurgeWait, surge_timeout};
@@ -137,11 +137,11 @@ pub(super) fn is_candidate(pod: &Pod, treatment: &Treatment) -> bool {
     !pod.is_terminating() && (pod.is_released() || (treatment.surge && pod.deployment().is_some()))
 }
 
-/// The namespaces of the target's pods that may surge. They can repeat.
-pub fn surge_namespaces<'a>(facts: &'a Facts, settings: &'a Settings) -> impl Iterator<Item = &'a String> {
+/// The target's pods that may surge.
+pub fn surge_candidates<'a>(facts: &'a Facts, settings: &'a Settings) -> impl Iterator<Item = &'a Pod> {
     let has_rule = settings.drain.has_surge();
     let pods = facts.target_pods.valid().filter(move |pod| has_rule || pod.is_released());
-    pods.filter(|pod| is_candidate(pod, &Treatment::of(pod, &settings.drain))).map(|pod| &pod.metadata.namespace)
+    pods.filter(|pod| is_candidate(pod, &Treatment::of(pod, &settings.drain)))
 }
 
 /// The Deployments whose pods would surge, as sorted `namespace/name`. The facts must cover [`SURGE_READS`] for all
@@ -258,9 +258,31 @@ fn decide(view: &DrainView<'_>, entry: &PodEntry<'_>, now: Timestamp) -> Result<
         return Ok(NoSurge::SelectedByHash(format!("Service {}", service.metadata.full_name())).into());
     }
     let constraints = Constraints::of(pod, facts);
-    let mut nodes = read(&facts.nodes, pod, now)?;
-    let is_admitted = nodes.any(|node| is_destination(node, view.node) && constraints.allow(node, Taints::All));
-    Ok(if is_admitted { Surge::Possible } else { NoSurge::NoRoom.into() })
+    let nodes = read(&facts.nodes, pod, now)?;
+    let mut nodes =
+        nodes.filter(|node| is_destination(node, view.node) && constraints.allow(node, Taints::All)).peekable();
+    if nodes.peek().is_none() {
+        return Ok(NoSurge::NoRoom.into());
+    }
+    let avoided = avoided_nodes(pod, facts, now)?;
+    Ok(if nodes.all(|node| avoided.contains(&node.metadata.name)) {
+        NoSurge::AntiAffinity.into()
+    } else {
+        Surge::Possible
+    })
+}
+
+/// The nodes with a pod that the pod's anti-affinity selects. A term for its own labels can select others too.
+fn avoided_nodes<'a>(pod: &Pod, facts: &'a Facts, now: Timestamp) -> Result<BTreeSet<&'a String>, String> {
+    if !pod.placement.has_anti_affinity() {
+        return Ok(BTreeSet::new());
+    }
+    let is_avoided = |other: &&Pod| {
+        other.metadata.namespace == pod.metadata.namespace
+            && !(other.is_terminating() || other.is_finished())
+            && pod.placement.avoids(&other.metadata.labels)
+    };
+    Ok(read(&facts.other_pods, pod, now)?.filter(is_avoided).filter_map(|other| other.node_name.as_ref()).collect())
 }
 
 fn obstacle_of_pod(entry: &PodEntry<'_>, facts: &Facts) -> Option<NoSurge> {
@@ -305,19 +327,19 @@ fn obstacle_of_deployment(deployment: &Deployment) -> Result<Option<NoSurge>, St
 /// Places the replacements together. Requests count only where gate `workloads` can count them too.
 fn check_room(view: &DrainView<'_>, input: &DrainInput<'_>, found: &mut [Surge]) {
     let facts = view.facts;
-    let requests = |pod: &Pod| pod.requests.filter(|requests| *requests != Resources::default());
     let possible = view.entries.iter().zip(found.iter()).filter(|(_, surge)| **surge == Surge::Possible);
-    let wanted: Vec<(&Pod, Resources)> =
-        possible.filter_map(|(entry, _)| Some((entry.pod, requests(entry.pod)?))).collect();
+    let wanted: Vec<(&Pod, Resources)> = possible.filter_map(|(entry, _)| with_requests(entry.pod)).collect();
     if wanted.is_empty() || !is_small_cluster(facts, input.settings) {
         return;
     }
     let (left, result) = match current(&facts.other_pods, input.now, Pod::OTHERS.max_age_seconds) {
         Err(why) => (wanted, Surge::Unknown(format!("cannot read the pods of other nodes: {why}"))),
         Ok(_) => {
-            let empty = FreeCapacity::of(facts.nodes.valid(), view.node);
-            let Some(mut free) = empty.and_then(|free| free.without(facts.other_pods.valid())) else { return };
-            (free.place(wanted, facts), NoSurge::NoRoom.into())
+            let Some(mut free) = FreeCapacity::observed(facts, view.node) else { return };
+            let may_use = |pod: &Pod, node: &Node| {
+                avoided_nodes(pod, facts, input.now).is_ok_and(|avoided| !avoided.contains(&node.metadata.name))
+            };
+            (free.place_if(wanted, facts, may_use), NoSurge::NoRoom.into())
         }
     };
     for (entry, surge) in view.entries.iter().zip(found) {

@@ -13,6 +13,8 @@ pub struct ReplicaSet {
     pub replicas: i64,
     /// `status.readyReplicas`; left out when it is 0.
     pub ready_replicas: i64,
+    /// `status.availableReplicas`: those that have been Ready for `minReadySeconds`.
+    pub available_replicas: i64,
     /// The Deployment, or another controller, that owns it.
     pub controller: Option<OwnerReference>,
     /// Why it cannot create pods: the message of condition `ReplicaFailure`.
@@ -51,6 +53,7 @@ impl Source for ReplicaSet {
             metadata: Metadata::of(root)?,
             replicas: root.object("spec")?.optional_i64("replicas")?.unwrap_or(1),
             ready_replicas: root.object("status")?.optional_i64("readyReplicas")?.unwrap_or_default(),
+            available_replicas: root.object("status")?.optional_i64("availableReplicas")?.unwrap_or_default(),
             controller: OwnerReference::list(&root.object("metadata")?)?.into_iter().find(|owner| owner.controller),
             failure: Condition::list(&root.object("status")?)?
                 .into_iter()

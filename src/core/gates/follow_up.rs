@@ -8,7 +8,7 @@ use super::support::other_pods::{is_small_cluster, may_have_failing_replica, nee
 use super::support::storage::other_engine_images;
 use crate::api::{SourceId, names};
 use crate::config::Settings;
-use crate::drain::{is_only_node, is_pinned, surge_namespaces};
+use crate::drain::{is_only_node, is_pinned, surge_candidates};
 use crate::facts::network::is_cilium;
 use crate::facts::{
     DaemonSet, EndpointSlice, Facts, FailClosedWebhook, MirrorPod, Node, Pod, PodSelector, VolumeServer,
@@ -101,7 +101,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
             namespaces.map(|namespace| (namespace.clone(), String::new())).collect()
         }
         SourceId::SurgeDeployments | SourceId::SurgeServices => {
-            surge_namespaces(facts, settings).map(|namespace| (namespace.clone(), String::new())).collect()
+            surge_candidates(facts, settings).map(|pod| (pod.metadata.namespace.clone(), String::new())).collect()
         }
         SourceId::SurgeEndpoints => released().map(|pod| (pod.metadata.namespace.clone(), String::new())).collect(),
         SourceId::DatabasePods => {
@@ -148,6 +148,8 @@ fn related_pods(facts: &Facts, settings: &Settings) -> BTreeSet<(String, String)
     let may_fail = may_have_failing_replica(facts, settings);
     let guarded = crate::drain::guarded_namespaces(pods().filter(|pod| may_fail(pod)), facts, settings);
     found.extend(guarded.map(|namespace| (namespace.clone(), String::new())));
+    let avoiding = surge_candidates(facts, settings).filter(|pod| pod.placement.has_anti_affinity());
+    found.extend(avoiding.map(|pod| (pod.metadata.namespace.clone(), String::new())));
     let longhorn = &settings.longhorn.namespace;
     if pods().any(|pod| !pod.placement.claims.is_empty())
         && facts.daemon_sets.valid().any(|set| set.metadata.namespace == *longhorn)

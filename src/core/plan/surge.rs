@@ -8,7 +8,7 @@ use super::run::{FAST_POLL_SECONDS, Run};
 use crate::api::names::ANNOTATION_SURGE;
 use crate::api::v1alpha1::{SurgeStatus, TimelineEntry};
 use crate::api::{Outcome, Phase, Time, after};
-use crate::drain::{DrainStep, DrainView, LabelMove, Leftover, SurgeWait, WaitReason, outlasts_rollout, surge_timeout};
+use crate::drain::{DrainStep, DrainView, LabelMove, Leftover, SurgeWait, WaitReason, WaitingPod, surge_timeout};
 use crate::facts::Pod;
 use crate::text::{duration, excerpt, list};
 
@@ -28,7 +28,13 @@ pub(super) fn is_announced(run: &Run<'_>, pod: &Pod) -> bool {
 pub(super) fn advance(run: &mut Run<'_>, view: &DrainView<'_>, found: &DrainStep) -> Option<DrainState> {
     let now = Time::from(run.input.now);
     for surge in &mut run.status.surges {
-        surge.since.get_or_insert_with(|| now.clone());
+        // The replacement of a pod that waits for its turn may have served for long. Its time starts again.
+        let has_served = |pod: &WaitingPod| pod.uid == surge.uid && !matches!(pod.why, WaitReason::Surge(_));
+        if found.waiting.iter().any(has_served) {
+            surge.since = None;
+        } else {
+            surge.since.get_or_insert_with(|| now.clone());
+        }
     }
     let planned = view.to_evict().filter(|entry| entry.surge.is_planned() && !is_announced(run, entry.pod));
     let new: Vec<&Pod> = planned.map(|entry| entry.pod).collect();
@@ -109,20 +115,19 @@ pub(super) fn restore(run: &mut Run<'_>) {
     let facts = run.input.facts;
     let pods = run.current(&facts.target_pods, Pod::ON_TARGET.max_age_seconds);
     let mut is_known = pods.is_some_and(|all| all.len() == facts.target_pods.valid().count());
-    let mut moves = Vec::new();
+    let (mut moves, mut kept) = (Vec::new(), Vec::new());
     let on_node = facts.target_pods.valid().filter(|pod| pod.node_name.as_deref() == Some(run.node_name()));
-    let (kept, others): (Vec<&Pod>, Vec<&Pod>) = on_node.partition(|pod| outlasts_rollout(pod, &facts.replica_sets));
-    for pod in kept.iter().take(MAX_NAMED_PODS) {
-        let name = pod.metadata.full_name();
-        run.warn(format!("pod {name} stays released until the rollout of its Deployment has a Ready pod"));
-    }
-    for leftover in others.into_iter().filter_map(|pod| Leftover::of(pod, &facts.replica_sets)) {
-        match leftover {
-            Leftover::Restore(change) => moves.push(change),
-            Leftover::Unknown => is_known = false,
+    for pod in on_node {
+        match Leftover::of(pod, &facts.replica_sets) {
+            Some(Leftover::Restore(change)) => moves.push(change),
+            Some(Leftover::Keep) => kept.push(pod.metadata.full_name()),
+            Some(Leftover::Unknown) => is_known = false,
             // Only a drain evicts. The leader evicts this pod once the intent is removed.
-            Leftover::Evict(_) => {}
+            Some(Leftover::Evict(_)) | None => {}
         }
+    }
+    for name in kept.iter().take(MAX_NAMED_PODS) {
+        run.warn(format!("pod {name} stays released until the rollout of its Deployment has an available pod"));
     }
     if is_draining {
         // The time for the replacements starts again after the halt.

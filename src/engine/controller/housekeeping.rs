@@ -74,7 +74,7 @@ impl Housekeeping {
         let (until, found) = (clock.instant() + TIME_LIMIT, leftovers(&pods, &facts, settings, clock.now()));
         for (pod, leftover) in found.iter().take_while(|_| clock.instant() < until) {
             let (what, result) = match leftover {
-                Leftover::Unknown => continue,
+                Leftover::Keep | Leftover::Unknown => continue,
                 Leftover::Restore(change) => ("restore a released pod", reports.restore_pod(guard, change).await),
                 Leftover::Evict(eviction) => {
                     let node = pod.node_name.as_deref().unwrap_or_default();

@@ -170,6 +170,35 @@ pub const SURGES: &[Scenario] = &[
     Scenario { name: "surge-deleted", script: |sim| Box::pin(edit(sim, Edit::Delete)), ..SURGE },
 ];
 
+/// An earlier configuration has left both pods released. Neither the monitor nor a rule is on. No ReplicaSet would
+/// adopt the first pod in the list, and its budget refuses the eviction until the second one has been restored.
+#[cfg(test)]
+pub(super) const LEFT_RELEASED: Scenario = Scenario {
+    name: "left-released",
+    prepare: |inner, now| {
+        add_deployments(inner, now, 20);
+        for (name, other_hash) in DEPLOYMENTS.into_iter().zip([None, Some("gone")]) {
+            let pod = inner.store.all("", "pods").find(|pod| pod["metadata"]["labels"]["app"] == name).expect("a pod");
+            let key = ObjectKey::pod("default", object::name(pod));
+            let hash = other_hash.map_or_else(|| pod["metadata"]["labels"][HASH_LABEL].clone(), Value::from);
+            let labels = json!({"app": name, maint_core::api::names::LABEL_RELEASED: hash});
+            inner.store.edit(&key, |pod| pod["metadata"]["labels"] = labels);
+        }
+        inner.store.edit(&budget_key(DEPLOYMENTS[1]), |budget| budget["spec"]["minAvailable"] = json!(5));
+    },
+    script: |sim| {
+        Box::pin(async {
+            sleep(Duration::from_secs(60)).await;
+            assert_eq!(sim.released_pods(), 1);
+            sim.with(|_, inner, _| inner.store.remove(&budget_key(DEPLOYMENTS[1])));
+            sleep(Duration::from_secs(60)).await;
+            assert_eq!(sim.released_pods(), 0);
+            request(sim).await;
+        })
+    },
+    ..SUCCESS
+};
+
 async fn request(sim: &Simulation) {
     Person::new(sim, "person").request("reboot", "pod", false).await;
 }

@@ -70,7 +70,8 @@ pub struct SurgeStatus {
     pub name: String,
     /// The pod's UID.
     pub uid: String,
-    /// Since when the drain has waited for the replacement, RFC 3339 UTC. Not set during a halt.
+    /// Since when the drain has waited for the replacement, RFC 3339 UTC. Not set while the pod waits for
+    /// something else, or during a halt.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Time>,
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use crate::drain::capacity::{FreeCapacity, with_requests};
 use crate::drain::classify::Disposition;
 use crate::drain::eviction::EvictionQueue;
 use crate::drain::guard::is_replaceable;
@@ -82,10 +83,14 @@ pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> V
     let listed = target_pods.valid().chain(other_pods.valid()).chain(dns_pods.valid()).chain(cnpg_pods.valid());
     let elsewhere: BTreeSet<_> =
         listed.filter(|pod| pod.node_name.as_deref() != Some(view.node)).filter_map(key_of).collect();
+    let without_room = without_room(view);
+    let until_of = |entry: &&PodEntry<'_>| {
+        down_until(view, entry, evicts, reboots, !without_room.contains(&entry.pod.metadata.uid))
+    };
     let mut found = Vec::new();
     for ((namespace, name, kind), entries) in workloads.into_iter().filter(|(key, _)| !elsewhere.contains(key)) {
         // The pod that is down for the shortest time decides.
-        let Some(until) = entries.iter().map(|entry| down_until(view, entry, evicts, reboots)).min().flatten() else {
+        let Some(until) = entries.iter().map(until_of).min().flatten() else {
             continue;
         };
         let others: Option<Vec<i64>> = entries.iter().map(|entry| ready_elsewhere(view, entry, &entries)).collect();
@@ -93,6 +98,18 @@ pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> V
             let until = if others.is_some() { until } else { DownUntil::Unknown };
             found.push(ExpectedDowntime { kind: kind.into(), namespace: namespace.into(), name: name.into(), until });
         }
+    }
+    found
+}
+
+/// The UIDs of the evicted pods whose requests are known not to fit on the other nodes. Those that surge come first.
+fn without_room<'a>(view: &'a DrainView<'_>) -> BTreeSet<&'a String> {
+    let mut found = BTreeSet::new();
+    let Some(mut free) = FreeCapacity::observed(view.facts, view.node) else { return found };
+    for surges in [true, false] {
+        let moving = view.to_evict().filter(|entry| entry.surge.is_planned() == surges && entry.pod.is_recreated());
+        let pods = moving.filter_map(|entry| with_requests(entry.pod)).collect();
+        found.extend(free.place(pods, view.facts).into_iter().map(|(pod, _)| &pod.metadata.uid));
     }
     found
 }
@@ -110,7 +127,13 @@ fn ready_elsewhere(view: &DrainView<'_>, entry: &PodEntry<'_>, here: &[&PodEntry
 }
 
 /// Until when neither the pod nor its replacement is Ready. `None` if one of them always is.
-fn down_until(view: &DrainView<'_>, entry: &PodEntry<'_>, evicts: bool, reboots: bool) -> Option<DownUntil> {
+fn down_until(
+    view: &DrainView<'_>,
+    entry: &PodEntry<'_>,
+    evicts: bool,
+    reboots: bool,
+    has_room: bool,
+) -> Option<DownUntil> {
     if !evicts || matches!(entry.disposition, Disposition::Stays(_)) {
         return reboots.then_some(DownUntil::NodeReturns);
     }
@@ -120,12 +143,12 @@ fn down_until(view: &DrainView<'_>, entry: &PodEntry<'_>, evicts: bool, reboots:
     let is_one_at_a_time = matches!(entry.queue, EvictionQueue::StatefulSet(_)) && !entry.treatment.force;
     let waits_for_replica = view.workloads.replicas(entry.pod).is_some_and(|replicas| replicas > 1)
         && (is_one_at_a_time
-            || is_replaceable(view, entry)
+            || (has_room && is_replaceable(view, entry))
             || entry.budgets.iter().any(|budget| budget.desired_healthy > 0));
     match view.destination(entry) {
         Destination::OtherNode if waits_for_replica || entry.surge.is_planned() => None,
-        Destination::OtherNode => Some(DownUntil::Replaced),
-        Destination::SameNode => Some(DownUntil::NodeReturns),
+        Destination::OtherNode if has_room => Some(DownUntil::Replaced),
+        Destination::OtherNode | Destination::SameNode => Some(DownUntil::NodeReturns),
         Destination::NoNode => Some(DownUntil::Repaired),
     }
 }

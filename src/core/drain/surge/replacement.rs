@@ -82,7 +82,8 @@ fn check(view: &DrainView<'_>, pod: &Pod, now: Timestamp) -> Result<Option<Surge
     if sets.is_empty() {
         return match Leftover::of(pod, &facts.replica_sets) {
             Some(Leftover::Restore(restore)) => Ok(Some(SurgeWait::Restore(Box::new(restore)))),
-            Some(Leftover::Unknown) => Err("cannot read ReplicaSets".to_owned()),
+            // `Keep` needs a ReplicaSet that creates pods.
+            Some(Leftover::Keep | Leftover::Unknown) => Err("cannot read ReplicaSets".to_owned()),
             Some(Leftover::Evict(_)) | None => Ok(None),
         };
     }

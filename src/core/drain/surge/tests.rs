@@ -5,8 +5,11 @@ use serde_json::{Value, json};
 use super::surging_workloads;
 use crate::api::after;
 use crate::config::Settings;
-use crate::drain::testing::{Cluster, budget_document, merge, now, pod_document, settings, with_view, workload};
-use crate::drain::{DrainPlan, EvictionHistory, LabelMove, Leftover, expected_downtime, leftovers, next_step};
+use crate::drain::testing::{Cluster, NODE, budget_document, merge, now, pod_document, settings, with_view, workload};
+use crate::drain::{
+    DownUntil, DrainPlan, EvictionHistory, LabelMove, Leftover, expected_downtime, leftovers, next_step,
+    pods_with_outage,
+};
 use crate::facts::{Facts, Listed, Observation, Source};
 
 /// Deployment `shop/web`, whose only pod is on `n1`.
@@ -41,6 +44,7 @@ fn pod_of(name: &str, hash: &str) -> Value {
 
 fn replica_set(hash: &str, replicas: i64) -> Value {
     let mut set = workload(&format!("web-{hash}"), replicas, replicas);
+    set["status"]["availableReplicas"] = json!(replicas);
     set["metadata"]["ownerReferences"] =
         json!([{"apiVersion": "apps/v1", "kind": "Deployment", "name": "web", "controller": true}]);
     set
@@ -119,6 +123,13 @@ impl World {
         self.pod(json!({"spec": {"affinity": {"podAntiAffinity": terms}}}));
     }
 
+    /// The pod avoids its own label, which a pod on the other node has too.
+    fn avoid_neighbor(&mut self, namespace: &str) {
+        self.avoid("web", "kubernetes.io/hostname");
+        let neighbor = json!({"metadata": {"namespace": namespace}, "spec": {"nodeName": "n2"}});
+        self.others = Some(vec![pod_document("z", neighbor)]);
+    }
+
     fn requests(&mut self, cpu: &str) {
         self.pod(json!({"spec": {"containers": [{"resources": {"requests": {"cpu": cpu}}}]}}));
     }
@@ -137,6 +148,12 @@ impl World {
         let metadata = json!({"name": "web-x", "namespace": "shop", "labels": {"kubernetes.io/service-name": "web"}});
         let endpoint = json!({"addresses": ["10.0.0.2"], "targetRef": {"uid": "uid-b"}, "conditions": {"ready": true}});
         self.slices = Some(vec![json!({"metadata": metadata, "endpoints": [endpoint]})]);
+    }
+
+    /// The pod's ReplicaSet is scaled to zero, and that of a newer template has no available pod.
+    fn stall_rollout(&mut self, ready: i64) {
+        self.cluster.replica_sets = vec![replica_set("7d", 0), replica_set("8e", 1)];
+        self.cluster.replica_sets[1]["status"] = json!({"readyReplicas": ready});
     }
 
     fn replace(&mut self, hash: &str) {
@@ -176,6 +193,9 @@ fn plan_says_which_pods_surge_and_why_others_do_not() {
         ("a disk that many can only read", |w| w.volume(json!({"accessModes": ["ReadWriteOnce", "ReadOnlyMany"]})), "can use its claim data"),
         ("a host port", |w| w.pod(json!({"spec": {"containers": [{"ports": [{"hostPort": 80}]}]}})), "a port of its node"),
         ("avoids itself", |w| w.avoid("web", "kubernetes.io/hostname"), SURGES),
+        ("avoids a label that it shares", |w| w.avoid_neighbor("shop"), "its anti-affinity"),
+        ("shares it with another namespace", |w| w.avoid_neighbor("blog"), SURGES),
+        ("avoids unread pods", |w| { w.avoid_neighbor("shop"); w.others = None; }, "may not surge: cannot read Pods"),
         ("avoids its own zone", |w| w.avoid("web", "zone"), "its anti-affinity"),
         ("avoids another pod", |w| w.avoid("db", "kubernetes.io/hostname"), "its anti-affinity"),
         ("a claim of a host path", |w| w.volume(json!({"accessModes": ["ReadWriteMany"], "hostPath": {}})), "can use its claim data"),
@@ -201,6 +221,48 @@ fn plan_says_which_pods_surge_and_why_others_do_not() {
         assert!(*expected != SURGES || down.is_empty(), "{row}: {down:?}");
         let gains = surging_workloads(&world.facts(), &world.settings, now());
         assert_eq!(gains == ["shop/web"], *expected == SURGES, "{row}");
+        let outages = pods_with_outage(&world.facts(), &world.settings, NODE, now());
+        assert!(*expected != SURGES || outages == Some(0), "{row}: {outages:?}");
+        assert!(*row != "no rule" || outages == Some(1), "{row}: {outages:?}");
+    }
+}
+
+#[test]
+fn replacement_needs_room_on_a_node_that_it_does_not_avoid() {
+    for (cpu, expected) in [("1", "shop/a (grace 30s) surges"), ("500m", "has room")] {
+        let mut world = World::new(|w| w.avoid_neighbor("shop"));
+        world.requests("1");
+        world.other()["spec"]["containers"] = json!([]);
+        let mut third = world.other_node.clone();
+        merge(&mut third, json!({"metadata": {"name": "n3"}, "status": {"allocatable": {"cpu": cpu}}}));
+        let mut facts = world.facts();
+        if let Observation::Known { value, .. } = &mut facts.nodes {
+            value.push(Source::item(&third));
+        }
+        let plan = with_view(&facts, &world.settings, now(), |view| DrainPlan::of(view, 1800).to_string());
+        assert!(plan.contains(expected), "{cpu}: {plan}");
+    }
+}
+
+#[test]
+fn workload_without_room_is_down_until_the_node_returns() {
+    let rows = [
+        (1, "1", Some(DownUntil::Replaced)),
+        (1, "2", Some(DownUntil::NodeReturns)),
+        (2, "1", None),
+        (2, "2", Some(DownUntil::NodeReturns)),
+    ];
+    for (replicas, cpu, expected) in rows {
+        let mut world = World::new(|w| w.settings = settings(""));
+        world.requests(cpu);
+        if replicas == 2 {
+            let mut second = world.cluster.pods[0].clone();
+            merge(&mut second, json!({"metadata": {"name": "b", "uid": "uid-b"}}));
+            world.cluster.pods.push(second);
+        }
+        world.cluster.replica_sets = vec![replica_set("7d", replicas)];
+        let down = with_view(&world.facts(), &world.settings, now(), |view| expected_downtime(view, true, true));
+        assert_eq!(down.first().map(|workload| workload.until), expected, "{replicas} replicas of {cpu} CPUs");
     }
 }
 
@@ -308,10 +370,9 @@ fn pod_that_no_run_needs_is_restored_or_evicted() {
         ("no run", |_| {}, Some(vec![]), false, "restore"),
         ("scaled to zero", |w| w.cluster.replica_sets = vec![replica_set("7d", 0)], Some(vec![]), false, "restore"),
         ("a finished rollout", |w| w.cluster.replica_sets = vec![replica_set("7d", 0), replica_set("8e", 1)], Some(vec![]), false, "restore"),
-        ("a stuck rollout", |w| {
-            w.cluster.replica_sets = vec![replica_set("7d", 0), replica_set("8e", 1)];
-            w.cluster.replica_sets[1]["status"]["readyReplicas"] = json!(0);
-        }, Some(vec![]), false, ""),
+        ("a stuck rollout", |w| w.stall_rollout(0), Some(vec![]), false, "keep"),
+        ("its new pod is Ready for a moment", |w| w.stall_rollout(1), Some(vec![]), false, "keep"),
+        ("the old pod fails a probe", |w| { w.stall_rollout(0); w.pod(json!({"status": {"conditions": []}})); }, Some(vec![]), false, "keep"),
         ("its ReplicaSet is gone", gone, Some(vec![]), false, "evict"),
         ("its ReplicaSet is being deleted", |w| w.cluster.replica_sets[0]["metadata"]["deletionTimestamp"] = json!(now().to_string()), Some(vec![]), false, "evict"),
         ("a malformed ReplicaSet", |w| w.cluster.replica_sets[0]["spec"] = json!(1), Some(vec![]), false, "unknown"),
@@ -338,6 +399,7 @@ fn pod_that_no_run_needs_is_restored_or_evicted() {
         let actual = match leftovers(&facts.target_pods, &facts, &world.settings, now()).pop() {
             Some((_, Leftover::Restore(_))) => "restore",
             Some((_, Leftover::Evict(_))) => "evict",
+            Some((_, Leftover::Keep)) => "keep",
             Some((_, Leftover::Unknown)) => "unknown",
             None => "",
         };

@@ -126,6 +126,16 @@ impl Placement {
         self.avoided.iter().any(|term| term.as_ref().is_none_or(|selector| !selector.matches(own)))
     }
 
+    /// Whether it has a required anti-affinity.
+    pub fn has_anti_affinity(&self) -> bool {
+        !self.avoided.is_empty()
+    }
+
+    /// Whether its required anti-affinity keeps it off the node of a pod with these labels in its namespace.
+    pub fn avoids(&self, labels: &Labels) -> bool {
+        self.avoided.iter().flatten().any(|selector| selector.matches(labels))
+    }
+
     /// Whether the pod tolerates the taint without a time limit.
     pub fn tolerates(&self, taint: &Taint) -> bool {
         self.tolerations.iter().any(|toleration| toleration.matches(taint))

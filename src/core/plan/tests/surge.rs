@@ -101,6 +101,23 @@ fn pod_stays_until_its_replacement_serves() {
 }
 
 #[test]
+fn replacement_that_has_served_gets_its_time_again() {
+    let mut sim = released();
+    let set_ready = |sim: &mut Simulation, ready: &str| {
+        *sim.scene.world.of(SourceId::WorkloadPods) = vec![pod("blog-7d-new", "worker1", ready)];
+    };
+    // The budget lags for longer than the deadline of the replacement.
+    set_ready(&mut sim, "True");
+    sim.run_until(Phase::Draining, 70);
+    set_ready(&mut sim, "False");
+    sim.advance();
+    assert_eq!((sim.phase(), old_pod(&mut sim)), (Phase::Draining, "released"), "{}", sim.describe());
+    serve(&mut sim);
+    sim.run();
+    assert_eq!(sim.phase(), Phase::Succeeded, "{}", sim.describe());
+}
+
+#[test]
 fn pod_is_restored_however_the_drain_ends_and_whenever_the_leader_crashes() {
     #[rustfmt::skip]
     let rows: &[(&str, fn(&mut Simulation), &str)] = &[

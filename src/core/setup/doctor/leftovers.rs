@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use super::{CheckResult, Family, FamilyId, Input, KuredObjects, maintenances, read};
 use crate::api::names::{ANNOTATION_KURED_IN_PROGRESS, KURED_FIELD_MANAGER};
 use crate::api::{Evidence, Reason, SourceId, Status};
-use crate::drain::outlasts_rollout;
+use crate::drain::Leftover;
 use crate::facts::{KuredPod, Maintenance, Node, Observation, TaintEffect};
 use crate::kured::lock::Lock;
 use crate::kured::{Flag, LockLocations, Window, find_locks_in};
@@ -91,7 +91,7 @@ fn check_own(input: &Input<'_>, runs: &[&Maintenance], results: &mut Vec<CheckRe
         if runs.iter().any(|run| run.in_flight() && pod.node_name.as_ref() == Some(&run.node_name)) {
             continue;
         }
-        if outlasts_rollout(pod, &facts.replica_sets) {
+        if Leftover::of(pod, &facts.replica_sets) == Some(Leftover::Keep) {
             let message = format!("pod {} stays released, because no other pod serves", pod.metadata.full_name());
             results.push(CheckResult::new(Status::Warn, None, message).help("finish or undo its Deployment's rollout"));
         } else {

@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::api::SourceId;
 use crate::api::names::TAINT_REBOOT_PENDING;
-use crate::drain::{Eviction, LabelMove, Leftover, outlasts_rollout};
+use crate::drain::{Eviction, LabelMove, Leftover};
 use crate::facts::{Facts, FailureKind, Observation, Pod, TaintEffect};
 use crate::scheduling::steering::TaintChange;
 
@@ -26,17 +26,15 @@ impl Cleanup {
     /// The write for a released pod. `None` if the pod needs none. Fails if that depends on ReplicaSets that are unknown,
     /// or would delete the only pod that serves.
     pub(in crate::setup) fn of_pod(pod: &Pod, facts: &Facts) -> Result<Option<Self>, String> {
-        if outlasts_rollout(pod, &facts.replica_sets) {
-            let name = pod.metadata.full_name();
-            return Err(format!("only the released pod {name} serves; finish or undo its Deployment's rollout"));
-        }
+        let name = pod.metadata.full_name();
         match Leftover::of(pod, &facts.replica_sets) {
             None => Ok(None),
             Some(Leftover::Restore(change)) => Ok(Some(Self::Restore(change))),
             Some(Leftover::Evict(eviction)) => Ok(Some(Self::Evict(eviction))),
-            Some(Leftover::Unknown) => {
-                Err(format!("cannot read the ReplicaSet of the released pod {}", pod.metadata.full_name()))
+            Some(Leftover::Keep) => {
+                Err(format!("only the released pod {name} serves; finish or undo its Deployment's rollout"))
             }
+            Some(Leftover::Unknown) => Err(format!("cannot read the ReplicaSet of the released pod {name}")),
         }
     }
 

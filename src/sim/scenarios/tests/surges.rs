@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::*;
 use crate::cluster::controller_uid;
 use crate::invariants::views::{changes, is_eviction, is_released, label};
-use crate::scenarios::surges::DEPLOYMENTS;
+use crate::scenarios::surges::{DEPLOYMENTS, LEFT_RELEASED};
 use crate::trace::Step;
 
 /// How often a Deployment lost its last Ready pod, and the pods that it has at the end.
@@ -64,6 +64,14 @@ fn single_replicas_serve_whatever_happens_during_their_surge() {
         };
         assert_eq!(writes, expected, "{}\n{}", scenario.name, details(&result));
     });
+}
+
+#[test]
+fn leader_cleans_up_without_a_rule_and_after_a_refusal() {
+    let result = super::scenarios::check_with(Transport::Typed, &LEFT_RELEASED);
+    let steps = result.history.steps.iter().filter(|step| step.name.ends_with("-first"));
+    let writes: Vec<_> = steps.filter_map(|step| Some((pod_write(step)?, step.name.split('-').next()?))).collect();
+    assert!(writes.starts_with(&[("restore", "solo"), ("evict", "guarded")]), "{writes:?}");
 }
 
 #[test]
