@@ -19,11 +19,12 @@ use super::roll::{Turn, turn};
 use crate::api::names::TAINT_REBOOT_PENDING;
 use crate::api::{Extent, Lenient, Phase, Reason, Remediation, SelfResolving, SourceId, Strategy, Trigger, after};
 use crate::config::{Mode, Pool, Scope, Settings};
-use crate::facts::{Facts, Maintenance, Node, Observation, Taint, TaintEffect};
+use crate::drain::is_destination;
+use crate::facts::{Constraints, Facts, Maintenance, Node, Observation, Pod, Taint, TaintEffect, Taints};
 use crate::windows::WindowState;
 
 /// The sources of [`plan`].
-pub const SOURCES: [SourceId; 3] = [SourceId::Nodes, SourceId::Maintenances, SourceId::ConfigMaps];
+pub const SOURCES: [SourceId; 4] = [SourceId::Nodes, SourceId::Maintenances, SourceId::ConfigMaps, SourceId::DnsPods];
 /// The sources of [`crate::drain::pods_with_outage`], by which the queue orders requests.
 pub(crate) const ORDER_SOURCES: [SourceId; 4] =
     [SourceId::TargetPods, SourceId::ReplicaSets, SourceId::StatefulSets, SourceId::PersistentVolumes];
@@ -93,11 +94,14 @@ pub fn plan(facts: &Facts, settings: &Settings, now: Timestamp) -> Option<Plan> 
         has_just_succeeded || (is_active(run) && run.phase != Phase::BackingOut)
     };
     let is_draining = is_on && facts.maintenances.valid().any(|run| run.phase == Phase::Draining);
-    let waiting = if is_on && facts.maintenances.valid().any(continues) {
+    let mut waiting = if is_on && facts.maintenances.valid().any(continues) {
         waiting_nodes(facts, settings, now)
     } else {
         BTreeSet::new()
     };
+    for node in kept_for_dns(facts, settings, &waiting) {
+        waiting.remove(node);
+    }
     // A write during Cordoning could conflict with the cordon.
     let cordoning = facts.maintenances.valid().filter(|run| is_on && run.phase == Phase::Cordoning);
     let cordoning: BTreeSet<&str> = cordoning.map(|run| run.node_name.as_str()).collect();
@@ -151,6 +155,30 @@ fn waiting_nodes<'a>(facts: &'a Facts, settings: &'a Settings, now: Timestamp) -
     let pending = facts.maintenances.valid().filter(|request| request.phase == Phase::Pending);
     let waiting = pending.filter(|request| may_start(request) && stands(request) && drains(request));
     waiting.map(|request| request.node_name.as_str()).collect()
+}
+
+/// The waiting nodes that stay untainted while a drain moves a DNS pod. The taint outweighs a preferred anti-affinity,
+/// so the pod would otherwise join another, and gate `coredns-spread` would then block every node.
+fn kept_for_dns<'a>(facts: &'a Facts, settings: &Settings, waiting: &BTreeSet<&str>) -> Vec<&'a str> {
+    let draining = facts.maintenances.valid().filter(|run| run.phase == Phase::Draining);
+    let draining: BTreeSet<&str> = draining.map(|run| run.node_name.as_str()).collect();
+    let pods = facts.dns_pods.valid().filter(|pod| !pod.is_finished() && !pod.is_controlled_by("DaemonSet"));
+    let (moving, staying): (Vec<&Pod>, Vec<&Pod>) =
+        pods.partition(|pod| pod.node_name.as_deref().is_none_or(|node| draining.contains(node)));
+    let Some(pod) = moving.first().filter(|_| !draining.is_empty()) else { return Vec::new() };
+    let hosts: BTreeSet<&str> = staying.iter().filter_map(|pod| pod.node_name.as_deref()).collect();
+    let constraints = Constraints::of(pod, facts);
+    let nodes = facts.nodes.valid().filter(|node| draining.iter().all(|target| is_destination(node, target)));
+    let names = nodes.filter(|node| constraints.allow(node, Taints::All)).map(|node| node.metadata.name.as_str());
+    let (tainted, others): (Vec<&str>, Vec<&str>) = names.partition(|name| waiting.contains(name));
+    // If all have the taint, it favors none.
+    if others.is_empty() {
+        return Vec::new();
+    }
+    let is_free = |name: &&str| !hosts.contains(name);
+    let reachable = hosts.len() + others.into_iter().filter(is_free).count();
+    let lacking = usize::try_from(settings.coredns.min_nodes).unwrap_or(usize::MAX).saturating_sub(reachable);
+    tainted.into_iter().filter(is_free).take(lacking.min(moving.len())).collect()
 }
 
 /// Whether another unattended run of the pool can start in a window that is open.

@@ -6,7 +6,7 @@ use super::*;
 use crate::api::SourceId::{ConfigMaps, Maintenances, Nodes};
 use crate::api::{Moment, names};
 use crate::facts::FailureKind;
-use crate::gates::testing::{NODES, World, ago, now};
+use crate::gates::testing::{NODES, World, ago, dns_pod, now};
 use crate::scheduling::fleet::testing::{run, settings};
 use crate::testing::failed;
 
@@ -21,8 +21,13 @@ fn request(node: &str) -> Value {
         "spec": {"nodeName": node, "trigger": "unattended", "scope": "reboot", "bootID": format!("boot-{node}")}})
 }
 
+fn place_dns(world: &mut World, nodes: [&str; 2]) {
+    world.set(SourceId::DnsPods, &nodes.map(|node| dns_pod(&format!("coredns-{node}"), node)));
+}
+
 fn world(phase: &str, seconds: i64) -> World {
     let mut world = World::healthy();
+    place_dns(&mut world, ["worker2", "worker3"]);
     world.set(Maintenances, &[run("worker1", phase, seconds), request("worker2"), request("worker3")]);
     world
 }
@@ -156,6 +161,25 @@ fn a_node_for_a_later_window_has_the_taint_only_while_pods_move() {
             change(&mut world, &mut settings);
             assert_eq!(outcome(world, &settings), expected, "{row}, {phase}");
         }
+    }
+}
+
+#[test]
+fn dns_pod_is_not_steered_to_the_node_of_another() {
+    // The nodes with DNS, whether worker3 waits too, and the minimum of nodes.
+    let rows = [
+        (["worker1", "worker3"], false, 2, ""),
+        (["worker1", "worker3"], false, 1, "2"),
+        (["worker1", "worker3"], true, 2, "23"),
+        (["worker1", "worker2"], false, 2, "2"),
+        (["worker2", "worker3"], false, 2, "2"),
+    ];
+    for (nodes, waits, min_nodes, expected) in rows {
+        let (mut world, mut settings) = (world("Draining", 5), settings(ON));
+        place_dns(&mut world, nodes);
+        world.of(Maintenances).truncate(2 + usize::from(waits));
+        settings.coredns.min_nodes = min_nodes;
+        assert_eq!(outcome(world, &settings), [expected; 2], "{nodes:?}, {waits}, {min_nodes}");
     }
 }
 
