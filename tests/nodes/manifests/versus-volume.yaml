@@ -28,6 +28,7 @@ spec:
           image: nodes.test/busybox:1
           command: [sh, -c, "trap exit TERM; touch /data/$HOSTNAME; sleep 10 & wait; httpd -f -p 8080 -h /etc & wait"]
           readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
+          resources: {requests: {cpu: 50m}}
           volumeMounts: [{name: data, mountPath: /data}]
       volumes: [{name: data, persistentVolumeClaim: {claimName: "@NAME@"}}]
 ---

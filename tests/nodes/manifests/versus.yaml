@@ -1,5 +1,6 @@
 # The workloads of the comparison with plain kured. Each pod needs 10 seconds to become Ready. `trio` and
-# `budgeted` have a budget.
+# `budgeted` have a budget. Without a CPU request, a running pod can starve for seconds while the nodes, which share
+# their cores, start and stop other pods.
 apiVersion: v1
 kind: Namespace
 metadata: {name: night}
@@ -22,6 +23,7 @@ spec:
           image: nodes.test/busybox:1
           command: [sh, -c, "trap exit TERM; sleep 10 & wait; httpd -f -p 8080 -h /etc & wait"]
           readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
+          resources: {requests: {cpu: 50m}}
 ---
 apiVersion: v1
 kind: Service
@@ -42,6 +44,7 @@ spec:
           image: nodes.test/busybox:1
           command: [sh, -c, "trap exit TERM; sleep 10 & wait; httpd -f -p 8080 -h /etc & wait"]
           readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
+          resources: {requests: {cpu: 50m}}
 ---
 apiVersion: v1
 kind: Service
@@ -62,6 +65,7 @@ spec:
           image: nodes.test/busybox:1
           command: [sh, -c, "trap exit TERM; sleep 10 & wait; httpd -f -p 8080 -h /etc & wait"]
           readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
+          resources: {requests: {cpu: 50m}}
 ---
 apiVersion: v1
 kind: Service
@@ -88,6 +92,7 @@ spec:
           image: nodes.test/busybox:1
           command: [sh, -c, "trap exit TERM; sleep 10 & wait; httpd -f -p 8080 -h /etc & wait"]
           readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
+          resources: {requests: {cpu: 50m}}
 ---
 apiVersion: v1
 kind: Service
