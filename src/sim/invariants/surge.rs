@@ -17,6 +17,8 @@ use crate::trace::Step;
 
 /// How long an undisturbed leader may take to restore a pod during a halt.
 const RESTORE_LIMIT: SignedDuration = SignedDuration::from_secs(60);
+/// The same for a pod that a rollout no longer depends on. Its run may be over, and the leader polls once a minute.
+const KEPT_LIMIT: SignedDuration = SignedDuration::from_secs(120);
 
 /// A copy of the pod with the value of one label moved to another.
 fn moved(pod: &Value, from: &str, to: &str) -> Option<Value> {
@@ -79,12 +81,13 @@ fn disturbs(step: &Step) -> bool {
 }
 
 /// `no-orphaned-pod`: maint releases a pod only after a run has stored that intent, changes its label only with
-/// preconditions, and restores it during a halt.
+/// preconditions, and restores it during a halt, unless that would cause an outage.
 pub fn no_orphaned_pod(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     // For each pod, the last write before which a run named it. A request that was sent by then may still arrive.
     let mut named_until: BTreeMap<String, Timestamp> = BTreeMap::new();
     let mut halted_since: Option<Timestamp> = None;
+    let mut kept_at: BTreeMap<String, Timestamp> = BTreeMap::new();
     history.replay(|objects, step| {
         let runs = changes(step, "maint.dev", "maintenances").filter_map(|change| change.before.as_deref());
         named_until.extend(runs.flat_map(intents).map(|uid| (uid.to_owned(), step.at)));
@@ -107,10 +110,19 @@ pub fn no_orphaned_pod(rules: &Rules, history: &History) -> Vec<Violation> {
         let restarts = halted_since.is_none() || (is_by_maint && disturbs(step));
         halted_since = if restarts { Some(step.at) } else { halted_since }.filter(|_| views::is_halted(objects));
         let renews = is_by_maint && changes(step, "coordination.k8s.io", "leases").next().is_some();
-        if renews && halted_since.is_some_and(|since| step.at.duration_since(since) > RESTORE_LIMIT) {
+        if !renews {
+            return;
+        }
+        let pods = all(objects, "", "pods").map(|(_, pod)| pod);
+        let released: Vec<&Value> = pods.filter(|pod| is_released(pod) && !object::is_deleting(pod)).collect();
+        let kept = released.iter().filter(|pod| must_stay_released(objects, pod));
+        kept_at.extend(kept.map(|pod| (object::uid(pod).to_owned(), step.at)));
+        if halted_since.is_some_and(|since| step.at.duration_since(since) > RESTORE_LIMIT) {
             halted_since = None;
-            for (_, pod) in all(objects, "", "pods").filter(|(_, pod)| is_released(pod) && !object::is_deleting(pod)) {
-                report(pod, "is still released during a halt");
+            for pod in released {
+                if kept_at.get(object::uid(pod)).is_none_or(|at| step.at.duration_since(*at) > KEPT_LIMIT) {
+                    report(pod, "is still released during a halt");
+                }
             }
         }
     });
@@ -139,6 +151,11 @@ fn unserved_deployment<'a>(objects: &'a Objects, pod: &Value) -> Option<&'a str>
     };
     let is_served = all(objects, "", "pods").any(|(_, other)| is_replacement(other));
     (deployment["spec"]["replicas"] != 0 && !is_served).then_some(uid)
+}
+
+/// Whether its ReplicaSet would delete the pod on adoption, and leave the Deployment without one that serves.
+fn must_stay_released(objects: &Objects, pod: &Value) -> bool {
+    set_of(objects, pod).is_some_and(|set| set["spec"]["replicas"] == 0) && unserved_deployment(objects, pod).is_some()
 }
 
 /// `no-outage-by-surge`: a released pod that serves is evicted only while its Deployment has a Ready pod on another

@@ -76,6 +76,13 @@ fn halt(history: &mut HistoryBuilder, terms: [i64; 4]) {
     }
 }
 
+/// Releases the pod. A rollout then scales its ReplicaSet to zero.
+fn stall_rollout(history: &mut HistoryBuilder) {
+    release(history);
+    let key = ObjectKey::new("apps", "replicasets", "default", "solo-1");
+    history.change("world", &key, |set| set["spec"]["replicas"] = json!(0));
+}
+
 pub(crate) const NO_ORPHANED_POD: &[Row] = &[
     ("after the intent", false, release),
     ("without an intent", true, |history| {
@@ -101,6 +108,19 @@ pub(crate) const NO_ORPHANED_POD: &[Row] = &[
     ("released throughout a halt", true, |history| {
         release(history);
         halt(history, [3; 4]);
+    }),
+    ("kept for a stuck rollout", false, |history| {
+        stall_rollout(history);
+        halt(history, [3; 4]);
+    }),
+    ("kept long after another pod serves", true, |history| {
+        stall_rollout(history);
+        halt(history, [3; 4]);
+        add_pod(history, "solo-new", "n2", "True");
+        for _ in 0..9 {
+            history.wait(30);
+            history.leader("maint-1", 3);
+        }
     }),
     ("no leader lasts during the halt", false, |history| {
         release(history);
