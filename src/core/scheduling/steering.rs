@@ -105,6 +105,8 @@ pub fn plan(facts: &Facts, settings: &Settings, now: Timestamp) -> Option<Plan> 
     // A write during Cordoning could conflict with the cordon.
     let cordoning = facts.maintenances.valid().filter(|run| is_on && run.phase == Phase::Cordoning);
     let cordoning: BTreeSet<&str> = cordoning.map(|run| run.node_name.as_str()).collect();
+    // Without the DNS pods, any node may be one that must stay untainted for them.
+    let may_add = is_draining && !matches!(facts.dns_pods, Observation::Failed { .. });
     let mut plan = Plan { is_active: is_draining, ..Plan::default() };
     for node in facts.nodes.valid() {
         let name = node.metadata.name.as_str();
@@ -112,7 +114,7 @@ pub fn plan(facts: &Facts, settings: &Settings, now: Timestamp) -> Option<Plan> 
             plan.remove.extend(TaintChange::remove(node));
         } else if has_taint(node) {
             plan.is_active = true;
-        } else if is_draining && waiting.contains(name) {
+        } else if may_add && waiting.contains(name) {
             plan.add.extend(TaintChange::add(node));
         }
     }
@@ -166,7 +168,8 @@ fn kept_for_dns<'a>(facts: &'a Facts, settings: &Settings, waiting: &BTreeSet<&s
     let (moving, staying): (Vec<&Pod>, Vec<&Pod>) =
         pods.partition(|pod| pod.node_name.as_deref().is_none_or(|node| draining.contains(node)));
     let Some(pod) = moving.first().filter(|_| !draining.is_empty()) else { return Vec::new() };
-    let hosts: BTreeSet<&str> = staying.iter().filter_map(|pod| pod.node_name.as_deref()).collect();
+    let hosts: BTreeSet<&str> =
+        staying.iter().filter(|pod| !pod.is_terminating()).filter_map(|pod| pod.node_name.as_deref()).collect();
     let constraints = Constraints::of(pod, facts);
     let nodes = facts.nodes.valid().filter(|node| draining.iter().all(|target| is_destination(node, target)));
     let names = nodes.filter(|node| constraints.allow(node, Taints::All)).map(|node| node.metadata.name.as_str());

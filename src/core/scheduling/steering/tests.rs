@@ -184,6 +184,15 @@ fn dns_pod_is_not_steered_to_the_node_of_another() {
 }
 
 #[test]
+fn unreadable_dns_pods_add_no_taint_but_let_one_be_removed() {
+    let mut world = world("Draining", 5);
+    world.named(Nodes, "worker1")["spec"]["taints"] = json!([own_taint()]);
+    let facts = Facts { dns_pods: failed(FailureKind::Forbidden), ..world.case().facts };
+    let plan = plan(&facts, &settings(ON), now()).expect("a plan");
+    assert_eq!((plan.add.len(), plan.remove.len(), plan.is_active), (0, 1, true));
+}
+
+#[test]
 fn unreadable_runs_change_nothing_unless_the_switch_is_off() {
     let mut world = world("Draining", 5);
     taint_all(&mut world);
