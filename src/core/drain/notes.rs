@@ -64,8 +64,9 @@ impl NoteKind {
 pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
     let mut found: BTreeMap<NoteKind, BTreeSet<String>> = BTreeMap::new();
     let mut add = |kind, object| found.entry(kind).or_default().insert(object);
+    let without_room = downtime::without_room(view);
     for entry in view.to_evict() {
-        if let Some(kind) = downtime(view, entry) {
+        if let Some(kind) = downtime(view, entry, !without_room.contains(&entry.pod.metadata.uid)) {
             add(kind, workload_name(entry.pod));
         }
         if !entry.pod.placement.empty_dirs.is_empty() {
@@ -84,13 +85,14 @@ pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
     found.into_iter().map(note).collect()
 }
 
-fn downtime(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<NoteKind> {
-    // An instance manager belongs to its node, and has no replacement.
-    if !entry.pod.is_recreated() || entry.pod.is_controlled_by("InstanceManager") || entry.surge.is_planned() {
+fn downtime(view: &DrainView<'_>, entry: &PodEntry<'_>, has_room: bool) -> Option<NoteKind> {
+    if !entry.pod.would_move() || entry.surge.is_planned() {
         return None;
     }
     match view.destination(entry) {
-        Destination::OtherNode => (view.workloads.replicas(entry.pod) == Some(1)).then_some(NoteKind::BrieflyDown),
+        Destination::OtherNode => {
+            (has_room && view.workloads.replicas(entry.pod) == Some(1)).then_some(NoteKind::BrieflyDown)
+        }
         Destination::SameNode => Some(NoteKind::WaitsForNode),
         Destination::NoNode => Some(NoteKind::MatchesNoNode),
     }

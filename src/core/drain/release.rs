@@ -89,6 +89,9 @@ pub enum Leftover {
 }
 
 impl Leftover {
+    /// What a user can do about a pod that is [kept](Self::Keep).
+    pub const KEEP_REMEDY: &str = "finish or undo its Deployment's rollout, or delete the pod";
+
     /// Decides for a pod. `None` if it is not released, or is terminating.
     pub fn of(pod: &Pod, replica_sets: &Listed<ReplicaSet>) -> Option<Self> {
         crate::mutant!(KeepsPodsReleased => return None);

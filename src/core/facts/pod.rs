@@ -247,6 +247,11 @@ impl Pod {
         self.controller.is_some() && !self.mirror && !self.is_finished() && !self.is_terminating()
     }
 
+    /// Whether it would be recreated on another node. Longhorn's instance manager belongs to its node.
+    pub fn would_move(&self) -> bool {
+        self.is_recreated() && !self.is_controlled_by("DaemonSet") && !self.is_controlled_by("InstanceManager")
+    }
+
     /// The name of the pod's Deployment, which names each ReplicaSet after itself and the template hash.
     #[must_use]
     pub fn deployment(&self) -> Option<&str> {

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use super::support::other_pods::{is_small_cluster, may_have_failing_replica, needs_capacity, would_move};
+use super::support::other_pods::{is_small_cluster, may_have_failing_replica, needs_capacity};
 use super::support::storage::other_engine_images;
 use crate::api::{SourceId, names};
 use crate::config::Settings;
@@ -63,7 +63,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         SourceId::OtherPods => {
             let related = related_pods(facts, settings);
             // Another pod may use the same claim.
-            let has_claim = |pod: &Pod| would_move(pod) && pod.placement.lasting_claims().next().is_some();
+            let has_claim = |pod: &Pod| pod.would_move() && pod.placement.lasting_claims().next().is_some();
             let is_needed = !related.is_empty()
                 || pods().any(|pod| needs_capacity(pod) || has_claim(pod))
                 || may_strand_clients(facts, settings);
@@ -132,7 +132,7 @@ fn has_network_volumes(facts: &Facts) -> bool {
 fn may_strand_clients(facts: &Facts, settings: &Settings) -> bool {
     let cannot_move = |pod: &Pod| {
         VolumeServer::has_default_port(&pod.host_ports)
-            || (would_move(pod) && pod.node_name.as_deref().is_some_and(|node| is_pinned(pod, node, facts)))
+            || (pod.would_move() && pod.node_name.as_deref().is_some_and(|node| is_pinned(pod, node, facts)))
     };
     is_small_cluster(facts, settings) && !is_only_node(facts) && facts.target_pods.valid().any(cannot_move)
 }

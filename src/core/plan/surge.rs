@@ -29,11 +29,11 @@ pub(super) fn advance(run: &mut Run<'_>, view: &DrainView<'_>, found: &DrainStep
     let now = Time::from(run.input.now);
     for surge in &mut run.status.surges {
         // The replacement of a pod that waits for its turn may have served for long. Its time starts again.
-        let has_served = |pod: &WaitingPod| pod.uid == surge.uid && !matches!(pod.why, WaitReason::Surge(_));
-        if found.waiting.iter().any(has_served) {
-            surge.since = None;
-        } else {
+        let waits = |pod: &WaitingPod| pod.uid == surge.uid && matches!(pod.why, WaitReason::Surge(_));
+        if found.waiting.iter().any(waits) {
             surge.since.get_or_insert_with(|| now.clone());
+        } else {
+            surge.since = None;
         }
     }
     let planned = view.to_evict().filter(|entry| entry.surge.is_planned() && !is_announced(run, entry.pod));
@@ -93,7 +93,10 @@ fn overdue(run: &Run<'_>, view: &DrainView<'_>, found: &DrainStep) -> Option<Str
         let pod = view.entries.iter().find(|entry| entry.pod.metadata.uid == waiting.uid)?.pod;
         let limit = surge_timeout(pod, run.input.facts, now);
         let (name, why) = (waiting.full_name(), &waiting.why);
-        let remedy = format!("to evict it without surge, annotate its pod template with {ANNOTATION_SURGE}: \"false\"");
+        let remedy = match Leftover::of(pod, &run.input.facts.replica_sets) {
+            Some(Leftover::Keep) => Leftover::KEEP_REMEDY.to_owned(),
+            _ => format!("to evict it without surge, annotate its pod template with {ANNOTATION_SURGE}: \"false\""),
+        };
         (now >= after(since, limit))
             .then(|| format!("no replacement served within {}: {name} {why}; {remedy}", duration(limit)))
     })

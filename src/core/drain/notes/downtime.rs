@@ -103,11 +103,11 @@ pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> V
 }
 
 /// The UIDs of the evicted pods whose requests are known not to fit on the other nodes. Those that surge come first.
-fn without_room<'a>(view: &'a DrainView<'_>) -> BTreeSet<&'a String> {
+pub(super) fn without_room<'a>(view: &'a DrainView<'_>) -> BTreeSet<&'a String> {
     let mut found = BTreeSet::new();
     let Some(mut free) = FreeCapacity::observed(view.facts, view.node) else { return found };
     for surges in [true, false] {
-        let moving = view.to_evict().filter(|entry| entry.surge.is_planned() == surges && entry.pod.is_recreated());
+        let moving = view.to_evict().filter(|entry| entry.surge.is_planned() == surges && entry.pod.would_move());
         let pods = moving.filter_map(|entry| with_requests(entry.pod)).collect();
         found.extend(free.place(pods, view.facts).into_iter().map(|(pod, _)| &pod.metadata.uid));
     }

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::{Surge, bypassed_budget, deployment_of, read};
 use crate::api::after;
-use crate::drain::guard::is_same_workload;
+use crate::drain::guard::{is_failing, is_same_workload};
 use crate::drain::release::{LabelMove, Leftover, creates_pods};
 use crate::drain::view::{DrainView, PodEntry};
 use crate::facts::{Endpoint, EndpointSlice, Facts, Node, Pod, ReplicaSet};
@@ -86,6 +86,10 @@ fn check(view: &DrainView<'_>, pod: &Pod, now: Timestamp) -> Result<Option<Surge
             Some(Leftover::Keep | Leftover::Unknown) => Err("cannot read ReplicaSets".to_owned()),
             Some(Leftover::Evict(_)) | None => Ok(None),
         };
+    }
+    // No back-out restores such a pod, so it would fail every drain although it serves nothing.
+    if is_failing(pod, now) && Leftover::of(pod, &facts.replica_sets) == Some(Leftover::Keep) {
+        return Ok(None);
     }
     let is_replacement = |other: &&Pod| {
         !(other.is_released() || other.is_terminating() || other.is_finished()) && is_same_workload(pod, other)

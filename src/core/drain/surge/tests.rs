@@ -156,6 +156,14 @@ impl World {
         self.cluster.replica_sets[1]["status"] = json!({"readyReplicas": ready});
     }
 
+    fn fail_in_rollout(&mut self, seconds: i64) {
+        self.stall_rollout(0);
+        self.others = Some(Vec::new());
+        let ready =
+            json!({"type": "Ready", "status": "False", "lastTransitionTime": after(now(), -seconds).to_string()});
+        self.pod(json!({"status": {"conditions": [ready]}}));
+    }
+
     fn replace(&mut self, hash: &str) {
         let mut other = pod_of("b", hash);
         other["spec"]["nodeName"] = json!("n2");
@@ -263,6 +271,7 @@ fn workload_without_room_is_down_until_the_node_returns() {
         world.cluster.replica_sets = vec![replica_set("7d", replicas)];
         let down = with_view(&world.facts(), &world.settings, now(), |view| expected_downtime(view, true, true));
         assert_eq!(down.first().map(|workload| workload.until), expected, "{replicas} replicas of {cpu} CPUs");
+        assert_eq!(world.plan().contains("is briefly down"), expected == Some(DownUntil::Replaced), "{}", world.plan());
     }
 }
 
@@ -329,6 +338,8 @@ fn released_pod_is_evicted_once_a_replacement_serves() {
         ("unread pods", |w| w.others = None, "cannot read Pods"),
         ("a rollout", |w| { w.cluster.replica_sets = vec![replica_set("7d", 0), replica_set("8e", 1)]; w.replace("8e"); }, EVICTED),
         ("a rollout without a pod", |w| { w.cluster.replica_sets = vec![replica_set("8e", 1)]; w.others = Some(Vec::new()); }, "does not exist yet"),
+        ("a stuck rollout, and the pod fails a probe", |w| w.fail_in_rollout(30), "does not exist yet"),
+        ("a stuck rollout, and the pod keeps failing", |w| w.fail_in_rollout(600), EVICTED),
         ("scaled to zero", |w| w.cluster.replica_sets = vec![replica_set("7d", 0)], "is returned to its ReplicaSet"),
         ("deleted", |w| { w.cluster.replica_sets.clear(); w.others = Some(Vec::new()); }, EVICTED),
         ("minAvailable 1", |w| w.budget(json!({"minAvailable": 1}), 2), EVICTED),

@@ -17,10 +17,5 @@ pub(crate) fn may_have_failing_replica<'a>(facts: &'a Facts, settings: &Settings
 
 /// Whether a pod would be recreated on another node and may request resources there.
 pub(crate) fn needs_capacity(pod: &Pod) -> bool {
-    would_move(pod) && pod.requests != Some(Resources::default())
-}
-
-/// Whether a pod would be recreated on another node.
-pub(crate) fn would_move(pod: &Pod) -> bool {
-    pod.is_recreated() && !pod.is_controlled_by("DaemonSet") && !pod.is_controlled_by("InstanceManager")
+    pod.would_move() && pod.requests != Some(Resources::default())
 }

@@ -107,6 +107,7 @@ fn replacement_that_has_served_gets_its_time_again() {
         *sim.scene.world.of(SourceId::WorkloadPods) = vec![pod("blog-7d-new", "worker1", ready)];
     };
     // The budget lags for longer than the deadline of the replacement.
+    sim.scene.settings.run.drain_timeout_seconds = 3600;
     set_ready(&mut sim, "True");
     sim.run_until(Phase::Draining, 70);
     set_ready(&mut sim, "False");
@@ -115,6 +116,17 @@ fn replacement_that_has_served_gets_its_time_again() {
     serve(&mut sim);
     sim.run();
     assert_eq!(sim.phase(), Phase::Succeeded, "{}", sim.describe());
+}
+
+#[test]
+fn stuck_rollout_is_named_as_the_remedy() {
+    let mut sim = released();
+    let owner = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "blog", "controller": true});
+    *sim.scene.world.named(SourceId::ReplicaSets, "blog-7d") = json!({"spec": {"replicas": 1}, "status": {},
+        "metadata": {"name": "blog-8e", "namespace": "shop", "ownerReferences": [owner]}});
+    sim.run();
+    assert_eq!((old_pod(&mut sim), sim.status().outcome.as_str()), ("released", "DrainDeadline"));
+    assert!(sim.status().message.contains("finish or undo its Deployment's rollout"), "{}", sim.describe());
 }
 
 #[test]

@@ -93,7 +93,7 @@ fn check_own(input: &Input<'_>, runs: &[&Maintenance], results: &mut Vec<CheckRe
         }
         if Leftover::of(pod, &facts.replica_sets) == Some(Leftover::Keep) {
             let message = format!("pod {} stays released, because no other pod serves", pod.metadata.full_name());
-            results.push(CheckResult::new(Status::Warn, None, message).help("finish or undo its Deployment's rollout"));
+            results.push(CheckResult::new(Status::Warn, None, message).help(Leftover::KEEP_REMEDY));
         } else {
             found.extend(Cleanup::of_pod(pod, facts).transpose());
         }

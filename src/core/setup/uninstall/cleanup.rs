@@ -31,9 +31,7 @@ impl Cleanup {
             None => Ok(None),
             Some(Leftover::Restore(change)) => Ok(Some(Self::Restore(change))),
             Some(Leftover::Evict(eviction)) => Ok(Some(Self::Evict(eviction))),
-            Some(Leftover::Keep) => {
-                Err(format!("only the released pod {name} serves; finish or undo its Deployment's rollout"))
-            }
+            Some(Leftover::Keep) => Err(format!("only the released pod {name} serves; {}", Leftover::KEEP_REMEDY)),
             Some(Leftover::Unknown) => Err(format!("cannot read the ReplicaSet of the released pod {name}")),
         }
     }
