@@ -343,7 +343,7 @@ pub const INVARIANTS: &[Invariant] = &[
     always("S35", "tenant-ignored",
         "a tenant's look-alike causes no commit, request, label or host path, and keeps no run waiting", tenant::tenant_ignored),
     always("S36", "no-orphaned-pod",
-        "a pod is released only after the intent is stored, and is restored during a halt unless that causes an outage",
+        "a pod is released only after the intent is stored, and is restored during a halt if that is safe",
         surge::no_orphaned_pod),
     always("S37", "no-outage-by-surge",
         "a released pod is evicted only while a replacement is Ready elsewhere, and never past a budget that forbids evictions",

@@ -81,7 +81,7 @@ fn disturbs(step: &Step) -> bool {
 }
 
 /// `no-orphaned-pod`: maint releases a pod only after a run has stored that intent, changes its label only with
-/// preconditions, and restores it during a halt, unless that would cause an outage.
+/// preconditions, and restores it during a halt, unless it would have no owner or cause an outage.
 pub fn no_orphaned_pod(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     // For each pod, the last write before which a run named it. A request that was sent by then may still arrive.
@@ -153,9 +153,9 @@ fn unserved_deployment<'a>(objects: &'a Objects, pod: &Value) -> Option<&'a str>
     (deployment["spec"]["replicas"] != 0 && !is_served).then_some(uid)
 }
 
-/// Whether its ReplicaSet would delete the pod on adoption, and leave the Deployment without one that serves.
+/// Whether no ReplicaSet would adopt the pod, or one would delete it while no other pod of the Deployment serves.
 fn must_stay_released(objects: &Objects, pod: &Value) -> bool {
-    set_of(objects, pod).is_some_and(|set| set["spec"]["replicas"] == 0) && unserved_deployment(objects, pod).is_some()
+    set_of(objects, pod).is_none_or(|set| set["spec"]["replicas"] == 0 && unserved_deployment(objects, pod).is_some())
 }
 
 /// `no-outage-by-surge`: a released pod that serves is evicted only while its Deployment has a Ready pod on another

@@ -109,6 +109,11 @@ pub(crate) const NO_ORPHANED_POD: &[Row] = &[
         release(history);
         halt(history, [3; 4]);
     }),
+    ("nothing would adopt it, and a halt forbids its eviction", false, |history| {
+        release(history);
+        delete_replica_set(history);
+        halt(history, [3; 4]);
+    }),
     ("kept for a stuck rollout", false, |history| {
         stall_rollout(history);
         halt(history, [3; 4]);
