@@ -102,12 +102,13 @@ fn pod_stays_until_its_replacement_serves() {
 
 #[test]
 fn replacement_that_has_served_gets_its_time_again() {
-    let mut sim = released();
+    let mut sim = requested();
+    sim.scene.settings.run.drain_timeout_seconds = 3600;
+    advance_until(&mut sim, "released");
     let set_ready = |sim: &mut Simulation, ready: &str| {
         *sim.scene.world.of(SourceId::WorkloadPods) = vec![pod("blog-7d-new", "worker1", ready)];
     };
     // The budget lags for longer than the deadline of the replacement.
-    sim.scene.settings.run.drain_timeout_seconds = 3600;
     set_ready(&mut sim, "True");
     sim.run_until(Phase::Draining, 70);
     set_ready(&mut sim, "False");
