@@ -1,5 +1,5 @@
 # The workloads of the comparison with plain kured. Each pod needs 10 seconds to become Ready. `trio` and
-# `budgeted` have a budget. Without a CPU request, a running pod can starve for seconds while the nodes, which share
+# `budgeted` have a budget. Without a CPU request, a running pod can miss its probes while the nodes, which share
 # their cores, start and stop other pods.
 apiVersion: v1
 kind: Namespace
