@@ -130,7 +130,7 @@ pub fn folds() -> bool {
 }
 
 /// Writes text to stdout. Every newline starts a line, so pass a value from the cluster through `text::sanitize`, or
-/// its line through [`line`].
+/// its line through [`line()`].
 pub fn stdout(text: &str) -> io::Result<()> {
     Stream::Stdout.text(text, Colors::Own)
 }

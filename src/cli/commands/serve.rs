@@ -15,6 +15,7 @@ use crate::cli::{Common, Exit};
 #[derive(Debug, Args)]
 pub struct Serve {
     /// Address that serves kured's queries, /healthz, /readyz, /status and /metrics; [::] is IPv4 and IPv6
+    #[allow(rustdoc::broken_intra_doc_links, reason = "the comment is help text")]
     #[arg(long, default_value = "[::]:8080", value_name = "ADDRESS:PORT")]
     listen: SocketAddr,
     /// Name of this replica's pod, or another name for this process
