@@ -16,7 +16,7 @@ pub fn pods_with_outage(facts: &Facts, settings: &Settings, node: &str, now: Tim
     let has_outage = |entry: &&PodEntry<'_>| {
         let has_volume = facts.volumes_of(entry.pod).any(|volume| volume.exclusive);
         let is_only_replica = view.workloads.replicas(entry.pod) == Some(1) && !entry.surge.is_planned();
-        entry.pod.is_recreated() && (has_volume || is_only_replica) && view.destination(entry) == Destination::OtherNode
+        entry.pod.would_move() && (has_volume || is_only_replica) && view.destination(entry) == Destination::OtherNode
     };
     let count = view.to_evict().filter(has_outage).count();
     count.try_into().ok()

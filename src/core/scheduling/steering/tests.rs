@@ -184,6 +184,15 @@ fn dns_pod_is_not_steered_to_the_node_of_another() {
 }
 
 #[test]
+fn terminating_dns_pod_does_not_occupy_its_node() {
+    let mut world = world("Draining", 5);
+    place_dns(&mut world, ["worker1", "worker2"]);
+    world.of(Maintenances).truncate(2);
+    world.named(SourceId::DnsPods, "coredns-worker2")["metadata"]["deletionTimestamp"] = json!(now().to_string());
+    assert_eq!(outcome(world, &settings(ON)), [""; 2]);
+}
+
+#[test]
 fn unreadable_dns_pods_add_no_taint_but_let_one_be_removed() {
     let mut world = world("Draining", 5);
     world.named(Nodes, "worker1")["spec"]["taints"] = json!([own_taint()]);
