@@ -77,6 +77,7 @@ mod placement;
 mod preflight;
 mod reads;
 mod regressions;
+pub(crate) mod repeat_grant;
 mod required;
 mod returning;
 mod roll;

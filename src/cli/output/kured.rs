@@ -2,14 +2,9 @@
 
 use jiff::Timestamp;
 use maint_core::api::v1alpha1::{KuredStatus, Maintenance, MaintenanceStatus};
-use maint_core::api::{Document, LastQuery, QueryOrigin, Time, names};
+use maint_core::api::{QueryOrigin, Time};
 use maint_core::report::kured::{kured_status, uses_kured, waits_for};
 use maint_core::text::{duration, sanitize};
-
-/// The last recorded query from kured.
-fn last_query(maintenance: &Maintenance) -> Option<LastQuery> {
-    LastQuery::parse(maintenance.metadata.annotations.as_ref()?.get(names::ANNOTATION_LAST_QUERY)?).ok()
-}
 
 /// Whether a finished run still holds kured's lock because a withdrawn grant is not known to be spent.
 pub(super) fn still_holds_lock(maintenance: &Maintenance) -> bool {
@@ -20,7 +15,7 @@ pub(super) fn still_holds_lock(maintenance: &Maintenance) -> bool {
 pub(super) fn rows(maintenance: &Maintenance, now: Timestamp) -> Vec<Vec<String>> {
     let mut rows: Vec<Vec<String>> = Vec::new();
     let mut row = |what: &str, text: String| rows.push(vec![what.to_owned(), sanitize(&text)]);
-    if let Some(query) = last_query(maintenance) {
+    if let Some(query) = maintenance.last_query() {
         let elsewhere = match query.source {
             QueryOrigin::Kured => "",
             QueryOrigin::Elsewhere => ", from an address that is not kured's",

@@ -6,6 +6,8 @@
 //! - The node is cordoned and annotated for that Maintenance.
 //! - The lock is readable and is held by neither the node nor maint.
 //!
+//! A grant in phase Returning is for a kured that already has its lock, so the node must then hold the lock.
+//!
 //! Anything else is a denial with a reason for kured's log. Operator commands (halt, hold, cancel) apply here even
 //! before the leader has handled them.
 
@@ -15,9 +17,9 @@ use super::backoff::Backoff;
 use super::lock::Lock;
 use super::response::QueryDecision;
 use super::{LockLocations, find_locks, hold};
-use crate::api::names::{ANNOTATION_HOLD, ANNOTATION_LAST_QUERY, CONTROL_CONFIG_MAP};
+use crate::api::names::{ANNOTATION_HOLD, CONTROL_CONFIG_MAP};
 use crate::api::v1alpha1::{Maintenance, MaintenanceStatus};
-use crate::api::{Action, Document as _, LastQuery, Phase, Status, Time, Trigger};
+use crate::api::{Action, Phase, Status, Time, Trigger};
 use crate::config::{Mode, Settings};
 use crate::facts::{Facts, Item, Listed, Node, Observation, Restriction, UnknownHalt};
 use crate::mutant;
@@ -124,11 +126,18 @@ fn evaluate(query: &KuredQuery<'_>) -> Result<(), QueryDecision> {
         )));
     }
     let status = maintenance.status.clone().unwrap_or_default();
-    if maintenance.phase() != Phase::Acting {
+    if maintenance.phase() != Phase::Acting && !repeats_grant(maintenance) {
         return Err(deny_for_phase(name, maintenance, &status));
     }
     check_grant(query, maintenance, &status, node)?;
     check_locks(query, maintenance)
+}
+
+/// Whether the leader has granted the reboot again after the commit.
+fn repeats_grant(maintenance: &Maintenance) -> bool {
+    maintenance.phase() == Phase::Returning
+        && maintenance.spec.action == Action::Kured
+        && maintenance.status.as_ref().is_some_and(|status| status.intent.is_some())
 }
 
 fn read<'a, T>(listed: &'a Listed<T>, what: &str) -> Result<&'a [Item<T>], QueryDecision> {
@@ -191,7 +200,7 @@ fn check_mode(query: &KuredQuery<'_>, maintenance: Option<&Maintenance>) -> Resu
 /// Checks for a cancel, replacement or deletion, even if the leader has not handled it yet.
 fn check_canceled(maintenance: &Maintenance) -> Result<(), QueryDecision> {
     let node = &maintenance.spec.node_name;
-    if maintenance.phase().is_committed() {
+    if maintenance.phase().is_committed() && !repeats_grant(maintenance) {
         return Ok(());
     }
     if let Some(cancel) = &maintenance.spec.cancel {
@@ -255,9 +264,7 @@ fn check_grant(
         return Err(QueryDecision::deny(format!("{name}: its grant was withdrawn")));
     }
     let Some(intent) = &status.intent else {
-        let annotation = maintenance.metadata.annotations.as_ref().and_then(|all| all.get(ANNOTATION_LAST_QUERY));
-        let query_epoch =
-            annotation.and_then(|text| LastQuery::parse(text).ok()).map_or(0, |annotation| annotation.epoch);
+        let query_epoch = maintenance.last_query().map_or(0, |query| query.epoch);
         return Err(QueryDecision::deny(match blocking_finding(status) {
             Some(why) => format!("{name} is drained and waiting: {why}"),
             None if query_epoch < kured.query_epoch => {
@@ -297,7 +304,7 @@ fn check_grant(
     Ok(())
 }
 
-/// Checks that neither the node nor maint holds any kured lock.
+/// Checks that maint holds no kured lock, and that the node holds one exactly if the grant is repeated.
 fn check_locks(query: &KuredQuery<'_>, maintenance: &Maintenance) -> Result<(), QueryDecision> {
     let name = query.node;
     let found = match find_locks(query.facts) {
@@ -307,16 +314,13 @@ fn check_locks(query: &KuredQuery<'_>, maintenance: &Maintenance) -> Result<(), 
         }
         LockLocations::Unreadable(why) => return Err(QueryDecision::error(why)),
     };
+    let mut is_holder = false;
     for location in found {
         let lock: Option<Lock> = hold::read(&location)
             .map_err(|error| QueryDecision::error(format!("{} lock {error}", location.object())))?;
         for entry in lock.iter().flat_map(|lock| &lock.entries) {
             // Expiry is ignored, because kured's clock decides it and the node may still be rebooting.
-            if entry.node_id == name {
-                return Err(QueryDecision::deny(format!(
-                    "{name} already holds kured's lock and is committed to its reboot"
-                )));
-            }
+            is_holder |= entry.node_id == name;
             if hold::is_maint_entry(entry) {
                 let uid = maintenance.metadata.uid.as_deref().unwrap_or_default();
                 let of = if hold::belongs_to_run(entry, name, uid) { "" } else { " for another run" };
@@ -324,7 +328,13 @@ fn check_locks(query: &KuredQuery<'_>, maintenance: &Maintenance) -> Result<(), 
             }
         }
     }
-    Ok(())
+    match (is_holder, repeats_grant(maintenance)) {
+        (true, false) => {
+            Err(QueryDecision::deny(format!("{name} already holds kured's lock and is committed to its reboot")))
+        }
+        (false, true) => Err(QueryDecision::deny(format!("{name} no longer holds kured's lock"))),
+        (true, true) | (false, false) => Ok(()),
+    }
 }
 
 #[cfg(test)]

@@ -28,6 +28,13 @@ const MAX_NODE_CHARS: usize = 220;
 /// Characters of the boot ID in a Maintenance name.
 const BOOT_ID_CHARS: usize = 8;
 
+impl Maintenance {
+    /// The last recorded query from kured. An unparsable one is ignored.
+    pub fn last_query(&self) -> Option<LastQuery> {
+        LastQuery::parse(self.metadata.annotations.as_ref()?.get(ANNOTATION_LAST_QUERY)?).ok()
+    }
+}
+
 /// The node's pods that may take a kured lock.
 ///
 /// # Errors
@@ -197,8 +204,7 @@ pub fn query_annotation(
     }
     let latest = last_query(maintenance, decision, source, reboot_required, now);
     let epoch = latest.epoch;
-    let written = maintenance.metadata.annotations.as_ref().and_then(|all| all.get(ANNOTATION_LAST_QUERY));
-    let Some(before) = written.and_then(|text| LastQuery::parse(text).ok()) else { return Some(latest) };
+    let Some(before) = maintenance.last_query() else { return Some(latest) };
     let now_from_kured = before.source == QueryOrigin::Elsewhere && source == QueryOrigin::Kured;
     let now_confirmed = latest.is_confirmed() && !before.is_confirmed();
     let now_denied = before.response == GO && latest.response != GO && source == before.source;

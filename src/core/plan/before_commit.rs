@@ -4,7 +4,7 @@ use super::commands::Restriction;
 use super::drain::{self, DrainState};
 use super::run::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
 use super::storage::{self, Recheck};
-use super::{Effect, closing, failure, grant, hooks, kured_commit, preflight, surge};
+use super::{Effect, StepInput, closing, failure, grant, hooks, kured_commit, preflight, surge};
 use crate::api::v1alpha1::Intent;
 use crate::api::{
     Action, Finding, GateId, Lenient, Moment, Outcome, Owner, Phase, Reason, Status, Strategy, Time, after,
@@ -139,9 +139,7 @@ pub(super) fn acting(run: &mut Run<'_>) {
     if update_owner_term(run, node) {
         return;
     }
-    let gates_pass = gates_pass(run, &findings);
-    mutant!(SkipsGatesAtHandover => let gates_pass = true);
-    if !gates_pass || !stays_drained(run) {
+    if !may_hand_over(run, &findings) {
         // Withdraw an unclaimed intent. The same write makes a concurrent claim fail.
         run.withdraw();
         if run.status.phase == Phase::Acting {
@@ -162,6 +160,23 @@ pub(super) fn acting(run: &mut Run<'_>) {
         return grant::hand_over(run, node);
     }
     hand_over(run, node);
+}
+
+fn may_hand_over(run: &mut Run<'_>, findings: &[Finding]) -> bool {
+    let gates_pass = gates_pass(run, findings);
+    mutant!(SkipsGatesAtHandover => let gates_pass = true);
+    gates_pass && stays_drained(run)
+}
+
+/// Why a run in Acting could not start its action now. Discards the rollback or the wait that would follow.
+pub(super) fn hand_over_blocker<'a>(input: &'a StepInput<'a>) -> Option<String> {
+    let run = &mut Run::new(input);
+    run.status.message.clear();
+    let Some((_, findings)) = check_preconditions(run, Moment::Handover, true) else {
+        return Some(std::mem::take(&mut run.status.message));
+    };
+    let gate = Run::worst(&findings).map(|worst| format!("{} ({})", worst.gate, worst.reason));
+    (!may_hand_over(run, &findings)).then(|| gate.unwrap_or_else(|| "the node may no longer be drained".to_owned()))
 }
 
 /// Pods that appear after the drain and cannot stay block the run like a gate.

@@ -1,15 +1,15 @@
 //! Action `kured`: handles kured's query, the grant, and withdrawn reboot requests.
 //!
-//! The grant is `status.intent`. A replica responds `go` only while the intent is valid for the current boot, the run
-//! is in Acting, no grant is being closed and the lock does not name the node. The grant requires a query that was
+//! The grant is `status.intent`. In Acting, a replica responds `go` only while the intent is valid for the current
+//! boot, no grant is being closed and the lock does not name the node. The grant requires a query that was
 //! refused after the cordon was observed: kured reads the node before it queries, so it then knows about the cordon.
-//! The grant is renewed only while the gates pass.
+//! The grant is renewed only while the gates pass. See [`super::repeat_grant`] for the grant in Returning.
 
 use super::closing::{can_grant_again, ensure_lock_released};
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use super::sentinel;
 use crate::api::v1alpha1::{Intent, KuredStatus, WithdrawnGrant};
-use crate::api::{Action, Document, LastQuery, Time, Trigger, after, names};
+use crate::api::{Action, LastQuery, Time, Trigger, after, names};
 use crate::facts::{Item, Node, Pod};
 use crate::kured::{Flags, LockLocation, LockLocations, template_flags};
 use crate::mutant;
@@ -39,10 +39,8 @@ impl<'a> Run<'a> {
         self.status.kured.as_ref()?.closing.as_ref()
     }
 
-    /// The last recorded query from kured. An unparsable one is ignored.
     pub(super) fn last_query(&self) -> Option<LastQuery> {
-        let annotations = self.input.maintenance.metadata.annotations.as_ref()?;
-        LastQuery::parse(annotations.get(names::ANNOTATION_LAST_QUERY)?).ok()
+        self.input.maintenance.last_query()
     }
 
     /// Starts a new epoch, so that only later queries count.
@@ -134,7 +132,7 @@ pub(super) fn hand_over(run: &mut Run<'_>, node: &Node) {
     }
 }
 
-fn grant(run: &mut Run<'_>, node: &Node, location: &LockLocation) {
+pub(super) fn grant(run: &mut Run<'_>, node: &Node, location: &LockLocation) {
     let now = run.input.now;
     let seconds = run.settings().go_seconds.clamp(1, GRANT_SECONDS);
     let before = run.status.intent.take().filter(|intent| intent.boot_id == node.boot_id);

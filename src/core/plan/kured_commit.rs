@@ -56,6 +56,8 @@ fn commit_grant(run: &mut Run<'_>, why: &str) {
     kured.closing = None;
     kured.lock_gone_since = None;
     run.status.intent = None;
+    // A later query shows that kured is not acting on its lock.
+    run.raise_epoch();
     commit(run, why);
 }
 
@@ -128,6 +130,7 @@ pub(super) fn allow_another_grant(run: &mut Run<'_>, by: &Author) {
     kured.grants = kured.grants.min(MAX_GRANTS - 1);
     kured.seen_lock.get_or_insert_default();
     kured.lock_gone_since = None;
+    run.raise_epoch();
     let why =
         format!("{by} resumed the run: kured gets another grant once its pod has restarted and released the lock");
     run.enter(Phase::Returning, why);

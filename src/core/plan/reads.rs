@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::required::{RequiredFacts, moment_of, required_facts};
+use super::required::{RequiredFacts, moment_of, phase_to_read, required_facts};
 use super::run::{POLL_SECONDS, Run};
 use crate::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use crate::api::{Action, Moment, Phase, SourceId, Time, after};
@@ -64,7 +64,7 @@ pub struct ReadPolicy {
 impl ReadPolicy {
     /// The limits for the next step of a run.
     pub fn of(maintenance: &Maintenance, settings: &Settings, now: Timestamp) -> Self {
-        let (phase, status) = (maintenance.phase(), maintenance.status.as_ref());
+        let (phase, status) = (phase_to_read(maintenance), maintenance.status.as_ref());
         let stage = match moment_of(phase) {
             _ if phase == Phase::Returning => Stage::Returning,
             Some(Moment::Start | Moment::Cordoned) => Stage::Preparing,
@@ -126,6 +126,8 @@ pub fn commit_facts(maintenance: &Maintenance, settings: &Settings) -> Option<Re
     let is_granted = maintenance.phase() == Phase::Acting && maintenance.spec.action == Action::Kured;
     let status = maintenance.status.as_ref().filter(|status| is_granted && status.intent.is_some())?;
     let mut returning = maintenance.clone();
+    // No query has followed the commit yet.
+    returning.metadata.annotations = None;
     returning.status = Some(MaintenanceStatus { phase: Phase::Returning.into(), ..status.clone() });
     Some(required_facts(&returning, settings, None))
 }

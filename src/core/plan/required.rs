@@ -32,6 +32,11 @@ pub(super) const fn moment_of(phase: Phase) -> Option<Moment> {
     }
 }
 
+/// The phase whose reads the next step needs.
+pub(super) fn phase_to_read(maintenance: &Maintenance) -> Phase {
+    if super::repeat_grant::is_requested(maintenance) { Phase::Acting } else { maintenance.phase() }
+}
+
 /// The sources of a partial refresh before the next evictions. It covers the pods, their budgets and claims,
 /// StatefulSets that are evicted one pod at a time, the runs that may evict other replicas, the halt, and the target
 /// node, which may have been uncordoned. Other facts may be a few seconds old.
@@ -58,7 +63,7 @@ pub fn required_drain_facts(maintenance: &Maintenance, settings: &Settings, awai
 
 /// The sources to read before calling [`super::step`]. `awaits` comes from the previous step.
 pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Option<&DrainTriggers>) -> RequiredFacts {
-    let phase = maintenance.phase();
+    let phase = phase_to_read(maintenance);
     // No gate is evaluated while the node is down.
     let moment = moment_of(phase).filter(|_| phase != Phase::Returning);
     let mut sources = moment.map_or_else(BTreeSet::new, |moment| gates::sources_of(moment, settings));

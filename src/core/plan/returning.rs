@@ -2,13 +2,15 @@
 
 use super::before_commit::record_return;
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run};
-use super::{failure, kured_commit};
+use super::{failure, kured_commit, repeat_grant};
 use crate::api::{Action, Outcome, Phase};
 use crate::config::Severity;
 use crate::facts::{Node, PodPhase};
 use crate::mutant;
 
 pub(super) fn step(run: &mut Run<'_>) {
+    // A grant ends with any step that does not renew it.
+    let grant = if run.uses_kured() { run.status.intent.take() } else { None };
     let Some(node) = run.require_node() else { return };
     if super::verify::update_owner_term(run, node) {
         return;
@@ -31,6 +33,7 @@ pub(super) fn step(run: &mut Run<'_>) {
         let (outcome, why) = timeout_outcome(run, node);
         return run.hold(outcome.as_str(), Severity::Critical, why);
     }
+    repeat_grant::step(run, node, grant);
     note_missing_reboot(run, node);
     // Watches report the node, kured's lock and the Maintenance, but not the action pod.
     if run.action() == Ok(Action::Pod) && node.is_ready() {

@@ -97,7 +97,7 @@ impl Run<'_> {
         self.requeue_in(0);
     }
 
-    fn timeout_of(&self, phase: Phase) -> Option<i64> {
+    pub(super) fn timeout_of(&self, phase: Phase) -> Option<i64> {
         let limits = self.status.limits.clone().unwrap_or_default();
         mutant!(IgnoresDeadlines => return None);
         match phase {

@@ -324,7 +324,7 @@ const DENIED: &[Row] = &[
     ),
     (
         "Returning",
-        |c| c.status()["phase"] = json!("Returning"),
+        |c| *c.status() = json!({"phase": "Returning"}),
         "worker2 is committed to its reboot and has not returned yet",
     ),
     (
@@ -421,5 +421,27 @@ fn allows_when_all_preconditions_hold() {
         let mut case = Case::default();
         change(&mut case);
         assert_eq!(case.decide(), QueryDecision::Allow, "{row}");
+    }
+}
+
+#[test]
+fn a_repeated_grant_needs_the_lock_of_the_node() {
+    let rows: &[(fn(&mut Case), Option<&str>)] = &[
+        (|_| {}, None),
+        (|c| c.lock = None, Some("worker2 no longer holds kured's lock")),
+        (|c| c.lock = Some(ENTRY.into()), Some("worker2 no longer holds kured's lock")),
+        (|c| c.node["spec"]["unschedulable"] = json!(false), Some("worker2 is no longer cordoned by its run")),
+        (|c| c.status()["intent"]["bootId"] = json!("old"), Some("worker2 has rebooted since its grant was issued")),
+        (
+            |c| c.maintenance["metadata"]["deletionTimestamp"] = json!(ago(1)),
+            Some("worker2: its Maintenance is being deleted"),
+        ),
+        (|c| c.status()["intent"] = Value::Null, Some("worker2 is committed to its reboot and has not returned yet")),
+    ];
+    for (change, denial) in rows {
+        let mut case = Case { lock: Some(ENTRY.replace("worker1", "worker2")), ..Case::default() };
+        case.status()["phase"] = json!("Returning");
+        change(&mut case);
+        assert_eq!(case.decide(), denial.map_or(QueryDecision::Allow, QueryDecision::deny));
     }
 }

@@ -44,6 +44,10 @@ fn drain_fails(scene: &mut Scene) {
     scene.install(|kured| kured.drains_fail = 1);
 }
 
+fn loses_response(scene: &mut Scene) {
+    scene.install(|kured| kured.loses_response = true);
+}
+
 fn other_is_down(scene: &mut Scene) {
     scene.install(|_| {});
     scene.set_ready("worker3", false);
@@ -331,4 +335,22 @@ fn existing_sentinel_is_left_in_place() {
     assert_eq!(sim.phase(), Cancelled, "{}", sim.describe());
     assert!(sim.done && sim.scene.kured().needs_reboot && !sim.scene.kured().sentinel_by_maint, "{}", sim.describe());
     assert_ne!(sim.phase(), Failed);
+}
+
+#[rustfmt::skip]
+const REPEATED: &[Row] = &[
+    Row { name: "healthy", spec: by_kured, setup: loses_response, events: &[], end: "Succeeded Proven", effects: SUCCEEDED, node: "schedulable", messages: FINISHED, text: " and verified" },
+    Row { name: "a gate blocks for a while", spec: by_kured, setup: loses_response, events: &[(Returning, 0, garble_halt), (Returning, 6, unhalt)], end: "Succeeded Proven", effects: SUCCEEDED, node: "schedulable", messages: FINISHED, text: " and verified" },
+    Row { name: "another node is cordoned", spec: by_kured, setup: loses_response, events: &[(Returning, 0, other_cordoned)], end: "Held NodeDidNotReboot", effects: "add-finalizer cordon evict", node: "cordoned by maint, owned", messages: HELD, text: "its boot ID is unchanged" },
+    Row { name: "DNS is down", spec: by_kured, setup: loses_response, events: &[(Returning, 0, no_dns)], end: "Held NodeDidNotReboot", effects: "add-finalizer cordon evict", node: "cordoned by maint, owned", messages: HELD, text: "its boot ID is unchanged" },
+    Row { name: "a gate blocks after the grant", spec: by_kured, setup: loses_response, events: &[(Returning, 0, until_grant), (Returning, 0, other_cordoned)], end: "Held NodeDidNotReboot", effects: "add-finalizer cordon evict", node: "cordoned by maint, owned", messages: HELD, text: "its boot ID is unchanged" },
+    Row { name: "cancelled", spec: by_kured, setup: loses_response, events: &[(Returning, 0, cancel)], end: "Held NodeDidNotReboot", effects: "add-finalizer cordon evict", node: "cordoned by maint, owned", messages: HELD, text: "its boot ID is unchanged" },
+    Row { name: "resumed after the gates recovered", spec: by_kured, setup: loses_response, events: &[(Returning, 0, garble_halt), (Held, 1, unhalt), (Held, 1, resume)], end: "Succeeded Proven", effects: SUCCEEDED, node: "schedulable", messages: "started:info held:critical finished:info", text: " and verified" },
+    Row { name: "grants end if the command does nothing", spec: by_kured, setup: |scene| { loses_response(scene); scene.kured().commands_do_nothing = 1; }, events: &[], end: "Held NodeDidNotReboot", effects: "add-finalizer cordon evict", node: "cordoned by maint, owned", messages: HELD, text: "its boot ID is unchanged" },
+    Row { name: "on hold", spec: by_kured, setup: loses_response, events: &[(Returning, 0, hold)], end: "Held NodeDidNotReboot", effects: "add-finalizer cordon evict", node: "cordoned by maint, owned", messages: HELD, text: "its boot ID is unchanged" },
+];
+
+#[test]
+fn kured_that_missed_its_own_lock_is_granted_again_if_the_gates_pass() {
+    check(REPEATED);
 }

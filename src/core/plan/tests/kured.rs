@@ -57,6 +57,8 @@ pub(super) struct Kured {
     pub commands_fail: u32,
     /// How many more times its reboot command succeeds without a reboot.
     pub commands_do_nothing: u32,
+    /// The response to its next lock write is lost.
+    pub loses_response: bool,
     /// The node or the lock was changed externally between two polls, which maint cannot prevent.
     pub changed_externally: bool,
     /// How often it took its lock.
@@ -82,6 +84,7 @@ impl Default for Kured {
             restarts_draining: 0,
             commands_fail: 0,
             commands_do_nothing: 0,
+            loses_response: false,
             changed_externally: false,
             acquired: 0,
             at: ProcessState::Idle,
@@ -231,8 +234,13 @@ impl Scene {
         let entry = json!({
             "nodeID": TARGET, "metadata": {"unschedulable": unschedulable}, "created": at.to_string(), "TTL": 0,
         });
-        self.set_lock(Some(entry.to_string()));
+        if !self.kured_holds_lock() {
+            self.set_lock(Some(entry.to_string()));
+        }
         self.kured().acquired += 1;
+        if std::mem::take(&mut self.kured().loses_response) {
+            return self.idle(at);
+        }
         self.cordon(TARGET, true, "kured");
         let drain_for = self.kured().drain_for;
         self.schedule(later(at, drain_for), KuredEvent::DrainEnds);
@@ -321,11 +329,10 @@ impl Scene {
         let valid = status.intent.as_ref().is_some_and(|intent| {
             json!(intent.boot_id) == boot && intent.valid_until.instant().is_some_and(|until| at < until)
         });
-        let go = maintenance.phase() == Phase::Acting
+        let go = maintenance.phase() == if names_target { Phase::Returning } else { Phase::Acting }
             && maintenance.spec.action == Action::Kured
             && valid
-            && kured.closing.is_none()
-            && !names_target;
+            && kured.closing.is_none();
         let annotations = maintenance.metadata.annotations.get_or_insert_default();
         let known = annotations.get(names::ANNOTATION_LAST_QUERY).and_then(|text| LastQuery::parse(text).ok());
         if known.is_none_or(|known| known.epoch != kured.query_epoch || at >= later(known.at, 600)) {

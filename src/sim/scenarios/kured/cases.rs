@@ -119,6 +119,13 @@ pub const SCENARIOS: &[Scenario] = &[
         ..ONE_NODE
     },
     Scenario {
+        name: "lock-response-lost",
+        sentinels: &["n1"],
+        script: |sim| Box::pin(lose_lock_response(sim)),
+        grants: (2, 0),
+        ..ONE_NODE
+    },
+    Scenario {
         name: "wiped-while-down",
         script: |sim| Box::pin(wiped_while_down(sim)),
         // The Node is still Ready at that time.
@@ -271,6 +278,13 @@ async fn withdrawn_during_lock_write(sim: &KuredSimulation) {
     set_robustness(sim, "degraded");
     sim.until(|sim| is_closing(sim, "n1") && sim.lock().is_some()).await;
     set_robustness(sim, "healthy");
+}
+
+async fn lose_lock_response(sim: &KuredSimulation) {
+    sim.until(|sim| is_granted(sim, "n1")).await;
+    if let Some(doors) = &sim.base.doors {
+        doors.on_go("n1", Fault::LoseResponse);
+    }
 }
 
 async fn wiped_while_down(sim: &KuredSimulation) {
