@@ -96,10 +96,13 @@ async fn dump_matches_live(cluster: Arc<Cluster>, home: Option<Volume>) -> Resul
 pub(super) async fn check_guide_dump(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> Result<CheckOutput> {
     let mut lines = include_str!("../../../../runbooks/guide/checking.md").lines();
     let line = lines.find(|line| line.ends_with("> dump.json")).context("no such line in the guide")?;
-    let binary = cluster.maint_binary();
-    let path = format!("{}:/usr/bin:/bin", binary.parent().context("a folder")?.display());
+    let script = format!(r#"maint() {{ "$0" "$@"; }}; {line}"#);
     let mut command = Command::new("bash");
-    command.args(["-c", line]).env("PATH", path).env("KUBECONFIG", kubeconfig).current_dir(cluster.folder());
+    command
+        .args(["-c", &script])
+        .arg(cluster.maint_binary())
+        .env("KUBECONFIG", kubeconfig)
+        .current_dir(cluster.folder());
     cluster.run_in_hub(command, MAINT).await?;
     let file = cluster.folder().join("dump.json").display().to_string();
     check(cluster, Path::new("/nowhere"), &[arguments, &["--from", &file]].concat()).await
