@@ -205,7 +205,7 @@ fn faulty_objects() -> [(&'static str, Value, &'static str, &'static str); 4] {
     let orphan = json!({ "apiVersion": "longhorn.io/v1beta2", "kind": "InstanceManager",
         "spec": { "nodeID": "worker9", "type": "aio" }, "status": { "currentState": "running" } });
     [
-        (daemon_sets, unready("cilium"), "network-agent", "Cilium"),
+        ("/apis/apps/v1/namespaces/kube-system/daemonsets", unready("cilium"), "network-agent", "Cilium"),
         (daemon_sets, unready("exporter"), "daemon-sets", "power/left has 0 of 3"),
         ("/apis/storage.k8s.io/v1/volumeattachments", attachment, "attachments", "worker9"),
         (

@@ -23,7 +23,7 @@ const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const NAMESPACE: &str = "operators";
 const LONGHORN: &str = "longhorn.io";
 /// Enables the checks of the Flux and Cilium kinds.
-const STRICT: &str = "[gates]\ngitops = \"require\"\n[network_agent]\npod_cidrs_must_agree = true\n";
+const STRICT: &str = "trusted_namespaces = [\"operators\"]\n[gates]\ngitops = \"require\"\n[network_agent]\npod_cidrs_must_agree = true\n";
 
 /// One API group.
 struct Operator {
