@@ -331,6 +331,7 @@ async fn leaders_server_killed(cluster: Arc<Cluster>) -> Result<()> {
     let leader = maint.leader().await?;
     maint.create_run("restart-2", NODE, "service-restart", "external", json!({})).await?;
     maint.wait_phase("restart-2", "Returning", RUN).await?;
+    maint.wait_notified("restart-2", &["started", "go"]).await?;
     cluster.stop_apiserver(3, Stop::Kill).await?;
     let mark = cluster.audit_mark();
     maint.cli(1, &["done", "restart-2", "--as", "a case"], 0).await?;

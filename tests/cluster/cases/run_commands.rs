@@ -178,6 +178,7 @@ async fn hold_after_commit(cluster: Arc<Cluster>) -> Result<()> {
     let mark = cluster.audit_mark();
     maint.create_run("hold-2", NODE, "service-restart", "external", json!({})).await?;
     maint.wait_phase("hold-2", "Returning", RUN).await?;
+    maint.wait_notified("hold-2", &["started", "go"]).await?;
     maint.cli(1, &["hold", NODE, "--reason", "mine", "--as", "a case"], 0).await?;
     maint.cli(1, &["done", "hold-2", "--as", "a case"], 0).await?;
     let maintenance = maint.wait_phase("hold-2", "Held", RUN).await?;

@@ -59,6 +59,7 @@ async fn drain(cluster: &Cluster, maint: &Maint, replicas: usize) -> Result<f64>
 /// Finishes the run and checks that its notifications and `maint show` contain `fragment`. Returns the DNS statistics
 /// and the ready count of each event.
 async fn finish(maint: &Maint, figure: &str, dip: f64, fragment: &str) -> Result<(Value, Value)> {
+    maint.wait_notified(NAME, &["started", "go"]).await?;
     maint.cli(1, &["done", NAME, "--as", "a case"], 0).await?;
     let dns = maint.wait_phase(NAME, "Succeeded", RUN).await?["status"]["dns"].take();
     println!("\nfigure dns.{figure}.min_ready {} endpoints", dns["minReady"]);
