@@ -50,7 +50,9 @@ impl Binaries {
 
 fn provide(programs: &[&str]) -> Result<PathBuf> {
     let script = Path::new(ROOT).join("tests/cluster/programs");
-    let output = Command::new(script).args(programs).stderr(Stdio::inherit()).output()?;
+    // A case's thread is in the hub, which cannot download anything. The main thread has the machine's network.
+    let network = format!("--net=/proc/{}/ns/net", std::process::id());
+    let output = Command::new("nsenter").arg(network).arg(script).args(programs).stderr(Stdio::inherit()).output()?;
     ensure!(output.status.success(), "tests/cluster/programs failed; its messages are above");
     Ok(String::from_utf8(output.stdout)?.trim_end().into())
 }
