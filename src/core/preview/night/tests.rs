@@ -189,3 +189,10 @@ fn durations_come_from_the_closest_history() {
     );
     assert_eq!(night.ends_at, "2026-11-30T01:23:00Z".parse().ok());
 }
+
+#[test]
+fn a_delayed_node_keeps_no_later_stage_waiting() {
+    let entries = [Entry { earliest: Some(after(now(), 3600)), ..entry("a1") }, entry("b1"), entry("worker1")];
+    let night = forecast(&mut world(), "[[pools]]\nname = 'all'\ncanary = false", &entries);
+    assert_eq!(summary(&night), "b1 01:00 | worker1 01:10 | a1 02:00");
+}

@@ -254,9 +254,8 @@ impl<'a> Timeline<'a> {
         for (lane, entry) in entries {
             let topology = self.queue.fleet.topology(&entry.node);
             let position = lanes.iter().position(|(known, ..)| *known == lane).unwrap_or(lanes.len());
-            match lanes.get_mut(position) {
-                Some((_, _, left)) => *left += 1,
-                None => lanes.push((lane, topology, 1)),
+            if position == lanes.len() {
+                lanes.push((lane, topology, 0));
             }
             waiting.push(Waiting {
                 entry,
@@ -269,6 +268,11 @@ impl<'a> Timeline<'a> {
         while !waiting.is_empty() {
             let now = self.now;
             self.slots.retain(|slot| now < slot.frees);
+            // The queue passes over a request that is on hold or in a backoff, so it keeps no later stage waiting.
+            for (position, (_, _, left)) in lanes.iter_mut().enumerate() {
+                let is_due = |request: &&Waiting<'a>| request.lane == position && request.entry.earliest <= Some(now);
+                *left = waiting.iter().filter(is_due).count();
+            }
             let mut is_closed = vec![false; lanes.len()];
             waiting.retain_mut(|request| {
                 let Some(is_closed) = is_closed.get_mut(request.lane).filter(|closed| !**closed) else { return true };
@@ -311,7 +315,7 @@ impl<'a> Timeline<'a> {
         self.slots.iter().filter(|slot| self.now < slot.ends)
     }
 
-    /// Checks the rules that apply to all nodes of a lane. Each lane has its first place and its number of requests.
+    /// Checks the rules that apply to all nodes of a lane. Each lane has its first place and its number of due requests.
     fn is_turn_of(&self, request: &Waiting<'a>, lanes: &[(Lane<'a>, Topology<'a>, usize)]) -> bool {
         let Some((own, ..)) = lanes.get(request.lane) else { return false };
         let is_ahead = |(lane, topology, left): &(Lane<'a>, Topology<'a>, usize)| {
