@@ -24,8 +24,9 @@ use crate::config::Settings;
 use crate::facts::{Facts, Maintenance};
 use crate::scheduling::fleet::{CanaryNode, Fleet, Order, kured_concurrency};
 use crate::scheduling::repeats::{Rank, Repeats};
+use crate::windows::WindowState;
 
-/// How long after the end of a run its block can still be in another request's status. Two polls in an open window.
+/// How long a block that has ended can still be in a request's status. Two polls in an open window.
 const STALE_BLOCK_SECONDS: i64 = 60;
 
 /// What the order depends on. The Maintenance need not exist yet.
@@ -173,10 +174,24 @@ impl<'a> Queue<'a> {
         if self.settings.is_parallel() {
             return parallel::wait(self, own, passing_since);
         }
-        let first = self.queued().into_iter().next().filter(|first| self.is_ahead(first, own))?;
+        let first = self.queued().into_iter().next().filter(|first| self.is_ahead(first, own));
+        let first = first.or_else(|| self.unevaluated_before_hand_over(own))?;
         // The leader must hand over first, perhaps to the replica on this node. That one takes the Lease only while the
         // request of its node counts as blocked.
         Some(Wait { is_long: self.leader == Some(first.node_name.as_str()), ..Wait::behind(first) })
+    }
+
+    /// A request ahead of the leader's node that has not been evaluated since the window opened. An early hand-over would
+    /// put another node last.
+    fn unevaluated_before_hand_over(&self, own: &Maintenance) -> Option<&'a Maintenance> {
+        if self.leader != Some(own.node_name.as_str()) {
+            return None;
+        }
+        let WindowState::Open(open) = self.settings.schedule_of(None).state(self.now) else { return None };
+        let just_opened = self.now < after(open.occurrence.starts_at, STALE_BLOCK_SECONDS);
+        self.unattended().find(|other| {
+            just_opened && other.blockers == [Reason::OutsideWindow.as_str()] && self.is_ahead(other, own)
+        })
     }
 
     /// Whether a request is ahead of another of the same stage.

@@ -76,3 +76,26 @@ fn a_roll_keeps_its_order() {
     let requests = facts.maintenances.valid().map(|run| (Request::from(run), run.node_name.as_str()));
     assert_eq!(Queue::new(&facts, &settings("drain.steer = true"), None, now()).order(requests), ["b", "a"]);
 }
+
+#[test]
+fn the_leader_does_not_hand_over_before_the_others_have_seen_the_window_open() {
+    // It is Monday 01:00.
+    let rows = [
+        ("01:00", Some("b"), "OutsideWindow", true),
+        ("00:59", Some("b"), "OutsideWindow", false),
+        ("01:00", Some("b"), "NodeOnHold", false),
+        ("01:00", None, "OutsideWindow", false),
+    ];
+    for (opens, leader, reason, waits) in rows {
+        let mut other = request("a", 100, None);
+        other["status"]["blockedSince"] = json!(ago(100));
+        other["status"]["findings"] = json!([{"gate": "window", "status": "block", "reason": reason}]);
+        let facts = Facts { maintenances: known(&[request("b", 200, None), other]), ..Facts::default() };
+        let settings = settings(&format!(
+            "windows = [{{ name = 'w', days = ['mon'], start = '{opens}', duration = '2h', zone = 'UTC' }}]"
+        ));
+        let own = facts.maintenances.valid().next().expect("a request");
+        let wait = Queue::new(&facts, &settings, leader, now()).wait(own, None);
+        assert_eq!(wait.is_some(), waits, "{opens}, {leader:?}, {reason}");
+    }
+}
