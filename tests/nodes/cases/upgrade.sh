@@ -37,6 +37,8 @@ wait_until 120 lease_is_renewed
 first=worker3
 [[ $(leader_node) != "$first" ]] || first=worker1
 released reboot "$first" --action pod --yes
+# 0.1.0 does not retry while the restarted API server fills its caches.
+wait_until 60 kubectl --server "https://$(address_of "$first"):6443" get maintenances,maintenancereports
 before=$(boot_id worker2)
 start_slow_run pod released
 records=$(record_ids)
