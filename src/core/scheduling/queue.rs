@@ -189,9 +189,7 @@ impl<'a> Queue<'a> {
         }
         let WindowState::Open(open) = self.settings.schedule_of(None).state(self.now) else { return None };
         let just_opened = self.now < after(open.occurrence.starts_at, STALE_BLOCK_SECONDS);
-        self.unattended().find(|other| {
-            just_opened && other.blockers == [Reason::OutsideWindow.as_str()] && self.is_ahead(other, own)
-        })
+        self.unattended().find(|other| just_opened && parallel::waits_in_queue(other) && self.is_ahead(other, own))
     }
 
     /// Whether a request is ahead of another of the same stage.

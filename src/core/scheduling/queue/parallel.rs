@@ -14,8 +14,8 @@ use crate::facts::Maintenance;
 use crate::scheduling::fleet::{CanaryNode, Order, Topology};
 use crate::windows::{Open, WindowState};
 
-/// How long a request that a gate blocks keeps its place. Two polls in an open window.
-const BLOCKED_SECONDS: i64 = 60;
+/// How long a request that a gate blocks keeps its place.
+const BLOCKED_SECONDS: i64 = super::STALE_BLOCK_SECONDS;
 /// How long a request that only waits for its turn keeps an earlier stage open, if it does not start.
 const WAITING_SECONDS: i64 = 300;
 /// Within a stage, a request that waits for a slot is ahead only if it is older by this much. Among requests of about
@@ -97,7 +97,7 @@ impl Queue<'_> {
     }
 }
 
-fn waits_in_queue(request: &Maintenance) -> bool {
+pub(super) fn waits_in_queue(request: &Maintenance) -> bool {
     request.blockers.iter().all(|reason| reason.parse().is_ok_and(|reason: Reason| QUEUE_REASONS.contains(&reason)))
 }
 
