@@ -29,11 +29,11 @@ pub(super) fn step(run: &mut Run<'_>, node: &Node, previous: Option<Intent>) {
     if !is_requested(run.input.maintenance) {
         return;
     }
+    "waiting for the node to return with a new boot ID".clone_into(&mut run.status.message);
     if !node.is_ready() || !is_in_first_timeout(run) {
         // This ends the reads for the gates.
         run.raise_epoch();
         run.status.findings.clear();
-        "waiting for the node to return with a new boot ID".clone_into(&mut run.status.message);
         return;
     }
     let (LockNamesTarget::Yes(_), Some(location)) = (run.lock_names_target(), run.kured_location()) else { return };
@@ -41,7 +41,7 @@ pub(super) fn step(run: &mut Run<'_>, node: &Node, previous: Option<Intent>) {
     run.store_findings(&findings);
     run.store_overridden();
     if let Some(why) = hand_over_blocker(run.input) {
-        run.status.message = format!("kured holds its lock and queried again, but may not reboot: {why}");
+        run.status.message = format!("kured holds its lock and may be rebooting the node; it gets no new grant: {why}");
         return;
     }
     run.status.intent = previous;
