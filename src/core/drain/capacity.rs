@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use super::view::DrainView;
 use crate::config::Settings;
 use crate::facts::{Constraints, Facts, Node, Pod, Resources, Taints};
 
@@ -32,10 +33,11 @@ impl<'a> FreeCapacity<'a> {
         free.collect::<Option<_>>().map(Self)
     }
 
-    /// What the pods that were read leave free. `None` if that is unknown.
-    pub(super) fn observed(facts: &'a Facts, target: &str) -> Option<Self> {
-        facts.other_pods.known()?;
-        Self::of(facts.nodes.valid(), target)?.without(facts.other_pods.valid())
+    /// What the pods of the other nodes leave free. `None` if that is unknown or not checked.
+    pub(super) fn observed(view: &DrainView<'a>) -> Option<Self> {
+        let facts = view.facts;
+        facts.other_pods.known().filter(|_| view.checks_capacity)?;
+        Self::of(facts.nodes.valid(), view.node)?.without(facts.other_pods.valid())
     }
 
     /// Subtracts the pods that are on the nodes. `None` if the requests of one are unknown.

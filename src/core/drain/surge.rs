@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::capacity::{FreeCapacity, is_destination, is_small_cluster, with_requests};
+use super::capacity::{FreeCapacity, is_destination, with_requests};
 use super::pinning::may_use_host;
 use super::rules::Treatment;
 use super::view::{DrainInput, DrainView, PodEntry, current};
@@ -329,13 +329,13 @@ fn check_room(view: &DrainView<'_>, input: &DrainInput<'_>, found: &mut [Surge])
     let facts = view.facts;
     let possible = view.entries.iter().zip(found.iter()).filter(|(_, surge)| **surge == Surge::Possible);
     let wanted: Vec<(&Pod, Resources)> = possible.filter_map(|(entry, _)| with_requests(entry.pod)).collect();
-    if wanted.is_empty() || !is_small_cluster(facts, input.settings) {
+    if wanted.is_empty() || !view.checks_capacity {
         return;
     }
     let (left, result) = match current(&facts.other_pods, input.now, Pod::OTHERS.max_age_seconds) {
         Err(why) => (wanted, Surge::Unknown(format!("cannot read the pods of other nodes: {why}"))),
         Ok(_) => {
-            let Some(mut free) = FreeCapacity::observed(facts, view.node) else { return };
+            let Some(mut free) = FreeCapacity::observed(view) else { return };
             let may_use = |pod: &Pod, node: &Node| {
                 avoided_nodes(pod, facts, input.now).is_ok_and(|avoided| !avoided.contains(&node.metadata.name))
             };

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
+use super::capacity::is_small_cluster;
 use super::classify::{DaemonSets, Disposition, StayReason, UnevictableReason, classify};
 use super::eviction::EvictionQueue;
 use super::guarded;
@@ -51,6 +52,8 @@ pub struct DrainView<'a> {
     /// The nodes whose runs may stop their pods without waiting for this one. A replica there does not count.
     pub preceding_nodes: Vec<&'a str>,
     pub(super) facts: &'a Facts,
+    /// Whether requests count. In a large cluster, only some pods of the other nodes are read.
+    pub(super) checks_capacity: bool,
     pub(super) workloads: Workloads<'a>,
     /// Unschedulable pods of any controller. Empty if unknown.
     unscheduled: Vec<&'a Pod>,
@@ -403,6 +406,7 @@ impl<'a> DrainView<'a> {
             kubelet_unresponsive,
             preceding_nodes: Vec::new(),
             facts,
+            checks_capacity: is_small_cluster(facts, input.settings),
             workloads,
             unscheduled,
         };

@@ -71,41 +71,55 @@ pub fn ready_daemon_pods(pod: &Pod, facts: &Facts) -> Option<i64> {
 /// strategy cordon-only.
 pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> Vec<ExpectedDowntime> {
     fn key_of(pod: &Pod) -> Option<(&str, &str, &str)> {
-        workload_of(pod).filter(|_| pod.is_ready()).map(|(kind, name)| (pod.metadata.namespace.as_str(), name, kind))
+        workload_of(pod).map(|(kind, name)| (pod.metadata.namespace.as_str(), name, kind))
     }
     let mut workloads: BTreeMap<_, Vec<&PodEntry<'_>>> = BTreeMap::new();
     for entry in &view.entries {
-        if let Some(key) = key_of(entry.pod) {
+        if let Some(key) = key_of(entry.pod).filter(|_| entry.pod.is_ready()) {
             workloads.entry(key).or_default().push(entry);
         }
     }
-    let Facts { target_pods, other_pods, dns_pods, cnpg_pods, .. } = view.facts;
-    let listed = target_pods.valid().chain(other_pods.valid()).chain(dns_pods.valid()).chain(cnpg_pods.valid());
-    let elsewhere: BTreeSet<_> =
-        listed.filter(|pod| pod.node_name.as_deref() != Some(view.node)).filter_map(key_of).collect();
     let without_room = without_room(view);
     let until_of = |entry: &&PodEntry<'_>| {
         down_until(view, entry, evicts, reboots, !without_room.contains(&entry.pod.metadata.uid))
     };
-    let mut found = Vec::new();
-    for ((namespace, name, kind), entries) in workloads.into_iter().filter(|(key, _)| !elsewhere.contains(key)) {
+    let mut found = BTreeMap::new();
+    for (key, entries) in workloads {
         // The pod that is down for the shortest time decides.
         let Some(until) = entries.iter().map(until_of).min().flatten() else {
             continue;
         };
         let others: Option<Vec<i64>> = entries.iter().map(|entry| ready_elsewhere(view, entry, &entries)).collect();
         if !others.iter().flatten().any(|ready| *ready > 0) {
-            let until = if others.is_some() { until } else { DownUntil::Unknown };
-            found.push(ExpectedDowntime { kind: kind.into(), namespace: namespace.into(), name: name.into(), until });
+            found.insert(key, if others.is_some() { until } else { DownUntil::Unknown });
         }
     }
-    found
+    // These lists grow with the cluster, so they are read last, and only while a workload remains.
+    let Facts { target_pods, other_pods, dns_pods, cnpg_pods, .. } = view.facts;
+    for pod in [target_pods, other_pods, dns_pods, cnpg_pods].into_iter().flat_map(|list| list.valid()) {
+        if found.is_empty() {
+            break;
+        }
+        if let Some(key) = key_of(pod).filter(|key| found.contains_key(key))
+            && pod.is_ready()
+            && pod.node_name.as_deref() != Some(view.node)
+        {
+            found.remove(&key);
+        }
+    }
+    let downtime = |((namespace, name, kind), until): ((&str, &str, &str), DownUntil)| ExpectedDowntime {
+        kind: kind.into(),
+        namespace: namespace.into(),
+        name: name.into(),
+        until,
+    };
+    found.into_iter().map(downtime).collect()
 }
 
 /// The UIDs of the evicted pods whose requests are known not to fit on the other nodes. Those that surge come first.
 pub(super) fn without_room<'a>(view: &'a DrainView<'_>) -> BTreeSet<&'a String> {
     let mut found = BTreeSet::new();
-    let Some(mut free) = FreeCapacity::observed(view.facts, view.node) else { return found };
+    let Some(mut free) = FreeCapacity::observed(view) else { return found };
     for surges in [true, false] {
         let moving = view.to_evict().filter(|entry| entry.surge.is_planned() == surges && entry.pod.would_move());
         let pods = moving.filter_map(|entry| with_requests(entry.pod)).collect();

@@ -253,6 +253,15 @@ fn replacement_needs_room_on_a_node_that_it_does_not_avoid() {
 }
 
 #[test]
+fn requests_do_not_count_above_capacity_max_nodes() {
+    let mut world = World::new(|w| w.settings = settings("[workloads]\ncapacity_max_nodes = 0"));
+    world.requests("2");
+    let down = with_view(&world.facts(), &world.settings, now(), |view| expected_downtime(view, true, true));
+    assert_eq!(down.first().map(|workload| workload.until), Some(DownUntil::Replaced));
+    assert!(world.plan().contains("is briefly down"), "{}", world.plan());
+}
+
+#[test]
 fn workload_without_room_is_down_until_the_node_returns() {
     let rows = [
         (1, "1", Some(DownUntil::Replaced)),
