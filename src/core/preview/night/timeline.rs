@@ -269,9 +269,13 @@ impl<'a> Timeline<'a> {
             let now = self.now;
             self.slots.retain(|slot| now < slot.frees);
             // The queue passes over a request that is on hold or in a backoff, so it keeps no later stage waiting.
-            for (position, (_, _, left)) in lanes.iter_mut().enumerate() {
-                let is_due = |request: &&Waiting<'a>| request.lane == position && request.entry.earliest <= Some(now);
-                *left = waiting.iter().filter(is_due).count();
+            for (_, _, left) in &mut lanes {
+                *left = 0;
+            }
+            for request in waiting.iter().filter(|request| request.entry.earliest <= Some(now)) {
+                if let Some((_, _, left)) = lanes.get_mut(request.lane) {
+                    *left += 1;
+                }
             }
             let mut is_closed = vec![false; lanes.len()];
             waiting.retain_mut(|request| {
@@ -347,7 +351,7 @@ impl<'a> Timeline<'a> {
                 || (self.queue.concurrency.is_some() && slot.uses_kured != request.entry.uses_kured)
                 || request.topology.separation(&slot.topology).is_some()
                 || self.quorums.shared_volume(node, slot.node).is_some()
-|| self.queue.fleet.shared_hook([(node, &request.entry.scope), (slot.node, slot.scope)]).is_some()
+                || self.queue.fleet.shared_hook([(node, &request.entry.scope), (slot.node, slot.scope)]).is_some()
         };
         if let Some(ends) = self.running().find(excludes).map(|slot| slot.ends) {
             request.not_before = ends;
