@@ -126,8 +126,6 @@ pub fn commit_facts(maintenance: &Maintenance, settings: &Settings) -> Option<Re
     let is_granted = maintenance.phase() == Phase::Acting && maintenance.spec.action == Action::Kured;
     let status = maintenance.status.as_ref().filter(|status| is_granted && status.intent.is_some())?;
     let mut returning = maintenance.clone();
-    // No query has followed the commit yet.
-    returning.metadata.annotations = None;
     returning.status = Some(MaintenanceStatus { phase: Phase::Returning.into(), ..status.clone() });
     Some(required_facts(&returning, settings, None))
 }
