@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
 use maint_core::election::{InvalidTiming, Lost, Term};
@@ -37,8 +37,8 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(20);
 const OWN_NODE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// How long that check may delay joining the election.
 const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(5);
-/// How many seconds a leader waits before the next hand-over if no other replica took the Lease.
-const HAND_OVER_PAUSE: i64 = 600;
+/// How long a leader waits before the next hand-over if no other replica took the Lease twice in a row.
+const HAND_OVER_PAUSE: Duration = Duration::from_secs(600);
 
 /// A replica and its dependencies.
 pub struct Replica<O, F, R, L, P> {
@@ -108,6 +108,7 @@ where
         let stopping = env.tasks.stopping();
         let mut leadership = candidacy.leadership();
         let mut handed_over_in: Option<Term> = None;
+        let mut unclaimed: u32 = 0;
         let mut followed = None;
         let mut next_check = env.clock.instant();
         loop {
@@ -117,7 +118,8 @@ where
                 Leadership::Leading(guard) => {
                     let span = tracing::info_span!("leader", term = guard.term().0);
                     let reacquired = handed_over_in.map(Term::next) == Some(guard.term());
-                    let placement = node.clone().map(|node| own_placement(node, reacquired, env.clock.now()));
+                    unclaimed = if reacquired { unclaimed.saturating_add(1) } else { 0 };
+                    let placement = node.clone().map(|node| own_placement(node, unclaimed, env.clock.now()));
                     return Ok(match leader.lead(&guard, placement).instrument(span).await {
                         ControllerEnd::HandOver => {
                             handed_over_in = Some(guard.term());
@@ -306,9 +308,14 @@ where
     }
 }
 
-/// Describes the leader's placement. A leader that reacquired the Lease after a hand-over waits before it tries again.
-fn own_placement(node: String, reacquired: bool, now: Timestamp) -> LeaderPlacement {
-    let pause = SignedDuration::from_secs(if reacquired { HAND_OVER_PAUSE } else { 0 });
+/// Describes the leader's placement. `unclaimed` counts the hand-overs in a row after which it reacquired the Lease.
+fn own_placement(node: String, unclaimed: u32, now: Timestamp) -> LeaderPlacement {
+    let pause = match unclaimed {
+        0 => Duration::ZERO,
+        // A healthy replica declines too, if its last check found a request that the leader did not expect.
+        1 => OWN_NODE_CHECK_INTERVAL,
+        _ => HAND_OVER_PAUSE,
+    };
     LeaderPlacement { node, hand_over_from: now.checked_add(pause).unwrap_or(Timestamp::MAX) }
 }
 

@@ -7,6 +7,7 @@ mod downtime;
 mod drain_speed;
 mod drains;
 mod frozen;
+mod hand_over;
 mod history;
 mod hooks;
 mod metrics;
