@@ -37,7 +37,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(20);
 const OWN_NODE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// How long that check may delay joining the election.
 const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a leader waits before the next hand-over if no other replica took the Lease twice in a row.
+/// How long a leader waits after two or more unclaimed hand-overs in a row.
 const HAND_OVER_PAUSE: Duration = Duration::from_secs(600);
 
 /// A replica and its dependencies.

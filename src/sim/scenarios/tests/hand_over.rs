@@ -1,11 +1,40 @@
-//! The leader releases its Lease just as the standby's node gets a request.
+//! The leader releases its Lease, and the standby does not take it.
 
 use std::sync::atomic::{AtomicU64, Ordering};
+
+use maint_engine::request::Field;
 
 use super::*;
 
 fn is_released(lease: &Value) -> bool {
     lease["spec"]["holderIdentity"].as_str().is_none_or(str::is_empty)
+}
+
+/// The first holder and the seconds of each period in which the Lease was not released.
+fn terms(result: &SimulationResult) -> Vec<(&str, i64)> {
+    let updates = result.history.steps.iter().filter(|step| {
+        (step.resource.as_str(), step.name.as_str(), step.verb, step.code) == ("leases", "maint", "update", 200)
+    });
+    let updates: Vec<_> = updates.collect();
+    let terms = updates.split_inclusive(|step| step.body.as_deref().is_some_and(is_released));
+    terms.map(|term| (term[0].client.as_str(), term[term.len() - 1].at.duration_since(term[0].at).as_secs())).collect()
+}
+
+#[test]
+fn the_pause_grows_with_each_unclaimed_hand_over() {
+    async fn script(sim: &Simulation) {
+        let person = Person::new(sim, "person");
+        person.request("reboot", "pod", false).await;
+        sleep(Duration::from_secs(800)).await;
+        person.send(Field::Cancel).await;
+    }
+    let scenario =
+        Scenario { replica_nodes: Some([TARGET, "n2"]), script: |sim| Box::pin(script(sim)), ..scenario::SUCCESS };
+    let refusals = (1..=1000).map(|write| (REPLICAS[1], write, Fault::Refuse(503))).collect();
+    let result = run_scenario_with(Transport::Typed, &scenario, &Plan { seed: 1, script: refusals, ..Plan::default() });
+    assert!(result.finished && result.violations.is_empty(), "{:#?}", result.violations);
+    let seconds: Vec<i64> = terms(&result).into_iter().map(|(_, seconds)| seconds).collect();
+    assert!(matches!(seconds[..], [0..30, 30..60, 600..630, ..]), "{seconds:?}");
 }
 
 #[test]
@@ -28,11 +57,8 @@ fn a_declined_hand_over_is_repeated_after_the_standbys_run() {
         MILLISECONDS.store(half_seconds * 500, Ordering::Relaxed);
         let result = run_scenario_with(Transport::Typed, &scenario, &Plan { seed: 1, ..Plan::default() });
         assert!(result.finished && result.violations.is_empty(), "{:#?}\n{}", result.violations, details(&result));
-        let updates = result.history.steps.iter().filter(|step| {
-            (step.resource.as_str(), step.name.as_str(), step.verb, step.code) == ("leases", "maint", "update", 200)
-        });
-        let successor = updates.skip_while(|step| !step.body.as_deref().is_some_and(is_released)).nth(1)?;
-        (successor.client == REPLICAS[0]).then_some(result)
+        let successor = terms(&result).get(1)?.0;
+        (successor == REPLICAS[0]).then_some(result)
     });
     let result = declined.expect("the old leader takes the Lease back in one of the runs");
     assert_eq!(result.end.phase, "Succeeded", "{} s", result.seconds);
