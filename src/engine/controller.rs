@@ -9,6 +9,7 @@ mod cached_facts;
 mod dns;
 mod evictions;
 mod forecasts;
+mod heartbeat;
 mod hook_calls;
 mod housekeeping;
 mod maintenances;

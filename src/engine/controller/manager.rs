@@ -229,6 +229,7 @@ where
                 cached: None,
                 awaits: None,
                 rejection: None,
+                target: None,
                 steering: Arc::clone(&self.sinks.steering),
                 is_steered: false,
                 hook_calls: HookCalls::new(Arc::clone(&wake)),

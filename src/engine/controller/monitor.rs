@@ -6,6 +6,7 @@ use std::time::Duration;
 use maint_core::api::v1alpha1::{MaintenanceReport, MaintenanceReportStatus};
 use maint_core::api::{Moment, names};
 use maint_core::config::Settings;
+use maint_core::facts::Facts;
 use maint_core::monitor::retention;
 use maint_core::monitor::{self, Input, MonitorState, VerifiedBoot};
 use maint_core::plan::LeaderPlacement;
@@ -17,6 +18,7 @@ use maint_core::state::receivers::ReceiverKeys;
 use tokio::sync::Notify;
 
 use super::forecasts;
+use super::heartbeat::version_for_retry;
 use super::housekeeping::Housekeeping;
 use super::maintenances::MaintenanceStore;
 use super::reboot_requests::RebootRequests;
@@ -154,7 +156,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, 
         }
         memory.retain_outages(&next);
         let is_stored = self.store_breaker(step.breaker.as_ref()).await;
-        self.mark_verified(&step.verified_boots).await;
+        self.mark_verified(&step.verified_boots, &facts).await;
         for (report, status) in &step.reports {
             self.write(report, status).await?;
         }
@@ -221,11 +223,17 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, 
     }
 
     /// Marks nodes as verified. The next poll retries any that are left.
-    async fn mark_verified(&self, verifications: &[VerifiedBoot]) {
+    async fn mark_verified(&self, verifications: &[VerifiedBoot], facts: &Facts) {
         let ReportContext { reports, guard, clock, .. } = &self.context;
         let until = clock.instant() + VERIFY_WITHIN;
         for verification in verifications {
-            match reports.mark_verified(guard, verification).await {
+            let mut result = reports.mark_verified(guard, verification).await;
+            if let Some(node) = facts.nodes.named(&verification.node)
+                && let Some(resource_version) = version_for_retry(&self.ports.observe, clock, node, &result).await
+            {
+                result = reports.mark_verified(guard, &VerifiedBoot { resource_version, ..verification.clone() }).await;
+            }
+            match result {
                 Ok(()) => tracing::info!(
                     node = verification.node,
                     boot_id = verification.boot_id,

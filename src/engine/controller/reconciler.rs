@@ -9,7 +9,7 @@ use maint_core::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use maint_core::api::{Phase, SourceId};
 use maint_core::config::Settings;
 use maint_core::drain::{DrainTriggers, Eviction, EvictionQueue};
-use maint_core::facts::Facts;
+use maint_core::facts::{Facts, Node};
 use maint_core::monitor::can_forecast;
 use maint_core::mutant;
 use maint_core::plan::{
@@ -21,6 +21,7 @@ use super::cached_facts::CachedFacts;
 use super::dns::DnsWatch;
 use super::evictions::{Evictions, MAX_GATE_AGE, SendContext};
 use super::forecasts;
+use super::heartbeat::version_for_retry;
 use super::hook_calls::HookCalls;
 use super::maintenances::MaintenanceStore;
 use super::outbox::Outbox;
@@ -114,6 +115,8 @@ pub struct Reconciler<O, F, R> {
     pub(super) cached: Option<CachedFacts>,
     /// What the drain was waiting for at the last step.
     pub(super) awaits: Option<DrainTriggers>,
+    /// The run's node as the last step saw it.
+    pub(super) target: Option<Node>,
     /// The pod that the API server keeps rejecting.
     pub(super) rejection: Option<Rejection>,
     /// Wakes the task that taints the waiting nodes.
@@ -409,7 +412,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
             if let Effect::CreatePreflightPod { name, .. } = effect {
                 self.triggers.wait_for_pod(name);
             }
-            let result = self.ports.fenced.perform(&self.guard, maintenance, effect).await;
+            let result = self.perform(maintenance, effect).await;
             self.reads.on_effect(effect, &self.run_state);
             match (effect.created_pod(), &result) {
                 (Some(pod), _) => self.count_rejection(pod, result.as_ref().err()),
@@ -436,6 +439,20 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
             tracing::info!(effect = effect.as_str(), "wrote to the cluster");
         }
         has_failed.then_some(Requeue::Failed)
+    }
+
+    /// Performs a write. A Node patch is repeated once if only a heartbeat came first.
+    async fn perform(&self, maintenance: &Maintenance, effect: &Effect) -> Result<(), WriteError> {
+        let result = self.ports.fenced.perform(&self.guard, maintenance, effect).await;
+        let mut again = effect.clone();
+        if let Some(node) = &self.target
+            && let Some(precondition) = again.precondition_on(node)
+            && let Some(version) = version_for_retry(&self.ports.observe, &self.clock, node, &result).await
+        {
+            *precondition = version;
+            return self.ports.fenced.perform(&self.guard, maintenance, &again).await;
+        }
+        result
     }
 
     fn count_rejection(&mut self, pod: &str, error: Option<&WriteError>) {
@@ -525,6 +542,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
         let mut step = self.with_input(maintenance, facts, plan::step);
         self.outbox.mark(&mut step.status.outbox);
         self.awaits.clone_from(&step.awaits);
+        self.target = facts.nodes.named(&maintenance.spec.node_name).cloned();
         step
     }
 

@@ -201,3 +201,32 @@ fn node_that_changes_during_the_final_check_gets_no_action_pod() {
         assert!(details.contains(note) && !details.contains("the action pod was created"), "{details}");
     }
 }
+
+#[test]
+fn a_node_patch_is_repeated_without_a_new_step_after_a_heartbeat() {
+    fn is_conflict(step: &crate::trace::Step) -> bool {
+        step.resource == "nodes" && step.subresource.is_empty() && step.code == 409
+    }
+    async fn script(sim: &Simulation) {
+        Person::new(sim, "person").request("reboot", "pod", false).await;
+        // The reads of a step take longer than the time between two heartbeats.
+        while !sim.with(|_, inner, _| inner.trace.steps().iter().any(is_conflict)) {
+            sim.with(|_, inner, now| {
+                inner.faults.on_next(REPLICAS[0], Fault::Delay(Duration::from_millis(500)));
+                inner.store.edit(&ObjectKey::node(TARGET), |node| {
+                    node["status"]["conditions"][0]["lastHeartbeatTime"] = now.to_string().into();
+                })
+            });
+            sleep(Duration::from_millis(300)).await;
+        }
+    }
+    let scenario = Scenario { script: |sim| Box::pin(script(sim)), ..scenario::SUCCESS };
+    let result = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
+    assert!(result.end.phase == "Succeeded" && result.violations.is_empty(), "{}", result.details());
+    let later = result.history.steps.iter().skip_while(|step| !is_conflict(step)).skip(1);
+    // A new step would begin by reading the Maintenance.
+    let mut requests =
+        later.filter(|step| step.client == REPLICAS[0]).map(|step| (step.verb, step.resource.as_str(), step.code));
+    let next = requests.find(|request| matches!(request, ("patch", "nodes", _) | ("get", "maintenances", _)));
+    assert_eq!(next, Some(("patch", "nodes", 200)));
+}
