@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use maint_core::api::SourceId;
-use maint_core::facts::Node;
+use maint_core::facts::{Facts, Node};
 use maint_core::plan;
 
 use crate::execute::WriteError;
@@ -23,6 +23,38 @@ pub(super) async fn version_for_retry(
     let Err(WriteError::Conflict(_)) = result else { return None };
     let wanted =
         Wanted { sources: [SourceId::Nodes].into(), target: Some(node.metadata.name.clone()), all_paths: false };
-    let facts = clock.timeout(READ_TIMEOUT, Box::pin(observe.observe_around(&wanted))).await.ok()?;
-    plan::version_after_heartbeat(node, &facts)
+    let facts = clock.timeout(READ_TIMEOUT, Box::pin(observe.observe_around(&wanted))).await.ok();
+    let version = facts.as_ref().and_then(|facts| plan::version_after_heartbeat(node, facts));
+    tracing::debug!(
+        node = node.metadata.name,
+        timed_out = facts.is_none(),
+        repeats = version.is_some(),
+        "a Node patch conflicted"
+    );
+    version
+}
+
+/// Sends the Node patches that follow from one poll's facts.
+pub(super) struct NodePatches<'a, O> {
+    pub(super) observe: &'a O,
+    pub(super) clock: &'a Clock,
+    pub(super) facts: &'a Facts,
+}
+
+impl<O: Observe> NodePatches<'_, O> {
+    /// Calls `patch` with the resourceVersion, and once more with a new one if only a heartbeat came first.
+    pub(super) async fn send<F: Future<Output = Result<(), WriteError>>>(
+        &self,
+        name: &str,
+        version: &str,
+        patch: impl Fn(String) -> F,
+    ) -> Result<(), WriteError> {
+        let result = patch(version.to_owned()).await;
+        if let Some(node) = self.facts.nodes.named(name)
+            && let Some(version) = version_for_retry(self.observe, self.clock, node, &result).await
+        {
+            return patch(version).await;
+        }
+        result
+    }
 }

@@ -10,6 +10,7 @@ use maint_core::drain::{EvictionResponse, LEFTOVER_READS, Leftover, leftovers};
 use maint_core::facts::{Maintenance, Pod};
 use maint_core::monitor::ConditionChange;
 
+use super::heartbeat::NodePatches;
 use super::reboot_requests::RequestCreator;
 use super::{Ports, ReportContext};
 use crate::execute::{Fenced, PodPresence, WriteError};
@@ -36,10 +37,19 @@ pub(super) struct Housekeeping {
 
 impl Housekeeping {
     /// Writes node conditions. Returns whether a node changed since it was read, so that it must be read again.
-    pub(super) async fn set_conditions(&mut self, context: &ReportContext, changes: &[ConditionChange]) -> bool {
+    pub(super) async fn set_conditions(
+        &mut self,
+        context: &ReportContext,
+        changes: &[ConditionChange],
+        patches: &NodePatches<'_, impl Observe>,
+    ) -> bool {
         let (until, mut has_conflict) = (context.clock.instant() + TIME_LIMIT, false);
         for change in changes.iter().take_while(|_| context.clock.instant() < until) {
-            let result = context.reports.set_conditions(&context.guard, change).await;
+            let set = |resource_version| async move {
+                let change = ConditionChange { resource_version, ..change.clone() };
+                context.reports.set_conditions(&context.guard, &change).await
+            };
+            let result = patches.send(&change.node, &change.resource_version, set).await;
             has_conflict |= matches!(result, Err(WriteError::Conflict(_)));
             if result.is_ok() {
                 tracing::info!(node = change.node, set = ?change.set, removed = ?change.remove, "wrote node conditions");

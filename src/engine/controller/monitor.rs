@@ -6,7 +6,6 @@ use std::time::Duration;
 use maint_core::api::v1alpha1::{MaintenanceReport, MaintenanceReportStatus};
 use maint_core::api::{Moment, names};
 use maint_core::config::Settings;
-use maint_core::facts::Facts;
 use maint_core::monitor::retention;
 use maint_core::monitor::{self, Input, MonitorState, VerifiedBoot};
 use maint_core::plan::LeaderPlacement;
@@ -18,7 +17,7 @@ use maint_core::state::receivers::ReceiverKeys;
 use tokio::sync::Notify;
 
 use super::forecasts;
-use super::heartbeat::version_for_retry;
+use super::heartbeat::NodePatches;
 use super::housekeeping::Housekeeping;
 use super::maintenances::MaintenanceStore;
 use super::reboot_requests::RebootRequests;
@@ -156,7 +155,8 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, 
         }
         memory.retain_outages(&next);
         let is_stored = self.store_breaker(step.breaker.as_ref()).await;
-        self.mark_verified(&step.verified_boots, &facts).await;
+        let patches = NodePatches { observe: &self.ports.observe, clock, facts: &facts };
+        self.mark_verified(&step.verified_boots, &patches).await;
         for (report, status) in &step.reports {
             self.write(report, status).await?;
         }
@@ -164,8 +164,8 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, 
         if !step.reports.is_empty() {
             self.reports(outboxes).await?;
         }
-        let has_conflict = housekeeping.set_conditions(&self.context, &step.conditions).await;
-        housekeeping.requests.update(&self.ports.maintenances, &self.context, &facts, settings).await;
+        let has_conflict = housekeeping.set_conditions(&self.context, &step.conditions, &patches).await;
+        housekeeping.requests.update(&self.ports.maintenances, &self.context, &patches, settings).await;
         let mut expired = retention::expired_reports(&reports, settings, now);
         expired.extend(&step.expired);
         // A run that the breaker has not stored must stay.
@@ -223,17 +223,14 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, 
     }
 
     /// Marks nodes as verified. The next poll retries any that are left.
-    async fn mark_verified(&self, verifications: &[VerifiedBoot], facts: &Facts) {
+    async fn mark_verified(&self, verifications: &[VerifiedBoot], patches: &NodePatches<'_, O>) {
         let ReportContext { reports, guard, clock, .. } = &self.context;
         let until = clock.instant() + VERIFY_WITHIN;
         for verification in verifications {
-            let mut result = reports.mark_verified(guard, verification).await;
-            if let Some(node) = facts.nodes.named(&verification.node)
-                && let Some(resource_version) = version_for_retry(&self.ports.observe, clock, node, &result).await
-            {
-                result = reports.mark_verified(guard, &VerifiedBoot { resource_version, ..verification.clone() }).await;
-            }
-            match result {
+            let mark = |resource_version| async move {
+                reports.mark_verified(guard, &VerifiedBoot { resource_version, ..verification.clone() }).await
+            };
+            match patches.send(&verification.node, &verification.resource_version, mark).await {
                 Ok(()) => tracing::info!(
                     node = verification.node,
                     boot_id = verification.boot_id,

@@ -12,6 +12,7 @@ use maint_core::facts::Facts;
 use maint_core::kured::request::affects_requests;
 use maint_core::scheduling::requests;
 
+use super::heartbeat::NodePatches;
 use super::housekeeping::Housekeeping;
 use super::maintenances::{CurrentRuns, KubeMaintenances, MaintenanceStore};
 use super::{Ports, ReportContext, Steering};
@@ -52,7 +53,8 @@ pub async fn poll_requests<O: Observe, F: Fenced, R: MaintenanceStore + RebootRe
     loop {
         let facts = ports.observe.observe(&wanted).await;
         steering.on_nodes(&facts);
-        housekeeping.requests.update(&ports.maintenances, &context, &facts, &settings).await;
+        let patches = NodePatches { observe: &ports.observe, clock: &context.clock, facts: &facts };
+        housekeeping.requests.update(&ports.maintenances, &context, &patches, &settings).await;
         let seconds = facts.nodes.valid().count().clamp(POLL_SECONDS.0, POLL_SECONDS.1);
         drop(facts);
         Box::pin(housekeeping.restore_pods(&ports, &context, &settings)).await;
@@ -67,16 +69,16 @@ pub(super) struct RequestCreator {
 }
 
 impl RequestCreator {
-    /// Handles one poll. `facts` cover [`requests::SOURCES`]. The next poll retries what fails.
+    /// Handles one poll. Its facts cover [`requests::SOURCES`]. The next poll retries what fails.
     pub(super) async fn update<R: MaintenanceStore + RebootRequests>(
         &mut self,
         maintenances: &R,
         context: &ReportContext,
-        facts: &Facts,
+        patches: &NodePatches<'_, impl Observe>,
         settings: &Settings,
     ) {
-        let (unmarked, mark_error) = write_marks(context, facts, settings).await;
-        let problem = create(maintenances, context, facts, settings, &unmarked).await.err().or(mark_error);
+        let (unmarked, mark_error) = write_marks(context, patches, settings).await;
+        let problem = create(maintenances, context, patches.facts, settings, &unmarked).await.err().or(mark_error);
         if let Some(why) = problem.as_ref().filter(|_| problem != self.last_problem) {
             tracing::warn!(why, "cannot request a reboot for a node's trigger");
         }
@@ -87,20 +89,24 @@ impl RequestCreator {
 /// Records the boot of each new condition and label. Returns the nodes that are left, and the last error.
 async fn write_marks(
     context: &ReportContext,
-    facts: &Facts,
+    patches: &NodePatches<'_, impl Observe>,
     settings: &Settings,
 ) -> (BTreeSet<String>, Option<String>) {
     let until = context.clock.instant() + TIME_LIMIT;
     let (mut unmarked, mut last_error) = (BTreeSet::new(), None);
-    for marks in requests::marks_to_write(facts, settings) {
+    for marks in &requests::marks_to_write(patches.facts, settings) {
         if context.clock.instant() < until {
-            match context.reports.mark_triggers(&context.guard, &marks).await {
+            let mark = |resource_version| async move {
+                let marks = requests::TriggerMarks { resource_version, ..marks.clone() };
+                context.reports.mark_triggers(&context.guard, &marks).await
+            };
+            match patches.send(&marks.node, &marks.resource_version, mark).await {
                 Ok(()) => continue,
                 Err(WriteError::Conflict(_) | WriteError::NotFound(_)) => {}
                 Err(error) => last_error = Some(error.to_string()),
             }
         }
-        unmarked.insert(marks.node);
+        unmarked.insert(marks.node.clone());
     }
     (unmarked, last_error)
 }
