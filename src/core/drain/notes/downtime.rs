@@ -10,7 +10,7 @@ use crate::drain::eviction::EvictionQueue;
 use crate::drain::guard::is_replaceable;
 use crate::drain::pinning::Destination;
 use crate::drain::view::{DrainView, PodEntry};
-use crate::facts::{Facts, Pod};
+use crate::facts::{Facts, Listed, Pod};
 
 crate::api::names! {
     /// Until when a workload has no Ready pod, shortest first.
@@ -96,7 +96,7 @@ pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> V
     }
     // These lists grow with the cluster, so they are read last, and only while a workload remains.
     let Facts { target_pods, other_pods, dns_pods, cnpg_pods, .. } = view.facts;
-    for pod in [target_pods, other_pods, dns_pods, cnpg_pods].into_iter().flat_map(|list| list.valid()) {
+    for pod in [target_pods, other_pods, dns_pods, cnpg_pods].into_iter().flat_map(Listed::valid) {
         if found.is_empty() {
             break;
         }
