@@ -51,10 +51,56 @@ impl<O: Observe> NodePatches<'_, O> {
     ) -> Result<(), WriteError> {
         let result = patch(version.to_owned()).await;
         if let Some(node) = self.facts.nodes.named(name)
+            && node.metadata.resource_version == version
             && let Some(version) = version_for_retry(self.observe, self.clock, node, &result).await
         {
             return patch(version).await;
         }
         result
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+
+    use maint_core::facts::{Observation, Source};
+    use serde_json::json;
+
+    use super::*;
+    use crate::testing;
+
+    struct Cluster(Facts);
+
+    impl Observe for Cluster {
+        async fn observe(&self, _: &Wanted) -> Facts {
+            self.0.clone()
+        }
+
+        fn start_term(&self) {}
+
+        fn track_run(&self, _: &str) {}
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_patch_of_the_compared_version_is_repeated_and_only_once() {
+        let (env, _owner) = testing::env();
+        let facts = |version: &str, cordoned: bool| {
+            let node = json!({"metadata": {"name": "n1", "uid": "u", "resourceVersion": version},
+                "spec": {"unschedulable": cordoned}, "status": {"nodeInfo": {"bootID": "b"}, "conditions": []}});
+            let nodes = Observation::Known { value: vec![Node::item(&node)], at: env.clock.now() };
+            Facts { nodes, ..Facts::default() }
+        };
+        for (version, cordoned, expected) in [("2", false, "2 3"), ("2", true, "2"), ("1", false, "1")] {
+            let patches =
+                NodePatches { observe: &Cluster(facts("3", cordoned)), clock: &env.clock, facts: &facts("2", false) };
+            let sent = RefCell::new(Vec::new());
+            let patch = |version| {
+                sent.borrow_mut().push(version);
+                std::future::ready(Err(WriteError::Conflict(String::new())))
+            };
+            assert!(patches.send("n1", version, patch).await.is_err());
+            assert_eq!(sent.borrow().join(" "), expected);
+        }
     }
 }
