@@ -1,6 +1,7 @@
 //! Records the events of a cell's pods and budgets with independent watches.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use anyhow::{Context, Result, bail};
@@ -12,6 +13,9 @@ use super::workload::{GROUP_LABEL, Workload};
 use crate::harness::client::{Client, WatchEvents};
 use crate::harness::objects;
 use crate::harness::wait::{self, Limit};
+
+/// An API server closes a watch that falls behind a burst of events.
+const MAX_WATCHES: usize = 20;
 
 /// Seconds since the epoch, comparable with audit log times.
 pub fn now() -> f64 {
@@ -91,27 +95,47 @@ impl Observer {
     }
 }
 
-async fn open(client: &Client, path: &str) -> Result<(Vec<Value>, WatchEvents)> {
-    let mut list = client.get(path).await?;
-    let version = list["metadata"]["resourceVersion"].as_str().context("a list without version")?.to_string();
-    let items = serde_json::from_value(list["items"].take()).unwrap_or_default();
-    let events = client.watch(&format!("{path}?watch=true&timeoutSeconds=3000&resourceVersion={version}")).await?;
-    Ok((items, events))
+/// A watch that can continue after the last event that it delivered.
+struct Watch {
+    client: Client,
+    /// The request without the value of its resourceVersion.
+    request: String,
+    version: String,
+    events: WatchEvents,
 }
 
-async fn follow(mut events: WatchEvents, state: Arc<Mutex<State>>, note: impl Fn(&mut State, &Value, bool)) {
-    let why = loop {
-        match events.next().await {
-            Ok(Some(event)) => match event["type"].as_str() {
-                Some("ADDED" | "MODIFIED") => note(&mut lock(&state), &event["object"], false),
-                Some("DELETED") => note(&mut lock(&state), &event["object"], true),
-                _ => break event.to_string(),
-            },
-            Ok(None) => break "closed by the server".to_string(),
-            Err(error) => break format!("{error:#}"),
+async fn open(client: &Client, path: &str) -> Result<(Vec<Value>, Watch)> {
+    let mut list = client.get(path).await?;
+    let version = resource_version(&list)?;
+    let items = serde_json::from_value(list["items"].take()).unwrap_or_default();
+    let request = format!("{path}?watch=true&timeoutSeconds=3000&resourceVersion=");
+    let events = client.watch(&format!("{request}{version}")).await?;
+    Ok((items, Watch { client: client.clone(), request, version, events }))
+}
+
+fn resource_version(object: &Value) -> Result<String> {
+    Ok(object["metadata"]["resourceVersion"].as_str().context("an object has no resourceVersion")?.to_string())
+}
+
+async fn follow(mut watch: Watch, state: Arc<Mutex<State>>, note: impl Fn(&mut State, &Value, bool)) {
+    let result: Result<Infallible> = async {
+        for _ in 0..MAX_WATCHES {
+            while let Some(event) = watch.events.next().await? {
+                match event["type"].as_str() {
+                    Some("ADDED" | "MODIFIED") => note(&mut lock(&state), &event["object"], false),
+                    Some("DELETED") => note(&mut lock(&state), &event["object"], true),
+                    _ => bail!("{event}"),
+                }
+                watch.version = resource_version(&event["object"])?;
+            }
+            println!("the server closed a watch; continuing at resourceVersion {}", watch.version);
+            watch.events = watch.client.watch(&format!("{}{}", watch.request, watch.version)).await?;
         }
-    };
-    lock(&state).failed = Some(why);
+        bail!("closed by the server {MAX_WATCHES} times")
+    }
+    .await;
+    let Err(error) = result;
+    lock(&state).failed = Some(format!("{error:#}"));
 }
 
 fn note_pod(state: &mut State, object: &Value, node: &str, deleted: bool) {
