@@ -23,7 +23,7 @@ mod runner;
 pub mod scenario;
 mod surges;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod transport;
 mod two_drains;
 pub mod year;
@@ -82,4 +82,6 @@ pub struct Plan {
     pub surge: Option<Surge>,
     /// Enables `steer`.
     pub steers: bool,
+    /// Deletes the pod of a replica that is killed, and creates the next one after this time.
+    pub replacement_delay: Option<Duration>,
 }

@@ -97,7 +97,7 @@ macro_rules! reason_table {
         /// A node has not been verified since it booted.
         PostCheckMissing: Cluster, Perhaps, "a post-check by the service, or a run that verifies the node";
         /// The leader's own pod runs on the target and cannot move away.
-        LeaderOnTarget: Target, Perhaps, "a Ready maint replica on another node";
+        LeaderOnTarget: Target, Perhaps, "a maint replica on another node that is Ready and takes the Lease";
         /// maint is in observe mode and starts no unattended runs.
         ObserveMode: Cluster, No, "mode auto in the configuration";
         /// maint is in approve mode, and the request has no approval for this boot and window.

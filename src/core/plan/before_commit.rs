@@ -4,7 +4,7 @@ use super::commands::Restriction;
 use super::drain::{self, DrainState};
 use super::run::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
 use super::storage::{self, Recheck};
-use super::{Effect, StepInput, closing, failure, grant, hooks, kured_commit, preflight, surge};
+use super::{Effect, StepInput, closing, failure, grant, hooks, kured_commit, placement, preflight, surge};
 use crate::api::v1alpha1::Intent;
 use crate::api::{
     Action, Finding, GateId, Lenient, Moment, Outcome, Owner, Phase, Reason, Status, Strategy, Time, after,
@@ -307,11 +307,6 @@ fn check_preconditions<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) ->
     if pause_if_halted(run) {
         return None;
     }
-    if run.must_back_out_of_own_node() {
-        let why = "the new leader's pod runs on the node, so it can only roll back";
-        run.back_out_for(Reason::LeaderOnTarget.as_str(), Phase::Failed, why);
-        return None;
-    }
     if let Restriction::SetBy(by) = run.hold_on(node) {
         let cordon = if node.unschedulable { "it stays cordoned" } else { "it is not cordoned" };
         let why = format!("{by} put the node on hold; {cordon}");
@@ -333,6 +328,9 @@ fn check_preconditions<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) ->
     }
     if let Some(finding) = findings.iter().find(|finding| is_window_closed(finding)) {
         run.back_out(Outcome::WindowClosed, Phase::Failed, finding.message.clone());
+        return None;
+    }
+    if placement::leave_to_other_replica(run, node) {
         return None;
     }
     Some((node, findings))

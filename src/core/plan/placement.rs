@@ -1,15 +1,16 @@
 //! Leader placement. A leader never drains its own node: it hands over to another replica, or the run does not start.
 //!
-//! A leader that takes over an expired Lease while on the target rolls the run back before commit, and continues it
+//! A leader that takes over an expired Lease while on the target hands over again before commit, and continues the run
 //! after commit. With `[run] allow_self`, a single replica may start the run. Its pod is evicted last, and the run
 //! continues once the pod runs again.
 
 use jiff::Timestamp;
 
-use super::run::Run;
-use crate::api::Phase;
+use super::closing;
+use super::run::{POLL_SECONDS, Run};
 use crate::api::v1alpha1::Maintenance;
-use crate::facts::{Item, Maintenance as Summary, Pod, Source};
+use crate::api::{Phase, Reason, Time, after};
+use crate::facts::{Item, Maintenance as Summary, Node, Pod, Source};
 use crate::mutant;
 
 /// Where the leader's pod runs.
@@ -37,7 +38,7 @@ pub(super) enum LeaderPosition {
 }
 
 impl Run<'_> {
-    /// The leader's position relative to this run. maint's own pods are read only in Pending.
+    /// The leader's position relative to this run. maint's own pods are read only before commit.
     pub(super) fn leader_position(&self) -> LeaderPosition {
         mutant!(DrainsItsOwnNode => return LeaderPosition::Elsewhere);
         let Some(placement) = self.input.placement.filter(|placement| placement.node == self.node_name()) else {
@@ -67,23 +68,47 @@ impl Run<'_> {
     /// Whether a replica on `node` is known to take a released Lease.
     fn would_lead(&self, node: &str) -> bool {
         let maintenances = self.current(&self.input.facts.maintenances, Summary::SPEC.max_age_seconds);
-        maintenances.is_some_and(|maintenances| {
-            maintenances.iter().all(|item| match item {
-                Item::Valid(maintenance) => {
-                    // A phase that this version does not know counts as in flight.
-                    let phase = maintenance.phase.get().unwrap_or(Phase::Held);
-                    maintenance.node_name != node || !prevents_leading(phase, maintenance.blocked)
-                }
-                Item::Malformed(_) => false,
-            })
-        })
+        // A phase that this version does not know counts as in flight.
+        let runs = self.input.facts.maintenances.valid().map(|run| RunState {
+            node: &run.node_name,
+            phase: run.phase.get().unwrap_or(Phase::Held),
+            is_blocked: run.blocked,
+        });
+        maintenances.is_some_and(|all| all.iter().all(|item| matches!(item, Item::Valid(_)))) && !declines(runs, node)
     }
+}
 
-    /// Before commit: whether the leader runs on the target without `allow_self`.
-    pub(super) fn must_back_out_of_own_node(&self) -> bool {
-        mutant!(DrainsItsOwnNode => return false);
-        !self.settings().allow_self && self.input.placement.is_some_and(|placement| placement.node == self.node_name())
+/// Whether a run in this phase cannot continue under a leader on its node.
+pub(super) const fn needs_leader_elsewhere(phase: Phase) -> bool {
+    matches!(phase, Phase::Cordoning | Phase::Draining | Phase::Acting)
+}
+
+/// Before commit, a leader on the target leaves the run to another replica, and rolls it back if none takes over in
+/// time. Returns whether that decided the step.
+pub(super) fn leave_to_other_replica(run: &mut Run<'_>, node: &Node) -> bool {
+    let position = run.leader_position();
+    if run.settings().allow_self || position == LeaderPosition::Elsewhere {
+        return false;
     }
+    let (now, name) = (run.input.now, &node.metadata.name);
+    let limit = run.status.limits.as_ref().map_or(0, |limits| limits.handover_seconds);
+    let since = run.status.blocked_since.as_ref().and_then(Time::instant).unwrap_or(now);
+    run.status.blocked_since = Some(Time::from(since));
+    let why = format!("the leader's pod runs on {name}, and no other replica has taken over");
+    // A gate may have used up the limit. The next leader then names that gate as the cause.
+    if position == LeaderPosition::HandsOver && now < after(since, limit.saturating_mul(2)) {
+        run.status.message = format!("the leader's pod was on {name}, so the run needs another leader");
+        run.note(run.status.message.clone());
+        run.hand_over = true;
+    } else if now >= after(since, limit) || run.is_past_deadline() {
+        run.back_out_for(Reason::LeaderOnTarget.as_str(), Phase::Failed, why);
+    } else {
+        run.withdraw();
+        closing::is_closed(run, Some(node));
+        run.status.set_wait(&why);
+        run.requeue_in(POLL_SECONDS);
+    }
+    true
 }
 
 /// Whether another run is in flight, or may be. A Held run does not count, because it can stay for days.
@@ -101,17 +126,25 @@ pub(super) fn others_in_flight(run: &Run<'_>) -> bool {
 
 /// Whether a replica on `node` declines a released Lease because a run on that node is in flight or could start. A
 /// blocked request does not count: two such replicas would pass the Lease back and forth, and neither node would be
-/// maintained.
+/// maintained. No request counts while a run is before its commit, because that run may need this replica to lead.
 pub fn declines_lease(maintenances: &[Maintenance], node: &str) -> bool {
-    maintenances.iter().any(|maintenance| {
-        let blocked = maintenance.status.as_ref().is_some_and(|status| status.blocked_since.is_some());
-        maintenance.spec.node_name == node && prevents_leading(maintenance.phase(), blocked)
-    })
+    let runs = maintenances.iter().map(|run| RunState {
+        node: &run.spec.node_name,
+        phase: run.phase(),
+        is_blocked: run.status.as_ref().is_some_and(|status| status.blocked_since.is_some()),
+    });
+    declines(runs, node)
 }
 
-const fn prevents_leading(phase: Phase, blocked: bool) -> bool {
-    match phase {
-        Phase::Pending => !blocked,
-        _ => !phase.is_terminal(),
-    }
+/// What a replica needs to know of a Maintenance to decide whether it may lead.
+struct RunState<'a> {
+    node: &'a str,
+    phase: Phase,
+    is_blocked: bool,
+}
+
+fn declines<'a>(runs: impl Iterator<Item = RunState<'a>>, node: &str) -> bool {
+    let (own, others): (Vec<_>, Vec<_>) = runs.filter(|run| !run.phase.is_terminal()).partition(|run| run.node == node);
+    let is_needed = others.iter().any(|run| needs_leader_elsewhere(run.phase));
+    own.iter().any(|run| run.phase.is_in_flight() || (!run.is_blocked && !is_needed))
 }

@@ -69,9 +69,11 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
     let mut sources = moment.map_or_else(BTreeSet::new, |moment| gates::sources_of(moment, settings));
     // Every phase checks cordons, boot IDs and the halt.
     sources.extend([SourceId::Nodes, SourceId::ConfigMaps]);
-    if phase == Phase::Pending {
+    if phase == Phase::Pending || (super::placement::needs_leader_elsewhere(phase) && !settings.run.allow_self) {
         // Shows whether another replica could lead if the leader's pod is on the target.
         sources.insert(SourceId::OwnPods);
+    }
+    if phase == Phase::Pending {
         sources.extend(crate::scheduling::fleet::READS.into_iter().filter(|_| settings.is_parallel()));
         sources.extend(crate::scheduling::steering::ORDER_SOURCES.into_iter().filter(|_| settings.drain.steer));
     }

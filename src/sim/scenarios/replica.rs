@@ -199,12 +199,14 @@ pub(super) async fn supervise(sim: Arc<Simulation>, name: &'static str) {
         let (owner, running) = start(&sim, name, node, incarnation);
         let pause = owner.pause();
         let paused = sim.cluster.lock().faults.register_pause(name, pause.clone());
+        let mut replacement_delay = None;
         tokio::pin!(running);
         loop {
             tokio::select! {
                 biased;
                 () = stop.notified() => {
                     tracing::info!(name, "killed");
+                    replacement_delay = sim.plan.replacement_delay;
                     break;
                 }
                 () = replica_pods::wait_until_stopped(&sim, name) => {
@@ -228,6 +230,9 @@ pub(super) async fn supervise(sim: Arc<Simulation>, name: &'static str) {
         }
         // A kill is immediate, and the process's pending tasks end with it.
         owner.crash().await;
-        sleep(RESTART).await;
+        if replacement_delay.is_some() {
+            replica_pods::delete(&sim, name);
+        }
+        sleep(replacement_delay.unwrap_or(RESTART)).await;
     }
 }

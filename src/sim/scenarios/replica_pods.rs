@@ -33,6 +33,11 @@ fn key(name: &str) -> ObjectKey {
     ObjectKey::pod("maint", name)
 }
 
+/// Deletes the pod without a grace period.
+pub(super) fn delete(sim: &Simulation, name: &str) {
+    sim.with(|_, inner, _| inner.store.remove(&key(name)));
+}
+
 /// The pod's node, if the pod is running.
 fn running_node(sim: &Simulation, name: &str) -> Option<String> {
     let pod = sim.object(&key(name))?;

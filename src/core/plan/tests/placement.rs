@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::simulation::{Simulation, spec};
 use super::table::{BACKED_OUT, FINISHED, POD, ROLLED_BACK, Row, check, halt, healthy, new_leader, pods_stay, reboot};
 use super::world::{Pods, Scene, TARGET, later};
-use crate::api::Phase::{Acting, Draining, Returning, Verifying};
+use crate::api::Phase::{Acting, Cordoning, Draining, Returning, Verifying};
 use crate::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use crate::api::{Reason, SourceId, Trigger};
 use crate::drain::EvictionHistory;
@@ -202,11 +202,53 @@ fn takes_over(sim: &mut Simulation) {
     on_the_target(&mut sim.scene);
 }
 
+/// The same, and the pod of the crashed leader is gone.
+fn takes_over_alone(sim: &mut Simulation) {
+    new_leader(sim);
+    place_leader(&mut sim.scene, TARGET);
+}
+
+fn next_step(sim: &mut Simulation) -> Step {
+    let (maintenance, facts) = (sim.scene.maintenance.clone().expect("a record"), sim.scene.facts());
+    sim.decide(&maintenance, &facts, &EvictionHistory::default())
+}
+
+#[test]
+fn a_new_leader_on_the_target_waits_for_another_replica_and_hands_over() {
+    for phase in [Cordoning, Draining, Acting] {
+        let mut sim = Simulation::new(reboot());
+        sim.scene.settings.run = crate::config::RunSettings::default();
+        sim.run_until(phase, 0);
+        takes_over_alone(&mut sim);
+        for _ in 0..5 {
+            assert_eq!(decision_of(&next_step(&mut sim)), "waits", "{}", sim.describe());
+            sim.advance();
+        }
+        on_the_target(&mut sim.scene);
+        assert_eq!(decision_of(&next_step(&mut sim)), "hands over", "{}", sim.describe());
+        sim.advance();
+        leader_moves(&mut sim);
+        sim.run();
+        assert_eq!(sim.status().outcome, "Proven", "{}", sim.describe());
+    }
+}
+
+#[test]
+fn a_new_leader_on_the_target_closes_the_grant_while_it_waits() {
+    let mut sim = Simulation::new(super::table::by_kured());
+    super::table::with_kured(&mut sim.scene);
+    sim.until_granted();
+    place_leader(&mut sim.scene, TARGET);
+    let step = next_step(&mut sim);
+    assert!(step.status.phase == Acting && step.status.intent.is_none(), "{step:#?}");
+    assert!(step.status.kured.is_some_and(|kured| kured.closing.is_some()));
+}
+
 #[rustfmt::skip]
 const ROWS: &[Row] = &[
     Row { name: "handed over: the other one continues", spec: reboot, setup: on_the_target, events: &[(crate::api::Phase::Pending, 3, leader_moves)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "took over while draining: only rolls back", spec: reboot, setup: pods_stay, events: &[(Draining, 1, takes_over)], end: "Failed LeaderOnTarget", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "the new leader's pod runs on the node" },
-    Row { name: "at the hand-over of the node", spec: super::table::unclaimed, setup: healthy, events: &[(Acting, 1, takes_over)], end: "Failed LeaderOnTarget", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "the new leader's pod runs on the node" },
+    Row { name: "took over while draining, and no other replica comes", spec: reboot, setup: pods_stay, events: &[(Draining, 1, takes_over_alone)], end: "Failed LeaderOnTarget", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "no other replica has taken over" },
+    Row { name: "at the hand-over of the node", spec: super::table::unclaimed, setup: healthy, events: &[(Acting, 1, takes_over_alone)], end: "Failed LeaderOnTarget", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "no other replica has taken over" },
     Row { name: "after commit it continues", spec: reboot, setup: healthy, events: &[(Returning, 1, takes_over)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod cordon uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: " and verified" },
     Row { name: "and verifies the node", spec: reboot, setup: healthy, events: &[(Verifying, 1, takes_over)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod cordon uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: " and verified" },
     Row { name: "alone and allowed: it continues elsewhere", spec: reboot, setup: alone, events: &[(Draining, 0, leader_moves)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: " and verified" },
@@ -281,7 +323,9 @@ fn replica_declines_the_lease_while_its_node_has_a_run() {
             false,
         ),
         (vec![maintenance("worker1", "Draining")], false),
-        (vec![maintenance("worker1", "Draining"), maintenance(TARGET, "Pending")], true),
+        (vec![maintenance("worker1", "Draining"), maintenance(TARGET, "Pending")], false),
+        (vec![maintenance("worker1", "Settling"), maintenance(TARGET, "Pending")], true),
+        (vec![maintenance("worker1", "Draining"), maintenance(TARGET, "Draining")], true),
         (vec![blocked(maintenance(TARGET, "Pending"))], false),
         (vec![blocked(maintenance(TARGET, "Draining"))], true),
     ];

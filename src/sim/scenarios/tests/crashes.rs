@@ -3,7 +3,7 @@
 use super::*;
 
 /// The three ways to crash at a write.
-const MODES: [Fault; 3] = [Fault::StopBefore, Fault::StopUnanswered, Fault::StopAnswered];
+pub(super) const MODES: [Fault; 3] = [Fault::StopBefore, Fault::StopUnanswered, Fault::StopAnswered];
 
 /// The crash modes for write `k`. A sample rotates through them.
 pub(super) fn modes(k: u64) -> impl Iterator<Item = Fault> {
@@ -55,15 +55,8 @@ fn crash_at_any_write_does_not_change_the_result() {
     println!("figure crash_points {points} points");
 }
 
-/// Whether the run rolled back completely because the replica on the target took an expired Lease before the commit.
-fn was_rolled_back(result: &SimulationResult) -> bool {
-    let end = &result.end;
-    let left = end.unschedulable || end.finalizer || end.action_pods > 0 || end.boots > 0;
-    (end.phase.as_str(), end.outcome.as_str()) == ("Failed", "LeaderOnTarget") && !left
-}
-
 #[test]
-fn crash_during_hand_over_succeeds_or_rolls_back() {
+fn crash_during_hand_over_does_not_fail_the_run() {
     let scenario = Scenario::named("leader-on-target").expect("a scenario");
     let baseline = run_scenario(scenario, &Plan { seed: 1, ..Plan::default() });
     for name in REPLICAS {
@@ -73,7 +66,7 @@ fn crash_during_hand_over_succeeds_or_rolls_back() {
             baseline.writes
         );
     }
-    let (mut points, mut rolled_back) = (0, 0);
+    let mut points = 0;
     for client in REPLICAS {
         for k in fault_points(&baseline, client).into_iter().step_by(sample::or_full(2, 1)) {
             for mode in modes(k) {
@@ -83,12 +76,10 @@ fn crash_during_hand_over_succeeds_or_rolls_back() {
                     || format!("{client}, {mode:?} at write {k} ({})\n{}", point(&result, client, k), details(&result));
                 assert_eq!(result.violations, Vec::new(), "{}", row());
                 let succeeded = result.end.phase == "Succeeded" && result.end.boots == 1 && !result.end.unschedulable;
-                assert!(succeeded || was_rolled_back(&result), "{}", row());
+                assert!(succeeded, "{}", row());
                 points += 1;
-                rolled_back += u64::from(!succeeded);
             }
         }
     }
     println!("figure sim.hand_over_crash_points {points} points");
-    println!("figure sim.hand_over_put_back {rolled_back} points");
 }

@@ -1,5 +1,6 @@
 //! Tests of simulations in which kured reboots the nodes.
 
+mod crashes;
 pub(super) mod fleets;
 mod forecasts;
 mod requests;
