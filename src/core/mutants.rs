@@ -62,6 +62,7 @@ mutants! {
     IgnoresBreaker, "ignores-breaker", "an unattended run starts while the circuit breaker is open";
     IgnoresApproval, "ignores-approval", "in mode approve, a run starts without an approval";
     StopsOneOccurrence, "stops-one-occurrence", "a failure stops only the window occurrence in which its run started";
+    IgnoresFailedRoll, "ignores-failed-roll", "a failure in a roll stops no window and does not count for the breaker";
     SuccessClearsAll, "success-clears-all", "a success also clears the failures of the runs beside it";
     // Pools.
     RetriesBesideOthers, "retries-beside-others", "a resumed run retries its action regardless of the other runs";

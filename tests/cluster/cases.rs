@@ -26,6 +26,7 @@ mod run_commands;
 mod run_dns;
 mod run_leaders;
 mod run_parallel;
+mod run_roll;
 mod run_users;
 mod surge;
 mod tenant;

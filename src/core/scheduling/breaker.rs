@@ -1,4 +1,5 @@
 //! The circuit breaker: after too many failed or held unattended runs in a row, none starts until a user resets it.
+//! The runs of a roll count as unattended, but may still start.
 //!
 //! The breaker is the count in `maint-state`, plus the runs that are not stored there yet, minus those that the reset
 //! in `maint-control` covers. A failure therefore counts at once, and still counts after its Maintenance is deleted. A
@@ -15,6 +16,7 @@ use std::fmt;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::failures::counts_as_unattended;
 use crate::api::{Author, Document, NextStep, Outcome, Phase, after, names};
 use crate::config::{BreakerSettings, Settings};
 use crate::facts::{Facts, Item, Listed, Maintenance};
@@ -233,12 +235,12 @@ pub(crate) fn update(breaker: &Breaker, facts: &Facts, settings: &Settings, now:
 
 /// When an unattended run failed or was held, if it did.
 pub(crate) fn failed_at(run: &Maintenance) -> Option<Timestamp> {
-    run.held_at.or_else(|| run.ended().filter(|_| run.phase == Phase::Failed)).filter(|_| run.is_unattended_run())
+    run.held_at.or_else(|| run.ended().filter(|_| run.phase == Phase::Failed)).filter(|_| counts_as_unattended(run))
 }
 
 /// Whether an unattended run was verified and never held.
 pub(crate) fn is_success(run: &Maintenance) -> bool {
-    run.is_unattended_run() && run.outcome == Outcome::Proven.as_str() && run.held_at.is_none()
+    counts_as_unattended(run) && run.outcome == Outcome::Proven.as_str() && run.held_at.is_none()
 }
 
 fn failed_runs(facts: &Facts, now: Timestamp) -> impl Iterator<Item = FailedRun> {

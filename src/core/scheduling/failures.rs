@@ -14,10 +14,17 @@ use crate::windows::{Open, WindowState};
 /// The longest time for which a failure stops the windows that follow its own.
 const MAX_STOP_SECONDS: i64 = 86_400;
 
+/// Whether the result of a run counts for the window and the breaker. A roll starts like a manual run, but it continues
+/// without its user, who may not see it fail.
+pub(super) fn counts_as_unattended(run: &Maintenance) -> bool {
+    mutant!(IgnoresFailedRoll => return run.is_unattended_run());
+    run.is_unattended_run() || (run.started && run.request.roll.is_some())
+}
+
 /// Until when a run stops the window that is open at `now`, if it does.
 pub(crate) fn stops_until(run: &Maintenance, open: &Open, settings: &Settings, now: Timestamp) -> Option<Timestamp> {
     let is_failing = run.phase == Phase::Failed || run.phase == Phase::Held;
-    let is_unattended = run.occurrence.is_some() || run.is_unattended_run();
+    let is_unattended = run.occurrence.is_some() || counts_as_unattended(run);
     if !is_unattended || (!is_failing && run.held_at.is_none()) {
         return None;
     }

@@ -16,6 +16,11 @@ fn started(step: &Step) -> impl Iterator<Item = &Value> {
     views::started(step).filter(|maintenance| !is_manual(maintenance))
 }
 
+/// Whether no user is expected to see the run's result: it is unattended, or part of a roll.
+fn is_unwatched(maintenance: &Value) -> bool {
+    !is_manual(maintenance) || maintenance.at("/spec/roll/id").is_some()
+}
+
 /// `blackout-respected`: during a blackout, no unattended run starts, offers its action or acts.
 pub fn blackout_respected(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
@@ -43,7 +48,7 @@ pub fn blackout_respected(rules: &Rules, history: &History) -> Vec<Violation> {
 /// write waits up to a second for its turn.
 const SAME_TIME: SignedDuration = SignedDuration::from_secs(2);
 
-/// A result of an unattended run.
+/// A result of an unattended run, or of a run in a roll.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum RunResult {
     /// The run with this UID failed or was held.
@@ -60,7 +65,7 @@ pub struct Breaker {
     pub limit: usize,
     /// The results since the last reset.
     results: Vec<(Timestamp, RunResult)>,
-    /// When each unattended run that has no result yet started, by UID.
+    /// When each counted run that has no result yet started, by UID.
     starts: BTreeMap<String, Timestamp>,
     /// Since when it may be open. A failure counts here if its order with a success is uncertain.
     pub opened: Option<Timestamp>,
@@ -75,7 +80,7 @@ impl Breaker {
     /// Applies a step.
     pub fn observe(&mut self, step: &Step) {
         for change in changes(step, "maint.dev", "maintenances") {
-            let Some(after) = change.after.as_deref().filter(|run| !is_manual(run)) else { continue };
+            let Some(after) = change.after.as_deref().filter(|run| is_unwatched(run)) else { continue };
             if views::starts_run(change) {
                 self.starts.insert(object::uid(after).to_owned(), step.sent);
             } else if let Some(result) = self.result_of(change, after) {
@@ -132,16 +137,16 @@ fn stayed_open(rules: &Rules, from: Timestamp, until: Timestamp) -> bool {
     until < closes
 }
 
-/// `failure-stops-window`: after an unattended run has failed or was held, none starts until all windows have closed or
-/// a day has passed. A user who deletes the Maintenance of that run ends the stop.
+/// `failure-stops-window`: after an unattended run or a run in a roll has failed or was held, no unattended run starts
+/// until all windows have closed or a day has passed. A user who deletes the Maintenance of that run ends the stop.
 pub fn failure_stops_window(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     let mut starts: BTreeMap<&str, Timestamp> = BTreeMap::new();
     // By UID: the node, and the earliest and latest time at which the run can have failed.
     let mut failures: BTreeMap<&str, (&str, Timestamp, Timestamp)> = BTreeMap::new();
     for step in &history.steps {
+        starts.extend(views::started(step).filter(|run| is_unwatched(run)).map(|run| (object::uid(run), step.at)));
         for maintenance in started(step) {
-            starts.insert(object::uid(maintenance), step.at);
             let stop = failures.values().find(|(_, earliest, latest)| {
                 (*latest + rules.notice.max(SAME_TIME)..*earliest + MAX_STOP).contains(&step.at)
                     && stayed_open(rules, *earliest, step.at)
@@ -178,7 +183,7 @@ fn is_reset(change: &Change) -> bool {
 }
 
 /// `breaker-respected`: after too many failed or held unattended runs in a row, none starts until a user resets the
-/// breaker.
+/// breaker. The runs of a roll count too, but may start.
 pub fn breaker_respected(rules: &Rules, history: &History) -> Vec<Violation> {
     let (mut found, mut breaker) = (Vec::new(), rules.breaker.clone());
     for step in &history.steps {
@@ -233,6 +238,11 @@ pub(super) mod tests {
 
     fn manual(history: &mut HistoryBuilder, node: &str) {
         history.spec(node, |spec| spec["trigger"] = json!("manual"));
+    }
+
+    fn in_roll(history: &mut HistoryBuilder, node: &str) {
+        manual(history, node);
+        history.spec(node, |spec| spec["roll"] = json!({"id": node, "position": 1, "size": 2}));
     }
 
     pub(crate) const BLACKOUT_RESPECTED: &[Row] = &[
@@ -336,6 +346,22 @@ pub(super) mod tests {
             runs(history, &["Failed", "Failed"]);
             history.start("n2");
         }),
+        ("the runs of a roll count", true, |history| {
+            in_roll(history, "n1");
+            runs(history, &["Failed", "Failed"]);
+            enter(history, "n2", &["Cordoning"]);
+        }),
+        ("a success in a roll restarts the count", false, |history| {
+            runs(history, &["Failed"]);
+            in_roll(history, "n2");
+            enter(history, "n2", &["Cordoning", "Succeeded"]);
+            runs(history, &["Failed", "Succeeded"]);
+        }),
+        ("a roll while it is open", false, |history| {
+            runs(history, &["Failed", "Failed"]);
+            in_roll(history, "n2");
+            enter(history, "n2", &["Cordoning"]);
+        }),
         ("a manual run while it is open", false, |history| {
             runs(history, &["Failed", "Failed"]);
             manual(history, "n2");
@@ -387,6 +413,18 @@ pub(super) mod tests {
         }),
         ("a manual run fails", false, |history| {
             manual(history, "n1");
+            start_after(history, &["Failed"], 60);
+        }),
+        ("a run in a roll fails", true, |history| {
+            in_roll(history, "n1");
+            start_after(history, &["Failed"], 60);
+        }),
+        ("a run in a roll was held", true, |history| {
+            in_roll(history, "n1");
+            start_after(history, &["Held", "Succeeded"], 60);
+        }),
+        ("a roll starts", false, |history| {
+            in_roll(history, "n2");
             start_after(history, &["Failed"], 60);
         }),
         ("a manual run starts", false, |history| {

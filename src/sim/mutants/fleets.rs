@@ -49,6 +49,13 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         ..CANCELED
     },
     Scenario {
+        name: "failed-roll",
+        prepare,
+        configure: |settings| fail_in_windows(settings, &[("02:00", "03:00")]),
+        script: |sim| Box::pin(fail_in_roll(sim)),
+        ..CANCELED
+    },
+    Scenario {
         name: "success-beside-failure",
         prepare,
         configure: |settings| {
@@ -136,6 +143,12 @@ async fn request_in_vain(sim: &Simulation) {
 async fn fail_before_border(sim: &Simulation) {
     request_unattended(sim, "a1-night", "a1").await;
     until(sim, "a1-night", "Failed").await;
+    request_in_vain(sim).await;
+}
+
+async fn fail_in_roll(sim: &Simulation) {
+    crate::scenarios::tests::roll::store(sim, &[("a1-roll", "a1"), ("a2-roll", "a2")]).await;
+    until(sim, "a1-roll", "Failed").await;
     request_in_vain(sim).await;
 }
 

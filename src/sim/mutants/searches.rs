@@ -32,6 +32,7 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::IgnoresBreaker, Year(ThreeNodes, 1, 3), 1),
     search(Mutant::IgnoresApproval, Year(ThreeNodes, 6, 6), 1),
     search(Mutant::StopsOneOccurrence, Plain("adjacent-windows"), 1),
+    search(Mutant::IgnoresFailedRoll, Plain("failed-roll"), 1),
     search(Mutant::SuccessClearsAll, Plain("success-beside-failure"), 1),
     // Pools.
     search(Mutant::RetriesBesideOthers, Plain("retry-beside-server"), 1),

@@ -15,7 +15,7 @@ mod plain_drain;
 mod queries;
 mod request_counts;
 mod retries;
-mod roll;
+pub(crate) mod roll;
 mod scenarios;
 mod seeds;
 mod steering;

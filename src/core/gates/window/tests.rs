@@ -200,3 +200,26 @@ fn a_failure_stops_the_open_period_for_at_most_a_day() {
         }
     }
 }
+
+#[test]
+fn a_failure_in_a_roll_stops_the_open_window() {
+    let (inside, before) = ("2026-11-30T00:58:00Z", "2026-11-29T12:00:00Z");
+    let rows = [
+        ("failed", json!({"phase": "Failed", "stepStartedAt": inside, "node": {}}), WindowStopped),
+        ("held and recovered", json!({"phase": "Succeeded", "heldAt": inside, "node": {}}), WindowStopped),
+        ("failed before the window", json!({"phase": "Failed", "stepStartedAt": before, "node": {}}), Passed),
+        ("never started", json!({"phase": "Failed", "stepStartedAt": inside}), Passed),
+        ("cancelled", json!({"phase": "Cancelled", "stepStartedAt": inside, "node": {}}), Passed),
+    ];
+    for (row, status, reason) in rows {
+        for (roll, expected) in [(json!({"id": "a", "position": 1, "size": 2}), reason), (Value::Null, Passed)] {
+            let (mut world, spec) =
+                (World::healthy(), json!({"nodeName": "worker1", "trigger": "manual", "roll": roll}));
+            world.of(Maintenances).push(json!({"metadata": {"name": "run-1"}, "spec": spec, "status": status}));
+            let mut case = world.case();
+            (case.moment, case.trigger) = (Start, Trigger::Unattended);
+            windows(&mut case, OPEN);
+            assert_eq!(case.evaluate(&GATE).reason, expected, "{row}, roll {roll}");
+        }
+    }
+}

@@ -39,7 +39,15 @@ fn uses_window(input: &WindowInput<'_>, maintenance: &Maintenance) -> bool {
 fn stopped_by(input: &WindowInput<'_>) -> Option<String> {
     input.maintenances.iter().find_map(|maintenance| {
         let status = maintenance.status.as_ref()?;
-        status.window.as_ref().filter(|window| window.occurrence == input.span.occurrence)?;
+        let is_of_occurrence = status.window.as_ref().is_some_and(|window| window.occurrence == input.span.occurrence);
+        // The run of a roll belongs to no occurrence, and stops the one in which it fails.
+        let failed_at = status.held_at.as_ref().or(status.step_started_at.as_ref()).and_then(Time::instant);
+        let is_roll_in_window = maintenance.spec.roll.is_some()
+            && status.node.is_some()
+            && (input.span.starts_at.instant()..input.span.ends_at.instant()).contains(&failed_at);
+        if !is_of_occurrence && !is_roll_in_window {
+            return None;
+        }
         let what = match maintenance.phase() {
             Phase::Failed => format!("failed ({})", status.outcome),
             Phase::Held => format!("is held ({})", status.outcome),

@@ -2,7 +2,7 @@
 
 use super::super::testing::{at, maintenance};
 use super::*;
-use crate::api::v1alpha1::{NodeStatus, TimelineEntry, WaitStatus, WindowStatus, WorkloadDowntime};
+use crate::api::v1alpha1::{NodeStatus, Roll, TimelineEntry, WaitStatus, WindowStatus, WorkloadDowntime};
 
 fn span() -> WindowSpan {
     WindowSpan {
@@ -214,6 +214,16 @@ fn a_failed_run_is_the_cause_for_the_nodes_after_it() {
         "backlog: 3 nodes, oldest request 5h ago",
     ];
     assert_eq!(summary("auto", &maintenances), expected);
+}
+
+#[test]
+fn a_failure_in_a_roll_is_the_cause_only_in_its_window() {
+    for (failed_at, reason) in [("2026-11-30T01:20:00Z", "WindowStopped"), ("2026-11-30T05:10:00Z", "WindowTooShort")] {
+        let mut failed = started_run("n1", "01:15:00", "Failed", "DrainDeadline");
+        failed.spec.roll = Some(Roll { id: "a".to_owned(), position: 1, size: 2 });
+        failed.status.get_or_insert_default().step_started_at = Some(failed_at.into());
+        assert_eq!(report("auto", &[failed, request("n2", Some("WindowTooShort"))]).skipped[0].reason, reason);
+    }
 }
 
 #[test]

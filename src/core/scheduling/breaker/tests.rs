@@ -20,11 +20,11 @@ impl Cluster {
     /// Applies one event per character, an hour apart.
     ///
     /// Unattended runs: `f` failed, `h` is held, `r` was held and recovered, `s` succeeded, `c` was cancelled, and `p`
-    /// failed before it started. `F` and `S` are manual. `w`: the leader persists the state. `x`: all records are
+    /// failed before it started. Capitals are manual. `w`: the leader persists the state. `x`: all records are
     /// deleted. `0`: a reset. `?` and `!` corrupt the state and the reset.
     ///
     /// More successes: `o` started before the previous event, `t` started and `e` ended at the time of that event, and
-    /// the start of `u` is unknown.
+    /// the start of `u` is unknown. `+` makes the previous run part of a roll.
     fn after(events: &str) -> Self {
         let mut cluster = Self::default();
         for event in events.chars() {
@@ -35,6 +35,10 @@ impl Cluster {
                     let breaker = Breaker::of(&facts, &settings, now()).ok();
                     let update = breaker.and_then(|breaker| update(&breaker, &facts, &settings, now()));
                     cluster.state = update.map(|update| update.text).or(cluster.state);
+                }
+                '+' => {
+                    let run = cluster.maintenances.last_mut().expect("a run");
+                    run["spec"]["roll"] = json!({"id": "a", "position": 1, "size": 2});
                 }
                 'x' => cluster.maintenances.clear(),
                 // The user's clock is an hour behind.
@@ -60,7 +64,8 @@ impl Cluster {
             _ => 30,
         });
         let timeline = if run == 'u' { json!([]) } else { json!([{"phase": "Cordoning", "at": started}]) };
-        let (phase, outcome) = match run.to_ascii_lowercase() {
+        let kind = run.to_ascii_lowercase();
+        let (phase, outcome) = match kind {
             'f' | 'p' => ("Failed", "DrainDeadline"),
             'h' => ("Held", "NodeNotBack"),
             'c' => ("Cancelled", "Cancelled"),
@@ -70,7 +75,7 @@ impl Cluster {
             "metadata": {"name": format!("run-{}", self.maintenances.len()), "uid": self.hours.to_string()},
             "spec": {"nodeName": "worker1", "trigger": if run.is_uppercase() { "manual" } else { "unattended" }},
             "status": {"phase": phase, "outcome": outcome, "stepStartedAt": at, "timeline": timeline,
-                "heldAt": matches!(run, 'h' | 'r').then_some(&at), "node": (run != 'p').then(|| json!({}))},
+                "heldAt": matches!(kind, 'h' | 'r').then_some(&at), "node": (kind != 'p').then(|| json!({}))},
         }));
     }
 
@@ -107,6 +112,9 @@ fn consecutive_failures_open_it_until_a_reset() {
         ("a success restarts the count", "fwswf", "closed 1"),
         ("old failures before it was enabled", "fffs", "closed 0"),
         ("manual runs neither count nor reset", "fFSf", "open 2"),
+        ("the runs of a roll count", "F+R+", "open 2"),
+        ("a success in a roll restarts the count", "fS+f", "closed 1"),
+        ("a request of a roll that never started", "fP+", "closed 1"),
         ("cancelled runs and requests do not count", "fcp", "closed 1"),
         ("a success does not close it", "ffwsw", "open 2"),
         ("deleted records still count", "fwxfwxw", "open 2"),

@@ -5,12 +5,13 @@ use maint_core::api::{Phase, Trigger};
 use maint_engine::request::Field;
 
 use super::*;
-use crate::scenarios::kured::maintenance_key;
+use crate::scenarios::kured::{self, KuredSimulation, maintenance_key};
 use crate::scenarios::scenario::{SUCCESS, add_blocked_database};
 
 /// Creates the requests of a roll, each with its name and node.
-async fn store(sim: &Simulation, requests: [(&str, &str); 3]) {
-    for (position, (name, node)) in (1..).zip(requests) {
+pub(crate) async fn store(sim: &Simulation, requests: &[(&str, &str)]) {
+    let size = i64::try_from(requests.len()).expect("few");
+    for (position, &(name, node)) in (1..).zip(requests) {
         let spec = MaintenanceSpec {
             node_name: node.to_owned(),
             scope: "reboot".to_owned(),
@@ -18,7 +19,7 @@ async fn store(sim: &Simulation, requests: [(&str, &str); 3]) {
             trigger: Trigger::Manual.into(),
             // Shorter than a run.
             start_timeout_seconds: Some(45),
-            roll: Some(Roll { id: "a".to_owned(), position, size: 3 }),
+            roll: Some(Roll { id: "a".to_owned(), position, size }),
             ..MaintenanceSpec::default()
         };
         Person::new(sim, "person").create(&Maintenance::new(name, spec)).await;
@@ -43,7 +44,7 @@ fn notifications(scenario: &Scenario, outcome: &str) -> BTreeMap<String, String>
 #[test]
 fn a_roll_loses_a_cancelled_node_and_continues_in_order_under_another_leader() {
     async fn script(sim: &Simulation) {
-        store(sim, [("first", "n3"), ("second", "n2"), (MAINTENANCE, TARGET)]).await;
+        store(sim, &[("first", "n3"), ("second", "n2"), (MAINTENANCE, TARGET)]).await;
         sim.until(|sim| get(sim, "first").phase() == Phase::Returning).await;
         Person::new(sim, "person").send_to("second", Field::Cancel, false).await;
         sim.until(|sim| sim.phase() != "Pending").await;
@@ -59,7 +60,7 @@ fn a_roll_loses_a_cancelled_node_and_continues_in_order_under_another_leader() {
 #[test]
 fn a_failed_run_ends_the_rest_of_its_roll_with_one_notification() {
     async fn script(sim: &Simulation) {
-        store(sim, [(MAINTENANCE, TARGET), ("second", "n2"), ("third", "n3")]).await;
+        store(sim, &[(MAINTENANCE, TARGET), ("second", "n2"), ("third", "n3")]).await;
         while ["second", "third"].into_iter().any(|name| get(sim, name).phase() == Phase::Pending) {
             sleep(Duration::from_secs(1)).await;
         }
@@ -71,4 +72,26 @@ fn a_failed_run_ends_the_rest_of_its_roll_with_one_notification() {
     let sent = notifications(&scenario, "DrainDeadline");
     let stopped: Vec<&String> = sent.values().filter(|text| text.contains("the rolling reboot stopped")).collect();
     assert!(matches!(stopped[..], [text] if text.contains("maint reboot n2 n3")), "{sent:#?}");
+}
+
+#[test]
+fn a_failed_roll_stops_the_requests_of_kured() {
+    async fn script(sim: &KuredSimulation) {
+        // The roll starts just before the window, and fails in it.
+        sleep(Duration::from_secs(200)).await;
+        store(&sim.base, &[("first", TARGET), ("second", "n2")]).await;
+    }
+    let scenario = kured::Scenario {
+        prepare: add_blocked_database,
+        configure: |settings| (settings.action.pod.enabled, settings.run.drain_timeout_seconds) = (true, 90),
+        sentinels: &["n2", "n3"],
+        script: |sim| Box::pin(script(sim)),
+        ..kured::scenario::SUCCESS
+    };
+    let result = sample::block_on(kured::simulate(Transport::Typed, &scenario, &Plan { seed: 1, ..Plan::default() }));
+    assert_eq!(result.violations, Vec::new(), "{}", result.details());
+    assert!(result.finished && result.end.boots.values().all(|boots| *boots == 0), "{}", result.details());
+    let skipped = result.end.reports.iter().flat_map(|report| &report.status).flat_map(|status| &status.skipped);
+    let reasons: Vec<&str> = skipped.map(|node| node.reason.as_str()).collect();
+    assert_eq!(reasons, ["WindowStopped"; 2], "{}", result.details());
 }
