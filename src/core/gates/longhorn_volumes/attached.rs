@@ -8,6 +8,7 @@ use super::{detached, local};
 use crate::api::{Evidence, Lenient, Moment, Reason, Remediation, SelfResolving, Status, Strategy};
 use crate::facts::TriState;
 use crate::facts::longhorn::{Engine, ProcessState, Replica, Robustness};
+use crate::gates::support::baseline::add_missing;
 use crate::gates::support::longhorn_settings::DrainPolicy;
 use crate::gates::support::storage::NodeIndex;
 use crate::mutant;
@@ -29,6 +30,7 @@ pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
         problems.extend(modes);
     }
     let (Some(mut replicas), Some(nodes)) = (replicas, view.cluster.nodes.as_ref()) else { return };
+    record_missing(view, &replicas, &mut problems[before..]);
     mutant!(TakesTheLastCopy => for state in &mut replicas { state.on_target = false; });
     let gone = on_deleted_nodes(view, nodes, &replicas, Reason::LonghornVolumeDegraded);
     let reported = reported || gone.is_some();
@@ -43,6 +45,19 @@ pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
     // Skip the count if robustness, a rebuild or a deleted node already explains the problem.
     if !reported && !view.volume.standby {
         problems.extend(too_few_replicas(view, &replicas));
+    }
+}
+
+/// A volume stays degraded or rebuilding when it loses another replica. Only the count shows that it has become worse.
+fn record_missing(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>], problems: &mut [Problem]) {
+    let wanted = usize::try_from(view.volume.number_of_replicas).unwrap_or_default();
+    let missing = wanted.saturating_sub(replicas.iter().filter(|state| state.healthy).count());
+    for problem in problems {
+        if matches!(problem.reason, Reason::LonghornVolumeDegraded | Reason::LonghornVolumeRebuilding)
+            && let Some(evidence) = problem.evidence.first_mut()
+        {
+            add_missing(evidence, missing);
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::simulation::{Simulation, operator_command, spec};
-use crate::api::v1alpha1::Content;
+use crate::api::v1alpha1::{Content, Override};
 use crate::api::{Outcome, Phase, SourceId};
 use crate::plan::required_facts;
 
@@ -88,4 +88,52 @@ fn accepting_a_run_that_did_not_settle_names_the_degraded_volume() {
     let objects: Vec<String> = sim.status().regressions.into_iter().map(|regression| regression.object).collect();
     assert_eq!(objects, ["Volume longhorn-system/pvc-a"], "{}", sim.describe());
     assert!(last_notification(&sim).1.needs_action);
+}
+
+/// A run that overrides the gate for the attached volume `pvc-a`, which is degraded on worker3.
+fn with_degraded_volume(is_rebuilding: bool) -> Simulation {
+    let mut sim = with_longhorn();
+    sim.scene.world.named(SourceId::LonghornVolumes, "pvc-a")["status"]["robustness"] = json!("degraded");
+    if is_rebuilding {
+        let engine = sim.scene.world.named(SourceId::LonghornEngines, "pvc-a-e-0");
+        engine["status"]["replicaModeMap"]["pvc-a-r-worker3"] = json!("WO");
+    } else {
+        fail(&mut sim, "pvc-a-r-worker3");
+    }
+    let known = Override { gate: "longhorn-volumes".into(), reason: "a broken disk".into(), by: "anna".into() };
+    sim.edit_spec(|spec| spec.overrides = vec![known]);
+    sim
+}
+
+#[test]
+fn an_overridden_volume_that_loses_another_replica_holds_the_run() {
+    for is_rebuilding in [false, true] {
+        let mut sim = with_degraded_volume(is_rebuilding);
+        sim.run_until(Phase::Draining, 1);
+        fail(&mut sim, "pvc-a-r-worker2");
+        sim.run();
+        assert_eq!(sim.phase(), Phase::Held, "{}", sim.describe());
+        sim.edit_spec(|spec| spec.resume = operator_command(true));
+        sim.run_until(Phase::Succeeded, 0);
+        // A rebuild ends by itself.
+        assert_eq!(sim.status().regressions.len(), usize::from(!is_rebuilding), "{}", sim.describe());
+    }
+}
+
+#[test]
+fn an_overridden_volume_that_is_no_worse_is_no_new_problem() {
+    for (is_rebuilding, lost_before, recovers) in
+        [(false, false, false), (true, false, false), (false, true, false), (false, true, true)]
+    {
+        let mut sim = with_degraded_volume(is_rebuilding);
+        if lost_before {
+            fail(&mut sim, "pvc-a-r-worker2");
+        }
+        sim.run_until(Phase::Returning, 0);
+        if recovers {
+            sim.scene.world.named(SourceId::LonghornReplicas, "pvc-a-r-worker2")["spec"]["failedAt"] = json!("");
+        }
+        sim.run();
+        assert_eq!((sim.phase(), sim.status().regressions), (Phase::Succeeded, vec![]), "{}", sim.describe());
+    }
 }

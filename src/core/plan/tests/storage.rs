@@ -81,3 +81,26 @@ fn drain_that_longhorn_holds_shows_the_rebuild() {
     assert!((0..2000).any(|_| !sim.advance()), "{}", sim.describe());
     assert_eq!(sim.status().outcome, Outcome::DrainDeadline.as_str());
 }
+
+#[test]
+fn a_claim_that_is_deleted_during_a_cordon_only_run_prevents_the_reboot() {
+    let scope = "[scopes.quick]\nstrategy = 'cordon-only'\nreboots = true";
+    // The second step of Acting has the intent, and would create the action pod.
+    for steps in [0, 1] {
+        let mut sim = Simulation::new(spec("quick", "pod"));
+        sim.scene.settings.scopes = crate::testing::settings(scope).scopes;
+        let world = &mut sim.scene.world;
+        world.of(SourceId::TargetPods)[0]["spec"]["volumes"] =
+            json!([{"persistentVolumeClaim": {"claimName": "data"}}]);
+        world.of(SourceId::PersistentVolumeClaims).push(json!({"metadata": {"name": "data", "namespace": "shop"}}));
+        world.of(SourceId::PersistentVolumes);
+        sim.run_until(Phase::Acting, steps);
+        let required = required_facts(sim.scene.maintenance.as_ref().expect("a record"), &sim.scene.settings, None);
+        assert!(required.sources.contains(&SourceId::PersistentVolumeClaims));
+        let claim = sim.scene.world.named(SourceId::PersistentVolumeClaims, "data");
+        claim["metadata"]["deletionTimestamp"] = json!(sim.scene.now.to_string());
+        sim.run();
+        assert_eq!(sim.effect_line(), "add-finalizer cordon uncordon remove-finalizer", "{}", sim.describe());
+        assert!(sim.status().message.contains("ClaimBeingDeleted"), "{}", sim.describe());
+    }
+}
