@@ -32,7 +32,6 @@ use crate::scheduling::queue::Queue;
 use crate::scheduling::requests::{HeldBack, held_back, trigger_action, triggers_of, unattended_action};
 use crate::state::{FindingTimes, fill_since_from_request};
 
-pub(crate) use action::TALOS_REBOOT;
 pub use action::{Reboot, Route, Routes};
 pub use all::Options;
 use all::nodes;
@@ -342,15 +341,16 @@ fn choose_action(input: &Input<'_>, node: &str, scope: &Scope, request: Option<&
             None => ActionChoice { action: None, reason: obstacles.join("; ") },
         };
     }
-    let supported = |action: Action| reboot.unsupported(action).map_or(Ok(action), Err);
-    let target = facts.nodes.named(node);
-    if let Some(trigger) = target.and_then(|node| triggers_of(node, settings, input.now).into_iter().next()) {
-        let (action, reason) = match trigger_action(facts, settings).and_then(supported) {
+    if let Some(target) = facts.nodes.named(node)
+        && let Some(trigger) = triggers_of(target, settings, input.now).first()
+    {
+        let (action, reason) = match trigger_action(facts, settings, target) {
             Ok(action) => (Some(action), format!("chosen for the request by {}", trigger.name)),
             Err(why) => (None, why),
         };
         return ActionChoice { action, reason };
     }
+    let supported = |action: Action| reboot.unsupported(action).map_or(Ok(action), Err);
     match unattended_action(facts, settings).and_then(supported) {
         Ok(Action::Kured) => ActionChoice {
             action: Some(Action::Kured),

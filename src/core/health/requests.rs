@@ -3,7 +3,7 @@
 
 use super::{HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
 use crate::api::NextStep;
-use crate::scheduling::requests::{due, held_back, spent_triggers, trigger_action};
+use crate::scheduling::requests::{HeldBack, due, held_back, spent_triggers, trigger_action};
 use crate::text::{list, quoted};
 
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
@@ -12,7 +12,11 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
 
 fn in_backoff(input: &HealthInput<'_>) -> Option<Problem> {
     let nodes = held_back(input.facts, input.settings, input.now).into_iter();
-    let requests: Vec<(String, String)> = nodes.filter_map(|(node, held)| Some((node, held.request()?))).collect();
+    // The forecast names the next attempt, which a window or a failure can delay beyond the end of the backoff.
+    let describe = |held: HeldBack| {
+        Some(format!("by {}, and held back because run {} did not reboot the node", held.requested_by?, held.last_run))
+    };
+    let requests: Vec<(String, String)> = nodes.filter_map(|(node, held)| Some((node, describe(held)?))).collect();
     let next = NextStep::optional("To reboot it now", format!("maint reboot {}", quoted(&requests.first()?.0)));
     let summary = format!(
         "DELAYED {}: the reboot request is held back",
@@ -25,10 +29,14 @@ fn in_backoff(input: &HealthInput<'_>) -> Option<Problem> {
 fn without_action(input: &HealthInput<'_>) -> Option<Problem> {
     // Unreadable DaemonSets are a problem of their own.
     input.facts.daemon_sets.known()?;
-    let why = trigger_action(input.facts, input.settings).err()?;
     let due = due(input.facts, input.settings, input.now);
-    let names: Vec<&str> =
-        due.iter().filter(|request| request.is_trigger()).map(|request| request.node.metadata.name.as_str()).collect();
+    let triggered = due.iter().filter(|request| request.is_trigger()).map(|request| request.node);
+    let (names, causes): (Vec<&str>, Vec<String>) = triggered
+        .filter_map(|node| {
+            Some((node.metadata.name.as_str(), trigger_action(input.facts, input.settings, node).err()?))
+        })
+        .unzip();
+    let why = causes.into_iter().next()?;
     let next = NextStep::required("Enable an action; see", format!("maint plan {}", quoted(names.first()?)));
     let summary = format!("NO ACTION can reboot {}", list(&names, MAX_NAMES));
     Some(Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next).detail(why))

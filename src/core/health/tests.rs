@@ -369,3 +369,24 @@ fn triggers_that_lead_to_no_reboot_warn() {
     let earlier = json!({"maint.dev/triggers": r#"{"label reboot=1":"earlier"}"#});
     assert_eq!(summaries(earlier), ["STILL SET after a reboot: worker2"]);
 }
+
+/// The end of the backoff is not the next attempt, which the forecast names.
+#[test]
+fn a_request_that_is_held_back_has_no_time_of_its_own() {
+    let mut cluster = Cluster::healthy();
+    cluster.queries_after_run(60, 30, "kured");
+    let details = cluster.assess().problems.remove(0).details;
+    assert_eq!(details, ["worker2: requested by kured, and held back because run run-0 did not reboot the node"]);
+}
+
+#[test]
+fn a_trigger_on_talos_has_no_action() {
+    let mut cluster = Cluster::healthy();
+    cluster.settings.action.pod.enabled = true;
+    for node in &mut cluster.nodes {
+        node["metadata"]["annotations"] = json!({"maint.dev/reboot-requested": "kernel"});
+    }
+    cluster.nodes[1]["status"]["nodeInfo"]["osImage"] = json!("Talos (v1.11.0)");
+    let summaries: Vec<String> = cluster.assess().problems.into_iter().map(|problem| problem.summary).collect();
+    assert_eq!(summaries, ["NO ACTION can reboot worker2"]);
+}

@@ -2,13 +2,10 @@
 
 use crate::api::{Action, names};
 use crate::config::Settings;
-use crate::facts::{Distribution, Facts};
-use crate::kured::{Flag, Flags, LockLocations, find_locks, is_gated, kured_container, sentinel_of};
+use crate::facts::Facts;
+use crate::kured::{LockLocations, find_locks, is_gated, kured_container, sentinel_of};
 use crate::plan::Preflight;
-use crate::text::quoted;
-
-/// The supported way to reboot Talos, which has no `systemctl`.
-pub(crate) const TALOS_REBOOT: &str = "maint run NODE --scope reboot -- talosctl reboot --nodes ADDRESS";
+use crate::scheduling::requests::unsupported;
 
 /// An action that the settings and kured's configuration allow.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -83,22 +80,7 @@ impl Reboot<'_> {
 
     /// Why the node's operating system cannot run the action's command, if so.
     pub fn unsupported(&self, action: Action) -> Option<String> {
-        self.facts.nodes.named(self.node).filter(|node| node.distribution == Distribution::Talos)?;
-        let needs_systemctl = match action {
-            Action::Pod => self.settings.action.pod.command.iter().any(|word| word.contains("systemctl")),
-            Action::Kured => {
-                let kureds = self.facts.daemon_sets.valid().filter_map(kured_container);
-                let runs_systemctl = |flags: Flags| {
-                    flags.text(Flag::RebootMethod).is_ok_and(|method| method == "command")
-                        && flags.text(Flag::RebootCommand).is_ok_and(|command| command.contains("systemctl"))
-                };
-                // One DaemonSet with another command may be that of the Talos nodes.
-                kureds.map(|container| runs_systemctl(Flags::of(container, None))).min() == Some(true)
-            }
-            Action::External => false,
-        };
-        needs_systemctl
-            .then(|| format!("Talos has no systemctl: use `{}`", TALOS_REBOOT.replacen("NODE", &quoted(self.node), 1)))
+        unsupported(self.facts, self.settings, self.facts.nodes.named(self.node)?, action)
     }
 
     fn is_annotated(&self) -> bool {

@@ -263,6 +263,9 @@ fn assemble(input: &Input<'_>, candidates: &Candidates, mut outlooks: Vec<Outloo
     }
     let night = play(&outlooks, false);
     let window = night.windows.first().cloned().or_else(|| next_window(input));
+    // A failure can stop the first part of the window.
+    let opens = outlooks.iter().filter_map(Outlook::opens).min().unwrap_or(Timestamp::MIN);
+    let usable = window.clone().map(|window| NightWindow { starts_at: window.starts_at.max(opens), ..window });
     let zone = window.as_ref().map_or(Zone::UTC, |window| window.time_zone.clone());
     let mut found: BTreeMap<&str, NodeForecast> = BTreeMap::new();
     for node in input.facts.nodes.valid() {
@@ -296,7 +299,7 @@ fn assemble(input: &Input<'_>, candidates: &Candidates, mut outlooks: Vec<Outloo
         waiting.for_each(|node| node.expected = Expectation::Unknown);
     }
     nodes.sort_by_key(|node| (node.expected, node.order));
-    let (status, headline) = headline::of(input, window.as_ref(), unknown.as_deref(), &nodes);
+    let (status, headline) = headline::of(input, usable.as_ref(), unknown.as_deref(), &nodes);
     Forecast { headline, status, window, unknown, nodes, night, if_allowed }
 }
 

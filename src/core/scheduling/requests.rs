@@ -4,6 +4,7 @@
 //! backs out is tried again in the next window. A node with an active Maintenance gets none, regardless of who
 //! requested that one.
 
+mod action;
 mod after_end;
 mod held_back;
 #[cfg(test)]
@@ -18,8 +19,10 @@ use crate::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use crate::api::{Action, Outcome, Phase, RequestCause, SourceId};
 use crate::config::Settings;
 use crate::facts::{self, Facts, Item, Node};
-use crate::kured::{LockLocations, find_locks, is_gated, kured_container, request, sentinel_of};
+use crate::kured::request;
 
+pub use action::trigger_action;
+pub(crate) use action::{TALOS_REBOOT, unattended_action, unsupported};
 pub(crate) use after_end::is_requested_by_kured;
 pub use after_end::{AfterEnd, returning_request};
 pub use held_back::{HeldBack, held_back};
@@ -90,7 +93,7 @@ fn unserved<'a>(node: &Node, runs: &[&'a facts::Maintenance]) -> Option<&'a str>
 pub fn maintenances(
     due: &[Due<'_>],
     maintenances: &[Maintenance],
-    action: Option<Action>,
+    action: impl Fn(&Node) -> Option<Action>,
     now: Timestamp,
 ) -> Vec<Maintenance> {
     let names: BTreeSet<&str> = due.iter().map(|request| request.node.metadata.name.as_str()).collect();
@@ -103,7 +106,7 @@ pub fn maintenances(
         let new = |action, by: &str, why: &str| request::new_maintenance(node, maintenances, action, by, why, now);
         match need {
             Need::Trigger(trigger) => {
-                let mut maintenance = new(action?, &trigger.name, &trigger.reason)?;
+                let mut maintenance = new(action(node)?, &trigger.name, &trigger.reason)?;
                 maintenance.spec.cause = Some(trigger.cause.into());
                 Some(maintenance)
             }
@@ -126,48 +129,10 @@ pub(crate) fn withdrawn(spec: &MaintenanceSpec, node: &Node, settings: &Settings
     (!stands).then(|| format!("its trigger no longer applies ({})", spec.requested_by))
 }
 
-/// The action for a trigger. kured reboots only a node that has a sentinel, so maint must be able to create one.
-/// Fails if no action is available, or if it is unknown whether kured is installed.
-pub fn trigger_action(facts: &Facts, settings: &Settings) -> Result<Action, String> {
-    let has_sentinel = settings.kured.sentinel.is_enabled()
-        && facts.daemon_sets.valid().filter_map(kured_container).any(|container| sentinel_of(container).is_ok());
-    match (settings.requests.action, unattended_action(facts, settings)?) {
-        (None | Some(Action::Kured), Action::Kured) if has_sentinel => Ok(Action::Kured),
-        (None | Some(Action::Pod), _) if settings.action.pod.enabled => Ok(Action::Pod),
-        (_, Action::Kured) => {
-            Err("maint cannot create kured's sentinel file: set [kured.sentinel] enabled = true and \
-             check it with `maint doctor`, or use action `pod`"
-                .to_owned())
-        }
-        _ => Err("[requests] action is `kured`, but no kured queries maint (see `maint doctor`)".to_owned()),
-    }
-}
-
 /// Sorts nodes for a rolling reboot: workers, then servers, then the node of maint's leader.
 pub fn sort_for_roll(nodes: &mut [&Node], settings: &Settings, leader: Option<&str>) {
     nodes.sort_by_cached_key(|node| {
         let name = &node.metadata.name;
         (leader == Some(name.as_str()), node.is_server(settings), name.clone())
     });
-}
-
-/// The action for an unattended reboot: `kured` if kured queries maint, otherwise `pod` if it is enabled.
-/// Fails if no action is available, or if it is unknown whether kured is installed.
-pub(crate) fn unattended_action(facts: &Facts, settings: &Settings) -> Result<Action, String> {
-    if is_gated(facts, settings) {
-        return Ok(Action::Kured);
-    }
-    // If kured might be installed, a pod could bypass its lock.
-    match find_locks(facts) {
-        LockLocations::Unreadable(why) => Err(why),
-        _ if settings.action.pod.enabled => Ok(Action::Pod),
-        LockLocations::NotInstalled => {
-            Err("kured is not installed and action `pod` is not enabled: set [action.pod] enabled = true, or \
-                 use maint run"
-                .to_owned())
-        }
-        LockLocations::Found(_) => {
-            Err("kured does not query maint (check its --prometheus-url) and action `pod` is not enabled".to_owned())
-        }
-    }
 }

@@ -20,7 +20,7 @@ use crate::config::{Scope, Settings};
 use crate::drain::SURGE_READS;
 use crate::facts::{Distribution, Facts, Node, longhorn, spec_of};
 use crate::gates::{self, GateInput};
-use crate::preview::TALOS_REBOOT;
+use crate::scheduling::requests::TALOS_REBOOT;
 use crate::{text, trust};
 
 pub use image::{Image, InvalidImage};

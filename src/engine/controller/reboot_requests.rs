@@ -8,7 +8,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
-use maint_core::facts::Facts;
+use maint_core::facts::{Facts, Node};
 use maint_core::kured::request::affects_requests;
 use maint_core::scheduling::requests;
 
@@ -148,14 +148,15 @@ async fn create<R: MaintenanceStore + RebootRequests>(
     let mut due = requests::due(facts, settings, clock.now());
     // Without its mark, a trigger would count again after the reboot.
     due.retain(|request| !unmarked.contains(&request.node.metadata.name));
-    let action = requests::trigger_action(facts, settings);
-    let needs_action = due.iter().any(requests::Due::is_trigger);
-    due.retain(|request| action.is_ok() || !request.is_trigger());
+    let action = |node: &Node| requests::trigger_action(facts, settings, node);
+    let obstacle = |request: &requests::Due<'_>| request.is_trigger().then(|| action(request.node))?.err();
+    let first_obstacle = due.iter().find_map(obstacle);
+    due.retain(|request| obstacle(request).is_none());
     if !due.is_empty() {
         let all =
             read_for(maintenances, &mut due, facts, settings, clock.now()).await.map_err(|error| error.to_string())?;
         let until = clock.instant() + TIME_LIMIT;
-        for maintenance in requests::maintenances(&due, &all, action.as_ref().ok().copied(), clock.now()) {
+        for maintenance in requests::maintenances(&due, &all, |node| action(node).ok(), clock.now()) {
             if clock.instant() < until
                 && maintenances.create_request(&maintenance).await.map_err(|error| error.to_string())?
             {
@@ -164,5 +165,5 @@ async fn create<R: MaintenanceStore + RebootRequests>(
             }
         }
     }
-    if needs_action { action.map(drop) } else { Ok(()) }
+    first_obstacle.map_or(Ok(()), Err)
 }

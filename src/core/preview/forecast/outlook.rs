@@ -115,6 +115,11 @@ impl Outlook {
         &self.entry.node
     }
 
+    /// The earliest start that the windows allow, if they apply.
+    pub(super) fn opens(&self) -> Option<Timestamp> {
+        self.entry.opens.filter(|_| !self.entry.manual)
+    }
+
     pub(super) fn into_blockers(self) -> Vec<Blocker> {
         self.blockers
     }
@@ -230,7 +235,8 @@ fn trigger_problem(query: &GateInput<'_>, need: &Need) -> Option<Problem> {
     let is_trigger = matches!(need.by, Requester::Other(cause) if cause != RequestCause::User);
     // The gates report unreadable DaemonSets.
     let is_due = is_trigger && need.maintenance.is_none() && query.facts.daemon_sets.known().is_some();
-    is_due.then(|| trigger_action(query.facts, query.settings))?.err().map(Problem::NoAction)
+    let node = is_due.then(|| query.facts.nodes.named(query.target))??;
+    trigger_action(query.facts, query.settings, node).err().map(Problem::NoAction)
 }
 
 fn problem_finding(query: &GateInput<'_>, problem: Problem) -> Finding {

@@ -334,3 +334,20 @@ fn the_headline_says_that_kured_cannot_have_asked_yet() {
         assert_eq!(found.headline, format!("Tonight 22:00-23:30 UTC: {expected} kured asks only from Mon 22:00 UTC."));
     }
 }
+
+#[test]
+fn a_failed_roll_delays_the_headline_and_the_next_attempt_to_the_same_time() {
+    let window = "windows = [{ name = 'always', days = ['mon-sun'], start = '00:00', duration = '24h', zone = 'UTC' }]";
+    for (failed_at, next) in [("2026-11-30T00:58:00Z", "12-01 00:58"), ("2026-11-29T20:03:00Z", "11-30 20:03")] {
+        let (mut world, mut failed) = (world(), request("worker1", 0));
+        failed["spec"]["trigger"] = json!("manual");
+        failed["spec"]["roll"] = json!({"id": "a", "position": 1, "size": 2});
+        failed["status"] = json!({"phase": "Failed", "stepStartedAt": failed_at, "node": {}});
+        world.of(Maintenances).push(failed);
+        let found = forecast(&mut world.case().facts, &settings(&format!("{AUTO}\n{window}")), None, now());
+        let first = &found.nodes[0];
+        assert!(first.message.contains(next), "{}", first.message);
+        let from = first.starts_at.expect("a start").strftime("From %a %H:%M UTC: ").to_string();
+        assert!(found.headline.starts_with(&from), "{}", found.headline);
+    }
+}

@@ -20,7 +20,7 @@ fn requests(node: &Value, runs: &[Value]) -> Vec<MaintenanceSpec> {
     let stored: Vec<Maintenance> =
         runs.iter().map(|run| serde_json::from_value(run.clone()).expect("a Maintenance")).collect();
     let facts = facts(node, runs);
-    let created = maintenances(&due(&facts, &settings(TRIGGERS), now()), &stored, Some(Action::Pod), now());
+    let created = maintenances(&due(&facts, &settings(TRIGGERS), now()), &stored, |_| Some(Action::Pod), now());
     created.into_iter().map(|maintenance| maintenance.spec).collect()
 }
 
@@ -262,9 +262,16 @@ fn a_trigger_gets_an_action_that_can_reboot() {
         (valid(&[]), String::new(), "kured is not installed"),
         (unreadable, pod.to_owned(), "cannot read DaemonSets"),
     ];
+    let mut nodes = ["other", "talos"].map(node);
+    nodes[1]["status"]["nodeInfo"]["osImage"] = json!("Talos (v1.11.0)");
     for (daemon_sets, text, expected) in rows {
-        match trigger_action(&Facts { daemon_sets, ..Facts::default() }, &settings(&text)) {
-            Ok(action) => assert_eq!(action.as_str(), expected, "{text}"),
+        let facts = Facts { daemon_sets, nodes: valid(&nodes), ..Facts::default() };
+        let action_of = |name| trigger_action(&facts, &settings(&text), facts.nodes.named(name).expect("a node"));
+        match action_of("other") {
+            Ok(action) => {
+                assert_eq!(action.as_str(), expected, "{text}");
+                assert!(action_of("talos").is_err_and(|why| why.starts_with("Talos has no systemctl")), "{text}");
+            }
             Err(why) => assert!(expected.contains(' ') && why.starts_with(expected), "{text}: {why}"),
         }
     }

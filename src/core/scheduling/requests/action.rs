@@ -1,0 +1,72 @@
+//! The action of a reboot for which no user has chosen one.
+
+use crate::api::Action;
+use crate::config::Settings;
+use crate::facts::{Distribution, Facts, Node};
+use crate::kured::{Flag, Flags, LockLocations, find_locks, is_gated, kured_container, sentinel_of};
+use crate::text::quoted;
+
+/// The supported way to reboot Talos, which has no `systemctl`.
+pub(crate) const TALOS_REBOOT: &str = "maint run NODE --scope reboot -- talosctl reboot --nodes ADDRESS";
+
+/// The action for a node's trigger. kured reboots only a node that has a sentinel, so maint must be able to create one.
+/// Fails if no action is available, or if it is unknown whether kured is installed.
+pub fn trigger_action(facts: &Facts, settings: &Settings, node: &Node) -> Result<Action, String> {
+    let has_sentinel = settings.kured.sentinel.is_enabled()
+        && facts.daemon_sets.valid().filter_map(kured_container).any(|container| sentinel_of(container).is_ok());
+    let supported = |action| unsupported(facts, settings, node, action).map_or(Ok(action), Err);
+    match (settings.requests.action, unattended_action(facts, settings)?) {
+        (None | Some(Action::Kured), Action::Kured) if has_sentinel => supported(Action::Kured),
+        (None | Some(Action::Pod), _) if settings.action.pod.enabled => supported(Action::Pod),
+        (_, Action::Kured) => {
+            Err("maint cannot create kured's sentinel file: set [kured.sentinel] enabled = true and \
+             check it with `maint doctor`, or use action `pod`"
+                .to_owned())
+        }
+        _ => Err("[requests] action is `kured`, but no kured queries maint (see `maint doctor`)".to_owned()),
+    }
+}
+
+/// The action for an unattended reboot: `kured` if kured queries maint, otherwise `pod` if it is enabled.
+/// Fails if no action is available, or if it is unknown whether kured is installed.
+pub(crate) fn unattended_action(facts: &Facts, settings: &Settings) -> Result<Action, String> {
+    if is_gated(facts, settings) {
+        return Ok(Action::Kured);
+    }
+    // If kured might be installed, a pod could bypass its lock.
+    match find_locks(facts) {
+        LockLocations::Unreadable(why) => Err(why),
+        _ if settings.action.pod.enabled => Ok(Action::Pod),
+        LockLocations::NotInstalled => {
+            Err("kured is not installed and action `pod` is not enabled: set [action.pod] enabled = true, or \
+                 use maint run"
+                .to_owned())
+        }
+        LockLocations::Found(_) => {
+            Err("kured does not query maint (check its --prometheus-url) and action `pod` is not enabled".to_owned())
+        }
+    }
+}
+
+/// Why the node's operating system cannot run the action's command, if so.
+pub(crate) fn unsupported(facts: &Facts, settings: &Settings, node: &Node, action: Action) -> Option<String> {
+    if node.distribution != Distribution::Talos {
+        return None;
+    }
+    let needs_systemctl = match action {
+        Action::Pod => settings.action.pod.command.iter().any(|word| word.contains("systemctl")),
+        Action::Kured => {
+            let kureds = facts.daemon_sets.valid().filter_map(kured_container);
+            let runs_systemctl = |flags: Flags| {
+                flags.text(Flag::RebootMethod).is_ok_and(|method| method == "command")
+                    && flags.text(Flag::RebootCommand).is_ok_and(|command| command.contains("systemctl"))
+            };
+            // One DaemonSet with another command may be that of the Talos nodes.
+            kureds.map(|container| runs_systemctl(Flags::of(container, None))).min() == Some(true)
+        }
+        Action::External => false,
+    };
+    needs_systemctl.then(|| {
+        format!("Talos has no systemctl: use `{}`", TALOS_REBOOT.replacen("NODE", &quoted(&node.metadata.name), 1))
+    })
+}
