@@ -16,6 +16,7 @@ mod recovery;
 mod remaining;
 mod reporting;
 mod rest;
+mod results;
 #[cfg(test)]
 mod run;
 mod surge;
@@ -348,6 +349,9 @@ pub const INVARIANTS: &[Invariant] = &[
     always("S37", "no-outage-by-surge",
         "a released pod is evicted only while a replacement is Ready elsewhere, and never past a budget that forbids evictions",
         surge::no_outage_by_surge),
+    always("S39", "result-is-true",
+        "an evicted workload is back, or is named and keeps the next node waiting; reported downtime is true or unknown",
+        results::result_is_true),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -437,6 +441,7 @@ mod tests {
         ("tenant-ignored", tenant::tests::TENANT_IGNORED),
         ("no-orphaned-pod", surge::tests::NO_ORPHANED_POD),
         ("no-outage-by-surge", surge::tests::NO_OUTAGE_BY_SURGE),
+        ("result-is-true", results::tests::RESULT_IS_TRUE),
         ("no-leftover-release", surge::tests::NO_LEFTOVER_RELEASE),
         ("no-leftover-taint", rest::tests::NO_LEFTOVER_TAINT),
         ("runs-finish", rest::tests::RUNS_FINISH),

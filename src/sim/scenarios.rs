@@ -16,6 +16,7 @@ pub mod inject;
 pub mod kured;
 mod people;
 pub mod query_service;
+mod recoveries;
 mod replica;
 mod replica_pods;
 pub mod round;

@@ -142,7 +142,8 @@ pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Time
     let volume = state.longhorn.as_ref().and_then(|longhorn| longhorn.volumes.get(longhorn::claim_of(pod)?));
     let lacks_service = matches!(state.settings.outage, Some(Outage::NodeService(broken)) if broken == node)
         && (key.namespace == "default" || key.name.starts_with(NODE_SERVICE));
-    if lacks_service || volume.is_some_and(|volume| volume.attached_to() != Some(node)) {
+    let is_broken = state.settings.broken_application.is_some_and(|name| pod["metadata"]["labels"]["app"] == name);
+    if lacks_service || is_broken || volume.is_some_and(|volume| volume.attached_to() != Some(node)) {
         return vec![Write::Later(state.settings.start, ClusterEvent::Start(key.clone(), uid.to_owned()))];
     }
     let mut new = pod.clone();

@@ -61,6 +61,8 @@ pub struct Settings {
     pub reboot_does_nothing: bool,
     /// The component that is down, if any.
     pub outage: Option<Outage>,
+    /// The `app` label of the pods that cannot start.
+    pub broken_application: Option<&'static str>,
 }
 
 impl Default for Settings {
@@ -87,6 +89,7 @@ impl Default for Settings {
             resets_coredns: false,
             reboot_does_nothing: false,
             outage: None,
+            broken_application: None,
         }
     }
 }

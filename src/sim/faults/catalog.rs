@@ -189,6 +189,8 @@ catalog! {
     ScaleDown, "scale-down", Condition, [Plain, Drains, Rounds], "a cluster autoscaler marks a node for deletion, and later gives up";
     StartingServer, "starting-server", Condition, [Plain, Drains, Kured, Rounds], "an API server rejects reads of custom resources with 429 while it fills its caches";
     Tenant, "tenant", Condition, [Plain, Drains, Kured, Rounds], "the owner of one namespace imitates kured, an upgrade and agents of the nodes";
+    BrieflyUnready, "briefly-unready", Condition, [Plain, Drains, Kured, Rounds], "a workload's only pod is unready for seconds, around the cordon and later";
+    NeverReady, "never-ready", Condition, [Plain, Drains, Kured, Rounds], "the replacement of a workload's only pod is not Ready until a user repairs it";
 }
 
 impl FaultKind {

@@ -5,6 +5,7 @@
 
 pub mod conditions;
 pub(crate) mod kured;
+pub(super) mod readiness;
 pub(super) mod round;
 mod tenant;
 pub mod workloads;

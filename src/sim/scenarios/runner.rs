@@ -10,7 +10,7 @@ use jiff::{SignedDuration, Timestamp};
 use maint_core::config::Settings;
 use serde_json::Value;
 
-use super::inject::workloads;
+use super::inject::{readiness, workloads};
 use super::kured::{KUREDS, NODES};
 use super::query_service::QueryService;
 use super::{FakeReceiver, FinalState, Plan, REPLICAS, Transport, defaults, replica, replica_pods, start_time};
@@ -171,6 +171,9 @@ impl Simulation {
             (setup.prepare)(&mut inner, now);
             for fault in &plan.workload_faults {
                 fault.prepare(&mut inner, now);
+            }
+            if readiness::KINDS.iter().any(|kind| plan.conditions.contains(kind)) {
+                readiness::prepare(&mut inner, plan.seed.is_multiple_of(2), now);
             }
             if let Some(surge) = plan.surge {
                 surge.prepare(&mut inner, now);

@@ -64,6 +64,7 @@ impl Scenario {
             .chain(super::HOOKS)
             .chain(super::SURGES)
             .chain([&super::two_drains::LAST_TWO_REPLICAS])
+            .chain([&super::recoveries::UNREADY_AT_CORDON, &super::recoveries::CANCELLED_WHILE_DOWN])
             .find(|scenario| scenario.name == name)
     }
 }
@@ -80,7 +81,7 @@ pub async fn simulate(transport: Transport, scenario: &Scenario, plan: &Plan) ->
     }
     let sim = Simulation::new(transport, setup, plan);
     let run = async {
-        if !plan.conditions.is_empty() {
+        if inject::conditions::in_sequence(plan).next().is_some() {
             sleep(inject::conditions::HEAD_START).await;
         }
         futures_util::future::select(pin!(inject::run(&sim)), pin!(scenario.run_script(&sim))).await;

@@ -13,6 +13,7 @@ mod hooks;
 mod metrics;
 mod plain_drain;
 mod queries;
+mod recoveries;
 mod request_counts;
 mod retries;
 pub(crate) mod roll;

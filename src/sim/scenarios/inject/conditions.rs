@@ -7,7 +7,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use super::{seconds, tenant};
+use super::{readiness, seconds, tenant};
 use crate::apiserver::http::Inner;
 use crate::apiserver::{ObjectKey, Resource, object};
 use crate::clock::sleep;
@@ -17,7 +17,7 @@ use crate::faults::FaultKind;
 use crate::invariants::views::{in_flight, label, phase};
 use crate::random::Random;
 use crate::scenarios::round::{is_active, maintenances, node_of};
-use crate::scenarios::{Simulation, TARGET};
+use crate::scenarios::{Plan, Simulation, TARGET};
 
 /// How long the only run of a scenario waits for its request, so that a condition can be established before it.
 pub const HEAD_START: Duration = Duration::from_secs(100);
@@ -30,12 +30,21 @@ pub(super) const MAX_POLLS: usize = 300;
 /// How long a slow drain lasts. The invariants allow maint 45 seconds to notice a change.
 const SLOW_DRAIN: Duration = Duration::from_secs(55);
 
-/// Injects the plan's conditions one after another. Each is reverted before the next.
+/// Injects the plan's conditions, and reverts them.
 pub async fn run(sim: &Simulation) {
+    tokio::join!(biased; run_sequence(sim), readiness::run(sim));
+}
+
+/// The conditions that come one after another. Each is reverted before the next.
+pub fn in_sequence(plan: &Plan) -> impl Iterator<Item = &FaultKind> {
+    plan.conditions.iter().filter(|kind| !readiness::KINDS.contains(kind)).take(MAX_CONDITIONS)
+}
+
+async fn run_sequence(sim: &Simulation) {
     let random = &mut Random::new(sim.plan.seed ^ 0xc0d1_7105);
     // The first one starts long before a scenario's run, just before it, or during it.
     let mut delay = [0, 0, 85, 100 + random.below(15), 100 + random.below(60)].map(Duration::from_secs);
-    for kind in sim.plan.conditions.iter().take(MAX_CONDITIONS) {
+    for kind in in_sequence(&sim.plan) {
         sleep(random.one_of(delay)).await;
         Condition { sim, kind: *kind, duration: seconds(random, 110, 90) }.inject(random).await;
         delay = [10, 15, 20, 30, 40].map(Duration::from_secs);

@@ -1,0 +1,218 @@
+//! The invariant that compares what a run says about its workloads with what their pods did.
+
+mod availability;
+#[cfg(test)]
+pub(super) mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::{SignedDuration, Timestamp};
+use maint_core::api::v1alpha1::{DowntimeStatus, Maintenance};
+use maint_core::config::Settings;
+use maint_core::facts::{Facts, Observation};
+use maint_core::health::{HealthInput, assess};
+use serde_json::Value;
+
+use super::recovery::is_serving;
+use super::views::{self, changes, in_flight, node_of};
+use super::{History, Objects, Rules, Violation};
+use crate::apiserver::object::At as _;
+use crate::apiserver::{Change, object};
+use crate::trace::Step;
+use availability::{Availability, Workload};
+
+/// The age of the pod list behind an eviction or a result, when responses are slow.
+const LIST_AGE: SignedDuration = SignedDuration::from_secs(15);
+/// The error in seconds that each outage and each leader adds. The API has whole seconds, and figures are rounded up.
+const ROUNDING: i64 = 2;
+
+/// `result-is-true`: a workload that a run evicted is back when the run ends, or else the result, the notification and
+/// the health verdict name it, and no other run starts. The time without a Ready pod is within the reported range.
+pub fn result_is_true(rules: &Rules, history: &History) -> Vec<Violation> {
+    let pods = Availability::of(history);
+    let (mut runs, mut found) = (BTreeMap::<String, Run<'_>>::new(), Vec::new());
+    history.replay(|objects, step| {
+        if rules.is_by_maint(step) && views::is_eviction(step) {
+            for pod in changes(step, "", "pods").filter_map(|change| change.before.as_deref()) {
+                let maintenance = views::maintenance_of(objects, node_of(pod));
+                if let Some(run) = maintenance.and_then(|maintenance| runs.get_mut(object::uid(maintenance))) {
+                    run.record_eviction(rules, pod, step);
+                }
+            }
+        }
+        for change in changes(step, "maint.dev", "maintenances") {
+            let wrong = follow(&mut runs, &pods, (rules, objects, step), change);
+            let describe = |what| format!("{} {what}", change.key.name);
+            let violation = |what| Violation { invariant: "result-is-true", step: step.number, what };
+            found.extend(wrong.into_iter().map(describe).map(violation));
+        }
+    });
+    found
+}
+
+/// Follows one change of a Maintenance, and returns what is wrong with it.
+fn follow<'a>(
+    runs: &mut BTreeMap<String, Run<'a>>,
+    pods: &'a Availability<'a>,
+    (rules, objects, step): (&Rules, &Objects, &Step),
+    change: &Change,
+) -> Vec<String> {
+    let Some(maintenance) = change.after.as_deref() else {
+        runs.remove(change.before.as_deref().map_or("", object::uid));
+        return Vec::new();
+    };
+    if views::starts_run(change) {
+        runs.insert(object::uid(maintenance).to_owned(), Run::new(pods, step));
+        let is_cordoned = views::node(objects, node_of(maintenance)).is_some_and(views::is_cordoned);
+        if is_cordoned || views::overrides_gate(maintenance, "workloads") {
+            return Vec::new();
+        }
+        // A run in parallel may have been admitted while the other was in flight.
+        let known = if rules.max_unavailable > 1 { step.sent - LIST_AGE } else { step.at };
+        let ended = runs.values_mut().filter(|run| run.ended.is_some_and(|ended| ended <= known));
+        return ended
+            .flat_map(|run| run.missing(objects, step))
+            .map(|name| format!("started while {name} was down"))
+            .collect();
+    }
+    let Some(run) = runs.get_mut(object::uid(maintenance)) else { return Vec::new() };
+    if in_flight(maintenance) {
+        run.record_status(objects, maintenance, step);
+        return Vec::new();
+    }
+    let mut wrong = Vec::new();
+    if run.ended.is_none() {
+        run.ended = Some(step.at);
+        wrong.extend(run.missing(objects, step).iter().filter_map(|name| omission(maintenance, name)));
+        wrong.extend(run.false_downtime(maintenance, step));
+    }
+    if ["resume", "cancel"].iter().any(|command| maintenance["spec"][command]["accept"] == true) {
+        run.losses.clear();
+    }
+    let hidden = run.missing(objects, step).into_iter().filter(|name| !health_names(maintenance, name, step.at));
+    wrong.extend(hidden.map(|name| format!("left {name} down, and the health verdict does not name it")));
+    wrong
+}
+
+fn omission(maintenance: &Value, name: &str) -> Option<String> {
+    let result = object::text(maintenance, "/status/message");
+    let notification = views::outbox(maintenance).last().map_or("", |entry| object::text(entry, "/text"));
+    let text = [result, notification].into_iter().find(|text| !text.contains(name))?;
+    Some(format!("left {name} down, and says: {text}"))
+}
+
+/// Whether `maint status` names the workload because of this run.
+fn health_names(maintenance: &Value, name: &str, now: Timestamp) -> bool {
+    let Ok(maintenance) = serde_json::from_value::<Maintenance>(maintenance.clone()) else { return false };
+    let health = assess(&HealthInput {
+        facts: &Facts::default(),
+        lease: &Observation::NotQueried,
+        maintenances: &[maintenance],
+        reports: &[],
+        errors: &[],
+        settings: &Settings::default(),
+        now,
+    });
+    health.problems.iter().flat_map(|problem| &problem.details).any(|detail| detail.contains(name))
+}
+
+/// The eviction of a pod that was working.
+struct Loss<'a> {
+    workload: Workload<'a>,
+    step: u64,
+    /// The Ready pods with which the workload is back.
+    ready: i64,
+}
+
+/// What a run has done to its workloads.
+struct Run<'a> {
+    pods: &'a Availability<'a>,
+    first_step: u64,
+    started: Timestamp,
+    /// When the run left Cordoning, which starts its measurement.
+    cordoned: Option<Timestamp>,
+    ended: Option<Timestamp>,
+    terms: BTreeSet<i64>,
+    losses: Vec<Loss<'a>>,
+    evicted: BTreeSet<Workload<'a>>,
+    /// The workloads with a pod on the node at its action or reboot. Such a pod appears Ready while it is down.
+    stayed: Option<BTreeSet<Workload<'a>>>,
+}
+
+impl<'a> Run<'a> {
+    const fn new(pods: &'a Availability<'a>, step: &Step) -> Self {
+        Self {
+            pods,
+            first_step: step.number,
+            started: step.at,
+            cordoned: None,
+            ended: None,
+            terms: BTreeSet::new(),
+            losses: Vec::new(),
+            evicted: BTreeSet::new(),
+            stayed: None,
+        }
+    }
+
+    fn record_status(&mut self, objects: &Objects, maintenance: &Value, step: &Step) {
+        self.terms.extend(maintenance["status"]["term"].as_i64());
+        let phase = views::phase(maintenance);
+        if phase != "Cordoning" {
+            self.cordoned.get_or_insert(step.at);
+        }
+        if self.stayed.is_none() && matches!(phase, "Returning" | "Verifying") {
+            let here = views::all(objects, "", "pods").filter(|(_, pod)| node_of(pod) == node_of(maintenance));
+            self.stayed = Some(here.filter_map(|(_, pod)| self.pods.workload_of(pod)).collect());
+        }
+    }
+
+    fn record_eviction(&mut self, rules: &Rules, pod: &Value, step: &Step) {
+        let Some(workload) = self.pods.workload_of(pod).filter(|_| !object::is_deleting(pod)) else { return };
+        self.evicted.insert(workload);
+        let since = object::condition(pod, "Ready").and_then(|ready| object::time(ready, "/lastTransitionTime"));
+        let was_working = if is_serving(pod) {
+            since < Some(self.started.max(step.sent - LIST_AGE))
+        } else {
+            since >= Some(self.started)
+        };
+        if was_working {
+            let before = self.pods.ready(workload, self.first_step).min(self.pods.ready(workload, step.number - 1));
+            // Another run may have taken the other pods.
+            let ready = if rules.max_unavailable > 1 { 1 } else { before.max(1) };
+            self.losses.push(Loss { workload, step: step.number, ready });
+        }
+    }
+
+    /// The workloads that have not been back since an eviction.
+    fn missing(&mut self, objects: &Objects, step: &Step) -> BTreeSet<String> {
+        self.losses.retain(|loss| {
+            self.pods.most_ready(loss.workload, loss.step, step.number) < loss.ready.min(loss.workload.desired(objects))
+        });
+        self.losses.iter().map(|loss| loss.workload.to_string()).collect()
+    }
+
+    /// The figures of a complete measurement that the pods contradict.
+    fn false_downtime(&self, maintenance: &Value, step: &Step) -> Vec<String> {
+        let stored = maintenance.at("/status/downtime").cloned();
+        let downtime: DowntimeStatus =
+            stored.and_then(|stored| serde_json::from_value(stored).ok()).unwrap_or_default();
+        if !downtime.complete || downtime.workloads_left_out > 0 {
+            return Vec::new();
+        }
+        let stayed = self.stayed.clone().unwrap_or_default();
+        let seconds = |outages: &[SignedDuration]| outages.iter().sum::<SignedDuration>().as_secs();
+        let compare = |workload: &Workload<'a>| {
+            let listed =
+                downtime.affected().find(|one| one.name == workload.name && one.namespace == workload.namespace);
+            let (least, most) = listed.map_or((0, 0), |one| (one.seconds, one.seconds + one.unknown_seconds));
+            let all = self.pods.outages(*workload, self.started, step.at);
+            let seen = self.pods.outages(*workload, self.cordoned?, step.sent - LIST_AGE);
+            let error = ROUNDING * i64::try_from(all.len() + self.terms.len()).ok()?;
+            let is_too_low = seconds(&seen) > most + if listed.is_some() { error } else { 1 };
+            let is_too_high = least > seconds(&all) + error && !stayed.contains(workload);
+            (is_too_low || is_too_high)
+                .then(|| format!("reports {least}s to {most}s for {workload}, which was down for {}s", seconds(&all)))
+        };
+        self.evicted.union(&stayed).filter_map(compare).collect()
+    }
+}

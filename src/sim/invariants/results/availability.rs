@@ -1,0 +1,118 @@
+//! The Ready pods of each Deployment and StatefulSet over a history.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use jiff::{SignedDuration, Timestamp};
+use serde_json::Value;
+
+use crate::apiserver::object::At as _;
+use crate::apiserver::{ObjectKey, object};
+use crate::invariants::recovery::is_serving;
+use crate::invariants::views::{all, changes};
+use crate::invariants::{History, Objects};
+
+/// A Deployment or a StatefulSet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Workload<'a> {
+    pub name: &'a str,
+    pub namespace: &'a str,
+    resource: &'static str,
+}
+
+impl<'a> Workload<'a> {
+    fn of(pod: &'a Value) -> Option<Self> {
+        let owner = pod.at("/metadata/ownerReferences/0")?;
+        let name = object::text(owner, "/name");
+        let (resource, name) = match object::text(owner, "/kind") {
+            "ReplicaSet" => ("deployments", name.rsplit_once('-')?.0),
+            "StatefulSet" => ("statefulsets", name),
+            _ => return None,
+        };
+        Some(Self { name, namespace: object::namespace(pod), resource })
+    }
+
+    /// The desired pods: none if the workload was deleted.
+    pub fn desired(&self, objects: &Objects) -> i64 {
+        let found = objects.get(&ObjectKey::new("apps", self.resource, self.namespace, self.name));
+        found
+            .filter(|found| !object::is_deleting(found))
+            .map_or(0, |found| found["spec"]["replicas"].as_i64().unwrap_or(1))
+    }
+}
+
+impl fmt::Display for Workload<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.namespace, self.name)
+    }
+}
+
+/// The number of Ready pods from one step on.
+struct Level {
+    step: u64,
+    at: Timestamp,
+    ready: i64,
+}
+
+#[derive(Default)]
+pub(super) struct Availability<'a> {
+    /// By UID, for the pods that were ever Ready. A released pod keeps its workload.
+    owners: BTreeMap<&'a str, Workload<'a>>,
+    levels: BTreeMap<Workload<'a>, Vec<Level>>,
+}
+
+impl<'a> Availability<'a> {
+    pub fn of(history: &'a History) -> Self {
+        let mut found = Self::default();
+        for (_, pod) in all(&history.initial, "", "pods").filter(|(_, pod)| is_serving(pod)) {
+            found.add(pod, 1, 0, Timestamp::MIN);
+        }
+        for step in &history.steps {
+            for change in changes(step, "", "pods") {
+                match [&change.before, &change.after].map(|pod| pod.as_deref().filter(|pod| is_serving(pod))) {
+                    [Some(pod), None] => found.add(pod, -1, step.number, step.at),
+                    [None, Some(pod)] => found.add(pod, 1, step.number, step.at),
+                    _ => {}
+                }
+            }
+        }
+        found
+    }
+
+    fn add(&mut self, pod: &'a Value, pods: i64, step: u64, at: Timestamp) {
+        let Some(workload) = self.workload_of(pod).or_else(|| Workload::of(pod)) else { return };
+        self.owners.insert(object::uid(pod), workload);
+        let levels = self.levels.entry(workload).or_default();
+        levels.push(Level { step, at, ready: levels.last().map_or(0, |level| level.ready) + pods });
+    }
+
+    /// The workload of a pod that was ever Ready.
+    pub fn workload_of(&self, pod: &Value) -> Option<Workload<'a>> {
+        self.owners.get(object::uid(pod)).copied()
+    }
+
+    fn levels(&self, workload: Workload<'a>) -> &[Level] {
+        self.levels.get(&workload).map_or(&[], Vec::as_slice)
+    }
+
+    /// The Ready pods after a step.
+    pub fn ready(&self, workload: Workload<'a>, step: u64) -> i64 {
+        self.levels(workload).iter().rfind(|level| level.step <= step).map_or(0, |level| level.ready)
+    }
+
+    /// The most Ready pods after any step from `first` to `last`.
+    pub fn most_ready(&self, workload: Workload<'a>, first: u64, last: u64) -> i64 {
+        let later = self.levels(workload).iter().filter(|level| first < level.step && level.step <= last);
+        later.map(|level| level.ready).fold(self.ready(workload, first), i64::max)
+    }
+
+    /// The length of each period without a Ready pod between two times.
+    pub fn outages(&self, workload: Workload<'a>, from: Timestamp, until: Timestamp) -> Vec<SignedDuration> {
+        let levels = self.levels(workload);
+        let starts = std::iter::once((from, 0)).chain(levels.iter().map(|level| (level.at, level.ready)));
+        let ends = levels.iter().map(|level| level.at).chain([until]);
+        let down = starts.zip(ends).filter(|((_, ready), _)| *ready == 0);
+        let lengths = down.map(|((start, _), end)| end.min(until).duration_since(start.max(from)));
+        lengths.filter(SignedDuration::is_positive).collect()
+    }
+}

@@ -1,0 +1,80 @@
+//! Histories that `result-is-true` accepts and rejects.
+
+use serde_json::{Value, json};
+
+use crate::apiserver::ObjectKey;
+use crate::invariants::testing::{HistoryBuilder, Row};
+
+const NAMED: &str = "StatefulSet default/db has not recovered";
+
+fn pod(name: &str, node: &str, ready: &str) -> Value {
+    json!({"apiVersion": "v1", "kind": "Pod", "spec": {"nodeName": node},
+        "metadata": {"name": name, "namespace": "default",
+            "ownerReferences": [{"kind": "StatefulSet", "name": "db", "uid": "db", "controller": true}]},
+        "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": ready}]}})
+}
+
+/// Evicts the only pod of a StatefulSet, and waits for a minute.
+fn evict(history: &mut HistoryBuilder, ready: &str) {
+    let set = json!({"apiVersion": "apps/v1", "kind": "StatefulSet",
+        "metadata": {"name": "db", "namespace": "default"}, "spec": {"replicas": 1}});
+    history.seed("world", vec![set, pod("db-0", "n1", ready)]);
+    history
+        .spec("n1", |spec| *spec = json!({"nodeName": "n1", "scope": "reboot", "action": "pod", "trigger": "manual"}));
+    history.start("n1");
+    history.record("n1", |status| status["phase"] = json!("Draining"));
+    history.evict("db-0", None);
+    history.wait(60);
+}
+
+/// Ends the run with these texts in its result, its notification and its list of workloads.
+fn end(history: &mut HistoryBuilder, [result, notification, listed]: [&str; 3]) {
+    let entry = json!({"id": "a", "kind": "backed-out", "severity": "warning", "createdAt": "", "text": notification});
+    history.record("n1", |status| {
+        *status = json!({"phase": "Cancelled", "message": result, "outbox": [entry], "unrecovered": [{"message": listed}]});
+    });
+}
+
+fn leave_down(history: &mut HistoryBuilder, texts: [&str; 3]) {
+    evict(history, "True");
+    end(history, texts);
+}
+
+fn report(history: &mut HistoryBuilder, seconds: i64, unknown: i64) {
+    evict(history, "True");
+    history.seed("world", vec![pod("db-1", "n2", "True")]);
+    history.wait(30);
+    let workload = json!({"namespace": "default", "name": "db", "seconds": seconds, "unknownSeconds": unknown});
+    history.record("n1", |status| {
+        *status = json!({"phase": "Succeeded", "downtime": {"complete": true, "workloads": [workload]}});
+    });
+}
+
+pub const RESULT_IS_TRUE: &[Row] = &[
+    ("named everywhere", false, |history| leave_down(history, [NAMED; 3])),
+    ("not in the result", true, |history| leave_down(history, ["", NAMED, NAMED])),
+    ("not in the notification", true, |history| leave_down(history, [NAMED, "", NAMED])),
+    ("not in the health verdict", true, |history| leave_down(history, [NAMED, NAMED, ""])),
+    ("forgotten later", true, |history| {
+        leave_down(history, [NAMED; 3]);
+        end(history, [NAMED, NAMED, ""]);
+    }),
+    ("the next node starts", true, |history| {
+        leave_down(history, [NAMED; 3]);
+        history.start("n2");
+    }),
+    ("deleted before the next node starts", false, |history| {
+        leave_down(history, [NAMED; 3]);
+        history.remove("outside", &ObjectKey::new("apps", "statefulsets", "default", "db"));
+        history.start("n2");
+    }),
+    ("broken before", false, |history| {
+        evict(history, "False");
+        end(history, [""; 3]);
+    }),
+    ("the right time", false, |history| report(history, 61, 0)),
+    ("an unknown time", false, |history| report(history, 0, 90)),
+    ("no time", true, |history| report(history, 0, 0)),
+    ("too little time", true, |history| report(history, 40, 10)),
+    ("too much time", true, |history| report(history, 70, 0)),
+];
