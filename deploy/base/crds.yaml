@@ -1932,6 +1932,37 @@ spec:
                   - phase
                   type: object
                 type: array
+              unrecovered:
+                description: >-
+                  The workloads that a finished run has left down. No run starts until each is
+                  back, or `resume` accepts them.
+                items:
+                  description: >-
+                    A problem at the end of a run that did not exist at its start, or has become
+                    worse.
+                  properties:
+                    gate:
+                      default: ""
+                      description: ID of the gate that found it.
+                      type: string
+                    message:
+                      default: ""
+                      description: A human-readable description.
+                      type: string
+                    needs:
+                      default: ""
+                      description: What is needed to resolve it.
+                      type: string
+                    object:
+                      default: ""
+                      description: The object, as `Kind namespace/name`.
+                      type: string
+                    reason:
+                      default: ""
+                      description: The PascalCase reason.
+                      type: string
+                  type: object
+                type: array
               waited:
                 description: What kept a pending unattended request from starting in the latest window.
                 nullable: true
@@ -1987,8 +2018,8 @@ spec:
                 type: object
               workloads:
                 description: >-
-                  The workloads that had a Ready pod on the node when it was cordoned. Each must
-                  recover.
+                  The workloads that had a pod on the node when it was cordoned or drained. Each
+                  must recover.
                 items:
                   description: A controller and its Ready pods before the drain.
                   properties:
@@ -2001,10 +2032,21 @@ spec:
                     namespace:
                       description: The controller's namespace.
                       type: string
-                    ready:
-                      description: The number of Ready pods across all nodes.
+                    onNode:
+                      description: The number of its pods on the node at the cordon, if known.
                       format: int64
                       type: integer
+                    ready:
+                      description: >-
+                        The number of Ready pods across all nodes, including those on the node that
+                        were only briefly unready.
+                      format: int64
+                      type: integer
+                    unready:
+                      description: The UIDs of the pods that `ready` does not count. The list can be truncated.
+                      items:
+                        type: string
+                      type: array
                   required:
                   - kind
                   - name

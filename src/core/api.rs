@@ -30,7 +30,7 @@ pub use finding::{Evidence, Finding, FindingPart, Status};
 pub use gate::names;
 pub use gate::{Moment, Policy, Strategy, Trigger, UnknownName};
 pub use lenient::Lenient;
-pub use next_step::{NextStep, approve_command, next_steps};
+pub use next_step::{NextStep, accept_command, approve_command, next_steps};
 pub use owner::{
     Document, Halt, Hold, LastQuery, Owner, QueryOrigin, Unhalt, UnreadableDocument, VerifiedBoot, is_expired,
 };

@@ -164,6 +164,8 @@ pub struct RunContext {
     pub term: i64,
     /// The action that takes the node down. `None` if the Maintenance has an invalid action.
     pub action: Option<Action>,
+    /// When the run started.
+    pub started_at: Option<Timestamp>,
     /// The boot ID before the reboot.
     pub boot_id_before: Option<String>,
     /// IP addresses that the node had at the start.

@@ -53,7 +53,7 @@ crate::api::names! {
         Unknown = "unknown",
         /// maint cannot do its work.
         Broken = "broken",
-        /// A run is held or has failed.
+        /// A run is held, has failed or has left a workload down.
         Attention = "attention",
     }
 }

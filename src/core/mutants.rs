@@ -100,6 +100,9 @@ mutants! {
     ForgetsHeldNodes, "forgets-held-nodes", "a run that fails verification ends, and the next node starts";
     UncordonsUnderHalt, "uncordons-under-halt", "the uncordon does not wait for unhalt";
     IgnoresHalt, "ignores-halt", "a halt is ignored before commit";
+    // Workloads.
+    CountsOnlyAtCordon, "counts-only-at-cordon", "a pod that was unready at the cordon need not come back";
+    ForgetsWorkloads, "forgets-workloads", "a rollback forgets the workloads that its drain took down";
     // Hooks.
     SkipsPreHooks, "skips-pre-hooks", "the drain does not wait for the pre-hooks";
     SkipsPostHooks, "skips-post-hooks", "a rollback runs no post-hook";

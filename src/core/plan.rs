@@ -92,6 +92,7 @@ mod transitions;
 mod verify;
 mod waited;
 mod waits;
+mod workloads;
 
 use jiff::Timestamp;
 
@@ -126,9 +127,10 @@ use run::{Run, Target};
 /// commit.
 pub const FINALIZER: &str = "maint.dev/in-flight";
 
-/// Whether a run has finished and is cleaned up.
+/// Whether a run has finished, is cleaned up and waits for no workload.
 pub fn is_complete(maintenance: &Maintenance) -> bool {
     maintenance.phase().is_terminal()
+        && maintenance.unrecovered().is_empty()
         && !maintenance.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == FINALIZER)
 }
 
@@ -238,6 +240,7 @@ pub fn step_with_forecast(input: &StepInput<'_>, expected: Option<&ExpectedRun>)
     if let Target::Found(node) = run.target() {
         run.keep_lock(node);
     }
+    workloads::join(&mut run);
     canary::clean_up(&mut run);
     surge::restore(&mut run);
     hooks::delete_failed_jobs(&mut run);

@@ -8,6 +8,7 @@ mod deploy;
 mod drain;
 mod drain_claims;
 mod drain_names;
+mod drain_recovery;
 mod drain_run;
 mod drain_waits;
 mod installation;

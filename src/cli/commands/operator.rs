@@ -199,6 +199,9 @@ fn resume_effect(maintenance: &Maintenance, accept: bool) -> Result<&'static str
             Ok("accepted; maint cannot repeat an external action, so the run continues only if you reboot the node")
         }
         Phase::Held => Ok("accepted; the node is verified again, and the run continues if it passes"),
+        _ if accept && !maintenance.unrecovered().is_empty() => {
+            Ok("accepted; other nodes no longer wait for the workloads that the run left down, and this is recorded")
+        }
         phase if phase.is_terminal() => Err(format!("the run has finished: {phase}")),
         phase => Err(format!("the run is {phase}: only a Held run can be resumed")),
     }

@@ -29,6 +29,13 @@ impl NextStep {
         Self { advice: advice.into(), command: command.into(), required: true }
     }
 
+    /// The step for the workloads that the run `name` has left down.
+    pub fn for_unrecovered(name: &str) -> Self {
+        let advice = "No other node starts until the workloads are back. Repair, scale down or delete them, or accept \
+            their state";
+        Self::required(advice, accept_command(name))
+    }
+
     /// A step that the user may take.
     pub fn optional(advice: impl Into<String>, command: impl Into<String>) -> Self {
         Self { required: false, ..Self::required(advice, command) }
@@ -65,6 +72,11 @@ pub fn next_steps(name: &str, spec: &MaintenanceSpec, status: &MaintenanceStatus
         Phase::Succeeded | Phase::Failed | Phase::Cancelled => {
             let mut steps = run.finished();
             steps.extend(status.regressions.first().map(Regression::next_step));
+            if !status.unrecovered.is_empty() {
+                // A retry would be blocked, but an uncordon may be all that the pods need.
+                let position = if status.phase == Phase::Succeeded { steps.len() } else { 0 };
+                steps.insert(position, NextStep::for_unrecovered(name));
+            }
             steps.sort_by_key(|step| !step.required);
             steps
         }
@@ -81,6 +93,11 @@ pub fn approve_command(nodes: &[String]) -> String {
         [only] => format!("maint approve {}", quoted(only)),
         _ => "maint approve --all".to_owned(),
     }
+}
+
+/// The command that accepts the workloads that the run `name` has left down.
+pub fn accept_command(name: &str) -> String {
+    format!("maint resume {} --accept", quoted(name))
 }
 
 fn explain(name: impl fmt::Display) -> String {

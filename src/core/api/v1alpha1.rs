@@ -61,6 +61,11 @@ impl Maintenance {
         self.metadata.creation_timestamp.as_ref().map(|time| time.0)
     }
 
+    /// The workloads that the finished run has left down, and that are neither back nor accepted.
+    pub fn unrecovered(&self) -> &[Regression] {
+        self.status.as_ref().map_or(&[], |status| &status.unrecovered)
+    }
+
     /// The phase. Without a status it is Pending. A phase that this version does not know counts as Held.
     pub fn phase(&self) -> Phase {
         self.status.as_ref().map_or(Phase::Pending, |status| status.phase.effective())
@@ -280,9 +285,12 @@ pub struct MaintenanceStatus {
     /// The pods that the drain releases from their ReplicaSets, until each is evicted or restored.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub surges: Vec<SurgeStatus>,
-    /// The workloads that had a Ready pod on the node when it was cordoned. Each must recover.
+    /// The workloads that had a pod on the node when it was cordoned or drained. Each must recover.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub workloads: Vec<WorkloadStatus>,
+    /// The workloads that a finished run has left down. No run starts until each is back, or `resume` accepts them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unrecovered: Vec<Regression>,
     /// Details of a failed action or preflight check.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub action_failure: Option<ActionFailure>,
@@ -416,8 +424,27 @@ pub struct WorkloadStatus {
     pub namespace: String,
     /// The controller's name.
     pub name: String,
-    /// The number of Ready pods across all nodes.
+    /// The number of Ready pods across all nodes, including those on the node that were only briefly unready.
     pub ready: i64,
+    /// The number of its pods on the node at the cordon, if known.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub on_node: i64,
+    /// The UIDs of the pods that `ready` does not count. The list can be truncated.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unready: Vec<String>,
+}
+
+impl WorkloadStatus {
+    /// Namespace, kind and name.
+    pub fn key(&self) -> (&str, &str, &str) {
+        (&self.namespace, &self.kind, &self.name)
+    }
+}
+
+impl std::fmt::Display for WorkloadStatus {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} {}/{}", self.kind, self.namespace, self.name)
+    }
 }
 
 /// The intent to perform the irreversible action.

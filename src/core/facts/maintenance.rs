@@ -61,6 +61,8 @@ pub struct Maintenance {
     pub waits_since: Vec<((String, String, String), Timestamp)>,
     /// The namespaces of `status.workloads`.
     pub workload_namespaces: BTreeSet<String>,
+    /// The object and the message of each entry in `status.unrecovered`.
+    pub unrecovered: Vec<(String, String)>,
     /// The number of pods in `status.surges`.
     pub surges: usize,
 }
@@ -81,6 +83,12 @@ fn blocker(finding: &Fields<'_>) -> Option<String> {
 /// Reads `node.members` of a status.
 fn members(status: &Fields<'_>) -> Result<BTreeMap<String, i64>, Malformed> {
     status.optional_object("node")?.map_or(Ok(BTreeMap::new()), |node| node.integer_map("members"))
+}
+
+/// Reads `unrecovered` of a status.
+fn unrecovered(status: &Fields<'_>) -> Result<Vec<(String, String)>, Malformed> {
+    let read = |entry: &Fields<'_>| Ok((entry.str("object")?.to_owned(), entry.str("message")?.to_owned()));
+    status.objects("unrecovered")?.iter().map(read).collect()
 }
 
 /// Reads the start of a run from its timeline. An invalid one is skipped, because it only supplies an estimate.
@@ -174,6 +182,7 @@ impl Source for Maintenance {
                 .iter()
                 .map(|workload| workload.str("namespace").map(str::to_owned))
                 .collect::<Result<_, _>>()?,
+            unrecovered: status.as_ref().map_or(Ok(Vec::new()), unrecovered)?,
             surges: unfinished.and_then(|status| status.objects("surges").ok()).map_or(0, |pods| pods.len()),
             phase: phase.unwrap_or("Pending").into(),
             occurrence: occurrence.map(str::to_owned),

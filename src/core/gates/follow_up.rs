@@ -113,8 +113,11 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         SourceId::WorkloadPods => {
             let on_target =
                 pods().filter(|pod| crate::gates::recovery::is_replaced(pod)).map(|pod| &pod.metadata.namespace);
-            let recorded =
-                facts.maintenances.valid().filter(|run| run.in_flight()).flat_map(|run| &run.workload_namespaces);
+            let recorded = facts
+                .maintenances
+                .valid()
+                .filter(|run| run.in_flight() || !run.unrecovered.is_empty())
+                .flat_map(|run| &run.workload_namespaces);
             on_target.chain(recorded).map(|namespace| (namespace.clone(), String::new())).collect()
         }
         _ => BTreeSet::new(),

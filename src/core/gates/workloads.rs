@@ -1,7 +1,8 @@
 //! Gate `workloads`: the drain loses no pod, leaves no pod behind, and the workloads recover. Verify and settle apply
-//! to all scopes. Start and handover apply only to strategy drain, except for the first two checks.
+//! to all scopes. Start and handover apply only to strategy drain, except for the first three checks.
 //!
 //! Checks:
+//! - Start: no finished run has left a workload down.
 //! - Start: a pod that is evicted or goes down with the node blocks if its claim, volume, controller or namespace is
 //!   being deleted.
 //! - Handover: so does a pod that goes down with the node, if its claim is being deleted.
@@ -40,6 +41,7 @@
 //! `PodSecurityViolated.md`, `VolumeServerOnTarget.md`
 
 mod capacity;
+mod earlier_runs;
 mod impact;
 mod left_running;
 mod members;
@@ -79,6 +81,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::ReplicaSets,
         SourceId::Jobs,
         SourceId::Namespaces,
+        SourceId::Maintenances,
     ],
     reasons: &[
         Reason::PodWithoutController,
@@ -137,6 +140,7 @@ const BEFORE_ACTION: &[SourceId] = &[
     SourceId::ReplicaSets,
     SourceId::Jobs,
     SourceId::Namespaces,
+    SourceId::Maintenances,
 ];
 
 /// Maximum number of DaemonSets recorded at the start.
@@ -144,6 +148,9 @@ pub const MAX_DAEMON_SETS: usize = 100;
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Workloads, input);
+    if input.moment == Moment::Start {
+        earlier_runs::check(&mut draft, input);
+    }
     match (input.moment, input.strategy) {
         (Moment::Verify, _) => return check_daemon_sets(draft, input),
         (Moment::Settle, _) => {

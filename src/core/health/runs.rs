@@ -22,6 +22,7 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     }
     let mut problems: Vec<Problem> = input.maintenances.iter().filter_map(unfinished).collect();
     problems.extend(by_node.values().filter_map(|maintenances| failed(input, maintenances)));
+    problems.extend(input.maintenances.iter().filter_map(unrecovered));
     problems.extend(overdue(input));
     problems
 }
@@ -63,6 +64,17 @@ fn unfinished(maintenance: &Maintenance) -> Option<Problem> {
         }
         _ => None,
     }
+}
+
+/// The workloads that a finished run has left down.
+fn unrecovered(maintenance: &Maintenance) -> Option<Problem> {
+    let workloads = Some(maintenance.unrecovered()).filter(|workloads| !workloads.is_empty())?;
+    let names = list(workloads.iter().map(|workload| &workload.object), MAX_NAMES);
+    let summary = format!("NOT RECOVERED since the run of {}: {names}", maintenance.spec.node_name);
+    let next = NextStep::for_unrecovered(maintenance.name());
+    let problem = Problem::new(ProblemKind::RunLeftProblem, Level::Attention, summary, next);
+    let details = workloads.iter().map(|workload| workload.message.clone()).collect();
+    Some(Problem { details, ..problem }.since(entered(maintenance)))
 }
 
 /// The failure of a node's latest run, while it counts.

@@ -52,6 +52,8 @@ enum Series<'a> {
     Closing(&'a str, &'a str),
     /// The runs that may have caused the current boot.
     Reboots(&'a str),
+    /// The runs that have left a workload down.
+    Unrecovered,
     /// What the circuit breaker counts.
     Failures,
     /// What clears the circuit breaker's count.
@@ -104,12 +106,13 @@ impl FinishedRuns {
     }
 
     /// The latest runs of the last day that did not simply succeed. They block, so a user may delete them, and kured's
-    /// queries are recorded in them.
+    /// queries are recorded in them. Also the runs that wait for a workload.
     pub fn may_change(&self, now: Timestamp) -> impl Iterator<Item = &str> {
         let blocks = |run: &&Maintenance| run.phase != Phase::Succeeded || run.held_at.is_some();
         let mut runs: Vec<&Maintenance> =
             self.runs().filter(blocks).filter(|run| run.ended() > Some(after(now, -DAY))).collect();
         runs.sort_by_key(|run| run.ended());
+        runs.extend(self.runs().filter(|run| !run.unrecovered.is_empty()));
         runs.into_iter().rev().take(MAX_CHANGING).map(|run| run.metadata.name.as_str())
     }
 
@@ -153,6 +156,7 @@ impl FinishedRuns {
             (true, (ended_series("", run), 1, ended)),
             (run.is_unattended_run(), (Series::Unattended(""), many, ended)),
             (run.is_typical(), (Series::Durations("", &run.scope), ESTIMATE_RUNS, ended)),
+            (!run.unrecovered.is_empty(), (Series::Unrecovered, many, ended)),
             (failed_at.is_some(), (Series::Failures, OF_CLUSTER, newest(failed_at))),
             (breaker::is_success(run), (Series::Successes, many, ended)),
             (self.has_retention, (Series::Oldest(node.unwrap_or_default()), expiring, oldest(run.ended()))),
@@ -197,7 +201,7 @@ pub fn shown_runs(facts: &Facts, now: Timestamp) -> BTreeSet<&str> {
     let (mut shown, mut first_requests) = (Vec::new(), BTreeMap::new());
     let mut latest: BTreeMap<&str, &Maintenance> = BTreeMap::new();
     for (position, run) in finished.into_iter().enumerate() {
-        if position < NEWEST || run.ended() > Some(after(now, -SHOWN_SECONDS)) {
+        if position < NEWEST || !run.unrecovered.is_empty() || run.ended() > Some(after(now, -SHOWN_SECONDS)) {
             shown.push(run);
         }
         if !run.request.boot_id.is_empty() && waiting.contains(&(&run.node_name, &run.request.boot_id)) {

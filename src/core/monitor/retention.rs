@@ -37,7 +37,8 @@ pub fn expired_runs<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -
             && (run.step_started >= last_success.get(node).copied().flatten() || repeats.depends_on(run))
     };
     let finished = facts.maintenances.valid().filter(|run| run.phase.get().is_ok_and(Phase::is_terminal));
-    let expired = finished.filter(|run| is_expired(run.step_started, settings, now) && !is_needed(run));
+    let expired = finished
+        .filter(|run| is_expired(run.step_started, settings, now) && !is_needed(run) && run.unrecovered.is_empty());
     expired.filter(|run| run.metadata.deletion_timestamp.is_none()).take(MAX_PER_POLL).collect()
 }
 

@@ -75,6 +75,9 @@ fn end(run: &mut Run<'_>, node: Option<&Node>) {
     if hooks::must_revert(run, node) {
         return hooks::revert(run, node);
     }
+    if super::workloads::waits(run) {
+        return;
+    }
     // A rollback never ends as Succeeded, whatever the status contains.
     let ends_as = if run.status.ends_as == Phase::Cancelled { Phase::Cancelled } else { Phase::Failed };
     let (outcome, why) = (run.status.outcome.clone(), rollback_cause(run));

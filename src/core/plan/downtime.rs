@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::run::Run;
-use crate::api::v1alpha1::{DowntimeStatus, Maintenance, MaintenanceStatus, WorkloadDowntime};
+use crate::api::v1alpha1::{DowntimeStatus, Maintenance, MaintenanceStatus, WorkloadDowntime, WorkloadStatus};
 use crate::api::{Phase, SourceId, Time};
 use crate::config::Settings;
 use crate::drain::{EvictionHistory, EvictionResponse, workload_of};
@@ -81,11 +81,13 @@ impl DowntimeTracker {
         // Until the status has this term, the previous leader can still add to it.
         let Some((status, stored)) = measured(maintenance).filter(|(status, _)| status.term == term) else { return };
         self.left_out = stored.workloads_left_out;
-        let accounts = self.accounts.get_or_insert_with(|| {
-            let resume =
-                |one: &WorkloadDowntime| (key(&one.namespace, &one.kind, &one.name), Account::resume(one, now));
-            stored.workloads.iter().map(resume).collect()
-        });
+        let accounts = self.accounts.get_or_insert_default();
+        for one in &stored.workloads {
+            accounts.entry(key(&one.namespace, &one.kind, &one.name)).or_insert_with(|| {
+                self.owners = None;
+                Account::resume(one, now)
+            });
+        }
         if facts.replica_sets.known().is_some() {
             let owned = facts.replica_sets.valid().filter_map(|set| {
                 let (owner, namespace) = (set.controller.as_ref()?, &set.metadata.namespace);
@@ -198,6 +200,18 @@ impl Run<'_> {
     /// Starts the measurement, once the run's workloads are stored.
     pub(super) fn start_downtime(&mut self) {
         self.status.downtime = Some(initial(&self.status, self.input.facts, self.node_name(), self.input.now));
+    }
+
+    /// Adds a workload that joins the run later.
+    pub(super) fn measure_downtime(&mut self, workload: &WorkloadStatus) {
+        let Some(downtime) = &mut self.status.downtime else { return };
+        if downtime.workloads.len() < MAX_MEASURED {
+            let zero =
+                WorkloadDowntime { counted_until: Some(Time::from(self.input.now)), ..WorkloadDowntime::default() };
+            downtime.workloads.push(named(&key(&workload.namespace, &workload.kind, &workload.name), zero));
+        } else {
+            downtime.workloads_left_out = downtime.workloads_left_out.saturating_add(1);
+        }
     }
 
     /// Stores the figures while the run is in flight.

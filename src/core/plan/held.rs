@@ -139,7 +139,7 @@ pub(super) fn accept_cancel(run: &mut Run<'_>, node: &Node, by: &Author) {
     // Check the field only. A controller updates the taint later.
     let cordon = if node.unschedulable { "; the node stays cordoned" } else { "" };
     let why = format!("{by} cancelled the run and accepted the node without verification{cordon}");
-    if hooks::must_revert(run, Some(node)) {
+    if hooks::must_revert(run, Some(node)) || !super::workloads::awaited(run).is_empty() {
         return run.back_out(Outcome::AcceptedUnproven, Phase::Cancelled, why);
     }
     run.end(Phase::Cancelled, Outcome::AcceptedUnproven.as_str(), why);

@@ -196,7 +196,7 @@ impl Run<'_> {
             && matches!(self.target(), Target::Found(node) if node.unschedulable);
         ended.content.needs_action |= is_left_cordoned;
         ended = match self.next_step() {
-            _ if is_explained => ended,
+            _ if is_explained && self.status.unrecovered.is_empty() => ended,
             Some(step) => ended.next_step(step),
             None if ended.severity == Severity::Info => ended,
             None => ended.command(self.show_command()),

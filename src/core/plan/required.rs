@@ -161,9 +161,11 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
     }
     let checks_recovery = maintenance.status.as_ref().is_some_and(|status| {
         let stays_cordoned = status.node.as_ref().is_some_and(|node| node.was_unschedulable);
-        let is_due = phase == Phase::Settling
+        let is_due = matches!(phase, Phase::Settling | Phase::BackingOut)
+            || (phase == Phase::Held && maintenance.spec.cancel.is_some())
+            || !status.unrecovered.is_empty()
             || unsettled
-            || (stays_cordoned && matches!(phase, Phase::Verifying | Phase::Held));
+            || (stays_cordoned && matches!(phase, Phase::Verifying | Phase::Uncordoning | Phase::Held));
         is_due && !status.workloads.is_empty()
     });
     if phase == Phase::Cordoning || checks_recovery {

@@ -273,6 +273,7 @@ impl<'a> Run<'a> {
             maintenance_uid: self.uid().to_owned(),
             term: self.input.term,
             action: self.action().ok(),
+            started_at: crate::notification::started_at(&self.status),
             boot_id_before: self.status.node.as_ref().map(|node| node.boot_id_before.clone()),
             addresses_before: self.status.node.as_ref().map(|node| node.addresses_before.clone()).unwrap_or_default(),
             devices_before: self.status.node.as_ref().map(|node| node.devices_before.clone()).unwrap_or_default(),

@@ -3,7 +3,7 @@
 use super::Effect;
 use super::persist::maintenance_of;
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run, Target};
-use super::{canary, lock, preflight, regressions, sentinel};
+use super::{canary, lock, preflight, regressions, sentinel, workloads};
 use crate::api::v1alpha1::{FindingStatus, TimelineEntry};
 use crate::api::{Evidence, Finding, Outcome, Phase, Status, Time, Trigger, after};
 use crate::config::Severity;
@@ -179,10 +179,12 @@ impl Run<'_> {
     pub(super) fn end(&mut self, phase: Phase, outcome: &str, why: impl Into<String>) {
         let why = why.into();
         self.end_downtime();
+        let unrecovered = workloads::conclude(self);
         let new_problems = regressions::maintenance(self);
         let findings = std::mem::take(&mut self.status.findings);
         outcome.clone_into(&mut self.status.outcome);
         self.enter(phase, why.as_str());
+        self.status.message.push_str(&unrecovered);
         self.status.message.push_str(&new_problems);
         self.status.findings = findings;
         self.notify_ended(phase, &why);
@@ -190,9 +192,10 @@ impl Run<'_> {
 
     /// Cleans up after a finished run (action pod, sentinel, kured's lock, canary), then removes the finalizer.
     pub(super) fn finalize(&mut self) {
+        workloads::follow(self);
         if !self.has_finalizer() {
             // The finalizer is removed last, so the run either never started or is cleaned up.
-            self.done = true;
+            self.done = self.status.unrecovered.is_empty();
             return;
         }
         match self.action_pod() {
@@ -217,6 +220,10 @@ impl Run<'_> {
         self.notify_lock_released();
         if !canary::is_gone(self) || !preflight::clean_up(self) {
             return self.requeue_in(FAST_POLL_SECONDS);
+        }
+        if self.is_deleted() && !self.status.unrecovered.is_empty() {
+            // The workloads would be forgotten with the Maintenance.
+            return;
         }
         self.emit(Effect::RemoveFinalizer);
         self.requeue_in(0);

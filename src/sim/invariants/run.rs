@@ -237,7 +237,8 @@ async fn checks_evaluate_the_trace_of_a_real_client() {
     for (mistake, violations) in [
         (Mistake::Nothing, vec![]),
         (Mistake::EvictsWithoutUid, vec!["safe-evictions"]),
-        (Mistake::SkipsTheIntent, vec!["intent-before-action"]),
+        // Without a stored boot ID, the run ends at once, before its pods are back.
+        (Mistake::SkipsTheIntent, vec!["intent-before-action", "result-is-true"]),
         (Mistake::RepairsAfterTheReturn, vec!["no-repair-after-return"]),
     ] {
         let outcome = simulate(mistake, None).await;

@@ -64,6 +64,8 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::SkipsReplacement, Plain("surge"), 1),
     search(Mutant::KeepsPodsReleased, Plain("surge-halted-and-cancelled"), 1),
     search(Mutant::LeavesTheTaint, Sweep(Family::Kured), 1),
+    search(Mutant::CountsOnlyAtCordon, Plain("unready-at-cordon"), 1),
+    search(Mutant::ForgetsWorkloads, Plain("cancelled-while-down"), 1),
     // After commit.
     search(Mutant::RedTunnelPasses, Plain("held"), 1),
     search(Mutant::ToleratesLostPaths, Plain("server-loses-worker"), 1),

@@ -12,5 +12,6 @@ pub fn cases() -> Vec<Case> {
     all.extend(super::drain_waits::cases());
     all.extend(super::drain_claims::cases());
     all.extend(super::drain_names::cases());
+    all.extend(super::drain_recovery::cases());
     all
 }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::api::Time;
 use crate::text::{count, duration};
 
-/// The time without a Ready pod of the workloads that had one on the node before the drain.
+/// The time without a Ready pod of the workloads that had a pod on the node before the drain.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct DowntimeStatus {

@@ -8,13 +8,15 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
+
 use crate::api::v1alpha1::WorkloadStatus;
-use crate::api::{Evidence, GateId, Reason, SourceId};
+use crate::api::{Evidence, GateId, Policy, Reason, SourceId, after};
 use crate::drain::is_failing;
-use crate::facts::{Metadata, Node, Pod, ReplicaSet, StatefulSet};
+use crate::facts::{Facts, Metadata, Node, Pod, ReplicaSet, StatefulSet};
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::parallel::OtherRuns;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Draft, GateInput, RunContext};
 use crate::text::excerpt;
 
 /// The sources needed to record and check a run's workloads. The Maintenances supply the namespaces to list.
@@ -23,6 +25,13 @@ pub(crate) const READS: [SourceId; 4] =
 
 /// Kinds whose desired count is zero if no matching ReplicaSet or StatefulSet exists.
 const SCALED_KINDS: [&str; 3] = ["Deployment", "ReplicaSet", "StatefulSet"];
+
+/// Maximum number of a workload's unready pods on other nodes that a run stores.
+const MAX_UNREADY_ELSEWHERE: usize = 10;
+/// The kubelet forgets a container's crashes after it has run for this long.
+const CRASH_SECONDS: i64 = 600;
+/// How long a pod that has just crashed must be Ready. Without a probe, a crash loop is Ready at each start.
+const STABLE_SECONDS: i64 = 30;
 
 /// Namespace, kind and name of a controller.
 pub(crate) type Key<'a> = (&'a str, &'a str, &'a str);
@@ -52,7 +61,7 @@ impl Workload<'_> {
 }
 
 /// Whether a controller is expected to keep such a pod running. DaemonSet pods are checked separately.
-pub(in crate::gates) fn is_replaced(pod: &Pod) -> bool {
+pub(crate) fn is_replaced(pod: &Pod) -> bool {
     match pod.controller.as_ref().map(|owner| owner.kind.as_str()) {
         None | Some("DaemonSet" | "Node") => false,
         Some(kind) => SCALED_KINDS.contains(&kind) || pod.restarts_always,
@@ -64,6 +73,40 @@ fn key_of(set: &ReplicaSet) -> Key<'_> {
         Some(owner) => (&set.metadata.namespace, &owner.kind, &owner.name),
         None => (&set.metadata.namespace, "ReplicaSet", &set.metadata.name),
     }
+}
+
+/// The workload of a pod, if the facts or the pod's name show it.
+pub(crate) fn key_of_pod<'a>(pod: &'a Pod, facts: &'a Facts) -> Option<Key<'a>> {
+    let (namespace, owner) = (pod.metadata.namespace.as_str(), pod.controller.as_ref()?);
+    if owner.kind != "ReplicaSet" {
+        return Some((namespace, &owner.kind, &owner.name));
+    }
+    let set =
+        facts.replica_sets.valid().find(|set| set.metadata.namespace == namespace && set.metadata.name == owner.name);
+    set.map(key_of).or_else(|| Some((namespace, "Deployment", pod.deployment()?)))
+}
+
+fn is_live(pod: &Pod) -> bool {
+    !pod.is_terminating() && !pod.is_finished()
+}
+
+fn readiness_changed(pod: &Pod) -> Option<Timestamp> {
+    pod.conditions.iter().find(|condition| condition.kind == "Ready")?.last_transition
+}
+
+/// Whether a container has crashed shortly before this time, or since.
+fn has_crashed(pod: &Pod, at: Timestamp) -> bool {
+    pod.diagnosis.as_ref().and_then(|diagnosis| diagnosis.exit.as_ref()?.at) > Some(after(at, -CRASH_SECONDS))
+}
+
+/// Whether a pod is Ready, or was so after the run `started` and is not in a crash loop.
+pub(crate) fn is_working(pod: &Pod, started: Option<Timestamp>) -> bool {
+    let was_ready = readiness_changed(pod).zip(started).is_some_and(|(changed, started)| {
+        // The condition of a pod that was never Ready is as old as the pod's start.
+        let has_changed = pod.started.is_some_and(|first| changed > after(first, 1));
+        changed >= started && has_changed && !(pod.restarts > 1 && has_crashed(pod, changed))
+    });
+    pod.is_ready() || (is_live(pod) && was_ready)
 }
 
 /// A controller that is being deleted creates no pods.
@@ -108,10 +151,10 @@ pub(crate) fn group<'a>(
     workloads
 }
 
-/// The workloads with a Ready pod on the target, or why they could not be read.
+/// The workloads with a pod on the target, or why they could not be read.
 pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadStatus>, String> {
     let mut draft = Draft::new(GateId::Workloads, input);
-    let is_affected = |pod: &&Pod| is_replaced(pod) && pod.is_ready() && pod.node_name.as_deref() == Some(input.target);
+    let is_affected = |pod: &&Pod| is_replaced(pod) && is_live(pod) && pod.node_name.as_deref() == Some(input.target);
     let workloads = match read_built_in(&mut draft, SourceId::TargetPods, &input.facts.target_pods) {
         Some(pods) if pods.items.iter().any(is_affected) => read(&mut draft, input),
         _ => None,
@@ -122,14 +165,24 @@ pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadStatus>, Str
     let other_runs = OtherRuns::of(input);
     let is_starting =
         |pod: &Pod| !(pod.is_ready() || pod.is_terminating() || pod.is_finished() || is_failing(pod, input.now));
+    let started = input.run.and_then(|run| run.started_at);
+    let counts = |pod: &Pod| pod.is_ready() || (is_affected(&pod) && is_working(pod, started));
     let to_status = |((namespace, kind, name), workload): (Key<'_>, Workload<'_>)| {
         // The replacements of other runs' pods count as Ready. Otherwise they would later stand in for this run's.
-        let returning = workload.count(is_starting).min(other_runs.members(&format!("{kind} {namespace}/{name}")));
+        let returning = workload
+            .count(|pod| is_starting(pod) && !counts(pod))
+            .min(other_runs.members(&format!("{kind} {namespace}/{name}")));
+        let is_left_out = |pod: &&Pod| is_live(pod) && !counts(pod) && (returning == 0 || !is_starting(pod));
+        let (here, elsewhere): (Vec<&Pod>, Vec<&Pod>) =
+            workload.pods.iter().copied().filter(is_left_out).partition(is_affected);
+        let unready = here.iter().chain(elsewhere.iter().take(MAX_UNREADY_ELSEWHERE));
         WorkloadStatus {
             kind: kind.to_owned(),
             namespace: namespace.to_owned(),
             name: name.to_owned(),
-            ready: workload.count(Pod::is_ready) + returning,
+            ready: workload.count(counts) + returning,
+            on_node: workload.count(|pod| is_affected(&pod)),
+            unready: unready.map(|pod| pod.metadata.uid.clone()).collect(),
         }
     };
     Ok(workloads
@@ -181,17 +234,12 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     let Some(run) = input.run.filter(|run| !run.workloads.is_empty()) else { return };
     let Some(mut workloads) = read(draft, input) else { return };
     let other_runs = OtherRuns::of(input);
-    for WorkloadStatus { kind, namespace, name, ready: before } in &run.workloads {
-        let workload = workloads.remove(&(namespace.as_str(), kind.as_str(), name.as_str())).unwrap_or_default();
-        let desired = workload.desired.unwrap_or(if SCALED_KINDS.contains(&kind.as_str()) { 0 } else { *before });
-        let (ready, expected) = (workload.count(Pod::is_ready), desired.min(*before));
-        let object = format!("{kind} {namespace}/{name}");
-        let theirs = workload.count(|pod| is_of_other_run(input, &other_runs, pod)).min(other_runs.members(&object));
-        if ready + theirs >= expected {
-            continue;
-        }
-        let message = format!("{object} has not recovered ({ready}/{expected} Ready): {}", workload.shortfall_cause());
-        let evidence = Evidence::new(object, "Ready pods", ready.to_string(), format!(">= {expected}"));
+    for recorded in &run.workloads {
+        let workload = workloads.remove(&recorded.key()).unwrap_or_default();
+        let ready = workload.count(Pod::is_ready);
+        let Some(expected) = unmet_count(input, &other_runs, recorded, &workload, ready) else { continue };
+        let message = describe(recorded, &workload, ready, expected);
+        let evidence = Evidence::new(recorded.to_string(), "Ready pods", ready.to_string(), format!(">= {expected}"));
         // A node that was cordoned before the run stays cordoned, so a pod that needs it cannot come back.
         if run.was_unschedulable && ready + workload.count(|pod| pod.unschedulable().is_some()) >= expected {
             draft.warn(Reason::WorkloadNotRecovered, message, evidence);
@@ -199,4 +247,79 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
             draft.block(Reason::WorkloadNotRecovered, message, evidence);
         }
     }
+}
+
+/// The Ready pods that a workload must have, if `ready` are too few.
+fn unmet_count(
+    input: &GateInput<'_>,
+    other_runs: &OtherRuns<'_>,
+    recorded: &WorkloadStatus,
+    workload: &Workload<'_>,
+    ready: i64,
+) -> Option<i64> {
+    let desired =
+        workload.desired.unwrap_or(if SCALED_KINDS.contains(&recorded.kind.as_str()) { 0 } else { recorded.ready });
+    // A pod that was unready at the cordon does not stand in for an evicted one.
+    let healed = workload.count(|pod| pod.is_ready() && recorded.unready.contains(&pod.metadata.uid));
+    let expected = desired.min(recorded.ready.saturating_add(healed));
+    let theirs =
+        workload.count(|pod| is_of_other_run(input, other_runs, pod)).min(other_runs.members(&recorded.to_string()));
+    (ready + theirs < expected).then_some(expected)
+}
+
+fn describe(recorded: &WorkloadStatus, workload: &Workload<'_>, ready: i64, expected: i64) -> String {
+    let cause = if workload.count(Pod::is_ready) >= expected {
+        "a pod has crashed, and has only just become Ready".to_owned()
+    } else {
+        workload.shortfall_cause()
+    };
+    format!("{recorded} has not recovered ({ready}/{expected} Ready): {cause}")
+}
+
+/// A workload that is not known to have recovered.
+pub(crate) struct Shortfall {
+    /// `Kind namespace/name`
+    pub object: String,
+    pub message: String,
+    /// Whether its pods could be read.
+    pub is_known: bool,
+    /// Neither an exemption nor the gate's policy excuses it.
+    pub is_required: bool,
+}
+
+/// The workloads that a run has taken pods from and that are not back, for a run that does not settle.
+pub(crate) fn left_down(input: &GateInput<'_>) -> Vec<Shortfall> {
+    let Some(run) = input.run.filter(|run| !run.workloads.is_empty()) else { return Vec::new() };
+    let shortfall = |recorded: &WorkloadStatus, message: String, is_known| {
+        let (object, mut draft) = (recorded.to_string(), Draft::new(GateId::Workloads, input));
+        draft.block(Reason::WorkloadNotRecovered, &message, Evidence::new(&object, "recovered", "false", "true"));
+        let is_required = draft.is_blocking() && super::GATE.policy(input.settings) == Policy::Require;
+        Shortfall { object, message, is_known, is_required }
+    };
+    let expected = run.workloads.iter().filter(|recorded| recorded.ready > 0);
+    let Some(mut workloads) = read(&mut Draft::new(GateId::Workloads, input), input) else {
+        let message = |recorded| format!("{recorded} may not have recovered: its pods or controllers cannot be read");
+        return expected.map(|recorded| shortfall(recorded, message(recorded), false)).collect();
+    };
+    let other_runs = OtherRuns::of(input);
+    let may_crash_again = |pod: &Pod| {
+        pod.restarts > 0
+            && has_crashed(pod, input.now)
+            && readiness_changed(pod) > Some(after(input.now, -STABLE_SECONDS))
+    };
+    let found = expected.filter_map(|recorded| {
+        let workload = workloads.remove(&recorded.key()).unwrap_or_default();
+        let ready = workload.count(|pod| pod.is_ready() && !may_crash_again(pod));
+        let expected = unmet_count(input, &other_runs, recorded, &workload, ready)?;
+        (!is_untouched(input.target, run, recorded, &workload))
+            .then(|| shortfall(recorded, describe(recorded, &workload, ready, expected), true))
+    });
+    found.collect()
+}
+
+/// Whether the node has not gone down, and still has all the pods of the workload that it had.
+fn is_untouched(node: &str, run: &RunContext, recorded: &WorkloadStatus, workload: &Workload<'_>) -> bool {
+    let has_stayed =
+        |pod: &Pod| is_live(pod) && pod.node_name.as_deref() == Some(node) && pod.metadata.created < run.started_at;
+    run.committed_at.or(run.returned_at).is_none() && (1..=workload.count(has_stayed)).contains(&recorded.on_node)
 }

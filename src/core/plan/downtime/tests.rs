@@ -90,6 +90,7 @@ impl Measurement {
             namespace: "shop".into(),
             name: (*name).into(),
             ready: 1,
+            ..WorkloadStatus::default()
         };
         let mut status = MaintenanceStatus {
             phase: Phase::Draining.into(),

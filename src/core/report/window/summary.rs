@@ -51,7 +51,8 @@ fn nodes_by_result<'a>(results: &'a Results<'_>) -> BTreeMap<NodeResult, Vec<&'a
 /// What the runs left worse than they found it, with the node of each run.
 fn regressions<'a>(results: &'a Results<'_>) -> impl Iterator<Item = (&'a str, &'a Regression)> {
     results.runs.iter().flat_map(|run| {
-        let found = run.maintenance.status.iter().flat_map(|status| &status.regressions);
+        let found =
+            run.maintenance.status.iter().flat_map(|status| status.unrecovered.iter().chain(&status.regressions));
         found.map(|regression| (run.reported.node.as_str(), regression))
     })
 }

@@ -102,6 +102,58 @@ fn requires_the_previous_or_desired_ready_count() {
 }
 
 #[test]
+fn a_pod_that_was_unready_does_not_stand_in_for_an_evicted_one() {
+    let case = settling(break_one, |world| *world.of(WorkloadPods) = ["a", "b"].map(pod).to_vec());
+    assert!(case.evaluate(&GATE).message.contains("(2/3 Ready)"));
+}
+
+#[test]
+fn an_unready_pod_counts_only_if_it_worked_during_the_run() {
+    // The ages of the pod and of its Ready condition, and its restarts. The run is 10 seconds old.
+    let rows = [(900, 5, 0, true), (900, 5, 1, true), (900, 5, 6, false), (900, 15, 0, false), (5, 5, 0, false)];
+    for (age, unready, restarts, expected) in rows {
+        let mut document = pod("a");
+        let last = json!({"terminated": {"exitCode": restarts, "finishedAt": ago(unready)}});
+        document["status"] = json!({"phase": "Running", "startTime": ago(age),
+            "conditions": [{"type": "Ready", "status": "False", "lastTransitionTime": ago(unready)}],
+            "containerStatuses": [{"restartCount": restarts, "lastState": last}]});
+        let pods = known::<Pod>(&[document]);
+        let found = is_working(pods.valid().next().unwrap(), ago(10).parse().ok());
+        assert_eq!(found, expected, "{age} {unready} {restarts}");
+    }
+}
+
+#[test]
+fn a_rollback_answers_only_for_the_workloads_that_it_took_pods_from() {
+    let required = |mut case: Case| {
+        let run = case.run.as_mut().unwrap();
+        (run.started_at, run.committed_at, run.returned_at) = (ago(0).parse().ok(), None, None);
+        left_down(&case.input()).iter().map(|shortfall| shortfall.is_required).collect::<Vec<_>>()
+    };
+    assert!(required(settling(unchanged, lose_one)).is_empty(), "the pod was on another node");
+    assert_eq!(required(settling(unchanged, leave_one_unscheduled)), [true]);
+    let mut case = settling(unchanged, leave_one_unscheduled);
+    case.settings.gates.insert(GateId::Workloads, Policy::Warn);
+    assert_eq!(required(case), [false]);
+    let mut case = settling(unchanged, unchanged);
+    case.facts.workload_pods = Observation::NotQueried;
+    assert_eq!(required(case), [true]);
+}
+
+#[test]
+fn a_finished_run_blocks_only_while_it_lists_a_workload() {
+    let workload = json!({"kind": "Deployment", "namespace": "shop", "name": "db", "ready": 1, "stillDown": true});
+    let listed = json!([{"object": "Deployment shop/db", "message": "is down"}]);
+    for (unrecovered, status) in [(Value::Null, Status::Pass), (listed, Status::Block)] {
+        let mut world = World::healthy();
+        world.of(SourceId::Maintenances).push(json!({"metadata": {"name": "a"}, "spec": {"nodeName": "worker1"},
+            "status": {"phase": "Cancelled", "workloads": [workload], "downtime": {"workloads": [workload]},
+                "unrecovered": unrecovered}}));
+        assert_eq!(world.case().evaluate(&GATE).status, status);
+    }
+}
+
+#[test]
 fn an_unreadable_controller_is_not_a_deleted_one() {
     for replica_sets in [Observation::NotQueried, known(&[json!({})])] {
         let mut case = settling(unchanged, lose_one);

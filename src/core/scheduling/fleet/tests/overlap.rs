@@ -192,6 +192,7 @@ fn a_run_waits_only_for_its_own_replacements() {
             namespace: "shop".into(),
             name: "web-1".into(),
             ready: 2,
+            ..WorkloadStatus::default()
         }];
         let finding = evaluate(&case, GateId::Workloads);
         assert_eq!(finding.status, expected, "{age}s on {node} beside {phase}: {finding:?}");
