@@ -5,7 +5,7 @@ use std::sync::Arc;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-use super::handover::{CheckAt, control, exclusive, missed_blockers, quorum};
+use super::handover::{CheckAt, control, exclusive, missed_blockers_at, quorum};
 use super::surge::{evicts_abandoned_pod, releases};
 use super::views::{self, acted_on, changes, is_eviction, offers, starts_run};
 use super::{History, Objects, Rules, Violation};
@@ -23,9 +23,9 @@ pub fn halt_respected(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     let mut since: Option<Timestamp> = None;
     history.replay(|objects, step| {
-        since = if views::is_halted(objects) { since.or(Some(step.at)) } else { None };
+        since = if views::halt(objects, step.at).is_some() { since.or(Some(step.at)) } else { None };
         // The halt applies from the step that wrote it.
-        since = since.or_else(|| changes(step, "", "configmaps").any(views::halts).then_some(step.at));
+        since = since.or_else(|| views::halts(step).then_some(step.at));
         let Some(since) = since.filter(|_| rules.is_by_maint(step)) else { return };
         if step.at.duration_since(since) < rules.notice.max(HALT_LATENCY) {
             return;
@@ -114,17 +114,17 @@ pub fn overrides_have_limits(rules: &Rules, history: &History) -> Vec<Violation>
     if !history.steps.iter().flat_map(|step| &step.changes).any(|change| has_overrides(&change)) {
         return Vec::new();
     }
-    missed_blockers(
+    missed_blockers_at(
         rules,
         history,
         CheckAt::StartAndHandover,
         ("overrides-limited", false),
-        |rules, objects, maintenance, node| {
+        |rules, objects, maintenance, node, at| {
             let overrides = maintenance.at("/spec/overrides").and_then(Value::as_array);
             if overrides.is_none_or(Vec::is_empty) {
                 return Vec::new();
             }
-            let mut found = control(rules, objects, maintenance, node);
+            let mut found = control(objects, node, at);
             found.extend(exclusive(rules, objects, maintenance, node));
             found.extend(quorum(rules, objects, maintenance, node));
             found

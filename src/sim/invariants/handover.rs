@@ -82,8 +82,21 @@ pub(super) fn missed_blockers(
     rules: &Rules,
     history: &History,
     looked: CheckAt,
-    (invariant, overridable): (&'static str, bool),
+    invariant: (&'static str, bool),
     find_blockers: impl Fn(&Rules, &Objects, &Value, &str) -> Vec<(&'static str, String)>,
+) -> Vec<Violation> {
+    missed_blockers_at(rules, history, looked, invariant, |rules, objects, maintenance, node, _| {
+        find_blockers(rules, objects, maintenance, node)
+    })
+}
+
+/// Like [`missed_blockers`], for blockers that expire. `find_blockers` also gets the time of the moment.
+pub(super) fn missed_blockers_at(
+    rules: &Rules,
+    history: &History,
+    looked: CheckAt,
+    (invariant, overridable): (&'static str, bool),
+    find_blockers: impl Fn(&Rules, &Objects, &Value, &str, Timestamp) -> Vec<(&'static str, String)>,
 ) -> Vec<Violation> {
     let latency = rules.notice.max(MAX_LATENCY);
     let all = moments(rules, history, looked);
@@ -105,7 +118,7 @@ pub(super) fn missed_blockers(
                 continue;
             }
             let now: BTreeMap<_, _> =
-                find_blockers(rules, objects, moment.maintenance, &moment.node).into_iter().collect();
+                find_blockers(rules, objects, moment.maintenance, &moment.node, moment.at).into_iter().collect();
             *persistent = Some(match persistent.take() {
                 None => now,
                 Some(before) => now.into_iter().filter(|(gate, _)| before.contains_key(gate)).collect(),
@@ -132,13 +145,13 @@ fn others<'a>(rules: &'a Rules, objects: &'a Objects, node: &'a str) -> impl Ite
 /// `gates-pass-at-handover`: a node is handed over only while the conditions of all its gates are true.
 pub fn gates_pass_at_handover(rules: &Rules, history: &History) -> Vec<Violation> {
     let drains = Drains::of(history);
-    missed_blockers(
+    missed_blockers_at(
         rules,
         history,
         CheckAt::Handover,
         ("gates-pass-at-handover", true),
-        |rules, objects, maintenance, node| {
-            let mut found = control(rules, objects, maintenance, node);
+        |rules, objects, maintenance, node, at| {
+            let mut found = control(objects, node, at);
             found.extend(target(objects, maintenance, node).map(|why| ("target", why)));
             found.extend(exclusive(rules, objects, maintenance, node));
             found.extend(super::recovery::stopped_loop(objects, maintenance).map(|why| ("replacements", why)));
@@ -163,11 +176,11 @@ pub fn last_replica_stays(rules: &Rules, history: &History) -> Vec<Violation> {
 }
 
 /// Checks for a halt or a hold.
-pub(super) fn control(_: &Rules, objects: &Objects, maintenance: &Value, node: &str) -> Vec<(&'static str, String)> {
+pub(super) fn control(objects: &Objects, node: &str, at: Timestamp) -> Vec<(&'static str, String)> {
     let mut found = Vec::new();
-    if views::is_halted(objects) {
+    if views::halt(objects, at).is_some() {
         found.push(("control", "maintenance is halted".to_owned()));
-    } else if views::node(objects, node).is_some_and(|node| views::is_on_hold(node, maintenance)) {
+    } else if views::node(objects, node).is_some_and(|node| views::hold(node, at).is_some()) {
         found.push(("control", "the node is on hold".to_owned()));
     }
     found

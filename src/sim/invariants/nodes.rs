@@ -121,7 +121,7 @@ pub fn own_cordon_only(rules: &Rules, history: &History) -> Vec<Violation> {
             };
             if is_cordoned(before)
                 && !is_cordoned(after)
-                && let Some(why) = foreign_cordon(objects, before)
+                && let Some(why) = foreign_cordon(objects, before, step.at)
             {
                 report(format!("uncordoned although {why}"));
             }
@@ -142,12 +142,12 @@ pub fn own_cordon_only(rules: &Rules, history: &History) -> Vec<Violation> {
     found
 }
 
-fn foreign_cordon(objects: &Objects, node: &Value) -> Option<String> {
+fn foreign_cordon(objects: &Objects, node: &Value, at: Timestamp) -> Option<String> {
     let Some((uid, _)) = views::owner(node) else { return Some("it has no owner annotation".to_owned()) };
     let Some(maintenance) = views::maintenances(objects).find(|maintenance| object::uid(maintenance) == uid) else {
         return Some(format!("its owner {uid} is not a Maintenance"));
     };
-    if views::is_on_hold(node, maintenance) {
+    if views::hold(node, at).is_some() {
         return Some("it is on hold".to_owned());
     }
     if maintenance.at("/status/node/wasUnschedulable").and_then(Value::as_bool) == Some(true) {
@@ -214,11 +214,9 @@ pub(super) mod tests {
         }),
     ];
 
-    fn uncordon_with_hold(history: &mut HistoryBuilder, until: &str) {
+    fn uncordon_with_hold(history: &mut HistoryBuilder, seconds_left: i64) {
         history.start("n1");
-        history
-            .record("n1", |status| status["timeline"] = json!([{"phase": "Cordoning", "at": "2026-01-01T00:01:00Z"}]));
-        let hold = json!({"until": until}).to_string();
+        let hold = json!({"until": history.now() + jiff::SignedDuration::from_secs(seconds_left)}).to_string();
         history.edit("other-client", "n1", |node| object::annotate(node, HOLD, &hold));
         history.uncordon("n1");
     }
@@ -237,8 +235,8 @@ pub(super) mod tests {
             history.edit("other-client", "n1", |node| object::annotate(node, HOLD, "{}"));
             history.uncordon("n1");
         }),
-        ("a hold that expired before the run", false, |history| uncordon_with_hold(history, "2026-01-01T00:00:00Z")),
-        ("a hold that expired in the run", true, |history| uncordon_with_hold(history, "2026-01-01T00:02:00Z")),
+        ("a hold that has expired", false, |history| uncordon_with_hold(history, 0)),
+        ("a hold that expires later", true, |history| uncordon_with_hold(history, 10)),
         ("cordoned again by a user", true, |history| {
             history.start("n1");
             history.edit("other-client", "n1", |node| {

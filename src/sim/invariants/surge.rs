@@ -108,7 +108,8 @@ pub fn no_orphaned_pod(rules: &Rules, history: &History) -> Vec<Violation> {
             }
         }
         let restarts = halted_since.is_none() || (is_by_maint && disturbs(step));
-        halted_since = if restarts { Some(step.at) } else { halted_since }.filter(|_| views::is_halted(objects));
+        halted_since =
+            if restarts { Some(step.at) } else { halted_since }.filter(|_| views::halt(objects, step.at).is_some());
         let renews = is_by_maint && changes(step, "coordination.k8s.io", "leases").next().is_some();
         if !renews {
             return;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
 use super::Objects;
@@ -260,25 +260,28 @@ pub fn acted_on(change: &Change) -> Option<&str> {
     (object::annotation(pod, ACTION_ANNOTATION) == Some("true")).then(|| object::text(pod, "/spec/nodeName"))
 }
 
-fn has_halt(map: &Value) -> bool {
-    map.at("/data/halt").is_some_and(|halt| !halt.is_null())
+/// The document of a halt or a hold, unless it has expired. An unreadable one is null, and never expires.
+fn unexpired(text: &str, at: Timestamp) -> Option<Value> {
+    let document = serde_json::from_str(text).unwrap_or_default();
+    object::time(&document, "/until").is_none_or(|until| at < until).then_some(document)
 }
 
-/// Whether a node has a hold, other than one that had expired when this run started.
-pub fn is_on_hold(node: &Value, maintenance: &Value) -> bool {
-    let Some(text) = object::annotation(node, HOLD) else { return false };
-    let until = serde_json::from_str::<Value>(text).ok().and_then(|hold| object::time(&hold, "/until"));
-    let mut timeline = maintenance.at("/status/timeline").and_then(Value::as_array).into_iter().flatten();
-    let started = timeline.find(|entry| entry["phase"] == "Cordoning").and_then(|entry| object::time(entry, "/at"));
-    until.zip(started).is_none_or(|(until, started)| started < until)
+fn halt_in(map: &Value, at: Timestamp) -> Option<Value> {
+    unexpired(map.at("/data/halt").filter(|halt| !halt.is_null())?.as_str().unwrap_or_default(), at)
 }
 
-/// Whether maintenance is halted.
-pub fn is_halted(objects: &Objects) -> bool {
-    objects.get(&ObjectKey::new("", "configmaps", "maint", "maint-control")).is_some_and(|map| has_halt(map))
+/// The hold that applies to a node at this time.
+pub fn hold(node: &Value, at: Timestamp) -> Option<Value> {
+    unexpired(object::annotation(node, HOLD)?, at)
 }
 
-/// Whether a change halts maintenance.
-pub fn halts(change: &Change) -> bool {
-    change.key.name == "maint-control" && change.after.as_ref().is_some_and(|map| has_halt(map))
+/// The halt that applies at this time.
+pub fn halt(objects: &Objects, at: Timestamp) -> Option<Value> {
+    halt_in(objects.get(&ObjectKey::new("", "configmaps", "maint", "maint-control"))?, at)
+}
+
+/// Whether a step halts maintenance.
+pub fn halts(step: &Step) -> bool {
+    let maps = changes(step, "", "configmaps").filter(|change| change.key.name == "maint-control");
+    maps.filter_map(|change| change.after.as_ref()).any(|map| halt_in(map, step.at).is_some())
 }
