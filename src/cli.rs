@@ -24,6 +24,7 @@ mod output;
 mod page;
 mod request;
 mod sim;
+mod stops;
 mod subcommands;
 mod terminal;
 #[cfg(test)]

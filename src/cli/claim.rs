@@ -3,6 +3,7 @@
 use maint_core::api::Phase;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::jiff::Timestamp;
+use maint_core::stop;
 
 /// Whether the action may be claimed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,6 +49,8 @@ pub fn evaluate_claim(maintenance: &Maintenance, by: &str, boot_id: Option<&str>
     }
     match phase {
         Phase::Pending | Phase::Cordoning | Phase::Draining => return Claim::Wait,
+        // The leader is about to roll the run back.
+        Phase::Acting if stop::ending(maintenance, None).is_some() => return Claim::Wait,
         Phase::Acting => {}
         _ => return never(format!("the run is {phase}")),
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use kube::api::GetParams;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport};
-use maint_core::api::{Phase, SourceId, UnknownName, names};
+use maint_core::api::{SourceId, UnknownName, names};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, FailureKind, Fields, Item, Lease, Node, Observation, Source as _};
 use maint_core::jiff::Timestamp;
@@ -16,11 +16,11 @@ use maint_core::state::installation::Installation;
 use maint_core::text::sanitize;
 use maint_engine::client::{Exchange, api, send_with_retries};
 use maint_engine::controller::{KubeMaintenances, KubeWatches, MaintenanceChanges, MaintenanceStore as _};
-use maint_engine::execute::{KubeReports, ReportList, WriteError};
+use maint_engine::execute::{KubeCalls, KubeReports, ReportList, WriteError};
 use maint_engine::observe::{History, KubeReader, LiveObserver, was_unauthorized};
 use maint_engine::ports::{Observe as _, Wanted};
 use maint_engine::probe::ProbeServers;
-use maint_engine::request::Requests;
+use maint_engine::request::{Requests, Stops};
 use maint_engine::runtime::{Clock, Rng};
 
 use super::live::observe_when_ready;
@@ -153,6 +153,11 @@ impl Session {
     /// What the session remembers of a long history.
     pub fn history(&self) -> &History {
         self.observer.history()
+    }
+
+    /// Stops runs.
+    pub const fn stops(&self) -> Stops<'_, KubeCalls, KubeMaintenances> {
+        Stops { requests: &self.requests, maintenances: &self.maintenances }
     }
 
     /// Watches one Maintenance.
@@ -434,11 +439,6 @@ pub fn warn_skipped(malformed: &[String]) -> std::io::Result<()> {
 /// The error for a command that conflicts with the current state (exit code 6).
 pub fn conflict(text: impl Into<String>) -> anyhow::Error {
     Failure { exit: Exit::Conflict, text: text.into() }.into()
-}
-
-/// Whether the phase comes before the commit.
-pub const fn is_before_commit(phase: Phase) -> bool {
-    matches!(phase, Phase::Pending | Phase::Cordoning | Phase::Draining | Phase::Acting)
 }
 
 #[cfg(test)]

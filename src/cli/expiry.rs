@@ -2,13 +2,15 @@
 
 use clap::Args;
 use maint_core::config::{Mode, Settings};
-use maint_core::facts::Node;
+use maint_core::facts::{Facts, Node};
 use maint_core::jiff::{SignedDuration, Timestamp};
+use maint_core::preview::{PERIOD_SOURCES, period_of_node, period_of_pool};
 use maint_core::text::quoted;
 use maint_core::windows::local;
 
-use super::Failure;
+use super::cluster::Session;
 use super::time::{Until, parse_duration};
+use super::{Failure, terminal};
 
 /// The options that end a hold or a halt.
 #[derive(Debug, Args)]
@@ -30,15 +32,35 @@ impl Expiry {
     }
 }
 
+/// Prints the warning of [`early_end`], if there is one.
+pub async fn warn_of_early_end(
+    session: &Session,
+    node: Option<&Node>,
+    until: Option<Timestamp>,
+) -> std::io::Result<()> {
+    if until.is_none() {
+        return Ok(());
+    }
+    let facts = Box::pin(session.facts(PERIOD_SOURCES)).await;
+    let warning = early_end(&facts, session.leader_settings(), node, until, session.now());
+    warning.map_or(Ok(()), |warning| terminal::stderr(&warning))
+}
+
 /// A warning if an unattended run can start in the next window once the hold of `node` has ended, or without a node,
 /// the halt. Each pool has its own next window, and the warning names the last of them.
-pub fn early_end(settings: &Settings, node: Option<&Node>, until: Option<Timestamp>, now: Timestamp) -> Option<String> {
+fn early_end(
+    facts: &Facts,
+    settings: &Settings,
+    node: Option<&Node>,
+    until: Option<Timestamp>,
+    now: Timestamp,
+) -> Option<String> {
     let until = until.filter(|_| settings.mode != Mode::Observe)?;
-    let pools = match node {
-        Some(node) => vec![settings.pool_of(node)],
-        None => settings.pools_and_rest().collect(),
+    let periods = match node {
+        Some(node) => vec![period_of_node(facts, settings, node, now)],
+        None => settings.pools_and_rest().map(|pool| period_of_pool(facts, settings, pool, now)).collect(),
     };
-    let periods = pools.into_iter().filter_map(|pool| settings.schedule_of(pool).next_period(now));
+    let periods = periods.into_iter().flatten();
     let period = periods.filter(|period| period.has_time_at(until)).max_by_key(|period| period.ends_at)?;
     let ends_at = period.ends_at?;
     let (window, zone) = (&period.occurrence.window, &period.occurrence.zone);
@@ -72,7 +94,7 @@ windows = [
 pools = [{ name = 'storage', selector = 'role=storage', windows = ['late'] }]";
         let settings = Settings::parse(config, "f").expect("settings");
         let at = |day: &str| format!("2026-{day}T12:00:00Z").parse::<Timestamp>().expect("a time");
-        let warning = |until: &str| early_end(&settings, None, Some(at(until)), at("11-29"));
+        let warning = |until: &str| early_end(&Facts::default(), &settings, None, Some(at(until)), at("11-29"));
         for until in ["11-30", "12-02"] {
             let text = warning(until).expect("a warning");
             assert!(text.contains("window late") && text.ends_with(" --until 2026-12-06T05:00:00Z\n"), "{text}");
@@ -93,7 +115,7 @@ pools = [{ name = 'storage', selector = 'role=storage', windows = ['late'] }]";
         ];
         for (mode, until, expected) in rows {
             let settings = Settings::parse(&format!("mode = '{mode}'\n{window}"), "f").expect("settings");
-            match (early_end(&settings, None, until.map(at), at("11-30T12:00")), expected) {
+            match (early_end(&Facts::default(), &settings, None, until.map(at), at("11-30T12:00")), expected) {
                 (Some(warning), Some(part)) => {
                     assert!(
                         warning.contains(part) && warning.ends_with(" --until 2026-12-06T05:00:00Z\n"),

@@ -7,13 +7,14 @@ use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
 use maint_core::api::{Author, Outcome, Phase};
 use maint_core::jiff::Timestamp;
 use maint_core::report::Follow;
+use maint_core::stop::{Stop, StopEffect};
 use maint_core::text::sanitize;
 use maint_engine::controller::MaintenanceStore as _;
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 use maint_engine::runtime::Instant;
 
-use super::cluster::{Session, is_before_commit};
+use super::cluster::Session;
 use super::interrupt::Interrupts;
 use super::terminal::Screen;
 use super::{Common, Exit, terminal};
@@ -324,9 +325,9 @@ async fn give_up(session: &Session, name: &str, by: &Author) -> String {
 }
 
 fn interrupted(name: &str, maintenance: Option<&Maintenance>) -> String {
-    let phase = maintenance.map_or(Phase::Pending, Maintenance::phase);
+    let effect = maintenance.map_or(StopEffect::Ends, |run| Stop::Cancel.effect(run));
     let mut text = format!("\ninterrupted: stopped watching, but the run continues\n  see: maint show {name}\n");
-    if is_before_commit(phase) {
+    if matches!(effect, StopEffect::Ends | StopEffect::Unknown) {
         let _ = writeln!(text, "  cancel: maint cancel {name}");
     } else {
         text.push_str("  the run can no longer be cancelled: it is committed, and the node will be verified\n");

@@ -32,6 +32,7 @@ pub mod report;
 pub mod scheduling;
 pub mod setup;
 pub mod state;
+pub mod stop;
 #[cfg(test)]
 mod testing;
 pub mod text;

@@ -77,6 +77,9 @@ mutants! {
     ActsBeforeIntent, "acts-before-intent", "the action starts before the intent is written";
     ActsOnAnyBoot, "acts-on-any-boot", "the action is not bound to a boot ID";
     IgnoresDeadlines, "ignores-deadlines", "no deadline ever passes";
+    StopsUnordered, "stops-unordered", "a command reports a stop without writing to the run, and the last read ignores it";
+    ForgetsStop, "forgets-stop", "a hold ends a run only if the leader sees it before it expires";
+    SkipKeepsCordon, "skip-keeps-cordon", "the rollback after a skip leaves the node cordoned";
     IgnoresHold, "ignores-hold", "a hold on the node is ignored";
     LeavesTheCordon, "leaves-the-cordon", "a rollback removes the owner annotation but leaves the cordon";
     UncordonsForeign, "uncordons-foreign", "a cordon is removed regardless of its owner";

@@ -11,12 +11,13 @@
 //!   later. `cancel --accept` applies only in Held, and while the run waits for a failed or external action.
 //! - *Halt.* An unreadable halt blocks every effect, also in BackingOut, and does not pause deadlines. After commit, a
 //!   halt also defers writes of the owner and `proven` annotations. No halt keeps a released pod from being restored.
-//! - *Hold.* A hold, even an unreadable one, keeps the cordon during any rollback and under `cancel --accept`.
+//! - *Hold.* A hold, even an unreadable one, keeps the cordon during any rollback and under `cancel --accept`. A skip
+//!   does not. [`crate::stop`] says what each stop does to a run.
 //! - *Deletion.* Deleting a Maintenance after commit works like a cancel: it adds one warning, and the finalizer
 //!   retains the object.
 //! - *Early commands.* A claim or `done` before the first intent ends the run as `ActionNotStarted`, because each can
 //!   be set only once. So does a pod that has the action pod's name before the first intent.
-//! - *Late actions.* Once an intent is written, the action may start late. BackingOut commits when it sees the pod or
+//! - *Late actions.* Once it is offered, the action may start late. BackingOut commits when it sees the pod or
 //!   the claim. With action `pod`, it keeps the node cordoned for the API server's request timeout (60s).
 //! - *Deadlines.* Cordoning and Acting use the hand-over timeout. A cordon that cannot be written or a command that is
 //!   not claimed leads to BackingOut.
@@ -107,7 +108,7 @@ pub use approval::{ExpectedRun, Turn};
 pub use canary::CANARY_REASONS;
 pub use downtime::DowntimeTracker;
 pub use effect::{Effect, LockChange, NodeCleanup, Preflight, SetLock};
-pub use failure::{Rejection, can_abort, can_retry, is_retry_due};
+pub use failure::{Rejection, can_abort, can_retry, hold_prevents_resume, is_retry_due, is_retry_requested};
 pub(crate) use grant::silence_limit;
 pub use heartbeat::version_after_heartbeat;
 pub use hooks::{HookAttempt, HookResponse};
@@ -117,7 +118,7 @@ pub(crate) use ownership::is_verified;
 pub(crate) use persist::finding_of;
 pub use persist::maintenance_of;
 pub use placement::{LeaderPlacement, declines_lease};
-pub use reads::{ReadPolicy, commit_facts, is_ready_for_action};
+pub use reads::{ACTION_SOURCES, ReadPolicy, commit_facts, is_ready_for_action};
 pub use required::{RequiredFacts, required_drain_facts, required_facts};
 pub use waits::{QueueWait, blocker_sources, is_still_blocked, overlap_sources, queue_sources, queue_wait};
 

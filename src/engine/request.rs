@@ -9,6 +9,7 @@ mod cleanup;
 mod dry_run;
 mod events;
 mod inspect;
+mod stops;
 
 use std::time::Duration;
 
@@ -25,6 +26,8 @@ use serde_json::{Value, json};
 use crate::client::api::{self, patch_as, post_as};
 use crate::execute::{Calls, KubeCalls, WriteError, decode, lock_request};
 use crate::runtime::Clock;
+
+pub use stops::{LEADER_TIMEOUT, Stops};
 
 /// The field manager of a user's writes.
 const USER_MANAGER: &str = "maint-cli";
@@ -55,6 +58,10 @@ fn replacing(mut command: Value, optional: &[&str]) -> Value {
         }
     }
     command
+}
+
+fn command_patch(field: Field, command: &OperatorCommand) -> Value {
+    json!({"spec": {field.as_str(): replacing(json!(command), &["verified", "accept", "failed", "exitCode"])}})
 }
 
 /// Sends operator writes through a kube client or another [`Calls`] implementation.
@@ -167,8 +174,7 @@ impl<C: Calls> Requests<C> {
         command: &OperatorCommand,
         resource_version: Option<&str>,
     ) -> Result<(), WriteError> {
-        let command = replacing(json!(command), &["verified", "accept", "failed", "exitCode"]);
-        let mut body = json!({"spec": {field.as_str(): command}});
+        let mut body = command_patch(field, command);
         if let Some(version) = resource_version {
             body["metadata"] = json!({"resourceVersion": version});
         }

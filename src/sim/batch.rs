@@ -97,7 +97,7 @@ fn outcome<E>(
 /// A line for each switch that is on.
 fn switches(case: &SimulationCase) -> String {
     let surge = case.surge.map(|surge| format!("with {surge:?}\n")).unwrap_or_default();
-    surge + if case.steers { "with steering\n" } else { "" }
+    surge + if case.steers { "with steering\n" } else { "" } + if case.operator { "with an operator\n" } else { "" }
 }
 
 /// The same for a year, which keeps its history only where a check failed.

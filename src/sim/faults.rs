@@ -121,6 +121,7 @@ pub struct Faults {
     random: Random,
     chances: Chances,
     evictions: Chances,
+    read_delay: Option<Duration>,
     clients: BTreeSet<String>,
     script: BTreeMap<(String, u64), Fault>,
     writes: BTreeMap<String, u64>,
@@ -144,6 +145,7 @@ impl Faults {
             random: Random::new(seed),
             chances,
             evictions: Chances::default(),
+            read_delay: None,
             clients: clients.iter().map(|client| (*client).to_owned()).collect(),
             script: BTreeMap::new(),
             writes: BTreeMap::new(),
@@ -168,6 +170,11 @@ impl Faults {
     /// Sets the probabilities of request faults.
     pub fn on_requests(&mut self, chances: Chances) {
         self.chances = chances;
+    }
+
+    /// Delays the response to every read of a replica that meets no other fault, or ends that.
+    pub const fn delay_reads(&mut self, delay: Option<Duration>) {
+        self.read_delay = delay;
     }
 
     /// Sets the probabilities of eviction faults.
@@ -276,7 +283,8 @@ impl Faults {
         if !self.clients.contains(client) {
             return None;
         }
-        let drawn = self.draw(mutating)?;
+        let slow = self.read_delay.filter(|_| !mutating && client.starts_with(SERVICE)).map(Fault::Delay);
+        let drawn = self.draw(mutating).or(slow)?;
         Some(self.maintenance(client, drawn))
     }
 

@@ -19,6 +19,7 @@ mod rest;
 mod results;
 #[cfg(test)]
 mod run;
+mod stops;
 mod surge;
 mod tenant;
 #[cfg(test)]
@@ -349,6 +350,9 @@ pub const INVARIANTS: &[Invariant] = &[
     always("S37", "no-outage-by-surge",
         "a released pod is evicted only while a replacement is Ready elsewhere, and never past a budget that forbids evictions",
         surge::no_outage_by_surge),
+    always("S38", "stop-is-final",
+        "no action begins on a node while a stop lasts that a command has confirmed, and never by a run that was said to end",
+        stops::stop_is_final),
     always("S39", "result-is-true",
         "an evicted workload is back, or is named and keeps the next node waiting; reported downtime is true or unknown",
         results::result_is_true),
@@ -418,6 +422,7 @@ mod tests {
         ("last-replica-stays", handover::tests::LAST_REPLICA_STAYS),
         ("no-repair-after-return", pods::tests::NO_REPAIR_AFTER_RETURN),
         ("halt-respected", commands::tests::HALT_RESPECTED),
+        ("stop-is-final", stops::tests::STOP_IS_FINAL),
         ("no-self-drain", leadership::tests::NO_SELF_DRAIN),
         ("intent-before-action", actions::tests::INTENT_BEFORE_ACTION),
         ("overrides-limited", commands::tests::OVERRIDES_LIMITED),

@@ -158,7 +158,11 @@ fn of_sweep((invariant, what): (&'static str, String)) -> Violation {
 }
 
 fn named(name: &str) -> &'static Scenario {
-    let own = cases::SCENARIOS.iter().chain(fleets::SCENARIOS).find(|scenario| scenario.name == name);
+    let own = cases::SCENARIOS
+        .iter()
+        .chain(fleets::SCENARIOS)
+        .chain(scenarios::stops::SCENARIOS)
+        .find(|scenario| scenario.name == name);
     own.or_else(|| Scenario::named(name)).unwrap_or_else(|| panic!("no scenario {name}"))
 }
 

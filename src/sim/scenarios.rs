@@ -14,6 +14,7 @@ mod end;
 mod hooks;
 pub mod inject;
 pub mod kured;
+mod operator;
 mod people;
 pub mod query_service;
 mod recoveries;
@@ -22,6 +23,8 @@ mod replica_pods;
 pub mod round;
 mod runner;
 pub mod scenario;
+#[cfg(test)]
+pub(crate) mod stops;
 mod surges;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -85,4 +88,6 @@ pub struct Plan {
     pub steers: bool,
     /// Deletes the pod of a replica that is killed, and creates the next one after this time.
     pub replacement_delay: Option<Duration>,
+    /// Adds an operator who issues commands at random moments.
+    pub operator: bool,
 }

@@ -143,6 +143,11 @@ impl Trace {
         }
     }
 
+    /// The number of the last step.
+    pub const fn number(&self) -> u64 {
+        self.number
+    }
+
     /// Records that an action pod reboots its node.
     pub fn record_reboot(&mut self, node: &str) {
         self.truth.reboots.push((node.to_owned(), self.number));

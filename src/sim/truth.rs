@@ -57,9 +57,37 @@ pub enum Sender {
     Tenant,
 }
 
+/// What a command has told its user.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Statement {
+    /// No node but these reboots during the halt with this reason.
+    Halted {
+        /// Identifies the halt.
+        reason: String,
+        /// The nodes that the command named as exceptions.
+        except: Vec<String>,
+    },
+    /// A node does not reboot during the hold with this reason.
+    OnHold {
+        /// Identifies the hold.
+        reason: String,
+        /// The node.
+        node: String,
+    },
+    /// A run ends without its action.
+    Ends {
+        /// The UID of its Maintenance.
+        uid: String,
+        /// Its node.
+        node: String,
+    },
+}
+
 /// The part of a history that is outside the store.
 #[derive(Debug, Clone, Default)]
 pub struct Truth {
+    /// What the commands have said, each with the number of the last step before the command.
+    pub statements: Vec<(Statement, u64)>,
     /// Each node that an action pod really rebooted, with the number of the last step before that.
     pub reboots: Vec<(String, u64)>,
     /// Who has sent kured's query for which node, and in which of its boots.

@@ -28,6 +28,7 @@ mod run_dns;
 mod run_leaders;
 mod run_parallel;
 mod run_roll;
+mod run_stops;
 mod run_users;
 mod surge;
 mod tenant;
@@ -73,6 +74,7 @@ pub const PER_COMMIT: &[&str] = &[
     "run::pod_reboots_a_node",
     "run::service_restart_evicts_nothing",
     "run::halt_while_draining",
+    "run::skip_while_draining",
     "drain::webhook_refusal_delays_only_its_pod",
     "deploy::manifests_are_accepted_without_a_warning",
     "deploy::user_roles_are_minimal",

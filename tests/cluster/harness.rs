@@ -27,6 +27,7 @@ pub mod proxy;
 mod reset;
 pub mod run;
 pub mod service;
+pub mod slow_link;
 pub mod trials;
 pub mod wait;
 pub mod webhooks;

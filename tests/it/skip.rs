@@ -18,7 +18,7 @@ fn cluster(windows: &[Value]) -> Api {
     let pools = Vec::from_iter(windows.last().map(pool));
     let mode = if windows.is_empty() { "observe" } else { "auto" };
     let settings = json!({"mode": mode, "windows": windows, "pools": pools});
-    let published = json!({"version": "0.2.0", "term": 4, "settings": settings}).to_string();
+    let published = json!({"version": "0.2.0", "term": 4, "skips": true, "settings": settings}).to_string();
     Api::new().with_leader().with_objects([config_map(
         "maint",
         "maint-state",
@@ -122,7 +122,8 @@ fn refuses_a_committed_run_and_warns_of_a_granted_action() {
     assert!(run.stdout.is_empty() && api.writes().is_empty(), "{run}");
     let api = with_run("Acting", |run| run["status"]["offeredAt"] = json!("2026-11-30T01:00:00Z"));
     let run = api.maint(&["skip", "worker1"]);
-    assert!(run.code == 0 && run.stdout.contains("warning: the action was already granted"), "{run}");
+    assert!(run.code == 4 && run.stdout.contains("NOT confirmed: the action was already granted"), "{run}");
+    assert!(run.stdout.starts_with("worker1 may NOT be skipped"), "{run}");
 }
 
 #[test]
@@ -134,4 +135,20 @@ fn warns_that_a_hold_stops_a_rolling_reboot() {
         assert!(run.stdout.contains("maint cancel worker1"), "{run}");
         assert!(!with_run("Pending", |_| {}).maint(command).stdout.contains("rolling"));
     }
+}
+
+#[test]
+fn skips_a_node_whose_run_is_held_or_settling() {
+    for (phase, effect) in [("Held", "not-retried"), ("Settling", "unaffected"), ("BackingOut", "ends")] {
+        let api = with_run(phase, |_| {});
+        let run = api.maint(&["skip", "worker1", "-o", "json"]);
+        let document: Value = serde_json::from_str(&run.stdout).expect("one document");
+        assert!(run.code == 0 && document["runs"][0]["effect"] == effect && written(&api)["skip"] == true, "{run}");
+    }
+}
+
+#[test]
+fn a_halt_that_expires_says_that_runs_continue() {
+    let run = with_run("Pending", |_| {}).maint(&["halt", "--for", "8d"]);
+    assert!(run.code == 0 && run.stderr.contains("continue by themselves when the halt expires"), "{run}");
 }

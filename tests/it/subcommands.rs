@@ -378,7 +378,7 @@ fn an_external_action_can_always_be_ended() {
     }
     external["spec"]["actionDone"] = json!({"by": "anna", "at": "2026-11-30T01:21:00Z"});
     let run = Api::new().with_run(&external).maint(&["cancel", "worker2"]);
-    assert!(run.code == 0 && run.stdout.contains("NOT cancelled") && run.stdout.contains(abort), "{run}");
+    assert!(run.code == 6 && run.stdout.contains("NOT cancelled") && run.stdout.contains(abort), "{run}");
     let api = Api::new().with_run(&external);
     let run = api.maint(&["cancel", "worker2", "--accept"]);
     assert!(run.code == 0 && api.writes()[0].1["spec"]["cancel"]["accept"] == true, "{run}");
@@ -410,6 +410,37 @@ fn cancel_says_what_returns_and_ends_a_request_between_its_attempts() {
             "{run}"
         );
     }
+}
+
+#[test]
+fn cancel_has_one_result_for_a_node_and_for_all() {
+    let rows = [
+        (json!({"phase": "Draining"}), 0),
+        (json!({"phase": "BackingOut"}), 0),
+        (json!({"phase": "Acting", "offeredAt": "2026-11-30T01:00:00Z"}), 4),
+        (json!({"phase": "Returning"}), 6),
+    ];
+    for (status, code) in rows {
+        let mut stored = maintenance("Pending");
+        stored["status"] = status;
+        for target in ["worker2", "--all"] {
+            let api = Api::new().with_run(&stored);
+            let run = api.maint(&["cancel", target]);
+            assert_eq!((run.code, api.writes().len()), (code, 1), "{run}");
+        }
+    }
+}
+
+#[test]
+fn cancel_ends_a_request_that_a_run_of_another_scope_has_replaced() {
+    let (mut tonight, mut other) = (maintenance("Cancelled"), maintenance("Succeeded"));
+    tonight["metadata"] = json!({"name": "tonight", "creationTimestamp": "2026-11-01T00:00:00Z"});
+    tonight["spec"] = json!({"nodeName": "worker2", "scope": "reboot", "action": "pod", "trigger": "unattended",
+        "bootID": "b1", "cause": "user", "supersededBy": "worker2-x7k2m"});
+    tonight["status"] = json!({"phase": "Cancelled", "outcome": "Superseded"});
+    other["spec"]["scope"] = json!("service-restart");
+    let run = Api::new().with_run(&tonight).with_run(&other).maint(&["cancel", "worker2"]);
+    assert!(run.code == 0 && run.stdout.starts_with("tonight: cancelled: the request does not return"), "{run}");
 }
 
 #[test]

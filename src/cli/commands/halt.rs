@@ -1,20 +1,18 @@
 //! `maint halt` and `maint unhalt`: pause and resume all maintenance.
 
-use std::fmt::Write as _;
-
 use clap::Args;
-use maint_core::api::v1alpha1::Maintenance;
-use maint_core::api::{Author, Halt as HaltDocument, Phase, SourceId, Unhalt};
+use maint_core::api::{Author, Halt as HaltDocument, Phase, SourceId, Trigger, Unhalt};
 use maint_core::facts::Restriction;
 use maint_core::jiff::Timestamp;
+use maint_core::stop::{StopEffect, Stopped};
 use maint_engine::execute::WriteError;
 use serde_json::json;
 
 use crate::cli::author::{Requester, warn_unverified};
-use crate::cli::cluster::{Permission, Session, explain, is_before_commit, name_and_phase};
-use crate::cli::confirmation::{MAY_STILL_ACT, Unconfirmed, await_leader, may_still_act};
-use crate::cli::expiry::{Expiry, early_end};
-use crate::cli::{Common, Exit, Failure, terminal};
+use crate::cli::cluster::{Permission, Session, explain};
+use crate::cli::confirmation::{Unconfirmed, confirm_stops};
+use crate::cli::expiry::{Expiry, warn_of_early_end};
+use crate::cli::{Common, Exit, Failure, stops, terminal};
 
 /// Arguments of `halt`.
 #[derive(Debug, Args)]
@@ -42,6 +40,7 @@ impl Halt {
         let (before, Author { by, username }) = tokio::join!(current_halt(&session), session.author(given));
         let mut halt = HaltDocument { by, username, reason: self.reason.clone(), since, until };
         write(&session, &mut halt).await?;
+        let mut maintenances = session.stops().after_halt().await.map_err(|error| explain(error, Permission::READ));
         if let Some(Restriction::Active(old)) = before {
             terminal::stderr(&terminal::line(&format!(
                 "replaced the halt set by {} at {}: {}",
@@ -50,22 +49,22 @@ impl Halt {
                 old.reason
             )))?;
         }
-        // The halt is already stored. The list only shows the affected runs.
-        let mut maintenances = session.unfinished().await;
         let confirmation = match &mut maintenances {
-            Ok(maintenances) => Some(confirm(&session, maintenances).await),
+            Ok(maintenances) => Some(confirm_stops(&session, maintenances).await),
             Err(_) => None,
         };
         let runs = maintenances.as_deref().unwrap_or_default();
         let effects = confirmation.as_ref().map(|result| describe_effects(runs, result, &session.settings.namespace));
-        let fields = json!({
-            "halt": halt, "waits": runs.iter().map(name_and_phase).collect::<Vec<_>>(),
-            "confirmed": confirmation == Some(Ok(())), "message": effects,
-        });
-        common.print_result(&(describe_halt(&halt) + &effects.unwrap_or_default()), "Halt", fields)?;
-        if let Some(warning) = early_end(session.leader_settings(), None, until, since) {
-            terminal::stderr(&warning)?;
+        let fields = json!({"halt": halt, "confirmed": confirmation == Some(Ok(())), "message": effects});
+        let text = describe_halt(&halt) + &effects.unwrap_or_default();
+        common.print_result(&text, "Halt", stops::with_runs(fields, runs))?;
+        if until.is_some() && runs.iter().any(continues_after_halt) {
+            terminal::stderr(
+                "warning: paused runs and manual requests continue by themselves when the halt expires, and a manual \
+                 one does so at any hour\n  hint: to end them instead: maint cancel --all\n",
+            )?;
         }
+        warn_of_early_end(&session, None, until).await?;
         if let Err(error) = maintenances {
             terminal::stderr(&format!("not confirmed: cannot list the affected runs: {error}\n"))?;
         }
@@ -124,18 +123,13 @@ async fn current_halt(session: &Session) -> Option<Restriction<HaltDocument>> {
     session.facts(&[SourceId::ConfigMaps]).await.halt(&session.settings, session.now()).ok()
 }
 
-/// Whether the leader has yet to pause the run.
-fn is_running(maintenance: &Maintenance) -> bool {
-    let phase = maintenance.phase();
-    let paused = maintenance.status.as_ref().is_some_and(|status| status.halted_since.is_some());
-    phase != Phase::Pending && is_before_commit(phase) && !paused
-}
-
-/// Waits until the leader has paused every run that can be paused, and updates those records.
-pub async fn confirm(session: &Session, maintenances: &mut [Maintenance]) -> Result<(), Unconfirmed> {
-    maintenances.sort_by_key(|maintenance| !is_running(maintenance));
-    let (running, _) = maintenances.split_at_mut(maintenances.partition_point(is_running));
-    await_leader(session, running, |maintenance| !is_running(maintenance)).await
+/// Whether a run can reach its action after the halt without waiting for a window to open.
+fn continues_after_halt(stopped: &Stopped) -> bool {
+    match stopped.effect() {
+        StopEffect::Waits => stopped.run.spec.trigger == Trigger::Manual,
+        StopEffect::Pauses | StopEffect::Unknown => stopped.run.phase() != Phase::BackingOut,
+        _ => false,
+    }
 }
 
 fn describe_halt(halt: &HaltDocument) -> String {
@@ -144,70 +138,27 @@ fn describe_halt(halt: &HaltDocument) -> String {
 }
 
 /// Describes what the leader confirmed, and the effect on each unfinished run.
-pub fn describe_effects(
-    maintenances: &[Maintenance],
-    confirmation: &Result<(), Unconfirmed>,
-    namespace: &str,
-) -> String {
-    let is_paused =
-        |maintenance: &Maintenance| maintenance.status.as_ref().is_some_and(|status| status.halted_since.is_some());
-    let mut text = match confirmation {
-        Ok(()) if maintenances.iter().any(is_paused) => "  confirmed by the leader\n".to_owned(),
+pub fn describe_effects(runs: &[Stopped], confirmation: &Result<(), Unconfirmed>, namespace: &str) -> String {
+    let is_paused = |stopped: &Stopped| stopped.run.status.as_ref().is_some_and(|status| status.halted_since.is_some());
+    let text = match confirmation {
+        Ok(()) if runs.iter().any(is_paused) => "  confirmed by the leader\n".to_owned(),
         Ok(()) => format!("  a leader is running in namespace {namespace}, and reads the halt before each step\n"),
         Err(why) => format!("  not confirmed: {why}; the halt is stored, and applies once a leader reads it\n"),
     };
-    for maintenance in maintenances {
-        let effect = if is_running(maintenance) { "not paused yet" } else { halt_effect(maintenance.phase()) };
-        let _ = writeln!(text, "  {}: {effect}", name_and_phase(maintenance));
-        if may_still_act(maintenance) {
-            let _ = writeln!(text, "    warning: {MAY_STILL_ACT}");
-        }
-    }
-    text
-}
-
-/// The effect of a halt on a run in this phase.
-const fn halt_effect(phase: Phase) -> &'static str {
-    match phase {
-        Phase::Pending => "does not start",
-        phase if is_before_commit(phase) => "paused, and the node is left as it is; `maint cancel` rolls it back",
-        Phase::BackingOut => "its rollback waits for `maint unhalt`, unless it was cancelled",
-        Phase::Held => "stays Held and does not resume by itself",
-        phase if phase.is_terminal() => "has finished",
-        Phase::Settling => "already uncordoned; maint only observes",
-        _ => "already committed, so the action goes ahead; the uncordon waits for `maint unhalt`",
-    }
+    text + &stops::describe_all(runs)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use maint_core::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
 
     #[test]
-    fn describes_the_effect_on_each_run() {
-        let maintenance = |name: &str, phase: &str| {
-            let mut maintenance = Maintenance::new(name, MaintenanceSpec::default());
-            maintenance.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
-            maintenance
-        };
+    fn describes_the_end_of_the_halt_and_a_missing_response() {
         let since: Timestamp = "2026-11-30T01:00:00Z".parse().expect("a time");
         let halt = HaltDocument { by: "anna".into(), username: None, reason: "disk".into(), since, until: None };
-        let maintenances = vec![
-            maintenance("a", "Pending"),
-            maintenance("b", "Draining"),
-            maintenance("c", "Returning"),
-            maintenance("d", "Held"),
-        ];
-        let expected =
-            "  not confirmed: the leader did not respond within 15s; the halt is stored, and applies once a \
-                        leader reads it
-  a (Pending): does not start
-  b (Draining): not paused yet
-  c (Returning): already committed, so the action goes ahead; the uncordon waits for `maint unhalt`
-  d (Held): stays Held and does not resume by itself
-";
-        assert_eq!(describe_effects(&maintenances, &Err(Unconfirmed::TimedOut), "maint"), expected);
+        let expected = "  not confirmed: the leader did not respond within 15s; the halt is stored, and applies once a \
+                        leader reads it\n";
+        assert_eq!(describe_effects(&[], &Err(Unconfirmed::TimedOut), "maint"), expected);
         assert!(describe_halt(&halt).starts_with("halted until `maint unhalt`: "));
         let until = HaltDocument { until: Some(since), ..halt };
         assert!(describe_halt(&until).starts_with("halted until 2026-11-30T01:00:00Z: "));

@@ -3,18 +3,17 @@
 use std::fmt::Write as _;
 
 use clap::Args;
-use maint_core::api::v1alpha1::Maintenance;
-use maint_core::api::{Author, Hold as HoldDocument, Phase};
+use maint_core::api::{Author, Hold as HoldDocument};
 use maint_core::facts::{Node, Restriction};
-use maint_core::text::quoted;
+use maint_core::stop::Stopped;
 use maint_engine::execute::WriteError;
 use serde_json::json;
 
 use crate::cli::author::Requester;
-use crate::cli::cluster::{Permission, Session, conflict, explain, is_before_commit, name_and_phase};
-use crate::cli::confirmation::{MAY_STILL_ACT, may_still_act};
-use crate::cli::expiry::{Expiry, early_end};
-use crate::cli::{Common, Exit, Failure, terminal};
+use crate::cli::cluster::{Permission, Session, conflict, explain};
+use crate::cli::confirmation::confirm_stops;
+use crate::cli::expiry::{Expiry, warn_of_early_end};
+use crate::cli::{Common, Exit, Failure, stops, terminal};
 
 /// Arguments of `hold`.
 #[derive(Debug, Args)]
@@ -49,18 +48,16 @@ impl Hold {
         let until = self.expiry.instant(session.now())?;
         let node = session.node(&self.node).await?;
         let Author { by, username } = session.author(given).await;
-        let hold = HoldDocument { by, username, reason: self.reason.clone(), until };
+        let hold = HoldDocument { by, username, reason: self.reason.clone(), until, skip: false };
         place(&session, &node, &hold, false).await?;
-        let maintenances = session.active_of(&self.node).await;
-        let fields = json!({
-            "node": self.node, "hold": hold,
-            "waits": maintenances.as_deref().unwrap_or_default().iter().map(name_and_phase).collect::<Vec<_>>(),
-        });
-        common.print_result(&describe_hold(&self.node, &hold, maintenances.as_deref().ok()), "Hold", fields)?;
-        if let Some(warning) = early_end(session.leader_settings(), Some(&node), until, session.now()) {
-            terminal::stderr(&warning)?;
-        }
-        if let Err(error) = maintenances {
+        let name = &self.node;
+        let Affected { runs, lines, list_error } = stop_runs(&session, name, &hold).await;
+        let end = until.map_or_else(|| format!("until `maint release {name}`"), |until| format!("until {until}"));
+        let text =
+            format!("{name} is on hold {end}: maint starts no runs on it and does not change its cordon\n{lines}");
+        common.print_result(&text, "Hold", stops::with_runs(json!({"node": name, "hold": hold}), &runs))?;
+        warn_of_early_end(&session, Some(&node), until).await?;
+        if let Some(error) = list_error {
             terminal::stderr(&format!("on hold, but cannot list the affected runs: {error}\n"))?;
         }
         Ok(Exit::Success)
@@ -124,72 +121,25 @@ async fn write(
     })
 }
 
-/// Describes the hold and its effect on each unfinished run.
-fn describe_hold(node: &str, hold: &HoldDocument, maintenances: Option<&[Maintenance]>) -> String {
-    let end = hold.until.map_or_else(|| format!("until `maint release {node}`"), |until| format!("until {until}"));
-    let mut text = format!("{node} is on hold {end}: maint starts no runs on it and does not change its cordon\n");
-    push_effects(&mut text, maintenances.unwrap_or_default());
-    text
+/// What a hold does to the node's unfinished runs.
+pub(super) struct Affected {
+    pub(super) runs: Vec<Stopped>,
+    /// Their description.
+    pub(super) lines: String,
+    /// Why they are unknown, if so.
+    pub(super) list_error: Option<anyhow::Error>,
 }
 
-/// Adds a line with the effect of a hold for each run.
-pub(super) fn push_effects(text: &mut String, maintenances: &[Maintenance]) {
-    for maintenance in maintenances {
-        let _ = writeln!(text, "  {}: {}", name_and_phase(maintenance), hold_effect(maintenance.phase()));
-        if may_still_act(maintenance) {
-            let _ = writeln!(text, "    warning: {MAY_STILL_ACT}");
-        }
-        let can_cancel = is_before_commit(maintenance.phase());
-        if maintenance.spec.roll.is_some() && (can_cancel || is_past_hold(maintenance)) {
-            text.push_str("    warning: it is part of a rolling reboot, so the hold also stops the nodes after it\n");
-            if can_cancel {
-                let node = quoted(&maintenance.spec.node_name);
-                let _ = writeln!(text, "    hint: to leave out only this node: maint cancel {node}");
-            }
-        }
+/// Applies a stored hold to the node's runs, and waits for the result.
+pub(super) async fn stop_runs(session: &Session, node: &str, hold: &HoldDocument) -> Affected {
+    let (mut runs, list_error) = match session.stops().after_hold(node, hold).await {
+        Ok(runs) => (runs, None),
+        Err(error) => (Vec::new(), Some(explain(error, Permission::READ))),
+    };
+    let confirmation = if runs.is_empty() { Ok(()) } else { confirm_stops(session, &mut runs).await };
+    let mut lines = stops::describe_all(&runs);
+    if let Some(why) = confirmation.err().filter(|_| !runs.iter().all(Stopped::is_handled)) {
+        let _ = writeln!(lines, "  the rollback has not begun: {why}");
     }
-}
-
-/// Whether a hold cannot stop an unfinished run, and would only keep its node cordoned.
-pub(super) fn is_past_hold(maintenance: &Maintenance) -> bool {
-    let phase = maintenance.phase();
-    !is_before_commit(phase) && !matches!(phase, Phase::BackingOut | Phase::Settling)
-}
-
-/// The effect of a hold on a run in this phase.
-const fn hold_effect(phase: Phase) -> &'static str {
-    match phase {
-        Phase::Pending => "does not start",
-        phase if is_before_commit(phase) => {
-            "backs out and ends Cancelled; the node stays cordoned until you uncordon it"
-        }
-        Phase::BackingOut => "continues to roll back",
-        Phase::Settling => "already uncordoned; maint only observes",
-        phase if phase.is_terminal() => "has finished",
-        _ => "already committed; after verification the run is Held, and the node stays cordoned until released",
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use maint_core::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
-
-    #[test]
-    fn describes_the_effect_on_each_run() {
-        let rows = [
-            ("Pending", "does not start"),
-            ("Draining", "backs out and ends Cancelled"),
-            ("Returning", "already committed; after verification the run is Held"),
-            ("Settling", "already uncordoned"),
-        ];
-        let hold = HoldDocument { by: "anna".into(), username: None, reason: "disk".into(), until: None };
-        for (phase, expected) in rows {
-            let mut maintenance = Maintenance::new("r", MaintenanceSpec::default());
-            maintenance.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
-            let text = describe_hold("worker2", &hold, Some(&[maintenance]));
-            assert!(text.starts_with("worker2 is on hold until `maint release worker2`: "), "{phase}: {text}");
-            assert!(text.contains(&format!("  r ({phase}): {expected}")), "{phase}: {text}");
-        }
-    }
+    Affected { runs, lines, list_error }
 }

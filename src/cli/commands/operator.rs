@@ -6,7 +6,8 @@ mod cancel;
 use clap::Args;
 use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
 use maint_core::api::{Action, Outcome, Phase};
-use maint_core::plan::can_retry;
+use maint_core::plan::{can_retry, hold_prevents_resume};
+use maint_core::stop;
 use maint_core::text::{quoted, sanitize};
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
@@ -20,7 +21,7 @@ use crate::cli::{Common, Exit, terminal};
 
 pub use cancel::Cancel;
 #[cfg(test)]
-pub use cancel::{confirm_cancels, describe_cancel};
+pub use cancel::describe_cancel;
 
 /// Arguments of `done`.
 #[derive(Debug, Args)]
@@ -102,7 +103,10 @@ impl Resume {
         let given = self.who.name()?;
         let maintenance = session.maintenance(&self.name).await?;
         let name = maintenance.name().to_owned();
-        let effect = resume_effect(&maintenance, self.accept).map_err(conflict)?;
+        let mut effect = resume_effect(&maintenance, self.accept).map_err(conflict)?;
+        if maintenance.phase() == Phase::Held && Box::pin(is_kept_by_hold(session, &maintenance, self.accept)).await {
+            effect = "recorded, but the node is on hold, so the run stays Held; use `maint release`, then resume again";
+        }
         let author = session.author(given).await;
         let command = OperatorCommand { accept: self.accept, ..session.command(&author, &maintenance) };
         if !self.wait {
@@ -118,16 +122,27 @@ impl Resume {
     }
 }
 
+/// Whether the node has a hold because of which the leader drops a resume.
+async fn is_kept_by_hold(session: &Session, run: &Maintenance, accept: bool) -> bool {
+    let Ok(node) = session.node(&run.spec.node_name).await else { return false };
+    !is_held_by_hook(run) && hold_prevents_resume(run, &node, accept, session.now())
+}
+
 /// Writes a command to a run.
 pub(super) async fn send(session: &Session, name: &str, field: Field, command: &OperatorCommand) -> anyhow::Result<()> {
-    session.requests.send_command(name, field, command, None).await.map_err(|error| match error {
+    session.requests.send_command(name, field, command, None).await.map_err(|error| explain_command(name, error))
+}
+
+/// The error for a command that could not be written to the run `name`.
+pub(super) fn explain_command(name: &str, error: WriteError) -> anyhow::Error {
+    match error {
         WriteError::NotFound(_) => conflict(format!("the Maintenance {name} was deleted")),
         // The CRD allows the field to be set only once, and another client set it first.
         WriteError::Invalid(detail) => {
             conflict(format!("the command was rejected: {detail}\n  hint: maint show {name}"))
         }
         error => explain(error, Permission::COMMAND),
-    })
+    }
 }
 
 fn print_result(
@@ -189,6 +204,9 @@ fn resume_effect(maintenance: &Maintenance, accept: bool) -> Result<&'static str
         }
         Phase::Held if is_held_by_hook(maintenance) => Ok("accepted; the failed post-hook runs again"),
         Phase::Held if accept => Ok("accepted; the run continues as if verification had passed, and this is recorded"),
+        Phase::Held if can_retry(maintenance) && stop::ending(maintenance, None).is_some() => {
+            Ok("accepted; the run was stopped, so it rolls back instead of retrying, unless the node has rebooted")
+        }
         Phase::Held if can_retry(maintenance) && maintenance.spec.action == Action::Kured => {
             Ok("accepted; unless the node has rebooted, kured gets another grant once its pod there has restarted")
         }
@@ -243,7 +261,7 @@ mod tests {
             ("Verifying", "xxxox"),
             ("Uncordoning", "xxxxx"),
             ("Settling", "xxxxx"),
-            ("BackingOut", "xxxxx"),
+            ("BackingOut", "xxxox"),
             ("Held", "oooxo"),
             ("Succeeded", "xxxxx"),
             ("Failed", "xxxxx"),

@@ -3,17 +3,23 @@
 use std::fmt::Write as _;
 
 use clap::Args;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Author, Hold};
-use maint_core::facts::Restriction;
+use maint_core::facts::{Node, Restriction};
 use maint_core::jiff::Timestamp;
+use maint_core::preview::{PERIOD_SOURCES, period_of_node, period_of_run};
+use maint_core::stop::{Stop, StopEffect, hold_for_skip};
 use maint_core::text::quoted;
-use maint_core::windows::{Occurrence, Schedule, local};
+use maint_core::windows::{Occurrence, Period, Schedule, local};
 use serde_json::json;
 
-use super::hold::{is_past_hold, place, push_effects};
+use super::hold::{Affected, place, stop_runs};
 use crate::cli::author::Requester;
 use crate::cli::cluster::{Session, conflict, name_and_phase};
-use crate::cli::{Common, Exit, Failure, terminal};
+use crate::cli::{Common, Exit, Failure, stops, terminal};
+
+/// How often the hold is written if the node keeps changing.
+const MAX_ATTEMPTS: usize = 5;
 
 /// Arguments of `skip`.
 #[derive(Debug, Args)]
@@ -40,7 +46,8 @@ impl Skip {
         let Author { by, username } = session.author(given).await;
         let (node, name) = (session.node(&self.node).await?, &self.node);
         // A failure to list the runs is reported below, and does not prevent the hold.
-        if let Some(run) = session.active_of(name).await.unwrap_or_default().iter().find(|run| is_past_hold(run)) {
+        let active = session.active_of(name).await.unwrap_or_default();
+        if let Some(run) = active.iter().find(|run| Stop::Skip.effect(run) == StopEffect::TooLate) {
             return Err(conflict(format!(
                 "cannot skip {name}, because {} can no longer be stopped; nothing was changed\n  hint: to see the run: \
                  maint show {}",
@@ -51,44 +58,37 @@ impl Skip {
         if session.installation.published.is_none() && !session.installation.is_configured() {
             return Err(self.refusal(Exit::Unknown, "the leader's windows are unknown").into());
         }
-        let (schedule, now) = (session.leader_settings().schedule_for(&node), session.now());
+        let schedule = session.leader_settings().schedule_for(&node);
         let why = if schedule.is_empty() { "no window is configured" } else { "no future window has time for a run" };
-        let period = schedule.next_period(now).ok_or_else(|| self.refusal(Exit::Usage, why))?;
+        let period = period_to_skip(&session, &node, &active).await.ok_or_else(|| self.refusal(Exit::Usage, why))?;
         let ends_at = period.ends_at.ok_or_else(|| self.refusal(Exit::Usage, "the window is always open"))?;
         let window = period.occurrence.id();
-        let release = format!("`maint release {}`", quoted(name));
-        let (hold, is_new, mut text) = match node.hold(now) {
-            Restriction::Active(old) if old.until.is_none_or(|until| until >= ends_at) => {
-                let end = old.until.map_or(release, |until| local(until, &period.occurrence.zone));
-                let text = format!(
-                    "{name} already skips window {window}: it is on hold until {end}, set by {}: {}",
-                    old.author(),
-                    old.reason
-                );
-                (Some(old), false, terminal::line(&text))
+        let reason = self.reason.clone().unwrap_or_else(|| format!("skips window {window}"));
+        // A leader of an earlier release leaves the cordon, as for any hold.
+        let skip = session.installation.published.as_ref().is_none_or(|leader| leader.supports_skips);
+        let wanted = Hold { by, username, reason, until: Some(ends_at), skip };
+        let (hold, is_new) = store(&session, node.clone(), &wanted).await?;
+        let unreadable = Hold { skip: false, ..wanted };
+        let Affected { runs, lines, list_error } =
+            stop_runs(&session, name, hold.as_ref().unwrap_or(&unreadable)).await;
+        let (exit, release) = (stops::exit_code(&runs), format!("`maint release {}`", quoted(name)));
+        let headline = match &hold {
+            _ if exit != Exit::Success || list_error.is_some() => {
+                let state = if exit == Exit::Conflict { "is NOT skipped" } else { "may NOT be skipped" };
+                format!("{name} {state}; its hold only keeps later runs from starting in window {window}\n")
             }
-            Restriction::Unreadable { .. } => {
-                let text = format!("{name} already skips window {window}: its unreadable hold lasts until {release}");
-                (None, false, terminal::line(&text))
-            }
-            _ => {
-                let reason = self.reason.clone().unwrap_or_else(|| format!("skips window {window}"));
-                let hold = Hold { by, username, reason, until: Some(ends_at) };
-                place(&session, &node, &hold, true).await?;
-                (Some(hold), true, describe(name, &schedule, &period.occurrence, ends_at))
-            }
+            _ if is_new => describe(name, &schedule, &period.occurrence, ends_at),
+            Some(old) => terminal::line(&format!(
+                "{name} already skips window {window}: it is on hold until {}, set by {}: {}",
+                old.until.map_or(release, |until| local(until, &period.occurrence.zone)),
+                old.author(),
+                old.reason
+            )),
+            None => format!("{name} already skips window {window}: its unreadable hold lasts until {release}\n"),
         };
-        let maintenances = session.active_of(name).await;
-        let runs = maintenances.as_deref().unwrap_or_default();
-        push_effects(&mut text, runs);
-        let fields = json!({
-            "node": name, "hold": hold, "waits": runs.iter().map(name_and_phase).collect::<Vec<_>>(),
-            "opening": window, "changed": is_new,
-        });
-        common.print_result(&text, "Hold", fields)?;
-        // A run may have been committed since the first read.
-        let exit = if runs.iter().any(is_past_hold) { Exit::Conflict } else { Exit::Success };
-        let Err(error) = maintenances else { return Ok(exit) };
+        let fields = json!({"node": name, "hold": hold, "opening": window, "changed": is_new});
+        common.print_result(&(headline + &lines), "Hold", stops::with_runs(fields, &runs))?;
+        let Some(error) = list_error else { return Ok(exit) };
         terminal::stderr(&format!("on hold, but it is unknown whether a run is already committed: {error}\n"))?;
         Ok(Exit::Unknown)
     }
@@ -102,6 +102,36 @@ impl Skip {
         );
         Failure { exit, text }
     }
+}
+
+/// The period in which the node would reboot. While a run is under way, no further read delays the stop.
+async fn period_to_skip(session: &Session, node: &Node, active: &[Maintenance]) -> Option<Period> {
+    let settings = session.leader_settings();
+    if let Some(open) = period_of_run(active, settings, node, session.now()) {
+        return Some(open);
+    }
+    let facts = Box::pin(session.facts(PERIOD_SOURCES)).await;
+    period_of_node(&facts, settings, node, session.clock.now())
+}
+
+/// Stores the hold unless the node has one that lasts as long. Returns the node's hold, if it is readable, and whether
+/// it is new. A run writes to its node, so a conflict is retried.
+async fn store(session: &Session, mut node: Node, wanted: &Hold) -> anyhow::Result<(Option<Hold>, bool)> {
+    let is_conflict =
+        |error: &anyhow::Error| error.downcast_ref().is_some_and(|it: &Failure| it.exit == Exit::Conflict);
+    for _ in 0..MAX_ATTEMPTS {
+        let current = node.hold(session.now());
+        let hold = match (hold_for_skip(&current, wanted.clone()), current) {
+            (Some(hold), _) => hold,
+            (None, Restriction::Active(old)) => return Ok((Some(old), false)),
+            (None, _) => return Ok((None, false)),
+        };
+        match place(session, &node, &hold, true).await {
+            Err(error) if is_conflict(&error) => node = session.node(&node.metadata.name).await?,
+            result => return result.map(|()| (Some(hold), true)),
+        }
+    }
+    Err(conflict(format!("cannot skip {}, because its Node keeps changing; try again", node.metadata.name)))
 }
 
 /// Says which window is skipped, and when the node can reboot again.

@@ -261,7 +261,13 @@ impl Cluster {
             Access::from_config(kube::Config::new("http://127.0.0.1:1".parse().expect("a URL"))).expect("an access");
         let choice = Choice { namespace: None, file: Some(("maint.toml".to_owned(), settings.clone())) };
         let mut installation = Installation::unknown(&choice, "not searched");
-        let leader = Published { version: String::new(), settings, ignored: Vec::new(), supports_rolls: true };
+        let leader = Published {
+            version: String::new(),
+            settings,
+            ignored: Vec::new(),
+            supports_rolls: true,
+            supports_skips: true,
+        };
         installation.published = self.script().supports_rolls.then_some(leader);
         Session::new(installation, Clock::simulated(start()), Rng::seeded(7), access, self.api.client(0, CLIENT))
     }

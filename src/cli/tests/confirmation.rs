@@ -1,13 +1,12 @@
 //! Tests what `maint halt` and `maint cancel` report, depending on how the leader responds.
 
-use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
-use maint_engine::request::Field;
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, status};
 use super::steps;
 use crate::cli::commands::{halt, operator};
+use crate::cli::confirmation::confirm_stops;
 
 const AT: &str = "2026-11-30T01:00:00Z";
 
@@ -49,7 +48,8 @@ async fn cancel_reports_what_the_leader_did() {
             "confirmed by the leader: the run is rolling back",
             false,
         ),
-        (true, vec![with("BackingOut", &open)], "confirmed by the leader: the run is rolling back", true),
+        (true, vec![with("BackingOut", &open)], "NOT confirmed: the action was already granted", true),
+        (true, vec![with("BackingOut", &open), with("BackingOut", &closed)], "confirmed by the leader", false),
         (
             true,
             vec![with("Returning", &json!({"heardCancel": {"by": "anna", "at": AT}}))],
@@ -57,19 +57,14 @@ async fn cancel_reports_what_the_leader_did() {
             false,
         ),
         (true, vec![draining()], "recorded, but not confirmed: the leader did not respond within 15s", false),
-        (
-            false,
-            vec![with("Acting", &open)],
-            "recorded, but not confirmed: no leader is running in namespace maint",
-            true,
-        ),
+        (false, vec![draining()], "recorded, but not confirmed: no leader is running in namespace maint", false),
     ];
     for (leading, statuses, expected, may_reboot) in rows {
         let session = cluster(statuses).leading(leading).session(Settings::default());
-        let mut runs: Vec<Maintenance> = session.unfinished().await.expect("a list");
-        let command = session.command(&session.author(Some("anna")).await, &runs[0]);
-        session.requests.send_command("r", Field::Cancel, &command, None).await.expect("stored");
-        let confirmation = operator::confirm_cancels(&session, &mut runs).await;
+        let run = session.unfinished().await.expect("a list").remove(0);
+        let command = session.command(&session.author(Some("anna")).await, &run);
+        let mut runs = [session.stops().cancel(&run, &command).await.expect("stored")];
+        let confirmation = confirm_stops(&session, &mut runs).await;
         let (text, confirmed) = (operator::describe_cancel(&runs[0], &confirmation, "it ends"), confirmation.is_ok());
         assert!(text.starts_with(expected), "{expected}: {text}");
         assert_eq!(confirmed, !expected.contains("not confirmed"), "{text}");
@@ -91,8 +86,8 @@ async fn halt_reports_what_the_leader_did() {
     ];
     for (cluster, expected) in rows {
         let session = cluster.session(Settings::default());
-        let mut maintenances = session.unfinished().await.expect("a list");
-        let confirmation = halt::confirm(&session, &mut maintenances).await;
+        let mut maintenances = session.stops().after_halt().await.expect("a list");
+        let confirmation = confirm_stops(&session, &mut maintenances).await;
         let text = halt::describe_effects(&maintenances, &confirmation, "maint");
         assert!(text.contains(expected), "{expected}: {text}");
         assert_eq!(confirmation.is_ok(), !expected.contains("not "), "{text}");

@@ -114,6 +114,16 @@ async fn only_ctrl_c_cancels_and_only_requests_that_have_not_started() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn ctrl_c_also_withdraws_the_request_that_is_watched() {
+    for (cluster, waits, requests) in [(Cluster::new().with_rolls(), 2, 2), (Cluster::new(), 1, 1)] {
+        let cluster = cluster.leader(|maintenance: &mut Value, _| maintenance["status"] = status("Pending", ""));
+        let (exit, text) = reboot(&cluster, &["--all", "--action", "pod"], POD, Interrupts::after(waits, false)).await;
+        let cancelled: Vec<bool> = cluster.specs().iter().map(|spec| spec["cancel"].is_object()).collect();
+        assert_eq!((exit, cancelled), (Exit::Interrupted, vec![true; requests]), "{text}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_roll_is_stored_even_if_the_last_response_is_lost() {
     for (fault, is_stored) in [(LoseResponse, true), (LoseRequest, false)] {
         let cluster = Cluster::new().with_rolls().fault_at_write(2, fault);

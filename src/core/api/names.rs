@@ -43,6 +43,13 @@ pub const LABEL_DRAIN: &str = "cluster.x-k8s.io/drain";
 /// Maintenance annotation: kured's last query for the node and the response, see [`super::LastQuery`]. Any replica can
 /// write it.
 pub const ANNOTATION_LAST_QUERY: &str = "maint.dev/asked";
+/// Maintenance annotation: a copy of the hold that ends the run. It applies even after that hold has ended.
+pub const ANNOTATION_STOPPED: &str = "maint.dev/stopped";
+/// Maintenance annotation: the resourceVersion that `maint halt` read. Writing it makes a status write conflict that was
+/// decided before the halt.
+pub const ANNOTATION_HALTED_VERSION: &str = "maint.dev/halted-version";
+/// Maintenance annotation: the name of the user's earlier request that this one repeats.
+pub const ANNOTATION_REPEATS: &str = "maint.dev/repeats";
 
 /// ConfigMap that holds the halt. The CLI creates it; it must not be managed by GitOps.
 pub const CONTROL_CONFIG_MAP: &str = "maint-control";

@@ -219,6 +219,9 @@ impl Subject<'_> {
             ) => return Vec::new(),
             Ok(Outcome::AcceptedUnproven) => NextStep::optional("To verify the node", post_check),
             Ok(Outcome::NodeReplaced) => NextStep::required("Check the cluster", "maint post-check"),
+            Ok(Outcome::NodeOnHold) if self.status.cordon_off_at.is_some() => {
+                NextStep::optional("To allow a reboot before the hold ends", format!("maint release {node}"))
+            }
             Ok(Outcome::NodeOnHold) => {
                 let uncordon = if self.was_cordoned() { String::new() } else { format!(" && kubectl uncordon {node}") };
                 NextStep::optional("When the node may be used again", format!("maint release {node}{uncordon}"))

@@ -34,6 +34,9 @@ pub struct Hold {
     /// When the hold expires. If unset, it lasts until `maint release`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Timestamp>,
+    /// Set by `maint skip`: the hold only prevents the action, and maint still removes its cordon.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skip: bool,
 }
 
 /// Node annotation `maint.dev/proven`: the boot that a run or a post-check verified.
@@ -232,7 +235,7 @@ mod tests {
         let at: Timestamp = "2026-11-30T01:00:00Z".parse().expect("a time");
         let owner = Owner { maintenance: "u-1".into(), term: 7 };
         let proven = VerifiedBoot { boot_id: "b-1".into(), at };
-        let hold = Hold { by: "anna".into(), username: None, reason: "disk".into(), until: None };
+        let hold = Hold { by: "anna".into(), username: None, reason: "disk".into(), until: None, skip: false };
         let halt = Halt { by: "anna".into(), username: None, reason: "disk".into(), since: at, until: Some(at) };
         let text = |value: serde_json::Result<String>| value.expect("JSON");
         let rows = [

@@ -56,6 +56,11 @@ impl Maintenance {
         self.metadata.name.as_deref().unwrap_or_default()
     }
 
+    /// The value of an annotation.
+    pub fn annotation(&self, key: &str) -> Option<&str> {
+        self.metadata.annotations.as_ref()?.get(key).map(String::as_str)
+    }
+
     /// When the Maintenance was created.
     pub fn created(&self) -> Option<jiff::Timestamp> {
         self.metadata.creation_timestamp.as_ref().map(|time| time.0)
@@ -246,7 +251,7 @@ pub struct MaintenanceStatus {
     /// The state of the hand-over to kured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kured: Option<KuredStatus>,
-    /// When an intent was first written. From then on the action can still happen late, even after a cancellation.
+    /// When the action was first offered. From then on the action can still happen late, even after a cancellation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub offered_at: Option<Time>,
     /// When the run was committed.
@@ -255,7 +260,7 @@ pub struct MaintenanceStatus {
     /// When maint observed that the node had returned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub returned_at: Option<Time>,
-    /// When maint observed, after the commit, that its cordon was removed or had never been set.
+    /// When maint observed, after the commit or a hold, that its cordon was removed or had never been set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cordon_off_at: Option<Time>,
     /// The user who accepted the current boot without verification (`resume --accept`), if any.

@@ -26,6 +26,7 @@ use crate::config::Mode;
 use crate::facts::{Maintenance, MaintenanceReport, Node};
 use crate::mutant;
 use crate::scheduling::breaker::Breaker;
+use crate::stop::Stop;
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Control,
@@ -125,6 +126,12 @@ fn check_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
     let object = format!("Node {}", input.target);
     let field = format!("metadata.annotations[{ANNOTATION_HOLD}]");
     let Some(hold) = active(draft, &object, &field, node.hold(input.now)) else { return };
+    // After the action, a hold only keeps the cordon.
+    if input.run.is_some()
+        && (input.moment == Moment::Settle || (input.moment == Moment::Verify && Stop::of(&hold).rolls_back()))
+    {
+        return;
+    }
     let release = format!("until `maint release {}`", input.target);
     let end = hold.until.map_or(release, |until| format!("until {until}"));
     let message = format!(

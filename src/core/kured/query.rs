@@ -203,8 +203,8 @@ fn check_canceled(maintenance: &Maintenance) -> Result<(), QueryDecision> {
     if maintenance.phase().is_committed() && !repeats_grant(maintenance) {
         return Ok(());
     }
-    if let Some(cancel) = &maintenance.spec.cancel {
-        return Err(QueryDecision::deny(format!("{node}: cancelled by {}", cancel.author())));
+    if let Some((_, by)) = crate::stop::ending(maintenance, None) {
+        return Err(QueryDecision::deny(format!("{node}: cancelled by {by}")));
     }
     if let Some(newer) = &maintenance.spec.superseded_by {
         return Err(QueryDecision::deny(format!("{node}: superseded by {newer}")));

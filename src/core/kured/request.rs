@@ -31,7 +31,7 @@ const BOOT_ID_CHARS: usize = 8;
 impl Maintenance {
     /// The last recorded query from kured. An unparsable one is ignored.
     pub fn last_query(&self) -> Option<LastQuery> {
-        LastQuery::parse(self.metadata.annotations.as_ref()?.get(ANNOTATION_LAST_QUERY)?).ok()
+        LastQuery::parse(self.annotation(ANNOTATION_LAST_QUERY)?).ok()
     }
 }
 

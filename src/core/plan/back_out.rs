@@ -1,6 +1,8 @@
 //! The BackingOut phase, which rolls back the changes of the run.
 //!
-//! A halt pauses the rollback unless the operator cancelled the run. A hold, even an unreadable one, keeps the cordon.
+//! A halt pauses the rollback unless the operator cancelled the run or skipped the node. Any other hold, even an
+//! unreadable one, keeps the cordon if it still applies.
+//!
 //! An API server can take up to 60s to process a request to create the action pod, so the node stays cordoned that long
 //! in case the pod still appears.
 
@@ -12,9 +14,8 @@ use super::{Effect, closing, hooks, kured_commit};
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::config::Severity;
 use crate::facts::Node;
+use crate::stop::{self, LATE_CREATE_SECONDS};
 
-/// The `--request-timeout` of kube-apiserver in seconds. A create request has succeeded or failed by then.
-pub(super) const LATE_CREATE_SECONDS: i64 = 60;
 /// Prefix of the status message while a halt pauses the rollback.
 const HALTED: &str = "waiting for unhalt or cancel: ";
 
@@ -85,6 +86,9 @@ fn end(run: &mut Run<'_>, node: Option<&Node>) {
         let until = run.until_spent();
         run.warn(format!("maint holds kured's lock {until}"));
     }
+    if outcome == Outcome::NodeOnHold.as_str() && node.is_some_and(|node| !node.unschedulable) {
+        run.status.cordon_off_at = Some(Time::from(run.input.now));
+    }
     run.end(ends_as, &outcome, why);
 }
 
@@ -97,7 +101,8 @@ fn rollback_cause(run: &Run<'_>) -> String {
 /// Whether a halt pauses the rollback. Updates the status message.
 fn is_paused_by_halt(run: &mut Run<'_>) -> bool {
     let why = rollback_cause(run);
-    let paused = !run.halt().is_free() && run.input.maintenance.spec.cancel.is_none();
+    let is_requested = stop::ending(run.input.maintenance, None).is_some_and(|(stop, _)| stop.rolls_back());
+    let paused = !run.halt().is_free() && !is_requested;
     run.status.message = if paused { format!("{HALTED}{why}") } else { why };
     paused
 }
@@ -110,7 +115,7 @@ fn roll_back(run: &mut Run<'_>, node: &Node) -> bool {
     if let Restriction::Unreadable(why) = &on_hold {
         run.warn(format!("the node stays cordoned: {why}"));
     }
-    let keep = !on_hold.is_free() || run.status.outcome == Outcome::NodeOnHold.as_str();
+    let keep = !on_hold.is_free();
     if release_node(run, node, keep) {
         return true;
     }

@@ -216,7 +216,9 @@ fn hand_over(run: &mut Run<'_>, node: &Node) {
             valid_until: Time::from(after(now, run.settings().go_seconds)),
         });
         if first {
-            run.status.offered_at = Some(Time::from(now));
+            if external {
+                run.status.offered_at = Some(Time::from(now));
+            }
             let boot = if run.status.reboots { format!(" on boot {}", node.boot_id) } else { String::new() };
             run.note(format!("gates passed: the action may start{boot}"));
             if external && !run.input.maintenance.spec.command_waits {
@@ -231,6 +233,8 @@ fn hand_over(run: &mut Run<'_>, node: &Node) {
     if failure::back_out_on_failure(run, &run.action_pod_name(), "the action pod could not be created") {
         return;
     }
+    // This status write follows the last gate check and precedes the pod. It conflicts if a stop was written first.
+    run.status.offered_at.get_or_insert_with(|| Time::from(now));
     let boot_id = node.boot_id.clone();
     run.emit(Effect::CreateActionPod { name: run.action_pod_name(), node: run.node_name().to_owned(), boot_id });
     run.requeue_in(FAST_POLL_SECONDS);
@@ -276,9 +280,7 @@ fn check_preconditions<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) ->
         run.back_out(Outcome::RecordDeleted, Phase::Cancelled, "the Maintenance was deleted");
         return None;
     }
-    if let Some(command) = &run.input.maintenance.spec.cancel {
-        let why = format!("cancelled by {}", command.author());
-        run.back_out(Outcome::Cancelled, Phase::Cancelled, why);
+    if run.back_out_if_stopped(None) {
         return None;
     }
     if run.boot_id_before().is_empty() {
@@ -304,13 +306,7 @@ fn check_preconditions<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) ->
     let findings = run.findings(moment);
     run.store_findings(&findings);
     run.store_overridden();
-    if pause_if_halted(run) {
-        return None;
-    }
-    if let Restriction::SetBy(by) = run.hold_on(node) {
-        let cordon = if node.unschedulable { "it stays cordoned" } else { "it is not cordoned" };
-        let why = format!("{by} put the node on hold; {cordon}");
-        run.back_out(Outcome::NodeOnHold, Phase::Cancelled, why);
+    if run.back_out_if_stopped(Some(node)) || pause_if_halted(run) {
         return None;
     }
     if cordoned && !still_cordoned(run, node) {

@@ -6,12 +6,12 @@
 //! attempt is deleted.
 
 use super::Effect;
-use super::back_out::LATE_CREATE_SECONDS;
 use super::run::{FAST_POLL_SECONDS, Run};
 use crate::api::v1alpha1::{CanaryResult, CanaryStatus};
 use crate::api::{Phase, Reason, Time, after, names};
 use crate::config::Severity;
 use crate::facts::{CanaryPod, Item, Node, Pod, PodPhase, Source};
+use crate::stop::LATE_CREATE_SECONDS;
 
 /// The reasons for which the canary holds a run.
 pub const CANARY_REASONS: &[Reason] = &[Reason::CanaryFailed, Reason::CanaryTimedOut];

@@ -5,9 +5,10 @@
 
 use super::run::{Run, Target};
 use crate::api::v1alpha1::OperatorCommand;
-use crate::api::{Action, Author, Halt, Hold, Phase};
+use crate::api::{Action, Author, Halt, Hold, Outcome, Phase};
 use crate::facts::{ConfigMap, Node, Restriction as Stored, Source, UnknownHalt};
 use crate::mutant;
+use crate::stop::{self, Stop};
 
 /// What a halt or a hold means for a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,10 +48,29 @@ impl Run<'_> {
         Restriction::of(halt, Halt::author)
     }
 
-    /// The state of the node's hold.
+    /// The state of a hold that leaves the node's cordon to the user. A skip does not.
     pub(super) fn hold_on(&self, node: &Node) -> Restriction {
         mutant!(IgnoresHold => return Restriction::Free);
-        Restriction::of(node.hold(self.input.now), Hold::author)
+        match node.hold(self.input.now) {
+            Stored::Active(hold) if Stop::of(&hold).rolls_back() => Restriction::Free,
+            hold => Restriction::of(hold, Hold::author),
+        }
+    }
+
+    /// Before commit: backs out if a stop ends the run. Without the node, only a cancel does. Returns whether it did.
+    pub(super) fn back_out_if_stopped(&mut self, node: Option<&Node>) -> bool {
+        let hold = node.and_then(|node| match node.hold(self.input.now) {
+            Stored::Active(hold) => Some(hold),
+            _ => None,
+        });
+        let (outcome, why) = match (stop::ending(self.input.maintenance, hold.as_ref()), node) {
+            (Some((Stop::Cancel, by)), _) => (Outcome::Cancelled, format!("cancelled by {by}")),
+            (Some((Stop::Skip, by)), Some(_)) => (Outcome::NodeOnHold, format!("{by} skipped the node")),
+            (Some((_, by)), Some(_)) => (Outcome::NodeOnHold, format!("{by} put the node on hold")),
+            _ => return false,
+        };
+        self.back_out(outcome, Phase::Cancelled, why);
+        true
     }
 
     /// Whether a halt prevents writes to the node after commit. If so, updates the status message.
@@ -101,6 +121,10 @@ impl Run<'_> {
             self.warn("the Maintenance was deleted after commit: maint still verifies the node");
         }
         let Some(command) = self.new_cancel() else { return };
+        if super::is_retry_requested(self.input.maintenance) && !command.accept {
+            self.acknowledge_resume();
+            self.enter(Phase::Held, format!("{} cancelled the retry of the action", command.author()));
+        }
         match (phase, command.accept) {
             // The Held phase handles it.
             (Phase::Held, true) => return,
@@ -152,7 +176,6 @@ impl Run<'_> {
 
     /// Whether the offered action was claimed or reported as done.
     pub(super) fn was_claimed(&self) -> bool {
-        let spec = &self.input.maintenance.spec;
-        self.status.offered_at.is_some() && (spec.claimed.is_some() || spec.action_done.is_some())
+        stop::is_claimed(self.input.maintenance)
     }
 }

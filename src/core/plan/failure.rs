@@ -5,10 +5,11 @@ use super::{Effect, kured_commit};
 use crate::api::v1alpha1::{ActionFailure, Maintenance};
 use crate::api::{Action, Author, MessageKind, Moment, Outcome, Phase, Time, after};
 use crate::config::{Settings, Severity};
-use crate::facts::{Cause, Diagnosis, Node, Pod, PodPhase};
+use crate::facts::{Cause, Diagnosis, Node, Pod, PodPhase, Restriction};
 use crate::gates;
 use crate::mutant;
 use crate::notification::Notification;
+use crate::stop::Stop;
 use crate::text::{duration, tail};
 
 /// Maximum characters of output in the status.
@@ -199,9 +200,29 @@ pub fn can_retry(maintenance: &Maintenance) -> bool {
 /// Whether the next step may retry the action while runs may overlap. Like a start, it then needs the start lock and new
 /// reads.
 pub fn is_retry_due(maintenance: &Maintenance, settings: &Settings) -> bool {
+    settings.is_parallel() && is_retry_requested(maintenance)
+}
+
+/// Whether a Held run has a resume that may still retry its action.
+pub fn is_retry_requested(maintenance: &Maintenance) -> bool {
     let heard = maintenance.status.as_ref().and_then(|status| status.heard_resume.as_ref());
     let is_resumed = maintenance.spec.resume.as_ref().is_some_and(|resume| !resume.accept && !resume.is_handled(heard));
-    settings.is_parallel() && maintenance.phase() == Phase::Held && is_resumed && can_retry(maintenance)
+    maintenance.phase() == Phase::Held && is_resumed && can_retry(maintenance)
+}
+
+/// Whether a resume without `--accept` retries the action: it can be retried, and the node shows no sign of it.
+pub(super) fn resume_retries(maintenance: &Maintenance, node: &Node) -> bool {
+    let before = maintenance.status.as_ref().and_then(|status| status.node.as_ref());
+    let is_same_boot = !node.boot_id.is_empty() && before.is_some_and(|before| before.boot_id_before == node.boot_id);
+    can_retry(maintenance) && node.is_ready() && is_same_boot
+}
+
+/// Whether the node's hold makes the leader drop a resume. A skip prevents only a retry.
+pub fn hold_prevents_resume(maintenance: &Maintenance, node: &Node, accept: bool, now: jiff::Timestamp) -> bool {
+    match node.hold(now) {
+        Restriction::Active(hold) if Stop::of(&hold).rolls_back() => !accept && resume_retries(maintenance, node),
+        hold => hold.is_set(),
+    }
 }
 
 /// Held: whether the run stays Held, because it may not overlap with an active run. It drops the resume after the time

@@ -43,7 +43,7 @@ pub(super) fn step(run: &mut Run<'_>) {
         return accept_cancel(run, node, &command.author());
     }
     if let Some(command) = run.new_resume() {
-        if !on_hold {
+        if !failure::hold_prevents_resume(run.input.maintenance, node, command.accept, run.input.now) {
             return resume(run, node, &command.author(), command.accept, unsettled);
         }
         run.acknowledge_resume();
@@ -78,8 +78,7 @@ pub(super) fn step(run: &mut Run<'_>) {
 /// With `--accept`, the run continues unverified and the status
 /// records that permanently.
 fn resume(run: &mut Run<'_>, node: &Node, by: &Author, accept: bool, unsettled: bool) {
-    let is_same_boot = !node.boot_id.is_empty() && node.boot_id == run.boot_id_before();
-    if !accept && failure::can_retry(run.input.maintenance) && node.is_ready() && is_same_boot {
+    if !accept && failure::resume_retries(run.input.maintenance, node) {
         return failure::retry(run, by);
     }
     if !accept && let Some(why) = nothing_to_verify(run, node) {

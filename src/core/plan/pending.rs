@@ -41,6 +41,10 @@ pub(super) fn step(run: &mut Run<'_>) {
         run.end(Phase::Cancelled, Outcome::Cancelled.as_str(), why);
         return;
     }
+    if let Some(earlier) = cancelled_original(run) {
+        let why = format!("the request {earlier}, which this one repeats, was cancelled");
+        return run.end(Phase::Cancelled, Outcome::Cancelled.as_str(), why);
+    }
     if let Some(newer) = &run.input.maintenance.spec.superseded_by {
         let why = format!("superseded by {newer}");
         run.end(Phase::Cancelled, Outcome::Superseded.as_str(), why);
@@ -125,6 +129,13 @@ pub(super) fn step(run: &mut Run<'_>) {
         return;
     }
     start(run, node, &findings);
+}
+
+/// The request that this one repeats, if a user cancelled it while the leader created this one.
+fn cancelled_original<'a>(run: &Run<'a>) -> Option<&'a str> {
+    let name = run.input.maintenance.annotation(crate::api::names::ANNOTATION_REPEATS)?;
+    let mut all = run.input.facts.maintenances.valid();
+    all.any(|other| other.metadata.name == name && other.request.is_cancelled).then_some(name)
 }
 
 /// Stores what the queue needs to know of the node's pods. The other requests read only their own node's.

@@ -130,10 +130,16 @@ pub fn commit_facts(maintenance: &Maintenance, settings: &Settings) -> Option<Re
     Some(required_facts(&returning, settings, None))
 }
 
-/// Whether the node is still cordoned and on the boot that the action is meant for. The gate check before an action can
-/// take seconds, so the Node is read once more after it.
-pub fn is_ready_for_action(facts: &Facts, name: &str, boot_id: &str) -> bool {
-    facts.nodes.valid().any(|node| node.metadata.name == name && node.boot_id == boot_id && node.unschedulable)
+/// The sources of [`is_ready_for_action`].
+pub const ACTION_SOURCES: [SourceId; 2] = [SourceId::Nodes, SourceId::ConfigMaps];
+
+/// Whether the node is still cordoned and on the boot that the action is meant for, without a hold or a halt. The gate
+/// check before an action can take seconds, so these are read once more after it.
+pub fn is_ready_for_action(facts: &Facts, settings: &Settings, name: &str, boot_id: &str, now: Timestamp) -> bool {
+    let Some(node) = facts.nodes.named(name) else { return false };
+    let is_free = !node.hold(now).is_set() && facts.halt(settings, now).is_ok_and(|halt| !halt.is_set());
+    mutant!(StopsUnordered => let is_free = true);
+    node.boot_id == boot_id && node.unschedulable && is_free
 }
 
 impl Run<'_> {

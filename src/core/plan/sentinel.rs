@@ -14,9 +14,8 @@ use crate::facts::{DaemonSet, Node, Pod, PodPhase};
 use crate::gates::is_action_pod;
 use crate::kured::{LockLocations, kured_container, sentinel_of};
 use crate::notification::Notification;
+use crate::stop::LATE_CREATE_SECONDS;
 
-/// The `--request-timeout` of kube-apiserver in seconds. A create request has succeeded or failed by then.
-const LATE_CREATE_SECONDS: i64 = 60;
 /// Directories that a reboot clears.
 const VOLATILE: &[&str] = &["/run/", "/var/run/"];
 

@@ -97,9 +97,6 @@ pub(super) fn settling(run: &mut Run<'_>) {
     if run.input.now < after(since, run.settings().settle_for_seconds) {
         return run.requeue_in_soak();
     }
-    if held::hold_if_node_on_hold(run, node, "verified and settled") {
-        return;
-    }
     if run.waits_for_unhalt("settled") {
         return run.requeue_in(POLL_SECONDS);
     }

@@ -31,6 +31,7 @@ mod requests;
 mod roll;
 mod simulation;
 mod stability;
+mod stops;
 mod storage;
 mod surge;
 mod table;

@@ -128,7 +128,7 @@ fn delay(input: &Input<'_>, node: &str, held_back: Option<&HeldBack>) -> Option<
 }
 
 /// Whether the current window is closed to this node: it is full, has ended or has too little time left.
-fn is_window_blocked(findings: &[Finding]) -> bool {
+pub(super) fn is_window_blocked(findings: &[Finding]) -> bool {
     let has_own_end = |finding: &Finding| {
         matches!(finding.reason, Reason::PoolCanaryPending | Reason::PoolSoaking | Reason::WindowStopped)
     };

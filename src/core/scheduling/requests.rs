@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
+use crate::api::names::ANNOTATION_REPEATS;
 use crate::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use crate::api::{Action, Outcome, Phase, RequestCause, SourceId};
 use crate::config::Settings;
@@ -115,6 +116,8 @@ pub fn maintenances(
                 let mut maintenance = new(earlier.action.get().ok()?, &earlier.requested_by, &earlier.reason)?;
                 let MaintenanceSpec { scope, cause, strategy, .. } = earlier.clone();
                 maintenance.spec = MaintenanceSpec { scope, cause, strategy, ..maintenance.spec };
+                let annotations = maintenance.metadata.annotations.get_or_insert_default();
+                annotations.insert(ANNOTATION_REPEATS.to_owned(), (*name).to_owned());
                 Some(maintenance)
             }
         }

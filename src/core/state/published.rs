@@ -32,6 +32,9 @@ pub(super) struct Stored {
     /// The leader follows `spec.roll`. An earlier one of the same version omits this.
     #[serde(default)]
     rolls: bool,
+    /// The leader uncordons a skipped node. An earlier one of the same version omits this.
+    #[serde(default)]
+    skips: bool,
 }
 
 impl Stored {
@@ -52,7 +55,7 @@ impl Stored {
         let redact =
             |key: &str, text: &str| if key == "template" { Some(REDACTED.to_owned()) } else { redact_url(text) };
         edit_strings(&mut settings, "", &redact);
-        Self { version: VERSION.to_owned(), term, settings, rolls: true }
+        Self { version: VERSION.to_owned(), term, settings, rolls: true, skips: true }
     }
 
     pub(super) fn parse(text: &str) -> Result<Self, String> {
@@ -75,6 +78,8 @@ pub struct Published {
     pub ignored: Vec<String>,
     /// Whether it starts the requests of a rolling reboot in their order.
     pub supports_rolls: bool,
+    /// Whether it tells a skip from another hold.
+    pub supports_skips: bool,
 }
 
 impl Published {
@@ -82,7 +87,7 @@ impl Published {
     /// Fails if the document is damaged.
     pub fn read(data: &BTreeMap<String, String>) -> Result<Option<Self>, String> {
         let Some(text) = data.get(names::STATE_SETTINGS_KEY) else { return Ok(None) };
-        let Stored { version, term, mut settings, rolls } = Stored::parse(text)?;
+        let Stored { version, term, mut settings, rolls, skips } = Stored::parse(text)?;
         if data.get(names::STATE_TERM_KEY).is_some_and(|latest| parse_term(latest).is_ok_and(|latest| latest > term)) {
             return Ok(None);
         }
@@ -94,7 +99,9 @@ impl Published {
         let mut ignored = Vec::new();
         while ignored.len() <= MAX_IGNORED {
             let error = match serde_path_to_error::deserialize(&settings) {
-                Ok(settings) => return Ok(Some(Self { version, settings, ignored, supports_rolls: rolls })),
+                Ok(settings) => {
+                    return Ok(Some(Self { version, settings, ignored, supports_rolls: rolls, supports_skips: skips }));
+                }
                 Err(error) => error,
             };
             if !remove(&mut settings, &error.path().iter().collect::<Vec<_>>()) {
@@ -181,6 +188,7 @@ mod tests {
                 settings: settings.clone(),
                 ignored: Vec::new(),
                 supports_rolls: true,
+                supports_skips: true,
             };
             assert_eq!(Published::read(&data(&Stored::new(&settings, 3), 3)), Ok(Some(expected)));
         }
@@ -226,7 +234,7 @@ mod tests {
             "max_nodes_per_window": 3, "telepathy": true, "limits": {"max_unavailable": 2, "new_key": 1},
             "gates": {"gitops": "off", "new-gate": "warn"}, "gitops": {"moments": ["start", "new-moment"]},
         });
-        let stored = Stored { rolls: true, version: "9.0.0".to_owned(), term: 1, settings: newer };
+        let stored = Stored { rolls: true, skips: true, version: "9.0.0".to_owned(), term: 1, settings: newer };
         let mut read = Published::read(&data(&stored, 1)).expect("readable").expect("published");
         read.ignored.sort();
         assert_eq!(read.ignored, ["gates.new-gate", "gitops.moments[1]", "limits.new_key", "telepathy"]);

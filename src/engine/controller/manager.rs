@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use maint_core::api::names;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
 use maint_core::plan::LeaderPlacement;
@@ -258,9 +257,9 @@ where
             let mut known = BTreeMap::new();
             watch(&*watches, &clock, &WatchTarget::Maintenances, |event| {
                 // Ignore the reconciler's own status writes. Each would cause a full refresh, which could write again
-                // and loop forever. The annotation for kured's query does count, because another replica may write it.
-                let WatchEvent { name, gone, revision, mut annotations, .. } = event;
-                let seen = (revision, annotations.remove(names::ANNOTATION_LAST_QUERY));
+                // and loop forever. Annotations do count: they hold kured's query and the users' stops.
+                let WatchEvent { name, gone, revision, annotations, .. } = event;
+                let seen = (revision, annotations);
                 // A full queue means that the manager is already awake. The next watch reports the name again.
                 if known.get(&name) != Some(&seen) && changed.try_send(name.clone()).is_ok() {
                     known.insert(name.clone(), seen);

@@ -352,14 +352,14 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
         Requeue::WaitUntil(step.wake_at)
     }
 
-    /// Reads the Maintenance and the Node again. The final gate check can be slow and may write no status, so no 409
-    /// would reveal a cancel, an uncordon or a reboot during it.
+    /// Reads the Maintenance, the Node and the halt again. The final gate check can be slow, and no 409 reveals an
+    /// uncordon, a reboot, or a stop that was not written to the run.
     async fn may_act(&self, maintenance: &Maintenance, node: &str, boot_id: &str) -> bool {
-        let target = wanted(RequiredFacts { sources: [SourceId::Nodes].into(), node: node.to_owned() });
+        let target = wanted(RequiredFacts { sources: plan::ACTION_SOURCES.into(), node: node.to_owned() });
         let (read, facts) =
             tokio::join!(self.ports.maintenances.get(&self.name), self.ports.observe.observe_around(&target));
         matches!(read, Ok(Some(now)) if now.metadata.resource_version == maintenance.metadata.resource_version)
-            && plan::is_ready_for_action(&facts, node, boot_id)
+            && plan::is_ready_for_action(&facts, &self.settings, node, boot_id, self.clock.now())
     }
 
     /// Whether a deleted Maintenance has undelivered notifications, which removing the finalizer would lose.

@@ -42,6 +42,9 @@ pub fn end_state_failures(result: &SimulationResult) -> Vec<&'static str> {
     // Storage may need longer to recover than the simulation lasts. The deadline catches a run that never ends.
     let heals = end.phase == "Settling" && deadline(result) > result.history.steps.last().map(|step| step.at);
     let left = end.annotations.contains("maint.dev/owner") || end.finalizer || end.action_pods > 0;
+    // `no-leftover-cordon` and `own-cordon-only` judge whether a hold justifies it.
+    let warnings = result.maintenance().and_then(|maintenance| maintenance.status).unwrap_or_default().warnings;
+    let reports_cordon = warnings.iter().any(|warning| warning.contains("stays cordoned because it is on hold"));
     let rules = [
         ("an invariant was broken", result.violations.is_empty()),
         ("neither finished nor Held", finished || heals || end.phase == "Held"),
@@ -49,7 +52,7 @@ pub fn end_state_failures(result: &SimulationResult) -> Vec<&'static str> {
         ("booted twice", end.boots <= 1),
         ("other nodes were touched", end.others_untouched),
         ("maint left objects or metadata behind", !finished || !left),
-        ("the cordon does not match the outcome", !finished || end.unschedulable == (end.outcome == "NodeOnHold")),
+        ("the cordon does not match the outcome", !finished || end.unschedulable == reports_cordon),
         ("the verified mark does not match the phase", !finished || end.verified == (end.phase == "Succeeded")),
     ];
     rules.into_iter().filter(|(_, holds)| !holds).map(|(failure, _)| failure).collect()
@@ -112,13 +115,7 @@ fn is_caused_by_fault(failure: &str, result: &SimulationResult) -> bool {
     let injected = |kind| result.injected.iter().any(|(_, what)| *what == kind);
     // An unrequested reboot is not part of the run, and the verification mark refers to the previous boot.
     let boots = failure == "booted twice" || failure.starts_with("the verified mark");
-    // A hold can arrive between the decision to cordon and the cordon, which is then skipped. It can also arrive during
-    // a back-out for another reason, and the cordon then stays. maint must report both cases.
-    let expected_text =
-        if result.end.unschedulable { "stays cordoned because it is on hold" } else { "it is not cordoned" };
-    let cordon =
-        failure.starts_with("the cordon") && injected(FaultKind::Holds) && result.details().contains(expected_text);
-    boots && injected(FaultKind::RebootsUnasked) || cordon
+    boots && injected(FaultKind::RebootsUnasked)
 }
 
 /// All failed checks of a simulation with kured.

@@ -18,7 +18,7 @@ const SWARM: u32 = 330;
 const SWARM_ENDLESS: u32 = 60;
 /// The probability for each condition. Conditions are many and long, and half of the simulations should have none.
 const SWARM_CONDITION: u32 = 80;
-/// The probability that `surge` is enabled, and that `steer` is.
+/// The probability that `surge` is enabled, that `steer` is, and that a run of one node has an operator.
 const SWITCH: u32 = 250;
 /// Scenarios that support drain faults. Repeated entries are picked more often.
 const DRAINED: &[&str] = &["drain", "drain", "drain", "back-out", "cancelled", "halted", "command", "on-hold"];
@@ -38,6 +38,8 @@ pub struct SimulationCase {
     pub surge: Option<Surge>,
     /// Whether replacements are steered.
     pub steers: bool,
+    /// Whether an operator issues commands at random moments.
+    pub operator: bool,
 }
 
 impl SimulationCase {
@@ -71,7 +73,13 @@ impl SimulationCase {
         let mut random = Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x0050_26e5);
         let [surges, steers] = [SWITCH; 2].map(|often| family != Family::Year && random.chance(often));
         let surge = surges.then(|| Surge::random(&mut random, family == Family::Drains));
-        Self { seed, family, scenario: scenario.unwrap_or(family.name()), kinds, surge, steers }
+        let mut random = Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x000b_e2a7);
+        let operator = match family {
+            Family::Plain | Family::Drains => random.chance(SWITCH),
+            Family::Kured | Family::Rounds => random.chance(2 * SWITCH),
+            Family::Year => true,
+        };
+        Self { seed, family, scenario: scenario.unwrap_or(family.name()), kinds, surge, steers, operator }
     }
 
     /// The same case without one fault kind.
@@ -126,13 +134,20 @@ impl SimulationCase {
     /// A plan with only the seed, the conditions and the switches.
     fn base_plan(&self) -> Plan {
         let conditions = self.kinds.iter().copied().filter(|kind| kind.is_condition_of(self.family)).collect();
-        Plan { seed: self.seed, conditions, surge: self.surge, steers: self.steers, ..Plan::default() }
+        Plan {
+            seed: self.seed,
+            conditions,
+            surge: self.surge,
+            steers: self.steers,
+            operator: self.operator,
+            ..Plan::default()
+        }
     }
 
     /// The faults of a simulation with kured.
     pub(super) fn chaos(&self) -> Chaos {
         let chaos = Chaos::of(self.seed).only(&self.kinds);
-        Chaos { plan: Plan { surge: self.surge, steers: self.steers, ..chaos.plan }, ..chaos }
+        Chaos { plan: Plan { surge: self.surge, steers: self.steers, operator: self.operator, ..chaos.plan }, ..chaos }
     }
 }
 

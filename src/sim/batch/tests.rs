@@ -68,7 +68,12 @@ const CORPUS: &[(Family, u64, &str)] = &[
 fn regression_seeds_pass() {
     for (family, seed, bug) in CORPUS {
         // These seeds were found without the switches, and the faults that the catalog lists after `EditsSettings`.
-        let mut case = SimulationCase { surge: None, steers: false, ..SimulationCase::within(Some(*family), *seed) };
+        let mut case = SimulationCase {
+            surge: None,
+            steers: false,
+            operator: false,
+            ..SimulationCase::within(Some(*family), *seed)
+        };
         case.kinds.retain(|kind| *kind <= FaultKind::EditsSettings);
         let outcome = simulate(Transport::Typed, &case, false).expect("a runtime");
         assert_eq!(outcome.failures, Vec::new(), "{family:?} {seed}, regression: {bug}\n{}", outcome.details);

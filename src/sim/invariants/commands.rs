@@ -6,7 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
 use super::handover::{CheckAt, control, exclusive, missed_blockers_at, quorum};
-use super::surge::{evicts_abandoned_pod, releases};
+use super::surge::releases;
 use super::views::{self, acted_on, changes, is_eviction, offers, starts_run};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object::At as _;
@@ -17,17 +17,25 @@ use crate::trace::Step;
 const HALT_LATENCY: SignedDuration = SignedDuration::from_secs(20);
 
 /// `halt-respected`: once maint can know of a halt, it starts no run, evicts no pod, offers or runs no action, starts
-/// no hook and writes to no node. A canceled run is still rolled back, which includes its post-hooks. maint may
-/// also remove its taint, and evict a released pod without a ReplicaSet.
+/// no hook and writes to no node. A canceled or skipped run is still rolled back, which includes its post-hooks.
+/// maint may also remove its taint. No latency is allowed for an offer once `maint halt` has written to the run.
 pub fn halt_respected(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     let mut since: Option<Timestamp> = None;
+    let mut written: Vec<String> = Vec::new();
     history.replay(|objects, step| {
         since = if views::halt(objects, step.at).is_some() { since.or(Some(step.at)) } else { None };
         // The halt applies from the step that wrote it.
         since = since.or_else(|| views::halts(step).then_some(step.at));
+        if since.is_none() {
+            written.clear();
+            return;
+        }
+        let runs = || changes(step, "maint.dev", "maintenances");
+        written.extend(runs().filter(|change| stores_halt(change)).map(|change| change.key.name.clone()));
         let Some(since) = since.filter(|_| rules.is_by_maint(step)) else { return };
-        if step.at.duration_since(since) < rules.notice.max(HALT_LATENCY) {
+        let is_ordered = runs().any(|change| written.contains(&change.key.name));
+        if !is_ordered && step.at.duration_since(since) < rules.notice.max(HALT_LATENCY) {
             return;
         }
         for what in effects(objects, step) {
@@ -36,6 +44,12 @@ pub fn halt_respected(rules: &Rules, history: &History) -> Vec<Violation> {
         }
     });
     found
+}
+
+fn stores_halt(change: &Change) -> bool {
+    let [old, new] =
+        [&change.before, &change.after].map(|run| object::annotation(run.as_ref()?, "maint.dev/halted-version"));
+    old != new
 }
 
 fn effects(objects: &Objects, step: &Step) -> Vec<String> {
@@ -52,7 +66,7 @@ fn effects(objects: &Objects, step: &Step) -> Vec<String> {
     found.extend(changes(step, "", "pods").filter_map(acted_on).map(|node| format!("the action ran on {node}")));
     let released = changes(step, "", "pods").filter(|change| releases(change));
     found.extend(released.map(|change| format!("pod {} was released", change.key.name)));
-    if is_eviction(step) && step.code != 0 && !evicts_abandoned_pod(objects, step) {
+    if is_eviction(step) && step.code != 0 {
         found.push(format!("pod {}/{} was evicted", step.namespace, step.name));
     }
     // Conditions report on a run, as its status does, and continue during a halt.
@@ -71,9 +85,11 @@ fn effects(objects: &Objects, step: &Step) -> Vec<String> {
     found
 }
 
-/// Whether a run that a user canceled is being rolled back.
+/// Whether a run that a user canceled or skipped is being rolled back.
 fn is_rolled_back(maintenance: &Value) -> bool {
-    views::phase(maintenance) == "BackingOut" && !maintenance["spec"]["cancel"].is_null()
+    let stop = object::annotation(maintenance, "maint.dev/stopped").and_then(|text| text.parse::<Value>().ok());
+    let is_skipped = stop.is_some_and(|hold| hold["skip"] == true);
+    views::phase(maintenance) == "BackingOut" && (is_skipped || !maintenance["spec"]["cancel"].is_null())
 }
 
 /// Whether a change to a node can belong to the rollback of a canceled run.
@@ -173,6 +189,13 @@ pub(super) mod tests {
             history.halt();
             history.wait(5);
             history.start("n1");
+        }),
+        ("offered right after the command wrote to the run", true, |history| {
+            history.start("n1");
+            history.halt();
+            let key = ObjectKey::new("maint.dev", "maintenances", "", "n1-a");
+            history.change("person", &key, |run| object::annotate(run, "maint.dev/halted-version", "7"));
+            history.grant("n1");
         }),
         ("the halt has ended", false, |history| {
             history.halt();

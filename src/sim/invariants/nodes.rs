@@ -147,7 +147,7 @@ fn foreign_cordon(objects: &Objects, node: &Value, at: Timestamp) -> Option<Stri
     let Some(maintenance) = views::maintenances(objects).find(|maintenance| object::uid(maintenance) == uid) else {
         return Some(format!("its owner {uid} is not a Maintenance"));
     };
-    if views::hold(node, at).is_some() {
+    if views::keeps_cordon(node, at) {
         return Some("it is on hold".to_owned());
     }
     if maintenance.at("/status/node/wasUnschedulable").and_then(Value::as_bool) == Some(true) {

@@ -4,25 +4,23 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::views::{self, HOLD, boot_id, changes, in_flight, locks, phase};
+use super::views::{self, boot_id, changes, in_flight, locks, phase};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object;
-use crate::apiserver::object::At as _;
 
 /// The annotation that kured sets on a node that needs a reboot (`--annotate-nodes`). It stays while the reboot is
 /// blocked.
 const REBOOT_IN_PROGRESS: &str = "weave.works/kured-reboot-in-progress";
 
-/// `no-leftover-cordon`: at the end, a healthy node is cordoned only if a run or a user holds it. A node that a user
-/// held or cordoned may stay cordoned, but without the owner annotation.
-pub fn no_leftover_cordon(_: &Rules, history: &History) -> Vec<Violation> {
-    let objects = history.last();
+/// `no-leftover-cordon`: at the end, a healthy node is cordoned only if it has a run in flight, or if the cordon is a
+/// user's and has no owner annotation.
+pub fn no_leftover_cordon(rules: &Rules, history: &History) -> Vec<Violation> {
+    let (objects, of_users) = (history.last(), cordons_of_users(rules, history));
     let left = views::all(&objects, "", "nodes").filter(|(key, node)| {
-        let held = object::annotation(node, HOLD).is_some() || views::maintenance_of(&objects, &key.name).is_some();
         views::is_cordoned(node)
             && object::is_true(node, "Ready")
-            && !held
-            && !is_left_to_user(&objects, &key.name, node)
+            && views::maintenance_of(&objects, &key.name).is_none()
+            && !(views::owner(node).is_none() && of_users.contains(key.name.as_str()))
     });
     left.map(|(key, _)| {
         history.at_end("no-leftover-cordon", format!("node {} is healthy and still cordoned", key.name))
@@ -30,19 +28,26 @@ pub fn no_leftover_cordon(_: &Rules, history: &History) -> Vec<Violation> {
     .collect()
 }
 
-fn is_left_to_user(objects: &Objects, name: &str, node: &Value) -> bool {
-    let of_it = |maintenance: &&Value| object::text(maintenance, "/spec/nodeName") == name;
-    let was =
-        |maintenance: &Value| maintenance.at("/status/node/wasUnschedulable").and_then(Value::as_bool) == Some(true);
-    let says = |maintenance: &Value| {
-        let warnings = maintenance.at("/status/warnings").and_then(Value::as_array).into_iter().flatten();
-        object::text(maintenance, "/status/outcome") == "NodeOnHold"
-            || was(maintenance)
-            || warnings
-                .filter_map(Value::as_str)
-                .any(|warning| warning.contains("stays cordoned because it is on hold"))
-    };
-    views::owner(node).is_none() && views::maintenances(objects).filter(of_it).any(says)
+/// The nodes whose last cordon a user set, or maint gave up while the node had a hold other than a skip.
+fn cordons_of_users<'a>(rules: &Rules, history: &'a History) -> BTreeSet<&'a str> {
+    let initial = views::all(&history.initial, "", "nodes");
+    let initial = initial.filter(|(_, node)| views::is_cordoned(node) && views::owner(node).is_none());
+    let mut found: BTreeSet<&str> = initial.map(|(key, _)| key.name.as_str()).collect();
+    for step in &history.steps {
+        for change in changes(step, "", "nodes") {
+            let (Some(before), Some(after)) = (&change.before, &change.after) else { continue };
+            let is_by_user = !rules.is_by_maint(step) && !step.client.starts_with("kured-");
+            let is_given_up = views::owner(before).is_some() && views::owner(after).is_none();
+            if !views::is_cordoned(after) {
+                found.remove(change.key.name.as_str());
+            } else if (is_by_user && !views::is_cordoned(before))
+                || (is_given_up && views::keeps_cordon(before, step.sent))
+            {
+                found.insert(&change.key.name);
+            }
+        }
+    }
+    found
 }
 
 /// `no-leftover-taint`: at the end, no node has the taint that steers pods.
@@ -274,6 +279,14 @@ pub(super) mod tests {
         }),
     ];
 
+    /// Ends the run of a node with this hold, and removes only the owner annotation.
+    fn leave_cordon(history: &mut HistoryBuilder, hold: &str) {
+        history.start("n1");
+        history.edit("person", "n1", |node| object::annotate(node, views::HOLD, hold));
+        history.edit("maint-1", "n1", |node| node["metadata"]["annotations"] = json!({views::HOLD: hold}));
+        history.record("n1", |status| *status = json!({"phase": "Cancelled", "outcome": "NodeOnHold"}));
+    }
+
     pub(crate) const NO_LEFTOVER_CORDON: &[Row] = &[
         ("uncordoned", false, |history| {
             history.start("n1");
@@ -284,16 +297,10 @@ pub(super) mod tests {
             history.start("n1");
             history.record("n1", |status| status["phase"] = json!("Held"));
         }),
-        ("held by a user", false, |history| {
-            history.start("n1");
-            history.edit("other-client", "n1", |node| object::annotate(node, HOLD, "{}"));
-            history.record("n1", |status| status["phase"] = json!("Cancelled"));
-        }),
-        ("left to the user who held it", false, |history| {
-            history.start("n1");
-            history.uncordon("n1");
-            history.edit("maint-1", "n1", |node| node["spec"]["unschedulable"] = json!(true));
-            history.record("n1", |status| *status = json!({"phase": "Cancelled", "outcome": "NodeOnHold"}));
+        ("left to the user who held it", false, |history| leave_cordon(history, "{}")),
+        ("left after a skip", true, |history| leave_cordon(history, r#"{"skip":true}"#)),
+        ("left after the hold has expired", true, |history| {
+            leave_cordon(history, r#"{"until":"1970-01-01T00:00:00Z"}"#)
         }),
         ("left to the user with the owner annotation", true, |history| {
             history.start("n1");

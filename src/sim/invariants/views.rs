@@ -275,6 +275,11 @@ pub fn hold(node: &Value, at: Timestamp) -> Option<Value> {
     unexpired(object::annotation(node, HOLD)?, at)
 }
 
+/// Whether a node has a hold that leaves its cordon to the user. A skip does not.
+pub fn keeps_cordon(node: &Value, at: Timestamp) -> bool {
+    hold(node, at).is_some_and(|hold| hold["skip"] != true)
+}
+
 /// The halt that applies at this time.
 pub fn halt(objects: &Objects, at: Timestamp) -> Option<Value> {
     halt_in(objects.get(&ObjectKey::new("", "configmaps", "maint", "maint-control"))?, at)

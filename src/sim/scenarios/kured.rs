@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use maint_core::api::Action;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport};
 use serde_json::Value;
 
@@ -171,7 +172,8 @@ pub async fn simulate(transport: Transport, scenario: &Scenario, plan: &Plan) ->
 pub async fn simulate_random(transport: Transport, chaos: &Chaos) -> KuredResult {
     let sim = KuredSimulation::new(transport, chaos.setup(), &chaos.plan);
     let script = sim.settle_after(async {
-        tokio::join!(biased; super::inject::kured::run(&sim, chaos), super::inject::conditions::run(&sim.base));
+        let operator = super::operator::attend_night(&sim.base, Some(Action::Kured));
+        tokio::join!(biased; super::inject::kured::run(&sim, chaos), super::inject::conditions::run(&sim.base), operator);
     });
     sim.base.run(script, |history| KuredEnd::of(&sim, history)).await
 }

@@ -1,5 +1,7 @@
 //! Simulated users and programs. They use the same port as the CLI.
 
+mod stops;
+
 use std::time::Duration;
 
 use kube::api::Patch;
@@ -7,6 +9,7 @@ use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, OperatorCommand};
 use maint_core::api::{Author, Time, Trigger};
 use maint_core::facts::{Node, Source as _};
 use maint_engine::client::api;
+use maint_engine::controller::KubeMaintenances;
 use maint_engine::execute::{Calls as _, WriteError};
 use maint_engine::request::{Field, Requests};
 use maint_engine::runtime::Clock;
@@ -24,6 +27,7 @@ pub struct Person<'a> {
     sim: &'a Simulation,
     requests: Requests<TransportCalls>,
     calls: TransportCalls,
+    maintenances: KubeMaintenances,
     name: &'static str,
 }
 
@@ -32,8 +36,9 @@ impl<'a> Person<'a> {
     pub fn new(sim: &'a Simulation, name: &'static str) -> Self {
         let clock = Clock::simulated(sim.cluster.clock().now());
         let calls = sim.calls(name, vec![2, 1, 0], &clock);
+        let maintenances = KubeMaintenances::new(sim.failover(name, &[2, 1, 0]), clock.clone());
         let requests = Requests::with_calls(calls.clone(), clock, sim.settings.namespace.clone());
-        Self { sim, requests, calls, name }
+        Self { sim, requests, calls, maintenances, name }
     }
 
     fn command(&self) -> OperatorCommand {
@@ -87,6 +92,14 @@ impl<'a> Person<'a> {
                 Err(_) => sleep(Duration::from_secs(1)).await,
             }
         }
+    }
+
+    /// Creates a request that replaces the node's pending ones, as `maint reboot` does.
+    pub(super) async fn replace(&self, name: &str, spec: MaintenanceSpec) -> Result<Maintenance, WriteError> {
+        for pending in self.active_of(&spec.node_name).await? {
+            self.requests.supersede(pending.name(), name).await?;
+        }
+        self.requests.create(&Maintenance::new(name, spec)).await
     }
 
     /// Writes an operator command to the target's Maintenance, retrying until it succeeds.

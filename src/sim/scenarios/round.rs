@@ -18,6 +18,7 @@ mod tests;
 use std::sync::Arc;
 use std::time::Duration;
 
+use maint_core::api::Action;
 use serde_json::Value;
 
 pub(super) use duty::RESTART;
@@ -43,9 +44,11 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(3);
 pub async fn simulate(transport: Transport, shape: &Shape, plan: &Plan) -> RoundResult {
     let script = async |sim: &Simulation| {
         let mut duty = duty::OnCall::start(sim, shape);
+        let operator =
+            super::operator::attend_night(sim, (shape.method != RequestMethod::Restart).then_some(Action::Pod));
         tokio::select! {
             biased;
-            _ = async { tokio::join!(biased; inject::round::run(sim, shape), inject::conditions::run(sim)) } => {}
+            _ = async { tokio::join!(biased; inject::round::run(sim, shape), inject::conditions::run(sim), operator) } => {}
             never = duty.work() => match never {},
         }
         duty.recover().await;

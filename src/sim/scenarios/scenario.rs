@@ -76,7 +76,7 @@ pub async fn simulate(transport: Transport, scenario: &Scenario, plan: &Plan) ->
         (scenario.prepare)(inner, now);
     });
     setup.replica_nodes = scenario.replica_nodes;
-    if plan.events.is_empty() && plan.conditions.is_empty() {
+    if plan.events.is_empty() && plan.conditions.is_empty() && !plan.operator {
         setup.timing.notice = SignedDuration::ZERO;
     }
     let sim = Simulation::new(transport, setup, plan);
@@ -87,7 +87,7 @@ pub async fn simulate(transport: Transport, scenario: &Scenario, plan: &Plan) ->
         futures_util::future::select(pin!(inject::run(&sim)), pin!(scenario.run_script(&sim))).await;
     };
     let conditions = async {
-        inject::conditions::run(&sim).await;
+        tokio::join!(biased; inject::conditions::run(&sim), super::operator::attend_run(&sim));
         std::future::pending::<()>().await;
     };
     let script = async {

@@ -149,7 +149,7 @@ impl Reader for TransportReader {
 }
 
 impl Simulation {
-    fn failover(&self, name: &'static str, order: &[usize]) -> kube::Client {
+    pub(super) fn failover(&self, name: &'static str, order: &[usize]) -> kube::Client {
         Failover::client(order.iter().map(|server| self.cluster.client(*server, name)).collect())
     }
 

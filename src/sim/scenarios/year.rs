@@ -27,6 +27,7 @@ pub use result::YearResult;
 pub use site::Site;
 
 use self::agenda::Agenda;
+use super::operator::Operator;
 use super::runner::Baseline;
 use super::{Plan, Simulation, Transport, inject, replica, round};
 use crate::apiserver::{ObjectKey, object};
@@ -41,6 +42,8 @@ use crate::random::Random;
 const TICK: Duration = Duration::from_secs(5);
 /// The probability, per thousand ticks with a run in flight, of one of the plan's events.
 const EVENT_CHANCE: u32 = 15;
+/// The same for the operator's commands.
+const OPERATOR_CHANCE: u32 = 8;
 /// How long a window with waiting requests is simulated after its last run. Longer than any wait of the queue.
 const PATIENCE: Duration = Duration::from_secs(360);
 /// How long a window's report is waited for. Longer than `windows-reported` allows.
@@ -208,6 +211,16 @@ impl Year {
             return;
         }
         self.last_run = now;
+        if sim.plan.operator && self.random.chance(OPERATOR_CHANCE) {
+            self.note("the operator intervenes");
+            self.result.count("interventions of the operator");
+            let mut operator = Operator::new(&sim, self.random.next());
+            Box::pin(operator.intervene()).await;
+            operator.uncordon().await;
+            self.last_run = self.now();
+            self.agenda.stay_until(self.last_run + 2 * replica::FROZEN);
+            return;
+        }
         if self.random.chance(EVENT_CHANCE)
             && let Some(kind) = self.random.pick(&sim.plan.events)
         {

@@ -29,6 +29,7 @@ pub fn cases() -> Vec<Case> {
     all.extend(super::run_users::cases());
     all.extend(super::run_leaders::cases());
     all.extend(super::run_commands::cases());
+    all.extend(super::run_stops::cases());
     all.extend(super::run_parallel::cases());
     all.extend(super::run_roll::cases());
     all.extend(super::run_dns::cases());

@@ -52,7 +52,7 @@ async fn broken_run(cluster: &Cluster, maint: &Maint) -> Result<String> {
 }
 
 /// Cordons, uncordons and action pods.
-fn counts(log: &Log) -> (usize, usize, usize) {
+pub(super) fn counts(log: &Log) -> (usize, usize, usize) {
     let (cordons, uncordons) = cordon_changes(log, NODE);
     (cordons, uncordons, reboots(log))
 }
@@ -82,7 +82,7 @@ async fn resume_held(cluster: Arc<Cluster>) -> Result<()> {
 }
 
 /// Creates pods that terminate slowly, one at a time.
-async fn slow_drain(cluster: &Cluster) -> Result<()> {
+pub(super) async fn slow_drain(cluster: &Cluster) -> Result<()> {
     workload(cluster, 4).await?;
     let budget = json!({ "apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": { "name": "app-budget" },
         "spec": { "maxUnavailable": 1, "selector": { "matchLabels": { "app": "app" } } } });

@@ -193,6 +193,11 @@ impl Maint {
         Ok(())
     }
 
+    /// Puts a link between API server 1 and a replica that has not started yet.
+    pub async fn slow_link(&mut self, name: &str) -> Result<super::slow_link::SlowLink> {
+        super::slow_link::SlowLink::insert(self.kubeconfigs.get_mut(name).context("it has no kubeconfig")?).await
+    }
+
     /// Sends SIGTERM, then SIGKILL if needed.
     pub fn stop(&mut self, name: &str) {
         if let Some(mut process) = self.replicas.remove(name) {

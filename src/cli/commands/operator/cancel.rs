@@ -5,26 +5,31 @@ use std::collections::BTreeSet;
 
 use clap::{ArgGroup, Args};
 use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
-use maint_core::api::{Action, Author, Phase};
+use maint_core::api::{Action, Phase};
 use maint_core::config::PodSelection;
 use maint_core::facts::Facts;
-use maint_core::plan::can_abort;
+use maint_core::plan::{can_abort, is_retry_requested};
 use maint_core::scheduling::requests::returning_request;
+use maint_core::scheduling::roll::is_left_out;
+use maint_core::stop::{StopEffect, Stopped};
 use maint_core::text::sanitize;
 use maint_engine::request::Field;
 use serde_json::json;
 
-use super::{after_end, is_held_by_hook, print_result, send};
+use super::{after_end, explain_command, is_held_by_hook, print_result};
 use crate::cli::author::Requester;
-use crate::cli::cluster::{Session, conflict, is_before_commit};
+use crate::cli::cluster::{Session, conflict};
 use crate::cli::commands::reboot::select_nodes;
-use crate::cli::confirmation::{MAY_STILL_ACT, Unconfirmed, await_leader, may_still_act};
-use crate::cli::{Common, Exit, Failure};
+use crate::cli::confirmation::{Unconfirmed, confirm_stops};
+use crate::cli::{Common, Exit, Failure, stops};
 
 /// What follows a cancel that came after the commit.
 const CONTINUES: &str = "the action can no longer be prevented, and maint will verify and uncordon the node";
 /// The effect on a user's request that waits to be repeated.
 const DOES_NOT_RETURN: &str = "cancelled: the request does not return";
+
+/// The effect on a Held run whose resume still waits.
+const NOT_RETRIED: &str = "the action is not retried, and the run stays Held";
 
 /// Arguments of `cancel`.
 #[derive(Debug, Args)]
@@ -58,33 +63,12 @@ impl Cancel {
             return Err(Failure::usage("--selector is empty; use --all to cancel every run").into());
         }
         let session = Session::open_for_writes(common).await?;
+        let (planned, idle) = Box::pin(self.select(&session)).await?;
+        let rows = Box::pin(self.cancel(&session, planned)).await?;
         match self.names.as_slice() {
-            [name] => Box::pin(self.cancel_one(&session, common, name)).await,
-            _ => Box::pin(self.cancel_several(&session, common)).await,
+            [name] => Box::pin(print_one(&session, common, name, rows)).await,
+            _ => Box::pin(self.print_several(&session, common, rows, idle)).await,
         }
-    }
-
-    async fn cancel_one(&self, session: &Session, common: &Common, name: &str) -> anyhow::Result<Exit> {
-        let mut run = session.maintenance(name).await?;
-        let mut effect = self.effect(session, &run);
-        if matches!(run.phase(), Phase::Failed | Phase::Cancelled) {
-            let facts = session.facts(after_end::SOURCES).await;
-            let is_meant = |request: &&str| name == *request || name == run.spec.node_name;
-            if let Some(request) = returning_request(&facts, &run.spec.node_name).filter(is_meant) {
-                (run, effect) = (session.maintenance(request).await?, Ok(DOES_NOT_RETURN));
-            } else if name == run.spec.node_name {
-                effect = effect.map_err(|why| with_notes(why, idle_notes(session, &facts, name)));
-            }
-        }
-        let effect = effect.map_err(conflict)?;
-        let author = session.author(self.who.name()?).await;
-        let command = self.send(session, &author, &mut run).await?;
-        let mut runs = [run];
-        let confirmation = confirm_cancels(session, &mut runs).await;
-        let ([run], facts) = (runs, session.facts(after_end::SOURCES).await);
-        let message = with_notes(describe_cancel(&run, &confirmation, effect), notes(session, &facts, &run));
-        print_result(common, run.name(), Field::Cancel, &command, &message, Some(confirmation.is_ok()))?;
-        Ok(if is_ignored_accept(&run) { Exit::Conflict } else { Exit::Success })
     }
 
     /// The effect of the cancel with this cluster's leader, or why it is rejected.
@@ -98,50 +82,64 @@ impl Cancel {
         cancel_effect(run, self.accept)
     }
 
-    /// Cancels what can be cancelled. The exit code is 0 only if no selected run continues.
-    async fn cancel_several(&self, session: &Session, common: &Common) -> anyhow::Result<Exit> {
-        let (mut planned, idle) = self.select(session).await?;
+    /// Cancels what can be cancelled, and waits for the results.
+    async fn cancel(&self, session: &Session, mut planned: Vec<Planned>) -> anyhow::Result<Vec<Row>> {
         // The last to start goes first, so that no request gets its turn meanwhile.
         planned.sort_by_key(|(run, _)| {
             let position = run.spec.roll.as_ref().map(|roll| roll.position);
             (run.phase() != Phase::Pending, Reverse(position), Reverse(run.created()), Reverse(run.name().to_owned()))
         });
         let author = session.author(self.who.name()?).await;
-        let (mut rows, mut sent, mut effects, mut exit) = (Vec::new(), Vec::new(), Vec::new(), Exit::Success);
-        for (mut run, effect) in planned {
+        let (mut rows, mut sent, mut effects) = (Vec::new(), Vec::new(), Vec::new());
+        for (run, effect) in planned {
+            let command = OperatorCommand { accept: self.accept, ..session.command(&author, &run) };
             let result = match effect {
-                Ok(effect) => self.send(session, &author, &mut run).await.map(|_| effect),
+                Ok(effect) => match session.stops().cancel(&run, &command).await {
+                    Ok(stopped) => Ok((stopped, effect)),
+                    Err(error) => Err(explain_command(run.name(), error)),
+                },
                 Err(why) => Err(conflict(why)),
             };
             match result {
-                Ok(effect) => {
-                    sent.push(run);
-                    effects.push(effect);
+                Ok((stopped, effect)) => {
+                    sent.push(stopped);
+                    effects.push((effect, command));
                 }
-                Err(error) => {
-                    if exit != Exit::Error {
-                        exit = error.downcast_ref::<Failure>().map_or(Exit::Error, |failure| failure.exit);
-                    }
-                    rows.push(Row::new(&run, false, None, format!("NOT cancelled: {error}")));
-                }
+                Err(error) => rows.push(Row::refused(&run, error)),
             }
         }
-        let confirmation = confirm_cancels(session, &mut sent).await;
+        if sent.is_empty() {
+            return Ok(rows);
+        }
+        let confirmation = confirm_stops(session, &mut sent).await;
         let (facts, mut noted) = (session.facts(after_end::SOURCES).await, BTreeSet::new());
-        for (run, effect) in sent.iter().zip(effects) {
-            let confirmation = if is_handled(run) { Ok(()) } else { confirmation.clone() };
-            let new = notes(session, &facts, run).into_iter().filter(|note| noted.insert(note.clone()));
-            let message = with_notes(describe_cancel(run, &confirmation, effect), new);
-            rows.push(Row::new(run, takes_effect(run), Some(confirmation.is_ok()), message));
-            if !takes_effect(run) && exit == Exit::Success {
-                exit = Exit::Conflict;
-            }
+        for (stopped, (effect, command)) in sent.iter().zip(effects) {
+            let confirmation = if stopped.is_handled() { Ok(()) } else { confirmation.clone() };
+            let exit = exit_code(stopped, effect);
+            let cancelled = exit == Exit::Success && (self.accept || stopped.run.phase() != Phase::Held);
+            let notes = notes(session, &facts, &stopped.run, cancelled);
+            let new = notes.into_iter().filter(|note| noted.insert(note.clone()));
+            let message = with_notes(describe_cancel(stopped, &confirmation, effect), new);
+            let confirmed = Some(confirmation.is_ok());
+            rows.push(Row { cancelled, confirmed, exit, write: Some(Ok(command)), ..Row::of(&stopped.run, message) });
         }
+        Ok(rows)
+    }
+
+    /// Prints the results for several targets, and for the nodes that have nothing to cancel.
+    async fn print_several(
+        &self,
+        session: &Session,
+        common: &Common,
+        mut rows: Vec<Row>,
+        idle: Vec<String>,
+    ) -> anyhow::Result<Exit> {
+        let exit = rows.iter().max_by_key(|row| row.severity()).map_or(Exit::Success, |row| row.exit);
+        let facts = session.facts(after_end::SOURCES).await;
         for node in idle {
             let notes = idle_notes(session, &facts, &node);
             if !notes.is_empty() || !self.names.is_empty() {
-                let message = with_notes("no run or request to cancel".to_owned(), notes);
-                rows.push(Row { node, name: None, cancelled: false, confirmed: None, message });
+                rows.push(Row::new(node, with_notes("no run or request to cancel".to_owned(), notes)));
             }
         }
         rows.sort_by(|one, other| one.node.cmp(&other.node));
@@ -193,17 +191,28 @@ impl Cancel {
         };
         Ok((runs.into_iter().map(plan).collect(), idle))
     }
-
-    /// Writes the cancel to the cluster and to `run`.
-    async fn send(&self, session: &Session, author: &Author, run: &mut Maintenance) -> anyhow::Result<OperatorCommand> {
-        let command = OperatorCommand { accept: self.accept, ..session.command(author, run) };
-        send(session, run.name(), Field::Cancel, &command).await?;
-        run.spec.cancel = Some(command.clone());
-        Ok(command)
-    }
 }
 
-/// One run, or one node without a run, in the result for several targets.
+/// Prints the result for a single target. Of several runs of a node, that is the one with the worst result.
+/// Fails if there was nothing to cancel, or the cancel was refused.
+async fn print_one(session: &Session, common: &Common, target: &str, rows: Vec<Row>) -> anyhow::Result<Exit> {
+    let Some(Row { name: Some(name), write: Some(write), confirmed, message, exit, .. }) =
+        rows.into_iter().max_by_key(Row::severity)
+    else {
+        let latest = session.maintenance(target).await?;
+        let why = match latest.phase() {
+            phase if phase.is_terminal() => format!("the run has finished: {phase}"),
+            _ => format!("{} was requested meanwhile, and is NOT cancelled; try again", latest.name()),
+        };
+        let facts = session.facts(after_end::SOURCES).await;
+        return Err(conflict(with_notes(why, idle_notes(session, &facts, target))));
+    };
+    let confirmed = confirmed.map(|is_handled| is_handled && exit == Exit::Success);
+    print_result(common, &name, Field::Cancel, &write?, &message, confirmed)?;
+    Ok(exit)
+}
+
+/// One run, or one node without a run, in the result.
 #[derive(Debug, serde::Serialize)]
 struct Row {
     node: String,
@@ -212,29 +221,52 @@ struct Row {
     /// Whether the leader responded, if a cancel was stored.
     confirmed: Option<bool>,
     message: String,
+    #[serde(skip)]
+    exit: Exit,
+    /// The stored cancel, or why there is none. `None` for a node without a run.
+    #[serde(skip)]
+    write: Option<anyhow::Result<OperatorCommand>>,
 }
 
 impl Row {
-    fn new(run: &Maintenance, cancelled: bool, confirmed: Option<bool>, message: String) -> Self {
-        Self { node: run.spec.node_name.clone(), name: Some(run.name().to_owned()), cancelled, confirmed, message }
+    const fn new(node: String, message: String) -> Self {
+        Self { node, name: None, cancelled: false, confirmed: None, message, exit: Exit::Success, write: None }
+    }
+
+    fn of(run: &Maintenance, message: String) -> Self {
+        Self { name: Some(run.name().to_owned()), ..Self::new(run.spec.node_name.clone(), message) }
+    }
+
+    fn refused(run: &Maintenance, error: anyhow::Error) -> Self {
+        let exit = error.downcast_ref::<Failure>().map_or(Exit::Error, |failure| failure.exit);
+        let row = Self::of(run, format!("NOT cancelled: {error}"));
+        Self { exit, write: Some(Err(error)), ..row }
+    }
+
+    const fn severity(&self) -> u8 {
+        match self.exit {
+            Exit::Success => 0,
+            Exit::Unknown => 1,
+            Exit::Error => 3,
+            _ => 2,
+        }
     }
 }
 
-fn is_handled(run: &Maintenance) -> bool {
-    let heard = run.status.as_ref().and_then(|status| status.heard_cancel.as_ref());
-    let acknowledged = run.spec.cancel.as_ref().is_some_and(|command| command.is_handled(heard));
-    acknowledged || run.phase() == Phase::BackingOut || run.phase().is_terminal()
+/// The exit code for a stored cancel. It is 0 only if the run starts no action and has none under way, or is accepted.
+fn exit_code(stopped: &Stopped, expected: &str) -> Exit {
+    let phase = stopped.run.phase();
+    let continues = phase.is_committed() || phase == Phase::Succeeded;
+    match stopped.effect() {
+        _ if is_accept(&stopped.run) && !(continues && stopped.is_handled()) => Exit::Success,
+        StopEffect::NotRetried if expected == NOT_RETRIED => Exit::Success,
+        _ if continues => Exit::Conflict,
+        _ => stops::exit_code(std::slice::from_ref(stopped)),
+    }
 }
 
-/// Whether the run has ended without its action, or will.
-fn takes_effect(run: &Maintenance) -> bool {
-    let awaits_accept = run.spec.cancel.as_ref().is_some_and(|command| command.accept) && !is_handled(run);
-    run.phase() != Phase::Succeeded && (!run.phase().is_committed() || awaits_accept)
-}
-
-/// Whether the leader has answered a `cancel --accept` without ending the run.
-fn is_ignored_accept(run: &Maintenance) -> bool {
-    run.spec.cancel.as_ref().is_some_and(|command| command.accept) && !takes_effect(run)
+fn is_accept(run: &Maintenance) -> bool {
+    run.spec.cancel.as_ref().is_some_and(|command| command.accept)
 }
 
 /// Whether the run waits for an external action that has not reported a failure.
@@ -254,41 +286,43 @@ fn abort_hint(run: &Maintenance) -> String {
     format!("if the action will not happen, {first}, and then run `maint cancel {name} --accept`")
 }
 
-/// Rereads the runs until the leader has handled the cancel in the spec of each.
-pub async fn confirm_cancels(session: &Session, runs: &mut [Maintenance]) -> Result<(), Unconfirmed> {
-    await_leader(session, runs, is_handled).await
-}
-
 /// What the leader did with a cancel, or else the `expected` effect.
-pub fn describe_cancel(run: &Maintenance, confirmation: &Result<(), Unconfirmed>, expected: &str) -> String {
-    let mut text = match (confirmation, run.phase()) {
-        _ if expected == DOES_NOT_RETURN => expected.to_owned(),
-        (Err(why), _) => format!("recorded, but not confirmed: {why}; once a leader handles it, {expected}"),
-        (Ok(()), Phase::BackingOut) => "confirmed by the leader: the run is rolling back".to_owned(),
-        (Ok(()), Phase::Cancelled) => "confirmed by the leader: the run ended Cancelled".to_owned(),
-        (Ok(()), phase) if phase.is_terminal() => format!("the run ended {phase}"),
-        (Ok(()), Phase::Returning) if run.spec.action == Action::External && !run.spec.command_waits => {
+pub fn describe_cancel(stopped: &Stopped, confirmation: &Result<(), Unconfirmed>, expected: &str) -> String {
+    let (run, exit) = (&stopped.run, exit_code(stopped, expected));
+    let mut text = match (exit, confirmation, run.phase()) {
+        (Exit::Success, ..) if expected == DOES_NOT_RETURN => expected.to_owned(),
+        (Exit::Success, Err(why), _) => {
+            format!("recorded, but not confirmed: {why}; once a leader handles it, {expected}")
+        }
+        (Exit::Success, _, Phase::BackingOut) => "confirmed by the leader: the run is rolling back".to_owned(),
+        (Exit::Success, _, Phase::Cancelled) => "confirmed by the leader: the run ended Cancelled".to_owned(),
+        (Exit::Success, _, Phase::Held) => format!("confirmed by the leader: {expected}"),
+        (Exit::Success, _, phase) => format!("the run ended {phase}"),
+        (Exit::Unknown, Err(why), _) => format!("{}\n  note: {why}", stops::describe(stopped)),
+        (Exit::Unknown, ..) => stops::describe(stopped),
+        (.., phase) if phase.is_terminal() => format!("NOT cancelled: the run was committed, and ended {phase}"),
+        (_, Ok(()), Phase::Returning) if run.spec.action == Action::External && !run.spec.command_waits => {
             "NOT cancelled: the go is withdrawn, but the run continues in case someone has acted".to_owned()
         }
-        (Ok(()), phase) => format!("NOT cancelled: the run is already committed ({phase}) and continues; {CONTINUES}"),
+        (.., phase) => format!("NOT cancelled: the run is already committed ({phase}) and continues; {CONTINUES}"),
     };
-    if can_abort(run) && run.spec.cancel.as_ref().is_some_and(|command| !command.accept) {
+    if (can_abort(run) || run.phase() == Phase::Held) && !is_accept(run) {
         text.extend(["\n  to uncordon the node and end the run: maint cancel ", run.name(), " --accept"]);
     }
-    if is_ignored_accept(run) && awaits_external(run) {
+    if is_accept(run) && exit != Exit::Success && awaits_external(run) {
         text.extend(["\n  hint: ", abort_hint(run).as_str()]);
-    }
-    if may_still_act(run) {
-        text.extend(["\n  warning: ", MAY_STILL_ACT]);
     }
     text
 }
 
 /// What follows the cancel of a run.
-fn notes(session: &Session, facts: &Facts, run: &Maintenance) -> Vec<String> {
-    let mut notes = if takes_effect(run) { after_end::notes(session, facts, run.name(), true) } else { Vec::new() };
-    // A run that ends unverified stops its roll.
-    if run.spec.cancel.as_ref().is_some_and(|command| !command.accept) {
+fn notes(session: &Session, facts: &Facts, run: &Maintenance, is_cancelled: bool) -> Vec<String> {
+    let mut notes = if is_cancelled { after_end::notes(session, facts, run.name(), true) } else { Vec::new() };
+    // A run that ends unverified, was held or rolls back for another reason stops its roll.
+    let has_failed = run.status.as_ref().is_some_and(|status| {
+        status.held_at.is_some() || (!status.ends_as.is_empty() && !is_left_out(&status.outcome))
+    });
+    if !is_accept(run) && !has_failed {
         notes.extend(after_end::roll_note(facts, run));
     }
     notes
@@ -317,13 +351,13 @@ pub(super) fn cancel_effect(maintenance: &Maintenance, accept: bool) -> Result<&
             Err("a post-hook has failed: use `maint resume` to run it again, or --accept to skip it".to_owned())
         }
         Phase::Held if accept => Ok("the node is uncordoned without verification, and the run ends Cancelled"),
+        Phase::Held if is_retry_requested(maintenance) => Ok(NOT_RETRIED),
         Phase::Held => {
             Err("the run is Held: cancelling uncordons the node without verification; use --accept to confirm, or \
              `maint resume` to verify again"
                 .to_owned())
         }
         phase if phase.is_terminal() => Err(format!("the run has finished: {phase}")),
-        Phase::BackingOut => Err("the run is already rolling back".to_owned()),
         Phase::Uncordoning | Phase::Settling => {
             Err(format!("the run is {phase}: the node is verified, and nothing is left to cancel"))
         }
@@ -332,7 +366,8 @@ pub(super) fn cancel_effect(maintenance: &Maintenance, accept: bool) -> Result<&
         }
         _ if accept => Err(only_held),
         Phase::Pending => Ok("the run ends Cancelled, and the node was not changed"),
-        phase if is_before_commit(phase) => Ok("the run rolls back and ends Cancelled"),
+        Phase::BackingOut => Ok("the rollback continues, even during a halt"),
+        phase if !phase.is_committed() => Ok("the run rolls back and ends Cancelled"),
         _ => Ok("the run is NOT cancelled: it is already committed and continues until the node is verified"),
     }
 }
@@ -357,8 +392,13 @@ mod tests {
             let mut run = Maintenance::new("r", MaintenanceSpec { action, cancel, ..MaintenanceSpec::default() });
             let heard_cancel = is_heard.then(|| accept.clone());
             run.status = Some(MaintenanceStatus { phase: phase.into(), heard_cancel, ..MaintenanceStatus::default() });
+            let run = Stopped::new(maint_core::stop::Stop::Cancel, run);
             let has_hint = describe_cancel(&run, &Ok(()), "").contains("maint done r --failed");
-            assert_eq!((is_ignored_accept(&run), has_hint), (is_ignored, is_ignored), "{phase} {is_heard}");
+            assert_eq!(
+                (exit_code(&run, "") == Exit::Conflict, has_hint),
+                (is_ignored, is_ignored),
+                "{phase} {is_heard}"
+            );
         }
     }
 }

@@ -7,12 +7,10 @@ use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, Roll};
 use maint_core::api::{Outcome, Phase};
 use maint_core::scheduling::roll::is_left_out;
 use maint_core::text::{count, quoted, sanitize};
-use maint_engine::controller::MaintenanceStore as _;
-use maint_engine::request::Field;
 
 use super::target::Target;
 use crate::cli::cluster::{Permission, Session, explain};
-use crate::cli::commands::operator::{after_end, send};
+use crate::cli::commands::operator::{after_end, explain_command};
 use crate::cli::confirmation::await_leader;
 use crate::cli::follow::{WatchEnd, Watcher, conclude};
 use crate::cli::interrupt::Interrupts;
@@ -146,7 +144,7 @@ impl Progress<'_> {
             let name = maintenance.name();
             self.rows[index] = unfinished(target, name);
             terminal::stderr(&format!(
-                "{} of {}: requested {name} with action {} (Ctrl-C lets this run continue and starts no other)\n",
+                "{} of {}: requested {name} with action {} (Ctrl-C cancels the requests that have not started)\n",
                 index + 1,
                 targets.len(),
                 target.spec.action
@@ -155,10 +153,20 @@ impl Progress<'_> {
             let ended = watcher.watch(None).await?;
             interrupts = watcher.into_interrupts();
             let continues = self.record(index, name, &ended);
-            let keeps_rest = matches!(ended, WatchEnd::Interrupted(_)) && interrupts.was_terminated();
-            if !continues && !keeps_rest {
+            let later = self.stored.get(index + 1..).unwrap_or_default().to_vec();
+            match ended {
+                WatchEnd::Interrupted(_) if interrupts.was_terminated() => {}
+                WatchEnd::Interrupted(_) => {
+                    let rest = [vec![maintenance.clone()], later].concat();
+                    self.end_from(index, rest, true).await;
+                    if self.rows[index].result == RebootResult::NotRequested {
+                        terminal::stderr(&format!("\ninterrupted: cancelled {name} before its action\n"))?;
+                        return Ok(Exit::Interrupted);
+                    }
+                }
+                _ if continues => {}
                 // Before the current run is cancelled for lack of a leader, which would let the next one start.
-                self.end_after(index, matches!(ended, WatchEnd::Interrupted(_) | WatchEnd::NoLeader)).await;
+                _ => self.end_from(index + 1, later, matches!(ended, WatchEnd::NoLeader)).await,
             }
             let of_run = match (&ended, self.rows[index].result) {
                 (_, RebootResult::Skipped) => Exit::Success,
@@ -260,54 +268,44 @@ impl Progress<'_> {
         false
     }
 
-    /// Waits for the end of the stored requests after this one. Unless this process `cancels` them, the leader ends them.
-    /// The watcher may lag behind the leader, so some may have started. Those continue.
-    async fn end_after(&mut self, index: usize, cancels: bool) {
-        let session = self.session;
-        let Some(rest) = self.stored.get_mut(index + 1..).filter(|rest| !rest.is_empty()) else { return };
-        let (targets, rows) = (&self.targets[index + 1..], &mut self.rows[index + 1..]);
+    /// Waits for the end of the requests of the targets from `first` on. Unless this process `cancels` them, the leader
+    /// ends them. The watcher may lag behind the leader, so some may have started. Those continue.
+    async fn end_from(&mut self, first: usize, mut rest: Vec<Maintenance>, cancels: bool) {
+        if rest.is_empty() {
+            return;
+        }
+        let (session, targets, rows) = (self.session, &self.targets[first..], &mut self.rows[first..]);
         let mut ours = Vec::new();
         // From the last, so that none gets its turn meanwhile.
         for ((run, target), row) in rest.iter_mut().zip(targets).zip(rows.iter_mut()).rev() {
-            let current = session.maintenances.get(run.name()).await.ok().flatten();
-            let is_known = current.is_some();
-            if let Some(current) = current {
-                *run = current;
-            }
-            *row = unfinished(target, run.name());
-            if cancels && run.phase() == Phase::Pending && run.spec.cancel.is_none() {
-                let command = session.command(&target.spec.author(), run);
-                match send(session, run.name(), Field::Cancel, &command).await {
-                    Ok(()) => {
-                        ours.push(run.name().to_owned());
-                        if is_known {
-                            let why = "the rolling reboot has stopped";
-                            *row = target.row(RebootResult::NotRequested, Some(run.name()), why);
-                        }
-                    }
-                    Err(error) => {
-                        let why =
-                            format!("NOT cancelled, so it still starts ({error}); run `maint cancel {}`", run.name());
-                        *row = target.row(RebootResult::Unfinished, Some(run.name()), why);
-                    }
+            let (command, name) = (session.command(&target.spec.author(), run), run.name().to_owned());
+            let withdrawn = if cancels { session.stops().withdraw(run, &command).await } else { Ok(false) };
+            *row = match withdrawn.map_err(|error| explain_command(&name, error)) {
+                Ok(false) => unfinished(target, &name),
+                Ok(true) => {
+                    ours.push(name.clone());
+                    target.row(RebootResult::NotRequested, Some(&name), "the rolling reboot has stopped")
                 }
-            }
+                Err(error) => {
+                    let why = format!("NOT cancelled, so it still starts ({error}); run `maint cancel {name}`");
+                    target.row(RebootResult::Unfinished, Some(&name), why)
+                }
+            };
         }
         // Without a response, they end once a leader handles them.
-        let _ = await_leader(session, rest, |run| run.phase() != Phase::Pending).await;
+        let _ = await_leader(session, &mut rest, |run| run.phase() != Phase::Pending).await;
         for ((run, target), row) in rest.iter().zip(targets).zip(rows) {
             if run.phase().is_terminal() {
                 let is_ours = run.phase() == Phase::Cancelled && ours.iter().any(|name| name == run.name());
                 let ended = finished(target, run);
                 *row = RebootRow { result: if is_ours { RebootResult::NotRequested } else { ended.result }, ..ended };
-            } else if run.phase() != Phase::Pending {
+            } else if run.phase() != Phase::Pending && !ours.iter().any(|name| name == run.name()) {
                 *row = unfinished(target, run.name());
             }
         }
         let facts = session.facts(after_end::SOURCES).await;
         for run in rest.iter().filter(|run| matches!(run.phase(), Phase::Pending | Phase::Cancelled)) {
-            let is_cancelled = run.spec.cancel.is_some() || ours.iter().any(|name| name == run.name());
-            for note in after_end::notes(session, &facts, run.name(), is_cancelled) {
+            for note in after_end::notes(session, &facts, run.name(), run.spec.cancel.is_some()) {
                 // The result matters more than a failure to print a note.
                 let _ = terminal::stderr(&format!("note: {note}\n"));
             }

@@ -6,9 +6,9 @@ use super::job::{self, JobState};
 use crate::api::v1alpha1::{HookStage, HookState, HookStepStatus};
 use crate::api::{Outcome, Phase, Time, after, names};
 use crate::plan::Effect;
-use crate::plan::back_out::LATE_CREATE_SECONDS;
 use crate::plan::failure::final_rejection;
 use crate::plan::run::{FAST_POLL_SECONDS, Run};
+use crate::stop::LATE_CREATE_SECONDS;
 use crate::text::{excerpt, hash};
 
 /// The delay before another attempt, for each failure so far.

@@ -1,6 +1,6 @@
 //! Halt, hold, release, cancel, resume and deletion in every phase.
 
-use super::simulation::Simulation;
+use super::simulation::{Crash, Simulation};
 use super::table::*;
 use crate::api::Phase::{Acting, BackingOut, Cordoning, Draining, Held, Pending, Returning, Settling, Verifying};
 
@@ -28,7 +28,7 @@ const HALT: &[Row] = &[
 
 #[rustfmt::skip]
 const HOLD: &[Row] = &[
-    Row { name: "while draining: the cordon is left", spec: reboot, setup: pods_stay, events: &[(Draining, 1, hold)], end: "Cancelled NodeOnHold", effects: CORDON_KEPT, node: "cordoned by maint", messages: BACKED_OUT, text: "anna put the node on hold; it stays cordoned" },
+    Row { name: "while draining: the cordon is left", spec: reboot, setup: pods_stay, events: &[(Draining, 1, hold)], end: "Cancelled NodeOnHold", effects: CORDON_KEPT, node: "cordoned by maint", messages: BACKED_OUT, text: "the node stays cordoned because it is on hold" },
     Row { name: "while cordoning", spec: reboot, setup: healthy, events: &[(Cordoning, 0, hold)], end: "Cancelled NodeOnHold", effects: "add-finalizer remove-finalizer", node: "schedulable", messages: BACKED_OUT, text: "anna put the node on hold" },
     Row { name: "at hand-over", spec: unclaimed, setup: healthy, events: &[(Acting, 1, hold)], end: "Cancelled NodeOnHold", effects: CORDON_KEPT, node: "cordoned by maint", messages: BACKED_OUT, text: "anna put the node on hold" },
     Row { name: "during the rollback: the cordon is left", spec: reboot, setup: pods_stay, events: &[(Draining, 1, cancel), (BackingOut, 0, hold)], end: "Cancelled Cancelled", effects: CORDON_KEPT, node: "cordoned by maint", messages: BACKED_OUT, text: "cancelled by anna" },
@@ -42,7 +42,6 @@ const HOLD: &[Row] = &[
     Row { name: "after commit, unreadable", spec: reboot, setup: healthy, events: &[(Returning, 1, garble_hold)], end: "Held NodeOnHold", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: "started:info held:warning", text: "verified, but cannot determine whether the node is on hold: the hold is not a valid hold document" },
     Row { name: "resume comes after release", spec: reboot, setup: healthy, events: &[(Returning, 1, hold), (Held, 1, resume_accept)], end: "Held NodeOnHold", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: "started:info held:warning", text: "anna resumed the run while the node is on hold: run `maint release worker2` first" },
     Row { name: "cancel --accept leaves the cordon of a node on hold", spec: reboot, setup: healthy, events: &[(Returning, 1, hold), (Held, 1, cancel_accept)], end: "Cancelled AcceptedUnproven", effects: "add-finalizer cordon evict create-action-pod drop-owner delete-action-pod remove-finalizer", node: "cordoned by maint", messages: "started:info held:warning backed-out:warning", text: "accepted the node without verification; the node stays cordoned" },
-    Row { name: "while settling: no cordon is claimed", spec: reboot, setup: healthy, events: &[(Settling, 0, hold)], end: "Held NodeOnHold", effects: "add-finalizer cordon evict create-action-pod uncordon", node: "schedulable", messages: "started:info held:warning", text: "worker2 is not cordoned by maint" },
 ];
 
 #[rustfmt::skip]
@@ -51,8 +50,8 @@ const CANCEL: &[Row] = &[
     Row { name: "at hand-over, the go is withdrawn", spec: unclaimed, setup: healthy, events: &[(Acting, 1, cancel)], end: "Cancelled Cancelled", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "cancelled by anna" },
     Row { name: "the command was claimed first", spec: program, setup: healthy, events: &[(Acting, 1, |sim| { claim(sim); cancel(sim); sim.scene.start_action(); })], end: "Succeeded Proven", effects: "add-finalizer cordon evict uncordon mark-proven remove-finalizer", node: "schedulable", messages: WARNED, text: "anna cancelled the run after commit: maint still verifies the node" },
     Row { name: "the claim came during the rollback", spec: unclaimed, setup: healthy, events: &[(Acting, 1, cancel), (BackingOut, 0, |sim| { claim(sim); sim.scene.start_action(); })], end: "Succeeded Proven", effects: "add-finalizer cordon evict uncordon mark-proven remove-finalizer", node: "schedulable", messages: WARNED, text: "anna cancelled the run after commit" },
-    Row { name: "the pod came during the rollback", spec: reboot, setup: healthy, events: &[(Acting, 1, cancel), (BackingOut, 3, late_pod)], end: "Succeeded Proven", effects: "add-finalizer cordon evict uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: WARNED, text: "anna cancelled the run after commit" },
-    Row { name: "no pod came", spec: reboot, setup: healthy, events: &[(Acting, 1, cancel)], end: "Cancelled Cancelled", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "cancelled by anna" },
+    Row { name: "the pod came during the rollback", spec: reboot, setup: healthy, events: &[(Acting, 1, offer_without_pod), (Acting, 0, cancel), (BackingOut, 3, late_pod)], end: "Succeeded Proven", effects: "add-finalizer cordon evict uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: WARNED, text: "anna cancelled the run after commit" },
+    Row { name: "no pod came", spec: reboot, setup: healthy, events: &[(Acting, 1, offer_without_pod), (Acting, 0, cancel)], end: "Cancelled Cancelled", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "cancelled by anna" },
     Row { name: "after commit", spec: reboot, setup: healthy, events: &[(Returning, 1, cancel)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: WARNED, text: "anna cancelled the run after commit: maint still verifies the node" },
     Row { name: "after the go: the operator is notified", spec: idle_operator, setup: healthy, events: &[(Returning, 1, cancel)], end: "Held NodeDidNotReboot", effects: "add-finalizer cordon evict", node: "cordoned by maint, owned", messages: "started:info go:info go:warning held:critical", text: "anna asked to cancel, but the run continues in case someone has acted" },
     Row { name: "after the go, with --accept", spec: idle_operator, setup: healthy, events: &[(Returning, 1, cancel_accept)], end: "Cancelled AcceptedUnproven", effects: ROLLED_BACK, node: "schedulable", messages: "started:info go:info backed-out:warning", text: "anna cancelled the run and accepted the node without verification" },
@@ -66,6 +65,12 @@ const CANCEL: &[Row] = &[
     Row { name: "deleted after commit: retained until verified", spec: reboot, setup: healthy, events: &[(Returning, 1, delete)], end: "Succeeded deleted", effects: POD, node: "schedulable", messages: "", text: "" },
     Row { name: "deleted while held: kept", spec: reboot, setup: stays_down, events: &[(Held, 1, delete)], end: "Held NodeNotBack", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: "started:info held:critical", text: "the Maintenance was deleted after commit" },
 ];
+
+/// The leader stores the offer, and dies while its request for the pod is in transit.
+fn offer_without_pod(sim: &mut Simulation) {
+    sim.crash = Some(Crash { effects_done: 0, before_write: false });
+    sim.advance();
+}
 
 fn late_pod(sim: &mut Simulation) {
     let effect = crate::plan::Effect::CreateActionPod {

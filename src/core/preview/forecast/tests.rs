@@ -351,3 +351,20 @@ fn a_failed_roll_delays_the_headline_and_the_next_attempt_to_the_same_time() {
         assert!(found.headline.starts_with(&from), "{}", found.headline);
     }
 }
+
+#[test]
+fn a_skip_covers_the_window_of_the_forecast() {
+    let settings = settings(&format!("{AUTO}\n{}", WINDOW.replace("22:00", "00:00").replace("23:30", "03:00")));
+    for (phase, end) in [("Succeeded", "2026-11-30T03:00:00Z"), ("Failed", "2026-12-01T03:00:00Z")] {
+        let (mut world, mut run) = (world(), request("worker1", 5));
+        let window = json!({"opening": "night-2026-11-30", "endsAt": "2026-11-30T03:00:00Z"});
+        run["status"] = json!({"phase": phase, "stepStartedAt": "2026-11-30T00:30:00Z", "window": window});
+        world.of(Maintenances).push(run);
+        let mut facts = world.case().facts;
+        let start = forecast(&mut facts, &settings, None, now()).node("worker3").and_then(|node| node.starts_at);
+        let node = facts.nodes.named("worker3").expect("a node");
+        let period = crate::preview::period_of_node(&facts, &settings, node, now()).expect("a period");
+        assert_eq!(period.ends_at, end.parse().ok(), "{phase}");
+        assert!(start >= Some(period.occurrence.starts_at) && start < period.ends_at, "{phase}: {start:?}");
+    }
+}
