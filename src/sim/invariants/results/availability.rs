@@ -72,6 +72,8 @@ impl<'a> Availability<'a> {
                 match [&change.before, &change.after].map(|pod| pod.as_deref().filter(|pod| is_serving(pod))) {
                     [Some(pod), None] => found.add(pod, -1, step.number, step.at),
                     [None, Some(pod)] => found.add(pod, 1, step.number, step.at),
+                    // A pod that became Ready without an owner counts from its adoption.
+                    [Some(_), Some(pod)] if found.workload_of(pod).is_none() => found.add(pod, 1, step.number, step.at),
                     _ => {}
                 }
             }
