@@ -772,8 +772,8 @@ spec:
                 type: string
               cordonOffAt:
                 description: >-
-                  When maint observed, after the commit, that its cordon was removed or had never
-                  been set.
+                  When maint observed, after the commit or a hold, that its cordon was removed or
+                  had never been set.
                 nullable: true
                 type: string
               deadline:
@@ -1584,7 +1584,7 @@ spec:
                 type: integer
               offeredAt:
                 description: >-
-                  When an intent was first written. From then on the action can still happen
+                  When the action was first offered. From then on the action can still happen
                   late, even after a cancellation.
                 nullable: true
                 type: string

@@ -4,6 +4,8 @@ use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::{Command, Stdio};
 
 use maint_core::api::crds;
+use maint_core::jiff::Timestamp;
+use maint_sim::cluster::fixture;
 use serde_json::{Value, json};
 
 use crate::api::{Api, CONFIG_MAPS, LEASE, MAINTENANCES, config_map};
@@ -258,7 +260,7 @@ fn halt_and_hold_write_their_documents() {
     let expected = "\
 halted until 2999-01-01T00:00:00Z: no runs start, no pods are evicted and no reboots are granted
   not confirmed: no leader is running in namespace maint; the halt is stored, and applies once a leader reads it
-  worker2-x7k2m (Draining): not paused yet
+  worker2-x7k2m (Draining): not paused yet, but its action cannot start during the halt
 ";
     assert_eq!((run.code, run.stdout.as_str()), (0, expected), "{run}");
     let writes = api.writes();
@@ -271,13 +273,16 @@ halted until 2999-01-01T00:00:00Z: no runs start, no pods are evicted and no reb
 
     let run = api.maint(&["unhalt"]);
     assert_eq!((run.code, run.stdout.as_str()), (0, "maintenance was not halted\n"), "{run}");
-    assert!(api.writes()[1].1["data"]["halt"].is_null());
+    assert!(api.writes()[1].1["metadata"]["annotations"]["maint.dev/halted-version"].is_string());
+    assert_eq!(api.writes()[2].1["data"].get("halt"), Some(&Value::Null));
 
     let api = Api::new().with_run(&maintenance("Draining"));
     let run = api.maint(&["hold", "worker2", "--reason", "disk", "--as", "carl"]);
     let expected = "\
 worker2 is on hold until `maint release worker2`: maint starts no runs on it and does not change its cordon
-  worker2-x7k2m (Draining): backs out and ends Cancelled; the node stays cordoned until you uncordon it
+  worker2-x7k2m (Draining): ends without its action; a cordon that it leaves because of the hold stays until you \
+uncordon the node, and other nodes wait for that
+  the rollback has not begun: no leader is running in namespace maint
 ";
     assert_eq!((run.code, run.stdout.as_str()), (0, expected), "{run}");
     assert_eq!(run.stderr, "replaced the hold set by ben: disk swap\n", "{run}");
@@ -315,6 +320,17 @@ fn a_malformed_control_config_map_may_hold_a_halt() {
     assert!(api.writes()[1].1["data"]["halt"].as_str().is_some_and(|halt| halt.contains("storm")), "{run}");
 }
 
+/// The default cluster, except that worker2 is not on hold.
+fn without_hold() -> Api {
+    Api::new().with_objects([fixture::node("worker2", "127.0.0.1", false, "b1", Timestamp::UNIX_EPOCH)])
+}
+
+#[test]
+fn resume_says_that_a_hold_keeps_the_run_held() {
+    let run = Api::new().with_run(&maintenance("Held")).maint(&["resume", "worker2"]);
+    assert!(run.code == 0 && run.stdout.contains("the node is on hold, so the run stays Held"), "{run}");
+}
+
 #[test]
 fn operator_commands_depend_on_the_phase() {
     let rows: &[(&str, &[&str], i32, &str)] = &[
@@ -342,7 +358,7 @@ fn operator_commands_depend_on_the_phase() {
         ("Returning", &["done", "worker2-x7k2m"], 6, "error: action `pod` completes by itself"),
     ];
     for (phase, arguments, code, expected) in rows {
-        let api = Api::new().with_run(&maintenance(phase));
+        let api = without_hold().with_run(&maintenance(phase));
         let run = api.maint(arguments);
         assert_eq!(run.code, *code, "{phase}: {run}");
         let text = if *code == 0 { &run.stdout } else { &run.stderr };
@@ -480,7 +496,7 @@ fn a_detached_reboot_prints_its_name() {
 
 #[test]
 fn an_interrupt_stops_only_the_watch() {
-    let api = Api::new().with_run(&maintenance("Held"));
+    let api = without_hold().with_run(&maintenance("Held"));
     let (code, stderr) = api.with(|kubeconfig| {
         let mut child = Command::new(env!("CARGO_BIN_EXE_maint"))
             .args(["--kubeconfig", kubeconfig, "resume", "worker2-x7k2m", "--wait"])

@@ -300,7 +300,7 @@ pub(super) mod tests {
         ("left to the user who held it", false, |history| leave_cordon(history, "{}")),
         ("left after a skip", true, |history| leave_cordon(history, r#"{"skip":true}"#)),
         ("left after the hold has expired", true, |history| {
-            leave_cordon(history, r#"{"until":"1970-01-01T00:00:00Z"}"#)
+            leave_cordon(history, r#"{"until":"1970-01-01T00:00:00Z"}"#);
         }),
         ("left to the user with the owner annotation", true, |history| {
             history.start("n1");

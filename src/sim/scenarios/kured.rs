@@ -175,7 +175,7 @@ pub async fn simulate_random(transport: Transport, chaos: &Chaos) -> KuredResult
         let operator = super::operator::attend_night(&sim.base, Some(Action::Kured));
         tokio::join!(biased; super::inject::kured::run(&sim, chaos), super::inject::conditions::run(&sim.base), operator);
     });
-    sim.base.run(script, |history| KuredEnd::of(&sim, history)).await
+    Box::pin(sim.base.run(script, |history| KuredEnd::of(&sim, history))).await
 }
 
 /// The key of a Maintenance.

@@ -92,7 +92,7 @@ impl<'a> Operator<'a> {
                 boot_id: self.sim.object(&ObjectKey::node(node)).map(|node| views::boot_id(&node).to_owned()),
                 ..MaintenanceSpec::default()
             };
-            let Ok(created) = self.person.replace(&format!("{node}-{id}"), spec).await else { return };
+            let Ok(created) = Box::pin(self.person.replace(&format!("{node}-{id}"), spec)).await else { return };
             self.roll.extend((!is_tonight).then_some(created));
         }
     }
@@ -140,7 +140,7 @@ impl<'a> Operator<'a> {
                 let window = self.sim.settings.schedule().period_at(self.now()).and_then(|period| period.ends_at);
                 self.person.skip(node, window.unwrap_or(soon)).await
             }
-            7 => self.person.cancel(node).await,
+            7 => Box::pin(self.person.cancel(node)).await,
             _ => self.person.interrupt(&mut std::mem::take(&mut self.roll)).await,
         }
     }
