@@ -66,10 +66,12 @@ const CANCEL: &[Row] = &[
     Row { name: "deleted while held: kept", spec: reboot, setup: stays_down, events: &[(Held, 1, delete)], end: "Held NodeNotBack", effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: "started:info held:critical", text: "the Maintenance was deleted after commit" },
 ];
 
-/// The leader stores the offer, and dies while its request for the pod is in transit.
+/// The leader stores the offer, and its request for the pod stays in transit.
 fn offer_without_pod(sim: &mut Simulation) {
+    let (term, now) = (sim.scene.term, sim.scene.now);
     sim.crash = Some(Crash { effects_done: 0, before_write: false });
     sim.advance();
+    (sim.scene.term, sim.scene.now) = (term, now);
 }
 
 fn late_pod(sim: &mut Simulation) {
