@@ -56,8 +56,8 @@ pub fn describe(stopped: &Stopped) -> String {
     let (run, phase) = (&stopped.run, stopped.run.phase());
     let text = match (stopped.effect(), stopped.stop) {
         (StopEffect::Unknown, _) => {
-            let why = match &stopped.write_error {
-                Some(error) => format!("cannot write to the run ({})", sanitize(error)),
+            let why = match &stopped.unordered {
+                Some(why) => sanitize(why),
                 None => "the action was already granted".to_owned(),
             };
             return format!("NOT confirmed: {why}, so the reboot may still happen; see: maint show {}", run.name());
@@ -87,6 +87,9 @@ pub fn describe(stopped: &Stopped) -> String {
              and other nodes wait for that"
         }
         (StopEffect::Ends, _) if phase.is_terminal() => "has ended without its action",
+        (StopEffect::Ends, _) if stopped.was_rolling_back => {
+            "was already rolling back; a cordon that it has left because of a hold stays until you uncordon the node"
+        }
         (StopEffect::Ends, _) => "ends without its action, and maint removes its cordon",
         (StopEffect::NotRetried, stop) => {
             let state = if stop.rolls_back() { "maint does not retry its action" } else { "stays Held until then" };
@@ -118,6 +121,7 @@ mod tests {
             (Stop::Hold, "Returning", "already committed, so the hold came too late"),
             (Stop::Hold, "Settling", "its action is already over"),
             (Stop::Skip, "Draining", "ends without its action, and maint removes its cordon"),
+            (Stop::Skip, "BackingOut", "was already rolling back"),
             (Stop::Skip, "Held", "maint does not retry its action"),
             (Stop::Halt, "Pending", "does not start"),
             (Stop::Halt, "Draining", "not paused yet"),

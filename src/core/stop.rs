@@ -16,6 +16,8 @@ use crate::mutant;
 
 /// The `--request-timeout` of kube-apiserver in seconds. A create request has succeeded or failed by then.
 pub const LATE_CREATE_SECONDS: i64 = 60;
+/// How long a rollback waits for the evicted pods before it reports them.
+pub const RECOVERY_SECONDS: i64 = 60;
 
 /// A command that keeps a node from rebooting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -151,23 +153,26 @@ pub struct Stopped {
     pub stop: Stop,
     /// The latest known state.
     pub run: Maintenance,
-    /// Why the stop could not be written to the run, if so.
-    pub write_error: Option<String>,
+    /// Why the stop is not ordered with the commit, if so.
+    pub unordered: Option<String>,
     /// Whether the action had started when the command first read the run.
     was_committed: bool,
+    /// Whether it was rolling back then.
+    pub was_rolling_back: bool,
 }
 
 impl Stopped {
     /// Starts from the run as the command first read it.
     pub fn new(stop: Stop, run: Maintenance) -> Self {
-        Self { stop, was_committed: is_committed(&run), run, write_error: None }
+        let was_rolling_back = run.phase() == Phase::BackingOut;
+        Self { stop, was_committed: is_committed(&run), was_rolling_back, run, unordered: None }
     }
 
     /// What the command may say of the run.
     pub fn effect(&self) -> StopEffect {
         match self.stop.effect(&self.run) {
             _ if is_committed(&self.run) && !self.was_committed => StopEffect::TooLate,
-            StopEffect::Pauses | StopEffect::Ends if self.write_error.is_some() && !self.is_handled() => {
+            StopEffect::Pauses | StopEffect::Ends if self.unordered.is_some() && !self.is_handled() => {
                 StopEffect::Unknown
             }
             effect => effect,

@@ -109,7 +109,8 @@ impl Resume {
         }
         let author = session.author(given).await;
         let command = OperatorCommand { accept: self.accept, ..session.command(&author, &maintenance) };
-        if !self.wait {
+        // A finished run leaves nothing to watch.
+        if !self.wait || maintenance.phase().is_terminal() {
             send(session, &name, Field::Resume, &command).await?;
             print_result(common, &name, Field::Resume, &command, effect, None)?;
             return Ok(Exit::Success);
@@ -218,7 +219,7 @@ fn resume_effect(maintenance: &Maintenance, accept: bool) -> Result<&'static str
         }
         Phase::Held => Ok("accepted; the node is verified again, and the run continues if it passes"),
         _ if accept && !maintenance.unrecovered().is_empty() => {
-            Ok("accepted; other nodes no longer wait for the workloads that the run left down, and this is recorded")
+            Ok("accepted; once the leader has recorded this, no node waits for the workloads that the run left down")
         }
         phase if phase.is_terminal() => Err(format!("the run has finished: {phase}")),
         phase => Err(format!("the run is {phase}: only a Held run can be resumed")),

@@ -24,7 +24,7 @@ pub use target::select_nodes;
 const HELP: &str = "\
 Several nodes go in a safe order: workers, then control-plane nodes, then the node of maint's leader. The requests are
 stored in the cluster, and continue if the terminal closes. `maint cancel NODE` leaves a node out. A run that fails, is held
-or is replaced ends the rest. Ctrl-C lets the current run continue and cancels the rest; SIGTERM only stops watching.";
+or is replaced ends the rest. Ctrl-C cancels the requests that have not started; SIGTERM only stops watching.";
 
 /// Arguments of `reboot`.
 #[derive(Debug, Args)]

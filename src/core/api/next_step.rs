@@ -31,8 +31,8 @@ impl NextStep {
 
     /// The step for the workloads that the run `name` has left down.
     pub fn for_unrecovered(name: &str) -> Self {
-        let advice = "No other node starts until the workloads are back. Repair, scale down or delete them, or accept \
-            their state";
+        let advice = "No other node starts until the workloads are back. Repair them, scale down or delete a \
+            Deployment or StatefulSet, or accept their state";
         Self::required(advice, accept_command(name))
     }
 
@@ -74,7 +74,11 @@ pub fn next_steps(name: &str, spec: &MaintenanceSpec, status: &MaintenanceStatus
             steps.extend(status.regressions.first().map(Regression::next_step));
             if !status.unrecovered.is_empty() {
                 // A retry would be blocked, but an uncordon may be all that the pods need.
-                let position = if status.phase == Phase::Succeeded { steps.len() } else { 0 };
+                let is_on_hold = status.outcome == Outcome::NodeOnHold.as_str() && status.cordon_off_at.is_none();
+                if is_on_hold && let Some(uncordon) = steps.first_mut() {
+                    uncordon.required = true;
+                }
+                let position = if is_on_hold || status.phase == Phase::Succeeded { steps.len() } else { 0 };
                 steps.insert(position, NextStep::for_unrecovered(name));
             }
             steps.sort_by_key(|step| !step.required);
@@ -220,7 +224,7 @@ impl Subject<'_> {
             Ok(Outcome::AcceptedUnproven) => NextStep::optional("To verify the node", post_check),
             Ok(Outcome::NodeReplaced) => NextStep::required("Check the cluster", "maint post-check"),
             Ok(Outcome::NodeOnHold) if self.status.cordon_off_at.is_some() => {
-                NextStep::optional("To allow a reboot before the hold ends", format!("maint release {node}"))
+                NextStep::optional("If the node is still on hold and may reboot", format!("maint release {node}"))
             }
             Ok(Outcome::NodeOnHold) => {
                 let uncordon = if self.was_cordoned() { String::new() } else { format!(" && kubectl uncordon {node}") };

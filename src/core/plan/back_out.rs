@@ -26,7 +26,10 @@ pub(super) fn step(run: &mut Run<'_>) {
         Target::Unknown => return run.requeue_in(FAST_POLL_SECONDS),
     };
     if run.status.outcome == Outcome::AcceptedUnproven.as_str() {
-        // `cancel --accept` has released the node after the action, and only hooks are left.
+        // `cancel --accept` has released the node after the action, and only hooks and workloads are left.
+        if run.status.returned_at.is_none() && node.is_some_and(|node| run.has_new_boot(node)) {
+            run.warn("the node has rebooted and is not verified: run `maint post-check`");
+        }
         return end(run, node);
     }
     if let Some(node) = node

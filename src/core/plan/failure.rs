@@ -262,11 +262,15 @@ fn waits_for_other_runs(run: &mut Run<'_>, by: &Author) -> bool {
     true
 }
 
-/// Held: deletes a pod that could not start, or it might reboot the node after an abort. True until that is certain.
-pub(super) fn delete_pending_pod(run: &mut Run<'_>) -> bool {
+/// Held: deletes an action pod that has not started, and one that still runs when a user accepts the node. Either could
+/// reboot the node after a stop or after the uncordon. True until that is certain.
+pub(super) fn delete_unfinished_pod(run: &mut Run<'_>, node: &Node) -> bool {
+    let is_accepted = run.new_cancel().into_iter().chain(run.new_resume()).any(|command| command.accept);
+    let may_act = |pod: &Pod| pod.phase == PodPhase::Pending || (is_accepted && !pod.is_finished());
     match run.action_pod() {
-        _ if run.status.action_failure.is_none() => return false,
-        ActionPod::Found(pod) if pod.phase == PodPhase::Pending && !pod.is_terminating() => delete(run, pod),
+        // The pod acts only on the boot that it was created for.
+        _ if run.has_new_boot(node) => return false,
+        ActionPod::Found(pod) if may_act(pod) && !pod.is_terminating() => delete(run, pod),
         ActionPod::Unreadable => {}
         _ => return false,
     }

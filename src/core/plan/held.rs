@@ -26,6 +26,11 @@ pub(super) fn step(run: &mut Run<'_>) {
     let findings = run.findings(if unsettled { Moment::Settle } else { Moment::Verify });
     run.store_findings(&findings);
     verify::note_matrix(run);
+    // No halt delays these two, because they only keep the action from starting later.
+    drop_prevented_resume(run, node);
+    if failure::delete_unfinished_pod(run, node) {
+        return;
+    }
     if run.waits_for_unhalt("held") {
         return run.requeue_in(POLL_SECONDS);
     }
@@ -35,23 +40,12 @@ pub(super) fn step(run: &mut Run<'_>) {
         // The halt has ended.
         run.status.message = cause;
     }
-    if failure::delete_pending_pod(run) {
-        return;
-    }
     let on_hold = !run.hold_on(node).is_free();
     if let Some(command) = run.new_cancel().filter(|command| command.accept) {
         return accept_cancel(run, node, &command.author());
     }
     if let Some(command) = run.new_resume() {
-        if !failure::hold_prevents_resume(run.input.maintenance, node, command.accept, run.input.now) {
-            return resume(run, node, &command.author(), command.accept, unsettled);
-        }
-        run.acknowledge_resume();
-        let node = run.node_name();
-        run.warn(format!(
-            "{} resumed the run while the node is on hold: run `maint release {node}` first",
-            command.author()
-        ));
+        return resume(run, node, &command.author(), command.accept, unsettled);
     }
     // Without a new resume, no retry waits.
     run.status.blocked_since = None;
@@ -72,6 +66,15 @@ pub(super) fn step(run: &mut Run<'_>) {
         }
     }
     run.requeue_in(POLL_SECONDS);
+}
+
+fn drop_prevented_resume(run: &mut Run<'_>, node: &Node) {
+    let Some(command) = run.new_resume() else { return };
+    if failure::hold_prevents_resume(run.input.maintenance, node, command.accept, run.input.now) {
+        run.acknowledge_resume();
+        let (by, node) = (command.author(), run.node_name());
+        run.warn(format!("{by} resumed the run while the node is on hold: run `maint release {node}` first"));
+    }
 }
 
 /// Handles `maint resume`, which retries a reboot that did not happen, or verifies the node again.

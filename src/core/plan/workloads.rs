@@ -13,10 +13,9 @@ use crate::facts::Pod;
 use crate::gates::recovery::{self, Shortfall};
 use crate::mutant;
 use crate::notification::{self, Notification, started_at};
+use crate::stop::RECOVERY_SECONDS;
 use crate::text::list;
 
-/// How long a rollback waits for the evicted pods before it reports them.
-const RETURN_SECONDS: i64 = 60;
 /// The time after the end of a run from which its workloads are polled less often, and that interval.
 const RECENT_SECONDS: i64 = 600;
 const SLOW_POLL_SECONDS: i64 = 60;
@@ -88,13 +87,16 @@ pub(super) fn awaited(run: &Run<'_>) -> Vec<String> {
     required.map(|shortfall| shortfall.object).collect()
 }
 
-/// Whether a rollback still gives the evicted pods time to return. Updates the status message.
+/// Whether a rollback still gives the evicted pods time to return and to stay Ready. Updates the status message.
 pub(super) fn waits(run: &mut Run<'_>) -> bool {
-    let awaited = awaited(run);
+    let mut awaited = awaited(run);
+    if awaited.is_empty() && run.status.drain.is_some() {
+        awaited = run.with_gate_input(Moment::Settle, recovery::just_replaced);
+    }
     if awaited.is_empty() {
         return false;
     }
-    run.status.deadline.get_or_insert_with(|| Time::from(after(run.input.now, RETURN_SECONDS)));
+    run.status.deadline.get_or_insert_with(|| Time::from(after(run.input.now, RECOVERY_SECONDS)));
     if run.is_past_deadline() {
         return false;
     }
@@ -146,9 +148,9 @@ pub(super) fn follow(run: &mut Run<'_>) {
     let missing = missing(run);
     let update = |known: &Regression| {
         let current = missing.iter().find(|shortfall| shortfall.is_required && shortfall.object == known.object)?;
-        // The cause after the colon changes with each restart of a pod, which is not worth a write.
-        let has_same_count = current.message.split(':').next() == known.message.split(':').next();
-        Some(if has_same_count || !current.is_known { known.clone() } else { entry(current) })
+        // The state after the count and the pod's name changes with each restart, which is not worth a write.
+        let is_same = current.message.split(':').take(2).eq(known.message.split(':').take(2));
+        Some(if is_same || !current.is_known { known.clone() } else { entry(current) })
     };
     run.status.unrecovered = stored.unrecovered.iter().filter_map(update).collect();
     if run.status.unrecovered.is_empty() {

@@ -7,8 +7,9 @@ use super::start::{after_failures, is_window_blocked};
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{GateId, Moment, SourceId, Trigger};
 use crate::config::{Pool, Scope, Settings};
-use crate::facts::{Facts, Node};
+use crate::facts::{Facts, Node, Restriction};
 use crate::gates::BatchEvaluation;
+use crate::scheduling::requests::held_back;
 use crate::stop;
 use crate::windows::Period;
 
@@ -21,12 +22,24 @@ pub fn period_of_run(runs: &[Maintenance], settings: &Settings, node: &Node, now
     settings.schedule_for(node).period_at(now).filter(|_| runs.iter().any(stop::needs_write))
 }
 
-/// The first period that is neither full nor stopped by a failure, and that has time for a run of the node.
+/// The first period that is neither full nor stopped by a failure, and that has time for a run of the node after its
+/// backoff. While the node skips the open period, it is that one, so that repeating a skip changes nothing.
 pub fn period_of_node(facts: &Facts, settings: &Settings, node: &Node, now: Timestamp) -> Option<Period> {
+    if let Restriction::Active(hold) = node.hold(now)
+        && let Some(open) = settings.schedule_for(node).period_at(now)
+        && hold.skip
+        && hold.until == open.ends_at
+    {
+        return Some(open);
+    }
     let scope = Scope::find(settings, Scope::DEFAULT).ok()?;
     let batch = BatchEvaluation { settings, scope: &scope, moment: Moment::Start, trigger: Trigger::Unattended, now };
     let findings = batch.findings_of(GateId::Window, facts, std::slice::from_ref(&node.metadata.name));
-    period(facts, settings, settings.pool_of(node), is_window_blocked(&findings), now)
+    let pool = settings.pool_of(node);
+    let first = period(facts, settings, pool, is_window_blocked(&findings), now)?;
+    let backoff = held_back(facts, settings, now).remove(&node.metadata.name);
+    let later = backoff.and_then(|backoff| period(facts, settings, pool, false, backoff.until));
+    Some(later.filter(|later| later.ends_at > first.ends_at).unwrap_or(first))
 }
 
 /// The first period of a pool that no failure stops, and that has time for a run.

@@ -63,7 +63,7 @@ fn a_commit_during_the_command_is_reported_in_any_later_phase() {
 fn a_stop_that_was_not_written_needs_the_leader() {
     for (phase, expected) in [("Acting", Unknown), ("BackingOut", Ends)] {
         let mut stopped = Stopped::new(Stop::Skip, run("pod", json!({"phase": phase})));
-        stopped.write_error = Some("forbidden".to_owned());
+        stopped.unordered = Some("forbidden".to_owned());
         assert_eq!(stopped.effect(), expected, "{phase}");
     }
 }

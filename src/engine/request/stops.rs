@@ -8,7 +8,7 @@ use maint_core::api::names::{ANNOTATION_HALTED_VERSION, ANNOTATION_REPEATS, ANNO
 use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
 use maint_core::api::{Hold, Phase};
 use maint_core::mutant;
-use maint_core::stop::{self, LATE_CREATE_SECONDS, Stop, StopEffect, Stopped};
+use maint_core::stop::{self, LATE_CREATE_SECONDS, RECOVERY_SECONDS, Stop, StopEffect, Stopped};
 use serde_json::{Value, json};
 
 use super::{Field, Requests, USER_MANAGER, command_patch};
@@ -19,7 +19,8 @@ use crate::execute::{Calls, WriteError, decode};
 /// How long a command waits for the leader, which reads each run at least every ten seconds.
 pub const LEADER_TIMEOUT: Duration = Duration::from_secs(15);
 /// How much longer it waits for a rollback to show whether an offered action has started.
-const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(LATE_CREATE_SECONDS.unsigned_abs() + LEADER_TIMEOUT.as_secs());
+const ROLLBACK_TIMEOUT: Duration =
+    Duration::from_secs((LATE_CREATE_SECONDS + RECOVERY_SECONDS).unsigned_abs() + LEADER_TIMEOUT.as_secs());
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Stops runs on behalf of a user.
@@ -130,7 +131,7 @@ impl<C: Calls, R: MaintenanceStore> Stops<'_, C, R> {
         for stopped in all.iter_mut().filter(|stopped| stop::needs_write(&stopped.run)) {
             match self.patch(&stopped.run, json!({"metadata": {"annotations": annotations(&stopped.run)}})).await {
                 Ok(run) => stopped.run = run,
-                Err(error) => stopped.write_error = Some(error.to_string()),
+                Err(error) => stopped.unordered = Some(format!("cannot write to the run ({error})")),
             }
         }
         all

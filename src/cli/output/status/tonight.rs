@@ -57,7 +57,7 @@ pub(super) fn ways_out(cluster: &HealthInput<'_>, forecast: &Forecast) -> Vec<Ne
     let hours = |end: Timestamp| end.duration_since(now).as_hours() + 1;
     let (schedule, name) = (schedule_of(facts, settings, node), quoted(node));
     let own = schedule.period_at(first).and_then(|period| period.ends_at).map(|end| {
-        // A backoff can move the start beyond the window that `maint skip` covers.
+        // A halt or an earlier hold can move the start beyond the window that `maint skip` covers.
         let skipped =
             facts.nodes.named(node).and_then(|node| maint_core::preview::period_of_node(facts, settings, node, now));
         let command = if skipped.is_some_and(|skipped| skipped.ends_at >= Some(end)) {

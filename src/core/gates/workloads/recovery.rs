@@ -317,6 +317,17 @@ pub(crate) fn left_down(input: &GateInput<'_>) -> Vec<Shortfall> {
     found.collect()
 }
 
+/// The workloads of a run with a new pod that has only just become Ready, and may still crash for the first time.
+pub(crate) fn just_replaced(input: &GateInput<'_>) -> Vec<String> {
+    let Some(run) = input.run.filter(|run| !run.workloads.is_empty()) else { return Vec::new() };
+    let workloads = read(&mut Draft::new(GateId::Workloads, input), input).unwrap_or_default();
+    let since = after(input.now, -STABLE_SECONDS.min(input.settings.run.settle_for_seconds));
+    let is_new =
+        |pod: &Pod| pod.is_ready() && pod.metadata.created >= run.started_at && readiness_changed(pod) > Some(since);
+    let has_new = |recorded: &&WorkloadStatus| workloads.get(&recorded.key()).is_some_and(|it| it.count(is_new) > 0);
+    run.workloads.iter().filter(has_new).map(ToString::to_string).collect()
+}
+
 /// Whether the node has not gone down, and still has all the pods of the workload that it had.
 fn is_untouched(node: &str, run: &RunContext, recorded: &WorkloadStatus, workload: &Workload<'_>) -> bool {
     let has_stayed =

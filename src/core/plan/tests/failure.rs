@@ -121,6 +121,29 @@ fn a_failure_is_reported_within_30_seconds_and_outlives_its_pod() {
 }
 
 #[test]
+fn an_unfinished_action_pod_is_deleted_before_the_uncordon() {
+    let accepts: [fn(&mut Simulation); 2] = [cancel_accept, resume_accept];
+    for phase in ["Pending", "Running"] {
+        for accept in accepts {
+            let mut sim = failing_with(json!({"phase": phase}));
+            sim.run_until(Held, 0);
+            accept(&mut sim);
+            sim.run();
+            assert!(sim.effect_line().contains("delete-action-pod uncordon"), "{phase}: {}", sim.effect_line());
+        }
+    }
+}
+
+#[test]
+fn a_halt_does_not_keep_the_pending_pod_of_a_held_run() {
+    let mut sim = failing_with(cannot_pull());
+    sim.run_until(Returning, 0);
+    halt(&mut sim);
+    sim.run_until(Held, 1);
+    assert!(sim.effect_line().ends_with("delete-action-pod"), "{}", sim.effect_line());
+}
+
+#[test]
 fn resume_retries_a_failed_reboot() {
     let mut sim = failing_with(exited(1));
     sim.run_until(Held, 3);

@@ -95,6 +95,12 @@ fn a_stop_drops_the_retry_of_a_held_run() {
             text: "resumed the run while the node is on hold",
             ..held
         },
+        Row {
+            name: "a skip that ends before the halt",
+            events: &[(Held, 1, halt), (Held, 1, resume), (Held, 1, skip), (Held, 2, release), (Held, 0, unhalt)],
+            text: "resumed the run while the node is on hold",
+            ..held
+        },
         Row { name: "a cancel", events: &[(Held, 1, resume), (Held, 0, cancel)], text: "cancelled the retry", ..held },
     ]);
 }

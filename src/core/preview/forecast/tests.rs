@@ -368,3 +368,24 @@ fn a_skip_covers_the_window_of_the_forecast() {
         assert!(start >= Some(period.occurrence.starts_at) && start < period.ends_at, "{phase}: {start:?}");
     }
 }
+
+#[test]
+fn a_skip_covers_the_first_window_after_a_backoff() {
+    let mut settings = settings(&format!("{AUTO}\n{}", WINDOW.replace("22:00", "00:00").replace("23:30", "01:05")));
+    settings.expected_duration_seconds = 60;
+    let (mut world, mut run) = (world(), request("worker1", 5));
+    run["status"] = json!({"phase": "Cancelled", "outcome": "Cancelled", "stepStartedAt": now()});
+    world.of(Maintenances).push(run);
+    let facts = world.case().facts;
+    for (node, end) in [("worker3", "2026-11-30T01:05:00Z"), ("worker1", "2026-12-01T01:05:00Z")] {
+        let period = crate::preview::period_of_node(&facts, &settings, facts.nodes.named(node).expect("a node"), now());
+        assert_eq!(period.expect("a period").ends_at, end.parse().ok(), "{node}");
+    }
+    let skip = json!({"by": "anna", "reason": "r", "until": "2026-11-30T01:05:00Z", "skip": true});
+    world.named(crate::api::SourceId::Nodes, "worker1")["metadata"]["annotations"]["maint.dev/hold"] =
+        json!(skip.to_string());
+    let facts = world.case().facts;
+    let period =
+        crate::preview::period_of_node(&facts, &settings, facts.nodes.named("worker1").expect("a node"), now());
+    assert_eq!(json!(period.expect("a period").ends_at), skip["until"], "a repeated skip");
+}

@@ -141,6 +141,18 @@ fn a_rollback_answers_only_for_the_workloads_that_it_took_pods_from() {
 }
 
 #[test]
+fn a_rollback_watches_a_replacement_until_it_has_stayed_ready() {
+    for (created, ready, expected) in [(10, 5, vec!["Deployment shop/web"]), (50, 40, vec![]), (900, 5, vec![])] {
+        let (mut case, mut new) = (settling(unchanged, unchanged), pod("d"));
+        new["metadata"]["creationTimestamp"] = json!(ago(created));
+        new["status"]["conditions"] = json!([{"type": "Ready", "status": "True", "lastTransitionTime": ago(ready)}]);
+        case.facts.workload_pods = known(&[new]);
+        case.run.as_mut().unwrap().started_at = ago(60).parse().ok();
+        assert_eq!(just_replaced(&case.input()), expected, "{created} {ready}");
+    }
+}
+
+#[test]
 fn a_finished_run_blocks_only_while_it_lists_a_workload() {
     let workload = json!({"kind": "Deployment", "namespace": "shop", "name": "db", "ready": 1, "stillDown": true});
     let listed = json!([{"object": "Deployment shop/db", "message": "is down"}]);
