@@ -202,12 +202,12 @@ impl Run<'_> {
         self.status.downtime = Some(initial(&self.status, self.input.facts, self.node_name(), self.input.now));
     }
 
-    /// Adds a workload that joins the run later.
+    /// Adds a workload that joins the run later. Its pods may not account for the time since the start.
     pub(super) fn measure_downtime(&mut self, workload: &WorkloadStatus) {
+        let since = crate::notification::started_at(&self.status).unwrap_or(self.input.now);
         let Some(downtime) = &mut self.status.downtime else { return };
         if downtime.workloads.len() < MAX_MEASURED {
-            let zero =
-                WorkloadDowntime { counted_until: Some(Time::from(self.input.now)), ..WorkloadDowntime::default() };
+            let zero = WorkloadDowntime { counted_until: Some(Time::from(since)), ..WorkloadDowntime::default() };
             downtime.workloads.push(named(&key(&workload.namespace, &workload.kind, &workload.name), zero));
         } else {
             downtime.workloads_left_out = downtime.workloads_left_out.saturating_add(1);

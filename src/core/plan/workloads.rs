@@ -33,25 +33,30 @@ pub(super) fn join(run: &mut Run<'_>) {
     let evicted: Vec<String> = evictions.map(|eviction| eviction.uid.clone()).collect();
     let was_offered = run.input.maintenance.status.as_ref().is_some_and(|status| status.offered_at.is_some());
     let hands_over = run.status.offered_at.is_some() && !was_offered;
+    // A node can also reboot without a hand-over.
+    let commits = run.status.phase.effective().is_committed() && !run.input.maintenance.phase().is_committed();
+    let goes_down = (hands_over || commits) && run.status.downtime.is_some();
     let started = started_at(&run.status);
     for pod in run.input.facts.target_pods.valid() {
         let (uid, is_evicted) = (&pod.metadata.uid, evicted.contains(&pod.metadata.uid));
-        if !((is_evicted || hands_over) && recovery::is_working(pod, started)) {
-            continue;
-        }
+        let is_working = recovery::is_working(pod, started);
         if let Some(workload) = run.status.workloads.iter_mut().find(|workload| workload.unready.contains(uid)) {
-            workload.unready.retain(|unready| unready != uid);
-            workload.ready = workload.ready.saturating_add(1);
-        } else if is_evicted && let Some(workload) = new_workload(run, pod) {
+            if is_working && (is_evicted || hands_over) {
+                workload.unready.retain(|unready| unready != uid);
+                workload.ready = workload.ready.saturating_add(1);
+            }
+        } else if (is_evicted || goes_down)
+            && let Some(workload) = new_workload(run, pod)
+        {
             run.measure_downtime(&workload);
-            run.status.workloads.push(workload);
+            run.status.workloads.push(WorkloadStatus { ready: is_working.into(), ..workload });
         }
     }
 }
 
 /// The workload of a pod that came to the node after the cordon, if the run does not have it yet.
 fn new_workload(run: &Run<'_>, pod: &Pod) -> Option<WorkloadStatus> {
-    let owner = pod.controller.as_ref().filter(|_| recovery::is_replaced(pod))?;
+    let owner = pod.controller.as_ref().filter(|_| recovery::is_replaced(pod) && recovery::is_live(pod))?;
     let (namespace, kind, name) = recovery::key_of_pod(pod, run.input.facts)?;
     let is_it = |known: &WorkloadStatus| {
         known.namespace == namespace && [(kind, name), (&owner.kind, &owner.name)].contains(&(&known.kind, &known.name))
@@ -60,7 +65,6 @@ fn new_workload(run: &Run<'_>, pod: &Pod) -> Option<WorkloadStatus> {
         kind: kind.to_owned(),
         namespace: namespace.to_owned(),
         name: name.to_owned(),
-        ready: 1,
         ..WorkloadStatus::default()
     })
 }

@@ -86,7 +86,7 @@ pub(crate) fn key_of_pod<'a>(pod: &'a Pod, facts: &'a Facts) -> Option<Key<'a>> 
     set.map(key_of).or_else(|| Some((namespace, "Deployment", pod.deployment()?)))
 }
 
-fn is_live(pod: &Pod) -> bool {
+pub(crate) fn is_live(pod: &Pod) -> bool {
     !pod.is_terminating() && !pod.is_finished()
 }
 

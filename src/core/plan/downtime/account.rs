@@ -13,6 +13,8 @@ use crate::facts::Pod;
 
 /// A started pod that was not observed for longer than this may have changed its readiness more than once.
 const MAX_UNOBSERVED: SignedDuration = SignedDuration::from_secs(30);
+/// The same for the time before a change of its readiness, because the condition shows only the last change.
+const MAX_BEFORE_CHANGE: SignedDuration = SignedDuration::from_secs(5);
 /// Maximum number of periods retained for one workload.
 const MAX_PERIODS: usize = 1_000;
 
@@ -154,17 +156,16 @@ impl Account {
         self.advance();
         self.is_current = false;
         let Some(Listing { at, pods }) = listing else { return };
-        let started = pods.iter().filter(|pod| !pod.is_terminating()).filter_map(|pod| pod.started).min();
         while let Some(next) = self.periods.values().map(|period| period.from).filter(|from| *from > self.until).min()
             && next <= at
         {
-            self.count_gap(next, started);
+            self.count_gap(next, pods);
             self.is_down = false;
             self.advance();
         }
         // A Ready pod without a current period is on the node that reboots.
         if self.until < at && !pods.iter().any(|pod| pod.is_ready()) {
-            self.count_gap(at, started);
+            self.count_gap(at, pods);
             self.is_down = true;
         }
         let counted = self.until.min(at);
@@ -183,15 +184,20 @@ impl Account {
         }
     }
 
-    /// Counts the time until `end`, which no known pod covers. `started` is the earliest start of a current pod.
-    fn count_gap(&mut self, end: Timestamp, started: Option<Timestamp>) {
+    /// Counts the time until `end`, which no known pod covers.
+    fn count_gap(&mut self, end: Timestamp, pods: &[&Pod]) {
         let earlier = || self.periods.values().filter(|period| period.from <= self.until);
         let has_known_start = self.is_down
             || (earlier().all(|period| period.has_ended) && earlier().any(|period| period.until == self.until));
         let gap = end.duration_since(self.until);
-        let unobserved = started.map(|started| end.duration_since(started).min(gap));
+        let may_have_served = |pod: &&Pod| {
+            let since = pod.started.filter(|_| !pod.is_terminating())?.max(self.until);
+            let unobserved = Some(end.duration_since(since)).filter(|time| *time > MAX_UNOBSERVED);
+            let before_change = last_transition(pod).map(|changed| changed.min(end).duration_since(since));
+            unobserved.or(before_change.filter(|time| *time > MAX_BEFORE_CHANGE))
+        };
         let unknown =
-            if has_known_start { unobserved.filter(|time| *time > MAX_UNOBSERVED).unwrap_or_default() } else { gap };
+            if has_known_start { pods.iter().filter_map(may_have_served).max().unwrap_or_default() } else { gap };
         self.down = self.down.saturating_add(gap.saturating_sub(unknown));
         self.unknown = self.unknown.saturating_add(unknown);
         self.until = end;

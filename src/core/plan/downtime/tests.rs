@@ -149,6 +149,7 @@ fn time_is_counted_as_ready_down_or_unknown() {
     let start = || Read(1, vec![old("a")]);
     let gone = || Read(4, vec![deleted(old("a"), 2), pod("b", false, 2)]);
     let back = || Read(100, vec![ready("b", 14)]);
+    let started = |pod| with_time(pod, "status", "startTime", 2);
     let malformed = json!({"metadata": {"name": "x", "namespace": "shop"}, "spec": 1});
     #[rustfmt::skip]
     let rows: Vec<(&str, Vec<Event>, &str)> = vec![
@@ -169,6 +170,8 @@ fn time_is_counted_as_ready_down_or_unknown() {
         ("a new leader that missed the eviction", vec![start(), Evicted(2, "a"), NewLeader, back()], "shop/web unknown (at most 13s)"),
         ("a new leader while a replica stays Ready", vec![Read(1, vec![old("a"), old("c")]), NewLeader, Read(90, vec![old("c")])], NONE),
         ("a started pod is not observed for long", vec![start(), gone(), Read(200, vec![with_time(ready("b", 150), "status", "startTime", 10)])], "shop/web 8s to 2m28s"),
+        ("a started pod may have been Ready before", vec![start(), gone(), Read(80, vec![started(ready("b", 31))])], "shop/web 2s to 29s"),
+        ("a started pod was never Ready", vec![start(), gone(), Read(24, vec![started(pod("b", false, 2))])], "shop/web 22s and still down when last observed"),
         ("the pods are unreadable at the end", vec![start(), Evicted(2, "a"), Unreadable(4)], "shop/web unknown (at most 2s)"),
         ("a malformed pod at the end", vec![start(), Evicted(2, "a"), Read(6, vec![malformed])], "shop/web unknown (at most 4s)"),
         ("the pods are unreadable in between", vec![start(), Unreadable(50), Read(99, vec![old("a")])], NONE),
