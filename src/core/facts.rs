@@ -4,6 +4,7 @@
 //! not requested, or the input cannot provide it). A malformed item neither hides the rest of its list nor counts as
 //! healthy. Each kind has one file with its type, its decoder and its entry in [`SOURCES`].
 
+mod adoption;
 mod alert;
 pub mod backup;
 mod canary_pod;
@@ -30,6 +31,7 @@ mod mirror_pod;
 mod mount;
 mod namespace;
 pub mod network;
+mod network_identity;
 mod node;
 mod observation;
 mod overlay;
@@ -50,17 +52,19 @@ mod source;
 mod stateful_set;
 mod trace;
 pub mod upgrade;
+mod volume;
 mod volume_attachment;
 mod volume_server;
 mod webhooks;
 
+pub use adoption::{Adoption, ReplicationController};
 pub use alert::Alert;
 pub use canary_pod::CanaryPod;
 pub use cilium_node::CiliumNode;
 pub use common::{Condition, Metadata, MinimalMetadata, OwnerReference, SmallMap, TriState};
 pub use config_map::{CiliumConfig, ConfigMap};
 pub use daemon_set::{Container, DaemonSet};
-pub use deployment::Deployment;
+pub use deployment::{Deployment, Rollout};
 pub use devices::{Device, Devices};
 pub use endpoint_slice::{Endpoint, EndpointSlice};
 pub use horizontal_pod_autoscaler::HorizontalPodAutoscaler;
@@ -72,6 +76,7 @@ pub use maintenance::{Maintenance, MaintenanceReport};
 pub use mirror_pod::MirrorPod;
 pub use mount::Mount;
 pub use namespace::Namespace;
+pub use network_identity::NetworkIdentity;
 pub use node::{Distribution, Node, NodeReadiness, Taint, TaintEffect};
 pub use observation::{FailureKind, Item, Listed, Malformed, ObjectName, Observation};
 pub use persistent_volume::PersistentVolume;
@@ -92,6 +97,7 @@ pub use service::Service;
 pub use source::{InDump, LiveRead, Namespaces, Source, SourceSpec, spec_of};
 pub use stateful_set::StatefulSet;
 pub use trace::fields_read;
+pub use volume::{Access, LastingVolume, Storage};
 pub use volume_attachment::VolumeAttachment;
 pub use volume_server::{Host, VolumeServer};
 pub use webhooks::{FailClosedWebhook, Webhooks};

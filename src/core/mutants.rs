@@ -92,6 +92,8 @@ mutants! {
     OverlooksOtherDrain, "overlooks-other-drain", "a drain counts the replica of a run that it last saw in Cordoning";
     AsksAgainAtOnce, "asks-again-at-once", "a refused eviction is retried immediately";
     SkipsReplacement, "skips-replacement", "a released pod is evicted without waiting for its replacement";
+    SurgesSecondWriter, "surges-second-writer", "a pod surges although it writes to a shared volume";
+    OverlooksAdoption, "overlooks-adoption", "a pod is released although another controller selects it";
     KeepsPodsReleased, "keeps-pods-released", "a released pod is never restored";
     LeavesTheTaint, "leaves-the-taint", "the taint that steers pods is never removed";
     // After commit.

@@ -12,11 +12,7 @@ const CRDS: &str = "customresourcedefinitions";
 
 /// Kubernetes' other resources by API group. A name that is not listed might stand for anything, such as `all`.
 const OTHER_RESOURCES: [(&str, &str); 15] = [
-    (
-        "",
-        "componentstatuses endpoints events limitranges podtemplates replicationcontrollers resourcequotas secrets \
-         serviceaccounts",
-    ),
+    ("", "componentstatuses endpoints events limitranges podtemplates resourcequotas secrets serviceaccounts"),
     (
         "admissionregistration.k8s.io",
         "mutatingadmissionpolicies mutatingadmissionpolicybindings validatingadmissionpolicies \

@@ -109,6 +109,8 @@ macro_rules! source_table {
         SurgeDeployments = "surge-deployments", surge_deployments: Deployment, OF_SURGES, FollowUp, Optional;
         /// Services in the same namespaces.
         SurgeServices = "surge-services", surge_services: Service, OF_SURGES, FollowUp, Optional;
+        /// ReplicationControllers in the same namespaces, which could adopt a released pod.
+        ReplicationControllers = "replication-controllers", replication_controllers: ReplicationController, SPEC, FollowUp, Optional;
         /// EndpointSlices in the namespaces of the target's released pods.
         SurgeEndpoints = "surge-endpoints", surge_endpoints: EndpointSlice, OF_SURGES, FollowUp, Never;
         /// Pods that maint has released from their ReplicaSets, on all nodes.

@@ -26,6 +26,8 @@ crate::api::names! {
         Webhook = "webhook",
         /// Data in `emptyDir` volumes is lost.
         EmptyDir = "empty-dir",
+        /// Pods that surge have no `preStop` hook, so they may exit before the proxies have dropped them.
+        NoPreStop = "no-pre-stop",
     }
 }
 
@@ -55,6 +57,9 @@ impl NoteKind {
             Self::WaitsForNode => format!("runs only on {node}, and waits for it"),
             Self::MatchesNoNode => format!("matches no node, not even {node}, and stays Pending"),
             Self::Webhook => "webhook that rejects its requests until its backend runs again".to_owned(),
+            Self::NoPreStop => {
+                "can lose a few requests if it exits at once, as in a rollout; a preStop sleep prevents that".to_owned()
+            }
             Self::EmptyDir => "loses its emptyDir data".to_owned(),
         }
     }
@@ -68,6 +73,9 @@ pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
     for entry in view.to_evict() {
         if let Some(kind) = downtime(view, entry, !without_room.contains(&entry.pod.metadata.uid)) {
             add(kind, workload_name(entry.pod));
+        }
+        if entry.surge.is_planned() && !entry.pod.has_pre_stop {
+            add(NoteKind::NoPreStop, workload_name(entry.pod));
         }
         if !entry.pod.placement.empty_dirs.is_empty() {
             let names: Vec<&str> = entry.pod.placement.empty_dirs.iter().map(|dir| dir.name.as_str()).collect();

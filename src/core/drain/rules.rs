@@ -25,6 +25,23 @@ impl std::fmt::Display for TreatmentSource {
     }
 }
 
+/// How specific a rule with `surge` is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SurgeRule {
+    /// It is for all pods, those of some namespaces, or all but some. It says nothing about an application.
+    General,
+    /// It selects pods by the value of a label, and so states that two of them can run at once.
+    ForWorkload,
+}
+
+impl SurgeRule {
+    fn of(rule: &DrainRule) -> Self {
+        let selector = rule.pods.selector();
+        let has_values = selector.expressions.iter().any(|(_, operator, _)| operator == "In");
+        if has_values || !selector.match_labels.is_empty() { Self::ForWorkload } else { Self::General }
+    }
+}
+
 /// How one pod is treated.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Treatment {
@@ -40,8 +57,8 @@ pub struct Treatment {
     pub force: bool,
     /// Whether the pod stays while it is the last Ready replica of its workload.
     pub keep_last_replica: bool,
-    /// Whether a rule asks to start the pod's replacement first.
-    pub surge: bool,
+    /// The rule that asks to start the pod's replacement first, if any.
+    pub surge: Option<SurgeRule>,
 }
 
 impl Treatment {
@@ -62,7 +79,7 @@ impl Treatment {
             grace_seconds: rule.and_then(|rule| rule.grace_seconds),
             force: annotated || rule.is_some_and(|rule| rule.force),
             keep_last_replica: rule.is_none_or(|rule| rule.keep_last_replica),
-            surge: then == Then::Evict && rule.is_some_and(|rule| rule.surge),
+            surge: rule.filter(|rule| rule.surge && then == Then::Evict).map(SurgeRule::of),
         }
     }
 }

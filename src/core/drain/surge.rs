@@ -3,6 +3,7 @@
 //! Only the pod of a Deployment with one replica needs that. With more replicas, [`super::guard`] keeps the last one.
 
 mod replacement;
+mod safety;
 #[cfg(test)]
 mod tests;
 
@@ -18,19 +19,25 @@ use crate::api::SourceId;
 use crate::api::names::{ANNOTATION_SURGE, LABEL_RELEASED, LABEL_TEMPLATE_HASH};
 use crate::config::Settings;
 use crate::facts::{
-    Constraints, Deployment, Facts, Item, Listed, Metadata, Node, Pod, PodDisruptionBudget, Resources, Source, Taints,
+    Constraints, Deployment, Facts, Item, LastingVolume, Listed, Metadata, NetworkIdentity, Node, Pod,
+    PodDisruptionBudget, Resources, Rollout, Source, Taints,
 };
 
 pub use replacement::{SurgeWait, surge_timeout};
 pub(super) use replacement::{forbidden, wait};
+pub use safety::Risk;
 
 /// The sources that show whether a pod can surge.
-pub const SURGE_READS: [SourceId; 8] = [
+pub const SURGE_READS: [SourceId; 12] = [
     SourceId::Nodes,
     SourceId::TargetPods,
     SourceId::PodDisruptionBudgets,
     SourceId::PersistentVolumes,
+    SourceId::PersistentVolumeClaims,
     SourceId::ReplicaSets,
+    SourceId::DaemonSets,
+    SourceId::Jobs,
+    SourceId::ReplicationControllers,
     SourceId::OtherPods,
     SourceId::SurgeDeployments,
     SourceId::SurgeServices,
@@ -97,9 +104,29 @@ pub enum NoSurge {
     /// The Deployment has pods of two templates, or is about to.
     #[error("its Deployment is in a rollout")]
     Rollout,
-    /// The volume of this claim is `ReadWriteOnce`, `ReadWriteOncePod` or a host path.
+    /// This claim or its volume is `ReadWriteOnce`, `ReadWriteOncePod` or a host path.
     #[error("only one node can use its claim {0}")]
     Volume(String),
+    /// Two nodes would mount this volume for writing.
+    #[error("its {0} is a block device")]
+    BlockDevice(LastingVolume),
+    /// This volume has a type or driver that maint does not know.
+    #[error("its {0} is not known to be ephemeral or a shared file system")]
+    UnknownStorage(LastingVolume),
+    /// Both pods would have the same address.
+    #[error("it {}", NetworkIdentity::Address)]
+    Address,
+    /// No rule for the workload accepts these risks.
+    #[error("{}; if two pods can run at once, select it with `pods` in a rule that sets surge", describe(.0))]
+    NotOptedIn(Vec<Risk>),
+    /// Another controller selects the released pod.
+    #[error("{kind} {name} would adopt it")]
+    Adopted {
+        /// The controller's kind.
+        kind: &'static str,
+        /// The controller, as `namespace/name`.
+        name: String,
+    },
     /// It has a `hostPath` volume, a device or privileges.
     #[error("it may use files or devices of its node")]
     Host,
@@ -132,9 +159,13 @@ pub enum NoSurge {
     TooMany,
 }
 
+fn describe(risks: &[Risk]) -> String {
+    risks.iter().map(ToString::to_string).collect::<Vec<_>>().join(", and ")
+}
+
 /// Whether the pod may surge, as far as the pod itself shows.
 pub(super) fn is_candidate(pod: &Pod, treatment: &Treatment) -> bool {
-    !pod.is_terminating() && (pod.is_released() || (treatment.surge && pod.deployment().is_some()))
+    !pod.is_terminating() && (pod.is_released() || (treatment.surge.is_some() && pod.deployment().is_some()))
 }
 
 /// The target's pods that may surge.
@@ -246,13 +277,16 @@ fn decide(view: &DrainView<'_>, entry: &PodEntry<'_>, now: Timestamp) -> Result<
     if let Some(why) = obstacle_of_deployment(deployment)? {
         return Ok(why.into());
     }
+    if let Some(why) = safety::conflict(entry, deployment, facts)? {
+        return Ok(why.into());
+    }
     if let Some(why) = &entry.budgets_unknown {
         return Err(why.clone());
     }
-    if facts.volumes_of(pod).count() < pod.placement.lasting_claims().count() {
-        return Err("cannot read the volumes of its claims".to_owned());
-    }
     let (own, moved) = (&pod.metadata, with_moved_hash(pod));
+    if let Some(why) = safety::adopter(pod, &moved, facts, now)? {
+        return Ok(why.into());
+    }
     let mut services = read(&facts.surge_services, pod, now)?.filter(|found| found.metadata.namespace == own.namespace);
     if let Some(service) = services.find(|service| service.selects(&own.labels) != service.selects(&moved.labels)) {
         return Ok(NoSurge::SelectedByHash(format!("Service {}", service.metadata.full_name())).into());
@@ -287,12 +321,11 @@ fn avoided_nodes<'a>(pod: &Pod, facts: &'a Facts, now: Timestamp) -> Result<BTre
 
 fn obstacle_of_pod(entry: &PodEntry<'_>, facts: &Facts) -> Option<NoSurge> {
     let pod = entry.pod;
-    let mut volumes = facts.volumes_of(pod).filter(|volume| !volume.is_for_many_nodes || volume.is_host_path());
     if pod.metadata.annotations.get(ANNOTATION_SURGE).is_some_and(|value| value.eq_ignore_ascii_case("false")) {
         Some(NoSurge::OptedOut)
     } else if pod.metadata.labels.contains_key(LABEL_RELEASED) {
         Some(NoSurge::Labelled)
-    } else if let Some((_, claim)) = volumes.find_map(|volume| volume.claim.as_ref()) {
+    } else if let Some(claim) = safety::exclusive_claim(pod, facts) {
         Some(NoSurge::Volume(claim.clone()))
     } else if may_use_host(pod) {
         Some(NoSurge::Host)
@@ -313,7 +346,7 @@ fn obstacle_of_pod(entry: &PodEntry<'_>, facts: &Facts) -> Option<NoSurge> {
 
 fn obstacle_of_deployment(deployment: &Deployment) -> Result<Option<NoSurge>, String> {
     let generations = deployment.observed_generation.zip(deployment.metadata.generation);
-    if !deployment.allows_surge {
+    if deployment.rollout == Rollout::OnePod {
         Ok(Some(NoSurge::Strategy))
     } else if deployment.is_paused {
         Ok(Some(NoSurge::Paused))

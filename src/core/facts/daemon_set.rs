@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed, Metadata, Mount, Pod};
+use super::{Adoption, Fields, Malformed, Metadata, Mount, Pod};
 use crate::api::SourceId;
 
 /// A DaemonSet.
@@ -24,6 +24,8 @@ pub struct DaemonSet {
     pub on_delete: bool,
     /// `spec.selector.matchLabels`
     pub selector: BTreeMap<String, String>,
+    /// The released pods that it would adopt.
+    pub adoption: Adoption,
     /// `spec.template.spec.containers`
     pub containers: Vec<Container>,
     /// The field manager of each annotation, by key, from `metadata.managedFields`.
@@ -157,6 +159,7 @@ impl Source for DaemonSet {
             observed_generation: status.optional_i64("observedGeneration")?.unwrap_or_default(),
             on_delete: strategy == Some("OnDelete"),
             selector: selector.map_or_else(|| Ok(BTreeMap::new()), |selector| selector.string_map("matchLabels"))?,
+            adoption: Adoption::of(&root.object("spec")?)?,
             containers: Container::list(&template)?,
             annotation_managers: annotation_managers(&root.object("metadata")?)?,
         })

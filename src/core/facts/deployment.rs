@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed, Metadata};
+use super::{Fields, Malformed, Metadata, NetworkIdentity};
 use crate::api::SourceId;
 use crate::meta::selector::Labels;
 
@@ -26,8 +26,10 @@ pub struct Deployment {
     pub ready_replicas: i64,
     /// `status.replicas`: the pods of all its templates.
     pub current_replicas: i64,
-    /// Whether a rollout runs more pods than `replicas`: the strategy is `RollingUpdate` with a `maxSurge` above zero.
-    pub allows_surge: bool,
+    /// How `spec.strategy` replaces a single pod.
+    pub rollout: Rollout,
+    /// The identity of its pods that only their template shows.
+    pub network_identity: Option<NetworkIdentity>,
     /// `spec.paused`
     pub is_paused: bool,
     /// `spec.minReadySeconds`
@@ -42,13 +44,38 @@ impl Deployment {
         SourceSpec { id: SourceId::SurgeDeployments, namespaces: Namespaces::All, ..<Self as Source>::SPEC };
 }
 
-/// The defaults are `RollingUpdate` and 25%. A percentage is rounded up (apps/v1).
-fn allows_surge(spec: &Fields<'_>) -> Result<bool, Malformed> {
-    let Some(strategy) = spec.optional_object("strategy")? else { return Ok(true) };
-    let is_rolling = matches!(strategy.optional_str("type")?, None | Some("RollingUpdate"));
-    let Some(rolling) = strategy.optional_object("rollingUpdate")? else { return Ok(is_rolling) };
-    let is_positive = |text: String| text.trim_end_matches('%').parse::<i64>().is_ok_and(|number| number > 0);
-    Ok(rolling.optional_int_or_string("maxSurge")?.is_none_or(is_positive) && is_rolling)
+/// How a Deployment with one replica replaces its pod.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Rollout {
+    /// The strategy is `Recreate`, or `maxSurge` is zero.
+    OnePod,
+    /// It starts the new pod, and `maxUnavailable` lets it stop the old one at once.
+    StopsOldPod,
+    /// The old pod runs until the new one is available.
+    WaitsForNewPod,
+}
+
+impl Rollout {
+    /// The defaults are `RollingUpdate` and 25%. `maxSurge` is rounded up, and `maxUnavailable` down (apps/v1).
+    fn of(spec: &Fields<'_>) -> Result<Self, Malformed> {
+        let Some(strategy) = spec.optional_object("strategy")? else { return Ok(Self::WaitsForNewPod) };
+        if !matches!(strategy.optional_str("type")?, None | Some("RollingUpdate")) {
+            return Ok(Self::OnePod);
+        }
+        let Some(rolling) = strategy.optional_object("rollingUpdate")? else { return Ok(Self::WaitsForNewPod) };
+        let is_positive = |text: String| text.trim_end_matches('%').parse::<i64>().is_ok_and(|number| number > 0);
+        let rounds_to_zero = |text: String| match text.strip_suffix('%') {
+            Some(percent) => percent.parse::<u64>().is_ok_and(|percent| percent < 100),
+            None => text == "0",
+        };
+        Ok(if !rolling.optional_int_or_string("maxSurge")?.is_none_or(is_positive) {
+            Self::OnePod
+        } else if rolling.optional_int_or_string("maxUnavailable")?.is_none_or(rounds_to_zero) {
+            Self::WaitsForNewPod
+        } else {
+            Self::StopsOldPod
+        })
+    }
 }
 
 impl Deployment {
@@ -92,7 +119,8 @@ impl Source for Deployment {
             updated_replicas: status.optional_i64("updatedReplicas")?.unwrap_or(0),
             ready_replicas: status.optional_i64("readyReplicas")?.unwrap_or(0),
             current_replicas: status.optional_i64("replicas")?.unwrap_or(0),
-            allows_surge: allows_surge(&spec)?,
+            rollout: Rollout::of(&spec)?,
+            network_identity: NetworkIdentity::of_template(&template)?,
             is_paused: spec.optional_bool("paused")?.unwrap_or(false),
             min_ready_seconds: spec.optional_i64("minReadySeconds")?.unwrap_or(0),
             progress_deadline_seconds: spec.optional_i64("progressDeadlineSeconds")?,

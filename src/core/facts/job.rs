@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Listed, Malformed, Metadata, Pod, TriState};
+use super::{Adoption, Condition, Fields, Listed, Malformed, Metadata, Pod, TriState};
 use crate::api::{SourceId, names};
 
 /// A Job.
@@ -19,6 +19,8 @@ pub struct Job {
     pub started: Option<Timestamp>,
     /// `spec.template.spec.nodeName`, which binds its pods without the scheduler.
     pub node_name: Option<String>,
+    /// The released pods that it would adopt.
+    pub adoption: Adoption,
     /// `status.conditions`
     pub conditions: Vec<Condition>,
 }
@@ -71,6 +73,7 @@ impl Source for Job {
             active: status.optional_i64("active")?.unwrap_or(0),
             started: status.optional_time("startTime")?,
             node_name: super::replica_set::template_node_name(root)?,
+            adoption: Adoption::of(&spec)?,
             conditions: Condition::list(&status)?,
         })
     }

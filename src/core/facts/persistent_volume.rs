@@ -1,7 +1,7 @@
 //! PersistentVolumes and the nodes that can mount them.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed, Pod, VolumeServer};
+use super::{Fields, Malformed, Pod, Storage, VolumeServer};
 use crate::api::SourceId;
 use crate::meta::selector::LabelSelector;
 
@@ -25,6 +25,10 @@ pub struct PersistentVolume {
     pub exclusive: bool,
     /// Whether several nodes can mount it however it is claimed: it has `ReadWriteMany`, or only `ReadOnlyMany`.
     pub is_for_many_nodes: bool,
+    /// Whether one of `spec.accessModes` is for a single node, so that its claim may be.
+    pub has_exclusive_mode: bool,
+    /// What stores its data when several nodes mount it.
+    pub storage: Storage,
     /// Whether `spec.accessModes` is `ReadWriteOncePod`.
     pub is_for_one_pod: bool,
     /// Whether it is a host path, or an NFS or SMB share. These are not attached, so no node excludes another.
@@ -90,6 +94,8 @@ impl Source for PersistentVolume {
         let mut words = csi_driver.as_deref().unwrap_or_default().split(['.', '-']);
         let is_file_share =
             spec.has_any_object(&["hostPath", "nfs"])? || words.any(|word| matches!(word, "nfs" | "smb"));
+        // The kubelet takes `readOnly` from the pod's claim, not from here.
+        let (storage, _) = Storage::of(&spec)?;
         let metadata = root.object("metadata")?;
         let is_being_deleted = metadata.optional_time("deletionTimestamp")?.is_some();
         Ok(Self {
@@ -101,6 +107,8 @@ impl Source for PersistentVolume {
             servers,
             exclusive,
             is_for_many_nodes,
+            has_exclusive_mode: modes.iter().any(|mode| mode.starts_with("ReadWriteOnce")),
+            storage,
             is_for_one_pod,
             is_file_share,
             is_being_deleted,

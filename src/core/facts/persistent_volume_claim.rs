@@ -13,6 +13,8 @@ pub struct PersistentVolumeClaim {
     pub name: String,
     /// Whether `metadata.deletionTimestamp` is set. A finalizer then keeps the claim until no pod uses it.
     pub is_being_deleted: bool,
+    /// Whether none of `spec.accessModes` is for several nodes.
+    pub is_exclusive: bool,
 }
 
 impl PersistentVolumeClaim {
@@ -32,10 +34,12 @@ impl Source for PersistentVolumeClaim {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let metadata = root.object("metadata")?;
+        let modes = root.optional_object("spec")?.map_or(Ok(Vec::new()), |spec| spec.strings("accessModes"))?;
         Ok(Self {
             namespace: metadata.str("namespace")?.to_owned(),
             name: metadata.str("name")?.to_owned(),
             is_being_deleted: metadata.optional_time("deletionTimestamp")?.is_some(),
+            is_exclusive: !modes.iter().any(|mode| matches!(mode.as_str(), "ReadWriteMany" | "ReadOnlyMany")),
         })
     }
 }

@@ -8,7 +8,10 @@ mod security;
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, Metadata, OwnerReference, Resources, TriState, VolumeServer};
+use super::{
+    Condition, Fields, LastingVolume, Malformed, Metadata, NetworkIdentity, OwnerReference, Resources, TriState,
+    VolumeServer,
+};
 use crate::api::{Lenient, SourceId, names};
 
 pub use constraints::{Constraints, Taints};
@@ -80,6 +83,12 @@ pub struct Pod {
     pub violations: Violations,
     /// The servers of its inline network volumes.
     pub volume_servers: Box<[VolumeServer]>,
+    /// Its volumes that are not known to be ephemeral.
+    pub lasting_volumes: Box<[LastingVolume]>,
+    /// What a second pod of its template would share with it on the network.
+    pub network_identity: Option<NetworkIdentity>,
+    /// Whether a container has a `preStop` hook.
+    pub has_pre_stop: bool,
     /// The ports of the node on which it listens.
     pub host_ports: Box<[i64]>,
     /// The pod's effective requests. `None` if they cannot be parsed.
@@ -318,6 +327,9 @@ impl Source for Pod {
             placement: Placement::of(&spec)?,
             violations: Violations::of(&metadata, &spec)?,
             volume_servers: VolumeServer::of_pod(&spec)?,
+            lasting_volumes: LastingVolume::list(&spec)?,
+            network_identity: NetworkIdentity::of(&metadata, &spec)?,
+            has_pre_stop: has_pre_stop(&spec)?,
             host_ports: super::volume_server::host_ports(&spec)?,
             requests: Resources::requested_by(&spec).ok(),
             devices: super::devices::requested_by(&spec).unwrap_or_default(),
@@ -344,6 +356,17 @@ fn controller(fields: &Fields<'_>, metadata: &Metadata) -> Result<Option<OwnerRe
         uid: String::new(),
         controller: true,
     }))
+}
+
+fn has_pre_stop(spec: &Fields<'_>) -> Result<bool, Malformed> {
+    for container in spec.objects("containers")? {
+        if let Some(lifecycle) = container.optional_object("lifecycle")?
+            && lifecycle.optional_object("preStop")?.is_some()
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn restarts(status: &Fields<'_>) -> Result<i64, Malformed> {

@@ -1,7 +1,7 @@
 //! ReplicaSets, used to count a workload's pods.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, Metadata, OwnerReference, TriState};
+use super::{Adoption, Condition, Fields, Malformed, Metadata, OwnerReference, TriState};
 use crate::api::SourceId;
 
 /// A ReplicaSet.
@@ -17,6 +17,8 @@ pub struct ReplicaSet {
     pub available_replicas: i64,
     /// The Deployment, or another controller, that owns it.
     pub controller: Option<OwnerReference>,
+    /// The released pods that it would adopt.
+    pub adoption: Adoption,
     /// Why it cannot create pods: the message of condition `ReplicaFailure`.
     pub failure: Option<String>,
     /// `spec.template.spec.nodeName`, which binds its pods without the scheduler.
@@ -59,6 +61,7 @@ impl Source for ReplicaSet {
                 .into_iter()
                 .find(is_failure)
                 .map(|condition| condition.message.to_string()),
+            adoption: Adoption::of(&root.object("spec")?)?,
             node_name: template_node_name(root)?,
         })
     }

@@ -180,6 +180,8 @@ fn require_related<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &D
     if view.to_evict().any(|entry| matches!(entry.surge, Surge::Unknown(_))) {
         require_readable(draft, SourceId::SurgeDeployments, &input.facts.surge_deployments);
         require_readable(draft, SourceId::SurgeServices, &input.facts.surge_services);
+        require_readable(draft, SourceId::Jobs, &input.facts.jobs);
+        require_readable(draft, SourceId::ReplicationControllers, &input.facts.replication_controllers);
     }
     let mut queues = BTreeSet::new();
     if view.to_evict().any(|entry| !entry.pod.placement.claims.is_empty() && !queues.insert(&entry.queue)) {

@@ -100,7 +100,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
             let namespaces = guarded.chain(members.chain(released()).map(|pod| &pod.metadata.namespace));
             namespaces.map(|namespace| (namespace.clone(), String::new())).collect()
         }
-        SourceId::SurgeDeployments | SourceId::SurgeServices => {
+        SourceId::SurgeDeployments | SourceId::SurgeServices | SourceId::ReplicationControllers => {
             surge_candidates(facts, settings).map(|pod| (pod.metadata.namespace.clone(), String::new())).collect()
         }
         SourceId::SurgeEndpoints => released().map(|pod| (pod.metadata.namespace.clone(), String::new())).collect(),

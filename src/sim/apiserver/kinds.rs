@@ -76,6 +76,7 @@ const BUILT_IN: &[(&str, &str, &str, &str, &str)] = &[
     ("", "v1", "Event", "events", "n"),
     ("", "v1", "PersistentVolume", "persistentvolumes", "s"),
     ("", "v1", "PersistentVolumeClaim", "persistentvolumeclaims", "ns"),
+    ("", "v1", "ReplicationController", "replicationcontrollers", "nsg"),
     ("apps", "v1", "Deployment", "deployments", "nsg"),
     ("apps", "v1", "ReplicaSet", "replicasets", "nsg"),
     ("apps", "v1", "StatefulSet", "statefulsets", "nsg"),

@@ -114,6 +114,7 @@ const UNUSED: &[(&str, &str, &str, &str)] = &[
     ("delete", "pods", "maint-canary", "the canary: `run::canary_holds_and_is_retried`"),
     ("create", "jobs", "maint-hooks", "a hook: case `hooks` on real nodes"),
     ("delete", "jobs", "maint-hooks", "a hook that times out: case `hooks` on real nodes"),
+    ("list", "replicationcontrollers", "", "a surge: `surge::under_a_budget`"),
     ("patch", "pods", "", "a surge: `surge::under_a_budget`"),
     ("patch", "events", "", "a repeated Event, such as a run that is Held twice"),
     ("patch", "daemonsets", "kube-system", "kured's lock: a withdrawn grant, in `kured::whatever_breaks_between_them`"),

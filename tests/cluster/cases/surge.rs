@@ -25,6 +25,7 @@ pub fn cases() -> Vec<Case> {
         case("surge::with_a_full_quota", with_a_full_quota),
         case("surge::during_a_rollout", during_a_rollout),
         case("surge::deployment_is_deleted", deployment_is_deleted),
+        case("surge::beside_a_daemon_set", beside_a_daemon_set),
         case("surge::pre_delete_hook_cleans_up", pre_delete_hook_cleans_up),
     ]
 }
@@ -111,12 +112,26 @@ impl Surge {
         self.client.get(&format!("{PODS}/{}", self.old)).await
     }
 
-    /// Starts a run that drains the node and then waits for a command. Returns once the pod is released.
-    async fn start(&mut self) -> Result<()> {
+    /// Releases the pod without maint.
+    async fn release(&self) -> Result<()> {
+        let old = self.old_pod().await?;
+        let hash = old["metadata"]["labels"].get(LABEL_TEMPLATE_HASH).context("no hash")?;
+        let release = json!({ "metadata": { "labels": { LABEL_TEMPLATE_HASH: null, LABEL_RELEASED: hash } } });
+        self.client.merge(&format!("{PODS}/{}", self.old), &release).await.map(drop)
+    }
+
+    /// Requests a run that drains the node and then waits for a command.
+    async fn request(&mut self) -> Result<()> {
         self.maint.offer_lease().await?;
         self.maint.start(REPLICAS[0], 1)?;
         self.maint.wait_leader(REPLICAS[0]).await?;
         self.maint.create_run(RUN_NAME, NODE, "reboot", "external", json!({ "commandWaits": true })).await?;
+        Ok(())
+    }
+
+    /// Starts that run, and returns once the pod is released.
+    async fn start(&mut self) -> Result<()> {
+        self.request().await?;
         wait::until(wait::CONTROLLERS, "the release of the pod", || async {
             let pod = self.old_pod().await?;
             let is_released = !has_owner(&pod) && pod["metadata"]["labels"][LABEL_RELEASED].is_string();
@@ -278,6 +293,38 @@ async fn deployment_is_deleted(cluster: Arc<Cluster>) -> Result<()> {
     surge.ensure_replaced_by(&[]).await
 }
 
+/// A DaemonSet selects the labels of the pod, and has no node to run on.
+async fn beside_a_daemon_set(cluster: Arc<Cluster>) -> Result<()> {
+    let mut surge = Surge::prepare(cluster).await?;
+    surge.add_budget().await?;
+    let labels = json!({ "app": "web" });
+    let pod = json!({ "nodeSelector": { "test/none": "true" }, "containers": [{ "name": "main", "image": "test" }] });
+    let template = json!({ "metadata": { "labels": labels }, "spec": pod });
+    let spec = json!({ "selector": { "matchLabels": labels }, "template": template });
+    let sets = format!("/apis/apps/v1/namespaces/{NAMESPACE}/daemonsets");
+    surge.client.create(&sets, &json!({ "metadata": { "name": "agent" }, "spec": spec })).await?;
+    surge.wait_field(&format!("{sets}/agent"), "/status/observedGeneration", json!(1)).await?;
+
+    surge.request().await?;
+    wait::until(wait::CONTROLLERS, "the run to name the DaemonSet", || async {
+        let run = surge.maint.get_run(RUN_NAME).await?;
+        let is_named = run["status"].to_string().contains("DaemonSet case-surge/agent would adopt it");
+        ensure!(is_named && run["status"]["phase"] == "Pending", "{}", describe_run(&run));
+        Ok(Some(()))
+    })
+    .await?;
+    surge.ensure_old_pod_serves().await?;
+    surge.cancel().await?;
+    surge.wait_only(vec![surge.old.as_str()]).await?;
+
+    // The harm that maint has avoided: the pod is deleted although its budget allows no eviction.
+    surge.release().await?;
+    wait::until(wait::CONTROLLERS, "the DaemonSet to delete the released pod", || async {
+        Ok((!surge.client.list(PODS).await?.iter().any(is_serving)).then_some(()))
+    })
+    .await
+}
+
 /// The hook has the roles that the chart binds to it, and no service runs.
 async fn pre_delete_hook_cleans_up(cluster: Arc<Cluster>) -> Result<()> {
     let surge = Surge::prepare(cluster).await?;
@@ -288,10 +335,7 @@ async fn pre_delete_hook_cleans_up(cluster: Arc<Cluster>) -> Result<()> {
         "subjects": [{ "kind": "ServiceAccount", "name": "maint-operator", "namespace": "default" }],
     });
     surge.client.create("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", &binding).await?;
-    let old = surge.old_pod().await?;
-    let hash = old["metadata"]["labels"].get(LABEL_TEMPLATE_HASH).context("no hash")?;
-    let release = json!({ "metadata": { "labels": { LABEL_TEMPLATE_HASH: null, LABEL_RELEASED: hash } } });
-    surge.client.merge(&format!("{PODS}/{}", surge.old), &release).await?;
+    surge.release().await?;
     surge.wait_new_pods(1).await?;
     let node = format!("/api/v1/nodes/{NODE}");
     let taint = json!({ "key": TAINT_REBOOT_PENDING, "effect": "PreferNoSchedule" });

@@ -1,5 +1,7 @@
 //! Which pods surge, when a released pod is evicted, and what happens to one that is left.
 
+mod safety;
+
 use serde_json::{Value, json};
 
 use super::surging_workloads;
@@ -22,6 +24,7 @@ struct World {
     services: Option<Vec<Value>>,
     slices: Option<Vec<Value>>,
     volumes: Vec<Value>,
+    claims: Vec<Value>,
     other_node: Value,
 }
 
@@ -65,6 +68,7 @@ impl World {
             services: Some(vec![service]),
             slices: Some(Vec::new()),
             volumes: Vec::new(),
+            claims: Vec::new(),
             other_node: json!({"metadata": {"name": "n2"}, "spec": {}, "status": {"nodeInfo": {"bootID": "b"},
                 "allocatable": {"cpu": "1", "memory": "1Gi"}, "conditions": [{"type": "Ready", "status": "True"}]}}),
         };
@@ -82,6 +86,8 @@ impl World {
         facts.surge_endpoints = listed(self.slices.as_deref());
         facts.other_pods = listed(self.others.as_deref());
         facts.replica_pods = listed(self.others.as_deref());
+        facts.jobs = listed(Some(&[]));
+        facts.persistent_volume_claims = listed(Some(self.claims.as_slice()));
         facts.persistent_volumes = listed(Some(self.volumes.as_slice()));
         facts
     }
@@ -196,8 +202,6 @@ fn plan_says_which_pods_surge_and_why_others_do_not() {
         ("unread Services", |w| w.services = None, "may not surge: cannot read Services"),
         ("ReadWriteOnce", |w| w.volume(json!({"accessModes": ["ReadWriteOnce"]})), "can use its claim data"),
         ("ReadWriteOncePod", |w| w.volume(json!({"accessModes": ["ReadWriteOncePod"]})), "can use its claim data"),
-        ("ReadWriteMany", |w| w.volume(json!({"accessModes": ["ReadWriteMany"]})), SURGES),
-        ("ReadOnlyMany", |w| w.volume(json!({"accessModes": ["ReadOnlyMany"]})), SURGES),
         ("a disk that many can only read", |w| w.volume(json!({"accessModes": ["ReadWriteOnce", "ReadOnlyMany"]})), "can use its claim data"),
         ("a host port", |w| w.pod(json!({"spec": {"containers": [{"ports": [{"hostPort": 80}]}]}})), "a port of its node"),
         ("avoids itself", |w| w.avoid("web", "kubernetes.io/hostname"), SURGES),
@@ -207,7 +211,6 @@ fn plan_says_which_pods_surge_and_why_others_do_not() {
         ("avoids its own zone", |w| w.avoid("web", "zone"), "its anti-affinity"),
         ("avoids another pod", |w| w.avoid("db", "kubernetes.io/hostname"), "its anti-affinity"),
         ("a claim of a host path", |w| w.volume(json!({"accessModes": ["ReadWriteMany"], "hostPath": {}})), "can use its claim data"),
-        ("an unread volume", |w| { w.volume(json!({})); w.volumes.clear(); }, "may not surge: cannot read the volumes"),
         ("a host path", |w| w.pod(json!({"spec": {"volumes": [{"hostPath": {"path": "/x"}}]}})), "files or devices"),
         ("pinned", |w| w.pod(json!({"spec": {"nodeSelector": {"disk": "ssd"}}})), "only on this node"),
         ("tolerates the cordon", |w| w.pod(json!({"spec": {"tolerations": [{"operator": "Exists"}]}})), "because it tolerates"),

@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use crate::api::names;
 use crate::facts::rbac::ClusterRoleBinding;
 use crate::facts::{
-    CiliumConfig, ConfigMap, Container, DaemonSet, Fields, ImageName, Item, Metadata, Node, Pod, Source, SourceSpec,
-    Violations, cnpg, fields_read,
+    CiliumConfig, ConfigMap, Container, DaemonSet, Fields, ImageName, Item, Metadata, NetworkIdentity, Node, Pod,
+    Source, SourceSpec, Violations, cnpg, fields_read,
 };
 use crate::kured;
 use crate::text::{REDACTED, redact_urls};
@@ -117,7 +117,7 @@ fn annotations(object: &mut Value, also: &BTreeSet<String>) {
     all.retain(|key, _| {
         let is_retained =
             Metadata::RETAINED_ANNOTATIONS.iter().chain(&Violations::ANNOTATIONS).any(|prefix| key.starts_with(prefix));
-        is_retained || ANNOTATIONS.contains(&key.as_str()) || also.contains(key)
+        is_retained || ANNOTATIONS.contains(&key.as_str()) || NetworkIdentity::reads(key) || also.contains(key)
     });
 }
 

@@ -6,7 +6,10 @@ use std::fmt::Display;
 
 use crate::api::SourceId;
 use crate::facts::longhorn::Volume;
-use crate::facts::{Facts, Item, Listed, Metadata, Observation, PersistentVolume, Pod, PodDisruptionBudget, Service};
+use crate::facts::{
+    Adoption, Facts, Item, Listed, Metadata, Observation, PersistentVolume, Pod, PodDisruptionBudget, ReplicaSet,
+    Service,
+};
 
 /// The label that the budget of a Longhorn instance manager uses to select its pod.
 const LONGHORN_NODE: &str = "longhorn.io/node";
@@ -44,13 +47,18 @@ impl Focus {
         focus.add(facts, |facts| &mut facts.surge_deployments, |one| vec![one.metadata.namespace.clone()], namespace);
         focus.add(facts, |facts| &mut facts.surge_services, |one| vec![one.metadata.namespace.clone()], namespace);
         if is_for_drain(SourceId::ReplicaSets) {
-            focus.add(facts, |facts| &mut facts.replica_sets, |set| identity(&set.metadata), controller);
+            focus.add(facts, |facts| &mut facts.replica_sets, replica_set_keys, possible_controllers);
         }
         if is_for_drain(SourceId::StatefulSets) {
             focus.add(facts, |facts| &mut facts.stateful_sets, |set| identity(&set.metadata), controller);
         }
         if is_for_drain(SourceId::Jobs) {
-            focus.add(facts, |facts| &mut facts.jobs, |job| identity(&job.metadata), controller);
+            focus.add(
+                facts,
+                |facts| &mut facts.jobs,
+                |job| adopter_keys(&job.metadata, &job.adoption),
+                possible_controllers,
+            );
         }
         if is_for_drain(SourceId::VolumeServices) {
             // A pod that a Service selects has every label of the selector, so any of them serves as the key.
@@ -123,6 +131,27 @@ fn identity(metadata: &Metadata) -> Vec<String> {
 
 fn controller(pod: &Pod) -> Vec<String> {
     pod.controller.iter().flat_map(|owner| [owner.name.clone(), owner.uid.clone()]).collect()
+}
+
+/// A controller that can adopt a released pod concerns every pod of a Deployment in its namespace.
+fn adopter_keys(metadata: &Metadata, adoption: &Adoption) -> Vec<String> {
+    let mut keys = identity(metadata);
+    keys.extend(adoption.is_possible().then(|| format!("{}/adopters", metadata.namespace)));
+    keys
+}
+
+/// Any ReplicaSet of its namespace may replace a pod that is already released.
+fn replica_set_keys(set: &ReplicaSet) -> Vec<String> {
+    let mut keys = adopter_keys(&set.metadata, &set.adoption);
+    keys.push(format!("{}/all", set.metadata.namespace));
+    keys
+}
+
+fn possible_controllers(pod: &Pod) -> Vec<String> {
+    let mut keys = controller(pod);
+    keys.extend(pod.deployment().map(|_| format!("{}/adopters", pod.metadata.namespace)));
+    keys.extend(pod.is_released().then(|| format!("{}/all", pod.metadata.namespace)));
+    keys
 }
 
 fn label_keys(namespace: &str, labels: impl Iterator<Item = (impl Display, impl Display)>) -> Vec<String> {

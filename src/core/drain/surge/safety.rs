@@ -1,0 +1,105 @@
+//! Decides whether it is known to be safe to release a pod, and to run a second one beside it.
+
+use jiff::Timestamp;
+
+use super::{NoSurge, read};
+use crate::drain::rules::SurgeRule;
+use crate::drain::view::PodEntry;
+use crate::facts::{
+    Access, Adoption, Deployment, Facts, LastingVolume, Metadata, NetworkIdentity, Observation, Pod, Rollout, Storage,
+};
+use crate::mutant;
+
+/// What is safe for some applications only, so that a rule for the workload must accept it.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Risk {
+    /// Both pods could write to the same files.
+    #[error("two pods could write to its {0}")]
+    Writers(LastingVolume),
+    /// Both pods may have the same identity.
+    #[error("it {0}")]
+    Identity(NetworkIdentity),
+    /// The new pod may become Ready only after the old one has stopped.
+    #[error("its Deployment's maxUnavailable lets a rollout stop the old pod first")]
+    Rollout,
+}
+
+/// Why two pods must not run at once. Fails if that depends on a volume that is unknown.
+pub(super) fn conflict(
+    entry: &PodEntry<'_>,
+    deployment: &Deployment,
+    facts: &Facts,
+) -> Result<Option<NoSurge>, String> {
+    mutant!(SurgesSecondWriter => return Ok(None));
+    let pod = entry.pod;
+    let identity = deployment.network_identity.or(pod.network_identity);
+    if identity == Some(NetworkIdentity::Address) {
+        return Ok(Some(NoSurge::Address));
+    }
+    let mut risks = Vec::new();
+    let mut is_known = true;
+    for volume in &pod.lasting_volumes {
+        match volume.inline.or_else(|| storage_of_claim(&volume.name, pod, facts)) {
+            Some(_) if volume.access == Access::ReadOnly => {}
+            Some(Storage::Files) => {}
+            Some(Storage::Block) => return Ok(Some(NoSurge::BlockDevice(volume.clone()))),
+            Some(Storage::Unknown) => return Ok(Some(NoSurge::UnknownStorage(volume.clone()))),
+            None => is_known = false,
+        }
+        if volume.access == Access::Writable {
+            risks.push(Risk::Writers(volume.clone()));
+        }
+    }
+    risks.extend(identity.map(Risk::Identity));
+    risks.extend((deployment.rollout == Rollout::StopsOldPod).then_some(Risk::Rollout));
+    if !risks.is_empty() && entry.treatment.surge != Some(SurgeRule::ForWorkload) {
+        return Ok(Some(NoSurge::NotOptedIn(risks)));
+    }
+    if is_known { Ok(None) } else { Err("cannot read the volumes of its claims".to_owned()) }
+}
+
+fn storage_of_claim(claim: &str, pod: &Pod, facts: &Facts) -> Option<Storage> {
+    let mut volumes = facts.volumes_of(pod);
+    volumes.find(|volume| volume.claim.as_ref().is_some_and(|(_, name)| name == claim)).map(|volume| volume.storage)
+}
+
+/// The name of a claim of the pod that is not known to be for several nodes. A claim can ask for fewer access modes
+/// than its volume offers.
+pub(super) fn exclusive_claim<'a>(pod: &'a Pod, facts: &'a Facts) -> Option<&'a String> {
+    facts.volumes_of(pod).find_map(|volume| {
+        let (namespace, name) = volume.claim.as_ref()?;
+        let mut claims = facts.persistent_volume_claims.valid();
+        let claim = claims.find(|claim| claim.namespace == *namespace && claim.name == *name);
+        let is_exclusive = claim.map_or(volume.has_exclusive_mode, |claim| claim.is_exclusive);
+        (is_exclusive || !volume.is_for_many_nodes || volume.is_host_path()).then_some(name)
+    })
+}
+
+/// Finds another controller that selects the pod once it has the `released` metadata. It would adopt the pod, and
+/// delete it without an eviction. A StatefulSet adopts only pods that are named after it.
+pub(super) fn adopter(
+    pod: &Pod,
+    released: &Metadata,
+    facts: &Facts,
+    now: Timestamp,
+) -> Result<Option<NoSurge>, String> {
+    mutant!(OverlooksAdoption => return Ok(None));
+    let adopts = |kind: &'static str, controller: &Metadata, adoption: &Adoption| {
+        let is_own = pod.controller.as_ref().is_some_and(|owner| owner.kind == kind && owner.name == controller.name);
+        (controller.namespace == released.namespace && !is_own && adoption.matches(&released.labels))
+            .then(|| NoSurge::Adopted { kind, name: controller.full_name() })
+    };
+    let mut daemon_sets = read(&facts.daemon_sets, pod, now)?;
+    let mut replica_sets = read(&facts.replica_sets, pod, now)?;
+    let mut jobs = read(&facts.jobs, pod, now)?.filter(|job| !job.is_finished());
+    let found = daemon_sets
+        .find_map(|set| adopts("DaemonSet", &set.metadata, &set.adoption))
+        .or_else(|| replica_sets.find_map(|set| adopts("ReplicaSet", &set.metadata, &set.adoption)))
+        .or_else(|| jobs.find_map(|job| adopts("Job", &job.metadata, &job.adoption)));
+    // Few dumps have this kind. A run always reads it.
+    if found.is_some() || matches!(facts.replication_controllers, Observation::NotQueried) {
+        return Ok(found);
+    }
+    let mut controllers = read(&facts.replication_controllers, pod, now)?;
+    Ok(controllers.find_map(|controller| adopts("ReplicationController", &controller.metadata, &controller.adoption)))
+}
