@@ -14,7 +14,7 @@ use super::obstacle::unknown_claims;
 use super::operator::{Operator, database_cluster};
 use super::returns;
 use super::servers;
-use super::surge::{self, Surge, SurgeWait};
+use super::surge::{self, SurgeWait};
 use super::triggers::DrainTriggers;
 use super::view::{DrainView, PodEntry, StatefulSetLookup, current};
 use super::wait::{BlockedBy, WaitReason, WaitingPod};
@@ -182,7 +182,7 @@ fn eligibility<'v, 'a>(
         return Eligibility::Waiting(WaitReason::Budget(why));
     }
     // A budget can allow too much while it counts a released pod, so that pod goes first.
-    let is_released = |other: &PodEntry<'_>| other.surge == Surge::Released && other.queue == entry.queue;
+    let is_released = |other: &PodEntry<'_>| other.surge.is_released() && other.queue == entry.queue;
     if let Some(budget) = entry.budgets.first().filter(|_| check == EvictionCheck::UsesBudget && !is_released(entry))
         && view.to_evict().any(is_released)
     {

@@ -55,6 +55,8 @@ pub enum Surge {
     Possible,
     /// The pod has been released.
     Released,
+    /// The pod has been released, and no ReplicaSet is left to replace or adopt it.
+    Abandoned,
     /// The pod is evicted without it.
     Impossible(NoSurge),
     /// It cannot be decided now, for this reason. The pod is not evicted meanwhile.
@@ -67,12 +69,17 @@ impl Surge {
         matches!(self, Self::Possible | Self::Released)
     }
 
+    /// Whether the pod has no owner, so that a budget counts it as healthy but not as expected.
+    pub const fn is_released(&self) -> bool {
+        matches!(self, Self::Released | Self::Abandoned)
+    }
+
     /// Why the pod does not surge although a rule asks for it, as an explanation that follows its name.
     pub fn obstacle(&self) -> Option<String> {
         match self {
             Self::Impossible(why) => Some(format!("does not surge, because {why}")),
             Self::Unknown(why) => Some(format!("may not surge: {why}")),
-            Self::NotNeeded | Self::Possible | Self::Released => None,
+            Self::NotNeeded | Self::Possible | Self::Released | Self::Abandoned => None,
         }
     }
 }
@@ -257,7 +264,7 @@ fn decide(view: &DrainView<'_>, entry: &PodEntry<'_>, now: Timestamp) -> Result<
         return Ok(Surge::NotNeeded);
     }
     if pod.is_released() {
-        return Ok(Surge::Released);
+        return Ok(if replacement::is_abandoned(pod, facts, now) { Surge::Abandoned } else { Surge::Released });
     }
     let replicas = view.workloads.replicas(pod);
     if !pod.is_ready() || entry.wave().is_none_or(|wave| wave.own) || replicas.is_some_and(|count| count != 1) {

@@ -6,8 +6,9 @@ use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, Reboot, Request, TriState};
+use crate::api::v1alpha1::RemainingPod;
 use crate::api::{
-    Action, Author, Lenient, Phase, ReportKind, SourceId, Status, Strategy, Trigger, Verdict, Verified, names,
+    Action, Author, Lenient, Outcome, Phase, ReportKind, SourceId, Status, Strategy, Trigger, Verdict, Verified, names,
 };
 
 /// A Maintenance.
@@ -65,6 +66,8 @@ pub struct Maintenance {
     pub unrecovered: Vec<(String, String)>,
     /// The number of pods in `status.surges`.
     pub surges: usize,
+    /// The pods, as `namespace/name`, whose surge the drain waited for when it failed.
+    pub failed_surges: Vec<String>,
 }
 
 /// Reads the key and start time of a stored finding. An invalid one is skipped, because it only supplies a date.
@@ -89,6 +92,18 @@ fn members(status: &Fields<'_>) -> Result<BTreeMap<String, i64>, Malformed> {
 fn unrecovered(status: &Fields<'_>) -> Result<Vec<(String, String)>, Malformed> {
     let read = |entry: &Fields<'_>| Ok((entry.str("object")?.to_owned(), entry.str("message")?.to_owned()));
     status.objects("unrecovered")?.iter().map(read).collect()
+}
+
+/// Reads the pods that a failed drain left in their surge. Invalid entries are skipped, because they only cause a warning.
+fn failed_surges(status: &Fields<'_>) -> Option<Vec<String>> {
+    if !matches!(status.str("outcome").ok()?.parse(), Ok(Outcome::DrainDeadline | Outcome::EvictionsRefused)) {
+        return None;
+    }
+    let pods = status.object("drain").ok()?.objects("pods").ok()?;
+    let surges = |pod: &&Fields<'_>| {
+        matches!(pod.str("cause"), Ok(RemainingPod::AWAITS_REPLACEMENT | RemainingPod::MAY_NOT_SURGE))
+    };
+    Some(pods.iter().filter(surges).filter_map(|pod| pod.str("name").ok().map(str::to_owned)).collect())
 }
 
 /// Reads the start of a run from its timeline. An invalid one is skipped, because it only supplies an estimate.
@@ -184,6 +199,7 @@ impl Source for Maintenance {
                 .collect::<Result<_, _>>()?,
             unrecovered: status.as_ref().map_or(Ok(Vec::new()), unrecovered)?,
             surges: unfinished.and_then(|status| status.objects("surges").ok()).map_or(0, |pods| pods.len()),
+            failed_surges: status.as_ref().and_then(failed_surges).unwrap_or_default(),
             phase: phase.unwrap_or("Pending").into(),
             occurrence: occurrence.map(str::to_owned),
         })

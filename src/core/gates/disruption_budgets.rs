@@ -8,7 +8,7 @@
 //!   Longhorn, CloudNativePG and KubeVirt keep at zero by design are left to their own gates.
 //! - A budget blocks if it is used up by pods on other nodes that have been failing for ten minutes.
 //! - A budget that an operator must relax blocks if the operator will not.
-//! - A workload's last Ready replica blocks if the others are failing.
+//! - A workload's last Ready replica blocks if the others are failing. So does a released pod in a stuck rollout.
 //! - A pod that is stuck terminating blocks if a drain would wait for it.
 //!
 //! Why: a node that can never be drained would be cordoned, partly drained and rolled back every night
@@ -37,7 +37,8 @@ use super::support::reading::require_readable;
 use super::{Draft, GateInput, GateSpec, Options, spec_of};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 use crate::drain::{
-    BudgetSummary, BudgetVerdict, DrainPlan, DrainView, Operator, PodEntry, Surge, failing_sibling, is_failing,
+    BudgetSummary, BudgetVerdict, DrainPlan, DrainView, Leftover, Operator, PodEntry, Surge, failing_sibling,
+    is_failing,
 };
 use crate::facts::{Facts, Pod, PodDisruptionBudget};
 
@@ -106,6 +107,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
     }
     check_last_replicas(&mut draft, input, &view);
+    check_leftovers(&mut draft, input, &view);
     stuck::check(&mut draft, input, &view);
     draft.finish(plan.verdict_line())
 }
@@ -142,6 +144,18 @@ fn check_last_replicas(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &Drai
         let message = format!("{name} is the last Ready replica, and pod {} is failing ({cause})", other.metadata.name);
         let evidence = Evidence::new(format!("Pod {name}"), "Ready replicas on other nodes", "0", ">= 1");
         draft.block(Reason::LastReadyReplicaOnTarget, message, evidence);
+    }
+}
+
+/// A drain would wait for a rollout that has already outlasted a surge. It evicts a pod that keeps failing.
+fn check_leftovers(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
+    for pod in view.to_evict().map(|entry| entry.pod) {
+        if Leftover::of(pod, &input.facts.replica_sets) == Some(Leftover::Keep) && !is_failing(pod, input.now) {
+            let name = pod.metadata.full_name();
+            let message = format!("{name} is left from a surge, and no other pod serves; {}", Leftover::KEEP_REMEDY);
+            let evidence = Evidence::new(format!("Pod {name}"), "available replicas of its Deployment", "0", ">= 1");
+            draft.block(Reason::LastReadyReplicaOnTarget, message, evidence);
+        }
     }
 }
 

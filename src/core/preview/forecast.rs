@@ -10,6 +10,7 @@
 mod blocker;
 mod headline;
 mod outlook;
+mod surges;
 #[cfg(test)]
 mod tests;
 
@@ -21,11 +22,12 @@ use serde::Serialize;
 use super::need::{Need, unconfirmed_annotation};
 use super::night::{Entry, NightWindow, night};
 use super::{Candidates, Input, Night, Obstacle, Options, Preview, StartTime, candidates, nodes};
+use crate::api::names::ANNOTATION_SURGE;
 use crate::api::v1alpha1::{Maintenance as Stored, MaintenanceSpec};
 use crate::api::{Lenient, Phase, Reason, SourceId, Status, UnknownName, after};
 use crate::config::{Settings, Zone};
 use crate::facts::{Facts, Fields, Item, Maintenance, Observation, Source};
-use crate::text::quoted;
+use crate::text::{list, quoted};
 use crate::windows::{local, local_and_utc};
 use outlook::Outlook;
 
@@ -35,6 +37,8 @@ pub use blocker::{Blocker, precedence};
 pub const NEED_SOURCES: &[SourceId] =
     &[SourceId::Nodes, SourceId::DaemonSets, SourceId::Maintenances, SourceId::ConfigMaps];
 
+/// The most pods that a message names.
+const MAX_NAMED_PODS: usize = 3;
 /// A start that is at most this much later than the earliest one is not called delayed.
 const SAME_TIME_SECONDS: i64 = 59;
 
@@ -44,7 +48,8 @@ const SAME_TIME_SECONDS: i64 = 59;
 pub struct Forecast {
     /// One line, such as `Tonight 02:00-05:00 CET: n1 reboots. n2 cannot, and needs you.` It is not sanitized.
     pub headline: String,
-    /// `block` if a node needs a user, `unknown` if anything is, `warn` if a node waits longer, and otherwise `pass`.
+    /// `block` if a node needs a user, `unknown` if anything is, `warn` if a node waits longer or may fail again,
+    /// and otherwise `pass`.
     pub status: Status,
     /// The open window if a run can still start in it, and otherwise the next. With pools, the first of their windows.
     pub window: Option<NightWindow>,
@@ -100,6 +105,9 @@ pub struct NodeForecast {
     pub obstacle: Option<Obstacle>,
     /// What blocks it, the most lasting first. A node that starts has only blockers that are expected to end in time.
     pub blockers: Vec<Blocker>,
+    /// The pods, as `namespace/name`, that surge although that failed in its last run.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub failed_surges: Vec<String>,
     /// A description for users, without the node's name. It is empty if there is nothing to say, and not sanitized.
     pub message: String,
 }
@@ -117,8 +125,20 @@ impl NodeForecast {
             next_attempt: None,
             obstacle: None,
             blockers: Vec::new(),
+            failed_surges: Vec::new(),
             message,
         }
+    }
+
+    /// Why its run may fail like the last one, with the remedy.
+    pub fn doubt(&self) -> Option<String> {
+        (!self.failed_surges.is_empty()).then(|| {
+            format!(
+                "the surge of {} failed in the last run, and may fail again; fix the cause, or annotate the pod \
+                 template with {ANNOTATION_SURGE}: \"false\"",
+                list(&self.failed_surges, MAX_NAMED_PODS)
+            )
+        })
     }
 
     /// The leading blocker.
@@ -156,7 +176,8 @@ impl NodeForecast {
             }
             None => format!("; {node} is not expected in that window: {}", self.message),
         };
-        StartTime { message: format!("{}{addition}", earliest.message), ..earliest.clone() }
+        let doubt = self.doubt().map(|doubt| format!("; {doubt}")).unwrap_or_default();
+        StartTime { message: format!("{}{addition}{doubt}", earliest.message), ..earliest.clone() }
     }
 
     /// The next attempt in words, if the node is in a backoff. A blocker may delay it further.
@@ -284,6 +305,7 @@ fn assemble(input: &Input<'_>, candidates: &Candidates, mut outlooks: Vec<Outloo
     for outlook in outlooks {
         if let Some(node) = found.get_mut(outlook.node()) {
             node.next_attempt = outlook.next_attempt();
+            node.failed_surges.clone_from(&outlook.failed_surges);
             node.blockers = outlook.into_blockers();
         }
     }
@@ -309,7 +331,8 @@ fn describe(found: &mut BTreeMap<&str, NodeForecast>, night: &Night, if_allowed:
         let Some(node) = found.get_mut(run.node.as_str()) else { continue };
         let start = local(run.starts_at, zone);
         let is_retry = node.need.as_ref().is_some_and(|need| need.backoff_ends.is_some());
-        node.message = format!("{} {start}", if is_retry { "next attempt at" } else { "starts at" });
+        let doubt = node.doubt().map(|doubt| format!("; {doubt}")).unwrap_or_default();
+        node.message = format!("{} {start}{doubt}", if is_retry { "next attempt at" } else { "starts at" });
         (node.expected, node.order, node.starts_at) = (Expectation::Starts, Some(order), Some(run.starts_at));
         node.next_attempt = is_retry.then_some(run.starts_at);
     }

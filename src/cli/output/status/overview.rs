@@ -105,6 +105,7 @@ fn mark(node: &NodeForecast) -> Status {
     match node.expected {
         Expectation::NotNeeded => Status::NotApplicable,
         Expectation::InFlight if is_held(node) => Status::Block,
+        Expectation::Starts if !node.failed_surges.is_empty() => Status::Warn,
         Expectation::InFlight | Expectation::Starts => Status::Pass,
         Expectation::Unknown => Status::Unknown,
         Expectation::Waits if node.needs_fix().is_some() => Status::Block,
@@ -159,7 +160,7 @@ fn next(node: &NodeForecast, zone: &Zone, now: Timestamp) -> String {
     text.to_owned()
 }
 
-/// Why a node waits. A halt, a hold, the mode and a backoff have lines of their own.
+/// Why a node waits or may fail. A halt, a hold, the mode and a backoff have lines of their own.
 fn note(node: &NodeForecast) -> Option<Note> {
     let backoff = node.need.as_ref().and_then(|need| need.backoff_ends);
     let (text, next) = match (node.needs_fix().or_else(|| stopping(node)), backoff) {
@@ -176,7 +177,7 @@ fn note(node: &NodeForecast) -> Option<Note> {
         (None, None) if matches!(node.expected, Expectation::Waits | Expectation::NotNeeded) => {
             (node.message.clone(), None)
         }
-        (None, _) => return None,
+        (None, _) => (node.doubt()?, None),
     };
     (!text.is_empty()).then(|| Note { status: note_mark(node), title: node.node.clone(), text, next })
 }
@@ -187,7 +188,11 @@ fn backoff_note(node: &NodeForecast, zone: &Zone) -> Option<Note> {
 }
 
 fn note_mark(node: &NodeForecast) -> Status {
-    if node.expected == Expectation::Starts { Status::NotApplicable } else { mark(node) }
+    if node.expected == Expectation::Starts && node.failed_surges.is_empty() {
+        Status::NotApplicable
+    } else {
+        mark(node)
+    }
 }
 
 fn states(node: &NodeRow) -> impl Iterator<Item = Note> {

@@ -85,6 +85,11 @@ impl DrainStatus {
 }
 
 impl RemainingPod {
+    /// The cause of a pod whose replacement does not serve yet.
+    pub const AWAITS_REPLACEMENT: &str = "waits for its replacement";
+    /// The cause of a pod of which it is unknown whether it can surge.
+    pub const MAY_NOT_SURGE: &str = "is waiting because it may not be able to surge";
+
     /// Reads `NAME CAUSE[, since TIME][: DETAIL]`. Older versions stored only this line, and an older CRD drops the rest.
     fn parse(line: &str) -> Self {
         const LEAVING: &[&str] = &["is terminating, due ", "is ending, due ", "is being evicted", "was evicted"];

@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::{ALLOW_UNHEALTHY, EvictionCheck, Refusal, check_eviction, operator_of, refusal};
 use crate::api::GateId;
 use crate::drain::operator::{self, Operator};
+use crate::drain::surge::Surge;
 use crate::drain::view::{DrainView, PodEntry};
 use crate::facts::{Pod, PodDisruptionBudget};
 use crate::text::count;
@@ -122,7 +123,9 @@ fn summarize(view: &DrainView<'_>, budget: &PodDisruptionBudget, entries: &[&Pod
         (BudgetVerdict::Free, why.to_owned(), String::new())
     } else {
         let expected = budget.expected_pods - count_leftovers(view, budget);
-        pinned_verdict(view, budget, entries).unwrap_or_else(|| evaluate(budget, entries, operator, expected))
+        abandoned_verdict(budget, entries, expected)
+            .or_else(|| pinned_verdict(view, budget, entries))
+            .unwrap_or_else(|| evaluate(budget, entries, operator, expected))
     };
     if verdict == BudgetVerdict::Permanent
         && let Some((pod, obstacle)) = entries.iter().find_map(|entry| Some((entry.pod, entry.surge.obstacle()?)))
@@ -185,6 +188,23 @@ pub(in crate::drain) fn exceeded_limit(
 ) -> Option<i64> {
     let limit = (budget.expected_pods - count_leftovers(view, budget) - budget.desired_healthy).max(0);
     (budget.is_observed() && count_disruptions(down) > limit).then_some(limit)
+}
+
+/// Nothing replaces an abandoned pod, so a budget that needs it, or that expects no pod at all, keeps it for ever.
+fn abandoned_verdict(
+    budget: &PodDisruptionBudget,
+    entries: &[&PodEntry<'_>],
+    expected: i64,
+) -> Option<(BudgetVerdict, String, String)> {
+    let is_kept = |entry: &PodEntry<'_>| match check_eviction(entry) {
+        EvictionCheck::Refused(Refusal::NoneAllowed { desired, .. }) => desired >= expected,
+        EvictionCheck::Refused(Refusal::SyncFailed(..)) => true,
+        _ => budget.forbids_evictions(),
+    };
+    let pod = &entries.iter().find(|entry| entry.surge == Surge::Abandoned && is_kept(entry))?.pod.metadata;
+    let why = format!("it keeps pod {}, which is left from a surge and has no ReplicaSet any more", pod.name);
+    let advice = format!("delete the pod: kubectl -n {} delete pod {}", pod.namespace, pod.name);
+    Some((BudgetVerdict::Permanent, why, advice))
 }
 
 /// A pinned pod uses up its disruption until the node is uncordoned, so the budget must allow all of them at once.

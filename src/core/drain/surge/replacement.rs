@@ -4,6 +4,7 @@ use jiff::Timestamp;
 
 use super::{Surge, bypassed_budget, deployment_of, read};
 use crate::api::after;
+use crate::api::v1alpha1::RemainingPod;
 use crate::drain::guard::{is_failing, is_same_workload};
 use crate::drain::release::{LabelMove, Leftover, creates_pods};
 use crate::drain::view::{DrainView, PodEntry};
@@ -34,9 +35,9 @@ impl SurgeWait {
     /// The part of the message that stays the same while the pod waits for the same thing.
     pub const fn summary(&self) -> &'static str {
         match self {
-            Self::Release(_) | Self::Replacement(_) => "waits for its replacement",
+            Self::Release(_) | Self::Replacement(_) => RemainingPod::AWAITS_REPLACEMENT,
             Self::Restore(_) => "is returned to its ReplicaSet, which is scaled to zero",
-            Self::Unknown(_) => "is waiting because it may not be able to surge",
+            Self::Unknown(_) => RemainingPod::MAY_NOT_SURGE,
         }
     }
 
@@ -57,7 +58,7 @@ pub fn surge_timeout(pod: &Pod, facts: &Facts, now: Timestamp) -> i64 {
 
 /// Why no pod may be evicted: a budget has appeared that a released pod would bypass.
 pub(in crate::drain) fn forbidden(view: &DrainView<'_>) -> Option<String> {
-    let mut released = view.entries.iter().filter(|entry| entry.surge == Surge::Released);
+    let mut released = view.entries.iter().filter(|entry| entry.surge.is_released());
     released.find_map(|entry| {
         let why = bypassed_budget(entry.pod, view.facts)?;
         Some(format!("{} cannot surge any more, because {why}", entry.pod.metadata.full_name()))
@@ -67,11 +68,17 @@ pub(in crate::drain) fn forbidden(view: &DrainView<'_>) -> Option<String> {
 /// Returns the wait if the pod must not be evicted yet.
 pub(in crate::drain) fn wait(view: &DrainView<'_>, entry: &PodEntry<'_>, now: Timestamp) -> Option<SurgeWait> {
     match &entry.surge {
-        Surge::NotNeeded | Surge::Impossible(_) => None,
+        Surge::NotNeeded | Surge::Abandoned | Surge::Impossible(_) => None,
         Surge::Possible => LabelMove::release(entry.pod).map(Box::new).map(SurgeWait::Release),
         Surge::Unknown(why) => Some(SurgeWait::Unknown(why.clone())),
         Surge::Released => check(view, entry.pod, now).unwrap_or_else(|why| Some(SurgeWait::Replacement(why))),
     }
+}
+
+/// Whether it is known that no ReplicaSet replaces or adopts the released pod.
+pub(super) fn is_abandoned(pod: &Pod, facts: &Facts, now: Timestamp) -> bool {
+    read(&facts.replica_sets, pod, now).is_ok_and(|mut sets| !sets.any(|set| creates_pods(set, pod)))
+        && matches!(Leftover::of(pod, &facts.replica_sets), Some(Leftover::Evict(_)))
 }
 
 /// Fails with the reason why no replacement serves. After a rollout, it belongs to another ReplicaSet.

@@ -7,7 +7,9 @@ use serde_json::{Value, json};
 use super::surging_workloads;
 use crate::api::after;
 use crate::config::Settings;
-use crate::drain::testing::{Cluster, NODE, budget_document, merge, now, pod_document, settings, with_view, workload};
+use crate::drain::testing::{
+    Cluster, NODE, budget_document, merge, now, pod_document, settings, status, with_view, workload,
+};
 use crate::drain::{
     DownUntil, DrainPlan, EvictionHistory, LabelMove, Leftover, expected_downtime, leftovers, next_step,
     pods_with_outage,
@@ -427,5 +429,25 @@ fn pod_that_no_run_needs_is_restored_or_evicted() {
             None => "",
         };
         assert_eq!(actual, expected, "{row}");
+    }
+}
+
+#[test]
+fn abandoned_pod_blocks_if_its_budget_never_lets_it_go() {
+    let rows = [
+        (json!({"minAvailable": 1}), status(0, 1, 1, 1), true),
+        (json!({"maxUnavailable": 1}), status(0, 1, 0, 0), true),
+        (json!({"maxUnavailable": 0}), status(1, 3, 2, 2), true),
+        (json!({"minAvailable": 1}), status(0, 1, 1, 2), false),
+        (json!({"minAvailable": 1}), status(1, 2, 1, 2), false),
+    ];
+    for (spec, mut budget, blocks) in rows {
+        let mut world = World::new(World::release);
+        budget["spec"] = spec;
+        world.cluster.replica_sets.clear();
+        world.cluster.budgets = vec![budget_document("web", budget.clone())];
+        let plan = world.plan();
+        assert_eq!(plan.contains("(permanent)") && plan.contains("-n shop delete pod a"), blocks, "{budget}: {plan}");
+        assert!(!plan.contains("surges"), "{budget}: {plan}");
     }
 }

@@ -5,10 +5,12 @@ use serde_json::{Value, json};
 use super::simulation::{Crash, Simulation, operator_command, spec};
 use super::table::{halt, unhalt};
 use super::world::{Scene, TARGET};
-use crate::api::{Phase, SourceId};
+use crate::api::v1alpha1::MaintenanceSpec;
+use crate::api::{Phase, Reason, SourceId};
 use crate::drain::LabelMove;
 use crate::gates::testing::now;
 use crate::plan::{Rejection, required_facts};
+use crate::preview::{Forecast, assume_request, forecast};
 
 fn pod(name: &str, node: &str, ready: &str) -> Value {
     let owner =
@@ -128,6 +130,31 @@ fn stuck_rollout_is_named_as_the_remedy() {
     sim.run();
     assert_eq!((old_pod(&mut sim), sim.status().outcome.as_str()), ("released", "DrainDeadline"));
     assert!(sim.status().message.contains("finish or undo its Deployment's rollout"), "{}", sim.describe());
+    let next = next_night(&mut sim);
+    let node = next.node(TARGET).expect("the node");
+    assert!(node.is_blocked_by(Reason::LastReadyReplicaOnTarget), "{node:?}");
+}
+
+/// The forecast for another request after the run.
+fn next_night(sim: &mut Simulation) -> Forecast {
+    let mut facts = sim.scene.facts();
+    let request = MaintenanceSpec { trigger: "manual".into(), ..spec("reboot", "external") };
+    assume_request(&mut facts, &request, sim.scene.now);
+    forecast(&mut facts, &sim.scene.settings, None, sim.scene.now)
+}
+
+#[test]
+fn forecast_names_a_failed_surge_until_the_pod_opts_out() {
+    let mut sim = released();
+    sim.run();
+    let next = next_night(&mut sim);
+    assert!(next.headline.contains("retries a failed surge, and may fail again"), "{next:?}");
+    assert!(next.nodes[0].message.contains("the surge of shop/blog-7d-old failed"), "{next:?}");
+    sim.scene.world.of(SourceId::PodDisruptionBudgets).clear();
+    let pod = sim.scene.world.named(SourceId::TargetPods, "blog-7d-old");
+    pod["metadata"]["annotations"] = json!({"maint.dev/surge": "false"});
+    let next = next_night(&mut sim);
+    assert!(next.headline.contains(&format!("{TARGET} reboots")), "{next:?}");
 }
 
 #[test]

@@ -22,6 +22,7 @@ const DAYTIME: std::ops::Range<i8> = 6..18;
 enum Fate {
     Running,
     Reboots,
+    RepeatsSurge,
     Maintained,
     Held,
     NeedsFix,
@@ -41,6 +42,7 @@ impl Fate {
             Expectation::NotNeeded => return None,
             Expectation::InFlight if node.phase == Some(Phase::Held.into()) => Self::Held,
             Expectation::InFlight => Self::Running,
+            Expectation::Starts if !node.failed_surges.is_empty() => Self::RepeatsSurge,
             Expectation::Starts if node.need.as_ref().is_some_and(|need| reboots(&need.scope)) => Self::Reboots,
             Expectation::Starts => Self::Maintained,
             Expectation::Unknown => Self::Unknown,
@@ -62,6 +64,9 @@ impl Fate {
         match self {
             Self::Running => (Status::Pass, "is being maintained", "are being maintained"),
             Self::Reboots => (Status::Pass, "reboots", "reboot"),
+            Self::RepeatsSurge => {
+                (Status::Warn, "retries a failed surge, and may fail again", "retry failed surges, and may fail again")
+            }
             Self::Maintained => (Status::Pass, "is maintained", "are maintained"),
             Self::Held => (Status::Block, "is held, and needs you", "are held, and need you"),
             Self::NeedsFix => (Status::Block, "cannot reboot, and needs you", "cannot reboot, and need you"),

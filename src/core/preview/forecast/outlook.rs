@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::blocker::{Blocker, heals, is_about_windows};
+use super::surges::FailedSurges;
 use crate::api::{
     Action, Evidence, Finding, GateId, Moment, Reason, Remediation, RequestCause, SelfResolving, Status, Trigger,
 };
@@ -25,6 +26,8 @@ pub(super) struct Outlook {
     /// The first window that the node's pool can use. `None` for a manual run.
     window: Option<NightWindow>,
     blockers: Vec<Blocker>,
+    /// The pods that surge although that failed in the node's last run.
+    pub(super) failed_surges: Vec<String>,
 }
 
 /// Derives outlooks from previews.
@@ -33,13 +36,14 @@ pub(super) struct Evaluator {
     busy_since: Option<Timestamp>,
     /// The windows, by pool and by a time in them.
     windows: BTreeMap<(Option<String>, Timestamp), Option<NightWindow>>,
+    failed_surges: FailedSurges,
 }
 
 impl Evaluator {
     pub(super) fn new(input: &Input<'_>) -> Self {
         let active = input.facts.maintenances.valid().filter(|run| is_active(run));
         let busy_since = active.map(|run| run.started_at.or(run.created).unwrap_or(Timestamp::MIN)).min();
-        Self { busy_since, windows: BTreeMap::new() }
+        Self { busy_since, windows: BTreeMap::new(), failed_surges: FailedSurges::of(input.facts) }
     }
 
     /// The outlook without what [`add_restrictions`] adds. The facts need only be complete for this node.
@@ -61,7 +65,8 @@ impl Evaluator {
             follows: need.and_then(|need| need.follows.clone()),
             block: None,
         };
-        let mut outlook = Outlook { entry, window, blockers: Vec::new() };
+        let failed_surges = self.failed_surges.repeated_in(preview);
+        let mut outlook = Outlook { entry, window, blockers: Vec::new(), failed_surges };
         let query = gate_input(input, name, &preview.scope, preview.strategy, preview.trigger);
         let kured = outlook.kured_finding(&query);
         let is_later = |finding: &Finding| outlook.window.is_some() && TIME_DEPENDENT_GATES.contains(&finding.gate);
