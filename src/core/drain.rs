@@ -22,6 +22,7 @@ mod obstacle;
 mod operator;
 mod pinning;
 mod plan;
+mod postponed;
 mod release;
 mod returns;
 mod rules;

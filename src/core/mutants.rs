@@ -94,6 +94,7 @@ mutants! {
     SkipsReplacement, "skips-replacement", "a released pod is evicted without waiting for its replacement";
     SurgesSecondWriter, "surges-second-writer", "a pod surges although it writes to a shared volume";
     OverlooksAdoption, "overlooks-adoption", "a pod is released although another controller selects it";
+    EvictsPinnedFirst, "evicts-pinned-first", "a pod that stays down is evicted while a surge waits";
     KeepsPodsReleased, "keeps-pods-released", "a released pod is never restored";
     LeavesTheTaint, "leaves-the-taint", "the taint that steers pods is never removed";
     // After commit.

@@ -12,6 +12,7 @@ use super::guard;
 use super::history::EvictionHistory;
 use super::obstacle::unknown_claims;
 use super::operator::{Operator, database_cluster};
+use super::postponed::Replacements;
 use super::returns;
 use super::servers;
 use super::surge::{self, SurgeWait};
@@ -70,12 +71,14 @@ pub fn next_step(view: &DrainView<'_>, history: &EvictionHistory, now: Timestamp
     let releases =
         states.iter().any(|state| matches!(state, Eligibility::Waiting(WaitReason::Surge(SurgeWait::Release(_)))));
     let mut queues = Queues::new(view, history, now);
+    let mut replacements = Replacements::default();
     let mut waits = Vec::new();
     for (entry, state) in to_evict.iter().zip(states) {
         let why = match state {
             Eligibility::Waiting(why) => why,
             Eligibility::Eligible(entry, check) => {
                 let behind = active_wave.filter(|active_wave| entry.wave().is_some_and(|wave| wave > *active_wave));
+                let behind = behind.or_else(|| replacements.before(entry.position()));
                 match behind.or_else(|| first_client_wave(entry, &to_evict)) {
                     Some(first) => WaitReason::Wave { first },
                     None if found.fatal.is_some() || releases => WaitReason::Queued,
@@ -89,6 +92,7 @@ pub fn next_step(view: &DrainView<'_>, history: &EvictionHistory, now: Timestamp
                 }
             }
         };
+        replacements.add(entry, &why);
         waits.push((*entry, why));
     }
     let is_drained = to_evict.is_empty();
@@ -216,8 +220,8 @@ fn termination_wait(pod: &Pod, due: Timestamp, kubelet_silent: bool, now: Timest
     WaitReason::Stuck { due, finalizers: pod.finalizers.clone(), kubelet_unresponsive: kubelet_silent }
 }
 
-/// Returns the first wave that has a pod not merely blocked by a budget. The wave of maint's own pod starts only when
-/// no other pod is left.
+/// Returns the first wave that has a pod that waits for more than a budget or its replacement. The wave of maint's own
+/// pod starts only when no other pod is left.
 fn current_wave(to_evict: &[&PodEntry<'_>], states: &[Eligibility<'_, '_>]) -> Option<Wave> {
     let mut first: Option<Wave> = None;
     let mut last_but_own: Option<Wave> = None;
@@ -225,8 +229,12 @@ fn current_wave(to_evict: &[&PodEntry<'_>], states: &[Eligibility<'_, '_>]) -> O
         // An unevictable pod blocks the waves after the one it would belong to.
         let wave = entry.position();
         // The clients of a server hold an earlier wave, unless they wait for a budget too.
-        let held =
-            matches!(state, Eligibility::Waiting(why) if why.is_budget() || matches!(why, WaitReason::Clients(_)));
+        let held = match state {
+            Eligibility::Waiting(why) => {
+                why.is_budget() || why.is_replacement() || matches!(why, WaitReason::Clients(_))
+            }
+            Eligibility::Eligible(..) => false,
+        };
         if !held {
             first = Some(first.map_or(wave, |first| first.min(wave)));
         }

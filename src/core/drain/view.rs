@@ -11,6 +11,7 @@ use super::guarded;
 use super::obstacle::Obstacle;
 use super::operator::Operator;
 use super::pinning::{ReturnCause, can_share_volumes, has_returned, is_only_node, is_pinned, may_use_host};
+use super::postponed;
 use super::rules::Treatment;
 use super::servers::{self, VolumeClient};
 use super::surge::{self, Surge};
@@ -389,8 +390,6 @@ impl<'a> DrainView<'a> {
                 surge: Surge::NotNeeded,
             });
         }
-        servers::order(&mut entries, facts, input.node);
-        entries.sort_by(|a, b| sort_key(a).cmp(&sort_key(b)));
         let kubelet_unresponsive = facts.nodes.named(input.node).is_some_and(|node| !node.is_ready());
         let unscheduled = current(&facts.unscheduled_pods, now, Pod::UNSCHEDULED.max_age_seconds).map_or_else(
             // Unscheduled pods only improve messages. They affect no decision.
@@ -410,6 +409,9 @@ impl<'a> DrainView<'a> {
             workloads,
             unscheduled,
         };
+        postponed::order(&mut view);
+        servers::order(&mut view.entries, facts, input.node);
+        view.entries.sort_by(|a, b| sort_key(a).cmp(&sort_key(b)));
         surge::assess(&mut view, input);
         Ok(view)
     }

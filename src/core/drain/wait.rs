@@ -152,6 +152,11 @@ impl WaitReason {
             || matches!(self, Self::Refused { .. } | Self::Unscheduled { blocked_by: BlockedBy::Budget(_), .. })
     }
 
+    /// Whether the pod is released and waits for its replacement. The next wave does not wait for it either.
+    pub const fn is_replacement(&self) -> bool {
+        matches!(self, Self::Surge(SurgeWait::Replacement(_)))
+    }
+
     /// Whether a budget change could unblock the pod.
     pub const fn depends_on_budget(&self) -> bool {
         matches!(

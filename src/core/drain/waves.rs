@@ -1,5 +1,7 @@
 //! The order in which pods are evicted.
 
+use std::cmp::Ordering;
+
 use serde::Serialize;
 
 use super::Operator;
@@ -7,8 +9,8 @@ use super::rules::Treatment;
 use crate::facts::Pod;
 
 crate::api::names! {
-    /// A wave of a drain. The next wave starts when the previous one is empty or is blocked only by budgets.
-    /// Storage also waits for pods that a budget blocks.
+    /// A wave of a drain. The next wave starts when the previous one is empty or waits only for budgets and surges.
+    /// Pinned pods and storage also wait for those.
     WaveKind, "wave", {
         /// All pods that belong to no other wave. Lower priorities are evicted first.
         Ordinary = "ordinary",
@@ -27,8 +29,9 @@ crate::api::names! {
 /// The lowest priority of a system-critical pod (`SystemCriticalPriority` in Kubernetes).
 const SYSTEM_CRITICAL: i64 = 2_000_000_000;
 
-/// A position in the eviction order. Waves are sorted by `own`, `order`, `kind` and `depth`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+/// A position in the eviction order. Waves are sorted by `own`, `order`, `kind` and `depth`, except that the pinned
+/// waves of an order come just before its storage.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Wave {
     /// Whether this is maint's own pod, which is always last.
     #[serde(skip)]
@@ -40,6 +43,25 @@ pub struct Wave {
     /// 1 for the pods that serve volumes to those of this order and kind, 2 for their servers, and so on.
     #[serde(skip_serializing_if = "is_zero")]
     pub depth: usize,
+    /// Whether the pods stay down until the node returns, or serve volumes to such pods.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub pinned: bool,
+}
+
+impl Ord for Wave {
+    fn cmp(&self, other: &Self) -> Ordering {
+        let key = |wave: &Self| {
+            let is_late = wave.pinned || wave.kind >= WaveKind::Storage;
+            (wave.own, wave.order, is_late, wave.kind, wave.depth, wave.pinned)
+        };
+        key(self).cmp(&key(other))
+    }
+}
+
+impl PartialOrd for Wave {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
@@ -52,7 +74,7 @@ impl Wave {
     pub fn of(pod: &Pod, treatment: &Treatment, own_namespace: &str) -> Self {
         let own = pod.is_own(own_namespace);
         let kind = if own { WaveKind::Own } else { kind_of(pod) };
-        Self { own, order: treatment.order, kind, depth: 0 }
+        Self { own, order: treatment.order, kind, depth: 0, pinned: false }
     }
 }
 
@@ -60,6 +82,9 @@ impl std::fmt::Display for Wave {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         if self.depth > 0 {
             f.write_str("volume servers after ")?;
+        }
+        if self.pinned {
+            f.write_str("pinned ")?;
         }
         match self.order {
             0 => write!(f, "{}", self.kind),

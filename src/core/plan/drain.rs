@@ -464,7 +464,7 @@ mod tests {
     #[test]
     fn a_crd_that_drops_the_pods_loses_nothing_and_causes_no_write() {
         let (now, budget) = (Timestamp::UNIX_EPOCH, || "shop/web".to_owned());
-        let first = Wave { order: 3, kind: WaveKind::Ordinary, own: false, depth: 0 };
+        let first = Wave { order: 3, kind: WaveKind::Ordinary, own: false, depth: 0, pinned: false };
         let rows = [
             (WaitReason::Terminating { due: now, finalizers: vec!["x".into()] }, PodWait::Leaving),
             (WaitReason::Evicting, PodWait::Leaving),

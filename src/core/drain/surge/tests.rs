@@ -1,5 +1,6 @@
 //! Which pods surge, when a released pod is evicted, and what happens to one that is left.
 
+mod order;
 mod safety;
 
 use serde_json::{Value, json};

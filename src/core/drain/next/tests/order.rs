@@ -8,7 +8,7 @@ fn pinned_pod_goes_last_in_its_queue() {
     let cluster = cluster(vec![pinned, web("b")], vec![budget_document("web", json!({}))]);
     assert_eq!(
         describe(&decide(&cluster, &EvictionHistory::default(), 0)),
-        "[b] a waits for its turn in budget shop/web"
+        "[b] a waits for the pods before it (ordinary)"
     );
 }
 
