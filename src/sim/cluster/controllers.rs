@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Map, Value, json};
 
-use super::{State, Write, deployments, observe};
+use super::{ClusterEvent, State, Write, deployments, observe};
 use crate::apiserver::object::At as _;
 use crate::apiserver::select::Labels;
 use crate::apiserver::{ObjectKey, Store, object};
@@ -88,11 +88,16 @@ fn stateful_set(store: &Store, key: &ObjectKey, found: &Value, uid: &str) -> Vec
     writes
 }
 
-/// One pod on each node that the template selects, cordoned or not.
+/// One pod on each node that the template selects, cordoned or not. Of several pods on a node, the oldest stays.
 fn daemon_set(state: &mut State, store: &Store, key: &ObjectKey, found: &Value, uid: &str) -> Vec<Write> {
+    let (_, claims) = deployments::claim(store, found);
+    if !claims.is_empty() {
+        let again = Write::Later(std::time::Duration::ZERO, ClusterEvent::Workload(key.clone()));
+        return claims.into_iter().chain([again]).collect();
+    }
     let pods = owned(store, "", "pods", key, uid);
     let (mut desired, mut ready) = (0, 0);
-    let mut creates = Vec::new();
+    let mut changes = Vec::new();
     for node in store.all("", "nodes") {
         let selector = found.at("/spec/template/spec/nodeSelector").and_then(Value::as_object);
         let labels = node.at("/metadata/labels");
@@ -106,8 +111,11 @@ fn daemon_set(state: &mut State, store: &Store, key: &ObjectKey, found: &Value, 
         if here.is_empty() {
             let mut pod = from_template(found, &format!("{}-{}", key.name, state.random.suffix(5)));
             object::map(&mut pod, "spec").insert("nodeName".to_owned(), json!(name));
-            creates.push(Write::Create(pod));
+            changes.push(Write::Create(pod));
         }
+        let mut active: Vec<_> = here.iter().filter(|pod| is_active(pod)).collect();
+        active.sort_by_key(|pod| (object::time(pod, "/metadata/creationTimestamp"), object::name(pod)));
+        changes.extend(active.iter().skip(1).map(|pod| Write::Delete(deployments::pod_key(pod))));
         ready += i64::from(here.iter().any(|pod| is_active(pod) && object::is_true(pod, "Ready")));
     }
     let members = [
@@ -120,7 +128,7 @@ fn daemon_set(state: &mut State, store: &Store, key: &ObjectKey, found: &Value, 
         ("numberMisscheduled", 0),
     ];
     let mut writes = vec![put_status(key, found, &members)];
-    writes.extend(creates);
+    writes.extend(changes);
     writes
 }
 

@@ -27,7 +27,7 @@ fn key_of(set: &Value) -> ObjectKey {
     ObjectKey::new("apps", "replicasets", object::namespace(set), object::name(set))
 }
 
-fn pod_key(pod: &Value) -> ObjectKey {
+pub(super) fn pod_key(pod: &Value) -> ObjectKey {
     ObjectKey::pod(object::namespace(pod), object::name(pod))
 }
 
@@ -124,15 +124,21 @@ pub fn controller_uid(object: &Value) -> Option<&str> {
     owners.iter().find(|owner| owner["controller"] == true)?["uid"].as_str()
 }
 
-/// Wakes the ReplicaSets that select a pod without a controller.
+/// Wakes the ReplicaSets and DaemonSets that select a pod without a controller.
 pub fn offer(store: &Store, key: &ObjectKey) -> Vec<Write> {
     let Some(pod) = store.object(key) else { return Vec::new() };
-    let sets = store.all("apps", "replicasets").filter(|set| selects(set, pod));
-    sets.map(|set| Write::Later(Duration::ZERO, ClusterEvent::Workload(key_of(set)))).collect()
+    let mut writes = Vec::new();
+    for resource in ["replicasets", "daemonsets"] {
+        for set in store.all("apps", resource).filter(|set| selects(set, pod)) {
+            let key = ObjectKey::new("apps", resource, object::namespace(set), object::name(set));
+            writes.push(Write::Later(Duration::ZERO, ClusterEvent::Workload(key)));
+        }
+    }
+    writes
 }
 
 /// Adopts the active pods that match and have no controller, and releases those that no longer match (`ClaimPods`).
-fn claim<'a>(store: &'a Store, set: &Value) -> (Vec<&'a Value>, Vec<Write>) {
+pub(super) fn claim<'a>(store: &'a Store, set: &Value) -> (Vec<&'a Value>, Vec<Write>) {
     let (mut claimed, mut writes) = (Vec::new(), Vec::new());
     for pod in store.all("", "pods").map(AsRef::<Value>::as_ref) {
         let controller = controller_uid(pod);

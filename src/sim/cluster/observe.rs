@@ -76,8 +76,10 @@ fn pod(
         );
         return found;
     };
-    let is_relabeled = before.is_some_and(|before| before.at("/metadata/labels") != pod.at("/metadata/labels"));
-    if is_relabeled && pod.at("/metadata/ownerReferences").is_none() {
+    let has_changed = |field: &str| before.is_some_and(|before| before.at(field) != pod.at(field));
+    if pod.at("/metadata/ownerReferences").is_none()
+        && (has_changed("/metadata/labels") || has_changed("/metadata/ownerReferences"))
+    {
         found.push((settings.reaction, ClusterEvent::Orphan(key.clone())));
     }
     let uid = object::uid(pod).to_owned();

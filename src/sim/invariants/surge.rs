@@ -198,6 +198,56 @@ pub fn no_outage_by_surge(rules: &Rules, history: &History) -> Vec<Violation> {
     found
 }
 
+/// The network volumes and claims that a running pod can write to.
+fn written_volumes(pod: &Value) -> impl Iterator<Item = &Value> {
+    let runs = object::text(pod, "/status/phase") == "Running" && !object::is_deleting(pod);
+    let volumes = pod.at("/spec/volumes").and_then(Value::as_array).filter(|_| runs).into_iter().flatten();
+    let sources =
+        volumes.filter_map(|volume| ["nfs", "iscsi", "persistentVolumeClaim"].iter().find_map(|key| volume.get(key)));
+    sources.filter(|source| source["readOnly"] != true)
+}
+
+/// Whether the pod's replacement can start only on its own node, after the uncordon.
+fn is_pinned(pod: &Value) -> bool {
+    pod["spec"]["nodeSelector"]["kubernetes.io/hostname"] == node_of(pod) && pod.at("/spec/tolerations").is_none()
+}
+
+/// `no-harm-by-surge`: no other pod writes to the volume of a released pod, and no controller adopts it while it is
+/// released. No pinned pod is evicted from its node while it has no replacement. No simulation opts a workload in.
+pub fn no_harm_by_surge(rules: &Rules, history: &History) -> Vec<Violation> {
+    let mut found = Vec::new();
+    history.replay(|objects, step| {
+        let released =
+            || all(objects, "", "pods").map(|(_, pod)| pod).filter(|pod| is_released(pod) && !object::is_deleting(pod));
+        for change in changes(step, "", "pods") {
+            let mut report = |why: &str| {
+                let what = format!("pod {}/{} {why}", change.key.namespace, change.key.name);
+                found.push(Violation { invariant: "no-harm-by-surge", step: step.number, what });
+            };
+            let before = change.before.as_deref();
+            if let Some(pod) = change.after.as_deref() {
+                let is_adopted =
+                    controller_uid(pod).is_some() && before.is_some_and(|old| controller_uid(old).is_none());
+                if is_released(pod) && is_adopted {
+                    report("was adopted while it was released");
+                }
+                let others = || released().filter(|other| object::uid(other) != object::uid(pod));
+                if written_volumes(pod).any(|own| others().flat_map(written_volumes).any(|volume| volume == own)) {
+                    report("writes to the same volume as a released pod");
+                }
+            }
+            let evicted = before.filter(|pod| rules.is_by_maint(step) && is_eviction(step) && is_serving(pod));
+            if let Some(pod) = evicted.filter(|pod| is_pinned(pod))
+                && released()
+                    .any(|other| node_of(other) == node_of(pod) && unserved_deployment(objects, other).is_some())
+            {
+                report("is pinned, and was evicted before the surges of its node served");
+            }
+        }
+    });
+    found
+}
+
 /// `no-leftover-release`: at the end, every pod that maint released is gone or has a ReplicaSet, and no ReplicaSet is
 /// left with nothing in its place.
 pub fn no_leftover_release(rules: &Rules, history: &History) -> Vec<Violation> {

@@ -31,6 +31,43 @@ enum Edit {
     Delete,
 }
 
+/// Another Deployment with one replica on the target, which must not surge.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Neighbor {
+    /// It writes to a shared file system.
+    Writer,
+    /// A DaemonSet would adopt its released pod.
+    Adoptable,
+    /// It can run only on the target.
+    Pinned,
+}
+
+impl Neighbor {
+    fn add(self, inner: &mut Inner, now: Timestamp) {
+        let mut deployment = single_replica(match self {
+            Self::Writer => "writer",
+            Self::Adoptable => "adoptable",
+            Self::Pinned => "stationary",
+        });
+        let spec = &mut deployment["spec"]["template"]["spec"];
+        match self {
+            Self::Writer => {
+                spec["volumes"] = json!([{"name": "data", "nfs": {"server": "nas.example", "path": "/data"}}]);
+                spec["containers"][0]["volumeMounts"] = json!([{"name": "data", "mountPath": "/data"}]);
+            }
+            Self::Adoptable => {
+                let mut set = fixture::daemon_set("adoptable");
+                set["metadata"] = json!({"name": "adopter", "namespace": "default"});
+                // The first pod starts without an owner, and must go to its ReplicaSet.
+                set["spec"]["selector"]["matchExpressions"] = json!([{"key": HASH_LABEL, "operator": "DoesNotExist"}]);
+                inner.store.seed(set, now);
+            }
+            Self::Pinned => spec["nodeSelector"] = json!({"kubernetes.io/hostname": TARGET}),
+        }
+        add_on_target(inner, now, deployment);
+    }
+}
+
 /// The surges of a random simulation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Surge {
@@ -38,6 +75,7 @@ pub struct Surge {
     start: u64,
     /// An edit, and how long after the first release it happens.
     edit: Option<(Edit, Duration)>,
+    neighbor: Option<Neighbor>,
 }
 
 impl Surge {
@@ -46,11 +84,16 @@ impl Surge {
         let start = random.one_of([1, 4, 8, 20, if may_fail { NEVER } else { 8 }]);
         let edit = random.one_of([Edit::Rollout, Edit::Rollout, Edit::Scale(0), Edit::Scale(2), Edit::Delete]);
         let delay = Duration::from_millis(random.below(1000 * (start.min(20) + 2)));
-        Self { start, edit: random.chance(400).then_some((edit, delay)) }
+        let edit = random.chance(400).then_some((edit, delay));
+        let neighbor = random.one_of([None, Some(Neighbor::Writer), Some(Neighbor::Adoptable), Some(Neighbor::Pinned)]);
+        Self { start, edit, neighbor }
     }
 
     pub(super) fn prepare(self, inner: &mut Inner, now: Timestamp) {
         add_deployments(inner, now, self.start);
+        if let Some(neighbor) = self.neighbor {
+            neighbor.add(inner, now);
+        }
     }
 
     /// Applies the edit after the first release.
@@ -102,24 +145,32 @@ fn budget_key(name: &str) -> ObjectKey {
     ObjectKey::new("policy", "poddisruptionbudgets", "default", name)
 }
 
-/// Creates the Deployments with their Services and their pods on the target. Only later pods take `start` seconds.
+fn single_replica(name: &str) -> Value {
+    fixture::application("default", name, &json!({"app": name}), 1).swap_remove(0)
+}
+
+/// Creates a Deployment with its Service, and its pod on the target.
+fn add_on_target(inner: &mut Inner, now: Timestamp, deployment: Value) {
+    let (name, hash) = (object::name(&deployment), template_hash(&deployment));
+    // The ReplicaSet adopts it.
+    let mut pod = json!({"apiVersion": "v1", "kind": "Pod", "status": {"phase": "Pending"},
+        "metadata": {"name": format!("{name}-{hash}-first"), "generateName": format!("{name}-{hash}-"),
+            "namespace": "default", "labels": {"app": name, HASH_LABEL: hash}},
+        "spec": deployment["spec"]["template"]["spec"]});
+    pod["spec"]["nodeName"] = json!(TARGET);
+    let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name, "namespace": "default"},
+        "spec": {"selector": {"app": name}}});
+    for object in [deployment, pod, service] {
+        inner.store.seed(object, now);
+    }
+}
+
+/// Creates the Deployments that surge. Only their later pods take `start` seconds.
 fn add_deployments(inner: &mut Inner, now: Timestamp, start: u64) {
     for name in DEPLOYMENTS {
-        let labels = json!({"app": name});
-        let mut deployment = fixture::application("default", name, &labels, 1).swap_remove(0);
+        let mut deployment = single_replica(name);
         object::annotate(&mut deployment["spec"]["template"], START_ANNOTATION, &start.to_string());
-        let hash = template_hash(&deployment);
-        // The ReplicaSet adopts it.
-        let mut pod = json!({"apiVersion": "v1", "kind": "Pod", "status": {"phase": "Pending"},
-            "metadata": {"name": format!("{name}-{hash}-first"), "generateName": format!("{name}-{hash}-"),
-                "namespace": "default", "labels": {"app": name, HASH_LABEL: hash}},
-            "spec": deployment["spec"]["template"]["spec"]});
-        pod["spec"]["nodeName"] = json!(TARGET);
-        let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name, "namespace": "default"},
-            "spec": {"selector": labels}});
-        for object in [deployment, pod, service] {
-            inner.store.seed(object, now);
-        }
+        add_on_target(inner, now, deployment);
     }
     let [_, name] = DEPLOYMENTS;
     let budget = json!({"apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
@@ -160,6 +211,16 @@ pub const SURGES: &[Scenario] = &[
         evicts: false,
         phases: &["Pending", "Cancelled"],
         ..CANCELED
+    },
+    Scenario {
+        name: "surge-with-neighbors",
+        prepare: |inner, now| {
+            add_deployments(inner, now, 20);
+            for neighbor in [Neighbor::Writer, Neighbor::Adoptable, Neighbor::Pinned] {
+                neighbor.add(inner, now);
+            }
+        },
+        ..SURGE
     },
     Scenario { name: "surge-halted", script: |sim| Box::pin(halt(sim, false)), ..SURGE },
     Scenario { name: "surge-halted-and-cancelled", script: |sim| Box::pin(halt(sim, true)), ..CANCELED },

@@ -194,6 +194,38 @@ pub(crate) const NO_OUTAGE_BY_SURGE: &[Row] = &[
     }),
 ];
 
+fn share_volume(history: &mut HistoryBuilder, read_only: bool) {
+    release(history);
+    add_pod(history, "solo-new", "n2", "False");
+    for name in [OLD, "solo-new"] {
+        history.change_pod("world", name, |pod| pod["spec"]["volumes"] = json!([{"nfs": {"readOnly": read_only}}]));
+    }
+}
+
+fn evict_pinned(history: &mut HistoryBuilder, replacement_ready: &str) {
+    release(history);
+    add_pod(history, "solo-new", "n2", replacement_ready);
+    add_pod(history, "pinned", "n1", "True");
+    history.change_pod("world", "pinned", |pod| pod["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": "n1"}));
+    history.force_evict("pinned", "pinned", None);
+}
+
+pub(crate) const NO_HARM_BY_SURGE: &[Row] = &[
+    ("two readers", false, |history| share_volume(history, true)),
+    ("two writers", true, |history| share_volume(history, false)),
+    ("adopted by a DaemonSet", true, |history| {
+        release(history);
+        history.change_pod("world", OLD, |pod| pod["metadata"]["ownerReferences"] = owner("DaemonSet", "agent"));
+    }),
+    ("adopted after it is restored", false, |history| {
+        release(history);
+        restore(history);
+        history.change_pod("world", OLD, |pod| pod["metadata"]["ownerReferences"] = owner("ReplicaSet", "solo-1"));
+    }),
+    ("a pinned pod leaves after the surge serves", false, |history| evict_pinned(history, "True")),
+    ("it leaves before", true, |history| evict_pinned(history, "False")),
+];
+
 pub(crate) const NO_LEFTOVER_RELEASE: &[Row] = &[
     ("replaced", false, |history| replace(history, "n2", "True", |_| {})),
     ("still released", true, release),
