@@ -9,7 +9,7 @@ metadata:
 rules:
   # read by the gates
   - apiGroups: [""]
-    resources: [nodes, services, pods, persistentvolumes, persistentvolumeclaims, namespaces]
+    resources: [nodes, services, pods, persistentvolumes, persistentvolumeclaims, namespaces, replicationcontrollers]
     verbs: [list]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -332,7 +332,7 @@ metadata:
 rules:
   # read by the gates
   - apiGroups: [""]
-    resources: [nodes, services, pods, persistentvolumes, persistentvolumeclaims, namespaces]
+    resources: [nodes, services, pods, persistentvolumes, persistentvolumeclaims, namespaces, replicationcontrollers]
     verbs: [list]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
