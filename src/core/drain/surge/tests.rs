@@ -1,11 +1,16 @@
 //! Which pods surge, when a released pod is evicted, and what happens to one that is left.
 
+mod order;
+mod safety;
+
 use serde_json::{Value, json};
 
 use super::surging_workloads;
 use crate::api::after;
 use crate::config::Settings;
-use crate::drain::testing::{Cluster, NODE, budget_document, merge, now, pod_document, settings, with_view, workload};
+use crate::drain::testing::{
+    Cluster, NODE, budget_document, merge, now, pod_document, settings, status, with_view, workload,
+};
 use crate::drain::{
     DownUntil, DrainPlan, EvictionHistory, LabelMove, Leftover, expected_downtime, leftovers, next_step,
     pods_with_outage,
@@ -22,6 +27,7 @@ struct World {
     services: Option<Vec<Value>>,
     slices: Option<Vec<Value>>,
     volumes: Vec<Value>,
+    claims: Vec<Value>,
     other_node: Value,
 }
 
@@ -65,6 +71,7 @@ impl World {
             services: Some(vec![service]),
             slices: Some(Vec::new()),
             volumes: Vec::new(),
+            claims: Vec::new(),
             other_node: json!({"metadata": {"name": "n2"}, "spec": {}, "status": {"nodeInfo": {"bootID": "b"},
                 "allocatable": {"cpu": "1", "memory": "1Gi"}, "conditions": [{"type": "Ready", "status": "True"}]}}),
         };
@@ -82,6 +89,8 @@ impl World {
         facts.surge_endpoints = listed(self.slices.as_deref());
         facts.other_pods = listed(self.others.as_deref());
         facts.replica_pods = listed(self.others.as_deref());
+        facts.jobs = listed(Some(&[]));
+        facts.persistent_volume_claims = listed(Some(self.claims.as_slice()));
         facts.persistent_volumes = listed(Some(self.volumes.as_slice()));
         facts
     }
@@ -196,8 +205,6 @@ fn plan_says_which_pods_surge_and_why_others_do_not() {
         ("unread Services", |w| w.services = None, "may not surge: cannot read Services"),
         ("ReadWriteOnce", |w| w.volume(json!({"accessModes": ["ReadWriteOnce"]})), "can use its claim data"),
         ("ReadWriteOncePod", |w| w.volume(json!({"accessModes": ["ReadWriteOncePod"]})), "can use its claim data"),
-        ("ReadWriteMany", |w| w.volume(json!({"accessModes": ["ReadWriteMany"]})), SURGES),
-        ("ReadOnlyMany", |w| w.volume(json!({"accessModes": ["ReadOnlyMany"]})), SURGES),
         ("a disk that many can only read", |w| w.volume(json!({"accessModes": ["ReadWriteOnce", "ReadOnlyMany"]})), "can use its claim data"),
         ("a host port", |w| w.pod(json!({"spec": {"containers": [{"ports": [{"hostPort": 80}]}]}})), "a port of its node"),
         ("avoids itself", |w| w.avoid("web", "kubernetes.io/hostname"), SURGES),
@@ -207,7 +214,6 @@ fn plan_says_which_pods_surge_and_why_others_do_not() {
         ("avoids its own zone", |w| w.avoid("web", "zone"), "its anti-affinity"),
         ("avoids another pod", |w| w.avoid("db", "kubernetes.io/hostname"), "its anti-affinity"),
         ("a claim of a host path", |w| w.volume(json!({"accessModes": ["ReadWriteMany"], "hostPath": {}})), "can use its claim data"),
-        ("an unread volume", |w| { w.volume(json!({})); w.volumes.clear(); }, "may not surge: cannot read the volumes"),
         ("a host path", |w| w.pod(json!({"spec": {"volumes": [{"hostPath": {"path": "/x"}}]}})), "files or devices"),
         ("pinned", |w| w.pod(json!({"spec": {"nodeSelector": {"disk": "ssd"}}})), "only on this node"),
         ("tolerates the cordon", |w| w.pod(json!({"spec": {"tolerations": [{"operator": "Exists"}]}})), "because it tolerates"),
@@ -424,5 +430,25 @@ fn pod_that_no_run_needs_is_restored_or_evicted() {
             None => "",
         };
         assert_eq!(actual, expected, "{row}");
+    }
+}
+
+#[test]
+fn abandoned_pod_blocks_if_its_budget_never_lets_it_go() {
+    let rows = [
+        (json!({"minAvailable": 1}), status(0, 1, 1, 1), true),
+        (json!({"maxUnavailable": 1}), status(0, 1, 0, 0), true),
+        (json!({"maxUnavailable": 0}), status(1, 3, 2, 2), true),
+        (json!({"minAvailable": 1}), status(0, 1, 1, 2), false),
+        (json!({"minAvailable": 1}), status(1, 2, 1, 2), false),
+    ];
+    for (spec, mut budget, blocks) in rows {
+        let mut world = World::new(World::release);
+        budget["spec"] = spec;
+        world.cluster.replica_sets.clear();
+        world.cluster.budgets = vec![budget_document("web", budget.clone())];
+        let plan = world.plan();
+        assert_eq!(plan.contains("(permanent)") && plan.contains("-n shop delete pod a"), blocks, "{budget}: {plan}");
+        assert!(!plan.contains("surges"), "{budget}: {plan}");
     }
 }
