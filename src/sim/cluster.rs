@@ -16,6 +16,7 @@ mod nodes;
 mod observe;
 mod operator;
 mod pods;
+mod scheduler;
 mod settings;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -427,7 +428,7 @@ fn fire(state: &mut State, store: &Store, due: &ClusterEvent, now: Timestamp) ->
         ClusterEvent::ServerUp(node) => nodes::server_up(state, store, node),
         ClusterEvent::ServerSlice => nodes::server_slice(state, store),
         ClusterEvent::Taints(node) => nodes::taints(store, node, now),
-        ClusterEvent::Schedule => pods::schedule(store, now),
+        ClusterEvent::Schedule => scheduler::schedule(store, now),
         ClusterEvent::Start(key, uid) => pods::start(state, store, key, uid, now),
         ClusterEvent::Stop(key, uid) => pods::stop(state, store, key, uid),
         ClusterEvent::Free(key, uid) => pods::remove_finalizers(store, key, uid),

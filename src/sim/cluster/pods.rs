@@ -1,6 +1,4 @@
-//! A minimal scheduler, pod startup and termination, and the action pods that reboot their node.
-
-use std::collections::BTreeMap;
+//! Pod startup and termination, and the action pods that reboot their node.
 
 use jiff::Timestamp;
 use maint_core::text::{FNV_OFFSET, fnv1a};
@@ -8,123 +6,10 @@ use serde_json::{Value, json};
 
 use super::{
     ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE, ClusterEvent, NODE_SERVICE, Outage, STUCK_ANNOTATION, State,
-    Write, longhorn, nodes, observe,
+    Write, longhorn, nodes,
 };
 use crate::apiserver::object::At as _;
-use crate::apiserver::select::Labels;
 use crate::apiserver::{ObjectKey, Store, object};
-
-const CORDON: &str = "node.kubernetes.io/unschedulable";
-
-/// Whether the pod tolerates a taint without a value.
-fn tolerates(pod: &Value, key: &str, effect: &str) -> bool {
-    pod.at("/spec/tolerations").and_then(Value::as_array).into_iter().flatten().any(|toleration| {
-        let field = |pointer: &str| object::text(toleration, pointer);
-        (field("/key") == key || (field("/key").is_empty() && field("/operator") == "Exists"))
-            && ["", effect].contains(&field("/effect"))
-    })
-}
-
-/// Whether the node is Ready, and the pod tolerates its cordon and its taints.
-fn schedulable(pod: &Value, node: &Value) -> bool {
-    let mut taints = node.at("/spec/taints").and_then(Value::as_array).into_iter().flatten();
-    let tainted = taints.any(|taint| {
-        let effect = object::text(taint, "/effect");
-        matches!(effect, "NoSchedule" | "NoExecute") && !tolerates(pod, object::text(taint, "/key"), effect)
-    });
-    let cordoned = node.at("/spec/unschedulable").and_then(Value::as_bool) == Some(true);
-    object::is_true(node, "Ready") && !tainted && (!cordoned || tolerates(pod, CORDON, "NoSchedule"))
-}
-
-fn selects(pod: &Value, node: &Value) -> bool {
-    let wanted = pod.at("/spec/nodeSelector").and_then(Value::as_object);
-    let labels = node.at("/metadata/labels");
-    // Of node affinity, only the exclusion of nodes by name is modeled.
-    let required = &pod["spec"]["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
-    let field = &required["nodeSelectorTerms"][0]["matchFields"][0];
-    let is_named = field["values"].as_array().is_some_and(|names| names.contains(&node["metadata"]["name"]));
-    !(is_named && field["operator"] == "NotIn")
-        && wanted.into_iter().flatten().all(|(key, value)| labels.and_then(|labels| labels.get(key)) == Some(value))
-}
-
-/// Checks required anti-affinity by hostname: no pod in the same namespace that matches a term is on the node.
-fn satisfies_anti_affinity(pod: &Value, node: &str, placed: &[(&Value, &str)]) -> bool {
-    let terms = pod.at("/spec/affinity/podAntiAffinity/requiredDuringSchedulingIgnoredDuringExecution");
-    let terms = terms.and_then(Value::as_array).into_iter().flatten();
-    terms.filter_map(|term| Labels::of_object(term.get("labelSelector"))).all(|selector| {
-        let mut here = placed.iter().filter(|(_, host)| *host == node);
-        !here.any(|(other, _)| object::namespace(other) == object::namespace(pod) && selector.matches(other))
-    })
-}
-
-/// Checks preferred node affinity, which is modeled only as one term that names one node.
-fn prefers(pod: &Value, node: &str) -> bool {
-    let terms = pod.at("/spec/affinity/nodeAffinity/preferredDuringSchedulingIgnoredDuringExecution");
-    terms.is_some_and(|terms| terms[0]["preference"]["matchFields"][0]["values"][0] == node)
-}
-
-/// The node's `PreferNoSchedule` taints that the pod does not tolerate.
-fn soft_taints(pod: &Value, node: &Value) -> usize {
-    const EFFECT: &str = "PreferNoSchedule";
-    let taints = node.at("/spec/taints").and_then(Value::as_array).into_iter().flatten();
-    taints.filter(|taint| taint["effect"] == EFFECT && !tolerates(pod, object::text(taint, "/key"), EFFECT)).count()
-}
-
-/// Binds every pending pod. Chooses the node with the fewest `PreferNoSchedule` taints, whose score has the highest
-/// weight in the real scheduler. Then the node that the pod prefers, the one with the fewest pods of the same owner, the
-/// fewest pods, and the first by name.
-pub fn schedule(store: &Store, now: Timestamp) -> Vec<Write> {
-    let owner = |pod: &Value| {
-        let key = ObjectKey::pod(object::namespace(pod), object::name(pod));
-        observe::owner(&key, Some(pod))
-    };
-    let mut total: BTreeMap<String, usize> = BTreeMap::new();
-    let mut per_owner: BTreeMap<(String, ObjectKey), usize> = BTreeMap::new();
-    let (mut waiting, mut placed) = (Vec::new(), Vec::new());
-    for pod in store.all("", "pods") {
-        let node = object::text(pod, "/spec/nodeName");
-        placed.push((pod.as_ref(), node));
-        if node.is_empty() {
-            if object::text(pod, "/status/phase") == "Pending" && !object::is_deleting(pod) {
-                waiting.push(pod);
-            }
-        } else if !object::is_deleting(pod) {
-            *total.entry(node.to_owned()).or_insert(0) += 1;
-            if let Some(owner) = owner(pod) {
-                *per_owner.entry((node.to_owned(), owner)).or_insert(0) += 1;
-            }
-        }
-    }
-    let nodes: Vec<&Value> = store.all("", "nodes").map(AsRef::as_ref).collect();
-    let mut writes = Vec::new();
-    for pod in waiting {
-        let owner = owner(pod);
-        let weight = |node: &&&Value| {
-            let name = object::name(node).to_owned();
-            let same = owner.clone().and_then(|owner| per_owner.get(&(name.clone(), owner)).copied()).unwrap_or(0);
-            (soft_taints(pod, node), !prefers(pod, &name), same, total.get(&name).copied().unwrap_or(0), name)
-        };
-        let (key, mut new) = (ObjectKey::pod(object::namespace(pod), object::name(pod)), Value::clone(pod));
-        let fits = |node: &&&Value| {
-            schedulable(pod, node) && selects(pod, node) && satisfies_anti_affinity(pod, object::name(node), &placed)
-        };
-        let Some(node) = nodes.iter().filter(fits).min_by_key(weight) else {
-            object::set_condition(&mut new, "PodScheduled", "False", "Unschedulable", "no node is available", now);
-            writes.push(Write::Put(key, new));
-            continue;
-        };
-        placed.push((pod, object::name(node)));
-        let name = object::name(node).to_owned();
-        object::map(&mut new, "spec").insert("nodeName".to_owned(), json!(name));
-        object::set_condition(&mut new, "PodScheduled", "True", "", "", now);
-        writes.push(Write::Put(key, new));
-        *total.entry(name.clone()).or_insert(0) += 1;
-        if let Some(owner) = owner {
-            *per_owner.entry((name, owner)).or_insert(0) += 1;
-        }
-    }
-    writes
-}
 
 fn same_pod<'a>(store: &'a Store, key: &ObjectKey, uid: &str) -> Option<&'a Value> {
     store.object(key).map(AsRef::as_ref).filter(|pod| object::uid(pod) == uid)

@@ -1,0 +1,92 @@
+//! The scheduler: it filters the nodes, and binds a pod to the one with the highest score.
+
+mod scores;
+
+use std::cmp::Reverse;
+
+use jiff::Timestamp;
+use serde_json::{Value, json};
+
+use super::Write;
+use crate::apiserver::object::At as _;
+use crate::apiserver::select::Labels;
+use crate::apiserver::{ObjectKey, Store, object};
+use scores::Candidate;
+
+const CORDON: &str = "node.kubernetes.io/unschedulable";
+
+/// Whether the pod tolerates a taint without a value.
+fn tolerates(pod: &Value, key: &str, effect: &str) -> bool {
+    pod.at("/spec/tolerations").and_then(Value::as_array).into_iter().flatten().any(|toleration| {
+        let field = |pointer: &str| object::text(toleration, pointer);
+        (field("/key") == key || (field("/key").is_empty() && field("/operator") == "Exists"))
+            && ["", effect].contains(&field("/effect"))
+    })
+}
+
+/// Whether the node is Ready, and the pod tolerates its cordon and its taints.
+fn schedulable(pod: &Value, node: &Value) -> bool {
+    let mut taints = node.at("/spec/taints").and_then(Value::as_array).into_iter().flatten();
+    let tainted = taints.any(|taint| {
+        let effect = object::text(taint, "/effect");
+        matches!(effect, "NoSchedule" | "NoExecute") && !tolerates(pod, object::text(taint, "/key"), effect)
+    });
+    let cordoned = node.at("/spec/unschedulable").and_then(Value::as_bool) == Some(true);
+    object::is_true(node, "Ready") && !tainted && (!cordoned || tolerates(pod, CORDON, "NoSchedule"))
+}
+
+fn selects(pod: &Value, node: &Value) -> bool {
+    let wanted = pod.at("/spec/nodeSelector").and_then(Value::as_object);
+    let labels = node.at("/metadata/labels");
+    // Of node affinity, only the exclusion of nodes by name is modeled.
+    let required = &pod["spec"]["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
+    let field = &required["nodeSelectorTerms"][0]["matchFields"][0];
+    let is_named = field["values"].as_array().is_some_and(|names| names.contains(&node["metadata"]["name"]));
+    !(is_named && field["operator"] == "NotIn")
+        && wanted.into_iter().flatten().all(|(key, value)| labels.and_then(|labels| labels.get(key)) == Some(value))
+}
+
+/// Checks required anti-affinity by hostname: no pod in the same namespace that matches a term is on the node.
+fn satisfies_anti_affinity(pod: &Value, node: &str, placed: &[(&Value, &str)]) -> bool {
+    let terms = pod.at("/spec/affinity/podAntiAffinity/requiredDuringSchedulingIgnoredDuringExecution");
+    let terms = terms.and_then(Value::as_array).into_iter().flatten();
+    terms.filter_map(|term| Labels::of_object(term.get("labelSelector"))).all(|selector| {
+        let mut here = placed.iter().filter(|(_, host)| *host == node);
+        !here.any(|(other, _)| object::namespace(other) == object::namespace(pod) && selector.matches(other))
+    })
+}
+
+/// Binds every pending pod. Where the real scheduler breaks a tie at random, this one takes the first node by name.
+pub fn schedule(store: &Store, now: Timestamp) -> Vec<Write> {
+    let (mut waiting, mut placed) = (Vec::new(), Vec::new());
+    for pod in store.all("", "pods") {
+        match (object::text(pod, "/spec/nodeName"), object::text(pod, "/status/phase")) {
+            ("", "Pending") if !object::is_deleting(pod) => waiting.push(pod),
+            ("", _) | (_, "Succeeded" | "Failed") => {}
+            (node, _) => placed.push((pod.as_ref(), node)),
+        }
+    }
+    let mut writes = Vec::new();
+    for pod in waiting {
+        let mut candidates = Vec::new();
+        for node in store.all("", "nodes") {
+            let name = object::name(node);
+            if schedulable(pod, node) && selects(pod, node) && satisfies_anti_affinity(pod, name, &placed) {
+                let pods = placed.iter().filter(|(_, host)| *host == name).map(|(pod, _)| *pod).collect();
+                candidates.push(Candidate { node, pods });
+            }
+        }
+        let names = candidates.iter().map(|candidate| object::name(candidate.node));
+        let best = scores::of(pod, &candidates).into_iter().map(Reverse).zip(names).min();
+        let mut new = Value::clone(pod);
+        if let Some((_, name)) = best {
+            placed.push((pod, name));
+            object::map(&mut new, "spec").insert("nodeName".to_owned(), json!(name));
+            object::set_condition(&mut new, "PodScheduled", "True", "", "", now);
+        } else {
+            object::set_condition(&mut new, "PodScheduled", "False", "Unschedulable", "no node is available", now);
+        }
+        writes.push(Write::Put(ObjectKey::pod(object::namespace(pod), object::name(pod)), new));
+    }
+    writes
+}
