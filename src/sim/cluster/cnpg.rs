@@ -56,13 +56,16 @@ pub fn reconcile(state: &State, store: &Store, key: &ObjectKey, now: Timestamp) 
     writes
 }
 
-/// A lost primary is replaced immediately. One on a cordoned node is replaced only while all instances are ready.
+/// A lost primary is replaced immediately. One on a cordoned node is replaced only while all instances are ready
+/// and no other is on its node (`setPrimaryOnSchedulableNode`).
 fn next_primary<'a>(store: &Store, primary: &'a str, ready: &[&'a Value], complete: bool) -> &'a str {
     let stays = |pod: &Value| {
         store.object(&ObjectKey::node(object::text(pod, "/spec/nodeName"))).is_some_and(|node| !is_cordoned(node))
     };
+    let shares_node =
+        |pod: &Value| ready.iter().filter(|other| other["spec"]["nodeName"] == pod["spec"]["nodeName"]).count() > 1;
     match ready.iter().find(|pod| object::name(pod) == primary) {
-        Some(pod) if stays(pod) || !complete => primary,
+        Some(pod) if stays(pod) || !complete || shares_node(pod) => primary,
         _ => ready.iter().find(|pod| stays(pod)).map_or(primary, |pod| object::name(pod)),
     }
 }
@@ -74,13 +77,22 @@ fn metadata(cluster: &Value, name: &str, role: &str) -> Value {
             "uid": object::uid(cluster), "controller": true}]})
 }
 
-/// An instance pod with `podAntiAffinityType: required`.
+/// An instance pod. Its anti-affinity is only preferred, unless the cluster requires it.
 fn instance(cluster: &Value, name: &str, role: &str) -> Value {
     let apart = json!({"topologyKey": "kubernetes.io/hostname",
         "labelSelector": {"matchLabels": {"cnpg.io/cluster": object::name(cluster)}}});
+    let affinity = &cluster["spec"]["affinity"];
+    let terms = if affinity["podAntiAffinityType"] == "required" {
+        json!({"requiredDuringSchedulingIgnoredDuringExecution": [apart]})
+    } else {
+        json!({"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "podAffinityTerm": apart}]})
+    };
     let mut pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata(cluster, name, role),
-        "spec": {"containers": [{"name": "main", "image": "postgresql"}],
-            "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [apart]}}}});
+        "spec": {"restartPolicy": "Always", "containers": [{"name": "main", "image": "postgresql"}],
+            "affinity": {"podAntiAffinity": terms}}});
+    if let Some(selector) = affinity.get("nodeSelector") {
+        pod["spec"]["nodeSelector"] = selector.clone();
+    }
     object::annotate(&mut pod, START_ANNOTATION, "8");
     pod
 }
