@@ -2,9 +2,9 @@
 //!
 //! Checks, for each CloudNativePG cluster:
 //! - start: all instances are ready, the cluster is Ready, and there is no switchover or fencing. A primary on the
-//!   target needs a Ready instance on another Ready, schedulable node. A cluster without an instance on the target only
-//!   warns. An instance on the target needs a running operator. Disabled reconciliation blocks the drain of a
-//!   primary, and warns for any other instance on the target.
+//!   target needs a Ready instance on another Ready, schedulable node, or standbys that the drain moves to one. A
+//!   cluster without an instance on the target only warns. An instance on the target needs a running operator. Disabled
+//!   reconciliation blocks the drain of a primary, and warns for any other instance on the target.
 //! - handover: there is no switchover, no primary is on the target, and at most one instance is not ready. With
 //!   strategy cordon-only, or for a single instance without a budget, only the switchover is checked.
 //! - settle: all instances are ready and there is no switchover. A problem that is no worse than at the start only

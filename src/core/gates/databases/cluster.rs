@@ -1,7 +1,8 @@
 //! Checks one CloudNativePG cluster at one moment.
 
 use crate::api::{Evidence, GateId, Moment, Reason, Status, Strategy};
-use crate::drain::is_pinned;
+use crate::config::Then;
+use crate::drain::{FreeCapacity, Treatment, is_pinned};
 use crate::facts::cnpg::Cluster;
 use crate::facts::{Metadata, Pod, TriState};
 use crate::gates::support::baseline::{evidence_of, is_no_lower};
@@ -226,7 +227,7 @@ impl<'a> ClusterCheck<'a> {
         let candidate = self.instances.iter().any(|pod| self.may_take_over(pod));
         let why = if cluster.instances == 1 {
             "it has one instance".to_owned()
-        } else if candidate {
+        } else if candidate || self.standbys_can_leave() {
             return;
         } else {
             "no other instance is Ready on another Ready, schedulable node".to_owned()
@@ -248,6 +249,33 @@ impl<'a> ClusterCheck<'a> {
              downtime, run: {remedy}"
         );
         draft.block(Reason::DatabasePrimaryCannotMove, message, evidence);
+    }
+
+    /// Whether all standbys are on the target, and the drain moves them to other nodes. The budget keeps the primary
+    /// meanwhile, and the operator switches over when they are Ready (`setPrimaryOnSchedulableNode`).
+    fn standbys_can_leave(&self) -> bool {
+        let GateInput { facts, settings, target, strategy, .. } = *self.input;
+        let can_leave = |pod: &Pod| {
+            pod.node_name.as_deref() == Some(target)
+                && pod.is_ready()
+                && pod.would_move()
+                && !pod.placement.tolerates_cordon()
+                && !pod.placement.has_anti_affinity()
+                && pod.placement.companions.is_empty()
+                && Treatment::of(pod, &settings.drain).then == Then::Evict
+                && facts.volumes_of(pod).filter(|volume| !volume.is_host_path()).count()
+                    == pod.placement.lasting_claims().count()
+                && !is_pinned(pod, target, facts)
+        };
+        let standbys = self.instances.iter().copied().filter(|pod| !self.is_primary(pod));
+        let leaving: Option<Vec<_>> =
+            standbys.map(|pod| Some(pod).zip(pod.requests).filter(|_| can_leave(pod))).collect();
+        let Some(leaving) = leaving.filter(|pods| !pods.is_empty()) else { return false };
+        let free =
+            FreeCapacity::of(facts.nodes.valid(), target).and_then(|free| free.without(facts.other_pods.valid()));
+        self.cluster.budget
+            && strategy == Strategy::Drain
+            && free.is_some_and(|mut free| free.place(leaving, facts).is_empty())
     }
 
     fn is_primary(&self, pod: &Pod) -> bool {

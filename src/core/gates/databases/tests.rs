@@ -473,3 +473,36 @@ fn preexisting_problem_warns_unless_worse() {
 pub(in crate::gates) fn tables() -> Vec<Table> {
     vec![Table::new(three, &[HEALTHY, UNHEALTHY].concat()), operators(), reconciliation(), pinned_instances()]
 }
+
+#[test]
+fn a_standby_beside_the_primary_suffices_if_the_drain_moves_it() {
+    fn local_volume(world: &mut World) {
+        let term = json!({"matchExpressions": [{"key": "disk", "operator": "Exists"}]});
+        world.of(PersistentVolumes)[0]["spec"]["nodeAffinity"] = json!({"required": {"nodeSelectorTerms": [term]}});
+    }
+    fn too_large(world: &mut World) {
+        pod(world, "pg-2")["spec"]["containers"] = json!([{"resources": {"requests": {"cpu": "9"}}}]);
+    }
+    let rows: [(fn(&mut World), Reason); 8] = [
+        (same, Passed),
+        (local_volume, DatabasePrimaryCannotMove),
+        (too_large, DatabasePrimaryCannotMove),
+        (|w| w.of(PersistentVolumes).clear(), DatabasePrimaryCannotMove),
+        (|w| cordon(w, "worker1"), DatabasePrimaryCannotMove),
+        (|w| pod(w, "pg-2")["spec"]["tolerations"] = json!([{"operator": "Exists"}]), DatabasePrimaryCannotMove),
+        (|w| pod(w, "pg-2")["metadata"]["labels"]["cluster.x-k8s.io/drain"] = json!("skip"), DatabasePrimaryCannotMove),
+        (|w| pg(w)["spec"]["enablePDB"] = json!(false), DatabaseGoesDown),
+    ];
+    for (row, (change, expected)) in rows.into_iter().enumerate() {
+        let mut world = spread(&["worker2", "worker2"]);
+        world.of(Nodes).truncate(2);
+        world.named(Nodes, "worker1")["status"]["allocatable"] = json!({"cpu": "8"});
+        let standby = pod(&mut world, "pg-2");
+        standby["metadata"]["ownerReferences"] = json!([{"kind": "Cluster", "name": "pg", "controller": true}]);
+        standby["spec"]["volumes"] = json!([{"persistentVolumeClaim": {"claimName": "pg-2"}}]);
+        let claim = json!({"namespace": "db", "name": "pg-2"});
+        world.set(PersistentVolumes, &[json!({"metadata": {"name": "pv"}, "spec": {"claimRef": claim}})]);
+        change(&mut world);
+        assert_eq!(world.case().evaluate(&GATE).reason, expected, "row {row}");
+    }
+}
