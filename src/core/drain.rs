@@ -40,7 +40,6 @@ mod model;
 mod testing;
 
 pub use budgets::{BudgetSummary, BudgetVerdict, EvictionCheck, Refusal};
-pub(crate) use capacity::is_destination;
 pub use capacity::{FreeCapacity, is_small_cluster};
 pub use classify::{Disposition, StayReason, UnevictableReason};
 pub use dead_end::{DeadEnd, PERMANENTLY_STUCK_SECONDS};

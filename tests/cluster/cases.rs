@@ -28,6 +28,7 @@ mod run_dns;
 mod run_leaders;
 mod run_parallel;
 mod run_roll;
+mod run_steering;
 mod run_stops;
 mod run_users;
 mod surge;
@@ -73,6 +74,7 @@ pub const PER_COMMIT: &[&str] = &[
     "post_check::cut_tunnel",
     "run::pod_reboots_a_node",
     "run::service_restart_evicts_nothing",
+    "run::steering_keeps_replicas_apart",
     "run::halt_while_draining",
     "run::skip_while_draining",
     "drain::webhook_refusal_delays_only_its_pod",

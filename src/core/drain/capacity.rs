@@ -12,7 +12,7 @@ pub fn is_small_cluster(facts: &Facts, settings: &Settings) -> bool {
 }
 
 /// Whether the scheduler may now place pods on a node other than the target.
-pub(crate) fn is_destination(node: &Node, target: &str) -> bool {
+pub(super) fn is_destination(node: &Node, target: &str) -> bool {
     node.metadata.name != target && !node.is_cordoned() && node.is_ready()
 }
 

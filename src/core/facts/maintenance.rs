@@ -6,6 +6,7 @@ use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, Reboot, Request, TriState};
+use crate::api::v1alpha1::WorkloadStatus;
 use crate::api::{
     Action, Author, Lenient, Phase, ReportKind, SourceId, Status, Strategy, Trigger, Verdict, Verified, names,
 };
@@ -59,12 +60,22 @@ pub struct Maintenance {
     pub drained: TriState,
     /// For a pending run, the start time of each finding, keyed by gate, reason and first object.
     pub waits_since: Vec<((String, String, String), Timestamp)>,
+    /// While the run drains: the entries of `status.workloads` with several Ready pods.
+    pub replicated: Vec<WorkloadStatus>,
     /// The namespaces of `status.workloads`.
     pub workload_namespaces: BTreeSet<String>,
     /// The object and the message of each entry in `status.unrecovered`.
     pub unrecovered: Vec<(String, String)>,
     /// The number of pods in `status.surges`.
     pub surges: usize,
+}
+
+/// Reads the name and the count of a workload that had several Ready pods.
+fn replicated(workload: &Fields<'_>) -> Option<WorkloadStatus> {
+    let text = |key| workload.str(key).ok().map(str::to_owned);
+    let ready = workload.i64("ready").ok().filter(|ready| *ready > 1)?;
+    let (kind, namespace, name) = (text("kind")?, text("namespace")?, text("name")?);
+    Some(WorkloadStatus { kind, namespace, name, ready, on_node: 0, unready: Vec::new() })
 }
 
 /// Reads the key and start time of a stored finding. An invalid one is skipped, because it only supplies a date.
@@ -178,6 +189,7 @@ impl Source for Maintenance {
             approved: object("approval")?.map_or(Ok(None), |approval| approval.optional_bool("valid"))? == Some(true),
             drained: drained.map_or(TriState::Unknown, |condition| condition.status),
             waits_since: findings.iter().filter_map(finding_start).collect(),
+            replicated: workloads.iter().filter(|_| phase == Some("Draining")).filter_map(replicated).collect(),
             workload_namespaces: workloads
                 .iter()
                 .map(|workload| workload.str("namespace").map(str::to_owned))

@@ -4,17 +4,19 @@ mod constraints;
 mod diagnosis;
 mod placement;
 mod security;
+mod spreading;
 
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, Metadata, OwnerReference, Resources, TriState, VolumeServer};
+use super::{Condition, Fields, Malformed, Metadata, OwnerReference, Resources, Shared, TriState, VolumeServer};
 use crate::api::{Lenient, SourceId, names};
 
 pub use constraints::{Constraints, Taints};
 pub use diagnosis::{Cause, Diagnosis, Exit};
 pub use placement::{EmptyDir, Placement};
 pub use security::{SecurityLevel, SecurityPolicy, Violations};
+pub use spreading::Spreading;
 
 /// The default of `spec.terminationGracePeriodSeconds`.
 const DEFAULT_GRACE_SECONDS: i64 = 30;
@@ -76,6 +78,8 @@ pub struct Pod {
     pub deletion_grace_seconds: Option<i64>,
     /// The pod's ties to its node.
     pub placement: Placement,
+    /// The pods that it is meant to stay apart from.
+    pub spreading: Shared<Spreading>,
     /// The controls of the Pod Security Standards that the pod violates.
     pub violations: Violations,
     /// The servers of its inline network volumes.
@@ -316,6 +320,7 @@ impl Source for Pod {
             grace_seconds: spec.optional_i64("terminationGracePeriodSeconds")?.map_or(DEFAULT_GRACE_SECONDS, limited),
             deletion_grace_seconds: metadata.optional_i64("deletionGracePeriodSeconds")?.map(limited),
             placement: Placement::of(&spec)?,
+            spreading: Spreading::of(&spec)?,
             violations: Violations::of(&metadata, &spec)?,
             volume_servers: VolumeServer::of_pod(&spec)?,
             host_ports: super::volume_server::host_ports(&spec)?,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::meta::shared::Shared;
 
 /// Labels, sorted by key. Objects share equal labels, and a set that differs in one label shares the others.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct Labels(Shared<Box<[Shared<(String, String)>]>>);
 
 impl Labels {
@@ -56,7 +56,7 @@ impl<K: ToString, V: ToString> FromIterator<(K, V)> for Labels {
 }
 
 /// `matchLabels` and `matchExpressions`.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct LabelSelector {
     /// Every label must have this value.
     pub match_labels: Labels,

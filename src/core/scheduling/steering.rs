@@ -1,10 +1,12 @@
 //! Which nodes have the taint `maint.dev/reboot-pending`, so that the replacements of a drain prefer the other nodes.
 //!
 //! The taint is set while a run drains, on the nodes whose request waits. That includes those for a later window, since
-//! by default a window takes one node. After the drain it stays only on the nodes that can follow in the open window or
-//! by a manual request, such as a roll, so that a night writes each node twice. The rule needs no record: any leader
-//! finds the same changes in the Nodes and the Maintenances.
+//! by default a window takes one node. No node has it while it could join replicas. After the drain it stays only if
+//! enough other nodes take new pods, and only on the nodes that can follow in the open window or by a manual request,
+//! such as a roll, so that a fleet is not written again for each run. The rule needs no record: any leader finds
+//! the same changes in the cluster.
 
+mod replicas;
 #[cfg(test)]
 mod tests;
 
@@ -19,17 +21,18 @@ use super::roll::{Turn, turn};
 use crate::api::names::TAINT_REBOOT_PENDING;
 use crate::api::{Extent, Lenient, Phase, Reason, Remediation, SelfResolving, SourceId, Strategy, Trigger, after};
 use crate::config::{Mode, Pool, Scope, Settings};
-use crate::drain::is_destination;
-use crate::facts::{Constraints, Facts, Maintenance, Node, Observation, Pod, Taint, TaintEffect, Taints};
+use crate::facts::{Facts, Maintenance, Node, Observation, Taint, TaintEffect};
 use crate::windows::WindowState;
+use replicas::Replicas;
 
-/// The sources of [`plan`].
-pub const SOURCES: [SourceId; 4] = [SourceId::Nodes, SourceId::Maintenances, SourceId::ConfigMaps, SourceId::DnsPods];
 /// The sources of [`crate::drain::pods_with_outage`], by which the queue orders requests.
 pub(crate) const ORDER_SOURCES: [SourceId; 4] =
     [SourceId::TargetPods, SourceId::ReplicaSets, SourceId::StatefulSets, SourceId::PersistentVolumes];
 /// How long after a successful run the taints stay for the next one.
 const PAUSE_SECONDS: i64 = 60;
+/// How many nodes must take new pods for the taints to stay between drains. A rollout or an autoscaler can create
+/// replicas at any time, and the scheduler spreads them only over those nodes.
+const MIN_UNTAINTED_NODES: usize = 5;
 
 /// A write that adds or removes maint's taint.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,6 +84,24 @@ pub fn has_taint(node: &Node) -> bool {
     node.taints.iter().any(Taint::is_reboot_pending)
 }
 
+/// The sources of [`plan`]. It needs the pods only if [`needs_pods`] says so.
+pub fn sources(with_pods: bool) -> BTreeSet<SourceId> {
+    let pods = with_pods.then_some(SourceId::WorkloadPods);
+    [SourceId::Nodes, SourceId::Maintenances, SourceId::ConfigMaps].into_iter().chain(pods).collect()
+}
+
+/// Whether pods move while another node waits.
+pub fn needs_pods(facts: &Facts, settings: &Settings) -> bool {
+    settings.drain.steer
+        && facts.maintenances.valid().any(moves_pods)
+        && facts.maintenances.valid().any(|request| request.phase == Phase::Pending)
+}
+
+/// A replacement can be scheduled after its predecessor is gone, which ends the drain.
+fn moves_pods(run: &Maintenance) -> bool {
+    run.phase == Phase::Draining || run.phase == Phase::Acting
+}
+
 /// Compares the nodes with the rule. `None` if a list that decides it could not be read.
 pub fn plan(facts: &Facts, settings: &Settings, now: Timestamp) -> Option<Plan> {
     facts.nodes.known()?;
@@ -99,14 +120,22 @@ pub fn plan(facts: &Facts, settings: &Settings, now: Timestamp) -> Option<Plan> 
     } else {
         BTreeSet::new()
     };
-    for node in kept_for_dns(facts, settings, &waiting) {
-        waiting.remove(node);
+    let replicas = Replicas::of(facts);
+    // Nothing shows where a replacement belongs until its controller has created it.
+    if !is_draining || replicas.as_ref().is_none_or(Replicas::is_one_missing) {
+        waiting.retain(|name| facts.nodes.named(name).is_some_and(has_taint));
+    }
+    let is_harmless = if facts.maintenances.valid().any(moves_pods) {
+        replicas.is_some_and(|replicas| !replicas.could_be_joined(&waiting))
+    } else {
+        leaves_enough_nodes(facts, &waiting)
+    };
+    if !is_harmless {
+        waiting.clear();
     }
     // A write during Cordoning could conflict with the cordon.
     let cordoning = facts.maintenances.valid().filter(|run| is_on && run.phase == Phase::Cordoning);
     let cordoning: BTreeSet<&str> = cordoning.map(|run| run.node_name.as_str()).collect();
-    // Without the DNS pods, any node may be one that must stay untainted for them.
-    let may_add = is_draining && !matches!(facts.dns_pods, Observation::Failed { .. });
     let mut plan = Plan { is_active: is_draining, ..Plan::default() };
     for node in facts.nodes.valid() {
         let name = node.metadata.name.as_str();
@@ -114,7 +143,7 @@ pub fn plan(facts: &Facts, settings: &Settings, now: Timestamp) -> Option<Plan> 
             plan.remove.extend(TaintChange::remove(node));
         } else if has_taint(node) {
             plan.is_active = true;
-        } else if may_add && waiting.contains(name) {
+        } else if waiting.contains(name) {
             plan.add.extend(TaintChange::add(node));
         }
     }
@@ -125,8 +154,7 @@ pub fn plan(facts: &Facts, settings: &Settings, now: Timestamp) -> Option<Plan> 
 /// neither an approval nor another window.
 fn waiting_nodes<'a>(facts: &'a Facts, settings: &'a Settings, now: Timestamp) -> BTreeSet<&'a str> {
     let fleet = Fleet::of(facts, settings);
-    // A replacement can be scheduled after its predecessor is gone, which ends the drain.
-    let pods_move = facts.maintenances.valid().any(|run| run.phase == Phase::Draining || run.phase == Phase::Acting);
+    let pods_move = facts.maintenances.valid().any(moves_pods);
     let is_stopped = Breaker::of(facts, settings, now).is_ok_and(|breaker| breaker.is_open());
     let pools = settings.pools_and_rest();
     let open: BTreeSet<Option<&str>> = pools
@@ -159,29 +187,11 @@ fn waiting_nodes<'a>(facts: &'a Facts, settings: &'a Settings, now: Timestamp) -
     waiting.map(|request| request.node_name.as_str()).collect()
 }
 
-/// The waiting nodes that stay untainted while a drain moves a DNS pod. The taint outweighs a preferred anti-affinity,
-/// so the pod would otherwise join another, and gate `coredns-spread` would then block every node.
-fn kept_for_dns<'a>(facts: &'a Facts, settings: &Settings, waiting: &BTreeSet<&str>) -> Vec<&'a str> {
-    let draining = facts.maintenances.valid().filter(|run| run.phase == Phase::Draining);
-    let draining: BTreeSet<&str> = draining.map(|run| run.node_name.as_str()).collect();
-    let pods = facts.dns_pods.valid().filter(|pod| !pod.is_finished() && !pod.is_controlled_by("DaemonSet"));
-    let (moving, staying): (Vec<&Pod>, Vec<&Pod>) =
-        pods.partition(|pod| pod.node_name.as_deref().is_none_or(|node| draining.contains(node)));
-    let Some(pod) = moving.first().filter(|_| !draining.is_empty()) else { return Vec::new() };
-    let hosts: BTreeSet<&str> =
-        staying.iter().filter(|pod| !pod.is_terminating()).filter_map(|pod| pod.node_name.as_deref()).collect();
-    let constraints = Constraints::of(pod, facts);
-    let nodes = facts.nodes.valid().filter(|node| draining.iter().all(|target| is_destination(node, target)));
-    let names = nodes.filter(|node| constraints.allow(node, Taints::All)).map(|node| node.metadata.name.as_str());
-    let (tainted, others): (Vec<&str>, Vec<&str>) = names.partition(|name| waiting.contains(name));
-    // If all have the taint, it favors none.
-    if others.is_empty() {
-        return Vec::new();
-    }
-    let is_free = |name: &&str| !hosts.contains(name);
-    let reachable = hosts.len() + others.into_iter().filter(is_free).count();
-    let lacking = usize::try_from(settings.coredns.min_nodes).unwrap_or(usize::MAX).saturating_sub(reachable);
-    tainted.into_iter().filter(is_free).take(lacking.min(moving.len())).collect()
+fn leaves_enough_nodes(facts: &Facts, tainted: &BTreeSet<&str>) -> bool {
+    let others = facts.nodes.valid().filter(|node| !tainted.contains(node.metadata.name.as_str()));
+    let takes_any_pod =
+        |node: &&Node| node.is_ready() && !node.is_cordoned() && node.taints.iter().all(Taint::is_reboot_pending);
+    others.filter(takes_any_pod).count() >= MIN_UNTAINTED_NODES
 }
 
 /// Whether another unattended run of the pool can start in a window that is open.

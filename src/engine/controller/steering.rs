@@ -117,7 +117,7 @@ impl<O: Observe, F: Fenced, R> TaintWriter<O, F, R> {
         let Steering { wake, is_polling, requested, served, polled } = &*self.steering;
         // A policy that denies new taints must not delay a removal.
         let (mut removing, mut adding) = (Failures::default(), Failures::default());
-        let mut next = None;
+        let (mut next, mut with_pods) = (None, false);
         loop {
             is_polling.store(next.is_some(), Ordering::SeqCst);
             match next {
@@ -126,18 +126,17 @@ impl<O: Observe, F: Fenced, R> TaintWriter<O, F, R> {
             }
             is_polling.store(true, Ordering::SeqCst);
             let request = requested.load(Ordering::SeqCst);
-            next = Box::pin(self.poll(&mut removing, &mut adding)).await;
+            next = Box::pin(self.poll(&mut removing, &mut adding, &mut with_pods)).await;
             served.store(request, Ordering::SeqCst);
             polled.notify_waiters();
         }
     }
 
     /// Returns the delay until the next poll, or `None` if nothing is left to do.
-    async fn poll(&self, removing: &mut Failures, adding: &mut Failures) -> Option<Duration> {
-        let wanted = Wanted { sources: steering::SOURCES.into(), target: None, all_paths: false };
+    async fn poll(&self, removing: &mut Failures, adding: &mut Failures, with_pods: &mut bool) -> Option<Duration> {
         let mut interval = POLL.0;
         for _ in 0..MAX_READS {
-            let facts = self.ports.observe.observe(&wanted).await;
+            let facts = self.read(with_pods).await;
             let nodes = u32::try_from(facts.nodes.valid().count()).unwrap_or(u32::MAX);
             interval = POLL.0.max(POLL.1.saturating_mul(nodes));
             let Some(plan) = steering::plan(&facts, &self.settings, self.clock.now()) else { break };
@@ -153,6 +152,18 @@ impl<O: Observe, F: Fenced, R> TaintWriter<O, F, R> {
             return is_left.then(|| removing.pause_left(self.clock.instant()).max(PAUSE.0));
         }
         Some(interval)
+    }
+
+    /// Reads what the plan needs. `with_pods` is whether the last plan needed the pods.
+    async fn read(&self, with_pods: &mut bool) -> Facts {
+        let wanted = |with_pods| Wanted { sources: steering::sources(with_pods), target: None, all_paths: false };
+        let facts = self.ports.observe.observe(&wanted(*with_pods)).await;
+        let has_pods = std::mem::replace(with_pods, steering::needs_pods(&facts, &self.settings));
+        if has_pods || !*with_pods {
+            return facts;
+        }
+        drop(facts);
+        self.ports.observe.observe(&wanted(true)).await
     }
 
     /// Sends the writes unless they are paused. Returns whether a node has changed since it was read.

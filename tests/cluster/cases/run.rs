@@ -32,6 +32,7 @@ pub fn cases() -> Vec<Case> {
     all.extend(super::run_stops::cases());
     all.extend(super::run_parallel::cases());
     all.extend(super::run_roll::cases());
+    all.extend(super::run_steering::cases());
     all.extend(super::run_dns::cases());
     all.extend(super::run_canary::cases());
     all

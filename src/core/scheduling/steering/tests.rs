@@ -1,12 +1,14 @@
 //! Tests of the taint's rule. `worker1` has a run, and `worker2` and `worker3` have requests.
 
+mod replicas;
+
 use serde_json::{Value, json};
 
 use super::*;
 use crate::api::SourceId::{ConfigMaps, Maintenances, Nodes};
 use crate::api::{Moment, names};
 use crate::facts::FailureKind;
-use crate::gates::testing::{NODES, World, ago, dns_pod, now};
+use crate::gates::testing::{NODES, World, ago, node, now};
 use crate::scheduling::fleet::testing::{run, settings};
 use crate::testing::failed;
 
@@ -21,19 +23,20 @@ fn request(node: &str) -> Value {
         "spec": {"nodeName": node, "trigger": "unattended", "scope": "reboot", "bootID": format!("boot-{node}")}})
 }
 
-fn place_dns(world: &mut World, nodes: [&str; 2]) {
-    world.set(SourceId::DnsPods, &nodes.map(|node| dns_pod(&format!("coredns-{node}"), node)));
-}
-
+/// Five more nodes have no request.
 fn world(phase: &str, seconds: i64) -> World {
     let mut world = World::healthy();
-    place_dns(&mut world, ["worker2", "worker3"]);
+    for number in 4..=8 {
+        let mut spare = node("worker1");
+        spare["metadata"] = json!({"name": format!("worker{number}")});
+        world.of(Nodes).push(spare);
+    }
     world.set(Maintenances, &[run("worker1", phase, seconds), request("worker2"), request("worker3")]);
     world
 }
 
 fn taint_all(world: &mut World) {
-    for node in world.of(Nodes) {
+    for node in &mut world.of(Nodes)[..NODES.len()] {
         node["spec"]["taints"] = json!([own_taint()]);
     }
 }
@@ -165,38 +168,19 @@ fn a_node_for_a_later_window_has_the_taint_only_while_pods_move() {
 }
 
 #[test]
-fn dns_pod_is_not_steered_to_the_node_of_another() {
-    // The nodes with DNS, whether worker3 waits too, and the minimum of nodes.
-    let rows = [
-        (["worker1", "worker3"], false, 2, ""),
-        (["worker1", "worker3"], false, 1, "2"),
-        (["worker1", "worker3"], true, 2, "23"),
-        (["worker1", "worker2"], false, 2, "2"),
-        (["worker2", "worker3"], false, 2, "2"),
-    ];
-    for (nodes, waits, min_nodes, expected) in rows {
-        let (mut world, mut settings) = (world("Draining", 5), settings(ON));
-        place_dns(&mut world, nodes);
-        world.of(Maintenances).truncate(2 + usize::from(waits));
-        settings.coredns.min_nodes = min_nodes;
-        assert_eq!(outcome(world, &settings), [expected; 2], "{nodes:?}, {waits}, {min_nodes}");
+fn between_drains_the_taint_leaves_five_nodes_for_new_pods() {
+    for (phase, nodes, expected) in [("Acting", 3, "23"), ("Settling", 6, ""), ("Settling", 7, "23")] {
+        let mut world = world(phase, 5);
+        world.of(Nodes).truncate(nodes);
+        assert_eq!(outcome(world, &settings(ON)), ["", expected], "{phase}, {nodes} nodes");
     }
 }
 
 #[test]
-fn terminating_dns_pod_does_not_occupy_its_node() {
+fn unreadable_pods_leave_no_taint() {
     let mut world = world("Draining", 5);
-    place_dns(&mut world, ["worker1", "worker2"]);
-    world.of(Maintenances).truncate(2);
-    world.named(SourceId::DnsPods, "coredns-worker2")["metadata"]["deletionTimestamp"] = json!(now().to_string());
-    assert_eq!(outcome(world, &settings(ON)), [""; 2]);
-}
-
-#[test]
-fn unreadable_dns_pods_add_no_taint_but_let_one_be_removed() {
-    let mut world = world("Draining", 5);
-    world.named(Nodes, "worker1")["spec"]["taints"] = json!([own_taint()]);
-    let facts = Facts { dns_pods: failed(FailureKind::Forbidden), ..world.case().facts };
+    world.named(Nodes, "worker2")["spec"]["taints"] = json!([own_taint()]);
+    let facts = Facts { workload_pods: failed(FailureKind::Forbidden), ..world.case().facts };
     let plan = plan(&facts, &settings(ON), now()).expect("a plan");
     assert_eq!((plan.add.len(), plan.remove.len(), plan.is_active), (0, 1, true));
 }

@@ -58,9 +58,9 @@ fn steering_moves_a_pod_once_also_if_the_leader_crashes_at_a_taint() {
         assert!(!needless_moves(&without).is_empty(), "this cluster does not need steering");
     }
     let writes = [true, false].map(|adds| taint_writes(&baseline, adds));
-    assert_eq!(writes.each_ref().map(Vec::len), [2, 2], "each node that waits is written twice");
+    assert_eq!(writes.each_ref().map(Vec::len), [3, 3], "a node is written twice for each drain before its own");
     // A sample takes the first write of each kind.
-    let points = writes.iter().flat_map(|writes| writes.iter().take(sample::or_full(1, 2)));
+    let points = writes.iter().flat_map(|writes| writes.iter().take(sample::or_full(1, 3)));
     let crashes: Vec<_> = points.flat_map(|k| super::crashes::modes(*k).map(|mode| (REPLICAS[0], *k, mode))).collect();
     sample::map_in_parallel(crashes.into_iter(), |crash| {
         let round = run_round(&Plan { script: vec![crash], ..plan.clone() });
