@@ -47,6 +47,16 @@ fn without_an_action_the_headline_says_so() {
 }
 
 #[test]
+fn names_data_that_would_stay_behind() {
+    let volume = "      volumeMounts: [{name: zones, mountPath: /zones}]\n    \
+                  volumes: [{name: zones, hostPath: {path: /srv/zones}}]\n    nodeName: worker2";
+    let (_folder, path) = edited_dump("pods.yaml", "    nodeName: worker2", volume);
+    let run = maint(&["plan", "worker2", "--from", &path]);
+    assert!(run.stdout.contains("coredns-697968c856-7kxqp can write to host path /srv/zones"), "{}", run.stdout);
+    assert_eq!(run.code, 0);
+}
+
+#[test]
 fn blocked_node() {
     assert_run!("plan_worker1", maint(&["plan", "worker1", "--from", DUMP]));
 }

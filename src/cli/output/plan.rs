@@ -127,8 +127,16 @@ pub struct GatesReport {
     pub warnings: usize,
     /// Findings that block or are unknown.
     pub stopping: Vec<FindingReport>,
+    /// The warnings about harm that outlasts the run.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub lasting_effects: Vec<String>,
     /// The command that shows all findings.
     pub command: String,
+}
+
+fn lasting_effects(findings: &[Finding]) -> Vec<String> {
+    let parts = findings.iter().filter(|finding| finding.status == Status::Warn).flat_map(|finding| &finding.parts);
+    parts.filter(|part| Finding::LASTING_EFFECTS.contains(&part.reason)).map(|part| part.message.clone()).collect()
 }
 
 impl PlanReport {
@@ -161,6 +169,7 @@ impl PlanReport {
             verdict: Verdict::of(&findings),
             fine: findings.iter().filter(|finding| !finding.blocks()).count() - warnings,
             warnings,
+            lasting_effects: lasting_effects(&findings),
             stopping: findings.into_iter().filter(Finding::blocks).map(FindingReport::from).collect(),
             command,
         };

@@ -232,6 +232,8 @@ macro_rules! reason_table {
         LonghornVolumeRobustnessUnknown: Cluster, Perhaps, "a running engine that reports the state of its replicas";
         /// A volume is attaching, detaching or being created.
         LonghornVolumeInTransition: Cluster, Perhaps, "the volume to finish attaching or detaching";
+        /// The file system of a volume has turned read-only.
+        LonghornVolumeReadOnly: Cluster, Perhaps, "a remount by Longhorn, or a restart of the volume's workload";
         /// A volume is being expanded.
         LonghornVolumeExpanding: Cluster, Yes, "the expansion to finish";
         /// A volume is being restored from a backup.
@@ -310,6 +312,10 @@ macro_rules! reason_table {
         ControllerBeingDeleted: Target, Perhaps, "the deletion to finish, or the pod to be annotated maint.dev/evict=true";
         /// A pod's replacement can be scheduled on a node that lacks the CSI driver of its volume.
         VolumeDriverMissing: Target, Perhaps, "the driver on those nodes, or a node selector that avoids them";
+        /// A pod can move to a node that lacks an image that it cannot pull.
+        ImageMissingElsewhere: Target, No, "the image on those nodes, or a node selector that avoids them";
+        /// A pod can move to another node without the data in its host path.
+        HostPathDataLeftBehind: Target, No, "a node selector for its node, or a volume that follows the pod";
         /// A pod shares a claim with another pod, although only one node or pod can use it.
         ClaimShared: Target, No, "a pod affinity between the pods, or a ReadWriteMany claim";
         /// A running pod violates the Pod Security level that its namespace enforces.

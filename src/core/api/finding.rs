@@ -135,12 +135,17 @@ pub struct Finding {
     /// The gate's own text, if it has one. Use [`Finding::explain`], which has the parts of every finding.
     #[serde(skip)]
     pub explanation: Option<Box<Explanation>>,
-    /// At moment `settle`: each problem, worst first, to compare it with the start of the run. It is not stored.
+    /// At moment `settle`: each problem, worst first, to compare it with the start of the run. At other moments,
+    /// only the warnings among [`Finding::LASTING_EFFECTS`]. It is not stored.
     #[serde(skip)]
     pub parts: Vec<FindingPart>,
 }
 
 impl Finding {
+    /// The reasons that warn, before a run, of harm that outlasts it.
+    pub const LASTING_EFFECTS: [Reason; 3] =
+        [Reason::HostPathDataLeftBehind, Reason::ImageMissingElsewhere, Reason::CoreDNSReplicasColocated];
+
     /// The command that explains the reason. `None` for a pass.
     pub fn hint(&self) -> Option<String> {
         (self.status >= Status::Warn).then(|| format!("maint explain {}", self.reason))

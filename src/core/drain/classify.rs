@@ -120,7 +120,7 @@ impl UnevictableReason {
                 "remove the rule or label, or reboot with `[action.pod]` instead of kured".to_owned()
             }
             Self::TwoBudgets(_) => "change the selectors so that only one budget covers it".to_owned(),
-            Self::DestroysData(obstacle) => obstacle.remedy().to_owned(),
+            Self::DestroysData(obstacle) => obstacle.remedy(),
             Self::Returns(cause, _) => cause.remedy().to_owned(),
             Self::Budget(_) => "see its budget".to_owned(),
             Self::PinnedStatefulSet(_) => {

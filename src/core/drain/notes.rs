@@ -90,6 +90,7 @@ fn downtime(view: &DrainView<'_>, entry: &PodEntry<'_>, has_room: bool) -> Optio
         return None;
     }
     match view.destination(entry) {
+        Destination::OtherNode if super::obstacle::lacks_image_elsewhere(view, entry) => None,
         Destination::OtherNode => {
             (has_room && view.workloads.replicas(entry.pod) == Some(1)).then_some(NoteKind::BrieflyDown)
         }

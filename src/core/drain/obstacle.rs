@@ -1,7 +1,9 @@
 //! Decides whether a pod can come back after an eviction or a reboot has stopped it.
 
+mod node_content;
 mod replacement;
 
+pub(super) use node_content::lacks_image_elsewhere;
 pub use replacement::ReplacementCheck;
 
 use super::rules::Treatment;
@@ -26,6 +28,22 @@ pub enum Obstacle {
         nodes: Vec<String>,
         /// No node that admits the pod can mount all its volumes.
         is_certain: bool,
+    },
+    /// Its replacement can be scheduled on nodes that neither have nor pull its image.
+    MissingImage {
+        /// The image.
+        image: String,
+        /// The nodes that admit the pod and do not list the image.
+        nodes: Vec<String>,
+        /// The node selector that keeps the pod on its node.
+        selector: String,
+    },
+    /// Its replacement can be scheduled on another node, without the data in its host paths.
+    HostData {
+        /// The paths.
+        paths: Vec<String>,
+        /// The node selector that keeps the pod on its node.
+        selector: String,
     },
     /// Another pod can take or keep a claim that only one node or pod can use.
     SharedClaim {
@@ -78,7 +96,9 @@ impl Obstacle {
         match self {
             Self::DeletedClaim(_) | Self::DeletedVolume(_) | Self::DeletedController(_) => true,
             Self::MissingDriver { is_certain, .. } => *is_certain,
-            Self::SharedClaim { .. } | Self::PodSecurity { .. } => false,
+            Self::MissingImage { .. } | Self::HostData { .. } | Self::SharedClaim { .. } | Self::PodSecurity { .. } => {
+                false
+            }
         }
     }
 
@@ -90,6 +110,12 @@ impl Obstacle {
             }
             Self::MissingDriver { driver, nodes, .. } => {
                 (format!("CSI driver {driver}"), format!("missing on {}", text::list(nodes, 3)), "registered")
+            }
+            Self::MissingImage { image, nodes, .. } => {
+                (format!("image {image}"), format!("missing on {}", text::list(nodes, 3)), "present")
+            }
+            Self::HostData { paths, .. } => {
+                ("writable hostPath".to_owned(), text::list(paths, 3), "none, or a node selector")
             }
             Self::SharedClaim { claim, other } => {
                 (format!("PersistentVolumeClaim {claim}"), format!("also used by {other}"), "not shared")
@@ -106,21 +132,30 @@ impl Obstacle {
             Self::DeletedVolume(_) => Reason::VolumeBeingDeleted,
             Self::DeletedController(_) => Reason::ControllerBeingDeleted,
             Self::MissingDriver { .. } => Reason::VolumeDriverMissing,
+            Self::MissingImage { .. } => Reason::ImageMissingElsewhere,
+            Self::HostData { .. } => Reason::HostPathDataLeftBehind,
             Self::SharedClaim { .. } => Reason::ClaimShared,
             Self::PodSecurity { .. } => Reason::PodSecurityViolated,
         }
     }
 
     /// Returns the remedy.
-    pub const fn remedy(&self) -> &'static str {
-        match self {
+    pub fn remedy(&self) -> String {
+        let remedy = match self {
+            Self::MissingImage { selector, .. } => {
+                return format!("load the image there, or give the pod the nodeSelector {selector}");
+            }
+            Self::HostData { selector, .. } => {
+                return format!("unless all nodes share that storage, give the pod the nodeSelector {selector}");
+            }
             Self::DeletedClaim(_) => "copy the data or set the volume's reclaim policy to Retain, then delete the pod",
             Self::DeletedVolume(_) => "move the data to a new claim, or recreate the volume with reclaim policy Retain",
             Self::DeletedController(_) => "finish the deletion, and recreate the workload if you need it",
             Self::MissingDriver { .. } => "run the driver there, or keep the pod away with a node selector",
             Self::SharedClaim { .. } => "keep the pods together with a pod affinity, or use a ReadWriteMany claim",
             Self::PodSecurity { .. } => "change the pod's template, or the level of its namespace",
-        }
+        };
+        remedy.to_owned()
     }
 }
 
@@ -137,6 +172,14 @@ impl std::fmt::Display for Obstacle {
                     f,
                     "needs CSI driver {driver}, which is missing on {nodes}, where it {verb} be scheduled"
                 );
+            }
+            Self::MissingImage { image, nodes, .. } => {
+                let nodes = text::list(nodes, 3);
+                return write!(f, "cannot pull image {image}, which is missing on {nodes}, where it can be scheduled");
+            }
+            Self::HostData { paths, .. } => {
+                let paths = text::list(paths, 3);
+                return write!(f, "can write to host path {paths}, whose data stays behind when the pod moves");
             }
             Self::SharedClaim { claim, other } => {
                 return write!(

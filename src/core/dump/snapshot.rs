@@ -18,7 +18,8 @@ use crate::config::Settings;
 use crate::config::custom::CustomGate;
 use crate::facts::custom::CustomResult;
 use crate::facts::{
-    Alert, ConfigMap, DaemonSet, Facts, Item, Listed, Observation, PersistentVolume, SOURCES, Source, SourceSpec,
+    Alert, ConfigMap, DaemonSet, Facts, Item, Listed, Node, Observation, PersistentVolume, Pod, SOURCES, Source,
+    SourceSpec,
 };
 use crate::gates::follow_up;
 use crate::matrix::{ApiServer, Matrix};
@@ -181,7 +182,8 @@ impl Snapshot {
     }
 
     /// The items of the `List` as JSON: this description, then the objects. Fails if an object is not valid JSON.
-    pub fn items(&self, lists: Vec<SavedList>) -> Result<Vec<String>, serde_json::Error> {
+    pub fn items(&self, mut lists: Vec<SavedList>) -> Result<Vec<String>, serde_json::Error> {
+        reduce_node_images(&mut lists)?;
         let of_kind = |kind: &SourceSpec| {
             let lists = lists.iter().filter(|(list, _)| list.spec.is_same_kind(kind));
             let objects = lists.flat_map(|(_, objects)| objects.known().into_iter().flatten());
@@ -204,6 +206,25 @@ impl Snapshot {
         });
         Ok(finished.chain(others.flatten()).collect())
     }
+}
+
+fn reduce_node_images(lists: &mut [SavedList]) -> Result<(), serde_json::Error> {
+    let mut expected = BTreeSet::new();
+    let pods = lists.iter().filter(|(list, _)| list.spec.is_same_kind(&Pod::SPEC));
+    for json in pods.filter_map(|(_, objects)| objects.known()).flatten() {
+        if let Item::Valid(pod) = Pod::item(&serde_json::from_str(json)?) {
+            expected.extend(pod.node_content.images.iter().cloned());
+        }
+    }
+    for (_, objects) in lists.iter_mut().filter(|(list, _)| list.spec.is_same_kind(&Node::SPEC)) {
+        let Observation::Known { value: nodes, .. } = objects else { continue };
+        for json in nodes {
+            let mut node = serde_json::from_str(json)?;
+            redact::node_images(&mut node, &expected);
+            *json = node.to_string();
+        }
+    }
+    Ok(())
 }
 
 fn query_hash(gate: &CustomGate) -> String {

@@ -1,6 +1,6 @@
 //! Image names, and the images that a node reports.
 
-use super::Fields;
+use super::{Fields, SharedString};
 
 /// The kubelet lists at most this many images, the largest first (the default of `nodeStatusMaxImages`).
 const MAX_LISTED: usize = 50;
@@ -31,15 +31,32 @@ impl<'a> ImageName<'a> {
         host.and_then(|host| host.rsplit_once('.')).is_some_and(|(_, domain)| domain == "invalid")
     }
 
+    /// Whether a container runtime finds this image under a name that its node lists. containerd completes a short name
+    /// with `docker.io/library`, and CRI-O also with `localhost`.
+    pub fn is_listed_as(&self, listed: &str) -> bool {
+        let listed = ImageName::of(listed);
+        let is_version = match self.digest {
+            Some(_) => listed.digest == self.digest,
+            None => listed.tag == self.tag.or(Some("latest")),
+        };
+        let is_built_here = listed.repository.strip_prefix("localhost/") == Some(self.repository);
+        is_version && (is_built_here || listed.short_repository() == self.short_repository())
+    }
+
+    fn short_repository(&self) -> &'a str {
+        let prefixes = ["index.docker.io/", "docker.io/", "library/"];
+        prefixes.into_iter().fold(self.repository, |name, prefix| name.strip_prefix(prefix).unwrap_or(name))
+    }
+
     /// Whether the API server gives a container of this image the pull policy `Always`, unless it has another.
     pub fn is_latest(&self) -> bool {
         self.tag.map_or(self.digest.is_none(), |tag| tag == "latest")
     }
 }
 
-/// The names in a node's `status.images` that are [local](ImageName::is_local).
+/// The names in a node's `status.images`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LocalImages(Box<[String]>);
+pub struct LocalImages(Box<[SharedString]>);
 
 impl LocalImages {
     /// `None` if the list is missing, invalid or so long that the kubelet may have cut it.
@@ -47,19 +64,14 @@ impl LocalImages {
         let images = status.objects("images").ok().filter(|images| (1..MAX_LISTED).contains(&images.len()))?;
         let mut local = Vec::new();
         for image in images {
-            local.extend(image.strings("names").ok()?.into_iter().filter(|name| ImageName::of(name).is_local()));
+            local.extend(image.strings("names").ok()?.into_iter().map(SharedString::from));
         }
         Some(Self(local.into()))
     }
 
-    /// Whether a local image is not listed. This is no proof: the list lags, and the kubelet's limit can be lower.
+    /// Whether an image is not listed. This is no proof: the list lags, and the kubelet's limit can be lower.
     pub fn omits(&self, image: &ImageName<'_>) -> bool {
-        let is_same = |listed: ImageName<'_>| {
-            let is_version =
-                if image.digest.is_some() { listed.digest == image.digest } else { listed.tag == image.tag };
-            listed.repository == image.repository && is_version
-        };
-        image.is_local() && !self.0.iter().any(|name| is_same(ImageName::of(name)))
+        !self.0.iter().any(|name| image.is_listed_as(name))
     }
 }
 
@@ -94,7 +106,11 @@ mod tests {
             (own.clone(), "maint.invalid/maint:b@sha256:0", Some(false)),
             (own.clone(), "maint.invalid/maint:b", Some(true)),
             (own.clone(), "maint.invalid/other:a", Some(true)),
-            (own, "registry.example/maint:a", Some(false)),
+            (own, "registry.example/maint:a", Some(true)),
+            (others(1), "a:1", Some(false)),
+            (others(1), "docker.io/a:1", Some(false)),
+            (others(1), "a", Some(true)),
+            (json!([{"names": ["localhost/a:latest"]}]), "a", Some(false)),
             (others(49), "maint.invalid/maint:a", Some(true)),
             (others(50), "maint.invalid/maint:a", None),
             (Value::Null, "maint.invalid/maint:a", None),

@@ -358,6 +358,8 @@ pub struct Engine {
     pub purging: Vec<String>,
     /// `status.backupStatus`: names of the backups that are neither complete nor failed.
     pub backing_up: Vec<String>,
+    /// The condition `FilesystemReadOnly`, while it is True.
+    pub read_only: Option<Box<Condition>>,
 }
 
 impl Engine {
@@ -411,6 +413,7 @@ impl Source for Engine {
                 backing_up.push(name.to_owned());
             }
         }
+        let is_read_only = |found: &Condition| found.kind == "FilesystemReadOnly" && found.status == TriState::True;
         let (modes, mut addresses) = (status.string_map("replicaModeMap")?, addresses(&status)?);
         addresses.retain(|replica, _| !rebuilds.is_empty() || !modes.contains_key(replica));
         Ok(Self {
@@ -425,6 +428,7 @@ impl Source for Engine {
             restoring,
             purging,
             backing_up,
+            read_only: Condition::list(&status)?.into_iter().find(is_read_only).map(Box::new),
         })
     }
 }

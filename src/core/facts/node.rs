@@ -46,7 +46,7 @@ pub struct Node {
     pub devices: Devices,
     /// The manager that owns `spec.unschedulable` (`metadata.managedFields`), if the document shows it.
     pub unschedulable_manager: Option<String>,
-    /// The images in `status.images` that cannot be pulled. `None` if the list may be incomplete.
+    /// `status.images`. `None` if the list may be incomplete.
     pub local_images: Option<LocalImages>,
 }
 

@@ -19,6 +19,10 @@ pub struct PersistentVolume {
     pub csi_driver: Option<String>,
     /// `spec.csi.volumeHandle` if the driver is Longhorn's.
     pub longhorn_volume: Option<String>,
+    /// Whether it is a Longhorn volume with the mount option `ro`.
+    pub is_mounted_read_only: bool,
+    /// `spec.hostPath.path`, if that can hold an application's data.
+    pub data_path: Option<String>,
     /// The servers of a network volume.
     pub servers: Vec<VolumeServer>,
     /// Whether `spec.accessModes` lets only one node mount it at a time.
@@ -81,6 +85,8 @@ impl Source for PersistentVolume {
         let csi_driver =
             spec.optional_object("csi")?.map_or(Ok(None), |csi| csi.optional_str("driver"))?.map(str::to_owned);
         let longhorn = spec.optional_object("csi")?.filter(|_| csi_driver.as_deref() == Some(Self::LONGHORN_DRIVER));
+        // The options of other drivers can hold a password, which a snapshot must not save.
+        let is_mounted_read_only = longhorn.is_some() && spec.strings("mountOptions")?.iter().any(|name| name == "ro");
         let longhorn_volume = longhorn.map_or(Ok(None), |csi| csi.optional_str("volumeHandle"))?.map(str::to_owned);
         let servers = VolumeServer::list(&spec)?;
         let modes = spec.strings("accessModes")?;
@@ -98,6 +104,8 @@ impl Source for PersistentVolume {
             nodes,
             csi_driver,
             longhorn_volume,
+            is_mounted_read_only,
+            data_path: super::pod::data_path(&spec, None)?,
             servers,
             exclusive,
             is_for_many_nodes,

@@ -2,6 +2,7 @@
 
 mod constraints;
 mod diagnosis;
+mod node_content;
 mod placement;
 mod security;
 mod spreading;
@@ -14,6 +15,8 @@ use crate::api::{Lenient, SourceId, names};
 
 pub use constraints::{Constraints, Taints};
 pub use diagnosis::{Cause, Diagnosis, Exit};
+pub use node_content::NodeContent;
+pub(super) use node_content::data_path;
 pub use placement::{EmptyDir, Placement};
 pub use security::{SecurityLevel, SecurityPolicy, Violations};
 pub use spreading::Spreading;
@@ -92,6 +95,8 @@ pub struct Pod {
     pub devices: Box<[String]>,
     /// Whether `spec.restartPolicy` is `Always`, as for a long-running service.
     pub restarts_always: bool,
+    /// The images and data that it expects on its node.
+    pub node_content: Shared<NodeContent>,
     /// Why the pod is not running, or why it failed before.
     pub diagnosis: Option<Box<Diagnosis>>,
 }
@@ -327,6 +332,7 @@ impl Source for Pod {
             requests: Resources::requested_by(&spec).ok(),
             devices: super::devices::requested_by(&spec).unwrap_or_default(),
             restarts_always: spec.optional_str("restartPolicy")? == Some("Always"),
+            node_content: NodeContent::of(&spec)?,
             diagnosis: Diagnosis::of(&status)?,
             metadata: own,
         })

@@ -1,5 +1,7 @@
 //! Gate `coredns-spread`: DNS endpoints run on two different Ready nodes, and at least one of those nodes stays up.
 //!
+//! At the start, it warns if the drain can leave the pods on too few nodes, which would block every later run.
+//!
 //! Source of truth: the same as for `coredns-replicas`, plus the active Maintenances. A node under maintenance does not
 //! count as staying up.
 //!
@@ -12,6 +14,7 @@ use super::support::flight;
 use super::support::parallel::OtherRuns;
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, Remediation, SelfResolving, SourceId, Strategy};
+use crate::facts::Pod;
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::CorednsSpread,
@@ -49,6 +52,9 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
         if let Some(away) = away {
             check_remaining_endpoint(&mut draft, input, &dns, &away);
+        }
+        if input.moment == Moment::Start && input.strategy == Strategy::Drain && !draft.is_blocking() {
+            check_room_to_stay_apart(&mut draft, input, &dns);
         }
         pass = format!("ready DNS endpoints on {}: {}", ready_nodes(nodes.len()), dns.describe());
     }
@@ -91,6 +97,36 @@ fn check_distinct_nodes<'a>(draft: &mut Draft<'_>, input: &'a GateInput<'a>, dns
             let needs = "a second node, or `min_nodes = 1` under [coredns]".to_owned();
             draft.set_remediation(Remediation { needs, heals: SelfResolving::No, wait_ends: None });
         }
+    }
+}
+
+/// Warns if the target's pod must join another, unless its spec makes it wait for the target instead.
+fn check_room_to_stay_apart(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>) {
+    let (target, wanted) = (input.target, usize::try_from(input.settings.coredns.min_nodes).unwrap_or(usize::MAX));
+    let can_join = |pod: &&Pod| {
+        let waits =
+            pod.spreading.terms.iter().any(|term| term.is_strict && term.selector.matches(&pod.metadata.labels));
+        pod.node_name.as_deref() == Some(target) && pod.would_move() && !waits
+    };
+    let moving: Vec<&Pod> = input.facts.dns_pods.valid().filter(can_join).collect();
+    if moving.is_empty() || dns.serving_nodes().all(|node| node != target) {
+        return;
+    }
+    let hosts = placement::hosts(input, dns, &moving).into_iter().filter(|node| node.is_ready());
+    let mut nodes: BTreeSet<&str> = hosts.map(|node| node.metadata.name.as_str()).collect();
+    if nodes.is_empty() {
+        return;
+    }
+    nodes.extend(dns.serving_nodes().filter(|node| *node != target));
+    if nodes.len() < wanted {
+        let message = format!(
+            "the drain can leave DNS on {} (minimum {wanted}), which then blocks every node; give its pods a \
+             topology spread constraint with DoNotSchedule",
+            ready_nodes(nodes.len())
+        );
+        let evidence =
+            Evidence::new(&dns.backend, "other eligible nodes", nodes.len().to_string(), format!(">= {wanted}"));
+        draft.warn(Reason::CoreDNSReplicasColocated, message, evidence);
     }
 }
 

@@ -55,6 +55,9 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         SourceId::PersistentVolumeClaims if pods().any(|pod| pod.placement.lasting_claims().next().is_some()) => {
             everything()
         }
+        SourceId::PersistentVolumes if facts.longhorn_engines.valid().any(|engine| engine.read_only.is_some()) => {
+            everything()
+        }
         SourceId::PersistentVolumes if may_strand_clients(facts, settings) => everything(),
         SourceId::VolumeServices if has_network_volumes(facts) => everything(),
         SourceId::VolumeEndpoints if has_network_volumes(facts) => {

@@ -12,6 +12,8 @@
 //! - settle: all checks apply except the location of the last replica. A problem that already existed at the start only
 //!   warns.
 //!
+//! At start and settle, a read-only file system warns, unless its PersistentVolume asks for that.
+//!
 //! A volume that lacks only the replicas of another run's node, or follows a pod that such a run evicted, is left to
 //! that run.
 //!
@@ -67,13 +69,18 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::TargetPods,
         SourceId::CnpgClusters,
         SourceId::StatefulSets,
+        SourceId::PersistentVolumes,
     ],
     reasons: REASONS,
     default_policy: Policy::Require,
     doc: "no Longhorn volume is degraded, rebuilding or in transition; no last replica is on the node",
     check,
     options: Options {
-        unused_at: |moment| if moment == Moment::Settle { local::READS } else { &[] },
+        unused_at: |moment| match moment {
+            Moment::Settle => local::READS,
+            Moment::Handover => &[SourceId::PersistentVolumes],
+            _ => &[],
+        },
         batch: Batch::Custom(check_each),
         ..Options::DEFAULT
     },
@@ -90,6 +97,7 @@ const REASONS: &[Reason] = &[
     Reason::LonghornVolumeMigrating,
     Reason::LonghornVolumeRestoring,
     Reason::LonghornVolumeExpanding,
+    Reason::LonghornVolumeReadOnly,
     Reason::LonghornDetachedReplicaOnTarget,
     Reason::LonghornDetachedIncomplete,
     Reason::LonghornDataEngineV2OnTarget,

@@ -254,6 +254,9 @@ fn gates(text: &mut String, report: &PlanReport, style: Style) {
             report.head.at.filter(|_| TIME_DEPENDENT_GATES.contains(&finding.id)).unwrap_or(report.head.now);
         push_finding(text, finding, style, evaluated);
     }
+    for effect in &gates.lasting_effects {
+        push(text, &format!("  {} {}", style.mark(Status::Warn), sanitize(effect)));
+    }
 }
 
 fn steps(report: &PlanReport) -> Vec<Vec<String>> {

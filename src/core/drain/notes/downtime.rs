@@ -8,6 +8,7 @@ use crate::drain::capacity::{FreeCapacity, with_requests};
 use crate::drain::classify::Disposition;
 use crate::drain::eviction::EvictionQueue;
 use crate::drain::guard::is_replaceable;
+use crate::drain::obstacle::lacks_image_elsewhere;
 use crate::drain::pinning::Destination;
 use crate::drain::view::{DrainView, PodEntry};
 use crate::facts::{Facts, Listed, Pod};
@@ -19,7 +20,7 @@ crate::api::names! {
         Replaced = "replaced",
         /// The node returns.
         NodeReturns = "node-returns",
-        /// A user intervenes, because no controller recreates the pod or no node admits it.
+        /// A user intervenes, because no controller recreates the pod or it can start on no node.
         Repaired = "repaired",
         /// It is unknown whether the workload has a Ready pod on another node.
         Unknown = "unknown",
@@ -161,6 +162,7 @@ fn down_until(
             || entry.budgets.iter().any(|budget| budget.desired_healthy > 0));
     match view.destination(entry) {
         Destination::OtherNode if waits_for_replica || entry.surge.is_planned() => None,
+        Destination::OtherNode if has_room && lacks_image_elsewhere(view, entry) => Some(DownUntil::Repaired),
         Destination::OtherNode if has_room => Some(DownUntil::Replaced),
         Destination::OtherNode | Destination::SameNode => Some(DownUntil::NodeReturns),
         Destination::NoNode => Some(DownUntil::Repaired),

@@ -105,6 +105,20 @@ fn a_workload_is_down_if_it_loses_its_last_ready_pod() {
 }
 
 #[test]
+fn a_pod_whose_image_no_other_node_has_is_not_just_briefly_down() {
+    let node = |name: &str, image: &str| {
+        json!({"metadata": {"name": name}, "spec": {},
+            "status": {"nodeInfo": {"bootID": "b"}, "images": [{"names": [image]}]}})
+    };
+    for (image, until, notes) in [("own:1", "replaced", 1), ("other:1", "repaired", 0)] {
+        let spec = json!({"containers": [{"image": "own:1", "imagePullPolicy": "Never"}]});
+        let facts = Facts { nodes: known(&[node("n1", "own:1"), node("n2", image)]), ..facts(&[("meter", spec)]) };
+        let found = with_view(&facts, &settings(""), now(), |view| expected_downtime(view, true, true));
+        assert_eq!((found[0].until.as_str(), remarks(&facts).len()), (until, notes), "{image}");
+    }
+}
+
+#[test]
 fn a_webhook_whose_backends_are_all_on_the_node_is_noted() {
     for (nodes, is_noted) in [(["n1", "n1"], true), (["n1", "n2"], false)] {
         let endpoints = nodes.map(|node| json!({"addresses": ["10.42.0.1"], "nodeName": node}));

@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
-use super::Obstacle;
+use super::{Obstacle, node_content};
 use crate::config::Then;
 use crate::drain::{Disposition, DrainView, PodEntry, ReturnCause};
 use crate::facts::{Constraints, Node, Pod, Taints};
@@ -31,6 +31,8 @@ impl<'v, 'a> ReplacementCheck<'v, 'a> {
         }
         let view = self.view;
         let found = [
+            node_content::host_data(view, entry),
+            node_content::missing_image(view, entry),
             missing_driver(view, entry, &self.lacking_drivers),
             pod_security(view, entry.pod, false),
             shared_claim(view, entry, &self.elsewhere),
@@ -51,7 +53,7 @@ fn is_replaced(entry: &PodEntry<'_>) -> bool {
 }
 
 /// Those of `nodes`, other than its own, on which the scheduler may place the pod's replacement now.
-fn destinations<'a>(
+pub(super) fn destinations<'a>(
     view: &DrainView<'a>,
     entry: &PodEntry<'a>,
     nodes: impl Iterator<Item = &'a Node>,

@@ -31,8 +31,8 @@ const API_HOST: &str = "KUBERNETES_SERVICE_HOST";
 /// The parts of arguments and variables by which the `replacements` gate recognizes a CSI plugin.
 const CSI_MARKS: [&str; 2] = ["kubelet-registration-path", "/plugins_registry"];
 
-/// Reduces an object from a list of the API. DaemonSets and ConfigMaps depend on other objects and on the settings, so
-/// [`super::Snapshot::items`] finishes them.
+/// Reduces an object from a list of the API. Nodes, DaemonSets and ConfigMaps depend on other objects and on the
+/// settings, so [`super::Snapshot::items`] finishes them.
 pub fn reduced(spec: &SourceSpec, object: &Value) -> Value {
     let mut saved = Some(fields_read(spec, object)).filter(Value::is_object).unwrap_or_else(|| json!({}));
     saved["apiVersion"] = json!(spec.api_version());
@@ -45,12 +45,6 @@ pub fn reduced(spec: &SourceSpec, object: &Value) -> Value {
                 remove(status.pointer_mut("/state/terminated"), "message");
                 remove(status.pointer_mut("/lastState/terminated"), "message");
             }
-        }
-    }
-    // The names of a node's other images tell what it runs.
-    for image in entries(saved.pointer_mut("/status/images")) {
-        if let Some(listed) = image.get_mut("names").and_then(Value::as_array_mut) {
-            listed.retain(|name| name.as_str().is_none_or(|name| ImageName::of(name).is_local()));
         }
     }
     // The other subjects of a binding are the names of users.
@@ -66,6 +60,18 @@ pub fn reduced(spec: &SourceSpec, object: &Value) -> Value {
         urls(&mut saved);
     }
     saved
+}
+
+/// Keeps the names of a node's images that cannot be pulled, or that a pod expects there. The others tell what it ran.
+pub(super) fn node_images(node: &mut Value, expected: &BTreeSet<String>) {
+    let is_needed = |name: &str| {
+        ImageName::of(name).is_local() || expected.iter().any(|image| ImageName::of(image).is_listed_as(name))
+    };
+    for image in entries(node.pointer_mut("/status/images")) {
+        if let Some(listed) = image.get_mut("names").and_then(Value::as_array_mut) {
+            listed.retain(|name| name.as_str().is_none_or(is_needed));
+        }
+    }
 }
 
 /// Keeps kured's locks and flags, and what identifies network agents and the CSI plugins of these volumes.

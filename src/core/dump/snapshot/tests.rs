@@ -1,7 +1,6 @@
 //! Tests what a snapshot keeps. `tests/it/fixtures/snapshot.rs` compares the findings of all fixtures.
 
 use super::*;
-use crate::facts::Pod;
 
 const SECRET: &str = "hunter2";
 
@@ -131,4 +130,16 @@ fn pod_security_is_not_checked_in_an_older_snapshot() {
         serde_json::from_value::<Snapshot>(description).expect("a description").restore(&mut facts);
         assert_eq!(facts.namespaces.named("shop").expect("the namespace").enforces.is_some(), is_checked);
     }
+}
+
+#[test]
+fn a_node_keeps_only_the_names_of_images_that_are_not_pulled() {
+    let names = ["docker.io/library/own:1", "maint.invalid/maint:1", "docker.io/library/other:1"];
+    let items = saved(&[
+        json!({"kind": "Node", "metadata": {"name": "n1"}, "spec": {},
+            "status": {"nodeInfo": {"bootID": "b"}, "images": [{"names": names}]}}),
+        json!({"kind": "Pod", "metadata": metadata("a"), "status": {},
+            "spec": {"containers": [{"name": "a", "image": "own:1", "imagePullPolicy": "Never"}]}}),
+    ]);
+    assert_eq!(items[0]["status"]["images"], json!([{"names": names[..2]}]));
 }

@@ -85,3 +85,19 @@ fn dns_on_one_node() -> Table {
 pub(in crate::gates) fn tables() -> Vec<Table> {
     vec![Table::new(World::healthy, ROWS).exact(), dns_on_one_node()]
 }
+
+#[test]
+fn warns_if_the_drain_must_join_the_pods() {
+    for (nodes, when, expected) in
+        [(3, "ScheduleAnyway", Pass), (2, "ScheduleAnyway", Warn), (2, "DoNotSchedule", Pass)]
+    {
+        let mut world = World::healthy();
+        on(&mut world, ["worker1", "worker2"]);
+        world.of(Nodes).truncate(nodes);
+        let moving = world.named(DnsPods, "coredns-b");
+        moving["metadata"]["ownerReferences"] = json!([{"kind": "ReplicaSet", "name": "coredns", "controller": true}]);
+        moving["spec"]["topologySpreadConstraints"] = json!([{"maxSkew": 1, "whenUnsatisfiable": when,
+            "topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"k8s-app": "kube-dns"}}}]);
+        assert_eq!(world.case().evaluate(&super::GATE).status, expected, "{nodes} nodes, {when}");
+    }
+}

@@ -2,6 +2,7 @@
 //! volumes.
 
 mod local;
+mod read_only;
 mod rows;
 
 use super::GATE;
@@ -259,5 +260,5 @@ const SOURCES: &[Row] = &[
 ];
 
 pub(in crate::gates) fn tables() -> Vec<Table> {
-    vec![Table::new(world, &rows::all()).exact(), Table::new(world, SOURCES), local::table()]
+    vec![Table::new(world, &rows::all()).exact(), Table::new(world, SOURCES), local::table(), read_only::table()]
 }

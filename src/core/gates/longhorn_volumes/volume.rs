@@ -4,7 +4,7 @@ use super::view::{Problem, ReplicaState, VolumeState, format_locations};
 use super::{attached, detached, transition};
 use crate::api::{Lenient, Moment, Reason, Status};
 use crate::facts::TriState;
-use crate::facts::longhorn::{AttachState, Volume};
+use crate::facts::longhorn::{AttachState, ProcessState, Volume};
 use crate::gates::support::storage::NodeIndex;
 
 /// Appends the volume's problems to `problems`.
@@ -32,6 +32,9 @@ pub(super) fn evaluate(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) 
         }
         Lenient::Known(_) => problems.push(transition::problem(view)),
         Lenient::Unknown(other) => problems.push(unrecognized_value(view, "status.state", other)),
+    }
+    if view.moment() != Moment::Handover {
+        problems.extend(read_only(view));
     }
     if view.moment() == Moment::Start {
         problems.extend(data_engine_v2(view));
@@ -79,6 +82,22 @@ fn operations_in_progress(view: &VolumeState<'_, '_>) -> Vec<Problem> {
         }
     }
     found
+}
+
+/// Longhorn tries a remount under the same conditions (`requestRemountIfFileSystemReadOnly`). A drain does not make it
+/// worse, so this only warns.
+fn read_only(view: &VolumeState<'_, '_>) -> Option<Problem> {
+    let volume = view.volume;
+    let mut running = view.engines()?.0.iter().filter(|engine| engine.current_state == ProcessState::Running);
+    let condition = running.find_map(|engine| engine.read_only.as_deref())?;
+    let mut intended = view.cluster.input.facts.persistent_volumes.valid().filter(|found| found.is_mounted_read_only);
+    if volume.state != AttachState::Attached || intended.any(|found| found.name == volume.persistent_volume.as_str()) {
+        return None;
+    }
+    let what = format!("has a read-only file system on {}, so its pods cannot write", volume.current_node);
+    let evidence = view.evidence("engine condition FilesystemReadOnly", "True", "False");
+    let problem = view.problem(Status::Warn, Reason::LonghornVolumeReadOnly, &what, vec![evidence]);
+    Some(Problem { since: condition.last_transition, ..problem })
 }
 
 /// Data engine v2 does not restart its engine in place and has reboot bugs as late as 1.12 (longhorn#10970).

@@ -239,7 +239,11 @@ impl<'a> Draft<'a> {
             since: problem.since,
             outlook: outlook_of(problem),
         };
-        let parts = self.problems.iter().filter(|_| self.input.moment == Moment::Settle).map(part_of).collect();
+        let is_part = |problem: &&Problem| {
+            self.input.moment == Moment::Settle
+                || (problem.status == Status::Warn && Finding::LASTING_EFFECTS.contains(&problem.reason))
+        };
+        let parts = self.problems.iter().filter(is_part).map(part_of).collect();
         let mut evidence: Vec<Evidence> = self.problems.into_iter().flat_map(|problem| problem.evidence).collect();
         let evidence_left_out = evidence.len().saturating_sub(Finding::MAX_EVIDENCE);
         evidence.truncate(Finding::MAX_EVIDENCE);

@@ -1,5 +1,7 @@
 //! Tests for pods that cannot come back.
 
+mod node_content;
+
 use crate::api::Action;
 use crate::gates::follow_up::selections;
 use crate::gates::testing::prelude::*;
@@ -115,6 +117,8 @@ pub(in crate::gates) fn table() -> Table {
         ("a controller deleted during it", |w| delete(w, ReplicaSets), before_reboot, NotApplicable, Passed, ""),
         ("an earlier dump of it", same, dump_before_reboot, Warn, NotAsked, "the input contains none"),
         ("a node without the driver", without_driver, start, Warn, VolumeDriverMissing, driver),
+        ("an image on one node", node_content::own_image, start, Warn, ImageMissingElsewhere, "missing on worker3"),
+        ("a host path", node_content::host_data, start, Warn, HostPathDataLeftBehind, "kubernetes.io/hostname=worker2"),
         ("a shared claim", shared, start, Warn, ClaimShared, "shop/web-a shares claim shop/data with pod shop/web-b"),
         ("a tightened level", tightened, start, Warn, PodSecurityViolated, "level baseline (hostNetwork)"),
     ];

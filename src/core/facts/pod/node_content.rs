@@ -1,0 +1,93 @@
+//! The images and data that a pod expects on its node. The scheduler considers neither.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use crate::facts::{Fields, ImageName, Malformed, Shared};
+
+/// Paths that every node has for itself, or whose content need not last. Applications also keep data below `/etc`,
+/// `/usr` and `/var/lib`, so those are not listed as a whole.
+#[rustfmt::skip]
+const SYSTEM_PATHS: &[&str] = &[
+    "/bin", "/boot", "/dev", "/lib", "/lib64", "/nix", "/proc", "/run", "/sbin", "/sys", "/tmp",
+    "/etc/ca-certificates", "/etc/cni", "/etc/group", "/etc/hostname", "/etc/hosts", "/etc/iscsi", "/etc/kubernetes",
+    "/etc/localtime", "/etc/machine-id", "/etc/os-release", "/etc/passwd", "/etc/pki", "/etc/rancher",
+    "/etc/resolv.conf", "/etc/ssl", "/etc/systemd", "/etc/timezone", "/etc/udev",
+    "/opt/cni", "/opt/vc",
+    "/usr/bin", "/usr/lib", "/usr/lib64", "/usr/libexec", "/usr/local/bin", "/usr/local/share/ca-certificates",
+    "/usr/sbin", "/usr/share/ca-certificates", "/usr/share/zoneinfo", "/usr/src",
+    "/var/cache", "/var/lock", "/var/log", "/var/run", "/var/tmp",
+    "/var/lib/calico", "/var/lib/cni", "/var/lib/containerd", "/var/lib/containers", "/var/lib/dbus",
+    "/var/lib/docker/containers", "/var/lib/longhorn", "/var/lib/rancher/k3s/agent", "/var/lib/rancher/rke2",
+    "/var/lib/rook",
+];
+
+/// What a pod expects on its node.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
+pub struct NodeContent {
+    /// The images that the kubelet may not pull, or that no registry has.
+    pub images: BTreeSet<String>,
+    /// The host paths in which a container can write data.
+    pub data_paths: BTreeSet<String>,
+    /// The claims that no container can write to.
+    pub unwritten_claims: BTreeSet<String>,
+}
+
+impl NodeContent {
+    /// Reads a pod's `spec`.
+    pub(super) fn of(spec: &Fields<'_>) -> Result<Shared<Self>, Malformed> {
+        let mut content = Self::default();
+        // The volume and the `subPath` of each writable mount.
+        let mut written = Vec::new();
+        for container in spec.objects("initContainers")?.iter().chain(&spec.objects("containers")?) {
+            content.images.extend(preloaded_image(container)?.map(str::to_owned));
+            for mount in container.objects("volumeMounts")? {
+                if mount.optional_bool("readOnly")? != Some(true) {
+                    written.push((mount.optional_str("name")?, mount.optional_str("subPath")?));
+                }
+            }
+        }
+        for volume in spec.objects("volumes")? {
+            let name = volume.optional_str("name")?;
+            let mut mounts = written.iter().filter(|(mounted, _)| *mounted == name);
+            if let Some(claim) = volume.optional_object("persistentVolumeClaim")? {
+                if claim.optional_bool("readOnly")? == Some(true) || mounts.next().is_none() {
+                    content.unwritten_claims.extend(claim.optional_str("claimName")?.map(str::to_owned));
+                }
+                continue;
+            }
+            for (_, sub_path) in mounts {
+                content.data_paths.extend(data_path(&volume, *sub_path)?);
+            }
+        }
+        Ok(content.into())
+    }
+}
+
+fn preloaded_image<'a>(container: &Fields<'a>) -> Result<Option<&'a str>, Malformed> {
+    // Podman and Buildah give an image without a registry the host `localhost`.
+    let has_no_registry = |name: &&str| name.starts_with("localhost/") || ImageName::of(name).is_local();
+    Ok(match container.optional_str("imagePullPolicy")? {
+        Some("Never") => container.optional_str("image")?,
+        Some("IfNotPresent") => container.optional_str("image")?.filter(has_no_registry),
+        _ => None,
+    })
+}
+
+/// The path of a `hostPath` volume, if it can hold an application's data.
+pub(in crate::facts) fn data_path(volume: &Fields<'_>, sub_path: Option<&str>) -> Result<Option<String>, Malformed> {
+    let Some(host) = volume.optional_object("hostPath")? else { return Ok(None) };
+    if matches!(host.optional_str("type")?, Some("Socket" | "CharDevice" | "BlockDevice")) {
+        return Ok(None);
+    }
+    let root = host.optional_str("path")?.unwrap_or_default().trim_end_matches('/');
+    let path = sub_path.map_or_else(|| root.to_owned(), |below| format!("{root}/{below}"));
+    Ok(Some(path).filter(|path| !is_system_path(Path::new(path))))
+}
+
+/// A parent of a system path, such as `/` or `/etc`, is one too. The kubelet's directory differs between distributions.
+fn is_system_path(path: &Path) -> bool {
+    SYSTEM_PATHS.iter().map(Path::new).any(|system| path.starts_with(system) || system.starts_with(path))
+        || path.iter().any(|part| part == "kubelet")
+        || path.extension().is_some_and(|extension| extension == "sock" || extension == "socket")
+}
