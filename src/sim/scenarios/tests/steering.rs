@@ -1,5 +1,7 @@
 //! With steering, a round moves a pod with a volume once, or twice from the first node, and leaves no taint.
 
+mod redundancy;
+
 use super::*;
 use crate::cluster::fixture;
 use crate::invariants::views::{changes, is_steering, node_of, started, taints};
