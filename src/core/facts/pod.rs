@@ -2,22 +2,27 @@
 
 mod constraints;
 mod diagnosis;
+mod node_content;
 mod placement;
 mod security;
+mod spreading;
 
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{
-    Condition, Fields, LastingVolume, Malformed, Metadata, NetworkIdentity, OwnerReference, Resources, TriState,
-    VolumeServer,
+    Condition, Fields, LastingVolume, Malformed, Metadata, NetworkIdentity, OwnerReference, Resources, Shared,
+    TriState, VolumeServer,
 };
 use crate::api::{Lenient, SourceId, names};
 
 pub use constraints::{Constraints, Taints};
 pub use diagnosis::{Cause, Diagnosis, Exit};
+pub use node_content::NodeContent;
+pub(super) use node_content::data_path;
 pub use placement::{EmptyDir, Placement};
 pub use security::{SecurityLevel, SecurityPolicy, Violations};
+pub use spreading::Spreading;
 
 /// The default of `spec.terminationGracePeriodSeconds`.
 const DEFAULT_GRACE_SECONDS: i64 = 30;
@@ -79,6 +84,8 @@ pub struct Pod {
     pub deletion_grace_seconds: Option<i64>,
     /// The pod's ties to its node.
     pub placement: Placement,
+    /// The pods that it is meant to stay apart from.
+    pub spreading: Shared<Spreading>,
     /// The controls of the Pod Security Standards that the pod violates.
     pub violations: Violations,
     /// The servers of its inline network volumes.
@@ -97,6 +104,8 @@ pub struct Pod {
     pub devices: Box<[String]>,
     /// Whether `spec.restartPolicy` is `Always`, as for a long-running service.
     pub restarts_always: bool,
+    /// The images and data that it expects on its node.
+    pub node_content: Shared<NodeContent>,
     /// Why the pod is not running, or why it failed before.
     pub diagnosis: Option<Box<Diagnosis>>,
 }
@@ -325,6 +334,7 @@ impl Source for Pod {
             grace_seconds: spec.optional_i64("terminationGracePeriodSeconds")?.map_or(DEFAULT_GRACE_SECONDS, limited),
             deletion_grace_seconds: metadata.optional_i64("deletionGracePeriodSeconds")?.map(limited),
             placement: Placement::of(&spec)?,
+            spreading: Spreading::of(&spec)?,
             violations: Violations::of(&metadata, &spec)?,
             volume_servers: VolumeServer::of_pod(&spec)?,
             lasting_volumes: LastingVolume::list(&spec)?,
@@ -334,6 +344,7 @@ impl Source for Pod {
             requests: Resources::requested_by(&spec).ok(),
             devices: super::devices::requested_by(&spec).unwrap_or_default(),
             restarts_always: spec.optional_str("restartPolicy")? == Some("Always"),
+            node_content: NodeContent::of(&spec)?,
             diagnosis: Diagnosis::of(&status)?,
             metadata: own,
         })
