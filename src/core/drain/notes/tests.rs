@@ -114,7 +114,7 @@ fn a_pod_whose_image_no_other_node_has_is_not_just_briefly_down() {
         let spec = json!({"containers": [{"image": "own:1", "imagePullPolicy": "Never"}]});
         let facts = Facts { nodes: known(&[node("n1", "own:1"), node("n2", image)]), ..facts(&[("meter", spec)]) };
         let found = with_view(&facts, &settings(""), now(), |view| expected_downtime(view, true, true));
-        assert_eq!((found[0].until.as_str(), remarks(&facts).len()), (until, notes), "{image}");
+        assert_eq!((found[0].until.as_str(), plan(&facts).notes.len()), (until, notes), "{image}");
     }
 }
 
