@@ -64,13 +64,16 @@ pub async fn killed_while_backing_out(cluster: Arc<Cluster>) -> Result<()> {
     let (mut partners, name) = start_with_request(&cluster, Route::WithholdGo).await?;
     partners.wait_withheld(NODE, &name).await?;
     partners.write_lock(Some("{not a lock")).await?;
-    partners.maint.cli(1, &["cancel", &name, "--as", "a case"], 0).await?;
+    // The command waits until it is known that kured cannot act.
+    let (command, hub) = (partners.maint.command(1, &["cancel", &name, "--as", "a case"])?, Arc::clone(&cluster));
+    let cancel = tokio::spawn(async move { hub.run_in_hub(command, RUN).await });
     partners.maint.wait_phase(&name, "BackingOut", RUN).await?;
     let old = partners.restart_leader().await?;
     let newer = |maintenance: &serde_json::Value| maintenance["status"]["term"].as_i64().is_some_and(|term| term > old);
     let maintenance = partners.maint.wait_run(&name, "a newer term", RUN, newer).await?;
     ensure!(maintenance["status"]["phase"] == "BackingOut", "{}", describe_run(&maintenance));
     ensure!(partners.log()?.uncordons(NODE).is_empty(), "uncordoned while a go was in flight");
+    ensure!(!cancel.is_finished(), "`maint cancel` returned while a go was in flight");
     // The go arrives, but kured cannot take the corrupt lock. Its next query is denied.
     let responses = partners.response_count(NODE);
     partners.service.set(NODE, Route::Forward)?;
@@ -78,6 +81,8 @@ pub async fn killed_while_backing_out(cluster: Arc<Cluster>) -> Result<()> {
         .await?;
     partners.write_lock(None).await?;
     partners.wait_end(&name, "Cancelled", "Cancelled").await?;
+    let cancelled = cancel.await??;
+    ensure!(cancelled.status.success(), "{cancelled:?}");
     let log = partners.log()?;
     ensure!(acquired(&log, NODE).is_empty(), "kured took its lock");
     ensure!(cordon_changes(&log, NODE) == (1, 1), "{:?}", cordon_changes(&log, NODE));
