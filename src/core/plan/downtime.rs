@@ -109,7 +109,7 @@ impl DowntimeTracker {
                     let is_on_target = pod.node_name.as_deref() == Some(node);
                     let evicted_at = evicted.get(pod.metadata.uid.as_str()).copied();
                     let reboot = if is_on_target { reboot } else { Reboot::NotStarted };
-                    account.see(&Sighting { pod, at, is_on_target, reboot, evicted_at });
+                    account.see(&Sighting { pod, at, now, is_on_target, reboot, evicted_at });
                 }
             }
             let is_selected = selected.iter().any(|(namespace, _)| namespace.is_empty() || *namespace == key.0);

@@ -15,6 +15,8 @@ use crate::facts::Pod;
 const MAX_UNOBSERVED: SignedDuration = SignedDuration::from_secs(30);
 /// The same for the time before a change of its readiness, because the condition shows only the last change.
 const MAX_BEFORE_CHANGE: SignedDuration = SignedDuration::from_secs(5);
+/// In a longer time without a list, a pod may have come and gone. It is the longest interval between two steps.
+const MAX_UNLISTED: SignedDuration = SignedDuration::from_secs(15);
 /// Maximum number of periods retained for one workload.
 const MAX_PERIODS: usize = 1_000;
 
@@ -31,6 +33,8 @@ pub(super) struct Sighting<'a> {
     pub(super) pod: &'a Pod,
     /// When the list was requested.
     pub(super) at: Timestamp,
+    /// The time of the step. A slow list can show changes until then, and only a later one is due to another clock.
+    pub(super) now: Timestamp,
     pub(super) is_on_target: bool,
     pub(super) reboot: Reboot,
     /// When the API server accepted the pod's eviction.
@@ -51,6 +55,8 @@ struct Period {
     until: Timestamp,
     /// The pod stopped being Ready at `until`. Otherwise it was last observed then.
     has_ended: bool,
+    /// It may have been Ready until this later time.
+    latest_end: Option<Timestamp>,
     is_on_target: bool,
 }
 
@@ -58,6 +64,15 @@ impl Period {
     fn end(&mut self, at: Timestamp) {
         if !self.has_ended && at.duration_since(self.until) <= MAX_UNOBSERVED {
             (self.until, self.has_ended) = (self.until.max(at), true);
+        }
+    }
+
+    /// An eviction takes effect at any time before its response, which can be slow.
+    fn end_before(&mut self, response: Timestamp) {
+        if response <= after(self.until, 1) {
+            self.end(response);
+        } else if !self.has_ended {
+            (self.latest_end, self.has_ended) = (Some(response), true);
         }
     }
 }
@@ -115,17 +130,17 @@ impl Account {
 
     /// Records the state of one pod. Lists can arrive out of order, and more than once.
     pub(super) fn see(&mut self, sighting: &Sighting<'_>) {
-        let Sighting { pod, at, is_on_target, reboot, .. } = *sighting;
+        let Sighting { pod, at, now, is_on_target, reboot, .. } = *sighting;
         let returned = match reboot {
             Reboot::NotStarted => Timestamp::MIN,
             Reboot::Started => return,
             Reboot::ReturnedAt(returned) => returned,
         };
-        let (uid, deleted) = (&pod.metadata.uid, deleted_at(sighting).map(|deleted| deleted.min(after(at, 1))));
+        let (uid, deleted) = (&pod.metadata.uid, deleted_at(sighting).map(|deleted| deleted.min(after(now, 1))));
         if !pod.has_ready_condition() || pod.is_finished() {
             let own = self.periods.range_mut((uid.clone(), returned)..=(uid.clone(), Timestamp::MAX));
             let latest = own.map(|(_, period)| period).next_back().filter(|period| period.until <= at);
-            let ended = deleted.into_iter().chain(last_transition(pod).map(|ended| ended.min(at))).min();
+            let ended = deleted.into_iter().chain(last_transition(pod).map(|ended| ended.min(now))).min();
             if let Some((period, ended)) = latest.zip(ended) {
                 period.end(ended);
             }
@@ -134,14 +149,15 @@ impl Account {
         // Times are rounded down and come from two clocks. A pod is never Ready as soon as it is created.
         let earliest = pod.metadata.created.map_or(returned, |created| after(created, 1).max(returned));
         let since = last_transition(pod).unwrap_or(at).max(earliest);
-        let (from, until) = (since.min(at), deleted.unwrap_or(at));
+        let from = since.min(now);
+        let until = deleted.unwrap_or(at.max(from));
         if from > until || (self.periods.len() >= MAX_PERIODS && !self.periods.contains_key(&(uid.clone(), since))) {
             return;
         }
-        let new = Period { from, until, has_ended: false, is_on_target };
+        let new = Period { from, until, has_ended: false, latest_end: None, is_on_target };
         let period = self.periods.entry((uid.clone(), since)).or_insert(new);
         period.from = period.from.min(from);
-        if !period.has_ended {
+        if !period.has_ended || period.latest_end.take_if(|_| deleted.is_some()).is_some() {
             (period.until, period.has_ended) = (period.until.max(until), deleted.is_some());
         }
     }
@@ -150,7 +166,7 @@ impl Account {
     pub(super) fn count(&mut self, evicted: &BTreeMap<&str, Timestamp>, listing: Option<Listing<'_>>) {
         for ((uid, _), period) in &mut self.periods {
             if let Some(at) = evicted.get(uid.as_str()) {
-                period.end(*at);
+                period.end_before(*at);
             }
         }
         self.advance();
@@ -190,17 +206,26 @@ impl Account {
         let has_known_start = self.is_down
             || (earlier().all(|period| period.has_ended) && earlier().any(|period| period.until == self.until));
         let gap = end.duration_since(self.until);
-        let may_have_served = |pod: &&Pod| {
+        let unknown = if has_known_start { self.may_have_served(end, pods).min(gap) } else { gap };
+        self.down = self.down.saturating_add(gap.saturating_sub(unknown));
+        self.unknown = self.unknown.saturating_add(unknown);
+        self.until = end;
+    }
+
+    /// How long a pod may have been Ready before `end` without being observed.
+    fn may_have_served(&self, end: Timestamp, pods: &[&Pod]) -> SignedDuration {
+        let time_until = |at: Timestamp| at.min(end).duration_since(self.until).max(SignedDuration::ZERO);
+        let evicted = self.periods.values().filter_map(|period| period.latest_end).max().map(time_until);
+        let newest = pods.iter().map(|pod| pod.metadata.created.unwrap_or(self.until)).max();
+        let vanished = Some(time_until(newest.unwrap_or(end))).filter(|time| *time > MAX_UNLISTED);
+        let of_pod = |pod: &&Pod| {
             let since = pod.started.filter(|_| !pod.is_terminating())?.max(self.until);
             let unobserved = Some(end.duration_since(since)).filter(|time| *time > MAX_UNOBSERVED);
             let before_change = last_transition(pod).map(|changed| changed.min(end).duration_since(since));
             unobserved.or(before_change.filter(|time| *time > MAX_BEFORE_CHANGE))
         };
-        let unknown =
-            if has_known_start { pods.iter().filter_map(may_have_served).max().unwrap_or_default() } else { gap };
-        self.down = self.down.saturating_add(gap.saturating_sub(unknown));
-        self.unknown = self.unknown.saturating_add(unknown);
-        self.until = end;
+        let current = pods.iter().filter_map(of_pod).max();
+        evicted.max(vanished).unwrap_or_default().saturating_add(current.unwrap_or_default())
     }
 
     /// The figures so far, without the workload's name.

@@ -150,6 +150,7 @@ fn time_is_counted_as_ready_down_or_unknown() {
     let gone = || Read(4, vec![deleted(old("a"), 2), pod("b", false, 2)]);
     let back = || Read(100, vec![ready("b", 14)]);
     let started = |pod| with_time(pod, "status", "startTime", 2);
+    let created = |pod| with_time(pod, "metadata", "creationTimestamp", 50);
     let malformed = json!({"metadata": {"name": "x", "namespace": "shop"}, "spec": 1});
     #[rustfmt::skip]
     let rows: Vec<(&str, Vec<Event>, &str)> = vec![
@@ -172,6 +173,8 @@ fn time_is_counted_as_ready_down_or_unknown() {
         ("a started pod is not observed for long", vec![start(), gone(), Read(200, vec![with_time(ready("b", 150), "status", "startTime", 10)])], "shop/web 8s to 2m28s"),
         ("a started pod may have been Ready before", vec![start(), gone(), Read(80, vec![started(ready("b", 31))])], "shop/web 2s to 29s"),
         ("a started pod was never Ready", vec![start(), gone(), Read(24, vec![started(pod("b", false, 2))])], "shop/web 22s and still down when last observed"),
+        ("a slow response to the eviction", vec![start(), Evicted(5, "a"), back()], "shop/web 9s to 13s"),
+        ("a pod may have come and gone", vec![start(), gone(), Read(99, vec![created(ready("c", 52))])], "shop/web 4s to 50s"),
         ("the pods are unreadable at the end", vec![start(), Evicted(2, "a"), Unreadable(4)], "shop/web unknown (at most 2s)"),
         ("a malformed pod at the end", vec![start(), Evicted(2, "a"), Read(6, vec![malformed])], "shop/web unknown (at most 4s)"),
         ("the pods are unreadable in between", vec![start(), Unreadable(50), Read(99, vec![old("a")])], NONE),
@@ -185,6 +188,15 @@ fn time_is_counted_as_ready_down_or_unknown() {
         }
         assert_eq!(measurement.summary(), expected, "{row}");
     }
+}
+
+#[test]
+fn a_slow_list_does_not_hide_an_outage() {
+    let mut measurement = Measurement::new(&["web"], &Facts::default());
+    measurement.apply(Read(1, vec![old("a")]));
+    measurement.step(15, &facts(1, &[ready("a", 12)]));
+    measurement.apply(Read(20, vec![ready("a", 12)]));
+    assert_eq!(measurement.summary(), "shop/web unknown (at most 11s)");
 }
 
 #[test]

@@ -44,3 +44,17 @@ fn nothing_is_evicted_until_the_workloads_are_recorded() {
     sim.run();
     assert_eq!((sim.phase(), sim.effect_line().as_str()), (Failed, "add-finalizer cordon uncordon remove-finalizer"));
 }
+
+#[test]
+fn a_pod_that_came_after_the_cordon_joins_when_the_node_goes_down() {
+    let mut sim = Simulation::new(reboot());
+    pods_stay(&mut sim.scene);
+    sim.run_until(Draining, 1);
+    let mut pod = crate::testing::pod("late-0");
+    pod["metadata"]["ownerReferences"] = json!([{"kind": "StatefulSet", "name": "late", "controller": true}]);
+    sim.scene.world.of(SourceId::TargetPods).push(pod);
+    sim.scene.boot();
+    sim.advance();
+    let late = sim.status().workloads.into_iter().find(|workload| workload.name == "late");
+    assert_eq!(late.map(|workload| workload.ready), Some(1), "{}", sim.describe());
+}
