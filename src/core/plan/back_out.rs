@@ -11,6 +11,7 @@ use super::commands::Restriction;
 use super::held::release_node;
 use super::run::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
 use super::{Effect, closing, hooks, kured_commit};
+use crate::api::names::FIELD_MANAGER;
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::config::Severity;
 use crate::facts::Node;
@@ -122,15 +123,17 @@ fn roll_back(run: &mut Run<'_>, node: &Node) -> bool {
     if release_node(run, node, keep) {
         return true;
     }
-    let should_stay = keep || run.was_unschedulable();
-    if node.unschedulable && !on_hold.is_free() && !run.was_unschedulable() {
-        run.warn(format!(
-            "the node stays cordoned because it is on hold; after releasing the hold, run: kubectl uncordon {}",
-            run.node_name()
-        ));
-    }
-    if node.unschedulable && !should_stay {
-        run.warn("the node stays cordoned: maint does not own the cordon");
+    if node.unschedulable && !run.was_unschedulable() {
+        // The hold may have ended since an earlier step left the cordon.
+        let was_kept = node.owner().is_none() && node.unschedulable_manager.as_deref() == Some(FIELD_MANAGER);
+        if keep || was_kept {
+            let name = run.node_name();
+            run.warn(format!(
+                "the node stays cordoned because of a hold; after its release, run: kubectl uncordon {name}"
+            ));
+        } else {
+            run.warn("the node stays cordoned: maint does not own the cordon");
+        }
     }
     false
 }

@@ -44,7 +44,7 @@ pub fn end_state_failures(result: &SimulationResult) -> Vec<&'static str> {
     let left = end.annotations.contains("maint.dev/owner") || end.finalizer || end.action_pods > 0;
     // `no-leftover-cordon` and `own-cordon-only` judge whether a hold justifies it.
     let warnings = result.maintenance().and_then(|maintenance| maintenance.status).unwrap_or_default().warnings;
-    let reports_cordon = warnings.iter().any(|warning| warning.contains("stays cordoned because it is on hold"));
+    let reports_cordon = warnings.iter().any(|warning| warning.contains("stays cordoned because of a hold"));
     let rules = [
         ("an invariant was broken", result.violations.is_empty()),
         ("neither finished nor Held", finished || heals || end.phase == "Held"),

@@ -28,7 +28,7 @@ const HALT: &[Row] = &[
 
 #[rustfmt::skip]
 const HOLD: &[Row] = &[
-    Row { name: "while draining: the cordon is left", spec: reboot, setup: pods_stay, events: &[(Draining, 1, hold)], end: "Cancelled NodeOnHold", effects: CORDON_KEPT, node: "cordoned by maint", messages: BACKED_OUT, text: "the node stays cordoned because it is on hold" },
+    Row { name: "while draining: the cordon is left", spec: reboot, setup: pods_stay, events: &[(Draining, 1, hold)], end: "Cancelled NodeOnHold", effects: CORDON_KEPT, node: "cordoned by maint", messages: BACKED_OUT, text: "the node stays cordoned because of a hold" },
     Row { name: "while cordoning", spec: reboot, setup: healthy, events: &[(Cordoning, 0, hold)], end: "Cancelled NodeOnHold", effects: "add-finalizer remove-finalizer", node: "schedulable", messages: BACKED_OUT, text: "anna put the node on hold" },
     Row { name: "at hand-over", spec: unclaimed, setup: healthy, events: &[(Acting, 1, hold)], end: "Cancelled NodeOnHold", effects: CORDON_KEPT, node: "cordoned by maint", messages: BACKED_OUT, text: "anna put the node on hold" },
     Row { name: "during the rollback: the cordon is left", spec: reboot, setup: pods_stay, events: &[(Draining, 1, cancel), (BackingOut, 0, hold)], end: "Cancelled Cancelled", effects: CORDON_KEPT, node: "cordoned by maint", messages: BACKED_OUT, text: "cancelled by anna" },

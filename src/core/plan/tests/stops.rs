@@ -53,6 +53,14 @@ fn a_stop_before_the_commit_ends_the_run() {
             ..SKIPPED
         },
         Row {
+            name: "a hold that ends after it has kept the cordon",
+            events: &[(Draining, 1, hold), (BackingOut, 1, release)],
+            effects: CORDON_KEPT,
+            node: "cordoned by maint",
+            text: "because of a hold; after its release, run: kubectl uncordon worker2",
+            ..SKIPPED
+        },
+        Row {
             name: "an unreadable copy",
             events: &[(Draining, 1, |sim| annotate(sim, names::ANNOTATION_STOPPED, "{"))],
             text: "put the node on hold",
