@@ -81,6 +81,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     }
     let Some(view) = drain::classify_pods(&mut draft, input) else { return draft.finish("") };
     require_related(&mut draft, input, &view);
+    let has_unread = draft.is_blocking();
     let plan = DrainPlan::of(&view, input.settings.run.drain_timeout_seconds);
     for pod in &plan.never {
         let (field, value, expected) = match pod.reason {
@@ -93,7 +94,9 @@ fn check(input: &GateInput<'_>) -> Finding {
         draft.block(pod.reason, format!("{name} {}; {}", pod.why, pod.remedy), evidence);
     }
     for budget in plan.budgets_with(BudgetVerdict::Permanent) {
-        draft.block(Reason::DisruptionBudgetPermanent, describe(budget), evidence(budget));
+        if !(has_unread && may_be_met_by_surge(&view, budget)) {
+            draft.block(Reason::DisruptionBudgetPermanent, describe(budget), evidence(budget));
+        }
     }
     for budget in plan.budgets_with(BudgetVerdict::Now).chain(plan.budgets_with(BudgetVerdict::Waves)) {
         if let Some((reason, why)) = operators::obstacle(input, &view, budget) {
@@ -194,6 +197,7 @@ fn require_related<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &D
     if view.to_evict().any(|entry| matches!(entry.surge, Surge::Unknown(_))) {
         require_readable(draft, SourceId::SurgeDeployments, &input.facts.surge_deployments);
         require_readable(draft, SourceId::SurgeServices, &input.facts.surge_services);
+        require_readable(draft, SourceId::DaemonSets, &input.facts.daemon_sets);
         require_readable(draft, SourceId::Jobs, &input.facts.jobs);
         require_readable(draft, SourceId::ReplicationControllers, &input.facts.replication_controllers);
     }
@@ -201,6 +205,13 @@ fn require_related<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &D
     if view.to_evict().any(|entry| !entry.pod.placement.claims.is_empty() && !queues.insert(&entry.queue)) {
         read_built_in(draft, SourceId::PersistentVolumes, &input.facts.persistent_volumes);
     }
+}
+
+/// Whether the budget covers a pod of which it is unknown whether it surges.
+fn may_be_met_by_surge(view: &DrainView<'_>, budget: &BudgetSummary) -> bool {
+    let undecided = view.to_evict().filter(|entry| matches!(entry.surge, Surge::Unknown(_)));
+    let mut budgets = undecided.flat_map(|entry| &entry.budgets);
+    budgets.any(|own| own.metadata.namespace == budget.namespace && own.metadata.name == budget.name)
 }
 
 /// Whether the budget is at zero by design, has its desired healthy pods, and its responsible gate is enabled.

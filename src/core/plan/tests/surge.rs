@@ -39,6 +39,8 @@ impl Scene {
             old["metadata"]["labels"] = json!({"app": "blog", "maint.dev/pod-template-hash": change.hash});
             old["metadata"]["ownerReferences"] = json!([]);
             replacements.push(pod("blog-7d-new", "worker1", "False"));
+        } else {
+            replacements.push(old.clone());
         }
         *self.world.named(SourceId::TargetPods, &change.name) = old;
         *self.world.of(SourceId::WorkloadPods) = replacements;
@@ -88,6 +90,15 @@ fn serve(sim: &mut Simulation) {
     *sim.scene.world.of(SourceId::WorkloadPods) = vec![pod("blog-7d-new", "worker1", "True")];
     let status = &mut sim.scene.world.named(SourceId::PodDisruptionBudgets, "blog")["status"];
     (status["disruptionsAllowed"], status["currentHealthy"], status["expectedPods"]) = (json!(1), json!(2), json!(2));
+}
+
+#[test]
+fn a_budget_is_not_permanent_while_the_surge_cannot_be_read() {
+    let mut sim = requested();
+    sim.scene.cluster.unreadable.insert(SourceId::SurgeDeployments);
+    sim.run_until(Phase::Pending, 3);
+    let finding = sim.status().findings.into_iter().find(|finding| finding.gate == "disruption-budgets");
+    assert_eq!(finding.expect("a finding").reason, Reason::ObservationFailed.as_str());
 }
 
 #[test]
