@@ -228,6 +228,9 @@ async fn every_source_of_the_table_is_read() {
     let (env, _owner) = env();
     // Volumes are read only for a pod that has one.
     let pod = json!({"metadata": {"name": "a"}, "spec": {"volumes": [{"persistentVolumeClaim": {}}]}, "status": {}});
+    // ReplicationControllers are read only for a surge.
+    let released = json!({"metadata": {"name": "b", "namespace": "shop", "labels": {"maint.dev/pod-template-hash": "7d"}},
+        "spec": {}, "status": {}});
     // Namespaces are read only for a webhook that selects them by label.
     let webhooks = json!({"metadata": {"name": "policy"}, "webhooks": [{
         "name": "pods.example.com", "failurePolicy": "Fail",
@@ -243,7 +246,7 @@ async fn every_source_of_the_table_is_read() {
     let script = trust::with_kured(Script::default(), "infra")
         .with("volumes longhorn-system", [page(&[volume], None)])
         .with("settings longhorn-system", [page(&[setting("default-engine-image")], None)])
-        .with("pods -", [page(&[pod], None)])
+        .with("pods -", [page(&[pod, released], None)])
         .with("validatingwebhookconfigurations -", [page(&[webhooks], None)]);
     let observer = observer(script, FakeServers::default(), env.clock.clone());
     let sources: Vec<SourceId> = maint_core::facts::SOURCES.iter().map(|spec| spec.id).collect();

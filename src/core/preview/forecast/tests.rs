@@ -373,7 +373,7 @@ fn a_skip_covers_the_window_of_the_forecast() {
 fn a_skip_covers_the_first_window_after_a_backoff() {
     let mut settings = settings(&format!("{AUTO}\n{}", WINDOW.replace("22:00", "00:00").replace("23:30", "01:05")));
     settings.expected_duration_seconds = 60;
-    let (mut world, mut run) = (world(), request("worker1", 5));
+    let (mut world, mut run) = (world(), request("worker1", 59));
     run["status"] = json!({"phase": "Cancelled", "outcome": "Cancelled", "stepStartedAt": now()});
     world.of(Maintenances).push(run);
     let facts = world.case().facts;
