@@ -149,6 +149,8 @@ async fn fail_before_border(sim: &Simulation) {
 async fn fail_in_roll(sim: &Simulation) {
     crate::scenarios::tests::roll::store(sim, &[("a1-roll", "a1"), ("a2-roll", "a2")]).await;
     until(sim, "a1-roll", "Failed").await;
+    // A start at the time of the failure would be no violation.
+    sleep(Duration::from_secs(30)).await;
     request_in_vain(sim).await;
 }
 
