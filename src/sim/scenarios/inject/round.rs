@@ -167,7 +167,10 @@ impl Event<'_> {
         let server = label(&old, "node-role.kubernetes.io/etcd").is_some();
         self.sim.with(|world, inner, now| {
             (!world.is_down(&key.name) && inner.store.remove(&key)).then_some(())?;
-            inner.store.seed(fixture::node(&key.name, address, server, boot_id(&old), now), now).map(drop)
+            let mut new = fixture::node(&key.name, address, server, boot_id(&old), now);
+            // An API server stores no empty map.
+            object::map(&mut new, "metadata").remove("annotations");
+            inner.store.seed(new, now).map(drop)
         })
     }
 
