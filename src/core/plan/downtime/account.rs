@@ -88,6 +88,8 @@ pub(super) struct Account {
     is_down: bool,
     /// The latest step showed the state of the workload.
     is_current: bool,
+    /// The UIDs of the pods that could still become Ready in the latest complete list.
+    starting: Vec<String>,
     /// By the pod's UID and the time at which it became Ready.
     periods: BTreeMap<(String, Timestamp), Period>,
 }
@@ -118,6 +120,7 @@ impl Account {
             unknown: SignedDuration::from_secs(stored.unknown_seconds.max(i64::from(until.is_none()))),
             is_down: stored.still_down,
             is_current: false,
+            starting: Vec::new(),
             periods: BTreeMap::new(),
         }
     }
@@ -184,6 +187,8 @@ impl Account {
             self.count_gap(at, pods);
             self.is_down = true;
         }
+        let starting = pods.iter().filter(|pod| !pod.is_ready() && !pod.is_terminating());
+        self.starting = starting.map(|pod| pod.metadata.uid.clone()).collect();
         let counted = self.until.min(at);
         self.periods.retain(|_, period| period.until >= counted);
         self.is_current = self.until >= at && (self.is_down || self.has_ready_pod(true));
@@ -217,7 +222,12 @@ impl Account {
         let time_until = |at: Timestamp| at.min(end).duration_since(self.until).max(SignedDuration::ZERO);
         let evicted = self.periods.values().filter_map(|period| period.latest_end).max().map(time_until);
         let newest = pods.iter().map(|pod| pod.metadata.created.unwrap_or(self.until)).max();
-        let vanished = Some(time_until(newest.unwrap_or(end))).filter(|time| *time > MAX_UNLISTED);
+        let remains = |uid: &String| pods.iter().any(|pod| pod.metadata.uid == *uid && !pod.is_terminating());
+        let vanished = if self.starting.iter().all(remains) {
+            Some(time_until(newest.unwrap_or(end))).filter(|time| *time > MAX_UNLISTED)
+        } else {
+            Some(time_until(end))
+        };
         let of_pod = |pod: &&Pod| {
             let since = pod.started.filter(|_| !pod.is_terminating())?.max(self.until);
             let unobserved = Some(end.duration_since(since)).filter(|time| *time > MAX_UNOBSERVED);
