@@ -78,7 +78,10 @@ pub fn kured_acts_on_grant(rules: &Rules, history: &History) -> Vec<Violation> {
     history.replay(|objects, step| {
         tampered |= third_party_changed_lock(rules, step);
         for change in changes(step, "", "nodes").filter(|_| rules.is_by_maint(step)) {
-            let is = |node: &Option<std::sync::Arc<Value>>| node.as_ref().is_some_and(|node| views::is_cordoned(node));
+            // On a node that was cordoned before, a run only adds its owner annotation.
+            let is = |node: &Option<std::sync::Arc<Value>>| {
+                node.as_ref().is_some_and(|node| views::is_cordoned(node) && views::owner(node).is_some())
+            };
             if is(&change.after) && !is(&change.before) {
                 cordoned.insert(change.key.name.clone(), step.at);
             }
@@ -177,6 +180,13 @@ pub(super) mod tests {
             history.query("n1", "maint: n1 waits");
             history.grant("n1");
             history.wait(10);
+            history.grant("n1");
+        }),
+        ("granted on a node that a user had cordoned", false, |history| {
+            use_kured_action(history);
+            history.edit("person", "n1", |node| node["spec"]["unschedulable"] = json!(true));
+            history.start("n1");
+            history.query("n1", "maint: n1 waits");
             history.grant("n1");
         }),
         ("granted after a query from before the cordon", true, |history| {
