@@ -115,7 +115,7 @@ impl Cell {
 pub struct Targets {
     /// The minimum speedup over kubectl, from program start until the node is drained.
     pub faster: Option<f64>,
-    /// The maximum ratio to the best possible time.
+    /// The maximum ratio to the best possible time, in which terminations and replacements overlap.
     pub limit: Option<f64>,
     /// The maximum number of requests during the drain.
     pub requests: Option<f64>,

@@ -65,7 +65,7 @@ fn figures(cell: Cell, kubectl_drains: &[Drained], maint_drains: &[Drained]) -> 
         println!("figure {name}.{what} {:.0} requests", median_by(all, Drained::requests)?);
     }
     let sent = median_by(maint_drains, Drained::requests_while_draining)?;
-    for missed in cell.targets().missed(faster, steps, sent) {
+    for missed in cell.targets().missed(faster, overlapped, sent) {
         println!("target of {name} not reached: {missed}");
     }
     Ok(())
