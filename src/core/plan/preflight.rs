@@ -38,10 +38,20 @@ fn of_action(run: &Run<'_>) -> Option<Preflight> {
 
 /// Whether the node may be cordoned. Otherwise a check is running, or the run backs out.
 pub(super) fn has_passed(run: &mut Run<'_>, node: &Node) -> bool {
-    let mut needed = of_action(run).into_iter().chain(run.input.settings.canary.enabled.then_some(Preflight::Canary));
     // A node that is not Ready may be unable to start a pod. The operator has overridden that gate.
-    // The pods run one after another, because the leader counts the rejections of only one.
-    !node.is_ready() || needed.all(|of| passes(run, node, of))
+    if !node.is_ready() {
+        return true;
+    }
+    let needed = of_action(run).into_iter().chain(run.input.settings.canary.enabled.then_some(Preflight::Canary));
+    let mut all_pass = true;
+    for of in needed {
+        all_pass &= passes(run, node, of);
+        if run.status.phase != Phase::Cordoning {
+            run.effects.retain(|effect| !matches!(effect, Effect::CreatePreflightPod { .. }));
+            return false;
+        }
+    }
+    all_pass
 }
 
 fn passes(run: &mut Run<'_>, node: &Node, of: Preflight) -> bool {

@@ -6,7 +6,7 @@ use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use super::verify::{all_pass, restart_if_rebooted, update_owner_term};
 use super::{Effect, held, hooks};
 use crate::api::v1alpha1::DowntimeStatus;
-use crate::api::{Finding, GateId, Moment, Outcome, Phase, Time, after};
+use crate::api::{Finding, GateId, Moment, Outcome, Phase, Reason, Time, after};
 use crate::config::Severity;
 use crate::facts::Node;
 
@@ -80,8 +80,12 @@ pub(super) fn settling(run: &mut Run<'_>) {
     let progressed = note_progress(run, &findings);
     run.store_findings(&findings);
     super::verify::note_matrix(run);
-    if let Some(worst) = findings.iter().find(|finding| finding.blocks() && finding.gate != GateId::Control) {
-        run.status.healthy_since = None;
+    let blocking = || findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
+    // kured's lock says nothing of health, so the soak overlaps the wait for it.
+    let is_healthy = blocking().all(|finding| finding.reason == Reason::KuredLockNotReleased);
+    let since = run.status.healthy_since.as_ref().and_then(Time::instant).unwrap_or(run.input.now);
+    run.status.healthy_since = is_healthy.then(|| Time::from(since));
+    if let Some(worst) = blocking().next() {
         if progressed {
             let limit = run.status.limits.as_ref().map_or(0, |limits| limits.settle_seconds);
             run.status.deadline = Some(Time::from(after(run.input.now, limit)));
@@ -92,8 +96,6 @@ pub(super) fn settling(run: &mut Run<'_>) {
         }
         return run.requeue_in(POLL_SECONDS);
     }
-    let since = run.status.healthy_since.as_ref().and_then(Time::instant).unwrap_or(run.input.now);
-    run.status.healthy_since = Some(Time::from(since));
     if run.input.now < after(since, run.settings().settle_for_seconds) {
         return run.requeue_in_soak();
     }

@@ -1,20 +1,25 @@
 //! Checks from a few sources whether a run must keep waiting, which saves a full step (decision 0013).
 //!
-//! A check can only postpone a step. Whatever a run does next is decided by [`super::step`] on all of its facts.
+//! A check only sets the time of a step. Whatever a run does next is decided by [`super::step`] on all of its facts.
 
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
+use super::required::moment_of;
 use super::run::Run;
 use super::{StepInput, pending};
 use crate::api::v1alpha1::Maintenance;
-use crate::api::{Finding, GateId, Moment, Phase, Reason, SourceId, Status};
+use crate::api::{Finding, GateId, Moment, Phase, Reason, SourceId, Status, Time, after};
 use crate::facts::Item;
 use crate::gates::{self, GateSpec};
 
 /// The gates that decide whose turn it is, as opposed to whether a node is fit to go down.
 const QUEUE_GATES: [GateId; 3] = [GateId::Control, GateId::Exclusive, GateId::Window];
+
+/// How long Acting and Settling check their gates between steps. Seconds hardly count in a longer wait, such as for a
+/// rebuild.
+const EARLY_SECONDS: i64 = 120;
 
 /// Why it is not a request's turn.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,31 +87,41 @@ pub fn queue_wait(input: &StepInput<'_>) -> Option<QueueWait> {
     })
 }
 
-/// The sources of [`is_still_blocked`], if gates that need no sweep blocked the last step of a verification.
-pub fn blocker_sources(maintenance: &Maintenance) -> Option<BTreeSet<SourceId>> {
-    let sources: BTreeSet<SourceId> =
-        blockers(maintenance).iter().flat_map(|gate| gate.reads_at(Moment::Verify)).collect();
+/// The sources of [`is_still_blocked`], if gates that need no sweep blocked the last step.
+pub fn blocker_sources(maintenance: &Maintenance, now: Timestamp) -> Option<BTreeSet<SourceId>> {
+    let (moment, gates) = blockers(maintenance, now)?;
+    let mut sources: BTreeSet<SourceId> = gates.iter().flat_map(|gate| gate.reads_at(moment)).collect();
+    if moment == Moment::Settle && gates.iter().any(|gate| gate.id == GateId::Workloads) {
+        sources.extend(gates::recovery::READS.into_iter().chain([SourceId::Nodes]));
+    }
     (!sources.is_empty()).then_some(sources)
 }
 
-/// Whether one of those gates still blocks, and the verification has time left.
+/// Whether one of those gates still blocks, and the phase has time left.
 pub fn is_still_blocked(input: &StepInput<'_>) -> bool {
     let run = Run::new(input);
-    !run.is_past_deadline()
-        && blockers(input.maintenance).iter().any(|gate| blocking(&run, gate, Moment::Verify).is_some())
+    let Some((moment, gates)) = blockers(input.maintenance, input.now) else { return false };
+    !run.is_past_deadline() && gates.iter().any(|gate| blocking(&run, gate, moment).is_some())
 }
 
-/// The blocking gates of Verifying that are cheapest to evaluate. Gate `control` does not fail a verification.
-fn blockers(maintenance: &Maintenance) -> Vec<&'static GateSpec> {
-    let findings =
-        maintenance.status.iter().filter(|status| status.phase == Phase::Verifying).flat_map(|status| &status.findings);
-    let reads = |gate: &GateSpec, source| gate.reads_at(Moment::Verify).any(|read| read == source);
-    let (with_probes, without): (Vec<_>, Vec<_>) = findings
+/// The blocking gates that are cheapest to evaluate, and their moment. Gate `control` pauses a run rather than blocks
+/// it, and a watch reports the release of kured's lock.
+fn blockers(maintenance: &Maintenance, now: Timestamp) -> Option<(Moment, Vec<&'static GateSpec>)> {
+    let (phase, status) = (maintenance.phase(), maintenance.status.as_ref()?);
+    let started = status.step_started_at.as_ref().and_then(Time::instant);
+    let is_early = started.is_some_and(|started| now < after(started, EARLY_SECONDS));
+    let is_checked = phase == Phase::Verifying || (matches!(phase, Phase::Acting | Phase::Settling) && is_early);
+    let moment = moment_of(phase).filter(|_| is_checked)?;
+    let reads = |gate: &GateSpec, source| gate.reads_at(moment).any(|read| read == source);
+    let (with_probes, without): (Vec<_>, Vec<_>) = status
+        .findings
+        .iter()
         .filter(|finding| finding.status == Status::Block.as_str())
+        .filter(|finding| finding.reason != Reason::KuredLockNotReleased.as_str())
         .filter_map(|finding| gates::spec_of(finding.gate.parse().ok()?))
         .filter(|gate| gate.id != GateId::Control && !reads(gate, SourceId::Matrix))
         .partition(|gate| reads(gate, SourceId::ApiServers));
-    if without.is_empty() { with_probes } else { without }
+    Some((moment, if without.is_empty() { with_probes } else { without }))
 }
 
 /// The gate's finding if it blocks. An unknown result needs a full step, which reports it.

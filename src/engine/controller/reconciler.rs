@@ -346,10 +346,10 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
         if step.effects == [Effect::AddFinalizer] {
             self.permit = permit.filter(|permit| permit.is_next);
         } else {
-            let interval = Duration::try_from(step.wake_at.duration_since(self.clock.now())).unwrap_or_default();
-            self.waiting = Waiting::after(maintenance, &step, permit, self.clock.instant(), interval);
+            self.waiting = Waiting::after(maintenance, &step, permit, &self.clock);
         }
-        Requeue::WaitUntil(step.wake_at)
+        let check = self.waiting.as_ref().and_then(|waiting| waiting.first_check(&self.clock));
+        Requeue::WaitUntil(check.map_or(step.wake_at, |at| at.min(step.wake_at)))
     }
 
     /// Reads the Maintenance, the Node and the halt again. The final gate check can be slow, and no 409 reveals an

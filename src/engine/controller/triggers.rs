@@ -44,8 +44,8 @@ struct State {
     opened: BTreeSet<String>,
     /// The last known generation and deletion state of each budget.
     budgets: BTreeMap<String, (i64, bool)>,
-    /// The name of the run's own pod whose end it waits for.
-    own_pod: Option<String>,
+    /// The names of the run's own pods whose end it waits for.
+    own_pods: BTreeSet<String>,
 }
 
 impl RequeueTriggers {
@@ -113,13 +113,13 @@ impl RequeueTriggers {
 
     /// Triggers a full refresh once the pod of this name has finished.
     pub(super) fn wait_for_pod(&self, name: &str) {
-        self.lock().own_pod = Some(name.to_owned());
+        self.lock().own_pods.insert(name.to_owned());
     }
 
     /// Handles a pod on the node that has succeeded or failed. `pod` is `namespace/name`.
     pub(super) fn on_pod_finished(&self, pod: &str) {
         let mut state = self.lock();
-        if state.own_pod.take_if(|name| pod.rsplit('/').next() == Some(name.as_str())).is_some() {
+        if pod.rsplit('/').next().is_some_and(|name| state.own_pods.remove(name)) {
             state.needs_full_refresh = true;
             self.trigger();
         }
@@ -203,6 +203,7 @@ mod tests {
     fn end_of_the_awaited_pod_triggers_one_refresh() {
         let triggers = RequeueTriggers::default();
         triggers.wait_for_pod("preflight");
+        triggers.wait_for_pod("canary-preflight");
         triggers.on_pod_finished("default/other");
         assert_eq!(pending_refresh(&triggers), None);
         triggers.on_pod_finished("maint-actions/preflight");

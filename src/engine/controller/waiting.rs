@@ -1,4 +1,4 @@
-//! Lets a run wait without full steps: a request for its turn, and a verification for a gate (decision 0013).
+//! Lets a run wait without full steps: a request for its turn, and a run for a gate (decision 0013).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,9 +18,9 @@ use super::triggers::Refresh;
 use crate::execute::Fenced;
 use crate::observe::{Freshness, Sharing};
 use crate::ports::{Observe, Wanted};
-use crate::runtime::Instant;
+use crate::runtime::{Clock, Instant};
 
-/// The interval between checks of a blocking gate, and the longest time between full steps meanwhile.
+/// The interval between checks of a blocking gate, and the time between the full steps of Verifying meanwhile.
 const GATE_POLL: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(15));
 /// The interval between checks of a request that the end of a run will wake.
 const QUEUE_POLL: Duration = Duration::from_secs(60);
@@ -42,8 +42,8 @@ pub(super) struct Waiting {
 enum Cause {
     /// It is not the request's turn. `interval` is the poll interval that its last step asked for.
     Queue { wait: QueueWait, interval: Duration, outdated_since: Option<Instant> },
-    /// Gates that read these sources block the verification.
-    Gate(BTreeSet<SourceId>),
+    /// Gates that read these sources block the run. `interval` is the time between full steps.
+    Gate { sources: BTreeSet<SourceId>, interval: Duration },
 }
 
 /// The result of a check.
@@ -81,22 +81,25 @@ impl Permit {
 }
 
 impl Waiting {
-    /// What a run waits for after a step, if a check can replace its next steps. `interval` is the time to the next.
-    pub(super) fn after(
-        maintenance: Maintenance,
-        step: &Step,
-        permit: Option<Permit>,
-        now: Instant,
-        interval: Duration,
-    ) -> Option<Self> {
+    /// What a run waits for after a step, if checks can replace or precede its next steps.
+    pub(super) fn after(maintenance: Maintenance, step: &Step, permit: Option<Permit>, clock: &Clock) -> Option<Self> {
+        let interval = Duration::try_from(step.wake_at.duration_since(clock.now())).unwrap_or_default();
         if !step.effects.is_empty() || interval.is_zero() {
             return None;
         }
         let cause = match maintenance.phase() {
             Phase::Pending => Cause::Queue { wait: permit?.wait?, interval, outdated_since: None },
-            _ => Cause::Gate(plan::blocker_sources(&maintenance)?),
+            phase => Cause::Gate {
+                sources: plan::blocker_sources(&maintenance, clock.now())?,
+                interval: if phase == Phase::Verifying { GATE_POLL.1 } else { interval },
+            },
         };
-        Some(Self { maintenance, evaluated_at: now, cause })
+        Some(Self { maintenance, evaluated_at: clock.instant(), cause })
+    }
+
+    /// When a blocking gate is checked first.
+    pub(super) fn first_check(&self, clock: &Clock) -> Option<jiff::Timestamp> {
+        clock.now().checked_add(GATE_POLL.0).ok().filter(|_| matches!(self.cause, Cause::Gate { .. }))
     }
 }
 
@@ -154,12 +157,12 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
     pub(super) async fn check(&mut self, mut waiting: Waiting) -> Check {
         let Waiting { maintenance, evaluated_at, cause } = &mut waiting;
         let sleep = match cause {
-            Cause::Gate(sources) => {
-                let is_due = self.clock.instant().duration_since(*evaluated_at) >= GATE_POLL.1;
-                if is_due || !self.is_still_blocked(maintenance, sources.clone()).await {
+            Cause::Gate { sources, interval } => {
+                let due = *evaluated_at + *interval;
+                if self.clock.instant() >= due || !self.is_still_blocked(maintenance, sources.clone()).await {
                     return Check::Evaluate(None);
                 }
-                GATE_POLL.0
+                GATE_POLL.0.min(due.duration_since(self.clock.instant()))
             }
             Cause::Queue { wait: before, interval, outdated_since } => {
                 let (start, wait) = self.check_queue(maintenance, SNAPSHOT_AGE).await;

@@ -55,6 +55,16 @@ fn a_failed_preflight_check_ends_the_run_without_a_cordon() {
 }
 
 #[test]
+fn the_preflight_pods_run_together() {
+    let mut sim = Simulation::new(reboot());
+    sim.scene.settings.canary.enabled = true;
+    sim.scene.cluster.preflight_status = json!({"phase": "Running"});
+    assert_ends(&mut sim, "Failed ActionNotStarted");
+    let created = sim.effects.iter().filter(|effect| **effect == "create-preflight-pod");
+    assert_eq!(created.count(), 2, "{:?}", sim.effects);
+}
+
+#[test]
 fn an_image_that_the_node_cannot_get_is_found_before_the_cordon_with_its_remedy() {
     // The run, the canary's `always_pull` if it is enabled, the pod that fails, and the remedy.
     let rows = [

@@ -354,3 +354,23 @@ const REPEATED: &[Row] = &[
 fn kured_that_missed_its_own_lock_is_granted_again_if_the_gates_pass() {
     check(REPEATED);
 }
+
+#[test]
+fn the_soak_overlaps_the_wait_for_the_lock() {
+    for (soak, held) in [(60, 30), (20, 60)] {
+        let mut sim = Simulation::new(manual_by_kured());
+        sim.scene.install(|_| {});
+        sim.scene.settings.run.settle_for_seconds = soak;
+        sim.run_until(Settling, 300);
+        let uncordoned = sim.scene.now;
+        while sim.scene.now < later(uncordoned, held) {
+            names_target(&mut sim);
+            sim.advance();
+            assert_eq!(sim.phase(), Settling, "{}", sim.describe());
+        }
+        sim.scene.set_lock(None);
+        sim.run_until(crate::api::Phase::Succeeded, 50);
+        let took = sim.scene.now.duration_since(uncordoned).as_secs();
+        assert!((60..75).contains(&took), "{took}s: {}", sim.describe());
+    }
+}

@@ -236,3 +236,33 @@ fn drain_is_fast_and_makes_few_extra_requests() {
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
+
+/// The replacements become Ready at several points of the interval between two full steps.
+#[test]
+fn settling_notices_a_recovered_workload_within_seconds() {
+    fn start_slowly<const SECONDS: u32>(inner: &mut Inner, now: Timestamp) {
+        crowd(inner, now, (1, 0), "2");
+        inner.store.edit(&ObjectKey::new("apps", "replicasets", "default", "free"), |set| {
+            set["spec"]["template"]["metadata"]["annotations"][START_ANNOTATION] = json!(SECONDS.to_string());
+            set["spec"]["template"]["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": TARGET});
+        });
+    }
+    for prepare in [start_slowly::<41>, start_slowly::<46>] {
+        let scenario = Scenario { name: "slow-start", prepare, ..*Scenario::named("drain").expect("a scenario") };
+        let result = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
+        assert_eq!((&result.violations, result.end.phase.as_str()), (&Vec::new(), "Succeeded"));
+        let last = |group, resource, is_wanted: fn(Option<&Value>, &Value) -> bool| {
+            let has_change = |step: &&crate::trace::Step| {
+                views::changes(step, group, resource)
+                    .any(|change| change.after.as_ref().is_some_and(|after| is_wanted(change.before.as_deref(), after)))
+            };
+            result.history.steps.iter().rfind(has_change).expect("the change").at
+        };
+        let soak = last("maint.dev", "maintenances", |before, after| {
+            let soaks = |run: &Value| object::time(run, "/status/healthySince").is_some();
+            soaks(after) && !before.is_some_and(soaks)
+        });
+        let delay = seconds(last("", "pods", became_ready), soak);
+        assert!((0.0..3.5).contains(&delay), "{delay}s: {}", details(&result));
+    }
+}
