@@ -104,6 +104,15 @@ fn moves_pods(run: &Maintenance) -> bool {
 
 /// Compares the nodes with the rule. `None` if a list that decides it could not be read.
 pub fn plan(facts: &Facts, settings: &Settings, now: Timestamp) -> Option<Plan> {
+    decide(facts, settings, now, true)
+}
+
+/// Like [`plan`] if no taint can be added. Some taints of a harmless set can join replicas without the others.
+pub fn plan_removals(facts: &Facts, settings: &Settings, now: Timestamp) -> Option<Plan> {
+    decide(facts, settings, now, false)
+}
+
+fn decide(facts: &Facts, settings: &Settings, now: Timestamp, can_add: bool) -> Option<Plan> {
     facts.nodes.known()?;
     let is_on = settings.drain.steer && !facts.halt(settings, now).is_ok_and(|halt| halt.is_set());
     if is_on && matches!(facts.maintenances, Observation::Failed { .. }) {
@@ -122,11 +131,13 @@ pub fn plan(facts: &Facts, settings: &Settings, now: Timestamp) -> Option<Plan> 
     };
     let replicas = Replicas::of(facts);
     // Nothing shows where a replacement belongs until its controller has created it.
-    if !is_draining || replicas.as_ref().is_none_or(Replicas::is_one_missing) {
+    let is_one_missing = replicas.as_ref().is_none_or(Replicas::is_one_missing);
+    if !can_add || !is_draining || is_one_missing {
         waiting.retain(|name| facts.nodes.named(name).is_some_and(has_taint));
     }
     let is_harmless = if facts.maintenances.valid().any(moves_pods) {
-        replicas.is_some_and(|replicas| !replicas.could_be_joined(&waiting))
+        let is_judged = !is_one_missing || !frees_a_node(facts, &waiting) || leaves_enough_nodes(facts, &waiting);
+        is_judged && replicas.is_some_and(|replicas| !replicas.could_be_joined(&waiting))
     } else {
         leaves_enough_nodes(facts, &waiting)
     };
@@ -185,6 +196,14 @@ fn waiting_nodes<'a>(facts: &'a Facts, settings: &'a Settings, now: Timestamp) -
     let pending = facts.maintenances.valid().filter(|request| request.phase == Phase::Pending);
     let waiting = pending.filter(|request| may_start(request) && stands(request) && drains(request));
     waiting.map(|request| request.node_name.as_str()).collect()
+}
+
+/// Whether a node that takes pods loses the taint, and so attracts all replacements.
+fn frees_a_node(facts: &Facts, tainted: &BTreeSet<&str>) -> bool {
+    facts
+        .nodes
+        .valid()
+        .any(|node| has_taint(node) && !node.is_cordoned() && !tainted.contains(node.metadata.name.as_str()))
 }
 
 fn leaves_enough_nodes(facts: &Facts, tainted: &BTreeSet<&str>) -> bool {

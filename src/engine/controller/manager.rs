@@ -231,6 +231,7 @@ where
                 target: None,
                 steering: Arc::clone(&self.sinks.steering),
                 is_steered: false,
+                steering_ticket: None,
                 hook_calls: HookCalls::new(Arc::clone(&wake)),
             };
             let (run_state, finished_signal) = (Arc::clone(run_state), Arc::clone(finished_signal));

@@ -123,6 +123,8 @@ pub struct Reconciler<O, F, R> {
     pub(super) steering: Arc<Steering>,
     /// Whether the drain has waited for those taints since it began or was last halted.
     pub(super) is_steered: bool,
+    /// The drain's request for the taints.
+    pub(super) steering_ticket: Option<u64>,
     /// The HTTP calls of hooks.
     pub(super) hook_calls: HookCalls,
 }
@@ -313,6 +315,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
         let steers =
             self.settings.drain.steer && step.status.phase == Phase::Draining && step.status.halted_since.is_none();
         self.is_steered &= steers;
+        self.steering_ticket = self.steering_ticket.filter(|_| steers);
         let awaits_taints = steers && !self.is_steered;
         let progress_only = !awaits_taints && is_progress_only(&maintenance, &step);
         if progress_only {
@@ -332,8 +335,8 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
         }
         if awaits_taints {
             // The taints follow the stored phase. They take time, so the effects are decided again.
-            self.steering.before_drain(&self.clock).await;
-            (self.is_steered, self.cached) = (true, None);
+            self.is_steered = self.steering.before_drain(&self.clock, &mut self.steering_ticket).await;
+            self.cached = None;
             return Requeue::WaitUntil(self.clock.now());
         }
         if !progress_only && let Some(requeue) = self.apply_effects(&maintenance, &step).await {

@@ -1,7 +1,7 @@
 //! Adds and removes the taint of the nodes that wait for their reboot. [`maint_core::scheduling::steering`] decides.
 //!
 //! The writer sends no request until a drain begins, or another task has read a node with the taint. It then polls
-//! until no node has it. Its failures never reach a run.
+//! until no node has it. Its failures only delay a drain.
 
 #[cfg(test)]
 mod tests;
@@ -21,14 +21,14 @@ use crate::leader::LeaseGuard;
 use crate::ports::{Observe, Wanted};
 use crate::runtime::{Clock, Instant};
 
-/// The longest time that a drain waits for the taints.
+/// The longest time that one step of a drain waits for the taints.
 const DRAIN_WAIT: Duration = Duration::from_secs(10);
 /// The least interval between polls, and how much each node contributes to a longer one.
 const POLL: (Duration, Duration) = (Duration::from_secs(10), Duration::from_millis(100));
 /// The initial and maximum pause after a write has failed.
 const PAUSE: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
-/// How often one poll reads the nodes, if they change before they are written.
-const MAX_READS: usize = 3;
+/// How often one poll reads the nodes, if they change before they are written. The last read only removes taints.
+const MAX_READS: usize = 4;
 
 /// Wakes the [`TaintWriter`].
 #[derive(Debug, Default)]
@@ -58,10 +58,14 @@ impl Steering {
         }
     }
 
-    /// Waits for a poll that starts after this call, for at most [`DRAIN_WAIT`].
-    pub(super) async fn before_drain(&self, clock: &Clock) {
-        let request = self.requested.fetch_add(1, Ordering::SeqCst) + 1;
-        self.wake.notify_one();
+    /// Waits for a poll that starts after the first call with this `ticket`. False if that takes longer than
+    /// [`DRAIN_WAIT`]: only some taints may be written then, so no pod may move yet.
+    pub(super) async fn before_drain(&self, clock: &Clock, ticket: &mut Option<u64>) -> bool {
+        let request = *ticket.get_or_insert_with(|| {
+            let request = self.requested.fetch_add(1, Ordering::SeqCst) + 1;
+            self.wake.notify_one();
+            request
+        });
         let served = async {
             loop {
                 // Created before the check, so that no poll is missed.
@@ -72,9 +76,7 @@ impl Steering {
                 polled.await;
             }
         };
-        if clock.timeout(DRAIN_WAIT, served).await.is_err() {
-            tracing::info!("the drain begins before all waiting nodes are tainted");
-        }
+        clock.timeout(DRAIN_WAIT, served).await.is_ok()
     }
 }
 
@@ -135,14 +137,18 @@ impl<O: Observe, F: Fenced, R> TaintWriter<O, F, R> {
     /// Returns the delay until the next poll, or `None` if nothing is left to do.
     async fn poll(&self, removing: &mut Failures, adding: &mut Failures, with_pods: &mut bool) -> Option<Duration> {
         let mut interval = POLL.0;
-        for _ in 0..MAX_READS {
+        for read in 1..=MAX_READS {
             let facts = self.read(with_pods).await;
             let nodes = u32::try_from(facts.nodes.valid().count()).unwrap_or(u32::MAX);
             interval = POLL.0.max(POLL.1.saturating_mul(nodes));
-            let Some(plan) = steering::plan(&facts, &self.settings, self.clock.now()) else { break };
+            let can_add = read < MAX_READS && adding.pause_left(self.clock.instant()).is_zero();
+            let decide = if can_add { steering::plan } else { steering::plan_removals };
+            let Some(plan) = decide(&facts, &self.settings, self.clock.now()) else { break };
             drop(facts);
             let is_outdated = self.write(&plan.remove, "remove", removing).await;
-            if self.write(&plan.add, "add", adding).await || is_outdated {
+            let is_outdated = self.write(&plan.add, "add", adding).await || is_outdated;
+            let is_partial = !plan.add.is_empty() && adding.pause.is_some();
+            if is_outdated || is_partial {
                 continue;
             }
             if plan.is_active {

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::Phase;
+use crate::api::names::LABEL_DNS;
 use crate::drain::workload_of;
 use crate::facts::{Constraints, Facts, Item, Node, Observation, Pod, Resources, Spreading, Taint, Taints};
 
@@ -199,6 +200,6 @@ fn is_replica(pod: &Pod) -> bool {
 
 /// The pods of DNS are siblings whatever their controllers.
 fn are_siblings(pod: &Pod, other: &Pod) -> bool {
-    let is_dns = |pod: &Pod| pod.metadata.labels.get("k8s-app").is_some_and(|name| name == "kube-dns");
+    let is_dns = |pod: &Pod| pod.metadata.labels.get(LABEL_DNS.0).is_some_and(|name| name == LABEL_DNS.1);
     workload_of(pod) == workload_of(other) || (is_dns(pod) && is_dns(other))
 }

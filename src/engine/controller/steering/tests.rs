@@ -24,6 +24,8 @@ struct State {
     has_race: bool,
     /// The response to each write that is not applied. 0 is none.
     failure: Option<u16>,
+    /// A policy denies the writes to `n3`. It has one of two replicas, and `n1` has the other.
+    denies_last: bool,
     reads: usize,
     writes: usize,
 }
@@ -53,13 +55,20 @@ impl Cluster {
         let state = self.state();
         let nodes = self.list(|index, name| {
             json!({"metadata": {"name": name, "resourceVersion": state.versions[index].to_string()},
-                "spec": {"taints": state.taints[index]}, "status": {"nodeInfo": {"bootID": "b"}}})
+                "spec": {"taints": state.taints[index]}, "status": {"nodeInfo": {"bootID": "b"},
+                "conditions": [{"type": "Ready", "status": "True"}]}})
         });
         let maintenances = self.list(|index, name| {
             json!({"metadata": {"name": name}, "spec": {"nodeName": name, "trigger": "manual", "scope": "reboot"},
                 "status": {"phase": if index == 0 { state.phase } else { "Pending" }}})
         });
-        Facts { nodes, maintenances, ..Facts::default() }
+        let workload_pods = self.list(|index, name| {
+            let set = if state.denies_last && index != 1 { "db" } else { &name };
+            let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": set, "controller": true});
+            json!({"metadata": {"name": name, "namespace": "shop", "ownerReferences": [owner]},
+                "spec": {"nodeName": name}, "status": {"phase": "Running"}})
+        });
+        Facts { nodes, maintenances, workload_pods, ..Facts::default() }
     }
 
     fn patch(&self, path: &str, patch: &Value) -> testing::Reply {
@@ -72,6 +81,7 @@ impl Cluster {
         let index = path.strip_prefix("/api/v1/nodes/n").and_then(|n| n.parse::<usize>().ok()).expect("a node") - 1;
         let version = state.versions[index].to_string();
         match state.failure {
+            _ if state.denies_last && index == 2 => testing::status(403, "Forbidden", "no"),
             Some(0) => testing::no_response(),
             Some(code) => testing::status(code, "Failure", "no"),
             None if patch["metadata"]["resourceVersion"] != version => testing::status(409, "Conflict", "modified"),
@@ -124,7 +134,7 @@ fn start(steer: bool, state: State) -> (Cluster, Arc<Steering>, Clock, TaskOwner
 async fn taints_precede_the_drain_keep_those_of_others_and_end_with_the_night() {
     let (cluster, steering, clock, _owner) =
         start(true, State { phase: "Draining", has_race: true, ..State::default() });
-    steering.before_drain(&clock).await;
+    assert!(steering.before_drain(&clock, &mut None).await);
     assert_eq!(cluster.state().taints, [Value::Null, json!([foreign(), own()]), json!([own()])]);
     cluster.state().phase = "Failed";
     clock.sleep(2 * POLL.0).await;
@@ -158,10 +168,28 @@ async fn failed_writes_delay_a_drain_only_briefly_and_are_seldom_repeated() {
         let state = State { phase: "Draining", failure: Some(failure), ..State::default() };
         let (cluster, steering, clock, _owner) = start(true, state);
         let started = clock.instant();
-        steering.before_drain(&clock).await;
+        let may_drain = steering.before_drain(&clock, &mut None).await;
         assert!(clock.instant().duration_since(started) <= limit, "{failure}");
+        assert!(may_drain, "{failure}");
         clock.sleep(HOUR).await;
         let writes = cluster.state().writes;
         assert!((2..=12).contains(&writes), "{writes} writes after {failure}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn taint_that_would_join_replicas_without_a_denied_one_is_removed_before_the_drain() {
+    let (cluster, steering, clock, _owner) =
+        start(true, State { phase: "Draining", denies_last: true, ..State::default() });
+    assert!(steering.before_drain(&clock, &mut None).await);
+    let state = cluster.state();
+    assert_eq!((&state.taints[1], state.versions[1]), (&Value::Null, 2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn drain_waits_for_one_poll_however_long_it_takes() {
+    let ((env, _owner), steering, mut ticket) = (testing::env(), Steering::default(), None);
+    assert!(!steering.before_drain(&env.clock, &mut ticket).await);
+    steering.served.store(1, Ordering::SeqCst);
+    assert!(steering.before_drain(&env.clock, &mut ticket).await);
 }

@@ -132,13 +132,23 @@ fn a_terminating_sibling_does_not_occupy_its_node() {
 }
 
 #[test]
-fn no_taint_is_added_before_a_replacement_exists() {
+fn no_node_gets_or_loses_the_taint_alone_before_a_replacement_exists() {
     for (workers, added) in [([3].as_slice(), ""), (&[2, 3], "2")] {
         let mut world = placed(3, workers);
         world.of(Maintenances)[0]["status"]["workloads"] =
             json!([{"kind": "ReplicaSet", "namespace": "shop", "name": "web-1", "ready": 2}]);
-        assert_eq!(outcome(world, &settings(ON)), [added, "2"]);
+        assert_eq!(outcome(world, &settings(ON)), [added; 2]);
     }
+}
+
+#[test]
+fn unchanged_taints_stay_before_a_replacement_exists() {
+    let mut world = placed(3, &[3]);
+    world.named(Nodes, "worker1")["spec"]["unschedulable"] = json!(true);
+    world.of(Maintenances).push(request("worker3"));
+    world.of(Maintenances)[0]["status"]["workloads"] =
+        json!([{"kind": "ReplicaSet", "namespace": "shop", "name": "web-1", "ready": 2}]);
+    assert_eq!(outcome(world, &settings(ON)), ["", "23"]);
 }
 
 #[test]
