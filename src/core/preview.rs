@@ -206,6 +206,15 @@ pub fn request(input: &Input<'_>, spec: &MaintenanceSpec, scope: &Scope, acts: A
     )
 }
 
+impl Preview {
+    /// The pods whose surge failed in the node's last run.
+    fn failed_surges(&self) -> Vec<String> {
+        let Some(Drain::Planned(plan)) = &self.drain else { return Vec::new() };
+        let failed = plan.warnings.iter().filter(|warning| warning.kind == drain::WarningKind::SurgeFailed);
+        failed.map(|warning| warning.object.clone()).collect()
+    }
+}
+
 /// The run that a preview is about.
 struct Intended<'a> {
     scope: Scope,

@@ -143,8 +143,14 @@ pub struct Finding {
 
 impl Finding {
     /// The reasons that warn, before a run, of harm that outlasts it.
-    pub const LASTING_EFFECTS: [Reason; 3] =
-        [Reason::HostPathDataLeftBehind, Reason::ImageMissingElsewhere, Reason::CoreDNSReplicasColocated];
+    pub const LASTING_EFFECTS: [Reason; 6] = [
+        Reason::HostPathDataLeftBehind,
+        Reason::ImageMissingElsewhere,
+        Reason::VolumeDriverMissing,
+        Reason::PodSecurityViolated,
+        Reason::LonghornVolumeReadOnly,
+        Reason::CoreDNSReplicasColocated,
+    ];
 
     /// The command that explains the reason. `None` for a pass.
     pub fn hint(&self) -> Option<String> {

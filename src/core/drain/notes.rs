@@ -94,7 +94,9 @@ pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
 }
 
 fn downtime(view: &DrainView<'_>, entry: &PodEntry<'_>, has_room: bool) -> Option<NoteKind> {
-    if !entry.pod.would_move() || entry.surge.is_planned() {
+    let keeps_it_up =
+        |other: &PodEntry<'_>| other.surge.is_planned() && workload_name(other.pod) == workload_name(entry.pod);
+    if !entry.pod.would_move() || view.to_evict().any(keeps_it_up) {
         return None;
     }
     match view.destination(entry) {

@@ -37,6 +37,8 @@ pub enum Obstacle {
         nodes: Vec<String>,
         /// The node selector that keeps the pod on its node.
         selector: String,
+        /// The pod surges and no node has the image, so the drain could not finish.
+        is_certain: bool,
     },
     /// Its replacement can be scheduled on another node, without the data in its host paths.
     HostData {
@@ -95,10 +97,8 @@ impl Obstacle {
     pub const fn is_certain(&self) -> bool {
         match self {
             Self::DeletedClaim(_) | Self::DeletedVolume(_) | Self::DeletedController(_) => true,
-            Self::MissingDriver { is_certain, .. } => *is_certain,
-            Self::MissingImage { .. } | Self::HostData { .. } | Self::SharedClaim { .. } | Self::PodSecurity { .. } => {
-                false
-            }
+            Self::MissingDriver { is_certain, .. } | Self::MissingImage { is_certain, .. } => *is_certain,
+            Self::HostData { .. } | Self::SharedClaim { .. } | Self::PodSecurity { .. } => false,
         }
     }
 

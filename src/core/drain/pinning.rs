@@ -59,19 +59,14 @@ impl DrainView<'_> {
 
 /// Whether the pod may use a device or files of its node, which a second replica would not have.
 pub(super) fn may_use_host(pod: &Pod) -> bool {
-    !pod.devices.is_empty() || pod.violations.has_any_at_baseline(&["hostPath", "privileged"])
+    !pod.devices.is_empty()
+        || pod.node_content.has_resource_claims
+        || pod.violations.has_any_at_baseline(&["hostPath", "privileged"])
 }
 
 /// Whether the cluster is known to have exactly one node.
 pub fn is_only_node(facts: &Facts) -> bool {
     facts.nodes.known().is_some_and(|nodes| nodes.len() == 1)
-}
-
-/// Whether a second replica of the pod could serve from another node. The pods of a ReplicaSet share their claims, so
-/// each claim must be known to allow that.
-pub(super) fn can_share_volumes(pod: &Pod, facts: &Facts) -> bool {
-    !pod.is_controlled_by("ReplicaSet")
-        || facts.volumes_of(pod).filter(|volume| !volume.exclusive).count() == pod.placement.claims.len()
 }
 
 /// Longhorn attaches such a volume only on the node of its replica, but gives its PersistentVolume no node affinity.

@@ -35,10 +35,14 @@ pub enum SurgeRule {
 }
 
 impl SurgeRule {
-    fn of(rule: &DrainRule) -> Self {
-        let selector = rule.pods.selector();
-        let has_values = selector.expressions.iter().any(|(_, operator, _)| operator == "In");
-        if has_values || !selector.match_labels.is_empty() { Self::ForWorkload } else { Self::General }
+    /// A rule for the workload counts even if a general one comes first.
+    fn of(pod: &Pod, settings: &DrainSettings) -> Self {
+        let names_a_value = |rule: &DrainRule| {
+            let selector = rule.pods.selector();
+            selector.expressions.iter().any(|(_, operator, _)| operator == "In") || !selector.match_labels.is_empty()
+        };
+        let mut rules = settings.rules.iter().filter(|rule| rule.surge && selects(rule, pod));
+        if rules.any(names_a_value) { Self::ForWorkload } else { Self::General }
     }
 }
 
@@ -79,7 +83,7 @@ impl Treatment {
             grace_seconds: rule.and_then(|rule| rule.grace_seconds),
             force: annotated || rule.is_some_and(|rule| rule.force),
             keep_last_replica: rule.is_none_or(|rule| rule.keep_last_replica),
-            surge: rule.filter(|rule| rule.surge && then == Then::Evict).map(SurgeRule::of),
+            surge: rule.filter(|rule| rule.surge && then == Then::Evict).map(|_| SurgeRule::of(pod, settings)),
         }
     }
 }

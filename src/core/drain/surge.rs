@@ -2,6 +2,7 @@
 //!
 //! Only the pod of a Deployment with one replica needs that. With more replicas, [`super::guard`] keeps the last one.
 
+mod failed;
 mod replacement;
 mod safety;
 #[cfg(test)]
@@ -12,6 +13,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use super::capacity::{FreeCapacity, is_destination, with_requests};
+use super::obstacle::ReplacementCheck;
 use super::pinning::may_use_host;
 use super::rules::Treatment;
 use super::view::{DrainInput, DrainView, PodEntry, current};
@@ -23,9 +25,11 @@ use crate::facts::{
     PodDisruptionBudget, Resources, Rollout, Source, Taints,
 };
 
+pub(super) use failed::repeated_surges;
 pub use replacement::{SurgeWait, surge_timeout};
 pub(super) use replacement::{forbidden, wait};
 pub use safety::Risk;
+pub(super) use safety::can_scale_up;
 
 /// The sources that show whether a pod can surge.
 pub const SURGE_READS: [SourceId; 12] = [
@@ -189,7 +193,9 @@ pub fn surging_workloads(facts: &Facts, settings: &Settings, now: Timestamp) -> 
     for node in facts.nodes.valid() {
         let input = DrainInput { node: &node.metadata.name, settings, action: None, cutoff: None, now };
         let Ok(view) = DrainView::of(facts, &input, |_| false) else { continue };
-        let pods = view.to_evict().filter(|entry| entry.surge.is_planned()).map(|entry| entry.pod);
+        let replacements = ReplacementCheck::new(&view, Vec::new());
+        let planned = view.to_evict().filter(|entry| entry.surge.is_planned());
+        let pods = planned.filter(|entry| replacements.after_drain(entry).is_empty()).map(|entry| entry.pod);
         found.extend(pods.filter_map(|pod| Some(format!("{}/{}", pod.metadata.namespace, pod.deployment()?))));
     }
     found.into_iter().collect()
@@ -284,9 +290,20 @@ fn decide(view: &DrainView<'_>, entry: &PodEntry<'_>, now: Timestamp) -> Result<
     if let Some(why) = obstacle_of_deployment(deployment)? {
         return Ok(why.into());
     }
-    if let Some(why) = safety::conflict(entry, deployment, facts)? {
-        return Ok(why.into());
+    match safety::conflict(pod, &entry.treatment, Some(deployment), facts)? {
+        None => check_surroundings(view, entry, now),
+        // An opt-in is advised only if nothing else is known to prevent the surge.
+        Some(why @ NoSurge::NotOptedIn(_)) => match check_surroundings(view, entry, now) {
+            Ok(other @ Surge::Impossible(_)) => Ok(other),
+            _ => Ok(why.into()),
+        },
+        Some(why) => Ok(why.into()),
     }
+}
+
+/// Checks the budgets, controllers and Services that select the pod, and the nodes for its replacement.
+fn check_surroundings(view: &DrainView<'_>, entry: &PodEntry<'_>, now: Timestamp) -> Result<Surge, String> {
+    let (pod, facts) = (entry.pod, view.facts);
     if let Some(why) = &entry.budgets_unknown {
         return Err(why.clone());
     }

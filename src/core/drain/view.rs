@@ -10,7 +10,7 @@ use super::eviction::EvictionQueue;
 use super::guarded;
 use super::obstacle::Obstacle;
 use super::operator::Operator;
-use super::pinning::{ReturnCause, can_share_volumes, has_returned, is_only_node, is_pinned, may_use_host};
+use super::pinning::{ReturnCause, has_returned, is_only_node, is_pinned};
 use super::postponed;
 use super::rules::Treatment;
 use super::servers::{self, VolumeClient};
@@ -371,7 +371,9 @@ impl<'a> DrainView<'a> {
                 ReturnCause::of(pod, is_bound, pinned).filter(|_| is_replaced && treatment.then == Then::Evict);
             let guarded = guarded::is_candidate(pod, &treatment, covering.iter().copied(), input.settings);
             let dns = guarded::is_dns(pod, &treatment, input.settings);
-            let can_replicate = controller.is_some_and(|set| set.replicas > 1) || !may_use_host(pod);
+            let scalable = is_replaced
+                && !pinned
+                && surge::can_scale_up(pod, controller.map_or(1, |set| set.replicas), &treatment, facts, now);
             entries.push(PodEntry {
                 pod,
                 disposition,
@@ -383,7 +385,7 @@ impl<'a> DrainView<'a> {
                 pinned,
                 returns,
                 obstacle,
-                scalable: is_replaced && !pinned && can_replicate && can_share_volumes(pod, facts),
+                scalable,
                 guarded,
                 dns,
                 clients: Vec::new(),

@@ -40,6 +40,8 @@ crate::api::names! {
         KubeletSilent = "kubelet-silent",
         /// A rule selects a DaemonSet pod, which stays on the node anyway.
         DaemonSetStays = "daemon-set-stays",
+        /// The pod's surge failed in the node's last run.
+        SurgeFailed = "surge-failed",
     }
 }
 
@@ -78,6 +80,10 @@ impl Warning {
 pub(super) fn warnings(view: &DrainView<'_>, deadline_seconds: i64) -> Vec<Warning> {
     let mut found: Vec<Warning> =
         view.to_evict().flat_map(|entry| pod_warnings(entry, view, deadline_seconds)).collect();
+    found.extend(super::surge::repeated_surges(view).into_iter().map(|pod| {
+        let message = "had no serving replacement in the last run, so this one may fail too";
+        Warning::new(WarningKind::SurgeFailed, pod, message.to_owned())
+    }));
     found.extend(workload_warnings(view));
     found.extend(kubelet_warning(view));
     found.extend(daemon_set_warnings(view));
@@ -285,7 +291,7 @@ mod tests {
         use crate::facts::{Observation, PersistentVolume, Source as _};
         let claim = || json!({"spec": {"volumes": [{"persistentVolumeClaim": {"claimName": "data"}}]}});
         let rows = [
-            ("a shared volume", claim(), Some("ReadWriteMany"), None, true),
+            ("a shared volume that it writes to", claim(), Some("ReadWriteMany"), None, false),
             ("an exclusive volume", claim(), Some("ReadWriteOnce"), None, false),
             ("an unknown volume", claim(), None, None, false),
             ("a node selector", json!({"spec": {"nodeSelector": {"kubernetes.io/hostname": "n1"}}}), None, None, false),

@@ -1,6 +1,6 @@
 //! Image names, and the images that a node reports.
 
-use super::{Fields, SharedString};
+use super::{Fields, Shared, SharedString};
 
 /// The kubelet lists at most this many images, the largest first (the default of `nodeStatusMaxImages`).
 const MAX_LISTED: usize = 50;
@@ -54,24 +54,38 @@ impl<'a> ImageName<'a> {
     }
 }
 
-/// The names in a node's `status.images`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LocalImages(Box<[SharedString]>);
+/// A node's `status.images`.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct LocalImages {
+    /// Each name, with the size of its image. An unknown size is zero.
+    names: Box<[(SharedString, i64)]>,
+    /// The smallest size in a list that is so long that the kubelet may have cut it.
+    cut_at: Option<i64>,
+}
 
 impl LocalImages {
-    /// `None` if the list is missing, invalid or so long that the kubelet may have cut it.
-    pub(super) fn of(status: &Fields<'_>) -> Option<Self> {
-        let images = status.objects("images").ok().filter(|images| (1..MAX_LISTED).contains(&images.len()))?;
-        let mut local = Vec::new();
-        for image in images {
-            local.extend(image.strings("names").ok()?.into_iter().map(SharedString::from));
+    /// `None` if the list is missing or invalid.
+    pub(super) fn of(status: &Fields<'_>) -> Option<Shared<Self>> {
+        let images = status.objects("images").ok().filter(|images| !images.is_empty())?;
+        let (mut names, mut smallest) = (Vec::new(), i64::MAX);
+        for image in &images {
+            let size = image.optional_i64("sizeBytes").ok()?.unwrap_or_default();
+            smallest = smallest.min(size);
+            names.extend(image.strings("names").ok()?.into_iter().map(|name| (SharedString::from(name), size)));
         }
-        Some(Self(local.into()))
+        Some(Self { names: names.into(), cut_at: (images.len() >= MAX_LISTED).then_some(smallest) }.into())
     }
 
-    /// Whether an image is not listed. This is no proof: the list lags, and the kubelet's limit can be lower.
-    pub fn omits(&self, image: &ImageName<'_>) -> bool {
-        !self.0.iter().any(|name| image.is_listed_as(name))
+    /// The size of an image, if it is listed.
+    pub fn size_of(&self, image: &ImageName<'_>) -> Option<i64> {
+        self.names.iter().find(|(name, _)| image.is_listed_as(name)).map(|(_, size)| *size)
+    }
+
+    /// Whether an image is not listed, although the list has room or has a smaller one. This is no proof: the list lags,
+    /// and the kubelet's limit can be lower.
+    pub fn omits(&self, image: &ImageName<'_>, size: Option<i64>) -> bool {
+        let is_larger = |smallest| size.is_some_and(|size| (1..size).contains(&smallest));
+        self.size_of(image).is_none() && self.cut_at.is_none_or(is_larger)
     }
 }
 
@@ -112,13 +126,13 @@ mod tests {
             (others(1), "a", Some(true)),
             (json!([{"names": ["localhost/a:latest"]}]), "a", Some(false)),
             (others(49), "maint.invalid/maint:a", Some(true)),
-            (others(50), "maint.invalid/maint:a", None),
+            (others(50), "maint.invalid/maint:a", Some(false)),
             (Value::Null, "maint.invalid/maint:a", None),
             (json!([{"names": 1}]), "maint.invalid/maint:a", None),
         ] {
             let status = json!({"images": images});
             let listed = LocalImages::of(&Fields::root("Node", &status).expect("an object"));
-            assert_eq!(listed.map(|listed| listed.omits(&ImageName::of(name))), expected, "{name} in {status}");
+            assert_eq!(listed.map(|listed| listed.omits(&ImageName::of(name), None)), expected, "{name} in {status}");
         }
     }
 }

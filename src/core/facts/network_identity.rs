@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::{Fields, Malformed};
 
 /// The annotations that request an IP or MAC address.
-const ADDRESSES: [&str; 7] = [
+const ADDRESSES: [&str; 8] = [
     "cni.projectcalico.org/ipAddrs",
     "cni.projectcalico.org/ipAddrsNoIpam",
     "cni.projectcalico.org/floatingIPs",
@@ -13,6 +13,7 @@ const ADDRESSES: [&str; 7] = [
     "cni.cilium.io/mac-address",
     "ipam.antrea.io/pod-ips",
     "ovn.kubernetes.io/ip_pool",
+    "ovn.kubernetes.io/vip",
 ];
 /// Kube-OVN sets these on every pod, so they are a request only in a template.
 const TEMPLATE_ADDRESSES: [&str; 2] = ["ovn.kubernetes.io/ip_address", "ovn.kubernetes.io/mac_address"];
@@ -88,5 +89,6 @@ fn values<'a>(fields: &Fields<'a>, keys: &[&str]) -> Result<Vec<&'a str>, Malfor
 
 fn requests_address(networks: &str) -> bool {
     let entries: Vec<Value> = serde_json::from_str(networks).unwrap_or_default();
-    entries.iter().any(|entry| NETWORK_ADDRESSES.iter().any(|key| entry.get(key).is_some()))
+    let mut requests = entries.iter().chain(entries.iter().filter_map(|entry| entry.get("cni-args")));
+    requests.any(|entry| NETWORK_ADDRESSES.iter().any(|key| entry.get(key).is_some()))
 }

@@ -47,7 +47,7 @@ pub struct Node {
     /// The manager that owns `spec.unschedulable` (`metadata.managedFields`), if the document shows it.
     pub unschedulable_manager: Option<String>,
     /// `status.images`. `None` if the list may be incomplete.
-    pub local_images: Option<LocalImages>,
+    pub local_images: Option<super::Shared<LocalImages>>,
 }
 
 /// Kubernetes distributions that imply a particular datastore or container runtime.

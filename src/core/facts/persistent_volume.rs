@@ -111,7 +111,7 @@ impl Source for PersistentVolume {
             csi_driver,
             longhorn_volume,
             is_mounted_read_only,
-            data_path: super::pod::data_path(&spec, None)?,
+            data_path: super::pod::host_path(&spec, None)?,
             servers,
             exclusive,
             is_for_many_nodes,

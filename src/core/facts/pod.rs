@@ -19,7 +19,8 @@ use crate::api::{Lenient, SourceId, names};
 pub use constraints::{Constraints, Taints};
 pub use diagnosis::{Cause, Diagnosis, Exit};
 pub use node_content::NodeContent;
-pub(super) use node_content::data_path;
+pub(super) use node_content::host_path;
+pub use placement::HOST_NAME;
 pub use placement::{EmptyDir, Placement};
 pub use security::{SecurityLevel, SecurityPolicy, Violations};
 pub use spreading::Spreading;
@@ -369,15 +370,19 @@ fn controller(fields: &Fields<'_>, metadata: &Metadata) -> Result<Option<OwnerRe
     }))
 }
 
+/// The hook of a sidecar does not delay a container that serves a port.
 fn has_pre_stop(spec: &Fields<'_>) -> Result<bool, Malformed> {
+    let mut found = false;
     for container in spec.objects("containers")? {
         if let Some(lifecycle) = container.optional_object("lifecycle")?
             && lifecycle.optional_object("preStop")?.is_some()
         {
-            return Ok(true);
+            found = true;
+        } else if !container.objects("ports")?.is_empty() {
+            return Ok(false);
         }
     }
-    Ok(false)
+    Ok(found)
 }
 
 fn restarts(status: &Fields<'_>) -> Result<i64, Malformed> {

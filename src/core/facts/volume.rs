@@ -61,7 +61,7 @@ impl Storage {
             Ok(if matches!(migratable, None | Some("false")) { Self::Files } else { Self::Block })
         } else if has_any(&BLOCK_DRIVERS) {
             Ok(Self::Block)
-        } else if has_any(&FILE_DRIVERS) {
+        } else if has_any(&FILE_DRIVERS) || matches!(csi.optional_str("fsType")?, Some("nfs" | "nfs4" | "cifs")) {
             Ok(Self::Files)
         } else {
             Ok(Self::Unknown)

@@ -228,7 +228,8 @@ fn warn(draft: &mut Draft<'_>, input: &GateInput<'_>, warning: &Warning) {
         | WarningKind::WaitsForCompletion
         | WarningKind::PrimaryMoves
         | WarningKind::KubeletSilent
-        | WarningKind::DaemonSetStays => return,
+        | WarningKind::DaemonSetStays
+        | WarningKind::SurgeFailed => return,
     };
     draft.warn(
         reason,

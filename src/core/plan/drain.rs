@@ -94,6 +94,9 @@ fn earliest_drain<'r>(
 /// Evaluates the node's pods, updates the counts in the status and selects the next evictions.
 pub(super) fn evaluate(run: &mut Run<'_>) -> DrainState {
     let Ok(view) = view(run) else { return DrainState::Unknown };
+    if let Some(why) = surge::adopted(run, &view) {
+        return DrainState::Impossible(Outcome::EvictionsRefused, why);
+    }
     let found = next_step(&view, run.input.responses, run.input.now);
     if run.status.drain.is_none() {
         note_plan(run, &view);

@@ -45,7 +45,7 @@ impl<'a> PodImage<'a> {
     /// Whether the node cannot pull the image and does not list it. Only the preflight pod proves that it is missing.
     pub fn seems_missing_on(&self, node: &Node) -> bool {
         let image = ImageName::of(self.name);
-        image.is_local() && node.local_images.as_ref().is_some_and(|listed| listed.omits(&image))
+        image.is_local() && node.local_images.as_ref().is_some_and(|listed| listed.omits(&image, None))
     }
 
     /// What to do if a node cannot get the image.

@@ -5,7 +5,7 @@ use super::Effect;
 use super::drain::DrainState;
 use super::failure::final_rejection;
 use super::run::{FAST_POLL_SECONDS, Run};
-use crate::api::names::ANNOTATION_SURGE;
+use crate::api::names::{ANNOTATION_SURGE, LABEL_RELEASED};
 use crate::api::v1alpha1::{SurgeStatus, TimelineEntry};
 use crate::api::{Outcome, Phase, Time, after};
 use crate::drain::{DrainStep, DrainView, LabelMove, Leftover, SurgeWait, WaitReason, WaitingPod, surge_timeout};
@@ -22,6 +22,16 @@ const RESTORE_SECONDS: i64 = 120;
 /// Whether the run has stored its intent to release the pod.
 pub(super) fn is_announced(run: &Run<'_>, pod: &Pod) -> bool {
     run.status.surges.iter().any(|surge| surge.uid == pod.metadata.uid)
+}
+
+/// Describes a released pod that a new controller has adopted. The drain would no longer wait for its replacement.
+pub(super) fn adopted(run: &Run<'_>, view: &DrainView<'_>) -> Option<String> {
+    view.entries.iter().map(|entry| entry.pod).filter(|pod| is_announced(run, pod)).find_map(|pod| {
+        let (hash, owner) = (pod.metadata.labels.get(LABEL_RELEASED)?, pod.controller.as_ref()?);
+        let is_own = owner.kind == "ReplicaSet" && (owner.uid.is_empty() || owner.name.ends_with(hash.as_str()));
+        let (kind, name, pod) = (&owner.kind, &owner.name, pod.metadata.full_name());
+        (!is_own).then(|| format!("{kind} {name} has adopted pod {pod} during its surge; narrow its selector"))
+    })
 }
 
 /// Returns what the drain must do before it evicts any more pods.

@@ -10,7 +10,6 @@
 mod blocker;
 mod headline;
 mod outlook;
-mod surges;
 #[cfg(test)]
 mod tests;
 

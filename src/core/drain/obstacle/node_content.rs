@@ -4,9 +4,7 @@
 use super::Obstacle;
 use super::replacement::destinations;
 use crate::drain::{Destination, DrainView, PodEntry, workload_of};
-use crate::facts::{ImageName, Node};
-
-const HOST_NAME: &str = "kubernetes.io/hostname";
+use crate::facts::{HOST_NAME, ImageName, Node};
 
 /// The other nodes that the replacement can go to. There are none if it must follow a pod that waits for this node.
 fn other_nodes<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> impl Iterator<Item = &'a Node> {
@@ -28,24 +26,27 @@ fn node_selector(view: &DrainView<'_>) -> String {
     format!("{HOST_NAME}={}", label.map_or(view.node, String::as_str))
 }
 
-fn omits(node: &Node, image: &str) -> bool {
-    node.local_images.as_ref().is_some_and(|listed| listed.omits(&ImageName::of(image)))
+fn omits(view: &DrainView<'_>, node: &Node, image: &str) -> bool {
+    let image = ImageName::of(image);
+    let size = view.facts.nodes.named(view.node).and_then(|own| own.local_images.as_ref()?.size_of(&image));
+    node.local_images.as_ref().is_some_and(|listed| listed.omits(&image, size))
 }
 
 /// The images that the pod does not pull. If even its own node omits one, the lists say nothing about it.
 fn images<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<&'a String> {
-    let is_here = |image: &&String| view.facts.nodes.named(view.node).is_some_and(|node| !omits(node, image));
+    let is_here = |image: &&String| view.facts.nodes.named(view.node).is_some_and(|node| !omits(view, node, image));
     entry.pod.node_content.images.iter().filter(is_here).collect()
 }
 
 pub(super) fn missing_image<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obstacle> {
     images(view, entry).into_iter().find_map(|image| {
-        let lacking = other_nodes(view, entry).filter(|node| omits(node, image));
+        let lacking = other_nodes(view, entry).filter(|node| omits(view, node, image));
         let nodes: Vec<String> = lacking.map(|node| node.metadata.name.clone()).collect();
         (!nodes.is_empty()).then(|| Obstacle::MissingImage {
             image: image.clone(),
             nodes,
             selector: node_selector(view),
+            is_certain: entry.surge.is_planned() && lacks_image_elsewhere(view, entry),
         })
     })
 }
@@ -55,7 +56,7 @@ pub(in crate::drain) fn lacks_image_elsewhere<'a>(view: &DrainView<'a>, entry: &
     let images = images(view, entry);
     !images.is_empty()
         && other_nodes(view, entry).next().is_some()
-        && other_nodes(view, entry).all(|node| images.iter().any(|image| omits(node, image)))
+        && other_nodes(view, entry).all(|node| images.iter().any(|image| omits(view, node, image)))
 }
 
 /// A pod that runs to completion does not count, because each of its runs can be on another node anyway.

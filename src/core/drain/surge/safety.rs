@@ -2,9 +2,9 @@
 
 use jiff::Timestamp;
 
-use super::{NoSurge, read};
-use crate::drain::rules::SurgeRule;
-use crate::drain::view::PodEntry;
+use super::{NoSurge, deployment_of, read};
+use crate::drain::pinning::may_use_host;
+use crate::drain::rules::{SurgeRule, Treatment};
 use crate::facts::{
     Access, Adoption, Deployment, Facts, LastingVolume, Metadata, NetworkIdentity, Observation, Pod, Rollout, Storage,
 };
@@ -24,21 +24,41 @@ pub enum Risk {
     Rollout,
 }
 
+/// Whether one more replica is known to be safe on another node, so that maint may advise it.
+pub(in crate::drain) fn can_scale_up(
+    pod: &Pod,
+    replicas: i64,
+    treatment: &Treatment,
+    facts: &Facts,
+    now: Timestamp,
+) -> bool {
+    // The pods of a ReplicaSet share their claims.
+    if pod.is_controlled_by("ReplicaSet") && exclusive_claim(pod, facts).is_some() {
+        return false;
+    }
+    let deployment = || deployment_of(pod, facts, now).ok().flatten();
+    replicas > 1 || (!may_use_host(pod) && conflict(pod, treatment, deployment(), facts) == Ok(None))
+}
+
 /// Why two pods must not run at once. Fails if that depends on a volume that is unknown.
 pub(super) fn conflict(
-    entry: &PodEntry<'_>,
-    deployment: &Deployment,
+    pod: &Pod,
+    treatment: &Treatment,
+    deployment: Option<&Deployment>,
     facts: &Facts,
 ) -> Result<Option<NoSurge>, String> {
     mutant!(SurgesSecondWriter => return Ok(None));
-    let pod = entry.pod;
-    let identity = deployment.network_identity.or(pod.network_identity);
+    let identity = deployment.and_then(|deployment| deployment.network_identity).or(pod.network_identity);
     if identity == Some(NetworkIdentity::Address) {
         return Ok(Some(NoSurge::Address));
     }
     let mut risks = Vec::new();
     let mut is_known = true;
-    for volume in &pod.lasting_volumes {
+    // A StatefulSet gives each pod a host name of its own, and claims that are named after it.
+    let is_member = pod.is_controlled_by("StatefulSet");
+    let identity = identity.filter(|identity| !(is_member && *identity == NetworkIdentity::HostName));
+    let is_own = |volume: &LastingVolume| is_member && volume.name.ends_with(&pod.metadata.name);
+    for volume in pod.lasting_volumes.iter().filter(|volume| !is_own(volume)) {
         match volume.inline.or_else(|| storage_of_claim(&volume.name, pod, facts)) {
             Some(_) if volume.access == Access::ReadOnly => {}
             Some(Storage::Files) => {}
@@ -51,8 +71,8 @@ pub(super) fn conflict(
         }
     }
     risks.extend(identity.map(Risk::Identity));
-    risks.extend((deployment.rollout == Rollout::StopsOldPod).then_some(Risk::Rollout));
-    if !risks.is_empty() && entry.treatment.surge != Some(SurgeRule::ForWorkload) {
+    risks.extend(deployment.filter(|found| found.rollout == Rollout::StopsOldPod).map(|_| Risk::Rollout));
+    if !risks.is_empty() && treatment.surge != Some(SurgeRule::ForWorkload) {
         return Ok(Some(NoSurge::NotOptedIn(risks)));
     }
     if is_known { Ok(None) } else { Err("cannot read the volumes of its claims".to_owned()) }

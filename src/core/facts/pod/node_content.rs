@@ -12,15 +12,18 @@ const SYSTEM_PATHS: &[&str] = &[
     "/bin", "/boot", "/dev", "/lib", "/lib64", "/nix", "/proc", "/run", "/sbin", "/sys", "/tmp",
     "/etc/ca-certificates", "/etc/cni", "/etc/group", "/etc/hostname", "/etc/hosts", "/etc/iscsi", "/etc/kubernetes",
     "/etc/localtime", "/etc/machine-id", "/etc/os-release", "/etc/passwd", "/etc/pki", "/etc/rancher",
-    "/etc/resolv.conf", "/etc/ssl", "/etc/systemd", "/etc/timezone", "/etc/udev",
+    "/etc/resolv.conf", "/etc/ssl", "/etc/systemd", "/etc/timezone", "/etc/udev", "/etc/asound.conf",
+    "/etc/nsswitch.conf",
     "/opt/cni", "/opt/vc",
     "/usr/bin", "/usr/lib", "/usr/lib64", "/usr/libexec", "/usr/local/bin", "/usr/local/share/ca-certificates",
-    "/usr/sbin", "/usr/share/ca-certificates", "/usr/share/zoneinfo", "/usr/src",
+    "/usr/sbin", "/usr/share/ca-certificates", "/usr/share/fonts", "/usr/share/zoneinfo", "/usr/src",
     "/var/cache", "/var/lock", "/var/log", "/var/run", "/var/tmp",
     "/var/lib/calico", "/var/lib/cni", "/var/lib/containerd", "/var/lib/containers", "/var/lib/dbus",
-    "/var/lib/docker/containers", "/var/lib/longhorn", "/var/lib/rancher/k3s/agent", "/var/lib/rancher/rke2",
-    "/var/lib/rook",
+    "/var/lib/docker/containers", "/var/lib/longhorn", "/var/lib/rancher/k3s/agent", "/var/lib/rook",
+    "/var/lib/rancher/rke2/agent", "/var/lib/rancher/rke2/server",
 ];
+/// Where removable disks are mounted.
+const MEDIA_PATH: &str = "/run/media";
 
 /// What a pod expects on its node.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
@@ -31,19 +34,22 @@ pub struct NodeContent {
     pub data_paths: BTreeSet<String>,
     /// The claims that no container can write to.
     pub unwritten_claims: BTreeSet<String>,
+    /// It gets devices by dynamic resource allocation.
+    pub has_resource_claims: bool,
 }
 
 impl NodeContent {
     /// Reads a pod's `spec`.
     pub(super) fn of(spec: &Fields<'_>) -> Result<Shared<Self>, Malformed> {
-        let mut content = Self::default();
+        let mut content = Self { has_resource_claims: !spec.objects("resourceClaims")?.is_empty(), ..Self::default() };
         // The volume and the `subPath` of each writable mount.
         let mut written = Vec::new();
         for container in spec.objects("initContainers")?.iter().chain(&spec.objects("containers")?) {
             content.images.extend(preloaded_image(container)?.map(str::to_owned));
             for mount in container.objects("volumeMounts")? {
                 if mount.optional_bool("readOnly")? != Some(true) {
-                    written.push((mount.optional_str("name")?, mount.optional_str("subPath")?));
+                    let sub_path = mount.optional_str("subPath")?.or(mount.optional_str("subPathExpr")?);
+                    written.push((mount.optional_str("name")?, sub_path));
                 }
             }
         }
@@ -57,7 +63,9 @@ impl NodeContent {
                 continue;
             }
             for (_, sub_path) in mounts {
-                content.data_paths.extend(data_path(&volume, *sub_path)?);
+                content
+                    .data_paths
+                    .extend(host_path(&volume, *sub_path)?.filter(|path| !is_system_path(Path::new(path))));
             }
         }
         Ok(content.into())
@@ -74,19 +82,22 @@ fn preloaded_image<'a>(container: &Fields<'a>) -> Result<Option<&'a str>, Malfor
     })
 }
 
-/// The path of a `hostPath` volume, if it can hold an application's data.
-pub(in crate::facts) fn data_path(volume: &Fields<'_>, sub_path: Option<&str>) -> Result<Option<String>, Malformed> {
+/// The path of a `hostPath` volume, unless it is a socket or a device.
+pub(in crate::facts) fn host_path(volume: &Fields<'_>, sub_path: Option<&str>) -> Result<Option<String>, Malformed> {
     let Some(host) = volume.optional_object("hostPath")? else { return Ok(None) };
     if matches!(host.optional_str("type")?, Some("Socket" | "CharDevice" | "BlockDevice")) {
         return Ok(None);
     }
     let root = host.optional_str("path")?.unwrap_or_default().trim_end_matches('/');
-    let path = sub_path.map_or_else(|| root.to_owned(), |below| format!("{root}/{below}"));
-    Ok(Some(path).filter(|path| !is_system_path(Path::new(path))))
+    Ok(Some(sub_path.map_or_else(|| root.to_owned(), |below| format!("{root}/{below}"))))
 }
 
-/// A parent of a system path, such as `/` or `/etc`, is one too. The kubelet's directory differs between distributions.
+/// A parent of a system path, such as `/` or `/etc`, is one too, but applications live in `/opt`. The kubelet's
+/// directory differs between distributions.
 fn is_system_path(path: &Path) -> bool {
+    if path.starts_with(MEDIA_PATH) || path == Path::new("/opt") {
+        return false;
+    }
     SYSTEM_PATHS.iter().map(Path::new).any(|system| path.starts_with(system) || system.starts_with(path))
         || path.iter().any(|part| part == "kubelet")
         || path.extension().is_some_and(|extension| extension == "sock" || extension == "socket")

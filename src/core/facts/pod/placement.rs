@@ -70,7 +70,8 @@ pub struct EmptyDir {
     pub in_memory: bool,
 }
 
-pub(super) const HOST_NAME: &str = "kubernetes.io/hostname";
+/// The label with the host name of a node.
+pub const HOST_NAME: &str = "kubernetes.io/hostname";
 
 impl Placement {
     /// Reads a pod's `spec`.

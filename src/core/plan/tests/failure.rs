@@ -60,7 +60,7 @@ fn the_preflight_pods_run_together() {
     sim.scene.settings.canary.enabled = true;
     sim.scene.cluster.preflight_status = json!({"phase": "Running"});
     assert_ends(&mut sim, "Failed ActionNotStarted");
-    let created = sim.effects.iter().filter(|effect| **effect == "create-preflight-pod");
+    let created = sim.effects.iter().filter(|effect| **effect == "create-preflight");
     assert_eq!(created.count(), 2, "{:?}", sim.effects);
 }
 

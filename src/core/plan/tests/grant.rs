@@ -359,9 +359,10 @@ fn kured_that_missed_its_own_lock_is_granted_again_if_the_gates_pass() {
 fn the_soak_overlaps_the_wait_for_the_lock() {
     for (soak, held) in [(60, 30), (20, 60)] {
         let mut sim = Simulation::new(manual_by_kured());
-        sim.scene.install(|_| {});
+        quiet_kured(&mut sim.scene);
         sim.scene.settings.run.settle_for_seconds = soak;
         sim.run_until(Settling, 300);
+        sim.scene.kured_goes_down();
         let uncordoned = sim.scene.now;
         while sim.scene.now < later(uncordoned, held) {
             names_target(&mut sim);

@@ -255,3 +255,16 @@ fn sources_of_a_surge_are_read_only_for_one() {
     maintenance.status.as_mut().expect("a status").surges.clear();
     assert!(!required_facts(&maintenance, &settings, None).sources.contains(&SourceId::SurgeDeployments));
 }
+
+#[test]
+fn adoption_during_the_surge_fails_the_drain() {
+    let mut sim = released();
+    sim.scene.world.named(SourceId::TargetPods, "blog-7d-old")["metadata"]["ownerReferences"] = json!([{"apiVersion": "apps/v1", "kind": "DaemonSet", "name": "agent", "uid": "uid-agent", "controller": true}]);
+    sim.run_until(Phase::Failed, 200);
+    assert!(
+        sim.status().ends_because.contains("DaemonSet agent has adopted pod shop/blog-7d-old"),
+        "{}",
+        sim.describe()
+    );
+    assert!(!sim.effect_line().contains("create-action-pod"), "{}", sim.effect_line());
+}

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::blocker::{Blocker, heals, is_about_windows};
-use super::surges::FailedSurges;
 use crate::api::{
     Action, Evidence, Finding, GateId, Moment, Reason, Remediation, RequestCause, SelfResolving, Status, Trigger,
 };
@@ -36,14 +35,13 @@ pub(super) struct Evaluator {
     busy_since: Option<Timestamp>,
     /// The windows, by pool and by a time in them.
     windows: BTreeMap<(Option<String>, Timestamp), Option<NightWindow>>,
-    failed_surges: FailedSurges,
 }
 
 impl Evaluator {
     pub(super) fn new(input: &Input<'_>) -> Self {
         let active = input.facts.maintenances.valid().filter(|run| is_active(run));
         let busy_since = active.map(|run| run.started_at.or(run.created).unwrap_or(Timestamp::MIN)).min();
-        Self { busy_since, windows: BTreeMap::new(), failed_surges: FailedSurges::of(input.facts) }
+        Self { busy_since, windows: BTreeMap::new() }
     }
 
     /// The outlook without what [`add_restrictions`] adds. The facts need only be complete for this node.
@@ -65,7 +63,7 @@ impl Evaluator {
             follows: need.and_then(|need| need.follows.clone()),
             block: None,
         };
-        let failed_surges = self.failed_surges.repeated_in(preview);
+        let failed_surges = preview.failed_surges();
         let mut outlook = Outlook { entry, window, blockers: Vec::new(), failed_surges };
         let query = gate_input(input, name, &preview.scope, preview.strategy, preview.trigger);
         let kured = outlook.kured_finding(&query);

@@ -241,8 +241,8 @@ fn drain_is_fast_and_makes_few_extra_requests() {
 #[test]
 fn settling_notices_a_recovered_workload_within_seconds() {
     fn start_slowly<const SECONDS: u32>(inner: &mut Inner, now: Timestamp) {
-        crowd(inner, now, (1, 0), "2");
-        inner.store.edit(&ObjectKey::new("apps", "replicasets", "default", "free"), |set| {
+        crowd(inner, now, (0, 1), "2");
+        inner.store.edit(&ObjectKey::new("apps", "replicasets", "default", "kept"), |set| {
             set["spec"]["template"]["metadata"]["annotations"][START_ANNOTATION] = json!(SECONDS.to_string());
             set["spec"]["template"]["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": TARGET});
         });

@@ -51,6 +51,8 @@ impl World {
         assert!(self.plan().contains(for_all), "{row}: {}", self.plan());
         let offered = surging_workloads(&self.facts(), &self.settings, now());
         assert_eq!(offered == ["shop/web"], for_all == SURGES, "{row}");
+        let advises_two = with_view(&self.facts(), &self.settings, now(), |view| view.entries[0].scalable);
+        assert_eq!(advises_two, for_all == SURGES, "{row}");
         self.select("pods = 'app=web'");
         assert!(self.plan().contains(opted_in), "{row}, opted in: {}", self.plan());
     }
@@ -93,6 +95,7 @@ fn volumes_must_be_ephemeral_or_read_only_unless_a_rule_accepts_shared_files() {
         ("RBD", |w| w.shared(csi("rook-ceph.rbd.csi.ceph.com")), BLOCK, BLOCK),
         ("a claim of iSCSI", |w| w.shared(json!({"iscsi": {}})), BLOCK, BLOCK),
         ("a raw device", |w| w.shared(json!({"volumeMode": "Block", "csi": {"driver": "driver.longhorn.io"}})), BLOCK, BLOCK),
+        ("NFS by its type", |w| w.shared(json!({"csi": {"driver": "example.com", "fsType": "nfs"}})), WRITERS, SURGES),
         ("another driver", |w| w.shared(csi("example.com")), UNKNOWN, UNKNOWN),
         ("claimed for one node", |w| w.claim(Some("ReadWriteOnce")), ONE_NODE, ONE_NODE),
         ("claimed for many", |w| w.claim(Some("ReadWriteMany")), WRITERS, SURGES),
@@ -111,6 +114,9 @@ fn pod_needs_no_fixed_identity_and_a_rollout_that_waits() {
     #[rustfmt::skip]
     let rows: &[(&str, Change, &str, &str)] = &[
         ("an address by Multus", |w| w.annotate(MULTUS, r#"[{"name": "lan", "ips": ["10.0.0.53/24"]}]"#), ADDRESS, ADDRESS),
+        ("in its arguments", |w| w.annotate(MULTUS, r#"[{"cni-args": {"ips": ["10.0.0.53"]}}]"#), ADDRESS, ADDRESS),
+        ("a reserved address", |w| w.annotate("ovn.kubernetes.io/vip", "web"), ADDRESS, ADDRESS),
+        ("a claimed device", |w| w.pod(json!({"spec": {"resourceClaims": [{"name": "nic"}]}})), "devices", "devices"),
         ("a network by name", |w| w.annotate(MULTUS, "lan"), "a Multus network", SURGES),
         ("requested from Calico", |w| w.annotate("cni.projectcalico.org/ipAddrs", r#"["10.0.0.53"]"#), ADDRESS, ADDRESS),
         ("assigned by Calico", |w| w.annotate("cni.projectcalico.org/podIP", "10.0.0.53/32"), SURGES, SURGES),
@@ -135,6 +141,8 @@ fn only_a_rule_that_names_a_label_value_opts_in() {
         ("pods = 'app!=db'", WRITERS),
         ("pods = 'app'", WRITERS),
         ("pods = 'app in (web,blog)'", SURGES),
+        ("[[drain.rules]]\nname = 'later'\npods = 'app=web'\nsurge = true", SURGES),
+        ("[[drain.rules]]\nname = 'later'\npods = 'app=web'", WRITERS),
     ] {
         let mut world = World::new(|_| {});
         world.shared(nfs()).select(selection);
@@ -179,6 +187,27 @@ fn pod_that_another_controller_would_adopt_does_not_surge() {
 fn plan_names_pre_stop_for_a_pod_that_surges_without_it() {
     assert!(World::new(|_| {}).plan().contains("a preStop sleep prevents that: shop/web"));
     let hook: Change = |w| w.pod(json!({"spec": {"containers": [{"lifecycle": {"preStop": {"sleep": {}}}}]}}));
+    let in_sidecar: Change = |w| {
+        w.pod(json!({"spec": {"containers": [{"lifecycle": {"preStop": {}}}, {"ports": [{"containerPort": 80}]}]}}));
+    };
+    assert!(World::new(in_sidecar).plan().contains("preStop"));
     assert!(!World::new(hook).plan().contains("preStop"));
     assert!(!World::new(|w| w.settings = settings("")).plan().contains("preStop"));
+}
+
+#[test]
+fn no_opt_in_is_advised_if_it_cannot_help() {
+    let mut world = World::new(|w| w.other_node["spec"]["unschedulable"] = json!(true));
+    assert!(world.shared(nfs()).plan().contains("no other node has room"), "{}", world.plan());
+}
+
+#[test]
+fn surge_without_an_image_on_another_node_blocks() {
+    let mut world = World::new(|w| w.other_node["status"]["images"] = json!([{"names": ["other:1"]}]));
+    world.pod(json!({"spec": {"containers": [{"image": "web:1", "imagePullPolicy": "Never"}]}}));
+    let found = with_view(&world.facts(), &world.settings, now(), |view| {
+        crate::drain::ReplacementCheck::new(view, Vec::new()).after_drain(&view.entries[0])
+    });
+    assert!(found[0].is_certain(), "{found:?}");
+    assert!(surging_workloads(&world.facts(), &world.settings, now()).is_empty());
 }

@@ -41,7 +41,14 @@ fn an_image_must_be_on_each_destination_unless_it_is_pulled() {
         *container(world) = json!({"name": "web", "image": "localhost/web:1", "imagePullPolicy": "IfNotPresent"});
         list(world, "worker2", "localhost/web:1", 1);
     }
+    fn full_list(world: &mut World, smallest: i64) {
+        world.named(Nodes, "worker2")["status"]["images"][0]["sizeBytes"] = json!(100);
+        let other = json!({"names": ["other:1"], "sizeBytes": smallest});
+        world.named(Nodes, "worker3")["status"]["images"] = json!(vec![other; 50]);
+    }
     let variants: &[Variant] = &[
+        (|w| full_list(w, 99), Warn),
+        (|w| full_list(w, 100), Pass),
         (same, Warn),
         (in_init_container, Warn),
         (without_registry, Warn),
@@ -60,7 +67,7 @@ fn a_host_path_counts_if_a_pod_that_moves_can_write_to_it() {
     fn claimed(world: &mut World, read_only: bool) {
         let claim = json!({"claimName": "data", "readOnly": read_only});
         spec(world)["volumes"] = json!([{"name": "data", "persistentVolumeClaim": claim}]);
-        world.of(PersistentVolumes)[0]["spec"]["hostPath"] = json!({"path": "/srv/web"});
+        world.of(PersistentVolumes)[0]["spec"]["hostPath"] = json!({"path": "/tmp/hostpath-provisioner/web"});
     }
     fn selects_its_node(world: &mut World) {
         world.named(Nodes, "worker2")["metadata"]["labels"]["disk"] = json!("ssd");
@@ -85,9 +92,18 @@ fn a_host_path_counts_if_a_pod_that_moves_can_write_to_it() {
 
 #[test]
 fn the_paths_of_the_system_hold_no_data() {
-    let data = ["/data/", "/etc/pihole", "/library", "/opt/app", "/var/lib/mysql", "/var/lib/rancher/k3s/storage/a"];
+    let data = [
+        "/data/",
+        "/etc/pihole",
+        "/library",
+        "/opt",
+        "/opt/app",
+        "/run/media/disk",
+        "/var/lib/mysql",
+        "/var/lib/rancher/k3s/storage/a",
+    ];
     let system = ["/", "/dev/dri", "/etc/localtime", "/run/dbus", "/srv/a.sock", "/var/lib/k0s/kubelet/plugins"];
-    for (paths, expected) in [(data, Warn), (system, Pass)] {
+    for (paths, expected) in [(data.as_slice(), Warn), (&system, Pass)] {
         for path in paths {
             let mut world = world();
             host_data(&mut world);
