@@ -37,7 +37,9 @@ pub(in crate::drain) fn can_scale_up(
         return false;
     }
     let deployment = || deployment_of(pod, facts, now).ok().flatten();
-    replicas > 1 || (!may_use_host(pod) && conflict(pod, treatment, deployment(), facts) == Ok(None))
+    // A rollout that does not wait, as that of CoreDNS, is no reason against a second replica.
+    let is_harmless = |why: Option<NoSurge>| why.is_none_or(|why| why == NoSurge::NotOptedIn(vec![Risk::Rollout]));
+    replicas > 1 || (!may_use_host(pod) && conflict(pod, treatment, deployment(), facts).is_ok_and(is_harmless))
 }
 
 /// Why two pods must not run at once. Fails if that depends on a volume that is unknown.

@@ -7,6 +7,7 @@ const WRITERS: &str = "two pods could write to its";
 const BLOCK: &str = "is a block device";
 const UNKNOWN: &str = "is not known to be";
 const ADDRESS: &str = "has a fixed IP or MAC address";
+const STOPS_FIRST: &str = "stop the old pod first";
 const ONE_NODE: &str = "only one node can use its claim data";
 
 impl World {
@@ -52,7 +53,7 @@ impl World {
         let offered = surging_workloads(&self.facts(), &self.settings, now());
         assert_eq!(offered == ["shop/web"], for_all == SURGES, "{row}");
         let advises_two = with_view(&self.facts(), &self.settings, now(), |view| view.entries[0].scalable);
-        assert_eq!(advises_two, for_all == SURGES, "{row}");
+        assert_eq!(advises_two, [SURGES, STOPS_FIRST].contains(&for_all), "{row}");
         self.select("pods = 'app=web'");
         assert!(self.plan().contains(opted_in), "{row}, opted in: {}", self.plan());
     }
@@ -126,8 +127,8 @@ fn pod_needs_no_fixed_identity_and_a_rollout_that_waits() {
         ("a host name", |w| w.pod(json!({"spec": {"hostname": "web"}})), "fixed host name", SURGES),
         ("maxUnavailable 0", |w| w.max_unavailable(json!(0)), SURGES, SURGES),
         ("maxUnavailable 99%", |w| w.max_unavailable(json!("99%")), SURGES, SURGES),
-        ("maxUnavailable 1", |w| w.max_unavailable(json!(1)), "stop the old pod first", SURGES),
-        ("maxUnavailable 100%", |w| w.max_unavailable(json!("100%")), "stop the old pod first", SURGES),
+        ("maxUnavailable 1", |w| w.max_unavailable(json!(1)), STOPS_FIRST, SURGES),
+        ("maxUnavailable 100%", |w| w.max_unavailable(json!("100%")), STOPS_FIRST, SURGES),
     ];
     for (row, change, for_all, opted_in) in rows {
         World::new(*change).check(row, for_all, opted_in);
