@@ -361,7 +361,7 @@ fn the_soak_overlaps_the_wait_for_the_lock() {
         let mut sim = Simulation::new(manual_by_kured());
         quiet_kured(&mut sim.scene);
         sim.scene.settings.run.settle_for_seconds = soak;
-        sim.run_until(Settling, 300);
+        sim.run_until(Settling, 0);
         sim.scene.kured_goes_down();
         let uncordoned = sim.scene.now;
         while sim.scene.now < later(uncordoned, held) {
@@ -370,7 +370,7 @@ fn the_soak_overlaps_the_wait_for_the_lock() {
             assert_eq!(sim.phase(), Settling, "{}", sim.describe());
         }
         sim.scene.set_lock(None);
-        sim.run_until(crate::api::Phase::Succeeded, 50);
+        sim.run_until(crate::api::Phase::Succeeded, 0);
         let took = sim.scene.now.duration_since(uncordoned).as_secs();
         assert!((60..75).contains(&took), "{took}s: {}", sim.describe());
     }

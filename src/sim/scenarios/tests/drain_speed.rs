@@ -259,7 +259,7 @@ fn settling_notices_a_recovered_workload_within_seconds() {
             result.history.steps.iter().rfind(has_change).expect("the change").at
         };
         let soak = last("maint.dev", "maintenances", |before, after| {
-            let soaks = |run: &Value| object::time(run, "/status/healthySince").is_some();
+            let soaks = |run: &Value| object::time(run, "/status/greenSince").is_some();
             soaks(after) && !before.is_some_and(soaks)
         });
         let delay = seconds(last("", "pods", became_ready), soak);
