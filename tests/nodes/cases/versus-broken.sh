@@ -10,6 +10,7 @@ wait_for_phase "$(<"$STATE/broken")" Held
 wait_until 60 notified StaticPodNotReady
 assert_equal "$(reboots_since_start)" 1
 end_broken_night maint
+print_figures
 # The held run would stop the window for the next case.
 wait_for_phase "$(<"$STATE/broken")" Succeeded
 kubectl delete maintenances --all

@@ -1,11 +1,16 @@
-# A healthy night with plain kured and with maint, which surges and steers. Each node is off for 15 seconds.
+# Healthy nights with plain kured, and with maint, which has its default waits, surges and steers. Each of maint's nights
+# must stay within the limits, and its runs must report the downtime that the probes saw.
+nights=${MAINT_TEST_NIGHTS:-3}
+[[ $nights =~ ^[1-9][0-9]?$ ]] || fail "MAINT_TEST_NIGHTS is '$nights', expected 1 to 99"
 set_down_seconds 15
 use_side kured
-healthy_night kured
-kured_seconds=$NIGHT_SECONDS
+for ((night = 1; night <= nights; night++)); do healthy_night kured "$night"; done
 use_side maint
 use_surge
-healthy_night maint
-figure versus.ratio "$(jq -n "$NIGHT_SECONDS / $kured_seconds * 100 | round / 100")" x
+for ((night = 1; night <= nights; night++)); do healthy_night maint "$night"; done
+print_figures
+print_ratio ratio seconds
+print_ratio pinned.ratio pinned.down_seconds
 remove_workloads
 install_maint
+((${#MISSED[@]} == 0)) || fail "missed: ${MISSED[*]}"

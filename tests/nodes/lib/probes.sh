@@ -50,6 +50,16 @@ down_seconds() {
     END { for (second = from; second < until; second++) down += !(second in passed); print down + 0 }'
 }
 
+# failed_requests NAME FROM UNTIL: a node that has just booted has no routes to Services, so its probes count from the
+# first one of any target that passed.
+failed_requests() {
+  awk -v name="$1" -v from="$2" -v until="$3" '
+    $2 == "started" { routed = 0 }
+    $3 == 1 && !routed { routed = $1 }
+    $2 == name && $3 == 0 && routed && $1 > routed && $1 >= from && $1 < until { failed++ }
+    END { print failed + 0 }' "$RECORDING"/*.probes
+}
+
 # acknowledged_blocks NAME: the blocks that a volume's application has reported as written.
 acknowledged_blocks() { cat "$RECORDING"/*.probes | awk -v name="$1" '$2 == name && $3 == 1 { print $4 }' | sort -un; }
 

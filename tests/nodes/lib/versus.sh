@@ -3,24 +3,14 @@
 # A broken night has no end, so both sides are observed for this long.
 readonly BROKEN_NIGHT_SECONDS=240
 
-declare -rA VERSUS_TARGETS=([versus.single.down_seconds]=0 [versus.budgeted.down_seconds]=0 [versus.pair.down_seconds]=0
-  [versus.volume.moves]=1 [versus.volume.first_node.moves]=2 [versus.broken.write.down_seconds]=5 [versus.ratio]=1.1)
-# The targets that this case has missed.
-MISSED=()
+# The default soaks: three sweeps that are 30 seconds apart, and `settle_for_seconds`.
+readonly VERIFY_SECONDS=60 SETTLE_SECONDS=60
 
-# figure NAME VALUE UNIT
-figure() {
-  local missed
-  echo "figure $*"
-  missed=$(jq -n "$2 > ${VERSUS_TARGETS[$1]:-infinite}")
-  [[ $missed == false ]] || { echo "missed: $1 should be at most ${VERSUS_TARGETS[$1]}" && MISSED+=("$1=$2"); }
-}
-
-# use_surge [reconfigure|use_default_waits]: surge and steering, until install_maint. The file gets the settings that the
-# chart would add, because the command line reads it.
+# use_surge: the default waits with surge and steering, until install_maint. The file gets the settings that the chart
+# would add, because the command line reads it.
 use_surge() {
   # shellcheck disable=SC2016 # $ is sed's last line.
-  "${1:-reconfigure}" '$a [drain]\nsteer = true\n[[drain.rules]]\nname = "surge-all"\nsurge = true' \
+  use_default_waits '$a [drain]\nsteer = true\n[[drain.rules]]\nname = "surge-all"\nsurge = true' \
     --set surge.enabled=true,steering.enabled=true
 }
 
@@ -59,22 +49,27 @@ remove_workloads() {
 } >/dev/null
 
 # place_workloads SIDE NAME: the same start for every night, and sets WORKLOADS. `trio` is on all nodes, and each node of
-# a healthy night has a pod `data-NODE` with a volume. The others are on worker1.
+# a healthy night has a pod `data-NODE` with a volume and a pod `pinned-NODE`. The others are on worker1.
 place_workloads() {
-  local node selector='app notin (trio,budgeted)'
-  local -i pods=3
-  WORKLOADS=(single pair trio)
+  local node objects selector='app notin (trio,budgeted)'
+  local -i pods=4
+  WORKLOADS=(single graceful pair trio)
   remove_workloads
   if [[ $1 == maint && $2 != broken ]]; then
-    selector='app!=trio' pods=4
+    selector='app!=trio' pods=5
     WORKLOADS+=(budgeted)
   fi
   place_on worker1 "$pods" "$selector" <"$HERE/manifests/versus.yaml"
   if [[ $2 != broken ]]; then
     for node in "${NODES[@]}"; do
       [[ $node == worker1 ]] || pods=0
-      place_on "$node" $((pods + 1)) '!app' < <(sed "s/@NAME@/data-$node/g" "$HERE/manifests/versus-volume.yaml")
-      WORKLOADS+=("data-$node")
+      objects=$(sed "s/@NAME@/data-$node/g" "$HERE/manifests/versus-volume.yaml")
+      # The scheduler can miss that a claim was bound, and then retries its pod only after five minutes.
+      kubectl apply -f - -l '!app' <<<"$objects"
+      kubectl -n night wait "pvc/data-$node" --for=jsonpath='{.status.phase}'=Bound --timeout=60s
+      place_on "$node" $((pods + 1)) app <<<"$objects"
+      sed "s/@NODE@/$node/g" "$HERE/manifests/versus-pinned.yaml" | kubectl apply -f -
+      WORKLOADS+=("data-$node" "pinned-$node")
     done
   fi
   kubectl apply -f "$HERE/manifests/versus.yaml" -l app=trio
@@ -96,15 +91,19 @@ kured_has_started() {
 
 # start_night SIDE NAME: requests a reboot of all nodes at once.
 start_night() {
-  local name node
+  local name node kind
   local -a targets=()
   # maint starts at most three runs on a node in a window, and puts a node last that has asked again.
   [[ $1 == kured ]] || kubectl delete maintenances --all >/dev/null
   place_workloads "$@"
   [[ $2 == broken ]] || wait_until 120 kured_has_started
   [[ $1 == kured ]] || wait_until 120 is_clear
-  for name in "${WORKLOADS[@]}"; do targets+=("$name=get:$(service_address night "$name")"); done
+  for name in "${WORKLOADS[@]}"; do
+    if [[ $name == single || $name == graceful ]]; then kind="load"; else kind="get"; fi
+    targets+=("$name=$kind:$(service_address night "$name")")
+  done
   start_recording "$2.$1"
+  record night.jsonl hub night.py
   if has_longhorn; then
     targets+=("volume=put:$(service_address shop notes)")
     record_storage
@@ -122,7 +121,7 @@ night_is_over() { (($(reboots_since_start) >= ${#NODES[@]})) && is_quiet; }
 
 figure_prefix() { if [[ $1 == kured ]]; then echo versus.kured; else echo versus; fi; }
 
-# stop_night PREFIX: prints the figures of the probes.
+# stop_night PREFIX: samples the figures of the probes.
 stop_night() {
   local name
   local -a targets=("${WORKLOADS[@]}" write)
@@ -131,7 +130,28 @@ stop_night() {
   # The last probes may take a second.
   sleep 2
   stop_recording
-  for name in "${targets[@]}"; do figure "$1.$name.down_seconds" "$(down_seconds "$name" "$NIGHT_START" "$NIGHT_END")" s; done
+  for name in "${targets[@]}"; do sample "$1.$name.down_seconds" "$(down_seconds "$name" "$NIGHT_START" "$NIGHT_END")" s; done
+  for name in single graceful; do
+    sample "$1.$name.failed_requests" "$(failed_requests "$name" "$NIGHT_START" "$NIGHT_END")" requests
+  done
+}
+
+# The mean outage of the pinned pods.
+pinned_seconds() {
+  local node
+  for node in "${NODES[@]}"; do down_seconds "pinned-$node" "$NIGHT_START" "$NIGHT_END"; done | jq -s 'add / length | round'
+}
+
+# The length of maint's night up to its last result, its requests and its idle time.
+measure_runs() {
+  local idle ended requests
+  ended=$(night_runs | jq 'map(.Succeeded) | max')
+  sample versus.settled.seconds $((ended - NIGHT_START)) s
+  requests=$(audited_requests "$(date -ud "@$NIGHT_START" +%FT%T)" "$(date -ud "@$ended" +%FT%T)" | jq length)
+  sample versus.requests "$requests" requests
+  idle=$(python3 "$HERE/probes/idle.py" "$VERIFY_SECONDS" "$SETTLE_SECONDS" <"$RECORDING/night.jsonl")
+  echo "idle seconds: $idle"
+  sample versus.idle.seconds_per_node "$(jq "add / ${#NODES[@]} * 10 | round / 10" <<<"$idle")" s
 }
 
 # count_moves PREFIX: the moves of the pod with a volume that started on the first node to reboot, and the most of another.
@@ -144,12 +164,12 @@ count_moves() {
     moves=$(($(find "$STATE"/worker?/lib/versus/"data-$node" -type f | wc -l) - 1))
     ((moves > 0)) || fail "the pod of data-$node did not move"
     if [[ $node == "${order%% *}" ]]; then
-      figure "$1.volume.first_node.moves" "$moves" moves
+      sample "$1.volume.first_node.moves" "$moves" moves
     else
       most=$((moves > most ? moves : most))
     fi
   done
-  figure "$1.volume.moves" "$most" moves
+  sample "$1.volume.moves" "$most" moves
 }
 
 # compare_downtime: the time without a Ready pod that the night's runs report for each workload, against the probes.
@@ -178,26 +198,30 @@ nothing_is_steered_or_released() {
 check_volume() {
   has_longhorn || return 0
   wait_for_volume notes >/dev/null
-  figure "$1.fewest_replicas" "$(fewest_replicas notes)" replicas
+  sample "$1.fewest_replicas" "$(fewest_replicas notes)" replicas
   assert_equal "$(volume_data notes hash 128)" "$VOLUME_HASH"
   acknowledged_blocks volume | volume_data notes verify >/dev/null
   delete_volume notes >/dev/null
 }
 
-# healthy_night SIDE [PREFIX]: sets NIGHT_SECONDS, from the request until no node is cordoned and kured's lock is free.
+# healthy_night SIDE NUMBER: it lasts from the request until no node is cordoned and kured's lock is free.
 healthy_night() {
-  local prefix=${2:-$(figure_prefix "$1")} node
-  start_night "$1" "${2:-healthy}"
+  local prefix node
+  prefix=$(figure_prefix "$1")
+  log "night $2 with $1"
+  start_night "$1" "healthy$2"
   wait_until 1500 night_is_over
-  NIGHT_SECONDS=$((EPOCHSECONDS - NIGHT_START))
-  figure "$prefix.seconds" "$NIGHT_SECONDS" s
+  sample "$prefix.seconds" $((EPOCHSECONDS - NIGHT_START)) s
   # The last node's pods may still be starting.
   wait_until 120 kubectl -n night wait pods --all --for=condition=Ready --timeout=5s
+  [[ $1 == kured ]] || for node in "${NODES[@]}"; do wait_for_phase "$node" Succeeded; done
   stop_night "$prefix"
+  sample "$prefix.pinned.down_seconds" "$(pinned_seconds)" s
   count_moves "$prefix"
   if [[ $1 == maint ]]; then
-    for node in "${NODES[@]}"; do wait_for_phase "$node" Succeeded; done
     wait_until 60 nothing_is_steered_or_released
+    measure_runs
+    compare_downtime
   fi
   check_volume "$prefix"
 }
@@ -213,7 +237,7 @@ broken_night() {
   start_night "$1" broken
   sleep "$BROKEN_NIGHT_SECONDS"
   stop_night "$prefix"
-  figure "$prefix.reboots" "$(reboots_since_start)" nodes
+  sample "$prefix.reboots" "$(reboots_since_start)" nodes
   [[ -e $STATE/broken ]] || fail "no node was rebooted"
 }
 

@@ -16,7 +16,7 @@ spec: {volumeName: "@NAME@", storageClassName: "", accessModes: [ReadWriteOnce],
 ---
 apiVersion: apps/v1
 kind: Deployment
-metadata: {name: "@NAME@", namespace: night}
+metadata: {name: "@NAME@", namespace: night, labels: {app: "@NAME@"}}
 spec:
   replicas: 1
   selector: {matchLabels: {app: "@NAME@"}}

@@ -103,3 +103,25 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: budgeted, namespace: night, labels: {app: budgeted}}
 spec: {minAvailable: 1, selector: {matchLabels: {app: budgeted}}}
+---
+# Like `single`, but it keeps serving for 5 seconds after SIGTERM.
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: graceful, namespace: night, labels: {app: graceful}}
+spec:
+  replicas: 1
+  selector: {matchLabels: {app: graceful}}
+  template:
+    metadata: {labels: {app: graceful}}
+    spec:
+      containers:
+        - name: web
+          image: nodes.test/busybox:1
+          command: [sh, -c, "trap 'sleep 5; exit' TERM; sleep 10 & wait; httpd -f -p 8080 -h /etc & wait"]
+          readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
+          resources: {requests: {cpu: 50m}}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: graceful, namespace: night}
+spec: {selector: {app: graceful}, ports: [{port: 80, targetPort: 8080}]}

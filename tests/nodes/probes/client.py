@@ -2,9 +2,10 @@
 
   write                 an API write through the load balancer, five times a second
   NAME=get:ADDRESS      a request to a Service, twice a second
+  NAME=load:ADDRESS     the same, so often that three nodes send 20 requests a second
   NAME=put:ADDRESS      a write of a new block to a volume's application, twice a second
 
-A probe fails after one second.
+A probe fails after one second. The first line is `TIME started`.
 """
 
 import asyncio
@@ -18,6 +19,7 @@ import time
 from cluster import connect
 
 Address = tuple[str, int, ssl.SSLContext | None]
+INTERVALS = {"write": 0.2, "get": 0.5, "load": 0.15, "put": 0.5}
 
 
 async def request(address: Address, method: str, path: str, body: str = "") -> bool:
@@ -55,10 +57,11 @@ async def repeat(target: str) -> None:
     async with asyncio.TaskGroup() as probes:
         while True:
             probes.create_task(probe(name, kind, address))
-            await asyncio.sleep(0.2 if kind == "write" else 0.5)
+            await asyncio.sleep(INTERVALS[kind])
 
 
 async def main(targets: list[str]) -> None:
+    print(f"{time.time():.2f} started", flush=True)
     await asyncio.gather(*map(repeat, targets))
 
 

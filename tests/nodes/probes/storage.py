@@ -1,23 +1,10 @@
 """storage.py: prints a line of JSON for each change of Longhorn's objects and of the nodes, until it is ended."""
 
-import http.client
-import json
-import os
-import sys
-import threading
-import time
 from collections.abc import Callable
-from typing import Any
 
-from cluster import connect
+from changes import Object, by_parts, is_true, node, start
 
-Object = dict[str, Any]
-HOST, PORT, TLS = connect(os.environ["KUBECONFIG"])
 LONGHORN = "/apis/longhorn.io/v1beta2/"
-
-
-def is_true(status: Object, condition: str) -> bool:
-    return any(item["type"] == condition and item["status"] == "True" for item in status.get("conditions") or [])
 
 
 def volume(spec: Object, status: Object) -> Object:
@@ -48,48 +35,9 @@ KINDS: dict[str, tuple[str, Callable[[Object, Object], Object]]] = {
                         lambda spec, status: {"node": spec.get("nodeID"), "state": status.get("currentState")}),
     "LonghornNode": (LONGHORN + "nodes", storage_node),
     "PodDisruptionBudget": ("/apis/policy/v1/namespaces/longhorn-system/poddisruptionbudgets", lambda *_: {"exists": True}),
-    "Node": ("/api/v1/nodes", lambda spec, status: {
-        "ready": is_true(status, "Ready"), "cordoned": spec.get("unschedulable", False), "boot": status["nodeInfo"]["bootID"][:8]}),
+    "Node": ("/api/v1/nodes", node),
 }
 
-
-def follow(kind: str) -> None:
-    path, describe = KINDS[kind]
-    known: dict[str, Object | None] = {}
-    version = ""
-
-    def report(name: str, item: Object | None) -> None:
-        state = item and describe(item.get("spec", {}), item.get("status", {}))
-        if known.get(name) != state:
-            known[name] = state
-            sys.stdout.write(json.dumps({"at": round(time.time(), 1), "kind": kind, "name": name, "state": state}) + "\n")
-            sys.stdout.flush()
-
-    while True:
-        connection = http.client.HTTPSConnection(HOST, PORT, context=TLS, timeout=12)
-        try:
-            if not version:
-                connection.request("GET", path)
-                listed = json.load(connection.getresponse())
-                items = {item["metadata"]["name"]: item for item in listed["items"]}
-                for name in sorted(known | items):
-                    report(name, items.get(name))
-                version = listed["metadata"]["resourceVersion"]
-            connection.request("GET", f"{path}?watch=1&timeoutSeconds=10&resourceVersion={version}")
-            for event in map(json.loads, connection.getresponse()):
-                metadata = event["object"]["metadata"]
-                report(metadata["name"], None if event["type"] == "DELETED" else event["object"])
-                version = metadata["resourceVersion"]
-        except KeyError:
-            # The response is a Status, as for a version that is too old.
-            version = ""
-            time.sleep(1)
-        except (OSError, ValueError, http.client.HTTPException):
-            time.sleep(1)
-        finally:
-            connection.close()
-
-
 if __name__ == "__main__":
-    for kind_name in KINDS:
-        threading.Thread(target=follow, args=(kind_name,)).start()
+    for kind, (path, describe) in KINDS.items():
+        start(kind, path, by_parts(describe))

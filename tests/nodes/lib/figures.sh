@@ -1,0 +1,39 @@
+# The figures of the comparison with plain kured, and their targets.
+
+# A night that exceeds one of these fails case `versus`.
+declare -rA VERSUS_LIMITS=([versus.single.down_seconds]=0 [versus.budgeted.down_seconds]=0 [versus.pair.down_seconds]=0
+  [versus.graceful.failed_requests]=0 [versus.volume.moves]=1 [versus.volume.first_node.moves]=2)
+# These depend on the machine's speed, so a miss is only printed.
+declare -rA VERSUS_TARGETS=([versus.broken.write.down_seconds]=5 [versus.pinned.ratio]=1.1 [versus.idle.seconds_per_node]=5)
+# The limits that this case has exceeded.
+MISSED=()
+# The values of each figure, one for each night, and its unit.
+declare -A SAMPLES=() UNITS=()
+
+# figure NAME VALUE UNIT
+figure() {
+  echo "figure $*"
+  [[ $(jq -n "$2 > ${VERSUS_TARGETS[$1]:-infinite}") == false ]] || echo "missed: $1 should be at most ${VERSUS_TARGETS[$1]}"
+}
+
+# sample NAME VALUE UNIT: the value of one night.
+sample() {
+  echo "this night: $*"
+  SAMPLES[$1]+=" $2" UNITS[$1]=$3
+  [[ $(jq -n "$2 > ${VERSUS_LIMITS[$1]:-infinite}") == false ]] || MISSED+=("$1=$2")
+}
+
+median() { jq -s 'sort | (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2' <<<"${SAMPLES[$1]}"; }
+
+# print_figures: the median of each figure, and its range if the nights differ.
+print_figures() {
+  local name
+  while read -r name; do
+    figure "$name" "$(median "$name")" "${UNITS[$name]}"
+    jq -rs --arg name "$name" --arg unit "${UNITS[$name]}" \
+      'select(min < max) | "figure \($name).min \(min) \($unit)", "figure \($name).max \(max) \($unit)"' <<<"${SAMPLES[$name]}"
+  done < <(printf '%s\n' "${!SAMPLES[@]}" | sort)
+}
+
+# print_ratio NAME OF: maint's median over kured's.
+print_ratio() { figure "versus.$1" "$(jq -n "$(median "versus.$2") / $(median "versus.kured.$2") * 100 | round / 100")" x; }
