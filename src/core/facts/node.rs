@@ -199,6 +199,11 @@ impl Node {
             || settings.control_plane.etcd_members.contains(&self.metadata.name)
     }
 
+    /// Whether the node is in `ignore_nodes` and down. What concerns only such a node at most warns.
+    pub fn is_ignored_and_down(&self, settings: &Settings) -> bool {
+        self.is_down() && self.is_ignored(settings)
+    }
+
     /// Whether the node is in `ignore_nodes`. A server is never ignored.
     pub fn is_ignored(&self, settings: &Settings) -> bool {
         settings.limits.ignore_nodes.contains(&self.metadata.name) && !self.is_server(settings)

@@ -180,6 +180,13 @@ impl World {
         found.unwrap_or_else(|| panic!("no {source} named {name}"))
     }
 
+    /// Makes this node a worker that is switched off.
+    pub(crate) fn switch_off_worker(&mut self, name: &str) {
+        let node = self.named(SourceId::Nodes, name);
+        (node["metadata"]["labels"], node["metadata"]["annotations"]) = (json!({}), json!({}));
+        node["status"]["conditions"] = json!([{"type": "Ready", "status": "Unknown"}]);
+    }
+
     /// Builds a case from these documents, with three Ready API servers and a healthy matrix.
     pub(crate) fn case(&mut self) -> Case {
         let mut case = Case::default();

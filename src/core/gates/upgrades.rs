@@ -2,7 +2,8 @@
 //!
 //! Checks: at start and handover, no system-upgrade-controller Plan is applying to a node (`status.applying`), none of
 //! that controller's Jobs is running, and no helm-controller Job (k3s, RKE2) is installing, upgrading or deleting a
-//! chart. An incomplete Plan that is not applying only warns, because it may start when its window opens.
+//! chart. An incomplete Plan that is not applying only warns, because it may start when its window opens. So does
+//! the upgrade of an ignored node that is down: the controller selects nodes whether or not they are Ready.
 //!
 //! Why: system-upgrade-controller cordons, drains and restarts nodes in its own order. It then removes the cordon, even
 //! one that maint set (rancher#26076, terraform-hcloud-kube-hetzner#741). A chart installation changes what other gates
@@ -56,7 +57,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     };
     plans.retain(|plan| !plan.metadata.is_untrusted);
     for plan in &plans {
-        check_plan(&mut draft, plan);
+        check_plan(&mut draft, input, plan);
     }
     let jobs = read_built_in(&mut draft, SourceId::Jobs, &input.facts.jobs);
     let jobs = jobs.map(|listing| listing.items).unwrap_or_default();
@@ -65,7 +66,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         let is_upgrade = may_have_plans && resembles_upgrade_job(job, &input.facts.upgrade_plans);
         if is_upgrade || resembles_helm_job(job) {
             installed = true;
-            check_job(&mut draft, job, is_upgrade, &plans);
+            check_job(&mut draft, input, job, is_upgrade, &plans);
         }
     }
     if !installed {
@@ -79,15 +80,22 @@ fn check(input: &GateInput<'_>) -> Finding {
     draft.finish(format!("no upgrade or chart installation is in progress{checked}"))
 }
 
-fn check_plan(draft: &mut Draft<'_>, plan: &Plan) {
+/// A node that cannot be read is not known to be away.
+fn is_away(input: &GateInput<'_>, node: &str) -> bool {
+    input.facts.nodes.named(node).is_some_and(|node| node.is_ignored_and_down(input.settings))
+}
+
+fn check_plan(draft: &mut Draft<'_>, input: &GateInput<'_>, plan: &Plan) {
     let (name, complete) = (plan.metadata.full_name(), plan.complete());
     let object = format!("Plan {name}");
     let since = complete.and_then(|complete| complete.last_transition);
     if !plan.applying.is_empty() {
         let nodes = plan.applying.join(", ");
-        let message = format!("upgrade plan {name} is upgrading {nodes}{}", format_cause(complete));
+        let only_waits = plan.applying.iter().all(|node| is_away(input, node));
+        let (status, verb) = if only_waits { (Status::Warn, "waits for") } else { (Status::Block, "is upgrading") };
+        let message = format!("upgrade plan {name} {verb} {nodes}{}", format_cause(complete));
         let evidence = Evidence::new(object, "status.applying", nodes, "no node");
-        draft.add(Status::Block, Reason::UpgradeApplying, message, since, vec![evidence]);
+        draft.add(status, Reason::UpgradeApplying, message, since, vec![evidence]);
     } else if plan.is_pending() {
         let message =
             format!("upgrade plan {name} is not complete and may cordon nodes at any time{}", format_cause(complete));
@@ -106,7 +114,7 @@ fn format_cause(complete: Option<&Condition>) -> String {
     }
 }
 
-fn check_job(draft: &mut Draft<'_>, job: &Job, is_upgrade: bool, plans: &[&Plan]) {
+fn check_job(draft: &mut Draft<'_>, input: &GateInput<'_>, job: &Job, is_upgrade: bool, plans: &[&Plan]) {
     if !job.is_in_progress() {
         return;
     }
@@ -133,7 +141,8 @@ fn check_job(draft: &mut Draft<'_>, job: &Job, is_upgrade: bool, plans: &[&Plan]
         let chart = label(LABEL_CHART).unwrap_or_else(|| chart_of(&job.metadata.name));
         (Reason::HelmJobRunning, format!("Job {name} is running for chart {chart}"))
     };
-    draft.add(Status::Block, reason, message, job.started, vec![evidence]);
+    let only_waits = is_upgrade && label(LABEL_NODE).is_some_and(|node| is_away(input, node));
+    draft.add(if only_waits { Status::Warn } else { Status::Block }, reason, message, job.started, vec![evidence]);
 }
 
 /// Prefix of the labels that system-upgrade-controller sets on its Jobs.

@@ -107,6 +107,11 @@ pub fn propose(input: &InitInput<'_>) -> Proposal {
         add_control_plane(&mut file, input, server, &servers);
     }
     add_components(&mut file, input.facts, nodes.len());
+    let down = obstacles::workers_down(input.facts, &file.settings);
+    if !down.is_empty() {
+        let comment = "A node that is down blocks all others. Set this key for the workers that are off on purpose.";
+        file.add(comment, &format!("# [limits]\n# {}", obstacles::ignore_key(&down)));
+    }
     file.add("Finished runs and reports are deleted after this time. 0 keeps them.", "[retention]\ndays = 90");
     file.add(
         "Where maint sends notifications. The file holds a Slack webhook URL.",

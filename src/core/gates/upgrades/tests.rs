@@ -324,3 +324,26 @@ const SOURCES: &[Row] = &[
 pub(in crate::gates) fn tables() -> Vec<Table> {
     vec![Table::new(idle, &[HEALTHY, UNHEALTHY, UNKNOWN, SOURCES].concat())]
 }
+
+#[test]
+fn the_upgrade_of_an_ignored_node_that_is_down_only_warns() {
+    let rows: [(&[&str], bool, bool, Status); 5] = [
+        (&["worker3"], true, true, Warn),
+        (&[], true, true, Warn),
+        (&["worker3"], false, true, Block),
+        (&["worker3"], true, false, Block),
+        (&["worker3", "worker1"], true, true, Block),
+    ];
+    for (nodes, is_ignored, is_down, expected) in rows {
+        let mut world = idle();
+        applying(&mut world, nodes);
+        run(&mut world, "apply-server-on-worker3-with-5f0c");
+        world.switch_off_worker("worker3");
+        if !is_down {
+            world.named(Nodes, "worker3")["status"]["conditions"][0]["status"] = json!("True");
+        }
+        let mut case = world.case();
+        case.settings.limits.ignore_nodes.extend(is_ignored.then(|| "worker3".to_owned()));
+        assert_eq!(case.evaluate(&GATE).status, expected, "{nodes:?} {is_ignored} {is_down}");
+    }
+}

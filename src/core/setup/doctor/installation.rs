@@ -34,7 +34,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
         check_rollout(installation, pods.as_deref(), &mut results);
     }
     if let Some(pods) = &pods {
-        check_readiness(pods, &mut results);
+        check_readiness(input, pods, &mut results);
         if let Some(nodes) = &nodes {
             check_coverage(pods, nodes, &mut results);
         }
@@ -80,15 +80,20 @@ fn running<'a>(pods: &'a [&'a KuredPod]) -> impl Iterator<Item = &'a KuredPod> {
     pods.iter().copied().filter(|pod| !pod.is_finished() && container_of(&pod.containers).is_some())
 }
 
-fn check_readiness(pods: &[&KuredPod], results: &mut Vec<CheckResult>) {
+fn check_readiness(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResult>) {
     for pod in running(pods).filter(|pod| !pod.is_ready()) {
         let object = format!("Pod {}", pod.metadata.full_name());
         let node = pod.node_name.as_deref().unwrap_or("no node");
         let message = format!("{object} on {node} is not Ready, so kured cannot reboot that node");
+        let is_away = input.facts.nodes.named(node).is_some_and(|node| node.is_ignored_and_down(input.settings));
         results.push(
-            CheckResult::new(Status::Block, Some(Reason::KuredPodNotReady), message)
-                .with(Evidence::new(&object, "status.conditions[Ready]", "not True", "True"))
-                .help(format!("kubectl -n {} logs {}", pod.metadata.namespace, pod.metadata.name)),
+            CheckResult::new(
+                if is_away { Status::Warn } else { Status::Block },
+                Some(Reason::KuredPodNotReady),
+                message,
+            )
+            .with(Evidence::new(&object, "status.conditions[Ready]", "not True", "True"))
+            .help(format!("kubectl -n {} logs {}", pod.metadata.namespace, pod.metadata.name)),
         );
     }
 }

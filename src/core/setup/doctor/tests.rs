@@ -283,3 +283,18 @@ fn an_image_that_cannot_be_pulled_blocks_only_if_that_is_certain() {
         assert!(results[0].remedy[0].contains("maint-a.tar"), "{results:?}");
     }
 }
+
+#[test]
+fn kured_on_an_ignored_node_that_is_down_only_warns() {
+    for (ignored, expected) in [("worker3", Status::Warn), ("worker1", Status::Block)] {
+        let mut world = World::healthy().with_kured();
+        world.switch_off_worker("worker3");
+        for pod in world.of(SourceId::KuredPods).iter_mut().filter(|pod| pod["spec"]["nodeName"] == "worker3") {
+            pod["status"]["conditions"] = json!([]);
+        }
+        let mut case = world.case();
+        case.settings.limits.ignore_nodes = vec![ignored.to_owned()];
+        let results = (installation::FAMILY.check)(&input(&case.facts, &case.settings));
+        assert_eq!(results.iter().map(|result| result.status).max(), Some(expected), "{results:?}");
+    }
+}

@@ -28,10 +28,37 @@ pub struct Obstacle {
     pub fix: String,
 }
 
-/// Evaluates the gates for every node with these settings.
+/// The workers that are down, and not in `ignore_nodes`.
+pub(super) fn workers_down(facts: &Facts, settings: &Settings) -> Vec<String> {
+    let down =
+        facts.nodes.valid().filter(|node| node.is_down() && !node.is_server(settings) && !node.is_ignored(settings));
+    down.map(|node| node.metadata.name.clone()).collect()
+}
+
+/// The key of `[limits]` that ignores these nodes.
+pub(super) fn ignore_key(nodes: &[String]) -> String {
+    format!("ignore_nodes = [{}]", nodes.iter().map(|name| super::quoted(name)).collect::<Vec<_>>().join(", "))
+}
+
+/// Evaluates the gates for every node with these settings. The workers that are down are one problem.
 pub fn obstacles(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Vec<Obstacle> {
+    let (down, mut settings) = (workers_down(facts, settings), settings.clone());
+    settings.limits.ignore_nodes.extend(down.iter().cloned());
+    let key = ignore_key(&settings.limits.ignore_nodes);
+    let of_workers = (!down.is_empty()).then(|| Obstacle {
+        status: Status::Block,
+        reason: Reason::NodeNotReady,
+        nodes: Vec::new(),
+        message: format!("not Ready: {}", down.join(", ")),
+        fix: format!("needs every node to be Ready; for a worker that is often off, set [limits] {key}"),
+    });
+    of_workers.into_iter().chain(of_gates(facts, &settings, now)).collect()
+}
+
+fn of_gates(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Vec<Obstacle> {
     let Ok(scope) = Scope::find(settings, Scope::DEFAULT) else { return Vec::new() };
-    let nodes: Vec<String> = facts.nodes.valid().map(|node| node.metadata.name.clone()).collect();
+    let present = facts.nodes.valid().filter(|node| !node.is_ignored_and_down(settings));
+    let nodes: Vec<String> = present.map(|node| node.metadata.name.clone()).collect();
     // A manual run has the same gates, except for the window and the mode.
     let evaluation = BatchEvaluation { settings, scope: &scope, moment: Moment::Start, trigger: Trigger::Manual, now };
     let findings = evaluation.findings(facts, &nodes);
@@ -101,6 +128,20 @@ mod tests {
 
     use super::*;
     use crate::gates::testing::{World, ago, now, valid};
+
+    #[test]
+    fn a_worker_that_is_off_is_one_problem_that_its_fix_removes() {
+        let mut world = World::healthy();
+        world.of(crate::api::SourceId::Nodes).push(json!({"metadata": {"name": "gpu"}, "spec": {},
+            "status": {"nodeInfo": {"bootID": "b"}}}));
+        world.switch_off_worker("gpu");
+        let mut case = world.case();
+        let found = obstacles(&mut case.facts, &case.settings, now());
+        assert_eq!(found.len(), 1, "{found:?}");
+        let (_, key) = found[0].fix.split_once("[limits] ").expect("a key");
+        case.settings.limits = Settings::parse(&format!("[limits]\n{key}"), "f").expect("settings").limits;
+        assert_eq!(obstacles(&mut case.facts, &case.settings, now()), []);
+    }
 
     #[test]
     fn a_post_check_is_an_obstacle_only_if_it_has_failed_or_does_not_end() {
