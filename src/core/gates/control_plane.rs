@@ -196,8 +196,9 @@ fn check_last_control_plane(
     if others.is_empty() {
         if !own.is_empty() && nodes.complete {
             let message = format!("{target} is the only control-plane node: the API is unavailable while it is down");
-            let evidence = Evidence::new(format!("Node {target}"), field, "there are none", ">= 1");
+            let evidence = Evidence::new(format!("Node {target}"), field, "0", ">= 1");
             draft.warn(Reason::APIServerNotReady, message, evidence);
+            draft.needs_more_nodes("more control-plane nodes to keep the API available");
         }
     } else if !others.iter().any(working) {
         let message = format!("no control-plane node other than {target} is Ready ({} checked)", others.len());

@@ -145,6 +145,7 @@ fn check_remaining_endpoint<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>,
     let evidence = Evidence::new(&dns.backend, field, "0", ">= 1");
     if is_served_here && placement::is_outage_accepted(input) {
         draft.warn(Reason::CoreDNSOnlyOnTarget, format!("{message}, because it is the only node"), evidence);
+        draft.needs_more_nodes("a second node to keep DNS available");
     } else if is_served_here && input.strategy == Strategy::Drain && input.settings.coredns.min_nodes <= 1 {
         let Some(pods) = placement::live_pods(draft, input) else { return };
         if placement::hosts(input, dns, &pods).iter().all(|node| leaving(&node.metadata.name)) {

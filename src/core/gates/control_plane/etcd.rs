@@ -100,6 +100,9 @@ fn check_quorum<'a>(
         } else {
             draft.block(Reason::EtcdQuorumAtRisk, told.clone(), evidence);
         }
+        if all == wanted {
+            draft.needs_more_nodes("three etcd voters to keep the quorum, or allow_quorum_loss to accept its loss");
+        }
     }
     told
 }

@@ -213,3 +213,14 @@ pub(in crate::gates) fn tables() -> Vec<Table> {
     let table = Table::new(World::healthy, &[SERVERS, ETCD, AFTER].concat());
     vec![table.with(|case| case.settings.control_plane.external_datastore = true).exact()]
 }
+
+#[test]
+fn too_few_servers_do_not_resolve_by_themselves() {
+    for servers in [["worker2"].as_slice(), &["worker1", "worker2"]] {
+        let mut world = World::healthy();
+        world.of(Nodes).retain(|node| servers.iter().any(|name| node["metadata"]["name"] == *name));
+        let finding = world.case().evaluate(&GATE);
+        let heals = finding.outlook.as_ref().map(|outlook| outlook.heals);
+        assert_eq!(heals, Some(crate::api::SelfResolving::No), "{finding:?}");
+    }
+}

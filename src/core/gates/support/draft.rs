@@ -174,6 +174,11 @@ impl<'a> Draft<'a> {
         }
     }
 
+    /// Says that the last added problem follows from the size of the cluster, and so does not resolve by itself.
+    pub fn needs_more_nodes(&mut self, needs: &str) {
+        self.set_remediation(Remediation { needs: needs.to_owned(), heals: SelfResolving::No, wait_ends: None });
+    }
+
     /// Sets the remediation of the last added problem.
     pub fn set_remediation(&mut self, remediation: Remediation) {
         if let Some(last) = self.problems.last_mut() {
