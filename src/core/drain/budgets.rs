@@ -1,5 +1,6 @@
 //! Evaluates PodDisruptionBudgets, for a single eviction and for the preview of a drain.
 
+pub(super) mod csi;
 mod summary;
 
 use super::operator::Operator;

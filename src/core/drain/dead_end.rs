@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::budgets::{BudgetSummary, BudgetVerdict, Refusal, is_static, summaries};
+use super::budgets::{BudgetSummary, BudgetVerdict, Refusal, csi, is_static, summaries};
 use super::view::{DrainView, PodEntry};
 use super::wait::WaitReason;
 use crate::api::GateId;
@@ -29,6 +29,7 @@ pub(super) fn find(view: &DrainView<'_>, waiting: &[(&PodEntry<'_>, &WaitReason)
             WaitReason::Unevictable(_) if entry.pod.restarts_always => GateId::Workloads,
             WaitReason::Budget(Refusal::TwoBudgets(_)) => GateId::DisruptionBudgets,
             WaitReason::Budget(_) if has_permanent_budget(entry, &budgets) => GateId::DisruptionBudgets,
+            WaitReason::Unscheduled { .. } if entry.budgets.iter().copied().any(csi::is_of_sidecar) => return None,
             // The replacement has the same template, so it waits for the uncordon.
             WaitReason::Unscheduled { .. } if entry.pinned && entry.pod.is_controlled_by("ReplicaSet") => {
                 GateId::DisruptionBudgets

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::{ALLOW_UNHEALTHY, EvictionCheck, Refusal, check_eviction, operator_of, refusal};
+use super::{ALLOW_UNHEALTHY, EvictionCheck, Refusal, check_eviction, csi, operator_of, refusal};
 use crate::api::GateId;
 use crate::drain::operator::{self, Operator};
 use crate::drain::surge::Surge;
@@ -57,7 +57,7 @@ pub struct BudgetSummary {
 }
 
 impl BudgetSummary {
-    /// Whether it is the budget of a healthy instance manager, which every node with Longhorn has.
+    /// Whether it is a budget that a healthy Longhorn removes during the drain.
     pub(in crate::drain) fn is_routine(&self) -> bool {
         self.checked_by == Some(GateId::LonghornSystem)
     }
@@ -118,7 +118,7 @@ fn summarize(view: &DrainView<'_>, budget: &PodDisruptionBudget, entries: &[&Pod
     let pods = count_budgeted(entries);
     let operator = operator_of(budget, entries);
     let allowed = budget.disruptions_allowed;
-    let (verdict, mut why, advice) = if pods == 0 {
+    let (mut verdict, mut why, mut advice) = if pods == 0 {
         let why = if surging.is_empty() { "no pod on this node counts against it" } else { "its pods surge" };
         (BudgetVerdict::Free, why.to_owned(), String::new())
     } else {
@@ -127,6 +127,11 @@ fn summarize(view: &DrainView<'_>, budget: &PodDisruptionBudget, entries: &[&Pod
             .or_else(|| pinned_verdict(view, budget, entries))
             .unwrap_or_else(|| evaluate(budget, entries, operator, expected))
     };
+    let mut checked_by = responsible_gate(budget);
+    if verdict == BudgetVerdict::Permanent && csi::ends_with_drain(view, budget) {
+        (verdict, checked_by) = (BudgetVerdict::Now, Some(GateId::LonghornSystem));
+        (why, advice) = ("Longhorn removes it once all volumes are detached".to_owned(), String::new());
+    }
     if verdict == BudgetVerdict::Permanent
         && let Some((pod, obstacle)) = entries.iter().find_map(|entry| Some((entry.pod, entry.surge.obstacle()?)))
     {
@@ -149,7 +154,7 @@ fn summarize(view: &DrainView<'_>, budget: &PodDisruptionBudget, entries: &[&Pod
         rounds,
         why,
         advice,
-        checked_by: responsible_gate(budget).filter(|_| verdict == BudgetVerdict::Now),
+        checked_by: checked_by.filter(|_| verdict == BudgetVerdict::Now),
     }
 }
 
@@ -170,7 +175,7 @@ fn count_leftovers(view: &DrainView<'_>, budget: &PodDisruptionBudget) -> i64 {
 
 /// Whether only a user changes the budget. An operator can close its own for a while, as Elastic's does while shards move.
 pub(in crate::drain) fn is_static(budget: &PodDisruptionBudget, entry: &PodEntry<'_>) -> bool {
-    budget.owners.is_empty() && entry.operator.is_none()
+    budget.owners.is_empty() && entry.operator.is_none() && !csi::is_of_sidecar(budget)
 }
 
 /// The disruptions that pods of one node use when they are down together. Its OSDs use one, because Rook removes the

@@ -324,3 +324,26 @@ fn each_budget_has_a_verdict_and_a_remedy() {
         assert_eq!(verdict(pods, budgets), expected, "{row}");
     }
 }
+
+#[test]
+fn longhorn_removes_a_sidecar_budget_if_the_drain_detaches_all_volumes() {
+    use crate::drain::{EvictionHistory, next_step};
+    use crate::gates::testing::{longhorn::longhorn_volume, valid};
+
+    for (name, attached_to, expected) in [
+        ("csi-attacher", "n1", BudgetVerdict::Now),
+        ("csi-attacher", "n2", BudgetVerdict::Permanent),
+        ("other", "n1", BudgetVerdict::Permanent),
+    ] {
+        let budget = budget_document("web", with(status(0, 1, 1, 1), json!({"metadata": {"name": name}})));
+        let cluster = Cluster { pods: vec![pod_document("a", json!({}))], budgets: vec![budget], ..Cluster::default() };
+        let (mut facts, mut volume) = (cluster.facts(now()), longhorn_volume("data", 1, attached_to));
+        volume["metadata"]["namespace"] = json!("shop");
+        facts.longhorn_volumes = valid(&[volume]);
+        with_view(&facts, &settings(""), now(), |view| {
+            assert_eq!(summaries(view)[0].verdict, expected, "{name} {attached_to}");
+            let step = next_step(view, &EvictionHistory::default(), now());
+            assert!(step.send.is_empty() && step.dead_ends.is_empty() == (name != "other"), "{step:?}");
+        });
+    }
+}
