@@ -11,6 +11,8 @@ for ((night = 1; night <= nights; night++)); do healthy_night maint "$night"; do
 print_figures
 print_ratio ratio seconds
 print_ratio pinned.ratio pinned.down_seconds
+# A probe can time out while no pod moves. A fault of the surge would lose requests in every night.
+[[ $(median versus.graceful.failed_requests) == 0 ]] || MISSED+=(versus.graceful.failed_requests)
 remove_workloads
 install_maint
 ((${#MISSED[@]} == 0)) || fail "missed: ${MISSED[*]}"

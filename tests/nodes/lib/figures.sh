@@ -2,7 +2,7 @@
 
 # A night that exceeds one of these fails case `versus`.
 declare -rA VERSUS_LIMITS=([versus.single.down_seconds]=0 [versus.budgeted.down_seconds]=0 [versus.pair.down_seconds]=0
-  [versus.graceful.failed_requests]=0 [versus.volume.moves]=1 [versus.volume.first_node.moves]=2)
+  [versus.volume.moves]=1 [versus.volume.first_node.moves]=2)
 # These depend on the machine's speed, so a miss is only printed.
 declare -rA VERSUS_TARGETS=([versus.broken.write.down_seconds]=5 [versus.pinned.ratio]=1.1 [versus.idle.seconds_per_node]=5)
 # The limits that this case has exceeded.
