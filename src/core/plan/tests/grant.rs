@@ -363,6 +363,7 @@ fn the_soak_overlaps_the_wait_for_the_lock() {
         sim.scene.settings.run.settle_for_seconds = soak;
         sim.run_until(Settling, 0);
         sim.scene.kured_goes_down();
+        sim.scene.settings.gates.remove(&crate::api::GateId::Kured);
         let uncordoned = sim.scene.now;
         while sim.scene.now < later(uncordoned, held) {
             names_target(&mut sim);
