@@ -5,6 +5,7 @@ broken_night kured
 end_broken_night kured
 
 use_side maint
+use_surge
 broken_night maint
 wait_for_phase "$(<"$STATE/broken")" Held
 wait_until 60 notified StaticPodNotReady
@@ -15,3 +16,4 @@ print_figures
 wait_for_phase "$(<"$STATE/broken")" Succeeded
 kubectl delete maintenances --all
 remove_workloads
+install_maint
