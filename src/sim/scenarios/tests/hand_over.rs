@@ -49,6 +49,10 @@ fn a_declined_hand_over_is_repeated_after_the_standbys_run() {
             sleep(Duration::from_millis(50)).await;
         }
         person.request_reboot("second", "n2").await;
+        // The scenario itself waits only for the first request.
+        while round::maintenances(sim).iter().any(|run| round::is_active(run) || object::has_finalizers(run)) {
+            sleep(Duration::from_secs(1)).await;
+        }
     }
     let scenario =
         Scenario { replica_nodes: Some([TARGET, "n2"]), script: |sim| Box::pin(script(sim)), ..scenario::SUCCESS };
