@@ -7,7 +7,8 @@ end_broken_night kured
 use_side maint
 use_surge
 broken_night maint
-wait_for_phase "$(<"$STATE/broken")" Held
+# By default, a verification times out after 15 minutes.
+wait_until 900 run_has "$(<"$STATE/broken")" '.phase == "Held"'
 wait_until 60 notified StaticPodNotReady
 assert_equal "$(reboots_since_start)" 1
 end_broken_night maint
