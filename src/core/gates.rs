@@ -17,6 +17,7 @@ mod disruption_budgets;
 mod exclusive;
 pub mod follow_up;
 mod gitops;
+mod host;
 mod kubelet_reachability;
 mod kured;
 mod longhorn_system;
@@ -38,7 +39,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use crate::api::v1alpha1::WorkloadStatus;
+use crate::api::v1alpha1::{HostStatus, WorkloadStatus};
 use crate::api::{Action, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy, Trigger, gate_table};
 use crate::config::{Scope, Settings};
 use crate::facts::Facts;
@@ -48,6 +49,7 @@ pub(crate) use control_plane::predicts_api_outage;
 pub(crate) use databases::operator::{CNPG_OPERATOR, resembles_cnpg_operator};
 pub(crate) use disruption_budgets::operators::resembled_operator;
 pub(crate) use exclusive::retry_obstacle;
+pub(crate) use host::warnings as host_warnings;
 pub(crate) use kubelet_reachability::failed_servers;
 pub(crate) use longhorn_volumes::replenishment_ends;
 pub(crate) use replacements::node_services::resembles_node_service;
@@ -193,6 +195,8 @@ pub struct RunContext {
     pub daemon_sets: Vec<String>,
     /// `namespace/name` of the target's static pods that were Ready at the start.
     pub static_pods: Vec<String>,
+    /// The examinations of the target's host.
+    pub host: Option<Box<HostStatus>>,
     /// The workloads that must recover.
     pub workloads: Vec<WorkloadStatus>,
     /// The findings that were failing or overridden at the start. Verify and settle only require that they are no

@@ -19,6 +19,7 @@ pub mod facts;
 pub mod gates;
 pub mod health;
 pub mod history;
+pub mod host;
 pub mod kured;
 pub mod matrix;
 pub mod meta;

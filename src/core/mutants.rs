@@ -135,6 +135,8 @@ mutants! {
     NeverReports, "never-reports", "no window report is created";
     ReportsAllVerified, "reports-all-verified", "the window report counts every finished run as verified";
     WritesAllTheTime, "writes-all-the-time", "a Maintenance is reconciled continuously and written every time";
+    IgnoresBusyHost, "ignores-busy-host", "a shutdown inhibitor or a package manager does not keep a run waiting";
+    IgnoresLostMount, "ignores-lost-mount", "a node is uncordoned without a mount that it had before";
 }
 
 /// Whether this mutant is active.

@@ -66,6 +66,7 @@ mod grant;
 mod heartbeat;
 mod held;
 mod hooks;
+mod host;
 mod image;
 mod incidents;
 mod kured_commit;
@@ -215,6 +216,7 @@ pub fn step_with_forecast(input: &StepInput<'_>, expected: Option<&ExpectedRun>)
     incidents::record(&mut run, phase);
     labels::store(&mut run, phase);
     canary::evaluate(&mut run);
+    host::observe(&mut run);
     hooks::evaluate(&mut run);
     run.acknowledge_inapplicable_commands(phase);
     if phase.is_committed() && phase != Phase::Held && run.boot_id_before().is_empty() {
@@ -245,6 +247,7 @@ pub fn step_with_forecast(input: &StepInput<'_>, expected: Option<&ExpectedRun>)
     canary::clean_up(&mut run);
     surge::restore(&mut run);
     hooks::delete_failed_jobs(&mut run);
+    host::reconcile_pods(&mut run);
     denial::report(&mut run);
     run.remind();
     run.finish()

@@ -10,6 +10,7 @@ mod controllers;
 mod deployments;
 pub mod fixture;
 mod garbage;
+mod hosts;
 pub(crate) mod jobs;
 pub mod longhorn;
 mod nodes;
@@ -29,6 +30,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
 pub(crate) use deployments::{HASH_LABEL, controller_uid, template_hash};
+pub use hosts::HostFault;
 pub(crate) use nodes::next_kernel;
 pub use settings::{Outage, Settings};
 

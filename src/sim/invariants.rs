@@ -8,6 +8,7 @@ mod commands;
 mod fleet;
 mod handover;
 mod hooks;
+mod hosts;
 mod kured;
 mod leadership;
 mod nodes;
@@ -359,6 +360,9 @@ pub const INVARIANTS: &[Invariant] = &[
     always("S40", "no-harm-by-surge",
         "a released pod gets no second writer and no other controller, and no pinned pod is evicted while it waits",
         surge::no_harm_by_surge),
+    always("S41", "host-respected",
+        "no action begins on a host that was busy at its cordon, and no node is uncordoned without its disk",
+        hosts::host_respected),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -451,6 +455,7 @@ mod tests {
         ("no-outage-by-surge", surge::tests::NO_OUTAGE_BY_SURGE),
         ("result-is-true", results::tests::RESULT_IS_TRUE),
         ("no-harm-by-surge", surge::tests::NO_HARM_BY_SURGE),
+        ("host-respected", hosts::tests::HOST_RESPECTED),
         ("no-leftover-release", surge::tests::NO_LEFTOVER_RELEASE),
         ("no-leftover-taint", rest::tests::NO_LEFTOVER_TAINT),
         ("runs-finish", rest::tests::RUNS_FINISH),

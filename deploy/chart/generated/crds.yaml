@@ -1317,6 +1317,162 @@ spec:
                       type: boolean
                   type: object
                 type: array
+              host:
+                description: >-
+                  What the run has read from the node's operating system. Absent if an earlier
+                  release started the run.
+                nullable: true
+                properties:
+                  after:
+                    description: The last report after the node returned.
+                    nullable: true
+                    properties:
+                      active:
+                        description: The active systemd units.
+                        items:
+                          type: string
+                        type: array
+                      bootId:
+                        default: ""
+                        description: The boot ID.
+                        type: string
+                      failed:
+                        description: The units that have failed, including those that wait for a restart.
+                        items:
+                          type: string
+                        type: array
+                      inhibitors:
+                        description: The processes that hold a blocking shutdown inhibitor, each with its reason.
+                        items:
+                          type: string
+                        type: array
+                      kernel:
+                        description: The release of the running kernel.
+                        type: string
+                      mounts:
+                        description: The mounted paths from fstab and from mount units, sorted.
+                        items:
+                          type: string
+                        type: array
+                      newerKernel:
+                        description: The newest installed kernel of the same flavor, if it is newer.
+                        type: string
+                      omitsMounts:
+                        description: The end of `mounts` is omitted for the same reason.
+                        type: boolean
+                      omitsUnits:
+                        description: The end of a list of units is omitted, because the report was too large.
+                        type: boolean
+                      packageLocks:
+                        description: The processes that hold the lock of a package manager, each with the lock.
+                        items:
+                          type: string
+                        type: array
+                      readOnly:
+                        description: Those of them that are read-only.
+                        items:
+                          type: string
+                        type: array
+                      starting:
+                        description: The units that are starting, or wait for their start.
+                        items:
+                          type: string
+                        type: array
+                      unsupported:
+                        description: >-
+                          Why the host cannot be examined, such as that it has no systemd. The other
+                          fields are empty then.
+                        type: string
+                    type: object
+                  attempt:
+                    default: 0
+                    description: The number of the latest examination, which is part of its pod's name.
+                    format: int64
+                    type: integer
+                  before:
+                    description: The last report before the action.
+                    nullable: true
+                    properties:
+                      active:
+                        description: The active systemd units.
+                        items:
+                          type: string
+                        type: array
+                      bootId:
+                        default: ""
+                        description: The boot ID.
+                        type: string
+                      failed:
+                        description: The units that have failed, including those that wait for a restart.
+                        items:
+                          type: string
+                        type: array
+                      inhibitors:
+                        description: The processes that hold a blocking shutdown inhibitor, each with its reason.
+                        items:
+                          type: string
+                        type: array
+                      kernel:
+                        description: The release of the running kernel.
+                        type: string
+                      mounts:
+                        description: The mounted paths from fstab and from mount units, sorted.
+                        items:
+                          type: string
+                        type: array
+                      newerKernel:
+                        description: The newest installed kernel of the same flavor, if it is newer.
+                        type: string
+                      omitsMounts:
+                        description: The end of `mounts` is omitted for the same reason.
+                        type: boolean
+                      omitsUnits:
+                        description: The end of a list of units is omitted, because the report was too large.
+                        type: boolean
+                      packageLocks:
+                        description: The processes that hold the lock of a package manager, each with the lock.
+                        items:
+                          type: string
+                        type: array
+                      readOnly:
+                        description: Those of them that are read-only.
+                        items:
+                          type: string
+                        type: array
+                      starting:
+                        description: The units that are starting, or wait for their start.
+                        items:
+                          type: string
+                        type: array
+                      unsupported:
+                        description: >-
+                          Why the host cannot be examined, such as that it has no systemd. The other
+                          fields are empty then.
+                        type: string
+                    type: object
+                  error:
+                    description: Why the latest examination failed. Empty if it did not.
+                    type: string
+                  examinedAt:
+                    description: When the latest result was stored. Absent while the phase has no result.
+                    nullable: true
+                    type: string
+                  reportedKernel:
+                    description: The installed kernel that this run or an earlier one has warned of.
+                    type: string
+                  retries:
+                    default: 0
+                    description: How often the action was repeated because the host was busy.
+                    format: int64
+                    type: integer
+                  skipped:
+                    description: Why this run does not examine the host. Empty if it does.
+                    type: string
+                  startedAt:
+                    description: When that examination started. Absent once it has ended.
+                    nullable: true
+                    type: string
+                type: object
               incidents:
                 description: API outages and failures of other nodes during the run.
                 items:

@@ -326,7 +326,8 @@ spec:
         (variables.kind == 'action' && variables.command[2] in variables.actionScripts ||
         variables.kind == 'sentinel' && variables.command[2] in variables.sentinelScripts)
         : variables.kind == 'action'
-        ? size(variables.args) > 3 && variables.args[0] == 'on-node' &&
+        ? variables.args == ['on-node', 'examine-host', '--'] ||
+        size(variables.args) > 3 && variables.args[0] == 'on-node' &&
         variables.args[1] in ['run-command', 'check-command'] && variables.args[2] == '--'
         : variables.kind == 'sentinel'
         ? ['create', 'remove', 'check'].exists(step, variables.args == ['on-node', step + '-sentinel', '--'])
@@ -578,7 +579,8 @@ spec:
         [['[container]', string(variables.container.name)]] +
         (variables.hasOwnImage || dyn(variables.imagePrefixes).exists(prefix, variables.container.image.startsWith(prefix))
           ? [] : [['image', string(variables.container.image)]]) +
-        (variables.container.name != 'action' || variables.hasRareEscapes ? [] :
+        (variables.container.name != 'action' || variables.hasRareEscapes ||
+          variables.words == ['on-node', 'examine-host', '--'] ? [] :
           [['command'] + variables.words.join('\x00').split('\x00', has(variables.container.command) ? 5 : 4)
             [has(variables.container.command) ? 4 : 3].split('\x00')]) +
         (variables.container.name != 'hook' ? [] :

@@ -3,6 +3,8 @@
 //! The inputs are the environment variables that the scripts for other images read. Outside of such a pod, every
 //! subcommand refuses to run.
 
+mod host;
+
 use std::fs;
 use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
@@ -13,11 +15,14 @@ use std::process::Command;
 use anyhow::{Context as _, ensure};
 use clap::Subcommand;
 use maint_core::api::names::ENV_ON_NODE;
+use maint_core::api::v1alpha1::HostReport;
 use nix::unistd::{AccessFlags, access};
 
 use crate::cli::{Exit, Failure, terminal};
 
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
+/// The kubelet copies this file into the status of the pod.
+const TERMINATION_LOG: &str = "/dev/termination-log";
 
 /// Subcommands of `on-node`.
 #[derive(Debug, Subcommand)]
@@ -40,6 +45,8 @@ pub enum OnNode {
         #[arg(last = true, required = true)]
         command: Vec<String>,
     },
+    /// Report the node's shutdown inhibitors, package locks, mounts, systemd units and kernels
+    ExamineHost,
 }
 
 /// The pod's view of its node. Tests replace each part.
@@ -48,10 +55,14 @@ struct Host<'a> {
     variable: &'a dyn Fn(&str) -> String,
     /// The file with the boot ID.
     boot_id: &'a Path,
+    /// The file for the pod's result.
+    result: &'a Path,
     /// Moves the calling thread into the node's namespaces.
     enter: &'a dyn Fn() -> anyhow::Result<()>,
     /// Replaces this process with a program. It returns only on failure.
     exec: &'a dyn Fn(&str, &[String]) -> std::io::Error,
+    /// Reads the state of the node, given the search path for its programs.
+    examine: &'a dyn Fn(&str) -> anyhow::Result<HostReport>,
 }
 
 impl OnNode {
@@ -60,7 +71,9 @@ impl OnNode {
         let result = self.run_on(&Host {
             variable: &|name| std::env::var(name).unwrap_or_default(),
             boot_id: Path::new(BOOT_ID),
+            result: Path::new(TERMINATION_LOG),
             enter: &enter_node,
+            examine: &|search_path| host::examine(|program| is_installed(program, search_path)),
             exec: &|program, arguments| Command::new(program).args(arguments).exec(),
         })?;
         terminal::stdout(&format!("{result}\n"))?;
@@ -97,8 +110,22 @@ impl OnNode {
                 }
                 Ok(format!("the node has {program}"))
             }
+            Self::ExamineHost => report(host),
         }
     }
+}
+
+fn report(host: &Host<'_>) -> anyhow::Result<String> {
+    // Both paths belong to the pod.
+    let boot_id = fs::read_to_string(host.boot_id).context("cannot read the boot ID")?.trim().to_owned();
+    let mut result = fs::OpenOptions::new().write(true).open(host.result).context("cannot open the termination log")?;
+    let report = match (host.enter)() {
+        Ok(()) => (host.examine)(&(host.variable)("PATH"))?,
+        Err(error) => HostReport { unsupported: format!("cannot enter it: {error:#}"), ..HostReport::default() },
+    };
+    let json = HostReport { boot_id, ..report }.bounded().to_json();
+    result.write_all(json.as_bytes()).context("cannot write the termination log")?;
+    Ok(json)
 }
 
 fn create(file: &str, mark: &str) -> std::io::Result<String> {
@@ -177,6 +204,8 @@ mod tests {
                 found.map(|(_, value)| (*value).to_owned()).unwrap_or_default()
             },
             boot_id: &boot_id,
+            result: &directory.join("result"),
+            examine: &|_| Ok(HostReport { kernel: "6.1".to_owned(), ..HostReport::default() }),
             enter: &|| {
                 calls.borrow_mut().push_str("enter; ");
                 Ok(())
@@ -206,6 +235,18 @@ mod tests {
         for subcommand in [act, check, OnNode::CreateSentinel, OnNode::RemoveSentinel, OnNode::CheckSentinel] {
             assert!(run(path, &subcommand, &[(ENV_ON_NODE, "")]).starts_with("error: only the pods"), "{subcommand:?}");
         }
+    }
+
+    #[test]
+    fn the_report_of_the_host_is_the_termination_message() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let (result, path) = (directory.path().join("result"), directory.path());
+        assert_eq!(run(path, &OnNode::ExamineHost, &[]), "error: cannot open the termination log");
+        fs::write(&result, "").expect("written");
+        assert!(run(path, &OnNode::ExamineHost, &[(ENV_ON_NODE, "")]).starts_with("error: only the pods"));
+        let report = r#"{"bootId":"boot-1","kernel":"6.1"}"#;
+        assert_eq!(run(path, &OnNode::ExamineHost, &[]), format!("enter; {report}"));
+        assert_eq!(fs::read_to_string(&result).expect("the file"), report);
     }
 
     #[test]

@@ -17,6 +17,8 @@ macro_rules! gate_table {
             Exclusive = "exclusive", exclusive;
             /// The target node is in the expected state.
             Target = "target", target;
+            /// The target's operating system may shut down, and returns with its mounts and units.
+            Host = "host", host;
             /// The other nodes are Ready.
             NodesReady = "nodes-ready", nodes_ready;
             /// kured can reboot the node, and only does so when maint allows it.
@@ -148,6 +150,24 @@ macro_rules! reason_table {
         NodeDidNotReboot: Cluster, Perhaps, "the node to reboot";
         /// The node came back without one of its previous addresses.
         NodeAddressChanged: Cluster, No, "an update of anything that still uses the old address";
+        /// A node's clock is behind.
+        NodeClockBehind: Cluster, Perhaps, "a synchronized clock on that node (see `timedatectl`)";
+
+        // host
+        /// A process on the node inhibits its shutdown.
+        ShutdownInhibited: Target, Perhaps, "that process to finish (see `systemd-inhibit --list` on the node)";
+        /// A package manager is running on the node.
+        PackageManagerRunning: Target, Perhaps, "the package manager to finish";
+        /// A file system is no longer mounted.
+        HostMountMissing: Target, Perhaps, "the disk or share to be mounted again (see `findmnt --verify` on the node)";
+        /// A file system has become read-only.
+        HostMountReadOnly: Target, No, "the file system to be checked and mounted writable (see `dmesg` on the node)";
+        /// A systemd unit that was active has not started.
+        HostUnitFailed: Target, Perhaps, "the unit to start (see `systemctl --failed` on the node)";
+        /// The node has not booted its newest kernel.
+        NewerKernelInstalled: Target, No, "a boot loader that selects the newest kernel, and another reboot";
+        /// The host could not be examined.
+        HostNotExamined: Target, Perhaps, "maint's privileged pod to run on the node, and systemd to respond to it";
 
         // nodes-ready
         /// Another node is not Ready.

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Serialize;
 
 use super::v1alpha1::{Maintenance, MaintenanceSpec, MaintenanceStatus, Regression};
-use super::{Action, Outcome, Phase, Reason};
+use super::{Action, GateId, Outcome, Phase, Reason};
 use crate::text::quoted;
 
 /// The scope of `maint reboot` without `--scope`.
@@ -240,7 +240,12 @@ impl Subject<'_> {
                 retry("Fix the cause (`maint doctor` checks the setup)")
             }
             Ok(Outcome::HandoverTimeout | Outcome::StartTimeout | Outcome::OtherNodeUnavailable) => {
-                retry(&format!("Fix what `maint check {node}` reports"))
+                // Only a run examines the host.
+                let mut blocking = self.status.findings.iter().filter(|finding| finding.blocks());
+                match blocking.find(|finding| finding.gate == GateId::Host.as_str()) {
+                    Some(finding) => retry(&format!("Follow `{}`", explain(quoted(&finding.reason)))),
+                    None => retry(&format!("Fix what `maint check {node}` reports")),
+                }
             }
             Ok(Outcome::PreHookFailed) => retry("Fix the pre-hook"),
             Ok(Outcome::KuredDrainFailed) => retry("Fix the error in kured's log"),

@@ -14,6 +14,7 @@ mod downtime;
 mod drain;
 mod explanation;
 mod hook;
+mod host;
 mod incident;
 mod outbox;
 mod regression;
@@ -38,6 +39,7 @@ pub use downtime::{DowntimeStatus, WorkloadDowntime};
 pub use drain::{DrainStatus, PodWait, RemainingPod, SurgeStatus};
 pub use explanation::Explanation;
 pub use hook::{HeldFrom, HookStage, HookState, HookStatus, HookStepStatus};
+pub use host::{HostReport, HostStatus};
 pub use incident::{Incident, IncidentKind};
 pub use outbox::{Attention, Content, OutboxEntry, PendingDelivery};
 pub use regression::Regression;
@@ -314,6 +316,9 @@ pub struct MaintenanceStatus {
     /// The latest canary attempt, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub canary: Option<CanaryStatus>,
+    /// What the run has read from the node's operating system. Absent if an earlier release started the run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host: Option<Box<HostStatus>>,
     /// When maint observed that it had excluded the node from external load balancers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub excluded_at: Option<Time>,

@@ -16,6 +16,8 @@ pub struct Lease {
     pub holder: String,
     /// `spec.renewTime`; none before the first renewal.
     pub renew_time: Option<Timestamp>,
+    /// The latest time in `metadata.managedFields`: when the Lease last changed, by the API server's clock.
+    pub written: Option<Timestamp>,
     /// `spec.leaseDurationSeconds`.
     pub duration_seconds: Option<i64>,
 }
@@ -79,7 +81,10 @@ impl Source for Lease {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let spec = root.optional_object("spec")?;
         let spec = spec.as_ref();
+        // It only explains a stale Lease, so an invalid entry does not make the Lease unreadable.
+        let writes = root.object("metadata")?.objects("managedFields").unwrap_or_default();
         Ok(Self {
+            written: writes.iter().filter_map(|write| write.optional_time("time").ok().flatten()).max(),
             metadata: Metadata::of(root)?,
             holder: spec.map_or(Ok(None), |spec| spec.optional_str("holderIdentity"))?.unwrap_or_default().to_owned(),
             renew_time: spec.map_or(Ok(None), |spec| spec.optional_time("renewTime"))?,
@@ -109,7 +114,13 @@ mod tests {
         ];
         for (holder, duration_seconds, age, expected) in rows {
             let renew_time = age.map(|age: i64| after(now, -age));
-            let lease = Lease { metadata: Metadata::default(), holder: holder.into(), renew_time, duration_seconds };
+            let lease = Lease {
+                metadata: Metadata::default(),
+                holder: holder.into(),
+                renew_time,
+                written: None,
+                duration_seconds,
+            };
             assert_eq!(lease.leader(&settings, now), expected, "{lease:?}");
         }
     }

@@ -346,7 +346,10 @@ impl Source for Pod {
             devices: super::devices::requested_by(&spec).unwrap_or_default(),
             restarts_always: spec.optional_str("restartPolicy")? == Some("Always"),
             node_content: NodeContent::of(&spec)?,
-            diagnosis: Diagnosis::of(&status)?,
+            diagnosis: Diagnosis::of(
+                &status,
+                own.labels.get("maint.dev/action").is_some_and(|action| action == "preflight"),
+            )?,
             metadata: own,
         })
     }

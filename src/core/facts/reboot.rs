@@ -17,13 +17,22 @@ pub struct Reboot {
     pub boot_id_after: String,
     /// `status.node.devicesBefore`
     pub devices_before: BTreeMap<String, i64>,
+    /// `status.host.reportedKernel`
+    pub reported_kernel: String,
 }
 
 impl Reboot {
     pub(super) fn of(status: &Fields<'_>) -> Result<Self, Malformed> {
         let node = status.optional_object("node")?;
         let boot_id = |key: &str| node.as_ref().map_or(Ok(None), |node| node.optional_str(key));
+        // It only prevents a repeated warning, so an invalid one does not make the run unreadable.
+        let reported_kernel = status
+            .optional_object("host")
+            .ok()
+            .flatten()
+            .and_then(|host| host.optional_str("reportedKernel").ok().flatten().map(str::to_owned));
         Ok(Self {
+            reported_kernel: reported_kernel.unwrap_or_default(),
             is_required: status.optional_bool("reboots")? == Some(true),
             is_committed: status.optional_str("committedAt")?.is_some(),
             boot_id_before: boot_id("bootIdBefore")?.unwrap_or_default().to_owned(),

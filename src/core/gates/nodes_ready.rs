@@ -27,7 +27,13 @@ pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::NodesReady,
     moments: &[Moment::Start, Moment::Cordoned, Moment::Handover, Moment::Verify, Moment::Settle],
     reads: &[SourceId::Nodes, SourceId::Leases],
-    reasons: &[Reason::NodeNotReady, Reason::NodeLeaseStale, Reason::NodeUnderPressure, Reason::NodeNetworkUnavailable],
+    reasons: &[
+        Reason::NodeNotReady,
+        Reason::NodeLeaseStale,
+        Reason::NodeClockBehind,
+        Reason::NodeUnderPressure,
+        Reason::NodeNetworkUnavailable,
+    ],
     default_policy: Policy::Require,
     doc: "other nodes are Ready, with a fresh Lease, no pressure and an available network",
     check,
@@ -116,46 +122,16 @@ fn problems(input: &GateInput<'_>, node: &Node, leases: Option<&BTreeMap<&str, &
         return vec![Problem { status: Status::Block, reason: Reason::NodeNotReady, message, since, evidence }];
     }
     let name = node.metadata.name.as_str();
-    let mut found: Vec<Problem> = leases.and_then(|leases| lease(input, leases.get(name), name)).into_iter().collect();
+    let lease = leases.and_then(|leases| nodes::lease_problem(input, node, leases.get(name).copied()));
+    let lease =
+        lease.map(|(status, reason, message, evidence)| Problem { status, reason, message, since: None, evidence });
+    let mut found: Vec<Problem> = lease.into_iter().collect();
     found.extend(PRESSURES.into_iter().filter_map(|kind| {
         let wrong = condition(node, kind, Reason::NodeUnderPressure);
         if node.condition(kind).is_none() { Some(missing(node, kind)) } else { wrong }
     }));
     found.extend(condition(node, "NetworkUnavailable", Reason::NodeNetworkUnavailable));
     found
-}
-
-fn lease(input: &GateInput<'_>, lease: Option<&&Lease>, name: &str) -> Option<Problem> {
-    let limit = input.settings.limits.node_lease_max_age_seconds;
-    let renewed = lease.and_then(|lease| lease.renew_time);
-    let age = renewed.map(|renewed| input.now.duration_since(renewed).as_secs());
-    let (status, observed, message) = match age {
-        Some(age) if age.abs() <= limit => return None,
-        Some(age) if age < 0 => (
-            Status::Unknown,
-            format!("{} s in the future", -age),
-            format!(
-                "the Lease of node {name} has a renewal time {} in the future; check the clocks of the node and \
-                 maint",
-                crate::text::duration(-age)
-            ),
-        ),
-        _ => {
-            let observed = age.map_or_else(|| "never".to_owned(), |age| format!("{age} s ago"));
-            let message = match age {
-                Some(age) => format!(
-                    "the Lease of node {name} was last renewed {} ago (limit {})",
-                    crate::text::duration(age),
-                    crate::text::duration(limit)
-                ),
-                None => format!("the Lease of node {name} is missing or was never renewed"),
-            };
-            (Status::Block, observed, message)
-        }
-    };
-    let object = format!("Lease {}/{name}", Lease::NODE_NAMESPACE);
-    let evidence = Evidence::new(object, "spec.renewTime", observed, format!("<= {limit} s ago"));
-    Some(Problem { status, reason: Reason::NodeLeaseStale, message, since: None, evidence })
 }
 
 /// Checks a condition that must be False. Returns `None` if it is False or missing.

@@ -30,6 +30,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::CordonRemoved,
         Reason::NodeDidNotReboot,
         Reason::NodeAddressChanged,
+        Reason::NodeClockBehind,
     ],
     default_policy: Policy::Require,
     doc: "the target node is Ready, has no other cordon, and is still cordoned for this run at hand-over",
@@ -74,7 +75,7 @@ fn check(input: &GateInput<'_>) -> Finding {
             check_ready(&mut draft, node);
             let leases = required(&mut draft, SourceId::Leases, &input.facts.leases);
             if let Some(leases) = leases {
-                check_lease(input, &mut draft, &leases);
+                check_lease(input, &mut draft, node, &leases);
             }
             let boot = if input.scope.reboots { ", with a new boot ID" } else { "" };
             check_rebooted(input, &mut draft, node);
@@ -183,42 +184,15 @@ fn check_cordon_owned(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node)
     draft.block(Reason::CordonRemoved, message, evidence);
 }
 
-fn check_lease(input: &GateInput<'_>, draft: &mut Draft<'_>, leases: &[&Lease]) {
-    let name = input.target;
-    let limit = input.settings.limits.node_lease_max_age_seconds;
-    let age = nodes::lease_age_seconds(input, leases, name);
-    let object = format!("Lease {}/{name}", Lease::NODE_NAMESPACE);
-    match age {
-        Some(age) if age.abs() <= limit => {}
-        Some(age) if age < 0 => draft.unknown(
-            Reason::TargetNotReady,
-            format!(
-                "the Lease of node {name} has a renewal time {} in the future; check the clocks of the node and \
-                 maint",
-                crate::text::duration(-age)
-            ),
-            Evidence::new(object, "spec.renewTime", format!("{} s in the future", -age), format!("<= {limit} s ago")),
-        ),
-        _ => {
-            let observed = age.map_or_else(|| "never".to_owned(), |age| format!("{age} s ago"));
-            draft.block(
-                Reason::TargetNotReady,
-                match age {
-                    Some(age) => format!(
-                        "the kubelet on node {name} is not reporting: its Lease was last renewed {} ago (limit {})",
-                        crate::text::duration(age),
-                        crate::text::duration(limit)
-                    ),
-                    None => {
-                        format!(
-                            "the kubelet on node {name} is not reporting: its Lease is missing or was never renewed"
-                        )
-                    }
-                },
-                Evidence::new(object, "spec.renewTime", observed, format!("<= {limit} s ago")),
-            );
-        }
-    }
+fn check_lease(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node, leases: &[&Lease]) {
+    let lease = nodes::lease_of(leases, input.target);
+    let Some((status, reason, message, evidence)) = nodes::lease_problem(input, node, lease) else { return };
+    let (reason, message) = match (status, reason) {
+        (_, Reason::NodeClockBehind) => (reason, message),
+        (Status::Block, _) => (Reason::TargetNotReady, format!("the kubelet is not reporting: {message}")),
+        _ => (Reason::TargetNotReady, message),
+    };
+    draft.add(status, reason, message, None, vec![evidence]);
 }
 
 fn check_rebooted(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {

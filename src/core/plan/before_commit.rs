@@ -4,7 +4,7 @@ use super::commands::Restriction;
 use super::drain::{self, DrainState};
 use super::run::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
 use super::storage::{self, Recheck};
-use super::{Effect, StepInput, closing, failure, grant, hooks, kured_commit, placement, preflight, surge};
+use super::{Effect, StepInput, closing, failure, grant, hooks, host, kured_commit, placement, preflight, surge};
 use crate::api::v1alpha1::Intent;
 use crate::api::{
     Action, Finding, GateId, Lenient, Moment, Outcome, Owner, Phase, Reason, Status, Strategy, Time, after,
@@ -155,6 +155,9 @@ pub(super) fn acting(run: &mut Run<'_>) {
             _ => format!("the action pod could not be created within {}", crate::text::duration(limit)),
         };
         return run.back_out(Outcome::ActionNotStarted, Phase::Failed, why);
+    }
+    if !host::has_result(run) {
+        return;
     }
     if run.uses_kured() {
         return grant::hand_over(run, node);

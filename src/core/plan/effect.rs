@@ -178,13 +178,15 @@ pub enum Preflight {
     Sentinel(String),
     /// The canary.
     Canary,
+    /// The pod of action `pod` in maint's own image, which examines the host.
+    Host,
 }
 
 impl Preflight {
     /// The namespace of that pod.
     pub fn namespace<'a>(&self, settings: &'a Settings) -> &'a str {
         match self {
-            Self::ActionPod => &settings.action.pod.namespace,
+            Self::ActionPod | Self::Host => &settings.action.pod.namespace,
             Self::Sentinel(_) => &settings.kured.sentinel.namespace,
             Self::Canary => crate::api::names::CANARY,
         }

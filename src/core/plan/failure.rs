@@ -1,9 +1,9 @@
 //! Handles a failed action: records the failure in the status and lets an operator abort or retry.
 
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run};
-use super::{Effect, kured_commit};
+use super::{Effect, host, kured_commit};
 use crate::api::v1alpha1::{ActionFailure, Maintenance};
-use crate::api::{Action, Author, MessageKind, Moment, Outcome, Phase, Time, after};
+use crate::api::{Action, Author, MessageKind, Moment, Outcome, Phase, Status, Time, after};
 use crate::config::{Settings, Severity};
 use crate::facts::{Cause, Diagnosis, Node, Pod, PodPhase, Restriction};
 use crate::gates;
@@ -18,6 +18,8 @@ const OUTPUT_CHARS: usize = 1024;
 const START_SECONDS: i64 = 20;
 /// Rejections in a row that count as final. An API server that has just started rejects requests for a moment.
 const MAX_REJECTIONS: u32 = 5;
+/// How often an action pod is repeated after a busy host has refused it.
+const MAX_BUSY_RETRIES: i64 = 2;
 /// kured's exit code after a fatal error.
 const KURED_FATAL: i64 = 1;
 
@@ -137,6 +139,9 @@ pub(super) fn hold_on_failure(run: &mut Run<'_>, node: &Node) -> bool {
         return false;
     }
     if !run.status.reboots || !may_be_caused_by_reboot(&failure) {
+        if retries_when_idle(run, &failure, is_new) {
+            return true;
+        }
         run.warn(&why);
         run.hold(Outcome::ActionFailed.as_str(), Severity::Critical, why);
         return true;
@@ -155,6 +160,30 @@ pub(super) fn hold_on_failure(run: &mut Run<'_>, node: &Node) -> bool {
     false
 }
 
+/// Returning: examines the host after its reboot command has failed. If it is busy, goes back to Acting, which waits for
+/// the process or rolls back. False if the failure has another cause.
+fn retries_when_idle(run: &mut Run<'_>, failure: &ActionFailure, is_new: bool) -> bool {
+    let has_tries = run.status.host.as_ref().is_some_and(|host| host.retries < MAX_BUSY_RETRIES);
+    let has_ended = run.action() == Ok(Action::Pod) && run.status.reboots && failure.exit_code.is_some();
+    let is_stopped = run.input.maintenance.spec.cancel.is_some() || run.is_deleted() || !run.halt().is_free();
+    if !host::is_enabled(&run.status) || !has_tries || !has_ended || is_stopped || run.is_past_deadline() {
+        return false;
+    }
+    if is_new {
+        host::forget_result(&mut run.status);
+    }
+    if !host::has_result(run) {
+        return true;
+    }
+    let Some(busy) = host::blocker(run, Moment::Handover).filter(|finding| finding.status == Status::Block) else {
+        return false;
+    };
+    if start_over(run, format!("the reboot command failed with {failure}, and {}: waiting to retry", busy.message)) {
+        run.status.host.iter_mut().for_each(|host| host.retries += 1);
+    }
+    true
+}
+
 fn report_kured(run: &mut Run<'_>, failure: &ActionFailure) {
     let (namespace, pod) = failure.pod.split_once('/').unwrap_or_default();
     let (node, logs) = (run.node_name(), format!("kubectl -n {namespace} logs --previous {pod}"));
@@ -162,7 +191,10 @@ fn report_kured(run: &mut Run<'_>, failure: &ActionFailure) {
     run.status.message = format!("{what}; see: {logs}");
     run.warn(run.status.message.clone());
     let headline = format!("{node} did not reboot: kured failed");
-    run.notify(Notification::new(MessageKind::Incident, Severity::Warning, headline).line(what).command(logs));
+    let next = "maint lets kured try at most twice, and then uncordons the node";
+    run.notify(
+        Notification::new(MessageKind::Incident, Severity::Warning, headline).line(what).line(next).command(logs),
+    );
 }
 
 /// Returning: passes a `cancel --accept` of an external action on to Held, which ends the run. True if it did.
@@ -290,18 +322,26 @@ pub(super) fn retry(run: &mut Run<'_>, by: &Author) {
         run.acknowledge_resume();
         return kured_commit::allow_another_grant(run, by);
     }
+    if start_over(run, format!("{by} resumed the run: retrying the action")) {
+        run.acknowledge_resume();
+    }
+}
+
+/// Deletes the action pod. Once it is gone, voids the commit, enters Acting and returns true.
+fn start_over(run: &mut Run<'_>, why: String) -> bool {
+    run.requeue_in(FAST_POLL_SECONDS);
     match run.action_pod() {
         ActionPod::Found(pod) if !pod.is_terminating() => delete(run, pod),
         ActionPod::Found(_) | ActionPod::Unreadable => {}
         ActionPod::Missing => {
-            run.acknowledge_resume();
             let status = &mut run.status;
             (status.committed_at, status.offered_at, status.intent, status.action_failure) = (None, None, None, None);
             status.outcome.clear();
-            run.enter(Phase::Acting, format!("{by} resumed the run: retrying the action"));
+            run.enter(Phase::Acting, why);
+            return true;
         }
     }
-    run.requeue_in(FAST_POLL_SECONDS);
+    false
 }
 
 fn delete(run: &mut Run<'_>, pod: &Pod) {

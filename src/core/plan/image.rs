@@ -25,6 +25,7 @@ impl<'a> PodImage<'a> {
             Preflight::ActionPod => (&settings.action.pod.image, "the action pod"),
             Preflight::Sentinel(_) => (&settings.kured.sentinel.image, "the pod for kured's sentinel"),
             Preflight::Canary => (&settings.canary.image, "the canary"),
+            Preflight::Host => (settings.image.as_ref()?, "the pod that examines the host"),
         };
         let name = [Some(configured), settings.image.as_ref()].into_iter().flatten().find(|name| !name.is_empty())?;
         let stop_pulling = if *pod == Preflight::Canary {

@@ -229,6 +229,7 @@ impl Run<'_> {
             .lines(notification::kernel_change(status))
             .lines(matrix.map(|matrix| format!("matrix {} -> {}", matrix.before, matrix.after)))
             .lines(status.dns.as_ref().map(ToString::to_string))
+            .line(super::host::summary(status))
             .downtime(status.downtime.as_ref())
             .lines(status.canary.as_ref().map(|canary| canary.message.clone()).filter(|message| !message.is_empty()))
     }

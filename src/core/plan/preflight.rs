@@ -5,7 +5,7 @@
 
 use super::grant::is_requested_by_kured;
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run};
-use super::{Effect, PodImage, Preflight, failure, sentinel};
+use super::{Effect, PodImage, Preflight, failure, host, sentinel};
 use crate::api::{Action, Outcome, Phase, names};
 use crate::facts::{CanaryPod, Metadata, Node, Pod, PodPhase, Source};
 
@@ -20,9 +20,9 @@ fn canary_pod_name(run: &Run<'_>) -> String {
     format!("maint-{}-canary-preflight", run.name())
 }
 
-/// The names of the run's preflight pods.
-pub(super) fn pod_names(run: &Run<'_>) -> [String; 2] {
-    [action_pod_name(run), canary_pod_name(run)]
+/// Whether this is one of the run's preflight pods.
+pub(super) fn is_own_pod(run: &Run<'_>, pod: &Pod) -> bool {
+    [action_pod_name(run), canary_pod_name(run)].contains(&pod.metadata.name) || host::is_own_pod(run, pod)
 }
 
 /// The pod that the action will need, if any.
@@ -51,7 +51,7 @@ pub(super) fn has_passed(run: &mut Run<'_>, node: &Node) -> bool {
             return false;
         }
     }
-    all_pass
+    all_pass && host::has_result(run)
 }
 
 fn passes(run: &mut Run<'_>, node: &Node, of: Preflight) -> bool {
@@ -100,7 +100,9 @@ fn in_canary_namespace<'a>(run: &Run<'a>, name: &str) -> ActionPod<'a> {
 /// Deletes the pods of a run that has ended. False if the pods could not be read.
 pub(super) fn clean_up(run: &mut Run<'_>) -> bool {
     let of_action = match run.own_pod(&action_pod_name(run)) {
-        ActionPod::Unreadable if run.action() != Ok(Action::External) => return false,
+        ActionPod::Unreadable if run.action() != Ok(Action::External) || run.input.settings.action.pod.enabled => {
+            return false;
+        }
         ActionPod::Found(pod) => Some(&pod.metadata),
         ActionPod::Unreadable | ActionPod::Missing => None,
     };
@@ -113,5 +115,6 @@ pub(super) fn clean_up(run: &mut Run<'_>) -> bool {
         let Metadata { namespace, name, uid, .. } = pod.clone();
         run.emit(Effect::DeletePreflightPod { namespace, name, uid });
     }
+    host::delete_pods(run, None);
     true
 }

@@ -81,6 +81,7 @@ impl ReadPolicy {
             fresh.extend(super::storage::sources(settings).filter(is_storage));
             fresh.extend(drain_order_source(settings));
         }
+        fresh.extend(status.is_some_and(super::host::is_in_progress).then_some(SourceId::ActionPods));
         let due = status.and_then(|status| soak_due(status, &settings.run)).map(|due| (due, now >= due));
         Self { stage, due, fresh, lasting: if matches!(due, Some((_, false))) { LASTING } else { &[] } }
     }

@@ -283,6 +283,7 @@ impl<'a> Run<'a> {
             returned_at: self.status.returned_at.as_ref().and_then(Time::instant),
             daemon_sets: self.status.node.as_ref().map(|node| node.daemon_sets.clone()).unwrap_or_default(),
             static_pods: self.status.node.as_ref().map(|node| node.static_pods.clone()).unwrap_or_default(),
+            host: self.status.host.clone(),
             workloads: self.status.workloads.clone(),
             baseline: self.status.baseline.iter().filter_map(finding_of).collect(),
             hard_stop: self
@@ -298,7 +299,7 @@ impl<'a> Run<'a> {
 
     /// An operator may override gates before commit, except those that prevent two nodes going down or a quorum loss.
     /// For gate `target`, only a node that is not Ready can be overridden, because a reboot may fix it.
-    fn is_overridden(&self, moment: Moment, finding: &Finding) -> bool {
+    pub(super) fn is_overridden(&self, moment: Moment, finding: &Finding) -> bool {
         let may = matches!(moment, Moment::Start | Moment::Cordoned | Moment::Handover)
             && match finding.gate {
                 // The worst reason may be another unhealthy server, which hides a quorum problem.

@@ -30,7 +30,7 @@ impl<'a> Run<'a> {
 
     /// Whether this is the run's preflight or sentinel pod, which the drain skips.
     pub(super) fn is_helper_pod(&self, pod: &Pod) -> bool {
-        if is_action_pod(self.input.settings, pod) && preflight::pod_names(self).contains(&pod.metadata.name) {
+        if is_action_pod(self.input.settings, pod) && preflight::is_own_pod(self, pod) {
             return true;
         }
         let has = self.status.kured.as_ref().is_some_and(|kured| kured.sentinel.is_some());

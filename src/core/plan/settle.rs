@@ -4,7 +4,7 @@ use super::before_commit::record_return;
 use super::ownership::is_verified;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use super::verify::{all_pass, restart_if_rebooted, update_owner_term};
-use super::{Effect, held, hooks};
+use super::{Effect, held, hooks, host};
 use crate::api::v1alpha1::DowntimeStatus;
 use crate::api::{Finding, GateId, Moment, Outcome, Phase, Reason, Time, after};
 use crate::config::Severity;
@@ -58,8 +58,8 @@ pub(super) fn note_cordon(run: &mut Run<'_>, node: &Node) {
 
 pub(super) fn settling(run: &mut Run<'_>) {
     let Some(node) = run.require_node() else { return };
-    // A canary result is valid for one boot, and only Verifying starts a canary.
-    if run.status.canary.is_some() && restart_if_rebooted(run, node) {
+    // The results of a canary and of the host's examination are valid for one boot, and only Verifying gets them.
+    if (run.status.canary.is_some() || host::is_enabled(&run.status)) && restart_if_rebooted(run, node) {
         return;
     }
     if run.has_another_boot(node) {
@@ -166,6 +166,7 @@ fn succeed(run: &mut Run<'_>) {
         Outcome::Proven
     };
     run.end_downtime();
+    host::warn_of_changes(run);
     let why = success_summary(run);
     run.end(Phase::Succeeded, outcome.as_str(), why);
 }
@@ -194,6 +195,7 @@ fn success_summary(run: &Run<'_>) -> String {
     if let Some(dns) = &run.status.dns {
         parts.push(dns.to_string());
     }
+    parts.push(host::summary(&run.status));
     parts.extend(run.status.canary.iter().map(|canary| canary.message.clone()));
     parts.extend(run.status.downtime.as_ref().and_then(DowntimeStatus::summary));
     parts.join(", ")

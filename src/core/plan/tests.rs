@@ -15,6 +15,7 @@ mod fleet;
 mod grant;
 mod happy;
 mod hooks;
+mod host;
 mod incidents;
 mod kured;
 mod kured_flags;

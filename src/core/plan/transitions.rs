@@ -3,7 +3,7 @@
 use super::Effect;
 use super::persist::maintenance_of;
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run, Target};
-use super::{canary, lock, preflight, regressions, sentinel, workloads};
+use super::{canary, host, lock, preflight, regressions, sentinel, workloads};
 use crate::api::v1alpha1::{FindingStatus, TimelineEntry};
 use crate::api::{Evidence, Finding, Outcome, Phase, Status, Time, Trigger, after};
 use crate::config::Severity;
@@ -79,6 +79,9 @@ impl Run<'_> {
         self.status.held_from = None;
         if phase != Phase::Held {
             self.status.explanation = None;
+        }
+        if matches!(phase, Phase::Acting | Phase::Verifying) {
+            host::forget_result(&mut self.status);
         }
         self.status.progress_mark.clear();
         if matches!(phase, Phase::Returning | Phase::Verifying | Phase::Uncordoning | Phase::Settling)

@@ -2,7 +2,7 @@
 
 use super::before_commit::record_return;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
-use super::{Effect, canary, held, incidents, settle};
+use super::{Effect, canary, held, host, incidents, settle};
 use crate::api::v1alpha1::MatrixStatus;
 use crate::api::{Finding, GateId, Moment, Outcome, Owner, Phase, Reason, Strategy, Time, after};
 use crate::config::Severity;
@@ -43,7 +43,8 @@ pub(super) fn step(run: &mut Run<'_>) {
         run.status.last_sweep = None;
         if run.is_past_deadline() {
             hold_for_failed_gate(run, &findings);
-        } else {
+        } else if findings.iter().any(|finding| finding.blocks() && finding.gate != GateId::Host) {
+            // Gate `host` changes only with an examination, which schedules its own steps.
             run.requeue_in(FAST_POLL_SECONDS);
         }
         return;
@@ -56,6 +57,11 @@ pub(super) fn step(run: &mut Run<'_>) {
 fn uncordon_only_node(run: &mut Run<'_>, node: &Node) -> bool {
     let is_due = is_only_node(run.input.facts) && run.strategy() == Strategy::Drain && run.may_uncordon(node);
     if !is_due || run.is_past_deadline() || !run.halt().is_free() || !run.hold_on(node).is_free() {
+        return false;
+    }
+    // Its pods must not start without their disks. A failed examination may need one of them, such as a webhook.
+    let has_failed = run.status.host.as_ref().is_some_and(|host| !host.error.is_empty());
+    if !host::has_result(run) || (host::blocker(run, Moment::Verify).is_some() && !has_failed) {
         return false;
     }
     if run.status.cordon_off_at.is_none() {
@@ -163,7 +169,7 @@ fn count_passed_sweep(run: &mut Run<'_>, node: &Node) {
     if run.waits_for_unhalt("verified") {
         return run.requeue_in(POLL_SECONDS);
     }
-    if !canary::has_passed(run, node) {
+    if !host::has_result(run) || !canary::has_passed(run, node) {
         return;
     }
     if run.was_unschedulable() {

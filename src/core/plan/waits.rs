@@ -105,7 +105,7 @@ pub fn is_still_blocked(input: &StepInput<'_>) -> bool {
 }
 
 /// The blocking gates that are cheapest to evaluate, and their moment. Gate `control` pauses a run rather than blocks
-/// it, and a watch reports the release of kured's lock.
+/// it, only a step changes what gate `host` sees, and a watch reports the release of kured's lock.
 fn blockers(maintenance: &Maintenance, now: Timestamp) -> Option<(Moment, Vec<&'static GateSpec>)> {
     let (phase, status) = (maintenance.phase(), maintenance.status.as_ref()?);
     let started = status.step_started_at.as_ref().and_then(Time::instant);
@@ -119,7 +119,7 @@ fn blockers(maintenance: &Maintenance, now: Timestamp) -> Option<(Moment, Vec<&'
         .filter(|finding| finding.status == Status::Block.as_str())
         .filter(|finding| finding.reason != Reason::KuredLockNotReleased.as_str())
         .filter_map(|finding| gates::spec_of(finding.gate.parse().ok()?))
-        .filter(|gate| gate.id != GateId::Control && !reads(gate, SourceId::Matrix))
+        .filter(|gate| ![GateId::Control, GateId::Host].contains(&gate.id) && !reads(gate, SourceId::Matrix))
         .partition(|gate| reads(gate, SourceId::ApiServers));
     Some((moment, if without.is_empty() { with_probes } else { without }))
 }

@@ -1,6 +1,6 @@
 //! The short-lived privileged pod that runs the action, such as a reboot, on a node.
 
-use k8s_openapi::api::core::v1::{Pod, PodSpec, SecurityContext};
+use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, SecurityContext};
 use maint_core::config::Settings;
 
 use super::pod::{self, Program};
@@ -20,13 +20,16 @@ pub(super) const RUN: Program = Program { subcommand: "run-command", script: SCR
 /// Seconds after which the kubelet terminates the pod if the command hangs.
 const DEADLINE_SECONDS: i64 = 300;
 
-/// Builds the pod. It sets `nodeName`, because the scheduler would not place a pod on a cordoned node.
+/// Builds the pod with the configured image and command.
 pub(super) fn manifest(settings: &Settings, program: Program, name: &str, node: &str, boot_id: &str) -> Pod {
-    let action = &settings.action.pod;
-    let mut metadata = pod::metadata(&action.namespace, name, "maint.dev/action", "pod");
+    let (action, env) = (&settings.action.pod, [("EXPECTED_BOOT_ID", boot_id)]);
+    privileged(settings, name, node, program.container("action", settings, &action.image, &action.command, &env))
+}
+
+/// Builds the pod around a container. It sets `nodeName`, because the scheduler would not place a pod on a cordoned node.
+pub(super) fn privileged(settings: &Settings, name: &str, node: &str, mut container: Container) -> Pod {
+    let mut metadata = pod::metadata(&settings.action.pod.namespace, name, "maint.dev/action", "pod");
     metadata.annotations = Some(pod::map(&[("maint.dev/reboot-action", "true")]));
-    let mut container =
-        program.container("action", settings, &action.image, &action.command, &[("EXPECTED_BOOT_ID", boot_id)]);
     container.security_context =
         Some(SecurityContext { privileged: Some(true), run_as_user: Some(0), ..SecurityContext::default() });
     let spec = PodSpec {

@@ -25,6 +25,11 @@ pub(crate) fn manifest(settings: &Settings, of: &Preflight, name: &str, node: &s
             let request = sentinel_pod::SentinelRequest { name, node, path, mark: "", wanted_on: None };
             sentinel_pod::running(settings, Program { subcommand: "check-sentinel", script: CHECK_DIRECTORY }, &request)
         }
+        Preflight::Host => {
+            // Only maint's own image has this step, whatever image the action has.
+            let program = Program { subcommand: "examine-host", script: "" };
+            action_pod::privileged(settings, name, node, program.container("action", settings, "", &[], &[]))
+        }
         Preflight::Canary => {
             let mut pod = canary_pod::manifest(settings, name, node, "");
             // This shows that the image runs. It sends no query, and every release of maint understands it.

@@ -34,6 +34,9 @@ pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Time
     let mut new = pod.clone();
     if key.namespace == ACTION_NAMESPACE && pod["metadata"]["labels"]["maint.dev/action"] == "preflight" {
         object::map(&mut new, "status").insert("phase".to_owned(), json!("Succeeded"));
+        if let Some(statuses) = super::hosts::examined_by(store, pod) {
+            new["status"]["containerStatuses"] = statuses;
+        }
         return vec![Write::Put(key.clone(), new)];
     }
     for kind in ["Initialized", "PodReadyToStartContainers", "ContainersReady", "Ready"] {

@@ -191,6 +191,8 @@ catalog! {
     Tenant, "tenant", Condition, [Plain, Drains, Kured, Rounds], "the owner of one namespace imitates kured, an upgrade and agents of the nodes";
     BrieflyUnready, "briefly-unready", Condition, [Plain, Drains, Kured, Rounds], "a workload's only pod is unready for seconds, around the cordon and later";
     NeverReady, "never-ready", Condition, [Plain, Drains, Kured, Rounds], "the replacement of a workload's only pod is not Ready until a user repairs it";
+    BusyHost, "busy-host", Condition, [Plain, Drains, Kured, Rounds], "a process inhibits the shutdown of the target";
+    LostDisk, "lost-disk", Condition, [Plain, Drains, Kured, Rounds], "the target returns without a disk, until a user mounts it";
 }
 
 impl FaultKind {

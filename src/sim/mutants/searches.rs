@@ -90,6 +90,9 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::KeepsLock, Kured("drain-fails"), 1),
     search(Mutant::IgnoresRequests, Kured("in-order"), 1),
     search(Mutant::TrustsEveryone, Sweep(Family::Kured), 1),
+    // The host.
+    search(Mutant::IgnoresBusyHost, Sweep(Family::Plain), 1),
+    search(Mutant::IgnoresLostMount, Sweep(Family::Plain), 1),
     // Leadership.
     search(Mutant::TakesAnyLease, Slow("drain"), 1),
     search(Mutant::NeverTakesOver, Crash("drain"), 6),

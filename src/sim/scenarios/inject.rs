@@ -4,6 +4,7 @@
 //! cluster. Each family draws its own intervals and targets.
 
 pub mod conditions;
+pub mod hosts;
 pub(crate) mod kured;
 pub(super) mod readiness;
 pub(super) mod round;

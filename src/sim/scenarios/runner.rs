@@ -67,6 +67,9 @@ impl<'a> Setup<'a> {
             fault.adjust_timing(&mut timing);
         }
         settings.drain.steer |= plan.steers;
+        if super::inject::hosts::KINDS.iter().any(|kind| plan.conditions.contains(kind)) {
+            settings.image = Some("sim.invalid/maint:1".to_owned());
+        }
         if plan.surge.is_some() {
             settings.drain.enable_surge();
         }

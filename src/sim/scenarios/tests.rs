@@ -10,6 +10,7 @@ mod frozen;
 mod hand_over;
 mod history;
 mod hooks;
+mod hosts;
 mod metrics;
 mod plain_drain;
 mod queries;

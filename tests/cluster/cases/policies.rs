@@ -97,6 +97,8 @@ fn effects(uid: &str) -> Vec<Effect> {
         Effect::CreateActionPod { name: name(), node: node(), boot_id: uid.to_owned() },
         sentinel(Some(uid.to_owned())),
         sentinel(None),
+        // The rows of `create-preflight` change the first of these.
+        Effect::CreatePreflightPod { name: name(), node: node(), of: Preflight::Host },
         Effect::CreatePreflightPod { name: name(), node: node(), of: Preflight::ActionPod },
         Effect::CreatePreflightPod { name: name(), node: node(), of: Preflight::Sentinel(path()) },
         Effect::CreatePreflightPod { name: name(), node: node(), of: Preflight::Canary },

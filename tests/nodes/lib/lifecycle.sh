@@ -17,7 +17,7 @@ cluster_down() {
   fi
   [[ -e $STATE/cgroups ]] || return 0
   for node in "${NODES[@]}"; do remove_cgroups "$node"; done
-  rm -rf --one-file-system "${STATE:?}"/{bin,longhorn,hub.pid,worker?/lib}
+  rm -rf --one-file-system "${STATE:?}"/{bin,longhorn,hub.pid,vm/{root,*.img},worker?/lib}
 }
 
 # cluster_up [NODE_COUNT]

@@ -20,6 +20,8 @@ pub struct Diagnosis {
     pub waiting: Option<Cause>,
     /// The latest exit of a container with a code other than 0.
     pub exit: Option<Exit>,
+    /// The termination message of a preflight pod that has succeeded. Empty for other pods.
+    pub output: String,
 }
 
 /// A reason with its message.
@@ -44,18 +46,18 @@ pub struct Exit {
 
 impl Diagnosis {
     /// Reads a pod's `status`. Most pods have nothing to report.
-    pub(super) fn of(status: &Fields<'_>) -> Result<Option<Box<Self>>, Malformed> {
+    pub(super) fn of(status: &Fields<'_>, is_preflight: bool) -> Result<Option<Box<Self>>, Malformed> {
         let mut found =
             Self { ended: Some(Cause::of(status)?).filter(|cause| !cause.reason.is_empty()), ..Self::default() };
         for container in status.objects("initContainerStatuses")?.iter().chain(&status.objects("containerStatuses")?) {
             for state in container.optional_object("state")?.iter().chain(&container.optional_object("lastState")?) {
-                found.add(state)?;
+                found.add(state, is_preflight)?;
             }
         }
         Ok((found != Self::default()).then(|| Box::new(found)))
     }
 
-    fn add(&mut self, state: &Fields<'_>) -> Result<(), Malformed> {
+    fn add(&mut self, state: &Fields<'_>, is_preflight: bool) -> Result<(), Malformed> {
         if let Some(waiting) = state.optional_object("waiting")?.filter(|_| self.waiting.is_none()) {
             self.waiting = Some(Cause::of(&waiting)?).filter(|cause| !STARTING.contains(&cause.reason.as_str()));
         }
@@ -65,6 +67,9 @@ impl Diagnosis {
             self.ended_at = self.ended_at.max(at.filter(|_| self.ended.is_some()));
             if code != 0 && self.exit.as_ref().is_none_or(|known| at > known.at) {
                 self.exit = Some(Exit { code, cause: Cause::of(&terminated)?, at });
+            }
+            if code == 0 && is_preflight {
+                self.output = Cause::of(&terminated)?.message;
             }
         }
         Ok(())

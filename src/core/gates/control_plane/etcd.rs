@@ -139,7 +139,10 @@ fn check_member(
     if !nodes::lease_is_fresh(input, &leases.items, name) {
         let age = nodes::lease_age_seconds(input, &leases.items, name);
         let value = age.map_or_else(|| "never".to_owned(), |age| format!("{} ago", crate::text::duration(age)));
-        let message = format!("etcd member {name} is not renewing its Lease (last renewal: {value})");
+        let message = match nodes::lease_problem(input, member.node, nodes::lease_of(&leases.items, name)) {
+            Some((_, Reason::NodeClockBehind, message, _)) => format!("etcd member: {message}"),
+            _ => format!("etcd member {name} is not renewing its Lease (last renewal: {value})"),
+        };
         let limit = crate::text::duration(input.settings.limits.node_lease_max_age_seconds);
         draft.block(
             Reason::EtcdQuorumAtRisk,

@@ -27,6 +27,11 @@ fn without(kind: &'static str) -> impl Fn(&mut Value) {
     }
 }
 
+fn clock_behind(world: &mut World) {
+    leases(world, "worker1", 300);
+    world.named(Leases, "worker1")["metadata"]["managedFields"] = json!([{"manager": "kubelet", "time": now()}]);
+}
+
 fn leases(world: &mut World, name: &str, seconds: i64) {
     *world.named(Leases, name) = node_lease(name, seconds);
 }
@@ -47,6 +52,7 @@ fn before_the_action() -> Table {
         ("another gate checks the target", |w| mutate_node(w, "worker2", &[], set("Ready", "False")), start, Pass, Passed, "2"),
         ("a Lease at its limit", |w| leases(w, "worker1", 40), start, Pass, Passed, "2"),
         ("an old Lease", |w| leases(w, "worker1", 41), start, Block, NodeLeaseStale, "the Lease of node worker1 was last renewed 41s ago (limit 40s)"),
+        ("a clock that is behind", clock_behind, start, Block, NodeClockBehind, "the clock of node worker1 is about 5m behind"),
         ("no Lease", |w| w.set(Leases, &[node_lease("worker1", 5)]), start, Block, NodeLeaseStale, "the Lease of node worker3 is missing or was never renewed"),
         ("a Lease of the same name elsewhere", |w| { let mut other = node_lease("worker3", 5); other["metadata"]["namespace"] = json!("kube-system"); w.set(Leases, &[node_lease("worker1", 5), other]); }, start, Block, NodeLeaseStale, "the Lease of node worker3 is missing or was never renewed"),
         ("a Lease renewed in the future", |w| leases(w, "worker1", -41), start, Unknown, NodeLeaseStale, "has a renewal time 41s in the future; check the clocks"),

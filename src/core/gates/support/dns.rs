@@ -312,9 +312,13 @@ fn state_on_node(
     }
     match nodes::lease_age_seconds(input, &leases.items, name) {
         _ if nodes::lease_is_fresh(input, &leases.items, name) => EndpointState::ReadyOn(name.to_owned()),
-        Some(age) => {
-            EndpointState::Excluded(format!("node {name} last renewed its Lease {} ago", crate::text::duration(age)))
-        }
+        Some(age) => match nodes::lease_problem(input, node, nodes::lease_of(&leases.items, name)) {
+            Some((_, Reason::NodeClockBehind, message, _)) => EndpointState::Excluded(message),
+            _ => EndpointState::Excluded(format!(
+                "node {name} last renewed its Lease {} ago",
+                crate::text::duration(age)
+            )),
+        },
         None if leases.complete => EndpointState::Excluded(format!("node {name} has no Lease")),
         None => EndpointState::Undetermined(format!("the Lease of node {name} could not be read")),
     }

@@ -2,9 +2,13 @@
 
 use jiff::Timestamp;
 
-use crate::api::Evidence;
+use crate::api::{Evidence, Reason, Status};
 use crate::facts::{Lease, Node};
 use crate::gates::GateInput;
+use crate::text::duration;
+
+/// The interval at which a kubelet renews its Lease. A smaller difference between two clocks explains nothing.
+const RENEWAL_SECONDS: i64 = 10;
 
 /// Returns the message, start time and evidence for a node that is not Ready, or `None` for a Ready node. A missing or
 /// `Unknown` condition counts as not Ready.
@@ -26,11 +30,66 @@ pub(crate) fn lease_is_fresh(input: &GateInput<'_>, leases: &[&Lease], node: &st
 
 /// Seconds since the kubelet's Lease was renewed.
 pub(crate) fn lease_age_seconds(input: &GateInput<'_>, leases: &[&Lease], node: &str) -> Option<i64> {
+    lease_of(leases, node).and_then(|lease| lease.renew_time).map(|renewed| input.now.duration_since(renewed).as_secs())
+}
+
+/// The Lease of a node's kubelet.
+pub(crate) fn lease_of<'a>(leases: &[&'a Lease], node: &str) -> Option<&'a Lease> {
     leases
         .iter()
+        .copied()
         .find(|lease| lease.metadata.namespace == Lease::NODE_NAMESPACE && lease.metadata.name == node)
-        .and_then(|lease| lease.renew_time)
-        .map(|renewed| input.now.duration_since(renewed).as_secs())
+}
+
+/// Why the Lease of a node does not show a working kubelet with a correct clock. The reason is `NodeLeaseStale` or
+/// `NodeClockBehind`.
+pub(crate) fn lease_problem(
+    input: &GateInput<'_>,
+    node: &Node,
+    lease: Option<&Lease>,
+) -> Option<(Status, Reason, String, Evidence)> {
+    let (name, limit) = (&node.metadata.name, input.settings.limits.node_lease_max_age_seconds);
+    let age = lease.and_then(|lease| lease.renew_time).map(|renewed| input.now.duration_since(renewed).as_secs());
+    let (status, reason, observed, message) = match age {
+        Some(age) if age.abs() <= limit => return None,
+        Some(age) if age < 0 => {
+            let ahead = duration(-age);
+            let message = format!(
+                "the Lease of node {name} has a renewal time {ahead} in the future; check the clocks of the node and maint"
+            );
+            (Status::Unknown, Reason::NodeLeaseStale, format!("{} s in the future", -age), message)
+        }
+        Some(age) if lease.is_some_and(|lease| is_clock_behind(input, node, lease)) => {
+            let message = format!("the clock of node {name} is about {} behind", duration(age));
+            (Status::Block, Reason::NodeClockBehind, format!("{age} s ago"), message)
+        }
+        Some(age) => {
+            let message =
+                format!("the Lease of node {name} was last renewed {} ago (limit {})", duration(age), duration(limit));
+            (Status::Block, Reason::NodeLeaseStale, format!("{age} s ago"), message)
+        }
+        None => {
+            let message = format!("the Lease of node {name} is missing or was never renewed");
+            (Status::Block, Reason::NodeLeaseStale, "never".to_owned(), message)
+        }
+    };
+    let object = format!("Lease {}/{name}", Lease::NODE_NAMESPACE);
+    Some((status, reason, message, Evidence::new(object, "spec.renewTime", observed, format!("<= {limit} s ago"))))
+}
+
+/// Whether a Lease with an old renewal time is being renewed. The API server's time of the last write shows that. On
+/// the node of that API server both times are wrong, but after a reboot they are earlier than a renewal seen before.
+fn is_clock_behind(input: &GateInput<'_>, node: &Node, lease: &Lease) -> bool {
+    let Some(renewed) = lease.renew_time.filter(|_| node.is_ready()) else { return false };
+    let limit = input.settings.limits.node_lease_max_age_seconds;
+    let precedes = |later: Timestamp| later.duration_since(renewed).as_secs() > limit;
+    let has_rebooted = |run: &&crate::gates::RunContext| {
+        node.metadata.name == input.target && run.boot_id_before.as_ref().is_some_and(|before| *before != node.boot_id)
+    };
+    let is_written = |written: Timestamp| input.now.duration_since(written).as_secs() <= limit;
+    let is_later = |written: Timestamp| written.duration_since(renewed).as_secs() > RENEWAL_SECONDS;
+    lease.written.is_some_and(|written| is_written(written) && is_later(written))
+        || input.run.filter(has_rebooted).and_then(|run| run.committed_at).is_some_and(precedes)
 }
 
 /// Like [`others`], without the nodes that another run is maintaining in parallel.

@@ -91,6 +91,15 @@ fn at_verify() -> Table {
     fn lease_of_target(world: &mut World, seconds: i64) {
         *world.named(Leases, "worker2") = node_lease("worker2", seconds);
     }
+    /// The age of the Lease by the node's clock and by the API server's.
+    fn written(world: &mut World, renewed: i64, written: i64) {
+        lease_of_target(world, renewed);
+        let write = json!({"manager": "kubelet", "operation": "Update", "time": crate::api::after(now(), -written)});
+        world.named(Leases, "worker2")["metadata"]["managedFields"] = json!([write]);
+    }
+    fn committed<const AGE: i64>(case: &mut Case) {
+        case.run = Some(RunContext { committed_at: Some(crate::api::after(now(), -AGE)), ..run() });
+    }
     #[rustfmt::skip]
     let rows: &[Row] = &[
         ("back", same, start, Pass, Passed, "node worker2 is Ready and its kubelet is reporting, with a new boot ID"),
@@ -104,8 +113,12 @@ fn at_verify() -> Table {
         ("an empty boot ID", |w| target(w, mutated(cordoned_by_maint(), |n| n["status"]["nodeInfo"]["bootID"] = json!(""))), start, Unknown, NodeDidNotReboot, "its boot ID is empty"),
         ("no run", same, |c| c.run = None, Unknown, ObservationFailed, "cannot evaluate moment verify without a run"),
         ("a Lease at its limit", |w| lease_of_target(w, 40), start, Pass, Passed, "Ready"),
-        ("a stale Lease means that Ready is outdated", |w| lease_of_target(w, 41), start, Block, TargetNotReady, "its Lease was last renewed 41s ago (limit 40s)"),
-        ("no Lease", |w| w.set(Leases, &[node_lease("worker1", 5)]), start, Block, TargetNotReady, "its Lease is missing or was never renewed"),
+        ("a stale Lease means that Ready is outdated", |w| lease_of_target(w, 41), start, Block, TargetNotReady, "not reporting: the Lease of node worker2 was last renewed 41s ago (limit 40s)"),
+        ("an old time in a new Lease", |w| written(w, 1260, 3), start, Block, NodeClockBehind, "node worker2 is about 21m"),
+        ("a Lease that has just expired", |w| written(w, 41, 40), start, Block, TargetNotReady, "not reporting"),
+        ("a Lease from before the reboot", |w| written(w, 1260, 1260), committed::<600>, Block, NodeClockBehind, "21m"),
+        ("a Lease from after the reboot", |w| written(w, 90, 90), committed::<600>, Block, TargetNotReady, "not reporting"),
+        ("no Lease", |w| w.set(Leases, &[node_lease("worker1", 5)]), start, Block, TargetNotReady, "not reporting: the Lease of node worker2 is missing or was never renewed"),
         ("a Lease renewed in the future", |w| lease_of_target(w, -41), start, Unknown, TargetNotReady, "the Lease of node worker2 has a renewal time 41s in the future; check the clocks"),
         ("leases failed", same, |c| c.facts.leases = Observation::Failed { kind: FailureKind::Timeout, detail: "5 s".into(), at: now() }, Unknown, ObservationFailed, "cannot read leases (timeout): 5 s"),
     ];

@@ -63,9 +63,12 @@ impl Scene {
                 self.create_sentinel_pod(name, path, wanted_on.as_deref());
             }
             Effect::CreatePreflightPod { name, node, of } => {
+                let is_host = *of == crate::plan::Preflight::Host;
+                let status = if is_host { self.examine_host(name)? } else { self.cluster.preflight_status.clone() };
                 let pod = json!({
-                    "metadata": {"name": name, "namespace": of.namespace(&self.settings), "uid": format!("uid-{name}"), "creationTimestamp": self.now},
-                    "spec": {"nodeName": node}, "status": self.cluster.preflight_status,
+                    "metadata": {"name": name, "namespace": of.namespace(&self.settings), "uid": format!("uid-{name}"),
+                        "creationTimestamp": self.now, "labels": {"maint.dev/action": "preflight"}},
+                    "spec": {"nodeName": node}, "status": status,
                 });
                 let is_canary = *of == crate::plan::Preflight::Canary;
                 self.world.of(if is_canary { SourceId::CanaryPods } else { SourceId::ActionPods }).push(pod.clone());

@@ -44,6 +44,7 @@ pub(super) struct Cluster {
     /// The status of an action pod that fails.
     pub failed_status: Value,
     pub preflight_status: Value,
+    pub host: super::host::FakeHost,
     pub rejects_pods: bool,
     pub unreadable: BTreeSet<SourceId>,
     /// One path of the matrix is broken.
@@ -64,6 +65,7 @@ impl Default for Cluster {
             action_fails: false,
             failed_status: json!({"phase": "Failed"}),
             preflight_status: json!({"phase": "Succeeded"}),
+            host: super::host::FakeHost::default(),
             rejects_pods: false,
             unreadable: BTreeSet::new(),
             broken_path: false,

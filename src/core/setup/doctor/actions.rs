@@ -121,6 +121,7 @@ fn check_pod(input: &Input<'_>, pod: &Preflight) -> CheckResult {
         Preflight::ActionPod => "the action pod".to_owned(),
         Preflight::Sentinel(path) => format!("the pod for kured's sentinel {path}"),
         Preflight::Canary => "the canary".to_owned(),
+        Preflight::Host => "the pod that examines the host".to_owned(),
     };
     let part = if *pod == Preflight::Canary { "canary" } else { "actions" };
     match input.dry_runs.iter().find(|(tried, _)| tried == pod).map(|(_, result)| result) {

@@ -76,7 +76,7 @@ pub(super) async fn run(sim: &Simulation) {
 }
 
 /// Whether a run of the target is in one of these phases within the limit.
-async fn reaches(sim: &Simulation, phases: &[&str], limit: Duration) -> bool {
+pub(super) async fn reaches(sim: &Simulation, phases: &[&str], limit: Duration) -> bool {
     for _ in 0..limit.as_millis() / POLL_INTERVAL.as_millis() {
         if maintenances(sim).iter().any(|run| node_of(run) == TARGET && phases.contains(&phase(run))) {
             return true;

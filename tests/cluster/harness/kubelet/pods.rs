@@ -166,7 +166,12 @@ async fn write_running(shared: &Shared, pod: &Value, restarts: u64) {
 }
 
 async fn succeed(shared: &Shared, pod: &Value) {
-    write(shared, pod, &finished(pod, Some("Succeeded"), "PodCompleted")).await;
+    let mut status = finished(pod, Some("Succeeded"), "PodCompleted");
+    if pod["spec"]["containers"][0]["args"][1] == "examine-host" {
+        let report = json!({"unsupported": "it has no systemd"});
+        status["containerStatuses"][0]["state"]["terminated"]["message"] = report.to_string().into();
+    }
+    write(shared, pod, &status).await;
 }
 
 /// A status with terminated containers. With `None`, the phase is unchanged, as for a pod being deleted.

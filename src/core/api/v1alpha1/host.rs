@@ -1,0 +1,160 @@
+//! What a run has read from its node's operating system.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::api::Time;
+use crate::text::{sanitize, shorten};
+
+/// The examinations of the host during a run.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct HostStatus {
+    /// Why this run does not examine the host. Empty if it does.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub skipped: String,
+    /// The number of the latest examination, which is part of its pod's name.
+    pub attempt: i64,
+    /// When that examination started. Absent once it has ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub started_at: Option<Time>,
+    /// When the latest result was stored. Absent while the phase has no result.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub examined_at: Option<Time>,
+    /// Why the latest examination failed. Empty if it did not.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub error: String,
+    /// The last report before the action.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub before: Option<HostReport>,
+    /// The last report after the node returned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub after: Option<HostReport>,
+    /// How often the action was repeated because the host was busy.
+    pub retries: i64,
+    /// The installed kernel that this run or an earlier one has warned of.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub reported_kernel: String,
+}
+
+/// The state of a host, as the pod that examines it reports it.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct HostReport {
+    /// The boot ID.
+    pub boot_id: String,
+    /// Why the host cannot be examined, such as that it has no systemd. The other fields are empty then.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub unsupported: String,
+    /// The processes that hold a blocking shutdown inhibitor, each with its reason.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub inhibitors: Vec<String>,
+    /// The processes that hold the lock of a package manager, each with the lock.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub package_locks: Vec<String>,
+    /// The mounted paths from fstab and from mount units, sorted.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub mounts: Vec<String>,
+    /// Those of them that are read-only.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub read_only: Vec<String>,
+    /// The active systemd units.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub active: Vec<String>,
+    /// The units that are starting, or wait for their start.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub starting: Vec<String>,
+    /// The units that have failed, including those that wait for a restart.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub failed: Vec<String>,
+    /// The release of the running kernel.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub kernel: String,
+    /// The newest installed kernel of the same flavor, if it is newer.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub newer_kernel: String,
+    /// The end of a list of units is omitted, because the report was too large.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub omits_units: bool,
+    /// The end of `mounts` is omitted for the same reason.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub omits_mounts: bool,
+}
+
+impl HostReport {
+    /// The most that a kubelet retains of a termination message.
+    pub const MAX_BYTES: usize = 4096;
+    const MAX_TEXT_CHARS: usize = 120;
+    /// The most inhibitors, and the most package locks.
+    const MAX_HOLDERS: usize = 2;
+
+    /// Limits the report to plain text that fits into a termination message. Lists lose their last entries.
+    #[must_use]
+    pub fn bounded(mut self) -> Self {
+        self.inhibitors.truncate(Self::MAX_HOLDERS);
+        self.package_locks.truncate(Self::MAX_HOLDERS);
+        let lists = [
+            &mut self.inhibitors,
+            &mut self.package_locks,
+            &mut self.mounts,
+            &mut self.read_only,
+            &mut self.active,
+            &mut self.starting,
+            &mut self.failed,
+        ];
+        let texts = [&mut self.boot_id, &mut self.unsupported, &mut self.kernel, &mut self.newer_kernel];
+        for text in lists.into_iter().flatten().chain(texts) {
+            *text = shorten(&sanitize(text), Self::MAX_TEXT_CHARS);
+        }
+        while self.to_json().len() > Self::MAX_BYTES && self.omit_one() {}
+        self
+    }
+
+    /// Omits an entry of the longest list. Mounts count a quarter, because they protect data.
+    fn omit_one(&mut self) -> bool {
+        let units = [&mut self.active, &mut self.starting, &mut self.failed].into_iter().max_by_key(|list| list.len());
+        if let Some(units) = units.filter(|units| units.len() > self.mounts.len() / 4) {
+            self.omits_units = true;
+            return units.pop().is_some();
+        }
+        let Some(last) = self.mounts.pop() else { return false };
+        self.omits_mounts = true;
+        self.read_only.retain(|path| *path != last);
+        true
+    }
+
+    /// The termination message.
+    pub fn to_json(&self) -> String {
+        serde_json::to_string(self).unwrap_or_default()
+    }
+
+    /// Whether a process must end before the host may shut down.
+    pub const fn is_busy(&self) -> bool {
+        !self.inhibitors.is_empty() || !self.package_locks.is_empty()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_report_of_any_size_fits_and_is_plain_text() {
+        let many = |name: &str, count: usize| (0..count).map(|number| format!("{name}-{number:04}")).collect();
+        let report = |mounts, units| HostReport {
+            inhibitors: vec![format!("\u{1b}[2J{}", "é".repeat(9000)); 50],
+            mounts: many("/mnt/disk", mounts),
+            read_only: many("/mnt/disk", mounts),
+            active: many("some.service", units),
+            ..HostReport::default()
+        };
+        for (mounts, units, omitted) in [(8, 60, (false, false)), (8, 900, (false, true)), (900, 900, (true, true))] {
+            let bounded = report(mounts, units).bounded();
+            assert!(bounded.to_json().len() <= HostReport::MAX_BYTES);
+            assert_eq!((bounded.omits_mounts, bounded.omits_units), omitted);
+            assert_eq!(bounded.mounts, bounded.read_only);
+            assert!(bounded.is_busy() && !bounded.inhibitors.concat().contains('\u{1b}'));
+            assert_eq!(bounded.clone().bounded(), bounded);
+        }
+    }
+}

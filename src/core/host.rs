@@ -1,0 +1,73 @@
+//! What maint knows about the operating system of a node: kernel releases, and the units that storage needs.
+
+/// The units without which a node cannot attach, mount or serve volumes, as prefixes of their names.
+const STORAGE_UNITS: &[&str] = &[
+    "iscsi.",
+    "iscsid.",
+    "open-iscsi.",
+    "multipathd.",
+    "rpcbind.",
+    "rpc-statd.",
+    "rpc-gssd.",
+    "nfs-server.",
+    "systemd-cryptsetup@",
+    "zfs-import",
+    "zfs-mount.",
+];
+
+/// Whether volumes depend on this systemd unit.
+pub fn is_storage_unit(unit: &str) -> bool {
+    STORAGE_UNITS.iter().any(|prefix| unit.starts_with(prefix))
+}
+
+/// The newest of the installed releases that has the flavor of the running one, if it is newer.
+pub fn newer_kernel<'a>(running: &str, installed: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    let same = installed.into_iter().filter(|release| flavor(release) == flavor(running));
+    same.max_by_key(|release| version(release)).filter(|newest| version(newest) > version(running))
+}
+
+/// The numbers before the first letter: 6, 8, 0 and 49 in `6.8.0-49-generic`.
+fn version(release: &str) -> Vec<u64> {
+    let numeric = release.split(char::is_alphabetic).next().unwrap_or_default();
+    numeric.split(|character: char| !character.is_ascii_digit()).filter_map(|number| number.parse().ok()).collect()
+}
+
+/// What follows the version, such as `cloud-amd64` or `rpi-2712`. RHEL and Fedora have no such part, so their flavor is
+/// the letters of the release, which include `debug`, `rt` or `uek`.
+fn flavor(release: &str) -> String {
+    let is_version = |part: &&str| part.starts_with(|first: char| first.is_ascii_digit());
+    let rest: Vec<&str> = release.split('-').skip_while(is_version).collect();
+    if rest.is_empty() {
+        release.chars().filter(|character| character.is_alphabetic()).collect()
+    } else {
+        rest.join("-")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_kernel_of_the_same_flavor_is_newer() {
+        let rows = [
+            ("6.1.0-9-amd64", "6.1.0-18-amd64", true),
+            ("6.1.0-18-amd64", "6.1.0-9-amd64", false),
+            ("6.1.0-18-amd64", "6.1.0-18-amd64", false),
+            ("6.1.0-18-amd64", "6.12.48+deb12-amd64", true),
+            ("6.12.9+deb13-cloud-amd64", "6.12.48+deb13-cloud-amd64", true),
+            ("6.12.9+deb13-cloud-amd64", "6.12.48+deb13-amd64", false),
+            ("6.8.0-49-generic", "6.11.0-9-generic", true),
+            ("6.8.0-49-generic", "6.8.0-1017-aws", false),
+            ("6.6.31+rpt-rpi-v8", "6.6.51+rpt-rpi-v8", true),
+            ("6.6.31+rpt-rpi-v8", "6.6.51+rpt-rpi-2712", false),
+            ("5.14.0-427.el9.x86_64", "5.14.0-427.2.1.el9_4.x86_64", true),
+            ("5.14.0-427.el9.x86_64", "5.14.0-503.el9.x86_64+debug", false),
+            ("5.14.0-427.el9.x86_64", "5.15.0-205.149.5.1.el9uek.x86_64", false),
+            ("5.14.0-427.el9.x86_64", "0-rescue-7f3a9c", false),
+        ];
+        for (running, installed, is_newer) in rows {
+            assert_eq!(newer_kernel(running, [running, installed]), is_newer.then_some(installed), "{running}");
+        }
+    }
+}

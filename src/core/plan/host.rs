@@ -1,0 +1,251 @@
+//! Examines the node's host with a privileged pod that only reads. Gate `host` judges the reports.
+//!
+//! Cordoning, Acting and Verifying each wait for a result of their own, and repeat the examination while the gate
+//! blocks. An attempt is stored before its pod is created, and has its own pod name, so no result counts twice.
+//!
+//! If the first pod is not allowed or cannot start, or finds no systemd, the run goes on without examinations and its
+//! result says so. Any other failure is an unknown.
+
+use super::run::{ActionPod, FAST_POLL_SECONDS, Run, Target};
+use super::{Effect, Preflight, failure};
+use crate::api::v1alpha1::{ActionFailure, HostReport, HostStatus, MaintenanceStatus};
+use crate::api::{Action, Finding, GateId, Moment, Outcome, Phase, Policy, Reason, Time, after};
+use crate::facts::{Node, Pod, PodPhase};
+use crate::gates;
+use crate::text::{count, duration};
+
+/// How long one examination may take.
+const TIMEOUT_SECONDS: i64 = 120;
+/// The pause before an examination is repeated. It grows with the age of the phase, because a run can be Held for days.
+const MIN_PAUSE_SECONDS: i64 = 10;
+const MAX_PAUSE_SECONDS: i64 = 300;
+/// The exit code of a maint that does not know the subcommand.
+const USAGE_EXIT_CODE: i64 = 2;
+
+/// How an examination has ended.
+enum Examined {
+    Report(Box<HostReport>),
+    /// maint cannot examine this host, whatever its state.
+    Impossible(String),
+    Failed(String),
+}
+
+fn pod_prefix(run: &Run<'_>) -> String {
+    format!("maint-{}-host-", run.name())
+}
+
+fn pod_name(run: &Run<'_>) -> String {
+    format!("{}{}-preflight", pod_prefix(run), run.status.host.as_ref().map_or(0, |host| host.attempt))
+}
+
+/// Whether this pod belongs to one of the run's examinations.
+pub(super) fn is_own_pod(run: &Run<'_>, pod: &Pod) -> bool {
+    let attempt = pod.metadata.name.strip_prefix(&pod_prefix(run)).and_then(|rest| rest.strip_suffix("-preflight"));
+    attempt.is_some_and(|attempt| attempt.parse::<i64>().is_ok())
+}
+
+/// The status, if the run examines its host.
+fn active(status: &MaintenanceStatus) -> Option<&HostStatus> {
+    status.host.as_deref().filter(|host| host.skipped.is_empty())
+}
+
+/// Whether the run examines its host.
+pub(super) fn is_enabled(status: &MaintenanceStatus) -> bool {
+    active(status).is_some()
+}
+
+/// Whether an examination has started and has no result yet.
+pub(super) fn is_in_progress(status: &MaintenanceStatus) -> bool {
+    active(status).is_some_and(|host| host.started_at.is_some())
+}
+
+/// Discards the result and abandons the attempt, so that the host is examined again.
+pub(super) fn forget_result(status: &mut MaintenanceStatus) {
+    if let Some(host) = &mut status.host {
+        (host.started_at, host.examined_at) = (None, None);
+        host.error.clear();
+    }
+}
+
+/// Whether the phase has its result, or needs none. Otherwise the run waits.
+pub(super) fn has_result(run: &mut Run<'_>) -> bool {
+    let waits = needs_result(run) && active(&run.status).is_some_and(|host| host.examined_at.is_none());
+    if waits {
+        run.status.message = "examining the host".to_owned();
+        run.requeue_in(FAST_POLL_SECONDS);
+    }
+    !waits
+}
+
+fn needs_result(run: &Run<'_>) -> bool {
+    let status = &run.status;
+    match status.phase.effective() {
+        Phase::Cordoning | Phase::Verifying => true,
+        Phase::Acting => status.reboots,
+        Phase::Returning => status.reboots && status.action_failure.is_some() && run.action() == Ok(Action::Pod),
+        Phase::Held => status.returned_at.is_some() && status.outcome != Outcome::NotSettled.as_str(),
+        _ => false,
+    }
+}
+
+/// Runs first in a step: starts an examination that is due, and stores the result of one that has ended.
+pub(super) fn observe(run: &mut Run<'_>) {
+    let Target::Found(node) = run.target() else { return };
+    if run.status.host.is_none() && run.status.phase == Phase::Cordoning {
+        let (skipped, reported_kernel) = (obstacle(run, node).unwrap_or_default().to_owned(), reported_kernel(run));
+        run.status.host = Some(Box::new(HostStatus { skipped, reported_kernel, ..HostStatus::default() }));
+    }
+    let (now, is_halted) = (run.input.now, !run.halt().is_free());
+    let (is_needed, is_due) = (needs_result(run), is_due(run));
+    let Some(host) = run.status.host.as_mut().filter(|host| host.skipped.is_empty()) else { return };
+    if !is_needed || is_halted {
+        host.started_at = None;
+    } else if host.started_at.is_none() && is_due {
+        (host.attempt, host.started_at) = (host.attempt.saturating_add(1), Some(Time::from(now)));
+    }
+    let Some(started) = host.started_at.as_ref().map(Time::instant) else { return };
+    let is_late = started.is_none_or(|started| now >= after(started, TIMEOUT_SECONDS));
+    let late = || Examined::Failed(format!("its pod did not finish within {}", duration(TIMEOUT_SECONDS)));
+    if let Some(examined) = outcome(run, node).or_else(|| is_late.then(late)) {
+        store(run, node, examined);
+    }
+}
+
+/// Why the run cannot examine the host.
+fn obstacle(run: &Run<'_>, node: &Node) -> Option<&'static str> {
+    let settings = run.input.settings;
+    if gates::spec_of(GateId::Host).is_none_or(|gate| gate.policy(settings) == Policy::Off) {
+        Some("gate host is off")
+    } else if !settings.action.pod.enabled {
+        Some("[action.pod] is not enabled")
+    } else if settings.image.is_none() {
+        Some("maint does not know its own image")
+    } else {
+        // The operator has overridden gate `target`.
+        (!node.is_ready()).then_some("the node was not Ready")
+    }
+}
+
+/// The kernel that the latest earlier run of the node has stored.
+fn reported_kernel(run: &Run<'_>) -> String {
+    let earlier = run.input.facts.maintenances.valid().filter(|other| other.node_name == run.node_name());
+    let latest = earlier.filter(|other| !other.reboot.reported_kernel.is_empty()).max_by_key(|other| other.created);
+    latest.map(|other| other.reboot.reported_kernel.clone()).unwrap_or_default()
+}
+
+fn is_due(run: &Run<'_>) -> bool {
+    let Some(examined) = active(&run.status).and_then(|host| host.examined_at.as_ref()?.instant()) else { return true };
+    let entered = run.status.step_started_at.as_ref().and_then(Time::instant).unwrap_or(examined);
+    let pause = (examined.duration_since(entered).as_secs() / 10).clamp(MIN_PAUSE_SECONDS, MAX_PAUSE_SECONDS);
+    let blocks = run.status.findings.iter().any(|finding| finding.gate == GateId::Host.as_str() && finding.blocks());
+    blocks && run.input.now >= after(examined, pause)
+}
+
+fn outcome(run: &Run<'_>, node: &Node) -> Option<Examined> {
+    let name = pod_name(run);
+    let found = run.own_pod(&name);
+    if let Some(failure) = failure::before_commit(run, found, &name) {
+        return Some(of_failure(&failure));
+    }
+    let ActionPod::Found(pod) = found else { return None };
+    if pod.phase != PodPhase::Succeeded {
+        return None;
+    }
+    let output = pod.diagnosis.as_ref().map_or("", |diagnosis| &diagnosis.output);
+    Some(match serde_json::from_str::<HostReport>(output).map(HostReport::bounded) {
+        Err(_) => Examined::Failed("its pod ended without a report".to_owned()),
+        Ok(report) if !report.unsupported.is_empty() => Examined::Impossible(report.unsupported),
+        Ok(report) if report.boot_id != node.boot_id => Examined::Failed("the report is of another boot".to_owned()),
+        Ok(report) => Examined::Report(Box::new(report)),
+    })
+}
+
+fn of_failure(failure: &ActionFailure) -> Examined {
+    match failure.exit_code {
+        None => Examined::Impossible(format!("its pod could not start: {failure}")),
+        Some(USAGE_EXIT_CODE) => Examined::Impossible("the image is of an earlier release".to_owned()),
+        Some(_) => Examined::Failed(format!("its pod failed with {failure}")),
+    }
+}
+
+fn store(run: &mut Run<'_>, node: &Node, examined: Examined) {
+    let (now, has_returned) = (run.input.now, run.status.returned_at.is_some());
+    let is_first_boot = !run.has_new_boot(node);
+    forget_result(&mut run.status);
+    let Some(host) = &mut run.status.host else { return };
+    match examined {
+        Examined::Impossible(why) if host.before.is_none() => return host.skipped = why,
+        Examined::Impossible(why) | Examined::Failed(why) => host.error = why,
+        Examined::Report(report) if has_returned => host.after = Some(*report),
+        Examined::Report(report) if is_first_boot => host.before = Some(*report),
+        // The node has rebooted, which the phase is about to notice.
+        Examined::Report(_) => {}
+    }
+    host.examined_at = Some(Time::from(now));
+}
+
+/// Runs last in a step: creates the pod of the running attempt, and deletes those of earlier ones.
+pub(super) fn reconcile_pods(run: &mut Run<'_>) {
+    // A step that enters a phase does nothing else.
+    if !is_enabled(&run.status) || run.status.phase != run.input.maintenance.phase() || !needs_result(run) {
+        return;
+    }
+    let name = pod_name(run);
+    if run.halt().is_free() {
+        delete_pods(run, Some(&name));
+    }
+    if is_in_progress(&run.status) {
+        if matches!(run.own_pod(&name), ActionPod::Missing) {
+            run.emit(Effect::CreatePreflightPod { name, node: run.node_name().to_owned(), of: Preflight::Host });
+        }
+        run.requeue_in(FAST_POLL_SECONDS);
+    }
+}
+
+/// Deletes the pods of the run's examinations, except the one with this name.
+pub(super) fn delete_pods(run: &mut Run<'_>, except: Option<&str>) {
+    for pod in run.input.facts.action_pods.valid() {
+        let metadata = &pod.metadata;
+        if is_own_pod(run, pod) && !pod.is_terminating() && except != Some(&metadata.name) {
+            let (namespace, name, uid) = (metadata.namespace.clone(), metadata.name.clone(), metadata.uid.clone());
+            run.emit(Effect::DeletePreflightPod { namespace, name, uid });
+        }
+    }
+}
+
+/// Whether gate `host` blocks at this moment, and what it has found.
+pub(super) fn blocker(run: &Run<'_>, moment: Moment) -> Option<Finding> {
+    let finding = run.with_gate_input(moment, |input| gates::spec_of(GateId::Host)?.evaluate(input))?;
+    (finding.blocks() && !run.is_overridden(moment, &finding)).then_some(finding)
+}
+
+/// Adds to the result of a run what has changed on the host and did not keep the node cordoned.
+pub(super) fn warn_of_changes(run: &mut Run<'_>) {
+    let Some(host) = active(&run.status).filter(|host| host.examined_at.is_some()).cloned() else { return };
+    let (Some(before), Some(after)) = (&host.before, &host.after) else { return };
+    for (reason, message) in gates::host_warnings(run.node_name(), before, after, &host.reported_kernel) {
+        run.warn(format!("{message}; see `maint explain {reason}`"));
+        if let Some(host) = run.status.host.as_mut().filter(|_| reason == Reason::NewerKernelInstalled) {
+            host.reported_kernel = after.newer_kernel.clone();
+        }
+    }
+    // With policy `warn`, or after `resume --accept`, the run has continued despite these.
+    let finding = run.with_gate_input(Moment::Verify, |input| Some((gates::spec_of(GateId::Host)?.check)(input)));
+    if let Some(finding) = finding.filter(Finding::blocks) {
+        run.warn(finding.message);
+    }
+}
+
+/// What the result of a run says about the host.
+pub(super) fn summary(status: &MaintenanceStatus) -> String {
+    let Some(host) = &status.host else { return "host not examined".to_owned() };
+    match (&host.before, &host.after) {
+        _ if !host.skipped.is_empty() => format!("host not examined ({})", host.skipped),
+        (Some(before), Some(after)) if host.examined_at.is_some() && host.error.is_empty() => {
+            let is_partial = [before, after].iter().any(|report| report.omits_mounts || report.omits_units);
+            let (mounts, units) = (count(before.mounts.len(), "mount"), count(before.active.len(), "unit"));
+            format!("host examined ({}{mounts}, {units})", if is_partial { "only the first " } else { "" })
+        }
+        _ => "host not examined".to_owned(),
+    }
+}

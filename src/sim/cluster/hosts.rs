@@ -1,0 +1,45 @@
+//! The operating systems of the nodes. Their faults are kept in the store, so that a history shows them, in a namespace
+//! that maint does not read.
+
+use maint_core::api::v1alpha1::HostReport;
+use serde_json::{Value, json};
+
+use crate::apiserver::{ObjectKey, Store, object};
+
+const NAMESPACE: &str = "sim-hosts";
+
+/// A fault of a node's operating system.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum HostFault {
+    /// A process inhibits the shutdown.
+    Busy,
+    /// The data disk is not mounted.
+    NoDisk,
+}
+
+impl HostFault {
+    /// The object that exists while a node has this fault.
+    pub fn key(self, node: &str) -> ObjectKey {
+        ObjectKey::new("", "configmaps", NAMESPACE, &format!("{node}-{self:?}").to_lowercase())
+    }
+
+    /// The content of that object.
+    pub fn object(self, node: &str) -> Value {
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": NAMESPACE, "name": self.key(node).name}})
+    }
+}
+
+/// The container statuses of a pod that has examined its host. `None` for any other pod.
+pub(super) fn examined_by(store: &Store, pod: &Value) -> Option<Value> {
+    let node = object::text(pod, "/spec/nodeName");
+    let has = |fault: HostFault| store.object(&fault.key(node)).is_some();
+    let report = HostReport {
+        boot_id: object::text(store.object(&ObjectKey::node(node))?, "/status/nodeInfo/bootID").to_owned(),
+        inhibitors: has(HostFault::Busy).then(|| "backup (PID 7): nightly copy".to_owned()).into_iter().collect(),
+        mounts: ["/"].into_iter().chain((!has(HostFault::NoDisk)).then_some("/data")).map(str::to_owned).collect(),
+        ..HostReport::default()
+    };
+    let state = json!({"terminated": {"exitCode": 0, "reason": "Completed", "message": report.to_json()}});
+    (pod["spec"]["containers"][0]["args"][1] == "examine-host")
+        .then(|| json!([{"name": "action", "ready": false, "restartCount": 0, "state": state}]))
+}

@@ -1,0 +1,84 @@
+//! The invariant that compares maint's steps with the real state of a node's operating system.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::views::{self, changes, is_cordoned};
+use super::{History, Objects, Rules, Violation};
+use crate::cluster::HostFault;
+
+/// `host-respected`: no action begins on a host that has been busy since before its cordon, and a rebooted node is not
+/// uncordoned without its disk. A user's acceptance is an excuse, and so is a run that says that it could not examine
+/// the host.
+pub fn host_respected(rules: &Rules, history: &History) -> Vec<Violation> {
+    let (mut found, mut busy_at_cordon) = (Vec::new(), BTreeSet::new());
+    history.replay(|objects, step| {
+        let has = |fault: HostFault, node: &str| objects.contains_key(&fault.key(node));
+        let mut report = |what| found.push(Violation { invariant: "host-respected", step: step.number, what });
+        busy_at_cordon.retain(|node: &String| has(HostFault::Busy, node));
+        for change in changes(step, "", "nodes").filter(|_| rules.is_by_maint(step)) {
+            let node = &change.key.name;
+            let [was, is] = [&change.before, &change.after].map(|node| node.as_deref().is_some_and(is_cordoned));
+            if is && !was && has(HostFault::Busy, node) {
+                busy_at_cordon.insert(node.clone());
+            }
+            if was && !is && has(HostFault::NoDisk, node) && examining(objects, node).is_some_and(is_verifying) {
+                report(format!("node {node} was uncordoned without its disk"));
+            }
+        }
+        for action in views::actions(objects, step).into_iter().filter(|action| busy_at_cordon.contains(&action.node)) {
+            let reboots = |run: &&Value| run["status"]["reboots"] == true;
+            // Without a grant, kured is not maint's action.
+            let is_offered = |run: &Value| rules.is_by_maint(step) || !run["status"]["intent"].is_null();
+            if examining(objects, &action.node).filter(reboots).is_some_and(is_offered) {
+                report(format!("an action began on {} while its host was busy", action.node));
+            }
+        }
+    });
+    found
+}
+
+/// The node's run, unless it says that it does not examine the host.
+fn examining<'a>(objects: &'a Objects, node: &str) -> Option<&'a Value> {
+    views::maintenance_of(objects, node).filter(|run| run["status"]["host"]["skipped"].is_null())
+}
+
+fn is_verifying(run: &Value) -> bool {
+    let status = &run["status"];
+    matches!(views::phase(run), "Verifying" | "Uncordoning")
+        && status["acceptedBy"].is_null()
+        && !status["committedAt"].is_null()
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use serde_json::json;
+
+    use super::super::testing::{HistoryBuilder, Row};
+    use super::*;
+
+    fn start(history: &mut HistoryBuilder, status: Value) {
+        history.start("n1");
+        history.record("n1", |stored| json_patch::merge(stored, &status));
+    }
+
+    fn act_while_busy(history: &mut HistoryBuilder, busy: &str) {
+        history.seed("host", vec![HostFault::Busy.object(busy)]);
+        start(history, json!({"reboots": true}));
+        history.act("n1", "boot-n1");
+    }
+
+    fn uncordon_without_disk(history: &mut HistoryBuilder, accepted_by: Option<&str>) {
+        start(history, json!({"phase": "Uncordoning", "committedAt": history.now(), "acceptedBy": accepted_by}));
+        history.seed("host", vec![HostFault::NoDisk.object("n1")]);
+        history.uncordon("n1");
+    }
+
+    pub(crate) const HOST_RESPECTED: &[Row] = &[
+        ("an action on a busy host", true, |history| act_while_busy(history, "n1")),
+        ("another host is busy", false, |history| act_while_busy(history, "n2")),
+        ("an uncordon without the disk", true, |history| uncordon_without_disk(history, None)),
+        ("a user has accepted that", false, |history| uncordon_without_disk(history, Some("anna"))),
+    ];
+}

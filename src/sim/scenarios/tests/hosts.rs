@@ -1,0 +1,21 @@
+//! Seeded nights in which hosts are busy and lose their disk.
+
+use super::*;
+use crate::batch::{self, SimulationCase};
+use crate::scenarios::inject::hosts;
+
+/// Few seeds draw both faults.
+#[test]
+fn seeds_pass_with_both_faults() {
+    let (mut failed, mut hits) = (Vec::new(), std::collections::BTreeSet::new());
+    for seed in 1..=env_number("MAINT_SIM_SEEDS", sample::or_full(6, 300)) {
+        let mut case = SimulationCase::of(seed);
+        case.kinds.extend(hosts::KINDS);
+        let outcome = batch::simulate(Transport::Typed, &case, false).expect("a runtime");
+        hits.extend(outcome.hits.into_keys());
+        failed
+            .extend(outcome.failures.iter().map(|failure| format!("seed {seed}: {}: {}", failure.rule, failure.what)));
+    }
+    assert!(failed.is_empty(), "{failed:#?}");
+    assert!(hosts::KINDS.iter().all(|kind| hits.contains(kind)), "{hits:?}");
+}
