@@ -12,7 +12,7 @@
 //!   is not enough, because a Lease can be created and deleted between two reads.
 //! - Each term is higher than any seen in the Lease or in stored objects ([`EventKind::KnownTerm`]), so deleting the
 //!   Lease does not reset the term.
-//! - A leader that loses the Lease must exit.
+//! - A leader that loses the Lease is a standby again. It leads again only in a new term.
 //!
 //! One request is in flight at a time. Times are durations on the candidate's monotonic clock. Wall-clock time is
 //! written only for display.
@@ -118,7 +118,7 @@ pub enum Action {
     },
     /// No read has succeeded for a full Lease duration.
     Unknown,
-    /// Leadership is lost. Guarded work must stop immediately, and the process must exit.
+    /// Leadership is lost. Guarded work must stop immediately. The candidate continues as a standby.
     Lost(Lost),
     /// The Lease is released. If that is unconfirmed, the Lease expires by itself.
     Released {
@@ -171,7 +171,8 @@ pub struct State {
     release_attempts: Option<u32>,
     known_term: Term,
     last_read: Duration,
-    lost: bool,
+    /// The term that expired, and when its last confirmed renewal was sent, while the Lease has shown no other.
+    expired: Option<(Term, Duration)>,
 }
 
 #[derive(Debug, Clone)]
@@ -213,7 +214,7 @@ impl State {
             release_attempts: None,
             known_term: Term::default(),
             last_read: Duration::ZERO,
-            lost: false,
+            expired: None,
         }
     }
 
@@ -221,17 +222,12 @@ impl State {
     pub fn valid_until(&self) -> Option<Duration> {
         self.tenure.map(|tenure| tenure.valid_until)
     }
-
-    /// Whether leadership was lost. The state machine then ignores all events.
-    pub const fn is_lost(&self) -> bool {
-        self.lost
-    }
 }
 
 /// Handles one event, and returns the new state and the actions to perform in order.
 pub fn step(mut state: State, event: Event) -> (State, Vec<Action>) {
     let Event { at, wall, kind } = event;
-    let actions = if state.lost { Vec::new() } else { state.handle(at, wall, kind) };
+    let actions = state.handle(at, wall, kind);
     (state, actions)
 }
 
@@ -239,7 +235,11 @@ impl State {
     fn handle(&mut self, at: Duration, wall: Timestamp, kind: EventKind) -> Vec<Action> {
         // Check expiry first, even before a late successful response: guarded work has already been stopped.
         if self.valid_until().is_some_and(|until| at >= until) {
-            return self.expire(at);
+            let mut actions = self.expire(at);
+            if !matches!(kind, EventKind::Wake | EventKind::Response(_)) {
+                actions.extend(self.handle(at, wall, kind));
+            }
+            return actions;
         }
         match kind {
             EventKind::Abstain(abstains) => {
@@ -268,17 +268,17 @@ impl State {
         if self.release_attempts.is_some() {
             return self.finish_release(at, false);
         }
-        self.lose(Lost::NotRenewed(self.limits.renew_deadline))
+        let LeaseTiming { renew_deadline, .. } = self.limits;
+        self.expired = self.tenure.map(|tenure| (tenure.term, tenure.valid_until.saturating_sub(renew_deadline)));
+        self.lose(at, Lost::NotRenewed(renew_deadline))
     }
 
-    fn lose(&mut self, why: Lost) -> Vec<Action> {
+    fn lose(&mut self, at: Duration, why: Lost) -> Vec<Action> {
         self.tenure = None;
-        self.lost = true;
         // A pending release has nothing left to release, and its work has already stopped.
-        if self.release_attempts.take().is_some() {
-            return vec![Action::Released { confirmed: false }, Action::Lost(why)];
-        }
-        vec![Action::Lost(why)]
+        let released = self.release_attempts.take().map(|_| Action::Released { confirmed: false });
+        let poll = Action::WakeAt { at: at.saturating_add(self.limits.retry), jitter_percent: JITTER_PERCENT };
+        released.into_iter().chain([Action::Lost(why), poll]).collect()
     }
 
     /// Sends the next poll or renewal.

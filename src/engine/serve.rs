@@ -3,10 +3,12 @@
 
 mod health;
 mod kured;
+mod late_routes;
 mod listen;
 mod live;
 pub(crate) mod own_image;
 mod replica;
+mod startup;
 mod ticks;
 
 pub use health::{Health, StatusProvider, health_routes};

@@ -29,7 +29,7 @@ pub struct Serve {
 }
 
 impl Serve {
-    /// Runs until the lease is lost or a stop signal arrives.
+    /// Runs until a stop signal arrives.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         install_crypto_provider();
         raise_open_file_limit();
@@ -45,9 +45,8 @@ impl Serve {
             LiveOptions { access, listen: self.listen, pod: self.pod_name.clone(), node: self.node_name.clone() };
         let reason = match Box::pin(serve(env, owner, settings, options, stop_signal())).await? {
             ReplicaEnd::Stopped(_) => return Ok(Exit::Success),
-            ReplicaEnd::Lost(lost) => format!("lost leadership: {lost}"),
-            ReplicaEnd::Overtaken => "a newer leader has written a Maintenance".to_owned(),
-            ReplicaEnd::ElectionFailed => "leader election stopped unexpectedly".to_owned(),
+            ReplicaEnd::Overtaken => "a newer leader has written a Maintenance",
+            ReplicaEnd::ElectionFailed => "leader election stopped unexpectedly",
         };
         anyhow::bail!("exiting: {reason}; this replica must be restarted")
     }

@@ -27,7 +27,7 @@ impl State {
                 self.decide(at, wall, request)
             }
             (_, LeaseResponse::Lease(seen)) => self.on_written(at, wall, request, seen),
-            (Request::Update(..), LeaseResponse::NotFound) if self.tenure.is_some() => self.lose(Lost::Deleted),
+            (Request::Update(..), LeaseResponse::NotFound) if self.tenure.is_some() => self.lose(at, Lost::Deleted),
             // Another write came first. A leader reads the Lease immediately to learn the writer. A standby has lost
             // the race.
             (Request::Create(_) | Request::Update(..), LeaseResponse::Conflict) if self.tenure.is_some() => {
@@ -62,10 +62,10 @@ impl State {
         let seen = self.observed_lease();
         if let Some(tenure) = self.tenure {
             return match seen {
-                None => self.lose(Lost::Deleted),
-                Some(seen) if seen.record.holder != self.identity => self.lose(Lost::Taken(seen.record.holder)),
+                None => self.lose(at, Lost::Deleted),
+                Some(seen) if seen.record.holder != self.identity => self.lose(at, Lost::Taken(seen.record.holder)),
                 Some(seen) if seen.record.term != tenure.term => {
-                    self.lose(Lost::TermChanged { ours: tenure.term, found: seen.record.term })
+                    self.lose(at, Lost::TermChanged { ours: tenure.term, found: seen.record.term })
                 }
                 Some(seen) => self.renew_or_release(at, wall, tenure, seen),
             };
@@ -138,10 +138,13 @@ impl State {
         if let Some(seen) = &lease {
             self.known_term = self.known_term.max(seen.record.term);
         }
+        // A renewal whose response was lost has changed the version, but has not extended the term that expired.
+        let holder = lease.as_ref().map(|seen| (&seen.record.holder, seen.record.term));
+        self.expired = self.expired.filter(|(term, _)| holder == Some((&self.identity, *term)));
         let version = |lease: &Option<ObservedLease>| lease.as_ref().map(|seen| seen.version.clone());
         match &mut self.observed {
             Some(observed) if version(&observed.lease) == version(&lease) => observed.lease = lease,
-            observed => *observed = Some(LastObservation { lease, since: at }),
+            observed => *observed = Some(LastObservation { lease, since: self.expired.map_or(at, |(_, sent)| sent) }),
         }
     }
 

@@ -267,8 +267,9 @@ impl<'a> Simulation<'a> {
         let at = candidate.local(now);
         let event = |kind| Event { at, wall: Timestamp::UNIX_EPOCH, kind };
         // Stored objects preserve the term when the Lease is deleted.
-        let (state, _) = step(state, event(EventKind::KnownTerm(Term(self.last_term))));
+        let (state, expiry) = step(state, event(EventKind::KnownTerm(Term(self.last_term))));
         let (state, actions) = step(state, event(kind.clone()));
+        let actions = [expiry, actions].concat();
         candidate.state = Some(state);
         self.note(|now| format!("{now:.3} c{index} local {:.3} {kind:?} -> {actions:?}", at.as_secs_f64()));
         for action in actions {
@@ -305,9 +306,9 @@ impl<'a> Simulation<'a> {
             }
             Action::Renewed { valid_until } => self.extend_validity(index, valid_until)?,
             Action::Lost(_) => {
-                // The process ends and is started again.
+                // The request in flight is dropped, but can still arrive.
                 self.candidates[index].valid_until = None;
-                self.schedule(self.now, index, SimEvent::Crash);
+                self.candidates[index].request_number += 1;
             }
             Action::Released { .. } | Action::Follow { .. } | Action::Unknown => {}
         }

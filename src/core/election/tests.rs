@@ -214,22 +214,22 @@ fn a_leader_renews_and_loses() {
             "put me/8 on 3<5",
         ),
         ("the last attempt ends with the tenure", vec![(18, Wake)], "put me/8 on 2<3"),
-        ("not renewed", vec![(5, Wake), (10, failed()), (21, Wake)], "lost: the Lease could not be renewed for 20s"),
+        ("not renewed", vec![(5, Wake), (10, failed()), (21, Wake)], "lost: the Lease could not be renewed for 20s, wake ~25"),
         (
             "paused, then woken by a late successful response",
             vec![(5, Wake), (21, seen(ME, 8, "3"))],
-            "lost: the Lease could not be renewed for 20s",
+            "lost: the Lease could not be renewed for 20s, wake ~25",
         ),
         ("reads after a conflict", vec![(5, Wake), (6, A(LeaseResponse::Conflict))], "get<5"),
         (
             "taken by another candidate",
             vec![(5, Wake), (6, A(LeaseResponse::Conflict)), (6, seen(OTHER, 9, "4"))],
-            "lost: the Lease is held by maint-b_y2",
+            "lost: the Lease is held by maint-b_y2, wake ~10",
         ),
         (
             "the holder was cleared",
             vec![(5, Wake), (6, A(LeaseResponse::Conflict)), (6, seen("", 8, "4"))],
-            "lost: the Lease has no holder",
+            "lost: the Lease has no holder, wake ~10",
         ),
         (
             "a label was added",
@@ -239,13 +239,13 @@ fn a_leader_renews_and_loses() {
         (
             "the term was changed",
             vec![(5, Wake), (6, A(LeaseResponse::Conflict)), (6, seen(ME, 3, "4"))],
-            "lost: the Lease's leaseTransitions changed from 8 to 3",
+            "lost: the Lease's leaseTransitions changed from 8 to 3, wake ~10",
         ),
-        ("deleted, seen by the write", vec![(5, Wake), (6, A(LeaseResponse::NotFound))], "lost: the Lease was deleted"),
+        ("deleted, seen by the write", vec![(5, Wake), (6, A(LeaseResponse::NotFound))], "lost: the Lease was deleted, wake ~10"),
         (
             "deleted, seen by the read",
             vec![(5, Wake), (6, A(LeaseResponse::Conflict)), (6, A(LeaseResponse::NotFound))],
-            "lost: the Lease was deleted",
+            "lost: the Lease was deleted, wake ~10",
         ),
         ("released", vec![(3, Release)], "put /8 on 2<5"),
         ("released, confirmed", vec![(3, Release), (4, seen("", 8, "3"))], "released true, wake ~8"),
@@ -265,12 +265,29 @@ fn a_leader_renews_and_loses() {
 }
 
 #[test]
-fn ignores_events_after_losing() {
-    let mut events = after_leading(&[(21, EventKind::Wake)]);
-    for more in [EventKind::Wake, EventKind::Release, seen("", 8, "9")] {
-        events.push((22, more.clone()));
-        assert_eq!(run_events(&events), "", "{more:?}");
+fn a_leader_that_has_lost_is_a_standby() {
+    use EventKind::{Release, Response as A, Wake};
+    let lost = [(5, Wake), (10, failed()), (21, Wake)];
+    let rows: Vec<Row> = vec![
+        ("it only reads", vec![(25, Wake)], "get<5"),
+        ("a late response renews nothing", vec![(22, seen(ME, 8, "3"))], ""),
+        ("it has nothing to release", vec![(22, Release)], "released true, wake ~26"),
+        ("it follows its successor", vec![(90, Wake), (90, seen(OTHER, 9, "4"))], "follow maint-b_y2, wake ~94"),
+        ("its own Lease has not expired yet", vec![(25, Wake), (25, seen(ME, 8, "3"))], "follow none, wake ~29"),
+        ("after an outage, it asks for a new term", vec![(90, Wake), (90, seen(ME, 8, "2"))], "put me/9 on 2<5"),
+        ("also if its last renewal was stored", vec![(90, Wake), (90, seen(ME, 8, "3"))], "put me/9 on 3<5"),
+        ("but not in another term", vec![(90, Wake), (90, seen(ME, 9, "3"))], "follow none, wake ~94"),
+        (
+            "and not if the Lease was gone meanwhile",
+            vec![(80, Wake), (80, A(LeaseResponse::NotFound)), (85, failed()), (90, Wake), (90, seen(ME, 8, "3"))],
+            "follow none, wake ~94",
+        ),
+    ];
+    for (name, events, expected) in rows {
+        assert_eq!(run_events(&after_leading(&[&lost[..], &events].concat())), expected, "{name}");
     }
+    let expected = "lost: the Lease could not be renewed for 20s, wake ~25, released true, wake ~25";
+    assert_eq!(run_events(&after_leading(&[(21, Release)])), expected, "a command at the expiry is not dropped");
 }
 
 #[test]

@@ -39,7 +39,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// Why the controller stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ControllerEnd {
-    /// The Lease was lost, and the process must exit.
+    /// The Lease was lost.
     LeaseLost,
     /// A Maintenance carries the term of a newer leader.
     Superseded,

@@ -63,7 +63,7 @@ pub enum ReconcilerEnd {
     Gone,
     /// The run needs another leader, because this pod is on its node.
     HandOver,
-    /// The Lease was lost, and the process must exit.
+    /// The Lease was lost.
     LeaseLost,
     /// A leader with a higher term wrote the Maintenance. This term is over, whatever the Lease says.
     Superseded,

@@ -27,7 +27,7 @@ pub enum Leadership {
     },
     /// This replica is the leader.
     Leading(LeaseGuard),
-    /// This replica lost the Lease. It does not rejoin the election, and the process must exit.
+    /// This replica lost the Lease. It is a standby, and has not read the Lease since.
     Lost(Lost),
     /// The candidate resigned, or its task ended.
     Resigned,
@@ -185,10 +185,7 @@ impl LeadershipPublisher {
 
 impl Drop for LeadershipPublisher {
     fn drop(&mut self) {
-        let lost = matches!(&*self.0.borrow(), Leadership::Lost(_));
-        if !lost {
-            self.publish(Leadership::Resigned);
-        }
+        self.publish(Leadership::Resigned);
     }
 }
 
@@ -202,7 +199,7 @@ impl<S: LeaseStore> Elector<S> {
             for action in actions {
                 self.perform(action);
             }
-            if self.state.is_lost() || (self.resigns && self.leaving.is_empty()) {
+            if self.resigns && self.leaving.is_empty() {
                 return;
             }
             let Some(next) = self.next(&mut receiver).await else { return };
@@ -285,6 +282,7 @@ impl<S: LeaseStore> Elector<S> {
             Action::Unknown => self.publisher.publish(Leadership::Unknown),
             Action::Lost(why) => {
                 tracing::error!(%why, "leadership lost");
+                self.in_flight = None;
                 self.publisher.publish(Leadership::Lost(why));
             }
             Action::Released { confirmed } => {

@@ -282,13 +282,30 @@ async fn partitioned_leader_stops_before_another_starts() {
     assert!(led[1].expect("the other leads") < 30.0, "{led:?}");
     assert!(token.is_cancelled());
     assert_eq!(guard.check(Duration::ZERO), Err(NotLeading::Expired { term: Term(5) }));
-    let why = Leadership::Lost(Lost::NotRenewed(Duration::from_secs(20)));
-    assert_eq!(*leader.candidacy.leadership().borrow(), why);
+    assert_eq!(*leader.candidacy.leadership().borrow(), Leadership::Unknown);
     assert_eq!(other.guard().expect("leads").term(), Term(6));
     leader.store.cut.store(false, Ordering::SeqCst);
     let led = cluster.watch(120, &[&leader, &other]).await;
-    assert_eq!(led[0], None, "a process that lost the Lease does not rejoin");
-    assert_eq!(leader.candidacy.abstain(true).await, Err(ElectionStopped));
+    assert_eq!(led[0], None, "the other keeps the Lease");
+    let holder = Some(other.candidacy.identity().to_owned());
+    assert_eq!(*leader.candidacy.leadership().borrow(), Leadership::Following { holder });
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_outlives_an_outage_and_leads_in_a_new_term() {
+    let cluster = Cluster::new().released();
+    let leader = cluster.replica("a");
+    cluster.watch(10, &[&leader]).await;
+    let guard = leader.guard().expect("leads");
+    leader.store.cut.store(true, Ordering::SeqCst);
+    cluster.watch(21, &[&leader]).await;
+    assert_eq!(*leader.candidacy.leadership().borrow(), Leadership::Lost(Lost::NotRenewed(Duration::from_secs(20))));
+    assert_eq!(cluster.watch(300, &[&leader]).await, [None]);
+    leader.store.cut.store(false, Ordering::SeqCst);
+    let led = cluster.watch(30, &[&leader]).await;
+    assert!(led[0].is_some_and(|seconds| seconds < 10.0), "{led:?}");
+    assert_eq!(leader.guard().expect("leads").term(), Term(6));
+    assert_eq!(guard.check(Duration::ZERO), Err(NotLeading::Expired { term: Term(5) }));
 }
 
 #[tokio::test(start_paused = true)]
@@ -307,7 +324,7 @@ async fn a_stopped_process_wakes_up_without_a_valid_guard() {
     leader.stopped.store(false, Ordering::SeqCst);
     // A command wakes the task, as SIGCONT would.
     let _ = leader.candidacy.abstain(false).await;
-    cluster.watch(5, &[&leader, &other]).await;
+    cluster.watch(1, &[&leader, &other]).await;
     assert!(matches!(&*leader.candidacy.leadership().borrow(), Leadership::Lost(_)));
 }
 

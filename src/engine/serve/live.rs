@@ -7,10 +7,11 @@ use std::time::Duration;
 use maint_core::api::SourceId;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
-use maint_core::election::InvalidTiming;
+use maint_core::election::{InvalidTiming, LeaseTiming};
 
+use super::late_routes::LateRoutes;
 use super::{
-    ApiQueryPort, Health, HttpFetch, QueryHandler, Replica, ReplicaEnd, health_routes, listen, own_image, routes, ticks,
+    ApiQueryPort, Health, HttpFetch, QueryHandler, Replica, ReplicaEnd, health_routes, listen, own_image, routes, startup, ticks,
 };
 use crate::client::{Access, AccessOptions, ClientError, Failover, api};
 use crate::controller::{KubeMaintenances, KubeWatches, Ports};
@@ -75,23 +76,53 @@ pub enum ServeError {
     NoCrds,
 }
 
-/// Serves until the lease is lost or `stop` completes.
+/// Serves until `stop` completes. Health checks get a response while the replica still waits for the API.
 /// Fails if the service cannot start.
 pub async fn serve(
     env: Env,
     owner: TaskOwner,
-    mut settings: Settings,
+    settings: Settings,
     options: LiveOptions,
     stop: impl Future<Output = ()>,
 ) -> Result<ReplicaEnd, ServeError> {
     let access = Access::load(&options.access).await?;
+    let (health, kured_routes) = (Arc::new(Health::default()), LateRoutes::default());
+    let router = health_routes(Arc::clone(&health)).merge(kured_routes.router());
+    let listener = env.tasks.spawn(listen(env.clone(), options.listen, router));
+    tokio::select! {
+        biased;
+        listened = listener => match listened {
+            Ok(Some(Err(error))) => Err(ServeError::Listen { address: options.listen, error }),
+            _ => Ok(ReplicaEnd::ElectionFailed),
+        },
+        ended = Box::pin(run_replica(&env, access, settings, &options, health, &kured_routes)) => ended,
+        () = stop => {
+            if owner.stop(&env.clock, SHUTDOWN_TIMEOUT).await.is_err() {
+                tracing::warn!("tasks were still running at shutdown");
+            }
+            Ok(ReplicaEnd::Stopped(None))
+        }
+    }
+}
+
+/// Waits for the API, starts the replica and waits for its end.
+async fn run_replica(
+    env: &Env,
+    access: Access,
+    mut settings: Settings,
+    options: &LiveOptions,
+    health: Arc<Health>,
+    kured_routes: &LateRoutes,
+) -> Result<ReplicaEnd, ServeError> {
+    // Invalid settings must not wait for the API to be reported.
+    LeaseTiming::try_from(&settings.election)?;
+    let first_calls = KubeCalls::new(access.client()?, env.clock.clone());
+    startup::wait_for_api(&first_calls, &env.clock, &settings.namespace).await;
     if settings.lacks_own_image() {
-        let calls = KubeCalls::new(access.client()?, env.clock.clone());
-        settings.image = Some(own_image::read(&calls, &env.clock, &settings.namespace, &options.pod).await?);
+        settings.image = Some(own_image::read(&first_calls, &env.clock, &settings.namespace, &options.pod).await?);
     }
     let settings = Arc::new(settings);
-    let endpoints = api_endpoints(&env, &access, &settings).await?;
-    let health = Arc::new(Health::default());
+    let endpoints = api_endpoints(env, &access, &settings).await?;
     let calls_of = |client: &kube::Client| KubeCalls::with_metrics(client.clone(), env.clock.clone(), health.metrics());
     let handler = {
         // A separate failover client, so that a query that times out does not move the reconciler to another endpoint.
@@ -128,7 +159,7 @@ pub async fn serve(
             requests: Requests::with_calls(calls, clock.clone(), settings.namespace.clone()),
             instance: options.pod.clone(),
         })),
-        ticks: Some(ticks::at_window_starts(&env, Arc::clone(&settings))),
+        ticks: Some(ticks::at_window_starts(env, Arc::clone(&settings))),
         receivers: receivers(&settings),
         pod: options.pod.clone(),
         node: options.node.clone(),
@@ -136,27 +167,9 @@ pub async fn serve(
     };
     let status_source = Arc::clone(&handler);
     health.set_kured_status(Box::new(move || status_source.status()));
-    let router = health_routes(health).merge(routes(handler));
-    let listener = env.tasks.spawn(listen(env.clone(), options.listen, router));
-    let running = env.tasks.spawn(replica.run());
-    tokio::pin!(stop);
-    let ended = tokio::select! {
-        biased;
-        listened = listener => {
-            if let Ok(Some(Err(error))) = listened {
-                return Err(ServeError::Listen { address: options.listen, error });
-            }
-            Ok(ReplicaEnd::ElectionFailed)
-        }
-        ended = running => ended.ok().flatten().unwrap_or(Ok(ReplicaEnd::ElectionFailed)),
-        () = &mut stop => {
-            if owner.stop(&clock, SHUTDOWN_TIMEOUT).await.is_err() {
-                tracing::warn!("tasks were still running at shutdown");
-            }
-            return Ok(ReplicaEnd::Stopped(None));
-        }
-    };
-    Ok(ended?)
+    kured_routes.set(routes(handler));
+    let ended = env.tasks.spawn(replica.run()).await;
+    Ok(ended.ok().flatten().unwrap_or(Ok(ReplicaEnd::ElectionFailed))?)
 }
 
 /// An API endpoint: the configured server (`None`) or the address of one API server.

@@ -1,18 +1,13 @@
 //! Finds maint's own image in its Pod. An environment variable would not follow kustomize or a mutating webhook.
 
-use std::time::Duration;
-
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;
 
 use super::ServeError;
+use super::startup::when_answered;
 use crate::client::api;
 use crate::execute::Calls;
 use crate::runtime::Clock;
-
-/// After a reboot, the pod can start before its node's network works.
-const ATTEMPTS: u32 = 5;
-const RETRY: Duration = Duration::from_secs(2);
 
 /// The image of the container `maint`, or else of the first container.
 pub(crate) fn image_of(pod: &Value) -> Option<&str> {
@@ -20,16 +15,10 @@ pub(crate) fn image_of(pod: &Value) -> Option<&str> {
     containers.iter().find(|container| container["name"] == "maint").or(containers.first())?["image"].as_str()
 }
 
-/// Reads the image of a pod. It lists the pod, because the service has no permission to get one.
+/// Reads the image of a pod, once the API answers. It lists the pod, because the service may not get one.
 pub(super) async fn read(calls: &impl Calls, clock: &Clock, namespace: &str, pod: &str) -> Result<String, ServeError> {
     let list = || async { calls.read(api::namespaced::<Pod>(namespace).list(&api::named(pod))?).await };
-    let mut listed = list().await;
-    for _ in 1..ATTEMPTS {
-        if listed.is_err() {
-            clock.sleep(RETRY).await;
-            listed = list().await;
-        }
-    }
+    let listed = when_answered(clock, list).await;
     let failed = |why: String| ServeError::OwnImage { pod: format!("{namespace}/{pod}"), why };
     let list = listed.map_err(|error| failed(error.to_string()))?;
     image_of(&list["items"][0]).map(str::to_owned).ok_or_else(|| failed("the pod does not exist".to_owned()))
@@ -43,6 +32,7 @@ mod tests {
 
     use super::*;
     use crate::execute::KubeCalls;
+    use crate::serve::startup::REFUSALS;
     use crate::testing;
 
     #[tokio::test(start_paused = true)]
@@ -51,16 +41,17 @@ mod tests {
         let containers = json!([{"name": "proxy", "image": "proxy:1"}, {"name": "maint", "image": "mirror/maint:2"}]);
         let pods = json!([{"spec": {"containers": containers}}]);
         let rows = [
-            (ATTEMPTS - 1, pods.clone(), "mirror/maint:2"),
-            (ATTEMPTS, pods, "cannot read maint's image from pod ops/maint-a: "),
-            (0, json!([]), "cannot read maint's image from pod ops/maint-a: the pod does not exist"),
+            (503, 200, pods.clone(), "mirror/maint:2"),
+            (403, REFUSALS - 1, pods.clone(), "mirror/maint:2"),
+            (403, REFUSALS, pods, "cannot read maint's image from pod ops/maint-a: forbidden"),
+            (503, 0, json!([]), "cannot read maint's image from pod ops/maint-a: the pod does not exist"),
         ];
-        for (errors, items, expected) in rows {
+        for (code, errors, items, expected) in rows {
             let requests = AtomicU32::new(0);
             let client = testing::client(move |request| {
                 assert_eq!(request.uri(), "/api/v1/namespaces/ops/pods?&fieldSelector=metadata.name%3Dmaint-a");
                 if requests.fetch_add(1, Ordering::Relaxed) < errors {
-                    testing::status(503, "ServiceUnavailable", "starting")
+                    testing::status(code, "", "starting")
                 } else {
                     testing::json(200, &json!({"items": items}))
                 }

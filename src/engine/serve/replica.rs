@@ -7,11 +7,11 @@ use std::time::Duration;
 use jiff::Timestamp;
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
-use maint_core::election::{InvalidTiming, Lost, Term};
+use maint_core::election::{InvalidTiming, Term};
 use maint_core::plan::{self, LeaderPlacement};
 use maint_core::state;
 use maint_core::state::receivers::ReceiverKeys;
-use tokio::sync::{Notify, mpsc, watch};
+use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinHandle;
 use tracing::Instrument as _;
 
@@ -29,7 +29,7 @@ use crate::runtime::Env;
 
 /// The timeout for releasing the Lease.
 const RESIGN_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a leader that lost the API tries to send notifications before it exits.
+/// How long a leader that lost the API waits for the delivery of its notifications.
 const NOTIFY_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a leader that steps down waits for deliveries in progress and records their results.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(20);
@@ -68,12 +68,10 @@ pub struct Replica<O, F, R, L, P> {
     pub health: Arc<Health>,
 }
 
-/// Why a replica ended. The process exits with it, so that no request in progress outlives the lease.
+/// Why a replica ended. The process exits with it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReplicaEnd {
-    /// The lease was lost.
-    Lost(Lost),
-    /// A Maintenance has a higher term than this replica's.
+    /// A Maintenance has a higher term than the Lease that this replica holds.
     Overtaken,
     /// The replica was shut down. The Lease was released or is left to expire.
     Stopped(Option<Release>),
@@ -89,7 +87,7 @@ where
     L: LeaseStore,
     P: NotificationSender,
 {
-    /// Runs until the lease is lost or the replica is shut down.
+    /// Runs until the replica is shut down. A leader that loses the Lease stops its tasks and stands by.
     /// Fails if the leader election settings are invalid.
     pub async fn run(self) -> Result<ReplicaEnd, InvalidTiming> {
         let Self { env, settings, ports, lease, watches, reports, events, ticks, receivers, pod, node, health } = self;
@@ -127,22 +125,20 @@ where
                             continue;
                         }
                         ControllerEnd::Stopped => resign(&env, &candidacy).await,
-                        ControllerEnd::Superseded => ReplicaEnd::Overtaken,
-                        ControllerEnd::LeaseLost => {
-                            let end = wait_for_lease_end(&mut leadership, &guard).await;
-                            health.set_leadership(&leadership.borrow());
+                        ControllerEnd::Superseded if guard.check(Duration::ZERO).is_ok() => ReplicaEnd::Overtaken,
+                        ControllerEnd::Superseded | ControllerEnd::LeaseLost => {
+                            guard.ended().await;
                             leader.notify_api_lost(&guard).await;
-                            end
+                            continue;
                         }
                     });
                 }
-                Leadership::Lost(lost) => return Ok(ReplicaEnd::Lost(lost)),
                 Leadership::Resigned => return Ok(ReplicaEnd::Stopped(None)),
                 Leadership::Following { holder } if holder != followed => {
                     tracing::info!(leader = holder, "standing by");
                     followed = holder;
                 }
-                Leadership::Unknown | Leadership::Following { .. } => {}
+                Leadership::Unknown | Leadership::Lost(_) | Leadership::Following { .. } => {}
             }
             tokio::select! {
                 biased;
@@ -372,18 +368,4 @@ async fn restore_term<O: Observe, F, R: MaintenanceStore>(
 async fn resign(env: &Env, candidacy: &Candidacy) -> ReplicaEnd {
     let released = env.clock.timeout(RESIGN_TIMEOUT, candidacy.resign()).await;
     ReplicaEnd::Stopped(released.ok().and_then(Result::ok))
-}
-
-async fn wait_for_lease_end(leadership: &mut watch::Receiver<Leadership>, guard: &LeaseGuard) -> ReplicaEnd {
-    guard.ended().await;
-    loop {
-        match &*leadership.borrow_and_update() {
-            Leadership::Lost(lost) => return ReplicaEnd::Lost(lost.clone()),
-            Leadership::Resigned => return ReplicaEnd::Stopped(None),
-            _ => {}
-        }
-        if leadership.changed().await.is_err() {
-            return ReplicaEnd::ElectionFailed;
-        }
-    }
 }

@@ -111,8 +111,8 @@ async fn frozen_past_its_lease(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-/// Freezes the leader in a phase until the other replica has written its term, then resumes it and restarts it once it
-/// exits. Returns the writes it sent after the first write of the new term.
+/// Freezes the leader in a phase until the other replica has written its term, then resumes it and waits until it
+/// stands by. Returns the writes it sent after the first write of the new term.
 async fn freeze_the_leader(cluster: &Cluster, maint: &mut Maint, phase: &str) -> Result<Vec<Entry>> {
     maint.wait_phase("frozen-1", phase, RUN).await?;
     let mark = cluster.audit_mark();
@@ -124,16 +124,19 @@ async fn freeze_the_leader(cluster: &Cluster, maint: &mut Maint, phase: &str) ->
     let has_term = |maintenance: &Value| maintenance["status"]["term"].as_i64() == Some(new_term);
     maint.wait_run("frozen-1", "the new term", RUN, has_term).await?;
     maint.freeze(&old, false);
-    wait::until(wait::CONTROLLERS, "the old leader to exit", || {
-        let ended = maint.has_exited(&old);
-        async move { Ok(ended.then_some(())) }
+    // A standby polls the Lease. A leader reads it only once, after a write that has failed.
+    let thawed = cluster.audit_mark();
+    wait::until(wait::CONTROLLERS, "the old leader to stand by", || async {
+        let requests = cluster.audit_since(&thawed)?.by(&Maint::user(&old)).0;
+        let polls = requests.iter().filter(|entry| entry.resource == "leases" && entry.verb == "get");
+        Ok((polls.count() >= 2).then_some(()))
     })
     .await?;
+    ensure!(!maint.has_exited(&old), "the old leader has exited");
     flush_audit_log(cluster).await?;
     let log = cluster.audit_since(&mark)?;
     let first = log.by(&Maint::user(new)).0.into_iter().find(|entry| entry.resource == "maintenances/status");
     let since = first.context("the new leader wrote nothing")?.time;
-    maint.start(&old, if old == REPLICAS[0] { 1 } else { 3 })?;
     let reads = |entry: &Entry| matches!(entry.verb.as_str(), "get" | "list" | "watch");
     let late = log.by(&Maint::user(&old)).0.into_iter();
     Ok(late.filter(|entry| entry.time >= since && !reads(entry) && entry.resource != "leases").collect())
