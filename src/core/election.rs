@@ -29,6 +29,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
+pub(crate) use availability::MIN_OUTAGE;
 pub use availability::{Availability, Outage};
 pub use lease::{InvalidTiming, LeaseRecord, LeaseTiming, ObservedLease, Term, Version};
 

@@ -49,6 +49,7 @@
 //!   the sentinel keeps kured querying, which shows when the `go` is spent. The run then removes the sentinel, and
 //!   releases the lock last.
 
+mod api_outage;
 mod approval;
 mod back_out;
 mod before_commit;
@@ -104,6 +105,7 @@ use crate::drain::{DrainTriggers, EvictionHistory};
 use crate::election::Outage;
 use crate::facts::Facts;
 
+pub use api_outage::{OngoingOutage, OutageNotices, RunInFlight};
 pub use approval::{ExpectedRun, Turn};
 pub use canary::CANARY_REASONS;
 pub use downtime::DowntimeTracker;
@@ -113,7 +115,6 @@ pub(crate) use grant::silence_limit;
 pub use heartbeat::version_after_heartbeat;
 pub use hooks::{HookAttempt, HookResponse};
 pub use image::PodImage;
-pub use incidents::api_lost;
 pub(crate) use ownership::is_verified;
 pub(crate) use persist::finding_of;
 pub use persist::maintenance_of;

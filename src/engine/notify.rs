@@ -5,6 +5,8 @@
 //! collects the results. `maint_core::report::delivery` decides what to send and when.
 
 mod events;
+mod known_runs;
+mod outage;
 mod outboxes;
 mod providers;
 mod queues;
@@ -16,6 +18,8 @@ mod silences;
 mod tests;
 
 pub use events::{EventCounts, EventPoster, EventSink, Events};
+pub use known_runs::KnownRuns;
+pub(crate) use outage::OutageNotifier;
 pub use outboxes::Delivery;
 pub use providers::check_templates;
 pub(crate) use providers::webhook_headers;

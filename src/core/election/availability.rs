@@ -11,7 +11,7 @@ use crate::api::v1alpha1::IncidentKind;
 
 /// Shorter gaps can be a failover: a rebooting API server hangs two requests, one through the Service and one at its
 /// own address.
-const MIN_OUTAGE: SignedDuration = SignedDuration::from_secs(15);
+pub(crate) const MIN_OUTAGE: SignedDuration = SignedDuration::from_secs(15);
 
 /// A period in which maint could not observe the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

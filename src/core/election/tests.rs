@@ -214,7 +214,11 @@ fn a_leader_renews_and_loses() {
             "put me/8 on 3<5",
         ),
         ("the last attempt ends with the tenure", vec![(18, Wake)], "put me/8 on 2<3"),
-        ("not renewed", vec![(5, Wake), (10, failed()), (21, Wake)], "lost: the Lease could not be renewed for 20s, wake ~25"),
+        (
+            "not renewed",
+            vec![(5, Wake), (10, failed()), (21, Wake)],
+            "lost: the Lease could not be renewed for 20s, wake ~25",
+        ),
         (
             "paused, then woken by a late successful response",
             vec![(5, Wake), (21, seen(ME, 8, "3"))],
@@ -241,7 +245,11 @@ fn a_leader_renews_and_loses() {
             vec![(5, Wake), (6, A(LeaseResponse::Conflict)), (6, seen(ME, 3, "4"))],
             "lost: the Lease's leaseTransitions changed from 8 to 3, wake ~10",
         ),
-        ("deleted, seen by the write", vec![(5, Wake), (6, A(LeaseResponse::NotFound))], "lost: the Lease was deleted, wake ~10"),
+        (
+            "deleted, seen by the write",
+            vec![(5, Wake), (6, A(LeaseResponse::NotFound))],
+            "lost: the Lease was deleted, wake ~10",
+        ),
         (
             "deleted, seen by the read",
             vec![(5, Wake), (6, A(LeaseResponse::Conflict)), (6, A(LeaseResponse::NotFound))],

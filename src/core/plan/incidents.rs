@@ -1,24 +1,26 @@
 //! Records API outages and failures of other nodes and API servers during a run. Each causes a notification and
-//! appears in the run's result, except for an outage that the action was expected to cause.
+//! appears in the run's result, except for an expected outage that ends in time.
 
 use jiff::Timestamp;
 
-use super::persist::finding_of;
+use super::api_outage::{RunInFlight, expects_outage};
 use super::run::Run;
-use crate::api::v1alpha1::{Incident, IncidentKind, Maintenance, MaintenanceStatus, OutboxEntry};
-use crate::api::{MessageKind, NextStep, Phase, Time};
+use crate::api::v1alpha1::{Incident, IncidentKind, MaintenanceStatus};
+use crate::api::{MessageKind, Phase, Time, after};
 use crate::config::Severity;
 use crate::drain::is_only_node;
 use crate::election::Outage;
 use crate::facts::Node;
 use crate::gates::reading::deletion_taint;
-use crate::gates::{failed_servers, nodes, predicts_api_outage};
+use crate::gates::{failed_servers, nodes};
 use crate::matrix::Readiness;
 use crate::notification::Notification;
 use crate::text::list;
 
 /// Maximum number of outage incidents per run, and of node incidents.
 const MAX_INCIDENTS: usize = 10;
+/// How long the kubelet gets to report after an outage. Until it has, its Node shows the state from before the reboot.
+const REPORT_SECONDS: i64 = 60;
 
 pub(super) fn record(run: &mut Run<'_>, phase: Phase) {
     if let Some(outage) = run.input.outage.filter(|_| phase.is_in_flight()) {
@@ -33,10 +35,6 @@ pub(super) fn record(run: &mut Run<'_>, phase: Phase) {
     }
 }
 
-fn expects_outage(status: &MaintenanceStatus) -> bool {
-    status.baseline.iter().filter_map(finding_of).any(|finding| predicts_api_outage(&finding))
-}
-
 /// Whether the action can have caused an outage: the node was handed over, and was not yet back when it began.
 fn began_with_action(status: &MaintenanceStatus, from: Timestamp) -> bool {
     let phase = status.phase.effective();
@@ -44,6 +42,13 @@ fn began_with_action(status: &MaintenanceStatus, from: Timestamp) -> bool {
     let was_offered = status.offered_at.is_some() || status.kured.as_ref().is_some_and(|kured| kured.grants > 0);
     ((phase == Phase::Acting && was_offered) || phase.is_committed())
         && back.and_then(|entry| entry.at.instant()).is_none_or(|at| from <= at)
+}
+
+/// The deadline that passed during an outage after the hand-over. A held run has none.
+fn missed_deadline(run: &Run<'_>, from: Timestamp, until: Timestamp) -> Option<Timestamp> {
+    let known = RunInFlight::of(run.input.maintenance).filter(|known| known.phase != Phase::Held)?;
+    let is_handed_over = known.phase.is_committed() || began_with_action(&run.status, from);
+    Some(known.deadline(from)).filter(|deadline| is_handed_over && (from..=until).contains(deadline))
 }
 
 fn record_outage(run: &mut Run<'_>, Outage { kind, from, until }: Outage) {
@@ -61,7 +66,9 @@ fn record_outage(run: &mut Run<'_>, Outage { kind, from, until }: Outage) {
         IncidentKind::NoLeader => "the Kubernetes API or maint itself was unavailable",
         _ => "the Kubernetes API was unreachable",
     };
-    let text = format!("{what} for {} from {started_at}", crate::text::duration(seconds));
+    let missed = missed_deadline(run, from, until);
+    let late = missed.map(|deadline| format!(", past the run's deadline of {}", Time::from(deadline)));
+    let text = format!("{what} for {} from {started_at}{}", crate::text::duration(seconds), late.unwrap_or_default());
     run.status.incidents.push(Incident {
         kind: kind.to_string(),
         node: String::new(),
@@ -70,8 +77,12 @@ fn record_outage(run: &mut Run<'_>, Outage { kind, from, until }: Outage) {
     });
     // Time that was not observed does not count as healthy.
     run.status.healthy_since = None;
+    if run.status.phase == Phase::Returning {
+        let deadline = run.status.deadline.as_ref().and_then(Time::instant);
+        run.status.deadline = deadline.max(Some(after(until, REPORT_SECONDS))).map(Time::from);
+    }
     let is_predicted = expects_outage(&run.status);
-    if (is_predicted || is_only_node(run.input.facts)) && began_with_action(&run.status, from) {
+    if (is_predicted || is_only_node(run.input.facts)) && began_with_action(&run.status, from) && missed.is_none() {
         return run.note(format!("as expected, {text}"));
     }
     run.warn(&text);
@@ -189,18 +200,4 @@ fn notify_recovery(run: &mut Run<'_>, kind: IncidentKind, state: &str) {
         .line(format!("resolved: the failure during the maintenance of {}", run.node_name()))
         .reason(kind.as_str());
     run.notify(recovered.resolves(&open));
-}
-
-/// The notification for a leader that loses the API during this run. It cannot be queued in the status, so it is sent
-/// directly. `None` if the outage was expected.
-pub fn api_lost(maintenance: &Maintenance, since: Timestamp, now: Timestamp) -> Option<OutboxEntry> {
-    maintenance.status.as_ref().filter(|status| !expects_outage(status))?;
-    let id = format!("{}/api-lost-{}/{}", maintenance.metadata.uid.as_ref()?, since.as_second(), MessageKind::Incident);
-    let headline = format!("{}: maint lost the Kubernetes API during the run", maintenance.spec.node_name);
-    let lost = Notification::new(MessageKind::Incident, Severity::Critical, headline)
-        .line(format!("no API server has responded to the leader since {}", Time::from(since)))
-        .line("the run continues when a replica reaches the API again")
-        .reason(IncidentKind::ApiOutage.as_str())
-        .next_step(NextStep::required("Check the control-plane nodes and etcd", "kubectl get nodes"));
-    Some(lost.into_entry(id, now))
 }

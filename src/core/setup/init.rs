@@ -117,6 +117,12 @@ pub fn propose(input: &InitInput<'_>) -> Proposal {
         "Where maint sends notifications. The file holds a Slack webhook URL.",
         "# [[notify.slack]]\n# name = \"ops\"\n# url_file = \"/etc/maint/secrets/slack-url\"",
     );
+    if let Some(why) = super::heartbeat::why_needed(input.facts, &file.settings) {
+        file.add(
+            &format!("{why}. A service such as Healthchecks alerts you if this call is missing after a window."),
+            "# [[notify.heartbeat]]\n# name = \"heartbeat\"\n# url_file = \"/etc/maint/secrets/heartbeat-url\"",
+        );
+    }
     file
 }
 
@@ -292,6 +298,17 @@ mod tests {
                 propose(&InitInput { facts: &facts, namespace: "maint", context: None, now });
             assert_eq!(settings.coredns.namespace, expected, "{text}");
             assert_eq!((text.contains("a-team"), text.contains("# namespace = ")), (false, asks), "{text}");
+        }
+    }
+
+    #[test]
+    fn proposes_a_heartbeat_only_for_a_single_node() {
+        for nodes in [1, 2] {
+            let mut world = World::healthy();
+            world.of(SourceId::Nodes).truncate(nodes);
+            let (facts, now) = (world.case().facts, crate::testing::now());
+            let text = propose(&InitInput { facts: &facts, namespace: "maint", context: None, now }).text;
+            assert_eq!(text.contains("# [[notify.heartbeat]]"), nodes == 1, "{text}");
         }
     }
 

@@ -119,6 +119,7 @@ where
                     let term = self.guard.term().0;
                     let is_ours = |run: &Maintenance| run.status.as_ref().is_none_or(|status| status.term <= term);
                     runs.extend(leftovers.take().into_iter().filter(is_ours));
+                    self.dispatcher.runs.keep_unfinished(&runs);
                     self.start_reconcilers(&runs, &mut running, &run_state, &finished_signal);
                     RESYNC_INTERVAL
                 }

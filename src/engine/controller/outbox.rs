@@ -4,8 +4,7 @@
 //! The reconciler remains the only writer of its Maintenance. The delivery queues handle retries, so delivery never
 //! blocks a run. Once the reconciler has ended, [`Receipts`](super::Receipts) records the results.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use jiff::Timestamp;
 use maint_core::api::Phase;
@@ -16,7 +15,7 @@ use maint_core::plan;
 use maint_core::report::silences;
 use tokio::sync::Notify;
 
-use crate::notify::{Delivery, OutboxOwner, Silences};
+use crate::notify::{Delivery, KnownRuns, OutboxOwner, Silences};
 
 /// Passes the state of all objects on to receivers and silences.
 pub struct Dispatcher {
@@ -24,37 +23,21 @@ pub struct Dispatcher {
     pub delivery: Delivery,
     /// The silences, if they are enabled.
     pub silences: Option<Silences>,
-    /// The runs in progress, by name. They outlive their reconcilers, which stop when the Lease is lost.
-    in_flight: Mutex<BTreeMap<String, Maintenance>>,
+    /// The runs in flight. They outlive their reconcilers, which stop when the Lease is lost.
+    pub runs: KnownRuns,
 }
 
 impl Dispatcher {
     /// Creates a dispatcher.
     pub fn new(delivery: Delivery, settings: &Settings) -> Arc<Self> {
         let silences = settings.alerts.silences.enabled.then(Silences::default);
-        Arc::new(Self { delivery, silences, in_flight: Mutex::default() })
+        Arc::new(Self { delivery, silences, runs: KnownRuns::default() })
     }
 
     /// Forgets the outboxes and silences at the end of a term.
     pub fn clear(&self) {
         self.delivery.clear();
         self.silences.iter().for_each(Silences::clear);
-    }
-
-    /// Notifies of an API outage for each run in flight, and waits for the delivery. The caller sets a limit.
-    pub async fn notify_api_lost(self: &Arc<Self>, since: Timestamp, now: Timestamp) {
-        let maintenances = std::mem::take(&mut *self.in_flight.lock().unwrap_or_else(PoisonError::into_inner));
-        for (name, record) in maintenances {
-            let Some(entry) = plan::api_lost(&record, since, now) else { continue };
-            let (wake, mut entries) = (Arc::new(Notify::new()), [entry]);
-            let outbox = Outbox::new(Arc::clone(self), name, Arc::clone(&wake));
-            // No later notification resolves this one, so it counts as the end of its outbox.
-            outbox.offer(OutboxOwner { node: Some(record.spec.node_name), open: false }, &entries);
-            while !self.delivery.is_settled(&entries) {
-                wake.notified().await;
-                outbox.mark(&mut entries);
-            }
-        }
     }
 
     /// Returns whether a run has finished and is cleaned up. If so, its undelivered notifications are submitted.
@@ -93,13 +76,7 @@ impl Outbox {
 
     /// Submits a Maintenance as it is stored, or `None` if it was deleted.
     pub fn track(&mut self, record: Option<&Maintenance>, now: Timestamp) {
-        let mut in_flight = self.dispatcher.in_flight.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(record) = record.filter(|record| record.phase().is_in_flight()) {
-            in_flight.entry(self.maintenance.clone()).or_insert_with(|| record.clone());
-        } else {
-            in_flight.remove(&self.maintenance);
-        }
-        drop(in_flight);
+        self.dispatcher.runs.update(&self.maintenance, record);
         let node = record.filter(|record| silences::is_wanted(record, now)).map(silences::Target::of);
         if let Some(silences) = &self.dispatcher.silences
             && record.is_none_or(|record| record.phase() != Phase::Pending)

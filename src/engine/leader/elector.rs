@@ -52,6 +52,7 @@ pub struct ElectionStopped;
 pub struct Candidacy {
     identity: Arc<str>,
     leadership: watch::Receiver<Leadership>,
+    availability: watch::Receiver<Availability>,
     commands: mpsc::Sender<Command>,
 }
 
@@ -71,6 +72,11 @@ impl Candidacy {
     /// Subscribes to the leadership state.
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.leadership.clone()
+    }
+
+    /// Subscribes to the API availability. It is marked as changed after every Lease request.
+    pub fn availability(&self) -> watch::Receiver<Availability> {
+        self.availability.clone()
     }
 
     /// While abstaining, the candidate leaves a released Lease to others but still acquires an expired one. A leader
@@ -148,7 +154,8 @@ pub(super) fn candidate<S: LeaseStore>(
         limits,
         availability: watch::Sender::default(),
     };
-    Ok((Candidacy { identity: identity.into(), leadership, commands }, elector.run(receiver)))
+    let availability = elector.availability.subscribe();
+    Ok((Candidacy { identity: identity.into(), leadership, availability, commands }, elector.run(receiver)))
 }
 
 struct Elector<S> {

@@ -28,10 +28,19 @@ pub struct Delivery {
 impl Delivery {
     /// Starts one queue for each receiver.
     pub fn start<P: NotificationSender>(env: &Env, receivers: Vec<P>) -> Self {
+        let receivers = receivers.into_iter().map(|receiver| Arc::new(receiver) as Arc<dyn NotificationSender>);
+        Self::with_receivers(env, receivers.collect())
+    }
+
+    /// Starts separate queues for the same receivers. They share no outbox with these.
+    #[must_use]
+    pub fn separate(&self, env: &Env) -> Self {
+        Self::with_receivers(env, Arc::clone(&self.receivers))
+    }
+
+    fn with_receivers(env: &Env, receivers: Arc<[Arc<dyn NotificationSender>]>) -> Self {
         let (changed, seen) = watch::channel(());
         let shared = Arc::new(Shared::default());
-        let receivers: Arc<[Arc<dyn NotificationSender>]> =
-            receivers.into_iter().map(|receiver| Arc::new(receiver) as Arc<dyn NotificationSender>).collect();
         for receiver in receivers.iter() {
             env.tasks.spawn(ReceiverQueue::new(env, Arc::clone(&shared), Arc::clone(receiver)).run(seen.clone()));
         }

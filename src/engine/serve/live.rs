@@ -11,7 +11,8 @@ use maint_core::election::{InvalidTiming, LeaseTiming};
 
 use super::late_routes::LateRoutes;
 use super::{
-    ApiQueryPort, Health, HttpFetch, QueryHandler, Replica, ReplicaEnd, health_routes, listen, own_image, routes, startup, ticks,
+    ApiQueryPort, Health, HttpFetch, QueryHandler, Replica, ReplicaEnd, health_routes, listen, own_image, routes,
+    startup, ticks,
 };
 use crate::client::{Access, AccessOptions, ClientError, Failover, api};
 use crate::controller::{KubeMaintenances, KubeWatches, Ports};

@@ -23,17 +23,15 @@ use crate::controller::{
 use crate::execute::{Fenced, Reports};
 use crate::leader::{Candidacy, Leadership, LeaseGuard, LeaseStore, Release, start_election};
 use crate::metrics::Metrics;
-use crate::notify::{Delivery, EventSink, Events, NotificationSender};
+use crate::notify::{Delivery, EventSink, Events, KnownRuns, NotificationSender, OutageNotifier};
 use crate::ports::{Observe, Wanted};
 use crate::runtime::Env;
 
 /// The timeout for releasing the Lease.
 const RESIGN_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a leader that lost the API waits for the delivery of its notifications.
-const NOTIFY_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a leader that steps down waits for deliveries in progress and records their results.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(20);
-/// How often a follower checks for an active run on its own node.
+/// How often a standby reads the runs, to know of those on its own node and of those that an API outage interrupts.
 const OWN_NODE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// How long that check may delay joining the election.
 const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -95,10 +93,21 @@ where
         tracing::info!(version, config_hash, mode = settings.mode.as_str(), pod, node, "starting");
         health.metrics().set_config_hash(config_hash);
         let dispatcher = Dispatcher::new(Delivery::start(&env, receivers), &settings);
+        let runs = dispatcher.runs.clone();
         // The election takes a released Lease at its first read, so decide this first. When in doubt, abstain.
-        let declines = env.clock.timeout(FIRST_CHECK_TIMEOUT, declines_lease(&ports, node.as_deref())).await;
+        let declines = env.clock.timeout(FIRST_CHECK_TIMEOUT, read_runs(&ports, &runs, node.as_deref())).await;
         let mut abstaining = declines.ok().flatten().unwrap_or(true);
         let candidacy = start_election(&env, lease, &settings.election, &pod, abstaining)?;
+        let lease_lost = Arc::new(Notify::new());
+        let outages = OutageNotifier {
+            env: env.clone(),
+            settings: Arc::clone(&settings),
+            pod,
+            runs: runs.clone(),
+            delivery: dispatcher.delivery.separate(&env),
+            lease_lost: Arc::clone(&lease_lost),
+        };
+        drop(env.tasks.spawn(outages.run(candidacy.availability())));
         let metrics = health.metrics();
         let leader =
             LeaderContext { env: env.clone(), settings, ports, watches, reports, events, ticks, dispatcher, metrics };
@@ -128,7 +137,7 @@ where
                         ControllerEnd::Superseded if guard.check(Duration::ZERO).is_ok() => ReplicaEnd::Overtaken,
                         ControllerEnd::Superseded | ControllerEnd::LeaseLost => {
                             guard.ended().await;
-                            leader.notify_api_lost(&guard).await;
+                            lease_lost.notify_one();
                             continue;
                         }
                     });
@@ -146,9 +155,10 @@ where
                 changed = leadership.changed() => if changed.is_err() {
                     return Ok(ReplicaEnd::ElectionFailed);
                 },
-                () = env.clock.sleep_until(next_check), if node.is_some() => {
+                () = env.clock.sleep_until(next_check), if needs_runs(&runs, node.as_deref()) => {
                     next_check = env.clock.instant() + OWN_NODE_CHECK_INTERVAL;
-                    abstaining = update_abstention(&leader.ports, &candidacy, node.as_deref(), abstaining).await;
+                    let declines = read_runs(&leader.ports, &runs, node.as_deref()).await;
+                    abstaining = update_abstention(&candidacy, declines, abstaining).await;
                 }
             }
         }
@@ -265,16 +275,6 @@ where
         [tasks.spawn(async move { receipts.run().await }), tasks.spawn(checks.run(polled)), tasks.spawn(silencing)]
     }
 
-    /// The API may never come back, so a leader that lost it notifies before it exits.
-    async fn notify_api_lost(&self, guard: &LeaseGuard) {
-        let (Some(since), clock) = (guard.availability().failing_since, &self.env.clock) else { return };
-        if let Err(error) =
-            clock.timeout(NOTIFY_TIMEOUT, Box::pin(self.dispatcher.notify_api_lost(since, clock.now()))).await
-        {
-            tracing::warn!(%error, "cannot notify every receiver of the API outage");
-        }
-    }
-
     /// Starts the tasks that write reports.
     fn start_reporting(
         &self,
@@ -325,23 +325,31 @@ async fn hand_over(env: &Env, candidacy: &Candidacy) -> bool {
 
 /// Leaves a released Lease to other replicas while a run on this replica's node is active. Keeps the previous state if
 /// the Maintenances cannot be read.
-async fn update_abstention<O, F, R: MaintenanceStore>(
-    ports: &Ports<O, F, R>,
-    candidacy: &Candidacy,
-    node: Option<&str>,
-    before: bool,
-) -> bool {
-    let Some(now) = declines_lease(ports, node).await else { return before };
+async fn update_abstention(candidacy: &Candidacy, declines: Option<bool>, before: bool) -> bool {
+    let Some(now) = declines else { return before };
     if now != before && candidacy.abstain(now).await.is_err() {
         return before;
     }
     now
 }
 
-/// Whether a run on this replica's node is active, or `None` if the Maintenances cannot be read.
-async fn declines_lease<O, F, R: MaintenanceStore>(ports: &Ports<O, F, R>, node: Option<&str>) -> Option<bool> {
-    let Some(node) = node else { return Some(false) };
-    Some(plan::declines_lease(&ports.maintenances.unfinished().await.ok()?, node))
+/// A standby outside the cluster reads the runs only until those of its last term have ended.
+fn needs_runs(runs: &KnownRuns, node: Option<&str>) -> bool {
+    node.is_some() || !runs.all().is_empty()
+}
+
+/// Updates the known runs. Returns whether one on this replica's node is active, or `None` if they cannot be read.
+async fn read_runs<O, F, R: MaintenanceStore>(
+    ports: &Ports<O, F, R>,
+    runs: &KnownRuns,
+    node: Option<&str>,
+) -> Option<bool> {
+    if !needs_runs(runs, node) {
+        return Some(false);
+    }
+    let unfinished = ports.maintenances.unfinished().await.ok()?;
+    runs.replace(&unfinished);
+    Some(node.is_some_and(|node| plan::declines_lease(&unfinished, node)))
 }
 
 /// Passes the highest stored term to the election, because a deleted Lease would restart at a low term. If the terms

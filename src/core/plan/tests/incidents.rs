@@ -7,6 +7,7 @@ use crate::api::Phase::{Returning, Settling};
 use crate::api::SourceId;
 use crate::api::v1alpha1::IncidentKind;
 use crate::election::Outage;
+use crate::plan::{OngoingOutage, OutageNotices, RunInFlight};
 
 fn outage_has_ended(sim: &mut Simulation) {
     sim.scene.outage =
@@ -54,7 +55,6 @@ fn without_spare_voter() -> Simulation {
 fn an_expected_outage_is_no_warning() {
     let mut sim = without_spare_voter();
     sim.run_until(Returning, 0);
-    assert_eq!(crate::plan::api_lost(sim.scene.maintenance.as_ref().unwrap(), sim.scene.now, sim.scene.now), None);
     a_minute(&mut sim);
     outage_has_ended(&mut sim);
     sim.run();
@@ -67,6 +67,67 @@ fn an_expected_outage_is_no_warning() {
         "{:?}",
         status.warnings
     );
+}
+
+/// The second and the headline of what a replica says during an outage of this length, and at its end.
+fn notices(sim: &Simulation, has_lost_lease: bool, seconds: i64) -> Vec<(i64, String)> {
+    let (run, since) = (RunInFlight::of(sim.scene.maintenance.as_ref().unwrap()).unwrap(), sim.scene.now);
+    let outage = OngoingOutage { replica: "maint-a", since, has_lost_lease };
+    let mut notices = OutageNotices::new(run, &outage);
+    for second in (20..seconds).step_by(20) {
+        notices.while_away(&outage, &sim.scene.settings, later(since, second));
+    }
+    assert_eq!(notices.is_open(), !notices.outbox.is_empty());
+    notices.when_back(later(since, seconds));
+    assert!(!notices.is_open());
+    let said = notices.outbox.iter().map(|entry| {
+        let (at, headline) = (entry.created_at.instant().unwrap(), &entry.content.as_ref().unwrap().headline);
+        (at.duration_since(since).as_secs(), format!("{} {}", entry.severity, headline.split_once(": ").unwrap().1))
+    });
+    said.collect()
+}
+
+#[test]
+fn an_api_that_stays_away_is_notified_at_the_deadline_and_when_it_is_back() {
+    const LOST: &str = "critical maint lost the Kubernetes API during the run";
+    const LATE: &str = "critical the Kubernetes API is not back in time";
+    const AGAIN: &str = "critical the Kubernetes API is not back in time (reminder)";
+    const BACK: &str = "info the Kubernetes API is back";
+    // Whether the outage is predicted, whether the replica was the leader, the seconds, and what is said.
+    let rows: [(bool, bool, i64, &[(i64, &str)]); 6] = [
+        (true, true, 1100, &[]),
+        (true, true, 1300, &[(1200, LATE), (1300, BACK)]),
+        (true, false, 16_000, &[(1200, LATE), (15_600, AGAIN), (16_000, BACK)]),
+        (false, true, 100, &[(20, LOST), (100, BACK)]),
+        (false, false, 100, &[]),
+        (false, true, 1300, &[(20, LOST), (1200, LATE), (1300, BACK)]),
+    ];
+    // A standby may have seen the run last before its hand-over.
+    for phase in [crate::api::Phase::Cordoning, crate::api::Phase::Acting, Returning] {
+        for (is_predicted, has_lost_lease, seconds, expected) in rows {
+            let mut sim = if is_predicted { without_spare_voter() } else { Simulation::new(reboot()) };
+            sim.run_until(phase, 0);
+            let said = notices(&sim, has_lost_lease, seconds);
+            let said: Vec<(i64, &str)> = said.iter().map(|(second, text)| (*second, text.as_str())).collect();
+            assert_eq!(said, expected, "{phase} {is_predicted} {has_lost_lease} {seconds}");
+        }
+    }
+}
+
+#[test]
+fn a_missed_deadline_is_in_the_result_and_the_kubelet_gets_time_to_report() {
+    let mut sim = without_spare_voter();
+    sim.run_until(Returning, 0);
+    let from = sim.scene.now;
+    sim.scene.now = later(from, 1500);
+    sim.scene.outage = Some(Outage { kind: IncidentKind::ApiOutage, from, until: sim.scene.now });
+    let deadline = later(sim.scene.now, 60);
+    sim.advance();
+    assert!(sim.status().phase == Returning && sim.status().deadline == Some(deadline.into()), "{}", sim.describe());
+    sim.run();
+    assert_eq!(sim.messages(), "started:info finished:warning");
+    let result = &sim.status().outbox[1].text;
+    assert!(result.contains("unreachable for 25m") && result.contains("past the run's deadline of"), "{result}");
 }
 
 #[test]

@@ -49,6 +49,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     results.extend(super::pools::check(input.facts, settings));
     results.extend(super::selections::check(input.facts, settings));
     results.extend(check_receivers(input));
+    results.extend(check_heartbeat(input));
     results.extend(check_prometheus(input));
     results
 }
@@ -62,6 +63,13 @@ fn check_receivers(input: &Input<'_>) -> Vec<CheckResult> {
         ],
         receivers => vec![CheckResult::pass(format!("{} configured", count(receivers, "receiver")))],
     }
+}
+
+fn check_heartbeat(input: &Input<'_>) -> Option<CheckResult> {
+    let why = crate::setup::heartbeat::why_needed(input.facts, input.settings)?;
+    input.settings.notify.heartbeat.is_empty().then(|| {
+        CheckResult::new(Status::Warn, None, why).help("add a [[notify.heartbeat]] (runbooks/guide/notifications.md)")
+    })
 }
 
 fn check_prometheus(input: &Input<'_>) -> Option<CheckResult> {

@@ -298,3 +298,17 @@ fn kured_on_an_ignored_node_that_is_down_only_warns() {
         assert_eq!(results.iter().map(|result| result.status).max(), Some(expected), "{results:?}");
     }
 }
+
+#[test]
+fn a_heartbeat_is_proposed_where_no_replica_outlives_a_reboot() {
+    const HEARTBEAT: &str = "[[notify.heartbeat]]\nname = 'h'\nurl_file = '/url'";
+    let rows = [(1, "", true), (1, HEARTBEAT, false), (2, "", false), (2, "[run]\nallow_self = true", true)];
+    for (nodes, config, expected) in rows {
+        let mut world = World::healthy();
+        world.of(SourceId::Nodes).truncate(nodes);
+        let (facts, settings) = (world.case().facts, Settings::parse(config, "f").expect("settings"));
+        let results = (configuration::FAMILY.check)(&input(&facts, &settings));
+        let proposes = results.iter().flat_map(|result| &result.remedy).any(|help| help.contains("notify.heartbeat"));
+        assert_eq!(proposes, expected, "{nodes} {config}: {results:?}");
+    }
+}
