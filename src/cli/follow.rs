@@ -1,11 +1,14 @@
 //! Follows a run until it ends and prints its progress.
 
+mod failed_reads;
+
 use std::fmt::Write as _;
 use std::time::Duration;
 
 use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
 use maint_core::api::{Author, Outcome, Phase};
 use maint_core::jiff::Timestamp;
+use maint_core::plan::RunInFlight;
 use maint_core::report::Follow;
 use maint_core::stop::{Stop, StopEffect};
 use maint_core::text::sanitize;
@@ -19,6 +22,7 @@ use super::interrupt::Interrupts;
 use super::terminal::Screen;
 use super::{Common, Exit, terminal};
 use crate::cli::output::{RunDocument, verdict};
+use failed_reads::FailedReads;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// If no status is written within this time, maint assumes that there is no leader.
@@ -58,7 +62,7 @@ pub struct Watcher<'a> {
     /// The status fingerprint at the time of the resume command. `None` for a new Maintenance.
     resumed_from: Option<String>,
     last: Option<Box<Maintenance>>,
-    last_error: Option<String>,
+    failed_reads: FailedReads,
 }
 
 impl<'a> Watcher<'a> {
@@ -91,7 +95,7 @@ impl<'a> Watcher<'a> {
             started: session.clock.instant(),
             resumed_from,
             last: None,
-            last_error: None,
+            failed_reads: FailedReads::default(),
         }
     }
 
@@ -101,16 +105,15 @@ impl<'a> Watcher<'a> {
             Ok(Some(maintenance)) => Box::new(maintenance),
             Ok(None) => return Ok(PollResult::Deleted),
             Err(error) => {
-                let text = error.to_string();
-                if self.last_error.as_ref() != Some(&text) {
-                    self.screen.line(&format!("cannot read the run, retrying: {text}"))?;
-                    self.last_error = Some(text);
+                let run = self.last.as_deref().and_then(RunInFlight::of);
+                if let Some(line) = self.failed_reads.on_error(&error, run.as_ref(), self.session.now()) {
+                    self.screen.line(&line)?;
                 }
                 return Ok(PollResult::Failed);
             }
         };
-        if self.last_error.take().is_some() {
-            self.screen.line("the run is readable again")?;
+        if let Some(line) = self.failed_reads.on_success() {
+            self.screen.line(line)?;
         }
         let now = self.session.now();
         for line in self.follow.new_lines(&maintenance, now) {
