@@ -75,7 +75,8 @@ pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> V
         workload_of(pod).map(|(kind, name)| (pod.metadata.namespace.as_str(), name, kind))
     }
     let mut workloads: BTreeMap<_, Vec<&PodEntry<'_>>> = BTreeMap::new();
-    for entry in &view.entries {
+    // Each node has its own instance manager, which serves nothing once the volumes have left.
+    for entry in view.entries.iter().filter(|entry| !entry.pod.is_controlled_by("InstanceManager")) {
         if let Some(key) = key_of(entry.pod).filter(|_| entry.pod.is_ready()) {
             workloads.entry(key).or_default().push(entry);
         }

@@ -147,3 +147,14 @@ fn the_budget_of_a_healthy_instance_manager_is_routine() {
         assert_eq!(plan.to_string().contains("node-drain-policy"), !is_routine, "{plan}");
     }
 }
+
+#[test]
+fn an_instance_manager_is_no_workload_that_goes_down() {
+    for (kind, expected) in [("InstanceManager", 0), ("Runner", 1)] {
+        let owner = json!({"apiVersion": "longhorn.io/v1beta2", "kind": kind, "name": "a", "controller": true});
+        let parts = json!({"metadata": {"ownerReferences": [owner]}, "spec": {"restartPolicy": "Always"}});
+        let facts = Cluster { pods: vec![pod_document("a", parts)], ..Cluster::default() }.facts(now());
+        let down = with_view(&facts, &settings(""), now(), |view| expected_downtime(view, true, true));
+        assert_eq!(down.len(), expected, "{down:?}");
+    }
+}

@@ -57,7 +57,11 @@ fn not_running(system: &System<'_>, manager: &InstanceManager) -> Option<Problem
         return None;
     }
     let (name, state) = (&manager.metadata.name, manager.state.as_str());
-    let message = format!("instance manager {name} on {node} is in state {state}");
+    let (what, state) = match state {
+        "" => ("has not reported a state".to_owned(), "empty"),
+        state => (format!("is in state {state}"), state),
+    };
+    let message = format!("instance manager {name} on {node} {what}");
     let evidence = Evidence::new(object(manager), "status.currentState", state, "running");
     Some(Problem::new(Status::Block, Reason::LonghornInstanceManagerNotRunning, message, evidence))
 }

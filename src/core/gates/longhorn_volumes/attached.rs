@@ -380,7 +380,12 @@ pub(super) fn check_drain_policy(
             let what = format!("would block the drain of {target}: {location}, and node-drain-policy is {policy_name}");
             let evidence =
                 vec![view.evidence(format!("healthy replicas outside {target} on schedulable nodes"), "0", ">= 1")];
-            Some(view.problem(Status::Block, reason, &what, evidence))
+            let mut problem = view.problem(Status::Block, reason, &what, evidence);
+            if crate::drain::is_only_node(view.cluster.input.facts) {
+                // The drain detaches the volume, which stops its replica.
+                problem.outlook.needs = "Longhorn's node-drain-policy set to allow-if-replica-is-stopped".to_owned();
+            }
+            Some(problem)
         }
         Ok(_) => None,
         Err(why) => {

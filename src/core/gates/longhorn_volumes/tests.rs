@@ -262,3 +262,19 @@ const SOURCES: &[Row] = &[
 pub(in crate::gates) fn tables() -> Vec<Table> {
     vec![Table::new(world, &rows::all()).exact(), Table::new(world, SOURCES), local::table(), read_only::table()]
 }
+
+#[test]
+fn a_single_node_is_told_the_drain_policy_that_works() {
+    let mut world = world();
+    world.of(Nodes).retain(|node| node["metadata"]["name"] == "worker2");
+    for source in [LonghornVolumes, LonghornEngines, LonghornReplicas, VolumeAttachments] {
+        world.of(source).clear();
+    }
+    world.detach("scratch", &["worker2"]);
+    let outlook = world.case().evaluate(&GATE).outlook.expect("a block").to_string();
+    let policy = "allow-if-replica-is-stopped";
+    assert!(outlook.ends_with(&format!("set to {policy}; does not resolve by itself")), "{outlook}");
+    world.named(LonghornSettings, "node-drain-policy")["value"] = json!(policy);
+    let finding = world.case().evaluate(&GATE);
+    assert!(!finding.blocks(), "{finding:?}");
+}

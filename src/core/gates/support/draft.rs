@@ -8,11 +8,25 @@ use jiff::Timestamp;
 use crate::api::{
     Evidence, Explanation, Finding, FindingPart, GateId, Moment, Reason, Remediation, SelfResolving, SourceId, Status,
 };
+use crate::drain::is_only_node;
 use crate::facts::{FailureKind, Item, Listed, Observation, spec_of};
 use crate::gates::GateInput;
 use crate::matrix::time_allowance;
 use crate::mutant;
 use exemptions::Exemptions;
+
+/// The problems that only another node can resolve by itself.
+const NEED_ANOTHER_NODE: [Reason; 9] = [
+    Reason::LeaderOnTarget,
+    Reason::CoreDNSReplicasColocated,
+    Reason::CoreDNSOnlyOnTarget,
+    Reason::LonghornLastReplicaOnTarget,
+    Reason::LonghornDetachedReplicaOnTarget,
+    Reason::LastReadyReplicaOnTarget,
+    Reason::NoRoomElsewhere,
+    Reason::DatabasePrimaryCannotMove,
+    Reason::VirtualMachineCannotMove,
+];
 
 /// The result of reading a source.
 #[derive(Debug)]
@@ -232,6 +246,9 @@ impl<'a> Draft<'a> {
         });
         let outlook_of = |problem: &Problem| {
             let remediation = problem.remediation.clone().unwrap_or_else(|| Remediation::of(problem.reason));
+            let lacks_node = NEED_ANOTHER_NODE.contains(&problem.reason) && is_only_node(self.input.facts);
+            let remediation =
+                if lacks_node { remediation.with_resolution(SelfResolving::No, None) } else { remediation };
             remediation.aged(self.gate, problem.since, self.input.now)
         };
         // If anything blocks, warnings do not contribute to the remediation.
@@ -355,6 +372,24 @@ mod tests {
             let finding = draft.finish("fine");
             assert_eq!(finding.status, status, "{source} {reason}");
             assert_eq!(finding.evidence.len(), if status == Status::Block { 2 } else { 1 }, "{source} {reason}");
+        }
+    }
+
+    #[test]
+    fn a_single_node_does_not_wait_for_another() {
+        let rows = [
+            (1, Reason::NoRoomElsewhere, SelfResolving::No),
+            (2, Reason::NoRoomElsewhere, SelfResolving::Perhaps),
+            (1, Reason::NodeUnderPressure, SelfResolving::Perhaps),
+        ];
+        for (nodes, reason, expected) in rows {
+            let mut world = crate::gates::testing::World::healthy();
+            world.of(SourceId::Nodes).truncate(nodes);
+            let case = world.case();
+            let input = case.input();
+            let mut draft = Draft::new(GateId::Control, &input);
+            draft.warn(reason, "", Evidence::new("Node a", "f", "v", "w"));
+            assert_eq!(draft.finish("").outlook.map(|outlook| outlook.heals), Some(expected), "{nodes} {reason}");
         }
     }
 

@@ -129,6 +129,14 @@ pub(super) const MANAGERS: &[Row] = &[
         "instance manager instance-manager-worker3 on worker3 is in state starting",
     ),
     (
+        "an instance manager without a state",
+        |w| manager(w, "worker3")["status"]["currentState"] = json!(""),
+        start,
+        Block,
+        LonghornInstanceManagerNotRunning,
+        "instance manager instance-manager-worker3 on worker3 has not reported a state",
+    ),
+    (
         "a stopped one that holds instances, beside one that runs",
         |w| {
             let mut old = instance_manager("worker3", &[]);
