@@ -111,7 +111,11 @@ impl Init {
 
 fn describe(obstacles: &[Obstacle]) -> String {
     let mut text = String::new();
-    let groups = [(Status::Block, "would block reboots every night"), (Status::Unknown, "could not be ruled out")];
+    let groups = [
+        (Status::Block, "would block reboots every night"),
+        (Status::Warn, "would block reboots after the first"),
+        (Status::Unknown, "could not be ruled out"),
+    ];
     for (status, title) in groups {
         let found: Vec<&Obstacle> = obstacles.iter().filter(|obstacle| obstacle.status == status).collect();
         if !found.is_empty() {

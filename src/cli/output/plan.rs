@@ -4,7 +4,9 @@ mod night;
 mod text;
 
 use jiff::Timestamp;
-use maint_core::api::{Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, Verdict, names};
+use maint_core::api::{
+    Finding, FindingPart, GateId, Moment, Reason, Remediation, SourceId, Status, Strategy, Trigger, Verdict, names,
+};
 use maint_core::config::Mode;
 use maint_core::drain::ExpectedDowntime;
 use maint_core::preview::{
@@ -136,7 +138,12 @@ pub struct GatesReport {
 
 fn lasting_effects(findings: &[Finding]) -> Vec<String> {
     let parts = findings.iter().filter(|finding| finding.status == Status::Warn).flat_map(|finding| &finding.parts);
-    parts.filter(|part| Finding::LASTING_EFFECTS.contains(&part.reason)).map(|part| part.message.clone()).collect()
+    let describe = |part: &FindingPart| match &part.outlook.needs {
+        // The general remedy of a reason adds nothing to its message.
+        needs if *needs == Remediation::of(part.reason).needs => part.message.clone(),
+        needs => format!("{}; needs {needs}", part.message),
+    };
+    parts.filter(|part| Finding::LASTING_EFFECTS.contains(&part.reason)).map(describe).collect()
 }
 
 impl PlanReport {

@@ -7,13 +7,15 @@
 //!
 //! When unknown: a list could not be read, or an endpoint that decides the result has no `nodeName`.
 
+mod remedy;
+
 use std::collections::BTreeSet;
 
 use super::support::dns::{self, Dns, Shortage, placement};
 use super::support::flight;
 use super::support::parallel::OtherRuns;
 use super::{Batch, Draft, GateInput, GateSpec, Options};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, Remediation, SelfResolving, SourceId, Strategy};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SelfResolving, SourceId, Strategy};
 use crate::facts::Pod;
 
 pub(super) const GATE: GateSpec = GateSpec {
@@ -72,42 +74,40 @@ fn ready_nodes(count: usize) -> String {
     if count == 1 { "1 Ready node".to_owned() } else { format!("{count} Ready nodes") }
 }
 
-/// Whether a settling run has enough DNS endpoints and no pod is still starting. Nothing moves a running pod, so waiting
-/// would only hold a healthy node. The run ends with a warning instead, and no other starts until a pod has moved.
-fn is_placement_final<'a>(input: &'a GateInput<'a>, dns: &Dns<'_>, wanted: usize) -> bool {
+/// The pods, if there are enough DNS endpoints and no pod is still starting. Nothing moves a running pod.
+fn placed_pods<'a>(input: &'a GateInput<'a>, dns: &Dns<'_>, wanted: usize) -> Option<Vec<&'a Pod>> {
     let serving = dns.serving_nodes().count();
-    let pods = || placement::live_pods(&mut Draft::new(GateId::CorednsSpread, input), input);
-    input.moment == Moment::Settle
-        && input.run.is_some()
-        && serving >= wanted
-        && pods().is_some_and(|pods| pods.len() == serving)
+    let pods = placement::live_pods(&mut Draft::new(GateId::CorednsSpread, input), input)?;
+    (serving >= wanted && pods.len() == serving).then_some(pods)
 }
 
 fn check_distinct_nodes<'a>(draft: &mut Draft<'_>, input: &'a GateInput<'a>, dns: &Dns<'_>, nodes: usize) {
     let wanted = OtherRuns::of(input).dns_minimum(input.settings.coredns.min_nodes);
-    if nodes < wanted {
-        let message = format!("ready DNS endpoints on {} (minimum {wanted})", ready_nodes(nodes));
-        let (reason, field) = (Reason::CoreDNSReplicasColocated, "Ready nodes with an endpoint");
-        if is_placement_final(input, dns, wanted) {
-            let evidence = Evidence::new(&dns.backend, field, nodes.to_string(), format!(">= {wanted}"));
-            return draft.warn(reason, format!("{message}: {}", dns.describe()), evidence);
-        }
+    if nodes >= wanted {
+        return;
+    }
+    let message = format!("ready DNS endpoints on {} (minimum {wanted})", ready_nodes(nodes));
+    let (reason, field) = (Reason::CoreDNSReplicasColocated, "Ready nodes with an endpoint");
+    let placed = placed_pods(input, dns, wanted);
+    if placed.is_some() && input.moment == Moment::Settle && input.run.is_some() {
+        // Waiting would only hold a healthy node. The run ends with a warning, and no other starts until a pod has moved.
+        let evidence = Evidence::new(&dns.backend, field, nodes.to_string(), format!(">= {wanted}"));
+        draft.warn(reason, format!("{message}: {}", dns.describe()), evidence);
+    } else {
         dns.report_shortage(draft, nodes, wanted, Shortage { reason, field, message });
-        if wanted > 1 && placement::is_single_node(input) {
-            let needs = "a second node, or `min_nodes = 1` under [coredns]".to_owned();
-            draft.set_remediation(Remediation { needs, heals: SelfResolving::No, wait_ends: None });
-        }
+    }
+    if wanted > 1 && placement::is_single_node(input) {
+        draft.needs_more_nodes("a second node, or `min_nodes = 1` under [coredns]");
+    } else if let Some(pods) = placed.filter(|_| dns.complete && dns.undetermined() == 0) {
+        draft.set_remediation(remedy::move_a_pod(input, &pods, wanted));
     }
 }
 
 /// Warns if the target's pod must join another, unless its spec makes it wait for the target instead.
 fn check_room_to_stay_apart(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>) {
     let (target, wanted) = (input.target, usize::try_from(input.settings.coredns.min_nodes).unwrap_or(usize::MAX));
-    let can_join = |pod: &&Pod| {
-        let waits =
-            pod.spreading.terms.iter().any(|term| term.is_strict && term.selector.matches(&pod.metadata.labels));
-        pod.node_name.as_deref() == Some(target) && pod.would_move() && !waits
-    };
+    let can_join =
+        |pod: &&Pod| pod.node_name.as_deref() == Some(target) && pod.would_move() && !remedy::stays_apart(pod);
     let moving: Vec<&Pod> = input.facts.dns_pods.valid().filter(can_join).collect();
     if moving.is_empty() || dns.serving_nodes().all(|node| node != target) {
         return;
@@ -120,13 +120,13 @@ fn check_room_to_stay_apart(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &
     nodes.extend(dns.serving_nodes().filter(|node| *node != target));
     if nodes.len() < wanted {
         let message = format!(
-            "the drain can leave DNS on {} (minimum {wanted}), which then blocks every node; give its pods a \
-             topology spread constraint with DoNotSchedule",
+            "the drain can leave DNS on {} (minimum {wanted}), which then blocks every node",
             ready_nodes(nodes.len())
         );
         let evidence =
             Evidence::new(&dns.backend, "other eligible nodes", nodes.len().to_string(), format!(">= {wanted}"));
         draft.warn(Reason::CoreDNSReplicasColocated, message, evidence);
+        draft.set_remediation(remedy::spread(moving.first().copied()));
     }
 }
 
@@ -154,6 +154,7 @@ fn check_remaining_endpoint<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>,
         }
         let message = format!("{message}, so DNS fails until its pod has moved: {}", dns.describe());
         draft.warn(Reason::CoreDNSOnlyOnTarget, message, evidence);
+        draft.set_self_resolving(SelfResolving::No, None);
     } else {
         dns.report_shortage(draft, staying, wanted, Shortage { reason: Reason::CoreDNSOnlyOnTarget, field, message });
     }

@@ -16,7 +16,7 @@ use crate::kured::lint_flags;
 /// A problem that blocks runs, and its fix.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Obstacle {
-    /// `block`, or `unknown` if a gate could not be evaluated.
+    /// `block`, `unknown` if a gate could not be evaluated, or `warn` if a run would cause it.
     pub status: Status,
     /// The reason, which has a runbook.
     pub reason: Reason,
@@ -68,7 +68,8 @@ fn of_gates(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Vec<Obsta
         found.iter().map(|obstacle| obstacle.reason).chain([Reason::KuredWindowTooNarrow]).collect();
     let persists = |finding: &&Finding| {
         let is_passing = finding.outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::Yes);
-        finding.blocks() && !is_passing && !covered.contains(&finding.reason)
+        let is_predicted = finding.status == Status::Warn && finding.reason == Reason::CoreDNSReplicasColocated;
+        (finding.blocks() || is_predicted) && !is_passing && !covered.contains(&finding.reason)
     };
     let scale_dns = scale_dns(facts, settings);
     for (node, findings) in nodes.iter().zip(&findings) {
@@ -141,6 +142,21 @@ mod tests {
         let (_, key) = found[0].fix.split_once("[limits] ").expect("a key");
         case.settings.limits = Settings::parse(&format!("[limits]\n{key}"), "f").expect("settings").limits;
         assert_eq!(obstacles(&mut case.facts, &case.settings, now()), []);
+    }
+
+    #[test]
+    fn two_nodes_are_told_that_a_drain_joins_the_dns_pods() {
+        let mut world = World::healthy();
+        world.of(crate::api::SourceId::Nodes).retain(|node| node["metadata"]["name"] != "worker2");
+        for pod in world.of(crate::api::SourceId::DnsPods) {
+            pod["metadata"]["labels"]["pod-template-hash"] = json!("7d");
+            pod["metadata"]["ownerReferences"] = json!([{"kind": "ReplicaSet", "name": "dns-7d", "controller": true}]);
+        }
+        let mut case = world.case();
+        let found = obstacles(&mut case.facts, &case.settings, now());
+        let dns = found.iter().find(|obstacle| obstacle.reason == Reason::CoreDNSReplicasColocated).expect("predicted");
+        assert!(dns.status == Status::Warn && dns.nodes.is_empty(), "{dns:?}");
+        assert!(dns.fix.contains("kubectl -n kube-system patch deployment dns -p '{"), "{dns:?}");
     }
 
     #[test]
