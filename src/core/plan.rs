@@ -72,6 +72,7 @@ mod incidents;
 mod kured_commit;
 mod labels;
 mod lock;
+mod not_rebooted;
 mod notify;
 mod ownership;
 mod pending;
@@ -239,6 +240,7 @@ pub fn step_with_forecast(input: &StepInput<'_>, expected: Option<&ExpectedRun>)
         Phase::BackingOut => back_out::step(&mut run),
         Phase::Succeeded | Phase::Failed | Phase::Cancelled => run.finalize(),
     }
+    not_rebooted::uncordon(&mut run, phase);
     if let Target::Found(node) = run.target() {
         run.keep_lock(node);
     }

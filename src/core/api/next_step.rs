@@ -184,7 +184,9 @@ impl Subject<'_> {
                 _ if !status.reboots => vec![NextStep::required("Finish the work manually, then verify it", &resume)],
                 Ok(Action::Pod) => vec![NextStep::required("Fix the reboot command, then retry", &resume)],
                 Ok(Action::Kured) => {
-                    let advice = format!("Fix the reboot command, restart kured's pod on {node}, then retry");
+                    // A node that is no longer drained needs a new run.
+                    let then = if status.cordon_off_at.is_some() { "end the run" } else { "retry" };
+                    let advice = format!("Fix the reboot command, restart kured's pod on {node}, then {then}");
                     vec![NextStep::required(advice, &resume)]
                 }
                 Ok(Action::External) | Err(_) => {

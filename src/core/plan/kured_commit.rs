@@ -106,6 +106,10 @@ fn void_commit(run: &mut Run<'_>, node: &Node, grants: i64) {
         run.start_closing(true);
     }
     let logs = "see kured's log on the node for the cause";
+    if run.status.cordon_off_at.is_some() {
+        let why = format!("kured released its lock without a reboot, and the node is no longer drained; {logs}");
+        return run.back_out(Outcome::ActionFailed, Phase::Failed, why);
+    }
     if !node.unschedulable {
         let why = format!("kured's drain failed: it released its lock and uncordoned the node; {logs}");
         return run.back_out(Outcome::KuredDrainFailed, Phase::Failed, why);
@@ -131,8 +135,8 @@ pub(super) fn allow_another_grant(run: &mut Run<'_>, by: &Author) {
     kured.seen_lock.get_or_insert_default();
     kured.lock_gone_since = None;
     run.raise_epoch();
-    let why =
-        format!("{by} resumed the run: kured gets another grant once its pod has restarted and released the lock");
+    let next = if run.status.cordon_off_at.is_some() { "it ends" } else { "kured gets another grant" };
+    let why = format!("{by} resumed the run: {next} once kured's pod has restarted and released the lock");
     run.enter(Phase::Returning, why);
 }
 

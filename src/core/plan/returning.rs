@@ -2,7 +2,7 @@
 
 use super::before_commit::record_return;
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run};
-use super::{failure, kured_commit, repeat_grant};
+use super::{failure, kured_commit, not_rebooted, repeat_grant};
 use crate::api::{Action, Outcome, Phase};
 use crate::config::Severity;
 use crate::facts::{Node, PodPhase};
@@ -31,6 +31,7 @@ pub(super) fn step(run: &mut Run<'_>) {
     }
     if run.is_past_deadline() {
         let (outcome, why) = timeout_outcome(run, node);
+        not_rebooted::announce(run, node);
         return run.hold(outcome.as_str(), Severity::Critical, why);
     }
     repeat_grant::step(run, node, grant);

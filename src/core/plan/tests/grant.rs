@@ -356,6 +356,37 @@ fn kured_that_missed_its_own_lock_is_granted_again_if_the_gates_pass() {
 }
 
 #[test]
+fn the_only_node_is_uncordoned_if_kured_drains_it_and_does_not_reboot() {
+    for is_halted in [false, true] {
+        let mut sim = Simulation::new(by_kured());
+        sim.scene.install(|kured| kured.commands_do_nothing = 1);
+        sim.run_until(Returning, 0);
+        sim.scene.world.of(SourceId::Nodes).retain(|node| node["metadata"]["name"] == TARGET);
+        if is_halted {
+            halt(&mut sim);
+        }
+        sim.run_until(Held, 3);
+        let (node, said) = match is_halted {
+            true => ("cordoned by maint, owned", "stays cordoned"),
+            false => ("schedulable", "is not cordoned by maint"),
+        };
+        assert_eq!(sim.scene.node_line(), node, "{}", sim.describe());
+        assert!(sim.status().outbox[1].text.contains(said), "{}", sim.describe());
+        unhalt(&mut sim);
+        for _ in 0..3 {
+            sim.advance();
+        }
+        assert_eq!((sim.scene.node_line().as_str(), sim.phase()), ("schedulable", Held), "{}", sim.describe());
+        kured_restarts(&mut sim);
+        resume(&mut sim);
+        sim.run();
+        let status = sim.status();
+        assert_eq!((sim.phase(), status.outcome.as_str()), (Failed, "ActionFailed"), "{}", sim.describe());
+        assert_eq!(sim.scene.kured().acquired, 1, "a node that is not drained gets no grant");
+    }
+}
+
+#[test]
 fn the_soak_overlaps_the_wait_for_the_lock() {
     for (soak, held) in [(60, 30), (20, 60)] {
         let mut sim = Simulation::new(manual_by_kured());
