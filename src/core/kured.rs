@@ -32,7 +32,7 @@ pub use flag::{Flag, Kind as FlagKind, Spec as FlagSpec};
 pub use flags::{FlagProblem, Flags, Origin as FlagOrigin};
 pub use gating::{Gating, active_entries, gating};
 pub use inspect::{Holder, ObservedLock, inspect_lock};
-pub use installation::{Installation, installations, pods_of, template_flags};
+pub use installation::{Installation, installations, lags_only_away, pods_of, template_flags};
 pub(crate) use lint::host_of;
 pub use lint::{ConfigIssue, filters_alerts, flux_strips_lock, is_gated, lint_alert_filter, lint_flags, validate_url};
 pub use location::{

@@ -64,6 +64,23 @@ impl DaemonSet {
     pub fn is_rolled_out(&self) -> bool {
         self.metadata.generation == Some(self.observed_generation) && self.updated == self.desired
     }
+
+    /// Whether only pods that are away have an old template. `pods` are its pods, each with whether it is away.
+    ///
+    /// The status does not name the current revision. It is that of the newest pod, provided that any pod is updated.
+    pub fn lags_only_away<'p>(&self, pods: impl Iterator<Item = (&'p Metadata, bool)>) -> bool {
+        let revision = |pod: &'p Metadata| pod.labels.get("controller-revision-hash");
+        let (away, present): (Vec<_>, Vec<_>) = pods.partition(|(_, is_away)| *is_away);
+        let Some(&(newest, _)) = present.iter().max_by_key(|(pod, _)| pod.created) else { return false };
+        let others: Vec<_> = away.iter().filter(|(pod, _)| revision(pod) != revision(newest)).collect();
+        let count = |pods: usize| i64::try_from(pods).unwrap_or(i64::MAX);
+        self.metadata.generation == Some(self.observed_generation)
+            && !others.is_empty()
+            && others.iter().all(|(pod, _)| pod.created.is_some() && pod.created < newest.created)
+            && present.iter().all(|(pod, _)| revision(pod) == revision(newest) && pod.deletion_timestamp.is_none())
+            && self.updated >= count(present.len())
+            && self.desired.saturating_sub(self.updated) <= count(others.len())
+    }
 }
 
 /// The command line, environment and mounts of a container.

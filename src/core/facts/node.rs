@@ -324,6 +324,13 @@ fn unschedulable_manager(metadata: &Fields<'_>) -> Result<Option<String>, Malfor
     Ok(None)
 }
 
+impl super::Facts {
+    /// Whether a node of this name is in `ignore_nodes` and down.
+    pub fn is_away(&self, node: &str, settings: &Settings) -> bool {
+        self.nodes.named(node).is_some_and(|node| node.is_ignored_and_down(settings))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, json};

@@ -168,7 +168,10 @@ fn check_attachment(
         let message = format!("{label} has been detaching from {node} for {elapsed} (limit {allowed})");
         let value = deleted.map(|at| at.to_string()).unwrap_or_default();
         let evidence = Evidence::new(object, "metadata.deletionTimestamp", value, format!("<= {limit} s ago"));
-        return block(Reason::VolumeAttachmentStale, message, deleted, evidence);
+        // A node that is off cannot finish the detachment.
+        let status = if input.facts.is_away(node, input.settings) { Status::Warn } else { Status::Block };
+        return block(Reason::VolumeAttachmentStale, message, deleted, evidence)
+            .map(|stuck| Problem { status, ..stuck });
     }
     let stays =
         deleted.is_none() && attachment.persistent_volume.as_deref().is_some_and(|volume| retained.contains(volume));

@@ -25,7 +25,7 @@ use crate::kured::hold::{belongs_to_run, is_maint_entry, owner_of};
 use crate::kured::lock::{Entry, Lock, MANUAL};
 use crate::kured::{
     ConfigIssue, Flag, Flags, Installation, LockLocation, LockLocations, container_of, find_locks_in, flux_strips_lock,
-    installations, lint_alert_filter, lint_flags, lint_resolver, lock_annotations, pods_of,
+    installations, lags_only_away, lint_alert_filter, lint_flags, lint_resolver, lock_annotations, pods_of,
 };
 use crate::scheduling::fleet;
 
@@ -98,7 +98,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let (mut summary, mut notes) = (String::new(), Vec::new());
     if let Some(pods) = required(&mut draft, SourceId::KuredPods, &input.facts.kured_pods) {
         for installation in &installations {
-            check_rollout(&mut draft, installation, &pods);
+            check_rollout(input, &mut draft, installation, &pods);
         }
         summary = check_target_pod(input, &mut draft, &pods);
         let flags = pods.iter().filter(|pod| is_on_target(input, pod)).find_map(|pod| pod.flags());
@@ -174,9 +174,14 @@ fn add_advice(input: &GateInput<'_>, draft: &mut Draft<'_>, object: &str, advice
     draft.add(status, reason, format!("kured on {} {does}", input.target), None, vec![evidence]);
 }
 
-fn check_rollout(draft: &mut Draft<'_>, installation: &Installation<'_>, pods: &[&KuredPod]) {
+fn check_rollout(input: &GateInput<'_>, draft: &mut Draft<'_>, installation: &Installation<'_>, pods: &[&KuredPod]) {
     let daemon_set = installation.daemon_set;
     let object = installation.object();
+    if lags_only_away(daemon_set, pods, input.facts, input.settings) {
+        let message = format!("{object} is rolled out except on ignored nodes that are down");
+        let evidence = Evidence::new(&object, "controller-revision-hash of its pods", "several", "one");
+        return draft.warn(Reason::KuredRollingOut, message, evidence);
+    }
     if !daemon_set.is_rolled_out() {
         let (updated, desired) = (daemon_set.updated, daemon_set.desired);
         let (generation, observed) = (daemon_set.metadata.generation, daemon_set.observed_generation);

@@ -82,7 +82,7 @@ fn check(input: &GateInput<'_>) -> Finding {
 
 /// A node that cannot be read is not known to be away.
 fn is_away(input: &GateInput<'_>, node: &str) -> bool {
-    input.facts.nodes.named(node).is_some_and(|node| node.is_ignored_and_down(input.settings))
+    input.facts.is_away(node, input.settings)
 }
 
 fn check_plan(draft: &mut Draft<'_>, input: &GateInput<'_>, plan: &Plan) {

@@ -2,6 +2,7 @@
 
 use super::flags::Flags;
 use super::location::{container_of, kured_container};
+use crate::config::Settings;
 use crate::facts::{DaemonSet, Facts, KuredPod, Pod};
 
 /// One DaemonSet that runs kured.
@@ -37,6 +38,12 @@ pub fn pods_of<'a>(daemon_set: &'a DaemonSet, pods: &'a [&'a KuredPod]) -> impl 
             && pod.metadata.namespace == *namespace
             && pod.daemon_set.as_ref().is_some_and(|owner| owner == name)
     })
+}
+
+/// Whether the DaemonSet's rollout waits only for ignored nodes that are down. No other kured restarts because of it.
+pub fn lags_only_away(daemon_set: &DaemonSet, pods: &[&KuredPod], facts: &Facts, settings: &Settings) -> bool {
+    let is_away = |pod: &KuredPod| pod.node_name.as_deref().is_some_and(|node| facts.is_away(node, settings));
+    daemon_set.lags_only_away(pods_of(daemon_set, pods).map(|pod| (&pod.metadata, is_away(pod))))
 }
 
 /// The flags in the template of the DaemonSet that owns one of these kured pods. Node pools can differ in their flags.

@@ -312,3 +312,30 @@ pub(in crate::gates) fn tables() -> Vec<Table> {
         own_drain::table(),
     ]
 }
+
+#[test]
+fn a_rollout_that_waits_only_for_an_ignored_node_that_is_down_warns() {
+    // The revision and the age of the pods on worker1 to worker3, the updated and desired pods, and the result.
+    let rows = [
+        ("the rest is updated", [("new", 60), ("new", 90), ("old", 900)], (2, 3), Warn),
+        ("the node is not counted", [("new", 60), ("new", 90), ("old", 900)], (2, 2), Warn),
+        ("another pod is old", [("new", 60), ("old", 900), ("old", 900)], (1, 3), Block),
+        ("no pod is updated", [("old", 900), ("old", 900), ("older", 9000)], (0, 3), Block),
+        ("only its pod is updated", [("old", 900), ("old", 900), ("new", 60)], (2, 3), Block),
+    ];
+    for (row, pods, (updated, desired), expected) in rows {
+        let mut world = world();
+        world.switch_off_worker("worker3");
+        for (pod, (revision, age)) in world.of(KuredPods).iter_mut().zip(pods) {
+            pod["metadata"]["labels"]["controller-revision-hash"] = json!(revision);
+            pod["metadata"]["creationTimestamp"] = json!(ago(age));
+        }
+        let status = &mut world.named(DaemonSets, "kured")["status"];
+        (status["updatedNumberScheduled"], status["desiredNumberScheduled"]) = (json!(updated), json!(desired));
+        let mut case = world.case();
+        assert_eq!(case.evaluate(&GATE).status, Block, "{row}, not ignored");
+        case.settings.limits.ignore_nodes = vec!["worker3".to_owned()];
+        let finding = case.evaluate(&GATE);
+        assert_eq!((finding.status, finding.reason), (expected, KuredRollingOut), "{row}");
+    }
+}

@@ -62,12 +62,6 @@ impl<'a> AgentChecker<'a> {
         plugin: Plugin,
         daemon_set: &DaemonSet,
     ) -> Vec<Problem<'a>> {
-        if self.input.moment != Moment::Verify {
-            check_rollout(draft, plugin, daemon_set);
-        }
-        if self.input.moment == Moment::Start {
-            self.warn_if_pinned(draft, plugin, daemon_set);
-        }
         let is_agent_pod = |pod: &&&Pod| {
             let owner = pod.controller.as_ref();
             pod.metadata.namespace == daemon_set.metadata.namespace
@@ -79,6 +73,16 @@ impl<'a> AgentChecker<'a> {
             if let Some(node) = pod.node_name.as_deref() {
                 by_node.entry(node).or_default().push(pod);
             }
+        }
+        if self.input.moment != Moment::Verify {
+            let agents = by_node.iter().flat_map(|(node, pods)| {
+                let is_away = self.input.facts.is_away(node, self.input.settings);
+                pods.iter().map(move |pod| (&pod.metadata, is_away))
+            });
+            check_rollout(draft, plugin, daemon_set, daemon_set.lags_only_away(agents));
+        }
+        if self.input.moment == Moment::Start {
+            self.warn_if_pinned(draft, plugin, daemon_set);
         }
         // If all desired agents exist, a node without one is not selected by the DaemonSet.
         let lacking = usize::try_from(daemon_set.desired).unwrap_or(usize::MAX) > by_node.len();
@@ -248,7 +252,7 @@ fn missing<'a>(node: &'a str, plugin: Plugin, daemon_set: &DaemonSet) -> Problem
     Problem { node, status: Status::Block, reason, message, since: None, evidence }
 }
 
-fn check_rollout(draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet) {
+fn check_rollout(draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet, lags_only_away: bool) {
     let generation = daemon_set.metadata.generation;
     let unobserved = generation != Some(daemon_set.observed_generation);
     // With OnDelete, outdated pods remain until they are deleted, so they do not indicate a rollout.
@@ -268,6 +272,10 @@ fn check_rollout(draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet) 
         let field = "status.updatedNumberScheduled";
         (message, Evidence::new(object, field, updated.to_string(), desired.to_string()))
     };
+    if lags_only_away {
+        let message = format!("{message}; the others are on ignored nodes that are down");
+        return draft.warn(Reason::NetworkAgentRollingOut, message, evidence);
+    }
     draft.block(Reason::NetworkAgentRollingOut, message, evidence);
 }
 

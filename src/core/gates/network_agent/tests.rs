@@ -518,3 +518,19 @@ fn agent_of_another_node() -> Table {
 pub(in crate::gates) fn tables() -> Vec<Table> {
     vec![Table::new(cilium, &[HEALTHY, UNHEALTHY, UNKNOWN].concat()), ipam_modes(), agent_of_another_node()]
 }
+
+#[test]
+fn a_rollout_that_waits_only_for_an_ignored_node_that_is_down_warns() {
+    let mut world = cilium();
+    world.switch_off_worker("worker3");
+    for (pod, (revision, age)) in world.of(NetworkAgentPods).iter_mut().zip([("new", 60), ("new", 90), ("old", 900)]) {
+        pod["metadata"]["labels"]["controller-revision-hash"] = json!(revision);
+        pod["metadata"]["creationTimestamp"] = json!(ago(age));
+    }
+    set(&mut world)["status"]["updatedNumberScheduled"] = json!(2);
+    let mut case = world.case();
+    assert_eq!(case.evaluate(&GATE).status, Block);
+    case.settings.limits.ignore_nodes = vec!["worker3".to_owned()];
+    let finding = case.evaluate(&GATE);
+    assert_eq!((finding.status, finding.reason), (Warn, NetworkAgentRollingOut));
+}

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{CheckResult, Family, FamilyId, Input, KuredObjects, MAX_NAMES};
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::facts::{KuredPod, Node};
-use crate::kured::{Installation, container_of, installations, pods_of};
+use crate::kured::{Installation, container_of, installations, lags_only_away, pods_of};
 use crate::text::list;
 
 pub(super) const FAMILY: Family = Family {
@@ -31,7 +31,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
         return results;
     }
     for installation in &installations {
-        check_rollout(installation, pods.as_deref(), &mut results);
+        check_rollout(input, installation, pods.as_deref(), &mut results);
     }
     if let Some(pods) = &pods {
         check_readiness(input, pods, &mut results);
@@ -42,7 +42,12 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     results
 }
 
-fn check_rollout(installation: &Installation<'_>, pods: Option<&[&KuredPod]>, results: &mut Vec<CheckResult>) {
+fn check_rollout(
+    input: &Input<'_>,
+    installation: &Installation<'_>,
+    pods: Option<&[&KuredPod]>,
+    results: &mut Vec<CheckResult>,
+) {
     let (daemon_set, object) = (installation.daemon_set, installation.object());
     let version = match &installation.template.version {
         Ok(version) => version.to_string(),
@@ -61,17 +66,17 @@ fn check_rollout(installation: &Installation<'_>, pods: Option<&[&KuredPod]>, re
         return;
     }
     let progress = format!("{updated} of {desired} pods updated, {}", crate::text::count(revisions.len(), "revision"));
+    let (status, what) = match pods.is_some_and(|pods| lags_only_away(daemon_set, pods, input.facts, input.settings)) {
+        true => (Status::Warn, "is rolled out except on ignored nodes that are down"),
+        false => (Status::Block, "is being rolled out"),
+    };
     results.push(
-        CheckResult::new(
-            Status::Block,
-            Some(Reason::KuredRollingOut),
-            format!("{object} is being rolled out: {progress}"),
-        )
-        .with(Evidence::new(&object, "status", &progress, "all pods updated, one revision"))
-        .help(format!(
-            "kubectl -n {} rollout status daemonset {}",
-            daemon_set.metadata.namespace, daemon_set.metadata.name
-        )),
+        CheckResult::new(status, Some(Reason::KuredRollingOut), format!("{object} {what}: {progress}"))
+            .with(Evidence::new(&object, "status", &progress, "all pods updated, one revision"))
+            .help(format!(
+                "kubectl -n {} rollout status daemonset {}",
+                daemon_set.metadata.namespace, daemon_set.metadata.name
+            )),
     );
 }
 
@@ -85,7 +90,7 @@ fn check_readiness(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<Chec
         let object = format!("Pod {}", pod.metadata.full_name());
         let node = pod.node_name.as_deref().unwrap_or("no node");
         let message = format!("{object} on {node} is not Ready, so kured cannot reboot that node");
-        let is_away = input.facts.nodes.named(node).is_some_and(|node| node.is_ignored_and_down(input.settings));
+        let is_away = input.facts.is_away(node, input.settings);
         results.push(
             CheckResult::new(
                 if is_away { Status::Warn } else { Status::Block },
