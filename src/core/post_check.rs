@@ -149,7 +149,13 @@ const EXTRA_CHECKS: &[ExtraCheck] = &[
     },
     ExtraCheck {
         id: PODS,
-        reads: &[SourceId::Nodes, SourceId::WorkloadPods, SourceId::ReplicaSets, SourceId::StatefulSets],
+        reads: &[
+            SourceId::Nodes,
+            SourceId::WorkloadPods,
+            SourceId::ReplicaSets,
+            SourceId::StatefulSets,
+            SourceId::WorkloadDeployments,
+        ],
         evaluate: pods::pods,
     },
     ExtraCheck {

@@ -1,9 +1,11 @@
-//! Deployments: CoreDNS and its autoscaler, and those whose pods may surge.
+//! Deployments: CoreDNS and its autoscaler, those whose pods may surge, and those that lack Ready pods.
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
+
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed, Metadata, NetworkIdentity};
+use super::{Condition, Fields, Malformed, Metadata, NetworkIdentity, TriState};
 use crate::api::SourceId;
 use crate::meta::selector::Labels;
 
@@ -26,6 +28,8 @@ pub struct Deployment {
     pub ready_replicas: i64,
     /// `status.replicas`: the pods of all its templates.
     pub current_replicas: i64,
+    /// When the condition `Available` became False, if it is.
+    pub unavailable_since: Option<Timestamp>,
     /// How `spec.strategy` replaces a single pod.
     pub rollout: Rollout,
     /// The identity of its pods that only their template shows.
@@ -42,6 +46,8 @@ impl Deployment {
     /// The source for the Deployments whose pods may surge. [`crate::gates::follow_up`] narrows it.
     pub const OF_SURGES: SourceSpec =
         SourceSpec { id: SourceId::SurgeDeployments, namespaces: Namespaces::All, ..<Self as Source>::SPEC };
+    /// The source for the Deployments that may lack Ready pods. [`crate::gates::follow_up`] narrows it.
+    pub const OF_WORKLOADS: SourceSpec = SourceSpec { id: SourceId::WorkloadDeployments, ..Self::OF_SURGES };
 }
 
 /// How a Deployment with one replica replaces its pod.
@@ -119,6 +125,10 @@ impl Source for Deployment {
             updated_replicas: status.optional_i64("updatedReplicas")?.unwrap_or(0),
             ready_replicas: status.optional_i64("readyReplicas")?.unwrap_or(0),
             current_replicas: status.optional_i64("replicas")?.unwrap_or(0),
+            unavailable_since: Condition::list(&status)?
+                .into_iter()
+                .find(|condition| condition.kind == "Available" && condition.status == TriState::False)
+                .and_then(|condition| condition.last_transition),
             rollout: Rollout::of(&spec)?,
             network_identity: NetworkIdentity::of_template(&template)?,
             is_paused: spec.optional_bool("paused")?.unwrap_or(false),

@@ -18,7 +18,7 @@ use crate::gates::replacements::node_services::{is_node_service, serves_volumes}
 
 /// Whether the selection of a source depends on another follow-up, which must be read first.
 pub const fn is_read_last(source: SourceId) -> bool {
-    matches!(source, SourceId::VolumeServices | SourceId::VolumeEndpoints)
+    matches!(source, SourceId::VolumeServices | SourceId::VolumeEndpoints | SourceId::WorkloadDeployments)
 }
 
 /// The namespaces and label selectors to list for a source. An empty string matches everything, and the result is empty
@@ -105,6 +105,11 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         }
         SourceId::SurgeDeployments | SourceId::SurgeServices | SourceId::ReplicationControllers => {
             surge_candidates(facts, settings).map(|pod| (pod.metadata.namespace.clone(), String::new())).collect()
+        }
+        SourceId::WorkloadDeployments => {
+            let is_failing = |pod: &&Pod| pod.deployment().is_some() && !pod.is_ready() && !pod.is_finished();
+            let failing = facts.workload_pods.valid().filter(is_failing);
+            failing.map(|pod| (pod.metadata.namespace.clone(), String::new())).collect()
         }
         SourceId::SurgeEndpoints => released().map(|pod| (pod.metadata.namespace.clone(), String::new())).collect(),
         SourceId::DatabasePods => {

@@ -5,7 +5,7 @@
 use jiff::Timestamp;
 
 use crate::config::Settings;
-use crate::facts::{DaemonSet, Facts, Node, Pod, PodPhase, TriState};
+use crate::facts::{DaemonSet, Facts, Metadata, Node, Pod, PodPhase, TriState};
 
 /// Seconds before a node became Ready in which a failure may belong to its boot.
 const BEFORE_BOOT_SECONDS: i64 = 600;
@@ -21,6 +21,8 @@ const EARLY_RESTARTS: i64 = 10;
 const BACK_OFF_MINUTES: i64 = 5;
 /// Seconds in which a new DaemonSet gets its first pods.
 const FIRST_PODS_SECONDS: i64 = 60;
+/// Seconds by which a Deployment's condition can follow the creation of its replacement pod.
+const CONDITION_LAG_SECONDS: i64 = 5;
 /// The reasons that the kubelet gives to a pod that it ends or rejects at a shutdown.
 const SHUTDOWN_REASONS: &[&str] = &["Terminated", "NodeShutdown", "Shutdown"];
 
@@ -82,6 +84,29 @@ pub(super) fn is_unrelated(facts: &Facts, pod: &Pod, now: Timestamp) -> bool {
 pub(super) fn was_lost_at(node: &Node, pod: &Pod, successor: &Pod) -> bool {
     let is_at = |booted| predates(pod, booted) && successor.metadata.created.is_some_and(|at| is_near(at, booted));
     is_rejected(pod) && booted(node).is_some_and(|booted| is_at(booted) && !is_from_other_shutdown(pod, booted))
+}
+
+/// Whether the pod was created at this node's boot and has never been Ready, while its Deployment was available with the
+/// same template until then. A pod that was Ready for a moment has reset the time of the Deployment's condition.
+pub(super) fn has_not_started_since(facts: &Facts, node: &Node, pod: &Pod) -> bool {
+    let is_named = |metadata: &Metadata, name: Option<&str>| {
+        metadata.namespace == pod.metadata.namespace && Some(metadata.name.as_str()) == name
+    };
+    let owner = pod.controller.as_ref().map(|owner| owner.name.as_str());
+    let template = facts.replica_sets.valid().find(|set| is_named(&set.metadata, owner));
+    let deployment = facts.workload_deployments.valid().find(|found| is_named(&found.metadata, pod.deployment()));
+    let (Some(booted), Some(created), Some(rolled_out), Some(since)) = (
+        booted(node),
+        pod.metadata.created,
+        template.and_then(|set| set.metadata.created),
+        deployment.and_then(|deployment| deployment.unavailable_since),
+    ) else {
+        return false;
+    };
+    booted.duration_since(rolled_out).as_secs() > BEFORE_BOOT_SECONDS
+        && is_near(created, booted)
+        && is_near(since, booted)
+        && since.duration_since(created).as_secs() <= CONDITION_LAG_SECONDS
 }
 
 /// Whether a shutdown ended the pod, and nothing shows that it was the one before this boot. The times of a pod that

@@ -22,6 +22,7 @@ pub(super) fn pods<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inpu
     if !is_small_cluster(input.facts, input.settings) {
         return "pods were not checked, because the cluster has more nodes than capacity_max_nodes".to_owned().into();
     }
+    require_readable(draft, SourceId::WorkloadDeployments, &input.facts.workload_deployments);
     let read = if request.is_dump { read_dump(draft, input) } else { recovery::read(draft, input) };
     let Some(workloads) = read else { return String::new().into() };
     let controlled = workloads
@@ -87,7 +88,9 @@ fn is_excused(draft: &mut Draft<'_>, input: &GateInput<'_>, object: &str, worklo
     }
     let broken_by = |pod: &&Pod| -> Option<&Node> {
         let node = node_of(pod).filter(|node| !node.is_ignored(input.settings))?;
-        let has_failed = is_live(pod) && !pod.is_ready() && onset::at(node, pod, input.now) == Onset::AtBoot;
+        let is_at_boot =
+            || onset::at(node, pod, input.now) == Onset::AtBoot || onset::has_not_started_since(input.facts, node, pod);
+        let has_failed = is_live(pod) && !pod.is_ready() && is_at_boot();
         (has_failed || new.iter().any(|successor| onset::was_lost_at(node, pod, successor))).then_some(node)
     };
     let cause = match new.as_slice() {

@@ -119,6 +119,34 @@ fn a_workload_blocks_only_if_the_boot_broke_it() {
 }
 
 #[test]
+fn a_new_pod_that_never_starts_blocks_if_its_deployment_was_available_until_the_boot() {
+    // The age of the ReplicaSet, and of the Deployment's condition.
+    let rows = [
+        ("available until the boot", WEEK, BOOT + 60, Block, "from the boot of worker2"),
+        ("unavailable for a week", WEEK, WEEK, Warn, onset::UNKNOWN),
+        ("briefly Ready after each crash", WEEK, 20, Warn, onset::UNKNOWN),
+        ("rolled out after the boot", BOOT - 120, BOOT - 120, Warn, onset::UNKNOWN),
+    ];
+    for (row, template, unavailable, status, part) in rows {
+        let mut world = with_pods(Some("ReplicaSet"), &[failing(BOOT - 120, BOOT - 120, 0)]);
+        let pod = &mut world.named(WorkloadPods, "a")["metadata"];
+        (pod["labels"]["pod-template-hash"], pod["ownerReferences"][0]["name"]) = (json!("7d"), json!("web-7d"));
+        let set = &mut world.named(ReplicaSets, "web")["metadata"];
+        (set["name"], set["creationTimestamp"]) = (json!("web-7d"), json!(ago(template)));
+        let condition = json!({"type": "Available", "status": "False", "lastTransitionTime": ago(unavailable)});
+        world.of(SourceId::WorkloadDeployments).push(json!({"metadata": {"name": "web", "namespace": "shop"},
+            "spec": {"template": {"spec": {}}}, "status": {"conditions": [condition]}}));
+        assert_line(row, &mut world, "pods", status, part);
+        let selected = crate::gates::follow_up::selections(
+            SourceId::WorkloadDeployments,
+            &world.case().facts,
+            &world.case().settings,
+        );
+        assert_eq!(selected, [("shop".to_owned(), String::new())]);
+    }
+}
+
+#[test]
 fn an_old_boot_only_warns_once_another_node_has_booted() {
     for (other_boot, status) in [(BOOT, Warn), (WEEK - 5, Block), (4 * WEEK, Block)] {
         let mut world = with_pods(Some("ReplicaSet"), &[failing(3 * WEEK, WEEK, 8)]);
