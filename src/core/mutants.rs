@@ -129,6 +129,7 @@ mutants! {
     SkipsHeldNotification, "skips-held-notification", "no notification is sent for a Held run";
     LosesReceipts, "loses-receipts", "deliveries are not recorded";
     SendsNothing, "sends-nothing", "notifications are queued but never sent";
+    SilentInOutage, "silent-in-outage", "an API that stays away past the deadline is not notified";
     ReusesNotificationIds, "reuses-notification-ids", "all notifications of a run have the same number";
     ForgetsHistory, "forgets-history", "the timeline keeps only its last entries";
     ShowsSecrets, "shows-secrets", "delivery errors contain the receiver's URL";

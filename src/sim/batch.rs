@@ -18,7 +18,7 @@ pub use tally::Tally;
 use crate::faults::{Family, FaultKind};
 use crate::scenarios::kured::simulate_random;
 use crate::scenarios::year::{Period, Site, YearResult};
-use crate::scenarios::{SimulationResult, Transport, kured, round, year};
+use crate::scenarios::{SimulationResult, Transport, kured, one_server, round, year};
 use crate::trace::Step;
 
 /// How many steps the details show up to a violation.
@@ -58,6 +58,12 @@ pub fn simulate(transport: Transport, case: &SimulationCase, with_details: bool)
             let (shape, plan) = case.round();
             let round = runtime.block_on(round::simulate(transport, &shape, &plan));
             outcome(case, with_details, check::round(&round), round.ends(), round, round::RoundResult::details)
+        }
+        None if case.family == Family::OneServer => {
+            let (shape, plan) = case.one_server();
+            let result = runtime.block_on(one_server::simulate(transport, shape, &plan));
+            let details = one_server::OneServerResult::details;
+            outcome(case, with_details, check::one_server(&result), result.ends(), result, details)
         }
         None if case.family == Family::Year => {
             let result = runtime.block_on(year::simulate(transport, Site::of(case.seed), &Period::ALL, &case.year()));

@@ -11,6 +11,7 @@ mod hooks;
 mod kured;
 mod leadership;
 mod nodes;
+mod outage;
 mod pods;
 mod recovery;
 mod remaining;
@@ -101,6 +102,8 @@ pub struct Rules {
     pub needs_approval: bool,
     /// `expected_duration_seconds`
     pub expected: SignedDuration,
+    /// `return_timeout_seconds`
+    pub return_timeout: SignedDuration,
     /// Strings that must never be written anywhere.
     pub secrets: Vec<String>,
 }
@@ -124,6 +127,7 @@ impl Default for Rules {
             breaker: Breaker::default(),
             needs_approval: false,
             expected: SignedDuration::ZERO,
+            return_timeout: SignedDuration::from_secs(Settings::default().run.return_timeout_seconds),
             secrets: Vec::new(),
         }
     }
@@ -161,6 +165,7 @@ impl Rules {
             breaker: Breaker::new(settings.breaker.max_failed_runs),
             needs_approval: settings.mode == Mode::Approve,
             expected: SignedDuration::from_secs(settings.expected_duration_seconds),
+            return_timeout: SignedDuration::from_secs(settings.run.return_timeout_seconds),
             ..Self::default()
         }
     }
@@ -359,6 +364,9 @@ pub const INVARIANTS: &[Invariant] = &[
     always("S40", "no-harm-by-surge",
         "a released pod gets no second writer and no other controller, and no pinned pod is evicted while it waits",
         surge::no_harm_by_surge),
+    always("S41", "outage-notified",
+        "a leader that outlives an API outage past a node's return timeout notifies of it, and of its end",
+        outage::outage_notified),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -451,6 +459,7 @@ mod tests {
         ("no-outage-by-surge", surge::tests::NO_OUTAGE_BY_SURGE),
         ("result-is-true", results::tests::RESULT_IS_TRUE),
         ("no-harm-by-surge", surge::tests::NO_HARM_BY_SURGE),
+        ("outage-notified", outage::tests::OUTAGE_NOTIFIED),
         ("no-leftover-release", surge::tests::NO_LEFTOVER_RELEASE),
         ("no-leftover-taint", rest::tests::NO_LEFTOVER_TAINT),
         ("runs-finish", rest::tests::RUNS_FINISH),

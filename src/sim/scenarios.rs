@@ -1,8 +1,8 @@
 //! Simulations: real maint replicas on the simulated cluster, with users and faults.
 //!
 //! `runner` runs every simulation. Each family supplies a [`Setup`], a script and its own view of the final state:
-//! [`scenario`] maintains one node, [`kured`] lets kured reboot three, [`round`] works through a random cluster, and
-//! [`year`] leaves a cluster alone for a year.
+//! [`scenario`] maintains one node, [`kured`] lets kured reboot three, [`round`] works through a random cluster,
+//! [`one_server`] takes the API down with its node, and [`year`] leaves a cluster alone for a year.
 //!
 //! Only the connection is replaced: election, observer, reconcilers, writer and delivery are the production code. The
 //! [`Transport`] selects the real client or typed ports. For a given transport, the same seed and plan produce the same
@@ -14,6 +14,7 @@ mod end;
 mod hooks;
 pub mod inject;
 pub mod kured;
+pub mod one_server;
 mod operator;
 mod people;
 pub mod query_service;

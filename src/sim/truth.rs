@@ -1,5 +1,6 @@
 //! What only the simulator knows, because no object shows it: the real state of the API servers and of their paths to
-//! the kubelets, how long it kept each client waiting, which reboots maint caused, and who sent kured's query.
+//! the kubelets, how long it kept each client waiting, which reboots maint caused, who sent kured's query, when a
+//! replica was stopped, and when it sent a notification.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -83,6 +84,17 @@ pub enum Statement {
     },
 }
 
+/// A notification that a replica sent to the receiver, which may have been down.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SentNotification {
+    /// When.
+    pub at: Timestamp,
+    /// Whether it is critical.
+    pub is_critical: bool,
+    /// Its first line.
+    pub headline: String,
+}
+
 /// The part of a history that is outside the store.
 #[derive(Debug, Clone, Default)]
 pub struct Truth {
@@ -92,6 +104,10 @@ pub struct Truth {
     pub reboots: Vec<(String, u64)>,
     /// Who has sent kured's query for which node, and in which of its boots.
     pub queries: BTreeSet<(Sender, String, String)>,
+    /// The attempts to deliver a notification, in order.
+    pub attempts: Vec<SentNotification>,
+    /// When a replica was killed, was frozen or lost its pod. One that exits by itself is not listed.
+    pub interruptions: Vec<(String, Timestamp)>,
     /// Each state of the network, with its start. The first applies from the beginning.
     networks: Vec<(Timestamp, Network)>,
     /// The periods in which a client waited for a response.
@@ -141,6 +157,20 @@ impl Truth {
             (since, left) = (since.min(*wait.start()), left - gap);
         }
         since - left
+    }
+
+    /// The periods in which a condition was true. The last one ends at `end` if it still is.
+    pub fn periods(&self, end: Timestamp, condition: impl Fn(&Network) -> bool) -> Vec<RangeInclusive<Timestamp>> {
+        let (mut periods, mut start) = (Vec::new(), None);
+        for (since, network) in &self.networks {
+            if condition(network) {
+                start.get_or_insert(*since);
+            } else {
+                periods.extend(start.take().map(|start| start..=*since));
+            }
+        }
+        periods.extend(start.map(|start| start..=end));
+        periods
     }
 
     /// Whether a condition was true at any moment of a period.

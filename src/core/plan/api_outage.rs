@@ -11,6 +11,7 @@ use crate::api::{MessageKind, NextStep, Phase, Time, after};
 use crate::config::{Settings, Severity};
 use crate::election::MIN_OUTAGE;
 use crate::gates::predicts_api_outage;
+use crate::mutant;
 use crate::notification::{self, Notification, local_time};
 use crate::text::duration;
 
@@ -96,6 +97,7 @@ impl OutageNotices {
 
     /// Queues what is due while the API is away.
     pub fn while_away(&mut self, outage: &OngoingOutage<'_>, settings: &Settings, now: Timestamp) {
+        mutant!(SilentInOutage => return);
         let (since, deadline) = (self.since, self.run.deadline(self.since));
         let due = if !self.is_late && now >= deadline && now.duration_since(since) >= MIN_OUTAGE {
             self.is_late = true;

@@ -8,6 +8,7 @@ use crate::faults::FaultKind;
 use crate::invariants::{Violation, evictions_of};
 use crate::scenarios::SimulationResult;
 use crate::scenarios::kured::{KuredResult, NODES, Run};
+use crate::scenarios::one_server::OneServerResult;
 use crate::scenarios::round::RoundResult;
 use crate::scenarios::year::YearResult;
 
@@ -129,6 +130,12 @@ pub(super) fn kured(result: &KuredResult) -> Vec<FailedCheck> {
 pub(super) fn round(round: &RoundResult) -> Vec<FailedCheck> {
     let left = round.end.left.iter().map(|what| FailedCheck::end("invalid end state", what.clone()));
     round.violations.iter().map(FailedCheck::broken).chain(left).collect()
+}
+
+/// All failed checks of a cluster with one server.
+pub(super) fn one_server(result: &OneServerResult) -> Vec<FailedCheck> {
+    let unfinished = (!result.finished).then(|| FailedCheck::end("invalid end state", result.ends().join(", ")));
+    result.violations.iter().map(FailedCheck::broken).chain(unfinished).collect()
 }
 
 /// All failed checks of a year.

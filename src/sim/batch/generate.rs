@@ -10,7 +10,7 @@ use crate::scenarios::inject::workloads::{WorkloadFault, distinct};
 use crate::scenarios::kured::Chaos;
 use crate::scenarios::round::Shape;
 use crate::scenarios::year::Site;
-use crate::scenarios::{Plan, SCENARIOS, Scenario, Surge};
+use crate::scenarios::{Plan, SCENARIOS, Scenario, Surge, one_server};
 
 /// The probability, per thousand, that an applicable fault kind is enabled.
 const SWARM: u32 = 330;
@@ -53,7 +53,8 @@ impl SimulationCase {
         let mut random = Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x0051_3a11);
         // Percentages. The kured and round families are rare because they take long.
         let family = family.unwrap_or(match random.below(100) {
-            ..52 => Family::Plain,
+            ..38 | 44..52 => Family::Plain,
+            38..44 => Family::OneServer,
             52..82 => Family::Drains,
             82..92 => Family::Kured,
             _ => Family::Rounds,
@@ -61,7 +62,7 @@ impl SimulationCase {
         let scenario = match family {
             Family::Plain => random.pick(&SCENARIOS.iter().map(|scenario| scenario.name).collect::<Vec<_>>()),
             Family::Drains => random.pick(DRAINED),
-            Family::Kured | Family::Rounds => None,
+            Family::Kured | Family::Rounds | Family::OneServer => None,
             Family::Year => Some(Site::of(seed).name()),
         };
         let kinds = match family {
@@ -71,12 +72,14 @@ impl SimulationCase {
         };
         // The switches have their own sequence, so that they shift no other choice.
         let mut random = Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x0050_26e5);
-        let [surges, steers] = [SWITCH; 2].map(|often| family != Family::Year && random.chance(often));
+        let [surges, steers] =
+            [SWITCH; 2].map(|often| !matches!(family, Family::OneServer | Family::Year) && random.chance(often));
         let surge = surges.then(|| Surge::random(&mut random, family == Family::Drains));
         let mut random = Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x000b_e2a7);
         let operator = match family {
             Family::Plain | Family::Drains => random.chance(SWITCH),
             Family::Kured | Family::Rounds => random.chance(2 * SWITCH),
+            Family::OneServer => false,
             Family::Year => true,
         };
         Self { seed, family, scenario: scenario.unwrap_or(family.name()), kinds, surge, steers, operator }
@@ -121,6 +124,17 @@ impl SimulationCase {
             .filter(|kind| chances.get(*kind) == 0 && kind.class() != Class::Condition)
             .collect();
         let chaos = Duration::from_secs(120 + random.below(300));
+        (shape, Plan { chances, chaos, events, ..self.base_plan() })
+    }
+
+    /// The shape and plan of a cluster with one server.
+    pub(super) fn one_server(&self) -> (one_server::Shape, Plan) {
+        let mut random = Random::new(self.seed.wrapping_mul(0x9e37_79b9) ^ 0x0001_5e2f);
+        let shape = one_server::Shape::random(&mut random, self.kinds.contains(&FaultKind::NeverBack));
+        let chances = Chances::drawn(4, || random.one_of([1, 1, 3, 8])).only(|kind| self.kinds.contains(&kind));
+        let is_injected = |kind: &FaultKind| kind.class() == Class::Event && *kind != FaultKind::NeverBack;
+        let events = self.kinds.iter().copied().filter(is_injected).collect();
+        let chaos = Duration::from_secs(120 + random.below(480));
         (shape, Plan { chances, chaos, events, ..self.base_plan() })
     }
 

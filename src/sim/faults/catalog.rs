@@ -13,13 +13,15 @@ pub enum Family {
     Kured,
     /// Maintains every node of a random cluster with active storage, database and autoscaler.
     Rounds,
+    /// One server and one or two workers. The API goes down with the server.
+    OneServer,
     /// A year of unattended maintenance. No seed selects it, because it takes much longer than the others.
     Year,
 }
 
 impl Family {
     /// All families.
-    pub const ALL: &[Self] = &[Self::Plain, Self::Drains, Self::Kured, Self::Rounds, Self::Year];
+    pub const ALL: &[Self] = &[Self::Plain, Self::Drains, Self::Kured, Self::Rounds, Self::OneServer, Self::Year];
 
     /// Finds a family by name.
     pub fn named(name: &str) -> Option<Self> {
@@ -33,12 +35,13 @@ impl Family {
             Self::Drains => "drains",
             Self::Kured => "kured",
             Self::Rounds => "rounds",
+            Self::OneServer => "one-server",
             Self::Year => "year",
         }
     }
 }
 
-use Family::{Drains, Kured, Plain, Rounds, Year};
+use Family::{Drains, Kured, OneServer, Plain, Rounds, Year};
 
 /// How a fault takes effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -93,16 +96,16 @@ macro_rules! catalog {
 
 catalog! {
     // maint's requests.
-    Conflict, "conflict", Request, [Plain, Drains, Kured, Rounds, Year], "a write is rejected with 409";
-    Throttled, "throttled", Request, [Plain, Drains, Kured, Rounds], "429 with Retry-After";
-    Internal, "internal-error", Request, [Plain, Drains, Kured, Rounds], "500: etcd timed out";
-    Unavailable, "unavailable", Request, [Plain, Drains, Kured, Rounds], "503";
-    GatewayTimeout, "gateway-timeout", Request, [Plain, Drains, Kured, Rounds], "504";
-    LostRequest, "lost-request", Request, [Plain, Drains, Kured, Rounds], "the connection breaks before the request arrives";
-    LostAnswer, "lost-answer", Request, [Plain, Drains, Kured, Rounds, Year], "the connection breaks after the request took effect";
-    HangBefore, "hang-before", Request, [Plain, Drains, Kured, Rounds], "a request hangs without taking effect";
-    HangAfter, "hang-after", Request, [Plain, Drains, Kured, Rounds], "a request takes effect and then hangs";
-    Delay, "delay", Request, [Plain, Drains, Kured, Rounds, Year], "a response is delayed by up to five seconds";
+    Conflict, "conflict", Request, [Plain, Drains, Kured, Rounds, Year, OneServer], "a write is rejected with 409";
+    Throttled, "throttled", Request, [Plain, Drains, Kured, Rounds, OneServer], "429 with Retry-After";
+    Internal, "internal-error", Request, [Plain, Drains, Kured, Rounds, OneServer], "500: etcd timed out";
+    Unavailable, "unavailable", Request, [Plain, Drains, Kured, Rounds, OneServer], "503";
+    GatewayTimeout, "gateway-timeout", Request, [Plain, Drains, Kured, Rounds, OneServer], "504";
+    LostRequest, "lost-request", Request, [Plain, Drains, Kured, Rounds, OneServer], "the connection breaks before the request arrives";
+    LostAnswer, "lost-answer", Request, [Plain, Drains, Kured, Rounds, Year, OneServer], "the connection breaks after the request took effect";
+    HangBefore, "hang-before", Request, [Plain, Drains, Kured, Rounds, OneServer], "a request hangs without taking effect";
+    HangAfter, "hang-after", Request, [Plain, Drains, Kured, Rounds, OneServer], "a request takes effect and then hangs";
+    Delay, "delay", Request, [Plain, Drains, Kured, Rounds, Year, OneServer], "a response is delayed by up to five seconds";
     // maint's evictions.
     EvictionThrottled, "eviction-throttled", Request, [Drains], "an eviction gets a 429 that no budget caused";
     EvictionTimeout, "eviction-timeout", Request, [Drains], "an eviction gets a 504";
@@ -124,10 +127,10 @@ catalog! {
     WebhookStays, "webhook-stays", Initial, [Drains], "a webhook always denies evictions of a pod";
     EndingNamespace, "ending-namespace", Event, [Drains], "a namespace is deleted while it has a pod on the target";
     // maint's replicas, API servers and paths.
-    KillReplica, "kill-replica", Event, [Plain, Drains, Kured, Rounds, Year], "a maint replica dies";
-    FreezeReplica, "freeze-replica", Event, [Plain, Drains, Kured, Rounds, Year], "a maint replica freezes for longer than its lease";
-    CutServer, "cut-server", Event, [Plain, Drains, Kured, Rounds], "an API server refuses connections, or accepts them and hangs";
-    DropWatches, "drop-watches", Event, [Plain, Drains, Kured, Year], "an API server closes all watches";
+    KillReplica, "kill-replica", Event, [Plain, Drains, Kured, Rounds, Year, OneServer], "a maint replica dies";
+    FreezeReplica, "freeze-replica", Event, [Plain, Drains, Kured, Rounds, Year, OneServer], "a maint replica freezes for longer than its lease";
+    CutServer, "cut-server", Event, [Plain, Drains, Kured, Rounds, OneServer], "an API server refuses connections, or accepts them and hangs";
+    DropWatches, "drop-watches", Event, [Plain, Drains, Kured, Year, OneServer], "an API server closes all watches";
     UnreadyServer, "unready-server", Event, [Plain, Drains], "an API server reports that it is not ready";
     StaleCache, "stale-cache", Event, [Plain, Drains], "the cache and the watches of an API server stop updating";
     Compacted, "compacted", Event, [Plain, Drains], "the history is compacted, so older watches get a 410";
@@ -141,7 +144,7 @@ catalog! {
     BudgetZero, "budget-zero", Event, [Plain, Drains], "a budget temporarily allows no disruptions";
     VolumeDegraded, "volume-degraded", Event, [Plain, Drains], "a volume is temporarily degraded";
     AutoscalerInert, "autoscaler-inert", Event, [Plain, Drains], "the CoreDNS autoscaler is temporarily unable to scale";
-    NeverBack, "never-back", Event, [Rounds], "a node stays down after its reboot until an operator intervenes";
+    NeverBack, "never-back", Event, [Rounds, OneServer], "a node stays down after its reboot until an operator intervenes";
     SameBoot, "same-boot", Event, [Rounds], "the reboot command succeeds, but the node does not reboot";
     BootsTwice, "boots-twice", Event, [Rounds], "a node reboots again after it returns";
     PowerCut, "power-cut", Event, [Rounds], "all nodes and maint lose power at once";
@@ -172,7 +175,7 @@ catalog! {
     Cordons, "cordons", Event, [Kured, Rounds], "a user cordons a node";
     Uncordons, "uncordons", Event, [Kured, Rounds], "a user uncordons a node, regardless of who cordoned it";
     Cancels, "cancels", Event, [Kured, Rounds], "a user cancels a Maintenance";
-    Halts, "halts", Event, [Plain, Drains, Kured, Rounds], "a user temporarily halts all maintenance";
+    Halts, "halts", Event, [Plain, Drains, Kured, Rounds, OneServer], "a user temporarily halts all maintenance";
     Holds, "holds", Event, [Plain, Drains, Kured], "a user temporarily puts a node on hold";
     DeletesRecord, "deletes-record", Event, [Rounds], "a user deletes an unfinished Maintenance";
     EditsSettings, "edits-settings", Event, [Rounds], "a user changes the settings and later restores them";
@@ -224,7 +227,7 @@ impl Family {
                 F::Ghost, F::Foreign, F::Garbage, F::Format, F::NoAnswer, F::Down, F::KillReplica, F::FreezeReplica,
                 F::DropWatches, F::Cordons, F::Uncordons, F::Cancels, F::Halts, F::Holds,
             ],
-            Rounds | Year => &[],
+            Rounds | OneServer | Year => &[],
         };
         let rest = F::ALL.iter().filter(|kind| kind.is_event_of(self) && !first.contains(kind));
         first.iter().chain(rest).copied().collect()

@@ -225,6 +225,11 @@ impl HistoryBuilder {
         (self.initial, self.trace) = (self.store.snapshot(), Trace::default());
     }
 
+    /// Records what no object shows.
+    pub fn with_truth(&mut self, record: impl FnOnce(&mut Truth, Timestamp)) {
+        record(&mut self.trace.truth, self.now);
+    }
+
     /// Advances time.
     pub fn wait(&mut self, seconds: i64) {
         self.now += SignedDuration::from_secs(seconds);

@@ -98,6 +98,7 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::SkipsHeldNotification, Plain("held-for-ever"), 1),
     search(Mutant::LosesReceipts, Plain("drain"), 1),
     search(Mutant::SendsNothing, Plain("drain"), 1),
+    search(Mutant::SilentInOutage, Sweep(Family::OneServer), 1),
     search(Mutant::ReusesNotificationIds, Plain("held-twice"), 1),
     search(Mutant::ForgetsHistory, Plain("drain"), 1),
     search(Mutant::ShowsSecrets, Kured("nobody-hears"), 1),

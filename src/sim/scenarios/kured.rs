@@ -66,8 +66,7 @@ pub(super) fn setup<'a>(
     setup
 }
 
-/// kured's flags, its DaemonSet and maint's settings, for a test that builds its own cluster.
-#[cfg(test)]
+/// kured's flags, its DaemonSet and maint's settings, for a simulation that builds its own cluster.
 pub(super) fn installation() -> (Flags, Value, maint_core::config::Settings) {
     let flags = defaults::flags();
     let daemon_set = defaults::daemon_set(&flags);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use jiff::Timestamp;
 use maint_core::api::v1alpha1::OutboxEntry;
-use maint_core::config::ReceiverKind;
+use maint_core::config::{ReceiverKind, Severity};
 use maint_core::election::InvalidTiming;
 use maint_core::report::delivery::{Attempt, message_to_edit};
 use maint_core::text::{FNV_OFFSET, fnv1a};
@@ -24,6 +24,7 @@ use tokio::task::JoinHandle;
 use super::transport::{self, Connection};
 use super::{Simulation, Transport, replica_pods};
 use crate::clock::sleep;
+use crate::truth::SentNotification;
 
 /// The delay before a process is restarted.
 const RESTART: Duration = Duration::from_secs(10);
@@ -45,6 +46,7 @@ struct ReceiverState {
     down: bool,
     refused: u64,
     attempts: u64,
+    sent: Vec<SentNotification>,
     latency: Duration,
 }
 
@@ -63,6 +65,11 @@ impl FakeReceiver {
     /// The ID and text of every delivery, including duplicates.
     pub fn notifications(&self) -> Vec<(String, String)> {
         self.lock().delivered.iter().map(|notification| (notification.id.clone(), notification.text.clone())).collect()
+    }
+
+    /// Takes the record of the attempts so far.
+    pub(super) fn take_sent(&self) -> Vec<SentNotification> {
+        std::mem::take(&mut self.lock().sent)
     }
 
     /// Takes the receiver down or brings it back.
@@ -121,8 +128,11 @@ impl NotificationSender for FakeReceiver {
         ReceiverKind::Slack
     }
 
-    fn post<'a>(&'a self, notification: &'a Notification, _: Timestamp) -> BoxFuture<'a, Attempt> {
+    fn post<'a>(&'a self, notification: &'a Notification, at: Timestamp) -> BoxFuture<'a, Attempt> {
         Box::pin(async move {
+            let OutboxEntry { severity, text, .. } = &notification.entry;
+            let (is_critical, headline) = (severity == Severity::Critical.as_str(), text.lines().take(1).collect());
+            self.lock().sent.push(SentNotification { at, is_critical, headline });
             self.lock().attempts += 1;
             self.travel().await;
             let attempt = self.receive(notification);
@@ -187,6 +197,12 @@ where
     env.tasks.spawn(replica.run())
 }
 
+fn interrupt(sim: &Simulation, name: &str, what: &str) {
+    tracing::info!(name, "{what}");
+    let now = sim.cluster.clock().now();
+    sim.cluster.lock().trace.truth.interruptions.push((name.to_owned(), now));
+}
+
 /// Keeps a replica running. A process that is killed or exits is restarted, and a frozen one resumes after a while.
 pub(super) async fn supervise(sim: Arc<Simulation>, name: &'static str) {
     let stop = sim.cluster.lock().faults.stop_signal(name);
@@ -205,16 +221,16 @@ pub(super) async fn supervise(sim: Arc<Simulation>, name: &'static str) {
             tokio::select! {
                 biased;
                 () = stop.notified() => {
-                    tracing::info!(name, "killed");
+                    interrupt(&sim, name, "killed");
                     replacement_delay = sim.plan.replacement_delay;
                     break;
                 }
                 () = replica_pods::wait_until_stopped(&sim, name) => {
-                    tracing::info!(name, "its pod is gone");
+                    interrupt(&sim, name, "its pod is gone");
                     break;
                 }
                 () = paused.notified() => {
-                    tracing::info!(name, "frozen");
+                    interrupt(&sim, name, "frozen");
                     sleep(FROZEN).await;
                     tracing::info!(name, "thawed");
                     pause.resume();

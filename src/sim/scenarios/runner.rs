@@ -304,7 +304,8 @@ impl Simulation {
         end: impl FnOnce(&History) -> E,
     ) -> SimulationResult<E> {
         let steps = self.cluster.lock().trace.take();
-        let truth = self.cluster.lock().trace.truth.take();
+        let mut truth = self.cluster.lock().trace.truth.take();
+        truth.attempts = self.mail.take_sent();
         let history = History { initial: baseline.objects, steps, notifications: self.mail.notifications(), truth };
         let rules = Rules {
             kured_queries: self.kureds.is_some(),

@@ -11,6 +11,7 @@ mod hand_over;
 mod history;
 mod hooks;
 mod metrics;
+mod one_server;
 mod plain_drain;
 mod queries;
 mod recoveries;
