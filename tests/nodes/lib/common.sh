@@ -7,6 +7,9 @@ readonly ALL_NODES=(worker1 worker2 worker3)
 # The nodes of the cluster that was started last.
 NODES=("${ALL_NODES[@]}")
 [[ ! -r $STATE/nodes ]] || read -ra NODES <"$STATE/nodes"
+# Those of them that run the control plane.
+SERVERS=("${NODES[@]}")
+[[ ! -r $STATE/servers ]] || read -ra SERVERS <"$STATE/servers"
 # Where maint is installed. It is not the default namespace, so that a hard-coded name fails.
 NAMESPACE=ops
 KURED_NAMESPACE=kube-system

@@ -25,9 +25,10 @@ chart_version() { awk '$1 == "appVersion:" { print $2 }' "$ROOT/deploy/chart/Cha
 write_config() {
   local config=$STATE/user/overlay/maint.toml
   sed -e "${1:-}" "$HERE/manifests/maint.toml" | sed "s|@BUSYBOX@|$(<"$STATE/busybox.reference")|; s/@NAMESPACE@/$NAMESPACE/" >"$config"
-  # What `maint init` proposes for one node.
+  # What `maint init` proposes for one node, and for one server.
   ((${#NODES[@]} > 1)) || sed -i '/^\[run\]/a allow_self = true
-    $a [coredns]\nmin_replicas = 1\nmin_nodes = 1\n[control_plane]\nallow_quorum_loss = true' "$config"
+    $a [coredns]\nmin_replicas = 1\nmin_nodes = 1' "$config"
+  ((${#SERVERS[@]} > 1)) || printf '[control_plane]\nallow_quorum_loss = true\n' >>"$config"
 }
 
 # reconfigure [SED_SCRIPT [HELM_FLAG...]]: rolls out the test configuration with these changes.
@@ -66,7 +67,7 @@ install_kured() {
 }
 
 install_all() {
-  local user=$STATE/user paths=$((${#NODES[@]} ** 2))
+  local user=$STATE/user paths=$((${#SERVERS[@]} * ${#NODES[@]}))
   mkdir -p "$user"/{maint,overlay,kured}
   cp -r "$ROOT/deploy" "$user/maint"
   ln -sfn ../maint/deploy "$user/overlay/deploy"
@@ -77,7 +78,7 @@ install_all() {
   install_maint
   load_kured_image
   # Their budgets and anti-affinity need three nodes.
-  ((${#NODES[@]} == 1)) || kubectl apply -f "$HERE/manifests/shop.yaml"
+  ((${#NODES[@]} < 3)) || kubectl apply -f "$HERE/manifests/shop.yaml"
   install_kured
   run_documented kured/README.md "rollout status"
   log "waiting for the first post-check"

@@ -20,7 +20,7 @@ cluster_down() {
   rm -rf --one-file-system "${STATE:?}"/{bin,longhorn,hub.pid,worker?/lib}
 }
 
-# cluster_up [NODE_COUNT]
+# cluster_up [NODE_COUNT [SERVER_COUNT]]
 cluster_up() {
   local -i started
   local node
@@ -30,6 +30,8 @@ cluster_up() {
   install -d -m 700 "$STATE" "$STATE/home"
   NODES=("${ALL_NODES[@]:0:${1:-3}}")
   echo "${NODES[*]}" >"$STATE/nodes"
+  SERVERS=("${NODES[@]:0:${2:-3}}")
+  echo "${SERVERS[*]}" >"$STATE/servers"
   copy_programs
   [[ -z ${MAINT_TEST_LONGHORN:-} ]] || copy_longhorn
   started=$SECONDS
@@ -39,12 +41,13 @@ cluster_up() {
   start_hub
   for node in "${NODES[@]}"; do wait_until 60 on "$node" ctr --connect-timeout 1s version; done
   load_system_images
-  for node in "${NODES[@]}"; do configure_control_plane "$node" >>"$STATE/kubeadm.log"; done
+  for node in "${SERVERS[@]}"; do configure_control_plane "$node" >>"$STATE/kubeadm.log"; done
+  for node in "${NODES[@]:${#SERVERS[@]}}"; do configure_worker "$node"; done
   cp "$STATE/worker1/etc/kubernetes/super-admin.conf" "$STATE/admin.conf"
   touch "$STATE/configured"
   wait_until 300 kubectl wait --for=condition=Ready "${NODES[@]/#/node/}" --timeout=5s
   kubectl create clusterrolebinding kubeadm:cluster-admins --clusterrole cluster-admin --group kubeadm:cluster-admins
-  kubectl label nodes --all node-role.kubernetes.io/control-plane=
+  kubectl label nodes "${SERVERS[@]}" node-role.kubernetes.io/control-plane=
   install_coredns
   ! has_longhorn || install_longhorn
   echo "figure nodes.start $((SECONDS - started)) s"
@@ -87,7 +90,7 @@ start_hub() {
 # All members start together from kubeadm's phases; nothing joins.
 configure_control_plane() {
   local config=$STATE/$1/kubeadm.yaml phase node members=
-  for node in "${NODES[@]}"; do members+=",$node=https://$(address_of "$node"):2380"; done
+  for node in "${SERVERS[@]}"; do members+=",$node=https://$(address_of "$node"):2380"; done
   sed "s/@NODE@/$1/; s/@ADDRESS@/$(address_of "$1")/; s/@KUBERNETES@/$(kubernetes_version)/; s/@ETCD@/$(etcd_version)/
     s|@MEMBERS@|${members#,}|" \
     "$HERE/node/kubeadm.yaml" >"$config"
@@ -105,14 +108,23 @@ configure_control_plane() {
   on "$1" sh -c "kubeadm kubeconfig user --client-name system:kube-proxy --config $config >/etc/kubernetes/proxy.conf"
 }
 
+# A worker gets the CA and two kubeconfigs, and its kubelet registers it.
+configure_worker() {
+  local -a kubeconfig=(on worker1 kubeadm kubeconfig user --config "$STATE/worker1/kubeadm.yaml")
+  on "$1" mkdir -p /etc/kubernetes/manifests
+  on worker1 tar -C /etc -c kubernetes/pki/ca.crt kubernetes/proxy.conf | on "$1" tar -C /etc -x
+  "${kubeconfig[@]}" --client-name "system:node:$1" --org system:nodes | on "$1" tee /etc/kubernetes/kubelet.conf >/dev/null
+}
+
 # kubeadm's manifest, without the forwarder and the cache options that CoreDNS 1.8 lacks, and with its replicas spread.
+# With one server, kubeadm's own preference spreads them.
 install_coredns() {
   on worker1 kubeadm init phase addon coredns --config "$STATE/worker1/kubeadm.yaml" --print-manifest |
     sed '/forward \./,/}/d; /cache 30 {/,/}/d; /^ *loop$/d; s/replicas: 2/replicas: 0/' | kubectl apply -f -
-  if ((${#NODES[@]} > 1)); then
+  if ((${#SERVERS[@]} > 1)); then
     kubectl -n kube-system patch deployment coredns --patch-file "$HERE/manifests/coredns-patch.yaml"
   else
-    kubectl -n kube-system scale deployment coredns --replicas=1
+    kubectl -n kube-system scale deployment coredns --replicas="$((${#NODES[@]} > 1 ? 2 : 1))"
   fi
   kubectl -n kube-system rollout status deployment/coredns --timeout=180s
 }
