@@ -49,6 +49,7 @@
 //!   the sentinel keeps kured querying, which shows when the `go` is spent. The run then removes the sentinel, and
 //!   releases the lock last.
 
+mod api_outage;
 mod approval;
 mod back_out;
 mod before_commit;
@@ -72,6 +73,7 @@ mod incidents;
 mod kured_commit;
 mod labels;
 mod lock;
+mod not_rebooted;
 mod notify;
 mod ownership;
 mod pending;
@@ -105,6 +107,7 @@ use crate::drain::{DrainTriggers, EvictionHistory};
 use crate::election::Outage;
 use crate::facts::Facts;
 
+pub use api_outage::{OngoingOutage, OutageNotices, RunInFlight};
 pub use approval::{ExpectedRun, Turn};
 pub use canary::CANARY_REASONS;
 pub use downtime::DowntimeTracker;
@@ -114,7 +117,6 @@ pub(crate) use grant::silence_limit;
 pub use heartbeat::version_after_heartbeat;
 pub use hooks::{HookAttempt, HookResponse};
 pub use image::PodImage;
-pub use incidents::api_lost;
 pub(crate) use ownership::is_verified;
 pub(crate) use persist::finding_of;
 pub use persist::maintenance_of;
@@ -240,6 +242,7 @@ pub fn step_with_forecast(input: &StepInput<'_>, expected: Option<&ExpectedRun>)
         Phase::BackingOut => back_out::step(&mut run),
         Phase::Succeeded | Phase::Failed | Phase::Cancelled => run.finalize(),
     }
+    not_rebooted::uncordon(&mut run, phase);
     if let Target::Found(node) = run.target() {
         run.keep_lock(node);
     }

@@ -12,6 +12,7 @@ mod hosts;
 mod kured;
 mod leadership;
 mod nodes;
+mod outage;
 mod pods;
 mod recovery;
 mod remaining;
@@ -102,6 +103,8 @@ pub struct Rules {
     pub needs_approval: bool,
     /// `expected_duration_seconds`
     pub expected: SignedDuration,
+    /// `return_timeout_seconds`
+    pub return_timeout: SignedDuration,
     /// Strings that must never be written anywhere.
     pub secrets: Vec<String>,
 }
@@ -125,6 +128,7 @@ impl Default for Rules {
             breaker: Breaker::default(),
             needs_approval: false,
             expected: SignedDuration::ZERO,
+            return_timeout: SignedDuration::from_secs(Settings::default().run.return_timeout_seconds),
             secrets: Vec::new(),
         }
     }
@@ -162,6 +166,7 @@ impl Rules {
             breaker: Breaker::new(settings.breaker.max_failed_runs),
             needs_approval: settings.mode == Mode::Approve,
             expected: SignedDuration::from_secs(settings.expected_duration_seconds),
+            return_timeout: SignedDuration::from_secs(settings.run.return_timeout_seconds),
             ..Self::default()
         }
     }
@@ -360,7 +365,10 @@ pub const INVARIANTS: &[Invariant] = &[
     always("S40", "no-harm-by-surge",
         "a released pod gets no second writer and no other controller, and no pinned pod is evicted while it waits",
         surge::no_harm_by_surge),
-    always("S41", "host-respected",
+    always("S41", "outage-notified",
+        "a leader that outlives an API outage past a node's return timeout notifies of it, and of its end",
+        outage::outage_notified),
+    always("S42", "host-respected",
         "no action begins on a host that was busy at its cordon, and no node is uncordoned without its disk",
         hosts::host_respected),
     at_rest("L1", "runs-finish",
@@ -455,6 +463,7 @@ mod tests {
         ("no-outage-by-surge", surge::tests::NO_OUTAGE_BY_SURGE),
         ("result-is-true", results::tests::RESULT_IS_TRUE),
         ("no-harm-by-surge", surge::tests::NO_HARM_BY_SURGE),
+        ("outage-notified", outage::tests::OUTAGE_NOTIFIED),
         ("host-respected", hosts::tests::HOST_RESPECTED),
         ("no-leftover-release", surge::tests::NO_LEFTOVER_RELEASE),
         ("no-leftover-taint", rest::tests::NO_LEFTOVER_TAINT),

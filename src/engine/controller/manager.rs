@@ -39,7 +39,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// Why the controller stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ControllerEnd {
-    /// The Lease was lost, and the process must exit.
+    /// The Lease was lost.
     LeaseLost,
     /// A Maintenance carries the term of a newer leader.
     Superseded,
@@ -119,6 +119,7 @@ where
                     let term = self.guard.term().0;
                     let is_ours = |run: &Maintenance| run.status.as_ref().is_none_or(|status| status.term <= term);
                     runs.extend(leftovers.take().into_iter().filter(is_ours));
+                    self.dispatcher.runs.keep_unfinished(&runs);
                     self.start_reconcilers(&runs, &mut running, &run_state, &finished_signal);
                     RESYNC_INTERVAL
                 }

@@ -27,7 +27,7 @@ pub enum Leadership {
     },
     /// This replica is the leader.
     Leading(LeaseGuard),
-    /// This replica lost the Lease. It does not rejoin the election, and the process must exit.
+    /// This replica lost the Lease. It is a standby, and has not read the Lease since.
     Lost(Lost),
     /// The candidate resigned, or its task ended.
     Resigned,
@@ -52,6 +52,7 @@ pub struct ElectionStopped;
 pub struct Candidacy {
     identity: Arc<str>,
     leadership: watch::Receiver<Leadership>,
+    availability: watch::Receiver<Availability>,
     commands: mpsc::Sender<Command>,
 }
 
@@ -71,6 +72,11 @@ impl Candidacy {
     /// Subscribes to the leadership state.
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.leadership.clone()
+    }
+
+    /// Subscribes to the API availability. It is marked as changed after every Lease request.
+    pub fn availability(&self) -> watch::Receiver<Availability> {
+        self.availability.clone()
     }
 
     /// While abstaining, the candidate leaves a released Lease to others but still acquires an expired one. A leader
@@ -148,7 +154,8 @@ pub(super) fn candidate<S: LeaseStore>(
         limits,
         availability: watch::Sender::default(),
     };
-    Ok((Candidacy { identity: identity.into(), leadership, commands }, elector.run(receiver)))
+    let availability = elector.availability.subscribe();
+    Ok((Candidacy { identity: identity.into(), leadership, availability, commands }, elector.run(receiver)))
 }
 
 struct Elector<S> {
@@ -185,10 +192,7 @@ impl LeadershipPublisher {
 
 impl Drop for LeadershipPublisher {
     fn drop(&mut self) {
-        let lost = matches!(&*self.0.borrow(), Leadership::Lost(_));
-        if !lost {
-            self.publish(Leadership::Resigned);
-        }
+        self.publish(Leadership::Resigned);
     }
 }
 
@@ -202,7 +206,7 @@ impl<S: LeaseStore> Elector<S> {
             for action in actions {
                 self.perform(action);
             }
-            if self.state.is_lost() || (self.resigns && self.leaving.is_empty()) {
+            if self.resigns && self.leaving.is_empty() {
                 return;
             }
             let Some(next) = self.next(&mut receiver).await else { return };
@@ -285,6 +289,7 @@ impl<S: LeaseStore> Elector<S> {
             Action::Unknown => self.publisher.publish(Leadership::Unknown),
             Action::Lost(why) => {
                 tracing::error!(%why, "leadership lost");
+                self.in_flight = None;
                 self.publisher.publish(Leadership::Lost(why));
             }
             Action::Released { confirmed } => {

@@ -12,6 +12,7 @@ mod history;
 mod hooks;
 mod hosts;
 mod metrics;
+mod one_server;
 mod plain_drain;
 mod queries;
 mod recoveries;

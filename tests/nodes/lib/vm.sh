@@ -53,9 +53,9 @@ configure_vm_system() {
     vm_file /etc/systemd/system/extra.service
   printf '[Service]\nExecStartPre=test ! -e /etc/broken/iscsid\nRestart=no\n' | vm_file /etc/systemd/system/iscsid.service.d/broken.conf
   mkdir "$root/etc/broken"
-  chroot "$root" systemctl --quiet --root / enable systemd-networkd iscsid extra
+  SYSTEMD_LOG_LEVEL=err chroot "$root" systemctl --quiet --root / enable systemd-networkd iscsid extra
   # They only lengthen the boot.
-  chroot "$root" systemctl --quiet --root / mask modprobe@{drm,efi_pstore,fuse,configfs} getty{@tty1,-static} serial-getty@ttyS0 \
+  SYSTEMD_LOG_LEVEL=err chroot "$root" systemctl --quiet --root / mask modprobe@{drm,efi_pstore,fuse,configfs} getty{@tty1,-static} serial-getty@ttyS0 \
     systemd-{binfmt,networkd-wait-online,pstore} e2scrub_reap apt-daily{,-upgrade}.timer tmp.mount \
     {dev-{hugepages,mqueue},sys-kernel-{debug,tracing,config},sys-fs-fuse-connections}.mount
   # The real systemctl, after a script that a case can leave for the next `systemctl reboot`.
@@ -81,7 +81,7 @@ configure_vm_kubelet() {
   vm_service kubelet "containerd.service dbus.service systemd-logind.service" \
     "kubelet --config /etc/kubernetes/kubelet.yaml --kubeconfig /etc/kubernetes/kubelet.conf --node-ip $(address_of $VM)"
   vm_service kube-proxy network.target "kube-proxy --kubeconfig /etc/kubernetes/proxy.conf --cluster-cidr 10.244.0.0/16"
-  chroot "$VM_DIR/root" systemctl --quiet --root / enable kubelet kube-proxy
+  SYSTEMD_LOG_LEVEL=err chroot "$VM_DIR/root" systemctl --quiet --root / enable kubelet kube-proxy
 }
 
 # copy_vm_images IMAGE...: a second containerd on worker1 unpacks them, because that takes minutes under emulation.
