@@ -105,7 +105,8 @@ macro_rules! source_table {
         /// The pods of the workloads that a run affects, on all nodes. In a small cluster, all pods.
         WorkloadPods = "workload-pods", workload_pods: Pod, WORKLOADS, FollowUp, Required;
         /// Deployments in the namespaces of those pods that are not Ready. Only the post-check reads them.
-        WorkloadDeployments = "workload-deployments", workload_deployments: Deployment, OF_WORKLOADS, FollowUp, Optional;
+        WorkloadDeployments = "workload-deployments", workload_deployments: Deployment, OF_WORKLOADS,
+            FollowUp, Optional;
         /// Pods in the namespaces of workloads whose replicas a drain counts. Read only during a drain.
         ReplicaPods = "replica-pods", replica_pods: Pod, REPLICAS, FollowUp, Never;
         /// Deployments in the namespaces of the target's pods. Read only for pods that a rule asks to surge.

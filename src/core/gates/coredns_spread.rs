@@ -90,7 +90,7 @@ fn check_distinct_nodes<'a>(draft: &mut Draft<'_>, input: &'a GateInput<'a>, dns
     let (reason, field) = (Reason::CoreDNSReplicasColocated, "Ready nodes with an endpoint");
     let placed = placed_pods(input, dns, wanted);
     if placed.is_some() && input.moment == Moment::Settle && input.run.is_some() {
-        // Waiting would only hold a healthy node. The run ends with a warning, and no other starts until a pod has moved.
+        // Waiting would only hold a healthy node. The run warns, and no other starts until a pod has moved.
         let evidence = Evidence::new(&dns.backend, field, nodes.to_string(), format!(">= {wanted}"));
         draft.warn(reason, format!("{message}: {}", dns.describe()), evidence);
     } else {

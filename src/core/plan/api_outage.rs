@@ -1,7 +1,7 @@
 //! Notifications about an API that is away during a run. They cannot be stored, so each replica keeps its own outbox.
 //!
-//! A leader that loses its Lease notifies at once, unless the gates predicted the outage. Every replica that knew of the
-//! run notifies at its deadline, because it cannot know whether another one is alive.
+//! A leader that loses its Lease notifies at once, unless the gates predicted the outage. Every replica that knew of
+//! the run notifies at its deadline, because it cannot know whether another one is alive.
 
 use jiff::Timestamp;
 

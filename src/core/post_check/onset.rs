@@ -86,8 +86,8 @@ pub(super) fn was_lost_at(node: &Node, pod: &Pod, successor: &Pod) -> bool {
     is_rejected(pod) && booted(node).is_some_and(|booted| is_at(booted) && !is_from_other_shutdown(pod, booted))
 }
 
-/// Whether the pod was created at this node's boot and has never been Ready, while its Deployment was available with the
-/// same template until then. A pod that was Ready for a moment has reset the time of the Deployment's condition.
+/// Whether the pod was created at this node's boot and has never been Ready, while its Deployment was available with
+/// the same template until then. A pod that was Ready for a moment has reset the time of the Deployment's condition.
 pub(super) fn has_not_started_since(facts: &Facts, node: &Node, pod: &Pod) -> bool {
     let is_named = |metadata: &Metadata, name: Option<&str>| {
         metadata.namespace == pod.metadata.namespace && Some(metadata.name.as_str()) == name

@@ -64,7 +64,8 @@ impl Shape {
             }
         }
         // As on k3s, a DNS pod waits for a node of its own.
-        let spread = json!([{"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"k8s-app": "kube-dns"}}}]);
+        let spread = json!([{"topologyKey": "kubernetes.io/hostname",
+            "labelSelector": {"matchLabels": {"k8s-app": "kube-dns"}}}]);
         inner.store.edit(&ObjectKey::new("apps", "deployments", "kube-system", "coredns"), |dns| {
             dns["spec"]["template"]["spec"]["affinity"] =
                 json!({"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": spread}});

@@ -9,7 +9,8 @@ readonly DNS_IS_SPREAD='map(.spec.nodeName) | sort == ["worker1", "worker2"]'
 
 expect 0 "allow_quorum_loss = true.*after the first.*CoreDNSReplicasColocated.*patch deployment coredns" maint init
 plan=$(maint plan worker1)
-remedy=$(grep -m1 -o "kubectl -n kube-system patch deployment coredns -p '[^']*'" <<<"$plan") || fail "no remedy in: $plan"
+remedy=$(grep -m1 -o "kubectl -n kube-system patch deployment coredns -p '[^']*'" <<<"$plan") ||
+  fail "no remedy in: $plan"
 in_hub bash -exc "$remedy"
 kubectl -n kube-system rollout status deployment/coredns --timeout=120s
 wait_until 90 dns_has 'length == 2'
@@ -37,7 +38,8 @@ has_returned() {
   wait_until 300 server_is_ready
   ready=$EPOCHSECONDS
   wait_for_phase worker1 Succeeded
-  continued=$(latest_run worker1 | jq -e '.status.timeline | map(select(.message | test("Kubernetes API")))[0].at | fromdate')
+  continued=$(latest_run worker1 |
+    jq -e '.status.timeline | map(select(.message | test("Kubernetes API")))[0].at | fromdate')
   resumes+=($((continued > ready ? continued - ready : 0)))
   has_rebooted worker1 "$1"
   run_has worker1 '.outcome == "Proven" and .matrix.after == "2/2"'
@@ -55,7 +57,8 @@ has_returned "$before"
 wait "$reboot"
 cat "$STATE/reboot.log"
 assert_equal "$(latest_run worker1 | jq -r .spec.action)" kured
-assert_equal "$(grep -cE "the API is down with worker1, as expected|cannot read the run|readable again" "$STATE/reboot.log")" 1
+assert_equal "$(grep -c "the API is down with worker1, as expected" "$STATE/reboot.log")" 1
+expect 1 "" grep -E "cannot read the run|readable again" "$STATE/reboot.log"
 wait_until 30 notified "worker1 is rebooted and verified"
 expect 1 "" notified "Kubernetes API is"
 

@@ -113,7 +113,8 @@ configure_worker() {
   local -a kubeconfig=(on worker1 kubeadm kubeconfig user --config "$STATE/worker1/kubeadm.yaml")
   on "$1" mkdir -p /etc/kubernetes/manifests
   on worker1 tar -C /etc -c kubernetes/pki/ca.crt kubernetes/proxy.conf | on "$1" tar -C /etc -x
-  "${kubeconfig[@]}" --client-name "system:node:$1" --org system:nodes | on "$1" tee /etc/kubernetes/kubelet.conf >/dev/null
+  "${kubeconfig[@]}" --client-name "system:node:$1" --org system:nodes |
+    on "$1" tee /etc/kubernetes/kubelet.conf >/dev/null
 }
 
 # kubeadm's manifest, without the forwarder and the cache options that CoreDNS 1.8 lacks, and with its replicas spread.

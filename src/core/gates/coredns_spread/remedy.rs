@@ -39,7 +39,8 @@ pub(super) fn spread(pod: Option<&Pod>) -> Remediation {
     );
     let patch = format!(r#"{{"spec":{{"template":{{"spec":{{"topologySpreadConstraints":[{constraint}]}}}}}}}}"#);
     by_user(format!(
-        "this patch, then one pod deleted if they share a node after the rollout: kubectl -n {} patch deployment {} -p {}",
+        "this patch, then one pod deleted if they share a node after the rollout: \
+         kubectl -n {} patch deployment {} -p {}",
         quoted(&pod.metadata.namespace),
         quoted(name),
         quoted(&patch)

@@ -106,6 +106,7 @@ fn an_api_that_stays_away_is_notified_at_the_deadline_and_when_it_is_back() {
     for phase in [crate::api::Phase::Cordoning, crate::api::Phase::Acting, Returning] {
         for (is_predicted, has_lost_lease, seconds, expected) in rows {
             let mut sim = if is_predicted { without_spare_voter() } else { Simulation::new(reboot()) };
+            sim.scene.settings.run.return_timeout_seconds = 1200;
             sim.run_until(phase, 0);
             let said = notices(&sim, has_lost_lease, seconds);
             let said: Vec<(i64, &str)> = said.iter().map(|(second, text)| (*second, text.as_str())).collect();
@@ -121,9 +122,10 @@ fn a_missed_deadline_is_in_the_result_and_the_kubelet_gets_time_to_report() {
     let from = sim.scene.now;
     sim.scene.now = later(from, 1500);
     sim.scene.outage = Some(Outage { kind: IncidentKind::ApiOutage, from, until: sim.scene.now });
-    let deadline = later(sim.scene.now, 60);
-    sim.advance();
-    assert!(sim.status().phase == Returning && sim.status().deadline == Some(deadline.into()), "{}", sim.describe());
+    // The Node still has the old boot ID.
+    let (maintenance, facts) = (sim.scene.maintenance.clone().unwrap(), sim.scene.facts());
+    let next = sim.decide_at(&maintenance, &facts, sim.scene.now).status;
+    assert!(next.phase == Returning && next.deadline == Some(later(sim.scene.now, 60).into()), "{next:?}");
     sim.run();
     assert_eq!(sim.messages(), "started:info finished:warning");
     let result = &sim.status().outbox[1].text;

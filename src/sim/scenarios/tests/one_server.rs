@@ -2,6 +2,7 @@
 
 use super::super::one_server::{OneServerResult, RETURN_SECONDS, Shape, simulate_with};
 use super::*;
+use crate::invariants::{Invariant, Rules};
 
 const LATE: &str = "n1: the Kubernetes API is not back in time";
 const BACK: &str = "n1: the Kubernetes API is back";
@@ -14,10 +15,12 @@ fn reboot(shape: Shape, when_down: impl AsyncFnOnce(&Simulation)) -> OneServerRe
     result
 }
 
-/// The notifications about the API, in order.
+/// The notifications about the API, in order. Each replica sends its own.
 fn said(result: &OneServerResult) -> Vec<&str> {
     let headlines = result.history.truth.attempts.iter().map(|sent| sent.headline.as_str());
-    headlines.filter(|headline| headline.contains("API")).collect()
+    let mut said: Vec<&str> = headlines.filter(|headline| headline.contains("API")).collect();
+    said.dedup();
+    said
 }
 
 /// The seconds from the API's return until the next write of the run's status.
@@ -40,6 +43,19 @@ fn the_run_continues_soon_and_only_a_missed_deadline_is_notified() {
         assert!(resume_seconds(&result) <= 30, "{}", result.details());
         let warnings = &result.end.runs[0].status.as_ref().expect("a status").warnings;
         assert_eq!(warnings.iter().any(|warning| warning.contains("past the run's deadline")), is_late, "{warnings:?}");
+    }
+}
+
+#[test]
+fn the_invariant_rejects_the_same_night_without_its_notifications() {
+    let shape = Shape { server: TARGET, replicas: [TARGET, "n2"], by_kured: false, down_seconds: RETURN_SECONDS + 120 };
+    let mut history = reboot(shape, async |_| {}).history;
+    let rules = Rules { return_timeout: jiff::SignedDuration::from_secs(RETURN_SECONDS.into()), ..Rules::default() };
+    let check = Invariant::named("outage-notified").expect("an invariant").check;
+    for (headline, expected) in [(BACK, "ended without a notification"), (LATE, "was not notified")] {
+        history.truth.attempts.retain(|sent| sent.headline != headline);
+        let found = check(&rules, &history);
+        assert!(matches!(&found[..], [only] if only.what.ends_with(expected)), "{found:?}");
     }
 }
 
