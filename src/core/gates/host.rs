@@ -104,9 +104,9 @@ fn compare_mounts(draft: &mut Draft<'_>, node: &str, before: &HostReport, after:
     }
 }
 
-/// Those of `units` that were active before, or may have been.
+/// Those of `units` that were active before. A list that is too long omits storage units last.
 fn once_active<'a>(before: &'a HostReport, units: &'a [String]) -> impl Iterator<Item = &'a String> {
-    units.iter().filter(|unit| before.active.contains(unit) || (before.omits_units && !before.failed.contains(unit)))
+    units.iter().filter(|unit| before.active.contains(unit))
 }
 
 fn compare_storage_units(draft: &mut Draft<'_>, node: &str, before: &HostReport, after: &HostReport) {

@@ -1,7 +1,7 @@
 //! Notifications about an API that is away during a run. They cannot be stored, so each replica keeps its own outbox.
 //!
-//! A leader that loses its Lease notifies at once, unless the gates predicted the outage. Every replica that knew of the
-//! run notifies at its deadline, because it cannot know whether another one is alive.
+//! A leader that loses its Lease notifies at once, unless the gates predicted the outage. Every replica that knew of
+//! the run notifies at its deadline, because it cannot know whether another one is alive.
 
 use jiff::Timestamp;
 
@@ -141,7 +141,8 @@ impl OutageNotices {
         let late = self
             .away("the Kubernetes API is not back in time", outage, settings)
             .line(format!("it was due by {}; the run was last seen in phase {phase}", local_time(deadline, settings)));
-        if !expects_outage {
+        // A standby's view can be older than the end of the drain.
+        if !expects_outage || !matches!(phase, Phase::Draining | Phase::Acting | Phase::Returning | Phase::Held) {
             return late.next_step(check_control_plane());
         }
         late.line(format!("the API is down while {node} is, so {node} has probably not come back"))

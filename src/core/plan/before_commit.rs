@@ -139,7 +139,7 @@ pub(super) fn acting(run: &mut Run<'_>) {
     if update_owner_term(run, node) {
         return;
     }
-    if !may_hand_over(run, &findings) {
+    if !may_hand_over(run, &findings) || !host::has_result(run) {
         // Withdraw an unclaimed intent. The same write makes a concurrent claim fail.
         run.withdraw();
         if run.status.phase == Phase::Acting {
@@ -155,9 +155,6 @@ pub(super) fn acting(run: &mut Run<'_>) {
             _ => format!("the action pod could not be created within {}", crate::text::duration(limit)),
         };
         return run.back_out(Outcome::ActionNotStarted, Phase::Failed, why);
-    }
-    if !host::has_result(run) {
-        return;
     }
     if run.uses_kured() {
         return grant::hand_over(run, node);

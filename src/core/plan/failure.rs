@@ -9,7 +9,7 @@ use crate::facts::{Cause, Diagnosis, Node, Pod, PodPhase, Restriction};
 use crate::gates;
 use crate::mutant;
 use crate::notification::Notification;
-use crate::stop::Stop;
+use crate::stop::{self, Stop};
 use crate::text::{duration, tail};
 
 /// Maximum characters of output in the status.
@@ -139,7 +139,7 @@ pub(super) fn hold_on_failure(run: &mut Run<'_>, node: &Node) -> bool {
         return false;
     }
     if !run.status.reboots || !may_be_caused_by_reboot(&failure) {
-        if retries_when_idle(run, &failure, is_new) {
+        if retries_when_idle(run, node, &failure, is_new) {
             return true;
         }
         run.warn(&why);
@@ -162,10 +162,13 @@ pub(super) fn hold_on_failure(run: &mut Run<'_>, node: &Node) -> bool {
 
 /// Returning: examines the host after its reboot command has failed. If it is busy, goes back to Acting, which waits for
 /// the process or rolls back. False if the failure has another cause.
-fn retries_when_idle(run: &mut Run<'_>, failure: &ActionFailure, is_new: bool) -> bool {
+fn retries_when_idle(run: &mut Run<'_>, node: &Node, failure: &ActionFailure, is_new: bool) -> bool {
     let has_tries = run.status.host.as_ref().is_some_and(|host| host.retries < MAX_BUSY_RETRIES);
     let has_ended = run.action() == Ok(Action::Pod) && run.status.reboots && failure.exit_code.is_some();
-    let is_stopped = run.input.maintenance.spec.cancel.is_some() || run.is_deleted() || !run.halt().is_free();
+    let is_stopped = stop::ending(run.input.maintenance, None).is_some()
+        || node.hold(run.input.now).is_set()
+        || run.is_deleted()
+        || !run.halt().is_free();
     if !host::is_enabled(&run.status) || !has_tries || !has_ended || is_stopped || run.is_past_deadline() {
         return false;
     }
@@ -191,7 +194,7 @@ fn report_kured(run: &mut Run<'_>, failure: &ActionFailure) {
     run.status.message = format!("{what}; see: {logs}");
     run.warn(run.status.message.clone());
     let headline = format!("{node} did not reboot: kured failed");
-    let next = "maint lets kured try at most twice, and then uncordons the node";
+    let next = "maint lets kured try at most twice, and then rolls the run back";
     run.notify(
         Notification::new(MessageKind::Incident, Severity::Warning, headline).line(what).line(next).command(logs),
     );

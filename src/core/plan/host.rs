@@ -19,6 +19,11 @@ const TIMEOUT_SECONDS: i64 = 120;
 /// The pause before an examination is repeated. It grows with the age of the phase, because a run can be Held for days.
 const MIN_PAUSE_SECONDS: i64 = 10;
 const MAX_PAUSE_SECONDS: i64 = 300;
+/// The age at which Acting renews a result while it waits, and the age at which a result no longer counts, as after a halt.
+const RENEW_SECONDS: i64 = 45;
+const MAX_AGE_SECONDS: i64 = RENEW_SECONDS + TIMEOUT_SECONDS;
+/// After so many failures in a row, the examination may depend on a pod that the cordon keeps from starting.
+const MAX_FAILURES: i64 = 3;
 /// The exit code of a maint that does not know the subcommand.
 const USAGE_EXIT_CODE: i64 = 2;
 
@@ -69,12 +74,31 @@ pub(super) fn forget_result(status: &mut MaintenanceStatus) {
 
 /// Whether the phase has its result, or needs none. Otherwise the run waits.
 pub(super) fn has_result(run: &mut Run<'_>) -> bool {
-    let waits = needs_result(run) && active(&run.status).is_some_and(|host| host.examined_at.is_none());
+    let waits = needs_result(run) && is_enabled(&run.status) && !is_newer_than(run, MAX_AGE_SECONDS);
     if waits {
         run.status.message = "examining the host".to_owned();
         run.requeue_in(FAST_POLL_SECONDS);
     }
     !waits
+}
+
+fn is_newer_than(run: &Run<'_>, seconds: i64) -> bool {
+    let examined = active(&run.status).and_then(|host| host.examined_at.as_ref()?.instant());
+    examined.is_some_and(|examined| run.input.now < after(examined, seconds))
+}
+
+/// Whether the only node may be uncordoned ahead of its verification. Its pods must not start without their disks, but an
+/// examination that keeps failing may need one of them, such as a webhook.
+pub(super) fn allows_pods(run: &Run<'_>) -> bool {
+    active(&run.status).is_none_or(|host| {
+        is_newer_than(run, MAX_AGE_SECONDS) && (host.failures >= MAX_FAILURES || blocker(run, Moment::Verify).is_none())
+    })
+}
+
+/// Whether the run is Held for a fault of the host that has ended.
+pub(super) fn has_recovered(run: &Run<'_>) -> bool {
+    let is_own = |reason: Reason| gates::spec_of(GateId::Host).is_some_and(|gate| gate.reasons.contains(&reason));
+    run.status.outcome.parse().is_ok_and(is_own) && blocker(run, Moment::Verify).is_none()
 }
 
 fn needs_result(run: &Run<'_>) -> bool {
@@ -138,7 +162,12 @@ fn is_due(run: &Run<'_>) -> bool {
     let entered = run.status.step_started_at.as_ref().and_then(Time::instant).unwrap_or(examined);
     let pause = (examined.duration_since(entered).as_secs() / 10).clamp(MIN_PAUSE_SECONDS, MAX_PAUSE_SECONDS);
     let blocks = run.status.findings.iter().any(|finding| finding.gate == GateId::Host.as_str() && finding.blocks());
-    blocks && run.input.now >= after(examined, pause)
+    match run.status.phase.effective() {
+        _ if blocks => !is_newer_than(run, pause),
+        Phase::Acting => !is_newer_than(run, RENEW_SECONDS),
+        Phase::Held => false,
+        _ => !is_newer_than(run, MAX_AGE_SECONDS),
+    }
 }
 
 fn outcome(run: &Run<'_>, node: &Node) -> Option<Examined> {
@@ -162,7 +191,8 @@ fn outcome(run: &Run<'_>, node: &Node) -> Option<Examined> {
 
 fn of_failure(failure: &ActionFailure) -> Examined {
     match failure.exit_code {
-        None => Examined::Impossible(format!("its pod could not start: {failure}")),
+        // The codes are those of a container runtime that cannot run the program.
+        None | Some(126..=128 | 255) => Examined::Impossible(format!("its pod could not start: {failure}")),
         Some(USAGE_EXIT_CODE) => Examined::Impossible("the image is of an earlier release".to_owned()),
         Some(_) => Examined::Failed(format!("its pod failed with {failure}")),
     }
@@ -181,10 +211,11 @@ fn store(run: &mut Run<'_>, node: &Node, examined: Examined) {
         // The node has rebooted, which the phase is about to notice.
         Examined::Report(_) => {}
     }
+    host.failures = if host.error.is_empty() { 0 } else { host.failures.saturating_add(1) };
     host.examined_at = Some(Time::from(now));
 }
 
-/// Runs last in a step: creates the pod of the running attempt, and deletes those of earlier ones.
+/// Runs last in a step: creates the pod of the running attempt, and deletes those whose result is stored.
 pub(super) fn reconcile_pods(run: &mut Run<'_>) {
     // A step that enters a phase does nothing else.
     if !is_enabled(&run.status) || run.status.phase != run.input.maintenance.phase() || !needs_result(run) {
@@ -192,7 +223,7 @@ pub(super) fn reconcile_pods(run: &mut Run<'_>) {
     }
     let name = pod_name(run);
     if run.halt().is_free() {
-        delete_pods(run, Some(&name));
+        delete_pods(run, is_in_progress(&run.status).then_some(&name));
     }
     if is_in_progress(&run.status) {
         if matches!(run.own_pod(&name), ActionPod::Missing) {

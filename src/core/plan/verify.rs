@@ -59,9 +59,7 @@ fn uncordon_only_node(run: &mut Run<'_>, node: &Node) -> bool {
     if !is_due || run.is_past_deadline() || !run.halt().is_free() || !run.hold_on(node).is_free() {
         return false;
     }
-    // Its pods must not start without their disks. A failed examination may need one of them, such as a webhook.
-    let has_failed = run.status.host.as_ref().is_some_and(|host| !host.error.is_empty());
-    if !host::has_result(run) || (host::blocker(run, Moment::Verify).is_some() && !has_failed) {
+    if !host::allows_pods(run) {
         return false;
     }
     if run.status.cordon_off_at.is_none() {

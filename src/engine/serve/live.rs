@@ -119,8 +119,12 @@ async fn run_replica(
     LeaseTiming::try_from(&settings.election)?;
     let first_calls = KubeCalls::new(access.client()?, env.clock.clone());
     startup::wait_for_api(&first_calls, &env.clock, &settings.namespace).await;
-    if settings.lacks_own_image() {
-        settings.image = Some(own_image::read(&first_calls, &env.clock, &settings.namespace, &options.pod).await?);
+    if settings.lacks_own_image() || (settings.action.pod.enabled && settings.image.is_none()) {
+        match own_image::read(&first_calls, &env.clock, &settings.namespace, &options.pod).await {
+            Ok(image) => settings.image = Some(image),
+            Err(error) if settings.lacks_own_image() => return Err(error),
+            Err(error) => tracing::info!(%error, "hosts will not be examined"),
+        }
     }
     let settings = Arc::new(settings);
     let endpoints = api_endpoints(env, &access, &settings).await?;

@@ -12,7 +12,7 @@ systemd-run --quiet apt-get install -y /var/tmp/slow.deb
 END
 wait_until 180 on_vm test -e /run/installing
 before=$(vm_boot_id)
-maint reboot $VM --action pod --yes --detach
+maint reboot "$VM" --action pod --yes --detach
 is_blocked_by PackageManagerRunning 'apt-get .PID [0-9]+. holds /var/lib/dpkg/lock-frontend' '.phase == "Cordoning"'
 assert_equal "$(cordoned_nodes)" ""
 record apt before
@@ -38,13 +38,13 @@ record inhibitor before
 end_inhibitor
 has_succeeded 0
 [[ $(vm_boot_id) != "$before" ]]
-assert_equal "$(latest_run $VM | jq -r '"\(.spec.trigger) \(.spec.action)"')" "unattended kured"
+assert_equal "$(latest_run "$VM" | jq -r '"\(.spec.trigger) \(.spec.action)"')" "unattended kured"
 
 # A command of the user: a service restart, then a reboot.
 before=$(vm_boot_id)
-maint run $VM --yes --scope service-restart -- "${VM_SSH[@]}" systemctl restart containerd kubelet
+maint run "$VM" --yes --scope service-restart -- "${VM_SSH[@]}" systemctl restart containerd kubelet
 has_succeeded 0
 assert_equal "$(vm_boot_id)" "$before"
-maint run $VM --yes --scope reboot -- "${VM_SSH[@]}" systemctl reboot
+maint run "$VM" --yes --scope reboot -- "${VM_SSH[@]}" systemctl reboot
 has_succeeded 0
 [[ $(vm_boot_id) != "$before" ]]

@@ -3,20 +3,20 @@
 # record NAME FIELD: saves a report of the latest run, for tests/fixtures/host.
 record() {
   mkdir -p "$STATE/recordings"
-  latest_run $VM | jq -e ".status.host.$2" >"$STATE/recordings/$1.json"
+  latest_run "$VM" | jq -e ".status.host.$2" >"$STATE/recordings/$1.json"
 }
 
 # is_blocked_by REASON PATTERN [JQ_CONDITION]: waits for this finding of the latest run.
 is_blocked_by() {
-  wait_until 600 run_has $VM "any(.findings[]?; .reason == \"$1\" and (.message | test(\"$2\"))) and (${3:-true})"
+  wait_until 600 run_has "$VM" "any(.findings[]?; .reason == \"$1\" and (.message | test(\"$2\"))) and (${3:-true})"
 }
 
 vm_boot_id() { on_vm cat /proc/sys/kernel/random/boot_id; }
 
 # has_succeeded WARNINGS: the latest run has examined the host, and has so many warnings.
 has_succeeded() {
-  wait_until 900 run_has $VM '.phase | IN("Succeeded", "Failed", "Cancelled")'
-  run_has $VM ".outcome == \"Proven\" and (.message | test(\"host examined\")) and (.warnings | length) == $1"
+  wait_until 900 run_has "$VM" '.phase | IN("Succeeded", "Failed", "Cancelled")'
+  run_has "$VM" ".outcome == \"Proven\" and (.message | test(\"host examined\")) and (.warnings | length) == $1"
   wait_until 300 is_clear
 }
 

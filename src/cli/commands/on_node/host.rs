@@ -31,9 +31,13 @@ const LIST_INHIBITORS: [&str; 5] =
 
 /// Examines the host. `has_program` searches its PATH.
 pub(super) fn examine(has_program: impl Fn(&str) -> bool) -> anyhow::Result<HostReport> {
+    let unsupported = |why: &str| Ok(HostReport { unsupported: why.to_owned(), ..HostReport::default() });
     // This is the test of sd_booted(3).
-    if !Path::new("/run/systemd/system").is_dir() || !has_program("systemctl") {
-        return Ok(HostReport { unsupported: "it has no systemd".to_owned(), ..HostReport::default() });
+    if !Path::new("/run/systemd/system").is_dir() {
+        return unsupported("it has no systemd");
+    }
+    if !has_program("systemctl") {
+        return unsupported("it has no systemctl in the usual directories");
     }
     let mut report = HostReport::default();
     parse::units(&output("systemctl", &LIST_UNITS)?, &mut report);

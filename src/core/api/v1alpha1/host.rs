@@ -24,6 +24,8 @@ pub struct HostStatus {
     /// Why the latest examination failed. Empty if it did not.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub error: String,
+    /// How many examinations in a row have failed.
+    pub failures: i64,
     /// The last report before the action.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<HostReport>,
@@ -127,11 +129,6 @@ impl HostReport {
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).unwrap_or_default()
     }
-
-    /// Whether a process must end before the host may shut down.
-    pub const fn is_busy(&self) -> bool {
-        !self.inhibitors.is_empty() || !self.package_locks.is_empty()
-    }
 }
 
 #[cfg(test)]
@@ -153,7 +150,7 @@ mod tests {
             assert!(bounded.to_json().len() <= HostReport::MAX_BYTES);
             assert_eq!((bounded.omits_mounts, bounded.omits_units), omitted);
             assert_eq!(bounded.mounts, bounded.read_only);
-            assert!(bounded.is_busy() && !bounded.inhibitors.concat().contains('\u{1b}'));
+            assert!(!bounded.inhibitors.is_empty() && !bounded.inhibitors.concat().contains('\u{1b}'));
             assert_eq!(bounded.clone().bounded(), bounded);
         }
     }

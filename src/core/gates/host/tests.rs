@@ -61,11 +61,6 @@ fn omitted_mounts(case: &mut Case) {
     after(case, HostReport { mounts: vec!["/".into()], omits_mounts: true, ..captured!("rebooted") });
 }
 
-fn omitted_units(case: &mut Case) {
-    let before = HostReport { active: Vec::new(), omits_units: true, ..captured!("healthy") };
-    after(case, captured!("failed-iscsid")).before = Some(before);
-}
-
 pub(in crate::gates) fn tables() -> Vec<Table> {
     let rows: &[Row] = &[
         ("not examined", same, handover, NotApplicable, NotAsked, "has not been examined"),
@@ -73,7 +68,7 @@ pub(in crate::gates) fn tables() -> Vec<Table> {
         ("an inhibitor", same, |case| before(case, captured!("inhibitor")), Block, ShutdownInhibited, "by backup"),
         ("apt", same, |case| before(case, captured!("apt")), Block, PackageManagerRunning, "apt-get (PID "),
         ("an inhibitor, without a reboot", same, busy_without_reboot, NotApplicable, NotAsked, "nothing to check"),
-        ("as before", same, |case| _ = after(case, captured!("rebooted")), Pass, Passed, "has its 2 mounts again"),
+        ("as before", same, |case| _ = after(case, captured!("rebooted")), Pass, Passed, "mounts again"),
         ("a failed examination", same, failed_examination, Unknown, HostNotExamined, "exit code 1"),
         (
             "a missing disk",
@@ -94,7 +89,6 @@ pub(in crate::gates) fn tables() -> Vec<Table> {
         ("read-only before", same, always_read_only, Pass, Passed, "mounts again"),
         ("beyond the listed mounts", same, omitted_mounts, Pass, Passed, "mounts again"),
         ("iscsid", same, |case| _ = after(case, captured!("failed-iscsid")), Block, HostUnitFailed, "iscsid.service"),
-        ("iscsid, beyond the listed units", same, omitted_units, Block, HostUnitFailed, "iscsid.service"),
         ("iscsid had failed before", same, failed_before, Pass, Passed, "mounts again"),
         ("iscsid is starting", same, starting, Unknown, HostUnitFailed, "has not finished starting"),
         ("another unit", same, |case| _ = after(case, captured!("failed-unit")), Warn, HostUnitFailed, "extra.service"),

@@ -95,7 +95,8 @@ fn a_healthy_host_causes_no_warning() {
 
 #[test]
 fn a_run_that_cannot_examine_its_host_says_so() {
-    let rows: [(fn(&mut Scene), &str); 6] = [
+    let rows: [(fn(&mut Scene), &str); 7] = [
+        (|scene| scene.cluster.host.status = Some(ended("Failed", 128, "")), "its pod could not start: exit code 128"),
         (|scene| scene.settings.action.pod.enabled = false, "[action.pod] is not enabled"),
         (|scene| _ = scene.settings.gates.insert(crate::api::GateId::Host, Policy::Off), "gate host is off"),
         (|scene| scene.settings.image = None, "maint does not know its own image"),
@@ -161,6 +162,19 @@ fn an_inhibitor_from_the_time_of_the_drain_delays_the_action() {
     }
 }
 
+#[test]
+fn a_result_from_before_a_halt_allows_no_action() {
+    let mut sim = examining(reboot());
+    sim.run_until(Acting, 2);
+    assert!(sim.status().intent.is_some() && sim.scene.pods_created.is_empty(), "{}", sim.describe());
+    halt(&mut sim);
+    sim.run();
+    inhibit(&mut sim);
+    unhalt(&mut sim);
+    until_blocked(&mut sim, "ShutdownInhibited");
+    assert_eq!(sim.scene.pods_created, [""; 0]);
+}
+
 fn refused() -> Simulation {
     let mut sim = examining(reboot());
     does_not_reboot(&mut sim.scene);
@@ -207,6 +221,26 @@ fn a_missing_mount_keeps_the_cordon_until_it_is_back() {
         assert!(sim.scene.world.of(SourceId::ActionPods).len() <= 4, "earlier pods are deleted");
         report(&mut sim).mounts.push("/data".into());
         assert_ends(&mut sim, "Succeeded Proven");
+    }
+}
+
+#[test]
+fn the_only_node_is_not_uncordoned_early_without_its_disk() {
+    let rows: [(fn(&mut FakeHost), Option<i64>); 3] = [
+        (|_| {}, Some(0)),
+        (|host| host.report.mounts.clear(), None),
+        (|host| host.status = Some(ended("Failed", 1, "")), Some(3)),
+    ];
+    for (change, uncordoned_after_failures) in rows {
+        let mut sim = examining(reboot());
+        sim.run_until(Returning, 0);
+        sim.scene.world.of(SourceId::Nodes).retain(|node| node["metadata"]["name"] == TARGET);
+        change(&mut sim.scene.cluster.host);
+        while sim.phase() != Held && sim.scene.node_line() != "schedulable" {
+            assert!(sim.advance() && sim.steps < 300, "{}", sim.describe());
+        }
+        let failures = sim.status().host.map(|host| host.failures);
+        assert_eq!(failures.filter(|_| sim.phase() == Verifying), uncordoned_after_failures, "{}", sim.describe());
     }
 }
 

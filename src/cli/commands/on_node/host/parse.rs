@@ -6,7 +6,8 @@ use anyhow::Context as _;
 use maint_core::api::v1alpha1::HostReport;
 use maint_core::host::is_storage_unit;
 
-/// The directories whose mounts hold no data.
+/// The file systems and the directories whose mounts hold no lasting data. A snap has another path in each revision.
+const VOLATILE: [&str; 3] = ["squashfs", "tmpfs", "rpc_pipefs"];
 const VIRTUAL: [&str; 3] = ["/proc/", "/sys/", "/dev/"];
 
 /// Sorts the lines of `systemctl list-units` by state. A list that is too long loses its end, so the units that matter
@@ -55,20 +56,25 @@ pub(super) fn mount_unit(text: &str) -> Option<String> {
     Some(if point == "/" { point } else { point.trim_end_matches('/') }.to_owned())
 }
 
-/// Adds the configured paths that `mountinfo` lists. An automount counts as mounted, because no write gets beneath it.
+/// Adds the configured paths that `mountinfo` lists. No write gets beneath an automount, so it counts as mounted and
+/// writable whether or not it is in use.
 pub(super) fn mounts(mountinfo: &str, configured: &BTreeSet<String>, report: &mut HostReport) {
-    let mut is_read_only = BTreeMap::new();
+    let (mut is_read_only, mut automounts) = (BTreeMap::new(), BTreeSet::new());
     for (mount, file_system) in mountinfo.lines().filter_map(|line| line.split_once(" - ")) {
         let [mount, file_system] = [mount, file_system].map(|part| part.split(' ').collect::<Vec<_>>());
         let ([_, _, _, _, point, options, ..], [kind, _, shared_options, ..]) = (&mount[..], &file_system[..]) else {
             continue;
         };
         let point = unescaped(point);
-        // A snap has another path in each revision.
-        if configured.contains(&point) && *kind != "squashfs" && !VIRTUAL.iter().any(|root| point.starts_with(root)) {
+        if configured.contains(&point)
+            && !VOLATILE.contains(kind)
+            && !VIRTUAL.iter().any(|root| point.starts_with(root))
+        {
             let mut all = options.split(',').chain(shared_options.split(','));
+            automounts.extend((*kind == "autofs").then(|| point.clone()));
+            let read_only = !automounts.contains(&point) && all.any(|option| matches!(option, "ro" | "emergency_ro"));
             // A later mount hides an earlier one.
-            is_read_only.insert(point, all.any(|option| matches!(option, "ro" | "emergency_ro")));
+            is_read_only.insert(point, read_only);
         }
     }
     report.read_only = is_read_only.iter().filter(|(_, read_only)| **read_only).map(|(path, _)| path.clone()).collect();
@@ -146,6 +152,6 @@ mod tests {
         let mut report = HostReport::default();
         mounts(mountinfo, &configured, &mut report);
         assert_eq!(report.mounts, ["/", "/data", "/mnt/my files"]);
-        assert_eq!(report.read_only, ["/data", "/mnt/my files"]);
+        assert_eq!(report.read_only, ["/data"]);
     }
 }
