@@ -312,9 +312,13 @@ impl Simulation {
         for text in is.outbox.iter().map(|entry| &entry.text).chain([&is.message]).chain(&is.warnings) {
             assert!(!text.ends_with(['.', ':', ' ', ',']) && !text.contains("  ") && !text.contains("..."), "`{text}`");
         }
-        // A finished canary pod is deleted in addition to a step's other effects.
+        // A finished pod of the canary or of an examination is deleted in addition to a step's other effects.
+        let is_additional = |effect: &&Effect| match effect {
+            Effect::DeletePreflightPod { name, .. } => name.contains("-host-"),
+            other => matches!(other, Effect::DeleteCanaryPod { .. }),
+        };
         let own = |step: &Step| -> Vec<Effect> {
-            step.effects.iter().filter(|effect| !matches!(effect, Effect::DeleteCanaryPod { .. })).cloned().collect()
+            step.effects.iter().filter(|effect| !is_additional(effect)).cloned().collect()
         };
         if !own(decided).is_empty() {
             // After a crash between the write and the effects, the next step must request the same effects.

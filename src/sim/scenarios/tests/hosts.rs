@@ -8,7 +8,7 @@ use crate::scenarios::inject::hosts;
 #[test]
 fn seeds_pass_with_both_faults() {
     let (mut failed, mut hits) = (Vec::new(), std::collections::BTreeSet::new());
-    for seed in 1..=env_number("MAINT_SIM_SEEDS", sample::or_full(6, 300)) {
+    for seed in 1..=env_number("MAINT_SIM_SEEDS", sample::or_full(10, 300)) {
         let mut case = SimulationCase::of(seed);
         case.kinds.extend(hosts::KINDS);
         let outcome = batch::simulate(Transport::Typed, &case, false).expect("a runtime");
