@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
-use maint_core::api::Policy;
+use maint_core::api::{Moment, Policy};
 use maint_core::config::Settings;
 use maint_core::gates::GATES;
 use maint_engine::client::AccessOptions;
@@ -50,7 +50,8 @@ async fn healthy(cluster: Arc<Cluster>) -> Result<()> {
     let output = check(&cluster, &cluster.kubeconfig_path(), &["worker2"]).await?;
     expect_clear(&output, &[])?;
     let gates: Vec<_> = output.findings().iter().filter_map(|finding| finding["id"].as_str()).collect();
-    let enabled = GATES.iter().filter(|gate| gate.default_policy != Policy::Off);
+    let enabled =
+        GATES.iter().filter(|gate| gate.default_policy != Policy::Off && gate.moments.contains(&Moment::Start));
     let all: Vec<_> = enabled.map(|gate| gate.id.as_str()).collect();
     ensure!(gates == all, "gates {gates:?}");
     for gate in all {
