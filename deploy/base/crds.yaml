@@ -1457,6 +1457,11 @@ spec:
                     description: When the latest result was stored. Absent while the phase has no result.
                     nullable: true
                     type: string
+                  failures:
+                    default: 0
+                    description: How many examinations in a row have failed.
+                    format: int64
+                    type: integer
                   reportedKernel:
                     description: The installed kernel that this run or an earlier one has warned of.
                     type: string
