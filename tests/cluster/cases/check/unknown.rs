@@ -139,7 +139,7 @@ const ROWS: &[Row] = &[
         name: "check::records_forbidden",
         resource: "maintenances",
         source: "maintenances",
-        gates: &["control", "exclusive", "coredns-spread", "control-plane"],
+        gates: &["control", "exclusive", "coredns-spread", "workloads", "control-plane"],
     },
     Row {
         name: "check::reports_forbidden",
