@@ -12,9 +12,9 @@ use super::run::{
     workload,
 };
 use super::{Case, case};
-use crate::harness::audit::Entry;
+use crate::harness::audit::{Entry, Log};
 use crate::harness::client::WatchEvents;
-use crate::harness::maint::{MAINTENANCES, Maint, REPLICAS, describe_run};
+use crate::harness::maint::{MAINTENANCES, Maint, describe_run};
 use crate::harness::net::NODES;
 use crate::harness::wait::Limit;
 use crate::harness::{Cluster, wait};
@@ -92,8 +92,16 @@ async fn frozen_past_its_lease(cluster: Arc<Cluster>) -> Result<()> {
     let mut maint = Maint::up(&cluster, &LONG_TIMEOUTS, [1, 3]).await?;
     let (to_evict, mark) = (pods_to_evict(&cluster, NODE).await?, cluster.audit_mark());
     maint.create_run("frozen-1", NODE, "reboot", "pod", json!({})).await?;
+    let mut takeovers = Vec::new();
+    // The replica that was frozen first takes over from the second, so it has stood by.
     for phase in ["Draining", "Acting"] {
-        let late = freeze_the_leader(&cluster, &mut maint, phase).await?;
+        takeovers.push((phase, cluster.audit_mark(), freeze_the_leader(&mut maint, phase).await?));
+    }
+    let maintenance = maint.wait_phase("frozen-1", "Succeeded", RUN).await?;
+    flush_audit_log(&cluster).await?;
+    for (phase, mark, old) in takeovers {
+        ensure!(!maint.has_exited(&old), "{old} has exited");
+        let late = late_writes(&cluster.audit_since(&mark)?, &old)?;
         println!("\nfigure late_writes_of_leader_frozen_in_{phase} {}", late.len());
         ensure!(late.len() <= 1, "{late:?}");
         for entry in &late {
@@ -101,7 +109,6 @@ async fn frozen_past_its_lease(cluster: Arc<Cluster>) -> Result<()> {
             ensure!(entry.code >= 400 || entry.resource == "pods/eviction", "a stale write succeeded: {entry:?}");
         }
     }
-    let maintenance = maint.wait_phase("frozen-1", "Succeeded", RUN).await?;
     ensure!(maintenance["status"]["outcome"] == "Proven", "{}", describe_run(&maintenance));
     ensure_released(&cluster, NODE).await?;
     let log = cluster.audit_since(&mark)?;
@@ -111,11 +118,9 @@ async fn frozen_past_its_lease(cluster: Arc<Cluster>) -> Result<()> {
     Ok(())
 }
 
-/// Freezes the leader in a phase until the other replica has written its term, then resumes it and waits until it
-/// stands by. Returns the writes it sent after the first write of the new term.
-async fn freeze_the_leader(cluster: &Cluster, maint: &mut Maint, phase: &str) -> Result<Vec<Entry>> {
+/// Freezes the leader in a phase until the other replica has written its term, then resumes it. Returns its name.
+async fn freeze_the_leader(maint: &mut Maint, phase: &str) -> Result<String> {
     maint.wait_phase("frozen-1", phase, RUN).await?;
-    let mark = cluster.audit_mark();
     let (old, old_term) = maint.leader().await?.context("no leader")?;
     maint.freeze(&old, true);
     let new = Maint::other(&old);
@@ -124,22 +129,19 @@ async fn freeze_the_leader(cluster: &Cluster, maint: &mut Maint, phase: &str) ->
     let has_term = |maintenance: &Value| maintenance["status"]["term"].as_i64() == Some(new_term);
     maint.wait_run("frozen-1", "the new term", RUN, has_term).await?;
     maint.freeze(&old, false);
-    // A standby polls the Lease. A leader reads it only once, after a write that has failed.
-    let thawed = cluster.audit_mark();
-    wait::until(wait::CONTROLLERS, "the old leader to stand by", || async {
-        let requests = cluster.audit_since(&thawed)?.by(&Maint::user(&old)).0;
-        let polls = requests.iter().filter(|entry| entry.resource == "leases" && entry.verb == "get");
-        Ok((polls.count() >= 2).then_some(()))
-    })
-    .await?;
-    ensure!(!maint.has_exited(&old), "the old leader has exited");
-    flush_audit_log(cluster).await?;
-    let log = cluster.audit_since(&mark)?;
-    let first = log.by(&Maint::user(new)).0.into_iter().find(|entry| entry.resource == "maintenances/status");
-    let since = first.context("the new leader wrote nothing")?.time;
+    Ok(old)
+}
+
+/// What a frozen leader wrote between the first write of the next term and its own next term.
+fn late_writes(log: &Log, old: &str) -> Result<Vec<Entry>> {
+    let of_new = log.by(&Maint::user(Maint::other(old))).0;
+    let acquires = |entry: &&Entry| entry.resource == "leases" && entry.verb == "update" && entry.code == 200;
+    let acquired = of_new.iter().find(acquires).context("no takeover")?.time.clone();
+    let first = of_new.iter().find(|entry| entry.time >= acquired && entry.resource == "maintenances/status");
+    let since = first.context("the new leader wrote nothing")?.time.clone();
     let reads = |entry: &Entry| matches!(entry.verb.as_str(), "get" | "list" | "watch");
-    let late = log.by(&Maint::user(&old)).0.into_iter();
-    Ok(late.filter(|entry| entry.time >= since && !reads(entry) && entry.resource != "leases").collect())
+    let late = log.by(&Maint::user(old)).0.into_iter().filter(|entry| entry.time >= since);
+    Ok(late.take_while(|entry| !acquires(&entry)).filter(|entry| !reads(entry) && entry.resource != "leases").collect())
 }
 
 /// Waits until the audit log contains all earlier requests. A server logs requests as they complete, so this sends each
