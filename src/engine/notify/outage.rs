@@ -46,7 +46,9 @@ impl OutageNotifier {
             let (failing_since, now) = (availability.borrow_and_update().failing_since, self.env.clock.now());
             if std::mem::replace(&mut current, failing_since) != failing_since {
                 has_lost_lease = false;
-                notices.values_mut().for_each(|said| said.when_back(now));
+                for said in notices.values_mut() {
+                    said.when_back(now);
+                }
             }
             has_lost_lease |= has_just_lost;
             if let Some(since) = failing_since {

@@ -14,7 +14,7 @@ use super::run::{
 use super::{Case, case};
 use crate::harness::audit::{Entry, Log};
 use crate::harness::client::WatchEvents;
-use crate::harness::maint::{MAINTENANCES, Maint, describe_run};
+use crate::harness::maint::{MAINTENANCES, Maint, REPLICAS, describe_run};
 use crate::harness::net::NODES;
 use crate::harness::wait::Limit;
 use crate::harness::{Cluster, wait};
