@@ -29,6 +29,7 @@ use crate::apiserver::http::Inner;
 use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
 use crate::cluster::next_kernel;
+use crate::scenarios::Baseline;
 use crate::scenarios::kured::{KuredEnd, KuredResult, KuredSimulation, NODES};
 use crate::scenarios::{Plan, Transport};
 use crate::trace::Step;
@@ -149,7 +150,9 @@ impl<'a> Demo<'a> {
     /// Fails if the output or a listener fails.
     pub async fn run(&self, output: &mut impl DemoOutput) -> io::Result<Outcome> {
         let mut ended = Err(io::Error::other("the simulated cluster stopped before the scenario ended"));
-        let script = async { ended = self.narrate(output).await };
+        // The trace includes the warm-up, so the history starts before that.
+        let baseline = self.sim.base.start();
+        let script = async { ended = self.narrate(baseline, output).await };
         let listeners = async {
             match self.listeners {
                 Some(listeners) => listeners.serve(&self.sim.base.cluster).await,
@@ -165,8 +168,7 @@ impl<'a> Demo<'a> {
         ended
     }
 
-    async fn narrate(&self, output: &mut impl DemoOutput) -> io::Result<Outcome> {
-        let baseline = self.sim.base.start();
+    async fn narrate(&self, baseline: Baseline, output: &mut impl DemoOutput) -> io::Result<Outcome> {
         let narration = RefCell::new(Narration {
             output,
             narrator: Narrator::default(),

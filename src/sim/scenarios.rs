@@ -42,6 +42,7 @@ pub use end::FinalState;
 pub use hooks::HOOKS;
 pub use people::Person;
 pub use replica::FakeReceiver;
+pub(crate) use runner::Baseline;
 pub use runner::{Setup, Simulation, SimulationResult};
 pub use scenario::{SCENARIOS, Scenario, UNATTENDED, simulate};
 pub use surges::{SURGES, Surge};
