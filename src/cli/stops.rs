@@ -88,7 +88,8 @@ pub fn describe(stopped: &Stopped) -> String {
         }
         (StopEffect::Ends, _) if phase.is_terminal() => "has ended without its action",
         (StopEffect::Ends, _) if stopped.was_rolling_back => {
-            "was already rolling back; a cordon that it has left because of a hold stays until you uncordon the node"
+            // The leader can see the stop, and start the rollback, before the command reads the run.
+            "ends without its action, and maint removes its cordon unless it has already left that because of a hold"
         }
         (StopEffect::Ends, _) => "ends without its action, and maint removes its cordon",
         (StopEffect::NotRetried, stop) => {
@@ -121,7 +122,7 @@ mod tests {
             (Stop::Hold, "Returning", "already committed, so the hold came too late"),
             (Stop::Hold, "Settling", "its action is already over"),
             (Stop::Skip, "Draining", "ends without its action, and maint removes its cordon"),
-            (Stop::Skip, "BackingOut", "was already rolling back"),
+            (Stop::Skip, "BackingOut", "ends without its action, and maint removes its cordon unless"),
             (Stop::Skip, "Held", "maint does not retry its action"),
             (Stop::Halt, "Pending", "does not start"),
             (Stop::Halt, "Draining", "not paused yet"),
