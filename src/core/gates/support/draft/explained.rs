@@ -5,7 +5,7 @@
 use crate::api::Reason::{
     self, BackupRunning, ControlLoopDown, CoreDNSNotFound, KuredLockHeld, KuredLockHeldByMaint, KuredWishUnconfirmed,
     LonghornCannotRebuild, LonghornDrainRefused, LonghornInstanceManagerNotRunning, LonghornManuallyAttached,
-    LonghornVolumeDegraded, LonghornVolumeRebuilding, VolumeAttachmentStale,
+    LonghornVolumeDegraded, LonghornVolumeRebuilding,
 };
 use crate::api::{GateId, Moment, SourceId};
 
@@ -29,8 +29,6 @@ const EXPLANATIONS: &[(GateId, SourceId, &[Reason], &[Moment])] = &[
     (GateId::LonghornSystem, SourceId::LonghornSettings, &[LonghornInstanceManagerNotRunning, LonghornManuallyAttached], Moment::ALL),
     // Another node can take the replica.
     (GateId::LonghornSystem, SourceId::LonghornInstanceManagers, &[LonghornDrainRefused, LonghornCannotRebuild], Moment::ALL),
-    // The node is ignored and down.
-    (GateId::Attachments, SourceId::Nodes, &[VolumeAttachmentStale], Moment::ALL),
     // The volume is on another node.
     (GateId::Backups, SourceId::LonghornVolumes, &[BackupRunning], Moment::ALL),
 ];
