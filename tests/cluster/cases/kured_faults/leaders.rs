@@ -35,11 +35,11 @@ pub async fn killed_in_every_phase(cluster: Arc<Cluster>) -> Result<()> {
     partners.ensure_safe(&[NODE]).await
 }
 
-/// Starts a request that stays pending because another node holds the lock.
+/// Starts a request that stays pending because a user holds the lock. A node's kured would release its own at its start.
 async fn start_blocked(cluster: &Arc<Cluster>) -> Result<(super::Partners, String)> {
     super::workload(cluster, 2).await?;
     let mut partners = super::installed(cluster, &[]).await?;
-    partners.write_lock(Some(&lock_of("worker3"))).await?;
+    partners.write_lock(Some(&lock_of("manual"))).await?;
     let name = super::start_partners(&mut partners, Route::Forward).await?;
     Ok((partners, name))
 }

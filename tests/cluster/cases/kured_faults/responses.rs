@@ -130,5 +130,8 @@ pub async fn query_for(replica: SocketAddr, node: &str) -> Result<String> {
     tokio::spawn(connection);
     let query = http::Request::post(format!("/kured/{node}/api/v1/query")).header("host", "maint");
     let response = sender.send_request(query.body("query=ALERTS&time=1".to_string())?).await?;
-    Ok(String::from_utf8_lossy(&response.into_body().collect().await?.to_bytes()).into_owned())
+    let body = String::from_utf8_lossy(&response.into_body().collect().await?.to_bytes()).into_owned();
+    // A replica listens before it has reached the API.
+    ensure!(!body.contains("waiting for the Kubernetes API"), "{replica} is starting");
+    Ok(body)
 }
