@@ -46,7 +46,9 @@ impl State {
         if self.tenure.is_none() && self.release_attempts.is_some() {
             return self.finish_release(at, false);
         }
-        if self.release_attempts.is_some() {
+        if let Some(attempts) = &mut self.release_attempts {
+            // The next attempt follows at once, so a read that fails must count like a write.
+            *attempts += u32::from(matches!(request.request, Request::Get));
             return self.release(at, wall);
         }
         let mut actions = Vec::new();

@@ -125,3 +125,10 @@ fn tally_is_order_independent() {
     assert_eq!(sum(&[0, 1, 2]), sum(&[2, 0, 1]));
     assert_eq!((sum(&[0, 1, 2]).total(), sum(&[0, 1]).violations()), (3, 2));
 }
+
+/// The API refused every request while the leader released its Lease, and the leader repeated its read without a pause.
+#[test]
+fn a_release_ends_while_the_api_is_away() {
+    let outcome = simulate(Transport::Api, &SimulationCase::of(21), false).expect("a runtime");
+    assert_eq!((outcome.case.family, outcome.failures), (Family::OneServer, Vec::new()), "{}", outcome.details);
+}
