@@ -12,7 +12,7 @@ mod coredns_hpa;
 mod coredns_replicas;
 mod coredns_spread;
 pub mod custom;
-mod databases;
+pub(crate) mod databases;
 mod disruption_budgets;
 mod exclusive;
 pub mod follow_up;
@@ -46,7 +46,7 @@ use crate::facts::Facts;
 
 pub(crate) use control::{check_mode, report_leader_on_target};
 pub(crate) use control_plane::predicts_api_outage;
-pub(crate) use databases::operator::{CNPG_OPERATOR, resembles_cnpg_operator};
+pub(crate) use databases::operator::resembles_cnpg_operator;
 pub(crate) use disruption_budgets::operators::resembled_operator;
 pub(crate) use exclusive::retry_obstacle;
 pub(crate) use host::warnings as host_warnings;

@@ -95,6 +95,9 @@ mutants! {
     SurgesSecondWriter, "surges-second-writer", "a pod surges although it writes to a shared volume";
     OverlooksAdoption, "overlooks-adoption", "a pod is released although another controller selects it";
     EvictsPinnedFirst, "evicts-pinned-first", "a pod that stays down is evicted while a surge waits";
+    EvictsPrimaryAtOnce, "evicts-primary-at-once", "a database's primary is evicted before another instance serves writes";
+    EvictsOperatorEarly, "evicts-operator-early", "a database's operator is evicted during a switchover";
+    CountsStandbyAsUp, "counts-standby-as-up", "a database counts as up while any instance is Ready";
     KeepsPodsReleased, "keeps-pods-released", "a released pod is never restored";
     LeavesTheTaint, "leaves-the-taint", "the taint that steers pods is never removed";
     // After commit.

@@ -88,6 +88,7 @@ pub fn sources(settings: &Settings) -> BTreeSet<SourceId> {
         SourceId::StatefulSets,
         SourceId::ReplicaSets,
     ]);
+    sources.extend(drain::DATABASE_READS);
     sources.extend(crate::scheduling::steering::ORDER_SOURCES.into_iter().filter(|_| settings.drain.steer));
     sources
 }

@@ -18,5 +18,6 @@ mod window;
 pub use findings::FindingReport;
 pub use follow::{Follow, FollowLine, waits_for_done};
 pub use window::{
-    WindowInput, WindowVerdict, affects_report, is_ready_to_report, schedule, window_report, window_report_name,
+    WINDOW_READS, WindowInput, WindowVerdict, affects_report, is_ready_to_report, schedule, shared_nodes,
+    window_report, window_report_name,
 };

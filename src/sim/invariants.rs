@@ -5,6 +5,7 @@
 
 mod actions;
 mod commands;
+mod databases;
 mod fleet;
 mod handover;
 mod hooks;
@@ -371,6 +372,9 @@ pub const INVARIANTS: &[Invariant] = &[
     always("S42", "host-respected",
         "no action begins on a host that was busy at its cordon, and no node is uncordoned without its disk",
         hosts::host_respected),
+    always("S43", "database-in-order",
+        "instances leave one at a time, a primary once another serves writes, and the operator after them",
+        databases::database_in_order),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -465,6 +469,7 @@ mod tests {
         ("no-harm-by-surge", surge::tests::NO_HARM_BY_SURGE),
         ("outage-notified", outage::tests::OUTAGE_NOTIFIED),
         ("host-respected", hosts::tests::HOST_RESPECTED),
+        ("database-in-order", databases::tests::DATABASE_IN_ORDER),
         ("no-leftover-release", surge::tests::NO_LEFTOVER_RELEASE),
         ("no-leftover-taint", rest::tests::NO_LEFTOVER_TAINT),
         ("runs-finish", rest::tests::RUNS_FINISH),

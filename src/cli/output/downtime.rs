@@ -8,8 +8,10 @@ pub(super) const TITLE: &str = "time without a Ready pod";
 
 /// One row for each workload that was or may have been down.
 pub(super) fn rows(downtime: &DowntimeStatus) -> Vec<Vec<String>> {
-    let row =
-        |one: &WorkloadDowntime| vec![sanitize(&format!("{} {}/{}", one.kind, one.namespace, one.name)), one.time()];
+    let row = |one: &WorkloadDowntime| {
+        let part = if one.database { "primary of " } else { "" };
+        vec![sanitize(&format!("{part}{} {}/{}", one.kind, one.namespace, one.name)), one.time()]
+    };
     let mut rows: Vec<Vec<String>> = downtime.affected().map(row).collect();
     if downtime.workloads_left_out > 0 {
         rows.push(vec![format!("{} more", downtime.workloads_left_out), "not listed".to_owned()]);

@@ -222,6 +222,9 @@ pub struct PlanOrderReport {
     pub unknown: Option<String>,
     /// The node that runs the leader's pod and therefore goes last; `None` if unknown.
     pub leader: Option<String>,
+    /// Whether nodes with the primary of a database go after it.
+    #[serde(skip)]
+    pub has_primaries: bool,
     /// Runs in progress.
     pub in_flight: Vec<InFlight>,
     /// The first node that is not blocked now.
@@ -292,7 +295,7 @@ impl PlanOrderReport {
         max_nodes_per_window: u32,
         arguments: String,
     ) -> Self {
-        let Candidates { nodes, requested, unknown, in_flight } = candidates;
+        let Candidates { nodes, requested, unknown, in_flight, has_primaries } = candidates;
         let with_request = |(candidate, entry): (Candidate, PlanOrderEntry)| PlanOrderEntry {
             since: candidate.need.as_ref().and_then(|need| need.created),
             wish: candidate.need.map(|need| need.description),
@@ -308,6 +311,7 @@ impl PlanOrderReport {
             verdict: nodes.iter().map(|node| node.verdict).fold(known, Verdict::max),
             requested,
             leader,
+            has_primaries,
             in_flight,
             next: nodes.iter().find(|node| node.verdict == Verdict::Clear).map(|node| node.node.clone()),
             unknown,

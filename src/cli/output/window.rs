@@ -78,6 +78,9 @@ pub fn report_text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
         let _ = writeln!(text, "  {}", style.dim(&sanitize(&context)));
     }
     runs(&mut text, status);
+    for note in &status.notes {
+        let _ = writeln!(text, "\nnote: {}", sanitize(note));
+    }
     skipped(&mut text, status, now);
     let runs = status.runs.iter().map(|run| (&run.node, &run.request));
     let all = runs.chain(status.skipped.iter().map(|skipped| (&skipped.node, &skipped.request)));

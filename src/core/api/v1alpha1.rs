@@ -214,6 +214,9 @@ pub struct MaintenanceStatus {
     /// With `[drain] steer`: how many pods of a request's node cannot move without an outage. The fewest go first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pods_with_outage: Option<i64>,
+    /// How many databases with a standby have their primary on an unattended request's node. Such nodes go last.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub primaries: i64,
     /// In mode `approve`: whether the request is approved, and for what.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub approval: Option<ApprovalStatus>,

@@ -1,11 +1,14 @@
 //! What a move of a node's pods costs. The queue begins with the node where it costs least.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 
 use super::pinning::Destination;
 use super::view::{DrainInput, DrainView, PodEntry};
 use crate::config::Settings;
-use crate::facts::Facts;
+use crate::facts::cnpg::Database;
+use crate::facts::{Facts, Observation};
 
 /// How many pods of the node cannot move without an outage. `None` if its pods are unknown.
 ///
@@ -22,13 +25,27 @@ pub fn pods_with_outage(facts: &Facts, settings: &Settings, node: &str, now: Tim
     count.try_into().ok()
 }
 
+/// How many databases with a standby have their primary on each node. `None` if the databases are unknown.
+pub fn primaries(facts: &Facts) -> Option<BTreeMap<&str, i64>> {
+    let is_absent = matches!(facts.cnpg_clusters, Observation::Absent { .. });
+    if !is_absent && !facts.cnpg_clusters.known()?.is_empty() {
+        facts.cnpg_pods.known()?;
+    }
+    let mut counts = BTreeMap::new();
+    let replicated = Database::all(facts).filter(|database| database.cluster.instances > 1);
+    for node in replicated.filter_map(|database| database.primary()?.node_name.as_deref()) {
+        *counts.entry(node).or_default() += 1;
+    }
+    Some(counts)
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
     use super::*;
     use crate::drain::testing::{Cluster, NODE, now, pod_document, settings, workload};
-    use crate::facts::{Observation, PersistentVolume, Source};
+    use crate::facts::{PersistentVolume, Source};
 
     #[test]
     fn counts_the_pods_that_move_with_an_outage() {

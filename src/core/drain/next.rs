@@ -6,6 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::budgets::{EvictionCheck, Refusal, check_eviction};
 use super::classify::Disposition;
+use super::database::{self, DatabaseWait, cluster_of_instance};
 use super::dead_end::{self, DeadEnd};
 use super::eviction::{Eviction, EvictionQueue};
 use super::guard;
@@ -170,6 +171,9 @@ fn eligibility<'v, 'a>(
     {
         return Eligibility::Waiting(why);
     }
+    if let Some(why) = database::wait(view, pod, now) {
+        return Eligibility::Waiting(WaitReason::DatabaseOrder(why));
+    }
     let check = check_eviction(entry);
     if let EvictionCheck::Refused(Refusal::NoneAllowed { operator: Some(operator), .. }) = &check
         && operator.moves_on_eviction()
@@ -220,8 +224,8 @@ fn termination_wait(pod: &Pod, due: Timestamp, kubelet_silent: bool, now: Timest
     WaitReason::Stuck { due, finalizers: pod.finalizers.clone(), kubelet_unresponsive: kubelet_silent }
 }
 
-/// Returns the first wave that has a pod that waits for more than a budget or its replacement. The wave of maint's own
-/// pod starts only when no other pod is left.
+/// Returns the first wave that has a pod that waits for more than a budget, its replacement or a database. The wave of
+/// maint's own pod starts only when no other pod is left.
 fn current_wave(to_evict: &[&PodEntry<'_>], states: &[Eligibility<'_, '_>]) -> Option<Wave> {
     let mut first: Option<Wave> = None;
     let mut last_but_own: Option<Wave> = None;
@@ -231,7 +235,9 @@ fn current_wave(to_evict: &[&PodEntry<'_>], states: &[Eligibility<'_, '_>]) -> O
         // The clients of a server hold an earlier wave, unless they wait for a budget too.
         let held = match state {
             Eligibility::Waiting(why) => {
-                why.is_budget() || why.is_replacement() || matches!(why, WaitReason::Clients(_))
+                why.is_budget()
+                    || why.is_replacement()
+                    || matches!(why, WaitReason::Clients(_) | WaitReason::DatabaseOrder(_))
             }
             Eligibility::Eligible(..) => false,
         };
@@ -280,6 +286,8 @@ struct Queues<'v, 'a> {
     moving_sets: BTreeSet<EvictionQueue>,
     /// The database cluster with a pod that is terminating or is evicted in this step.
     moving_database: Option<String>,
+    /// The clusters with such an instance.
+    moving_instances: BTreeSet<String>,
     /// Whether a DNS pod is terminating or is evicted in this step.
     moving_dns: bool,
     now: Timestamp,
@@ -298,6 +306,7 @@ impl<'v, 'a> Queues<'v, 'a> {
             allowed: BTreeMap::new(),
             moving_sets: moving.iter().map(|entry| entry.queue.clone()).collect(),
             moving_database: moving.iter().find_map(|entry| database_cluster(entry.pod)),
+            moving_instances: moving.iter().filter_map(|entry| cluster_of_instance(entry.pod)).collect(),
             moving_dns: moving.iter().any(|entry| entry.dns),
             now,
         }
@@ -322,6 +331,11 @@ impl<'v, 'a> Queues<'v, 'a> {
         {
             return Err(WaitReason::Database { first: first.clone() });
         }
+        let instance = cluster_of_instance(entry.pod);
+        if let Some(cluster) = instance.clone().filter(|cluster| self.moving_instances.contains(cluster)) {
+            let why = "another one is leaving".to_owned();
+            return Err(WaitReason::DatabaseOrder(DatabaseWait::Instances { cluster, why }));
+        }
         if self.count >= MAX_EVICTIONS_PER_STEP {
             return Err(WaitReason::Queued);
         }
@@ -331,6 +345,7 @@ impl<'v, 'a> Queues<'v, 'a> {
         self.sent.insert(entry.queue.clone());
         self.count += 1;
         self.moving_dns |= entry.dns;
+        self.moving_instances.extend(instance);
         if database.is_some() {
             self.moving_database = database;
         }

@@ -10,8 +10,9 @@ use serde::Serialize;
 
 use super::pinning::Destination;
 use super::view::{DrainView, PodEntry};
+use super::warnings::loses_data;
 use super::webhooks::lost_webhooks;
-use crate::facts::Pod;
+use crate::facts::{Pod, cnpg};
 
 crate::api::names! {
     /// What a note is about.
@@ -72,12 +73,14 @@ pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
     let without_room = downtime::without_room(view);
     for entry in view.to_evict() {
         if let Some(kind) = downtime(view, entry, !without_room.contains(&entry.pod.metadata.uid)) {
-            add(kind, workload_name(entry.pod));
+            // The name of a database would suggest that all its instances are down.
+            let is_instance = cnpg::instance_of(entry.pod).is_some();
+            add(kind, if is_instance { entry.pod.metadata.full_name() } else { workload_name(entry.pod) });
         }
         if entry.surge.is_planned() && !entry.pod.has_pre_stop {
             add(NoteKind::NoPreStop, workload_name(entry.pod));
         }
-        if !entry.pod.placement.empty_dirs.is_empty() {
+        if loses_data(entry.pod) {
             let names: Vec<&str> = entry.pod.placement.empty_dirs.iter().map(|dir| dir.name.as_str()).collect();
             add(NoteKind::EmptyDir, format!("{} ({})", workload_name(entry.pod), names.join(", ")));
         }

@@ -111,19 +111,13 @@ impl Operator {
 
 /// The CloudNativePG cluster of a pod.
 pub(super) fn database_cluster(pod: &Pod) -> Option<String> {
-    let name = pod.metadata.labels.get("cnpg.io/cluster")?;
+    let name = crate::facts::cnpg::cluster_of(pod)?;
     Some(format!("{}/{name}", pod.metadata.namespace))
-}
-
-/// Whether the pod is a CloudNativePG primary. Versions before 1.19 use the label `role`.
-pub(super) fn is_primary(pod: &Pod) -> bool {
-    let role = ["cnpg.io/instanceRole", "role"].iter().find_map(|key| pod.metadata.labels.get(key));
-    database_cluster(pod).is_some() && role.is_some_and(|role| role == "primary")
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::{budget, pod};
+    use super::super::testing::budget;
     use super::*;
     use serde_json::json;
 
@@ -162,20 +156,6 @@ mod tests {
         for (row, metadata, labels, expected) in rows {
             let found = budget("web", json!({"metadata": metadata, "spec": {"selector": {"matchLabels": labels}}}));
             assert_eq!(Operator::of_budget(&found), expected, "{row}");
-        }
-    }
-
-    #[test]
-    fn identifies_the_primary_by_its_label() {
-        let labelled = |labels: serde_json::Value| pod("db-1", json!({"metadata": {"labels": labels}}));
-        let rows = [
-            ("primary", json!({"cnpg.io/cluster": "db", "cnpg.io/instanceRole": "primary"}), true),
-            ("replica", json!({"cnpg.io/cluster": "db", "cnpg.io/instanceRole": "replica"}), false),
-            ("old label", json!({"cnpg.io/cluster": "db", "role": "primary"}), true),
-            ("another's primary", json!({"role": "primary"}), false),
-        ];
-        for (row, labels, expected) in rows {
-            assert_eq!(is_primary(&labelled(labels)), expected, "{row}");
         }
     }
 }

@@ -8,13 +8,14 @@ use serde::Serialize;
 
 use super::budgets::{self, BudgetSummary, BudgetVerdict, EvictionCheck, Refusal, check_eviction};
 use super::classify::{Disposition, UnevictableReason};
+use super::database::cluster_of_instance;
 use super::eviction::EvictionQueue;
 use super::guard;
 use super::notes::{self, Note};
 use super::returns;
 use super::servers;
 use super::view::{DrainView, PodEntry};
-use super::warnings::{self, Warning, grace_of};
+use super::warnings::{self, Warning, grace_of, stop_seconds};
 use super::waves::Wave;
 use crate::api::Reason;
 
@@ -263,7 +264,8 @@ fn planned(view: &DrainView<'_>, entry: &PodEntry<'_>) -> PlannedPod {
 }
 
 /// A wave takes as long as its slowest queue. Each round waits for its pods to terminate and their replacements to be
-/// Ready. The last round waits only for termination. A last replica first waits for a replacement.
+/// Ready. The last round waits only for termination. A last replica first waits for a replacement. The instances of
+/// databases leave one at a time.
 fn estimate(view: &DrainView<'_>, entries: &[&PodEntry<'_>]) -> i64 {
     let mut queues: BTreeMap<&EvictionQueue, (i64, i64, i64)> = BTreeMap::new();
     for entry in entries {
@@ -278,13 +280,15 @@ fn estimate(view: &DrainView<'_>, entries: &[&PodEntry<'_>]) -> i64 {
         queue.1 = queue.1.min(at_once);
         let waits = entry.surge.is_planned() || guard::predicted_wait(view, entry).is_some();
         let delay = if waits { STARTUP_SECONDS } else { 0 };
-        queue.2 = queue.2.max(grace_of(entry).saturating_add(delay));
+        queue.2 = queue.2.max(stop_seconds(view, entry).saturating_add(delay));
     }
     let of_lane = |&(counted, at_once, grace): &(i64, i64, i64)| {
         let rounds = if at_once == i64::MAX { 1 } else { ((counted - 1) / at_once + 1).max(1) };
         (rounds - 1).saturating_mul(grace.saturating_add(STARTUP_SECONDS)).saturating_add(grace)
     };
-    queues.values().map(of_lane).max().unwrap_or_default()
+    let instances = entries.iter().filter(|entry| cluster_of_instance(entry.pod).is_some());
+    let databases = instances.map(|entry| stop_seconds(view, entry)).fold(0, i64::saturating_add);
+    queues.values().map(of_lane).fold(databases, i64::max)
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::database;
 use super::eviction::EvictionQueue;
 use super::operator::{Operator, database_cluster};
 use super::surge::{self, Surge};
@@ -36,6 +37,8 @@ pub struct DrainTriggers {
     pub claims: bool,
     /// Only Longhorn's budgets hold the drain, so its volumes show what it waits for.
     pub storage: bool,
+    /// An instance of a database or its operator is not terminating yet, so the databases must be read.
+    pub databases: bool,
     /// A remaining pod may surge.
     pub surge: bool,
     /// A remaining pod is released, so its replacement must be read.
@@ -62,6 +65,7 @@ impl DrainTriggers {
             // An eviction that fails is sent again.
             if !entry.pod.is_terminating() {
                 triggers.replicas |= of_a_set || entry.pod.is_controlled_by("ReplicaSet");
+                triggers.databases |= database::is_ordered(entry.pod);
                 triggers.claims |= entry.pod.placement.lasting_claims().next().is_some();
             }
             if why.is_leaving() {

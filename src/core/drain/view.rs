@@ -6,6 +6,7 @@ use jiff::Timestamp;
 
 use super::capacity::is_small_cluster;
 use super::classify::{DaemonSets, Disposition, StayReason, UnevictableReason, classify};
+use super::database::{self, DatabaseBaseline};
 use super::eviction::EvictionQueue;
 use super::guarded;
 use super::obstacle::Obstacle;
@@ -52,7 +53,10 @@ pub struct DrainView<'a> {
     pub kubelet_unresponsive: bool,
     /// The nodes whose runs may stop their pods without waiting for this one. A replica there does not count.
     pub preceding_nodes: Vec<&'a str>,
+    /// What the run has accepted of the databases.
+    pub databases: DatabaseBaseline,
     pub(super) facts: &'a Facts,
+    pub(super) settings: &'a Settings,
     /// Whether requests count. In a large cluster, only some pods of the other nodes are read.
     pub(super) checks_capacity: bool,
     pub(super) workloads: Workloads<'a>,
@@ -406,13 +410,16 @@ impl<'a> DrainView<'a> {
             budgets_at,
             kubelet_unresponsive,
             preceding_nodes: Vec::new(),
+            databases: DatabaseBaseline::predicted(facts),
             facts,
+            settings: input.settings,
             checks_capacity: is_small_cluster(facts, input.settings),
             workloads,
             unscheduled,
         };
         postponed::order(&mut view);
         servers::order(&mut view.entries, facts, input.node);
+        database::order(&mut view.entries);
         view.entries.sort_by(|a, b| sort_key(a).cmp(&sort_key(b)));
         surge::assess(&mut view, input);
         Ok(view)

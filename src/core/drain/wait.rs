@@ -5,6 +5,7 @@ use jiff::Timestamp;
 
 use super::budgets::Refusal;
 use super::classify::UnevictableReason;
+use super::database::DatabaseWait;
 use super::surge::SurgeWait;
 use super::waves::Wave;
 
@@ -125,6 +126,8 @@ pub enum WaitReason {
         /// The other cluster.
         first: String,
     },
+    /// The pod is an instance of a database or its operator, and it is not its turn.
+    DatabaseOrder(DatabaseWait),
     /// The API server is shedding load.
     Throttled {
         /// When the eviction is retried.
@@ -204,6 +207,7 @@ impl WaitReason {
             Self::Surge(wait) => wait.summary().to_owned(),
             Self::Dns => "waits for another DNS pod to leave".to_owned(),
             Self::Database { first } => format!("waits for database cluster {first}"),
+            Self::DatabaseOrder(wait) => wait.summary(),
             Self::Throttled { .. } => "is waiting because the API server is throttling requests".to_owned(),
             Self::NamespaceTerminating => "waits for its namespace to be deleted".to_owned(),
             Self::Failed { summary, .. } => summary.clone(),
@@ -230,6 +234,7 @@ impl WaitReason {
                 causes.join("; ")
             }
             Self::Budget(refusal) => refusal.detail(),
+            Self::DatabaseOrder(wait) => wait.detail().to_owned(),
             Self::Surge(wait) => wait.detail().to_owned(),
             Self::Refused { message, .. } | Self::Failed { message, .. } => message.trim_end_matches('.').to_owned(),
             Self::StatefulSet { why, .. }

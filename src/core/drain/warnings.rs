@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::classify::{Disposition, StayReason};
+use super::database::{self, cluster_of_instance};
 use super::guard::is_replaceable;
-use super::operator::{database_cluster, is_primary};
 use super::pinning::{Destination, ReturnCause};
 use super::rules::{Treatment, TreatmentSource};
 use super::view::{DrainView, PodEntry};
@@ -97,6 +97,16 @@ pub(super) fn grace_of(entry: &PodEntry<'_>) -> i64 {
     pod.deletion_grace_seconds.or(entry.treatment.grace_seconds).unwrap_or(pod.grace_seconds)
 }
 
+/// The time in seconds that the pod is assumed to need to terminate.
+pub(super) fn stop_seconds(view: &DrainView<'_>, entry: &PodEntry<'_>) -> i64 {
+    grace_of(entry).min(database::stop_seconds(view, entry.pod).unwrap_or(i64::MAX))
+}
+
+/// Whether the pod's `emptyDir` volumes may hold data of the user. Those of a database instance are scratch space.
+pub(super) fn loses_data(pod: &Pod) -> bool {
+    !pod.placement.empty_dirs.is_empty() && cluster_of_instance(pod).is_none()
+}
+
 fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i64) -> Vec<Warning> {
     let node = view.node;
     let pod = entry.pod;
@@ -110,7 +120,7 @@ fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i6
     } else if pod.placement.names_only(node) {
         warn(WarningKind::Pinned, "can run only on this node and is down until the node returns".to_owned());
     }
-    if !pod.placement.empty_dirs.is_empty() {
+    if loses_data(pod) {
         let names: Vec<String> = pod
             .placement
             .empty_dirs
@@ -120,7 +130,7 @@ fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i6
         warn(WarningKind::EmptyDir, format!("loses its emptyDir data: {}", names.join(", ")));
     }
     let grace = grace_of(entry);
-    if grace > deadline_seconds {
+    if stop_seconds(view, entry) > deadline_seconds {
         warn(
             WarningKind::LongGrace,
             format!(
@@ -137,17 +147,11 @@ fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i6
             format!("remains until its finalizers are removed: {}", pod.finalizers.join(", ")),
         );
     }
-    if is_primary(pod)
-        && let Some(cluster) = database_cluster(pod)
+    if let Some(cluster) = cluster_of_instance(pod)
+        && database::switches_over(view, pod, true) == Some(true)
     {
-        // The operator moves the primary after the cordon. Until then, its budget allows no eviction.
-        let until = if entry.budgets.is_empty() {
-            "no budget protects it until then, so evicting it causes a failover"
-        } else {
-            "the pod is evicted after that"
-        };
-        let what = format!("is the primary of database {cluster}, which its operator moves after the cordon");
-        warn(WarningKind::PrimaryMoves, format!("{what}; {until}"));
+        let what = format!("is the primary of database {cluster}, which refuses writes during the switchover");
+        warn(WarningKind::PrimaryMoves, format!("{what}; the pod is evicted after that"));
     }
     if entry.treatment.then == Then::WaitForCompletion {
         let by = &entry.treatment.source;
@@ -240,9 +244,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::super::DrainPlan;
-    use super::super::testing::{
-        Cluster, budget_document, now, pod_document, settings, stateful_pod, with_view, workload,
-    };
+    use super::super::testing::{Cluster, now, pod_document, settings, stateful_pod, with_view, workload};
     use super::*;
 
     fn warnings_for(pods: Vec<Value>, stateful_sets: Vec<Value>, replica_sets: Vec<Value>) -> Vec<String> {
@@ -350,27 +352,6 @@ mod tests {
                 warnings(view, 1800).into_iter().map(describe).collect::<Vec<_>>()
             });
             assert_eq!(found, expected, "{row}");
-        }
-    }
-
-    #[test]
-    fn warns_that_a_database_primary_moves() {
-        let primary = || {
-            pod_document(
-                "db-1",
-                json!({"metadata": {"labels": {"app": "web", "cnpg.io/cluster": "db", "cnpg.io/instanceRole": "primary"}}}),
-            )
-        };
-        let budget = budget_document("db-primary", json!({}));
-        let begins = "primary-moves shop/db-1 is the primary of database shop/db, which its operator moves after the \
-             cordon; ";
-        let rows = [
-            ("with its budget", vec![budget], "the pod is evicted after that"),
-            ("without one", vec![], "no budget protects it until then, so evicting it causes a failover"),
-        ];
-        for (row, budgets, ends) in rows {
-            let cluster = Cluster { pods: vec![primary()], budgets, ..Cluster::default() };
-            assert_eq!(cluster_warnings(&cluster), [format!("{begins}{ends}")], "{row}");
         }
     }
 

@@ -9,13 +9,16 @@ use super::rules::Treatment;
 use crate::facts::Pod;
 
 crate::api::names! {
-    /// A wave of a drain. The next wave starts when the previous one is empty or waits only for budgets and surges.
+    /// A wave of a drain. The next wave starts when the previous one is empty or waits only for budgets, surges and
+    /// databases.
     /// Pinned pods and storage also wait for those.
     WaveKind, "wave", {
         /// All pods that belong to no other wave. Lower priorities are evicted first.
         Ordinary = "ordinary",
         /// Database pods, whose operator moves the primary first.
         Database = "database",
+        /// CloudNativePG's operator, which its databases need until they have left.
+        DatabaseOperator = "database-operator",
         /// Priority class `system-cluster-critical` or `system-node-critical`: DNS, network helpers.
         Critical = "critical",
         /// Node-local storage such as Longhorn instance managers and Ceph OSDs, which pods of earlier waves still write
@@ -43,7 +46,7 @@ pub struct Wave {
     /// 1 for the pods that serve volumes to those of this order and kind, 2 for their servers, and so on.
     #[serde(skip_serializing_if = "is_zero")]
     pub depth: usize,
-    /// Whether the pods stay down until the node returns, or serve volumes to such pods.
+    /// Whether the pods stay down until the node returns, or must follow such pods.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub pinned: bool,
 }
@@ -83,7 +86,7 @@ impl std::fmt::Display for Wave {
         if self.depth > 0 {
             f.write_str("volume servers after ")?;
         }
-        if self.pinned {
+        if self.pinned && self.kind != WaveKind::DatabaseOperator {
             f.write_str("pinned ")?;
         }
         match self.order {

@@ -3,9 +3,19 @@
 //! Fields with `omitempty` default to zero or empty, as documented on each field. Every such default blocks a run
 //! instead of allowing it.
 
+mod database;
+
+use jiff::Timestamp;
+
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, TriState};
 use crate::api::SourceId;
+pub use database::{Database, cluster_of, has_primary_role, instance_of, is_operator, role};
+
+/// The operator's label `app.kubernetes.io/name`.
+pub const OPERATOR: &str = "cloudnative-pg";
+/// The default of `spec.smartShutdownTimeout`.
+const DEFAULT_SMART_SHUTDOWN_SECONDS: i64 = 180;
 
 /// A PostgreSQL cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,6 +42,12 @@ pub struct Cluster {
     pub current_primary: String,
     /// `status.targetPrimary`; empty where there is none.
     pub target_primary: String,
+    /// `status.currentPrimaryTimestamp`: when the primary was promoted.
+    pub current_since: Option<Timestamp>,
+    /// `status.targetPrimaryTimestamp`: when the last switchover or failover began.
+    pub target_since: Option<Timestamp>,
+    /// `spec.smartShutdownTimeout`: how long a stopping instance waits for its clients, while it refuses new ones.
+    pub smart_shutdown_seconds: i64,
     /// `status.conditions`
     pub conditions: Vec<Condition>,
 }
@@ -43,6 +59,16 @@ impl Cluster {
     /// Returns the status of the Ready condition, if present.
     pub fn ready(&self) -> Option<TriState> {
         self.conditions.iter().find(|condition| condition.kind == "Ready").map(|condition| condition.status)
+    }
+
+    /// Whether a switchover or a failover is in progress.
+    pub fn is_switching(&self) -> bool {
+        self.current_primary != self.target_primary
+    }
+
+    /// Whether the operator has given up the primary and has not chosen another (`PendingFailoverMarker`).
+    pub fn is_failing_over(&self) -> bool {
+        self.target_primary == "pending"
     }
 }
 
@@ -76,6 +102,9 @@ impl Source for Cluster {
         let status = status.as_ref();
         let text =
             |key: &str| Ok(status.map_or(Ok(None), |status| status.optional_str(key))?.unwrap_or_default().to_owned());
+        // These only affect figures, so an invalid one does not make the cluster unreadable.
+        let time = |key: &str| status.and_then(|status| status.optional_time(key).ok()?);
+        let smart_shutdown = spec.optional_i64("smartShutdownTimeout").ok().flatten();
         Ok(Self {
             instances,
             budget: spec.optional_bool("enablePDB")?.unwrap_or(true) && !(window && instances == 1),
@@ -90,6 +119,9 @@ impl Source for Cluster {
             phase: text("phase")?,
             current_primary: text("currentPrimary")?,
             target_primary: text("targetPrimary")?,
+            current_since: time("currentPrimaryTimestamp"),
+            target_since: time("targetPrimaryTimestamp"),
+            smart_shutdown_seconds: smart_shutdown.unwrap_or(DEFAULT_SMART_SHUTDOWN_SECONDS).max(0),
             conditions: status.map_or_else(|| Ok(Vec::new()), Condition::list)?,
             metadata,
         })

@@ -42,6 +42,8 @@ pub struct Maintenance {
     pub blockers: Vec<String>,
     /// `status.podsWithOutage` of a pending run.
     pub pods_with_outage: Option<i64>,
+    /// `status.primaries` of a pending run.
+    pub primaries: i64,
     /// `status.node.members` of a run in flight: the number of its node's pods in each group.
     pub members: BTreeMap<String, i64>,
     /// `status.outcome`: why the run ended or is waiting. Empty if unset.
@@ -192,8 +194,9 @@ impl Source for Maintenance {
             strategy: spec.optional_str("strategy")?.map(Lenient::from),
             blocked: time("blockedSince")?.is_some(),
             blockers: findings.iter().filter_map(blocker).collect(),
-            // It only affects the order, so an invalid one does not make the run unreadable.
+            // These only affect the order, so an invalid one does not make the run unreadable.
             pods_with_outage: waiting.and_then(|status| status.optional_i64("podsWithOutage").ok()?),
+            primaries: waiting.and_then(|status| status.optional_i64("primaries").ok()?).unwrap_or(0),
             members: unfinished.map_or(Ok(BTreeMap::new()), members)?,
             outcome: text("outcome")?.unwrap_or_default().to_owned(),
             step_started: time("stepStartedAt")?,

@@ -15,8 +15,8 @@
 //!
 //! A database that has lost an instance to another run, and has none on the target, is left to that run.
 //!
-//! Why: the primary's budget always allows 0 disruptions. The cordon triggers a switchover, which frees the pod but
-//! needs a Ready instance on another node. Without one, the drain hangs (cloudnative-pg#2570, #8882, #10103).
+//! Why: the cordon triggers a switchover, which needs a Ready instance on another node. Without one, the primary's
+//! budget makes the drain hang (cloudnative-pg#2570, #8882, #10103), and without a budget the database goes down.
 //!
 //! Source of truth: `postgresql.cnpg.io/v1` Clusters, their pods (label `cnpg.io/cluster`) and core Nodes. The API does
 //! not show whether a replica's WAL receiver is active. Gate `workloads` covers node-bound volumes, and gate `backups`
@@ -44,6 +44,7 @@ use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Finding, GateId, Moment, Policy, Reason, SourceId};
 use crate::scheduling::fleet::cnpg_group;
 use cluster::ClusterCheck;
+pub(crate) use cluster::baseline;
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Databases,
@@ -111,15 +112,15 @@ fn check(input: &GateInput<'_>) -> Finding {
     if clusters.is_empty() {
         return draft.finish(if others > 0 { labelled.as_str() } else { "there are no PostgreSQL clusters" });
     }
-    let nodes = NodeIndex::read(&mut draft, input);
+    let has_nodes = NodeIndex::read(&mut draft, input).is_some();
     let pods = required(&mut draft, SourceId::CnpgPods, &input.facts.cnpg_pods, "there are PostgreSQL clusters");
-    if let (Some(nodes), Some(pods)) = (nodes, pods) {
+    if let Some(pods) = pods.filter(|_| has_nodes) {
         let by_namespace = AffectedIndex::new(pods.items, |pod| {
             Affects::of(pod.metadata.namespace.is_empty(), [pod.metadata.namespace.as_str()])
         });
         let (other_runs, mut needs_operator) = (OtherRuns::of(input), false);
         for cluster in clusters.iter().filter(|cluster| cluster.metadata.deletion_timestamp.is_none()) {
-            let check = ClusterCheck::new(input, &nodes, &by_namespace.of(&cluster.metadata.namespace), cluster);
+            let check = ClusterCheck::new(input, &by_namespace.of(&cluster.metadata.namespace), cluster);
             let is_theirs = other_runs.members(&cnpg_group(&cluster.metadata.namespace, &cluster.metadata.name)) > 0;
             if is_theirs && !check.has_instance_on_target() {
                 continue;

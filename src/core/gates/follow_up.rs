@@ -9,6 +9,7 @@ use super::support::storage::other_engine_images;
 use crate::api::{SourceId, names};
 use crate::config::Settings;
 use crate::drain::{is_only_node, is_pinned, surge_candidates};
+use crate::facts::cnpg::{self, Database};
 use crate::facts::network::is_cilium;
 use crate::facts::{
     DaemonSet, EndpointSlice, Facts, FailClosedWebhook, MirrorPod, Node, Pod, PodSelector, VolumeServer,
@@ -59,6 +60,9 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
             everything()
         }
         SourceId::PersistentVolumes if may_strand_clients(facts, settings) => everything(),
+        SourceId::PersistentVolumes if Database::all(facts).any(|one| !one.surplus_standbys().is_empty()) => {
+            everything()
+        }
         SourceId::VolumeServices if has_network_volumes(facts) => everything(),
         SourceId::VolumeEndpoints if has_network_volumes(facts) => {
             BTreeSet::from([(String::new(), EndpointSlice::WITHOUT_SELECTOR.to_owned())])
@@ -94,7 +98,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
                 .collect()
         }
         SourceId::CnpgOperators if facts.cnpg_clusters.valid().next().is_some() => {
-            BTreeSet::from([(String::new(), "app.kubernetes.io/name=cloudnative-pg".to_owned())])
+            BTreeSet::from([(String::new(), format!("app.kubernetes.io/name={}", cnpg::OPERATOR))])
         }
         SourceId::ReplicaPods => {
             // Concurrent drains also count the pods of StatefulSets.

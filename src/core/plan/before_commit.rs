@@ -60,6 +60,7 @@ pub(super) fn cordoning(run: &mut Run<'_>) {
     if run.is_past_deadline() {
         return run.back_out(Outcome::HandoverTimeout, Phase::Failed, "timed out cordoning the node");
     }
+    run.start_database_downtime();
     run.emit(cordon(run, node));
     run.requeue_in(FAST_POLL_SECONDS);
 }

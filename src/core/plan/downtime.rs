@@ -1,4 +1,5 @@
-//! Measures how long the workloads of a run have no Ready pod. The result is informational and affects no decision.
+//! Measures how long the workloads of a run have no Ready pod, and its databases no primary. The result is
+//! informational and affects no decision.
 //!
 //! The leader measures in memory, and the figures are stored with the next other change of the status. The pods of other
 //! nodes are read only while a workload has no known Ready pod, and at the end of the run.
@@ -15,15 +16,19 @@ use super::run::Run;
 use crate::api::v1alpha1::{DowntimeStatus, Maintenance, MaintenanceStatus, WorkloadDowntime, WorkloadStatus};
 use crate::api::{Phase, SourceId, Time};
 use crate::config::Settings;
-use crate::drain::{EvictionHistory, EvictionResponse, workload_of};
-use crate::facts::{Facts, Item, Listed, Pod};
+use crate::drain::{DATABASE_READS, EvictionHistory, EvictionResponse, workload_of};
+use crate::facts::cnpg::{Cluster, Database};
+use crate::facts::{Facts, Item, Listed, Pod, Source as _};
 use crate::gates::follow_up::selections;
-use account::{Account, Listing, Reboot, Sighting};
+use account::{Account, DatabaseSighting, Listing, Reboot, Sighting};
 
 /// Maximum number of workloads that a run measures. It is the kubelet's default limit of pods.
 const MAX_MEASURED: usize = 110;
 /// Maximum number of workloads in the result of a run.
 const MAX_LISTED: usize = 50;
+
+/// The kind of a CloudNativePG cluster. Other operators use it too.
+const DATABASE_KIND: &str = Cluster::SPEC.kind;
 
 /// Namespace, kind and name.
 type Key = (String, String, String);
@@ -58,6 +63,12 @@ impl DowntimeTracker {
         for workload in &stored.workloads {
             let key = key(&workload.namespace, &workload.kind, &workload.name);
             let account = self.accounts.as_ref().and_then(|accounts| accounts.get(&key));
+            if workload.kind == DATABASE_KIND {
+                sources.extend(DATABASE_READS);
+            }
+            if account.is_some_and(Account::is_database) {
+                continue;
+            }
             if is_local(&workload.kind) {
                 sources.insert(SourceId::TargetPods);
             } else if may_end || !account.is_some_and(|account| account.has_ready_pod(!phase.is_committed())) {
@@ -104,6 +115,17 @@ impl DowntimeTracker {
         let lists = lists.map(|list| (list.at(), by_workload(list, owners)));
         let selected = selections(SourceId::WorkloadPods, facts, settings);
         for (key, account) in accounts {
+            let database = if key.1 == DATABASE_KIND { Database::named(facts, &key.0, &key.2) } else { Ok(None) };
+            crate::mutant!(CountsStandbyAsUp => let database = Ok(None));
+            if account.is_database() || !matches!(database, Ok(None)) {
+                let current = database.ok().flatten().zip(complete_at(&facts.cnpg_pods, &key.0, now));
+                account.count_database(current.map(|(database, at)| DatabaseSighting {
+                    database,
+                    at,
+                    target: (node, reboot),
+                }));
+                continue;
+            }
             for (at, pods) in lists.iter().filter_map(|(at, pods)| Some(((*at)?, pods.get(key)?))) {
                 for pod in pods {
                     let is_on_target = pod.node_name.as_deref() == Some(node);
@@ -191,12 +213,30 @@ fn initial(status: &MaintenanceStatus, facts: &Facts, node: &str, now: Timestamp
             keys.insert(key(&pod.metadata.namespace, kind, name));
         }
     }
-    let zero = WorkloadDowntime { counted_until: Some(Time::from(now)), ..WorkloadDowntime::default() };
-    let workloads = keys.iter().map(|key| named(key, zero.clone())).collect();
-    DowntimeStatus { workloads, ..DowntimeStatus::default() }.truncated(MAX_MEASURED)
+    let mut downtime = status.downtime.clone().unwrap_or_default();
+    for known in &downtime.workloads {
+        keys.remove(&key(&known.namespace, &known.kind, &known.name));
+    }
+    downtime.workloads.extend(keys.iter().map(|key| unaffected(key, now)));
+    downtime.truncated(MAX_MEASURED)
+}
+
+/// The figures of a workload whose measurement begins at `since`.
+fn unaffected(key: &Key, since: Timestamp) -> WorkloadDowntime {
+    named(key, WorkloadDowntime { counted_until: Some(Time::from(since)), ..WorkloadDowntime::default() })
 }
 
 impl Run<'_> {
+    /// Starts to measure the databases whose primary is on the node, because the cordon alone makes them switch over.
+    pub(super) fn start_database_downtime(&mut self) {
+        let here = Database::all(self.input.facts).filter(|database| database.has_primary_on(self.node_name()));
+        let keys = here.map(|one| key(&one.cluster.metadata.namespace, DATABASE_KIND, &one.cluster.metadata.name));
+        let workloads: Vec<_> = keys.map(|key| unaffected(&key, self.input.now)).collect();
+        if !workloads.is_empty() && self.status.downtime.is_none() {
+            self.status.downtime = Some(DowntimeStatus { workloads, ..Default::default() }.truncated(MAX_MEASURED));
+        }
+    }
+
     /// Starts the measurement, once the run's workloads are stored.
     pub(super) fn start_downtime(&mut self) {
         self.status.downtime = Some(initial(&self.status, self.input.facts, self.node_name(), self.input.now));
@@ -206,9 +246,12 @@ impl Run<'_> {
     pub(super) fn measure_downtime(&mut self, workload: &WorkloadStatus) {
         let since = crate::notification::started_at(&self.status).unwrap_or(self.input.now);
         let Some(downtime) = &mut self.status.downtime else { return };
+        let new = key(&workload.namespace, &workload.kind, &workload.name);
+        if downtime.workloads.iter().any(|one| key(&one.namespace, &one.kind, &one.name) == new) {
+            return;
+        }
         if downtime.workloads.len() < MAX_MEASURED {
-            let zero = WorkloadDowntime { counted_until: Some(Time::from(since)), ..WorkloadDowntime::default() };
-            downtime.workloads.push(named(&key(&workload.namespace, &workload.kind, &workload.name), zero));
+            downtime.workloads.push(unaffected(&new, since));
         } else {
             downtime.workloads_left_out = downtime.workloads_left_out.saturating_add(1);
         }

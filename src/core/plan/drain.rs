@@ -8,12 +8,13 @@ use jiff::Timestamp;
 use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use super::{Effect, surge};
 use crate::api::v1alpha1::{DrainStatus, PodWait, RemainingPod};
-use crate::api::{Outcome, Phase, Policy, Time, after};
+use crate::api::{Moment, Outcome, Phase, Policy, Time, after};
 use crate::drain::{
     DeadEnd, DrainInput, DrainPlan, DrainStep, DrainTriggers, DrainView, Eviction, LabelMove, PodEntry, Refusal,
     WaitReason, WaitingPod, Warning, WarningKind, cutoff, next_step,
 };
 use crate::facts::Maintenance as Summary;
+use crate::gates::databases;
 use crate::mutant;
 
 /// Maximum number of remaining pods that the status lists.
@@ -58,6 +59,7 @@ fn view<'a>(run: &Run<'a>) -> Result<DrainView<'a>, String> {
     let others = maintenances.valid().filter(|other| other.node_name != view.node);
     let preceding = others.filter(|other| may_stop_pods_first(other, started, run.uid(), now));
     view.preceding_nodes = preceding.map(|other| other.node_name.as_str()).collect();
+    view.databases = run.with_gate_input(Moment::Cordoned, databases::baseline);
     Ok(view)
 }
 
@@ -174,6 +176,7 @@ fn poll_interval(waiting: &[WaitingPod], watched: bool) -> i64 {
     let soon = any(|why| {
         why.is_evicting()
             || matches!(why, WaitReason::StatefulSet { .. } | WaitReason::LastReplica { .. } | WaitReason::Surge(_))
+            || matches!(why, WaitReason::DatabaseOrder(_))
     });
     if soon || (!watched && any(WaitReason::is_leaving)) {
         FAST_POLL_SECONDS

@@ -77,6 +77,7 @@ impl ReadPolicy {
             // Everything that makes one eviction safe is read for it.
             fresh.extend([SourceId::PodDisruptionBudgets, SourceId::StatefulSets, SourceId::ReplicaPods]);
             fresh.extend([SourceId::PersistentVolumeClaims, SourceId::SurgeEndpoints]);
+            fresh.extend(crate::drain::DATABASE_READS);
             let is_storage = |id: &SourceId| spec_of(*id).is_some_and(|spec| spec.group == "longhorn.io");
             fresh.extend(super::storage::sources(settings).filter(is_storage));
             fresh.extend(drain_order_source(settings));

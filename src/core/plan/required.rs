@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{Action, Moment, Outcome, Phase, SourceId};
 use crate::config::Settings;
-use crate::drain::{DrainTriggers, SURGE_READS};
+use crate::drain::{DATABASE_READS, DrainTriggers, SURGE_READS};
 use crate::gates;
 
 /// The sources that show whether the replacement of a released pod serves.
@@ -49,6 +49,9 @@ pub fn required_drain_facts(maintenance: &Maintenance, settings: &Settings, awai
     if awaits.claims {
         sources.insert(SourceId::PersistentVolumeClaims);
     }
+    if awaits.databases {
+        sources.extend(DATABASE_READS);
+    }
     if awaits.last_replica {
         sources.insert(SourceId::ReplicaPods);
     }
@@ -76,6 +79,10 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
     if phase == Phase::Pending {
         sources.extend(crate::scheduling::fleet::READS.into_iter().filter(|_| settings.is_parallel()));
         sources.extend(crate::scheduling::steering::ORDER_SOURCES.into_iter().filter(|_| settings.drain.steer));
+    }
+    if matches!(phase, Phase::Pending | Phase::Cordoning) {
+        // Nodes with primaries go last, and the cordon starts their switchovers.
+        sources.extend(DATABASE_READS);
     }
     if super::is_retry_due(maintenance, settings) {
         sources.extend(super::overlap_sources());
@@ -109,6 +116,10 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
         if awaits.is_none_or(DrainTriggers::awaits_replacements) {
             // An unscheduled replacement explains why the next eviction is blocked.
             sources.insert(SourceId::UnscheduledPods);
+        }
+        if awaits.is_none_or(|awaits| awaits.databases) {
+            // The instances of a database and its operator leave in order.
+            sources.extend(DATABASE_READS);
         }
         if awaits.is_none_or(|awaits| awaits.guarded) {
             // The last Ready replica of a workload stays until another one is Ready.

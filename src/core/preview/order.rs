@@ -1,6 +1,6 @@
 //! Lists the nodes that need a reboot, in the order of the queue.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use serde::Serialize;
@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::need::{Need, needs};
 use super::{Input, maintenances};
 use crate::api::{Lenient, Phase};
-use crate::drain::pods_with_outage;
+use crate::drain::{pods_with_outage, primaries};
 use crate::facts::{Item, Maintenance};
 use crate::scheduling::queue::Request;
 
@@ -58,6 +58,8 @@ pub struct Candidates {
     pub unknown: Option<String>,
     /// The runs in flight.
     pub in_flight: Vec<InFlight>,
+    /// Whether a node goes last because it has the primary of a database.
+    pub has_primaries: bool,
 }
 
 /// The nodes in the order in which they would be maintained. The nodes in `all` are listed if none needs a reboot.
@@ -81,11 +83,24 @@ pub fn candidates(input: &Input<'_>, all: &[String]) -> Candidates {
         nodes = all.iter().filter(free).map(|name| Candidate { node: name.clone(), need: None }).collect();
     }
     let mut requests: Vec<Request<'_>> = nodes.iter().map(|candidate| request_of(candidate, input.now)).collect();
+    add_primaries(input, &mut requests);
     if input.settings.drain.steer {
         add_counts(input, &mut requests);
     }
+    let has_primaries = requests.iter().any(|request| request.has_primary);
     let nodes = input.queue().order(requests.into_iter().zip(nodes.iter().cloned()));
-    Candidates { nodes, requested, unknown, in_flight }
+    Candidates { nodes, requested, unknown, in_flight, has_primaries }
+}
+
+/// Marks the nodes with primaries, as the leader will at its next evaluation. A dump may have only the stored numbers.
+fn add_primaries(input: &Input<'_>, requests: &mut [Request<'_>]) {
+    let runs = input.facts.maintenances.valid().filter(|run| run.primaries > 0);
+    let stored: BTreeSet<&str> = runs.map(|run| run.metadata.name.as_str()).collect();
+    let counts = primaries(input.facts);
+    for request in requests.iter_mut().filter(|request| !request.is_manual) {
+        request.has_primary =
+            counts.as_ref().map_or_else(|| stored.contains(request.name), |counts| counts.contains_key(request.node));
+    }
 }
 
 /// Adds the number of pods with an outage: the one that the leader has stored, or else the one that it will find.
@@ -112,5 +127,5 @@ fn request_of(Candidate { node, need }: &Candidate, now: Timestamp) -> Request<'
         Some(Need { maintenance: Some(name), created, .. }) => (name, *created),
         _ => (node, Some(need.as_ref().and_then(|need| need.backoff_ends.max(need.applies_at)).unwrap_or(now))),
     };
-    Request { node, name, created, is_manual, pods_with_outage: None }
+    Request { node, name, created, is_manual, pods_with_outage: None, has_primary: false }
 }

@@ -4,6 +4,7 @@
 //! A run belongs to the window in which its node was cordoned. A held run appears in every report while it is held.
 //! The verdict counts nodes, each with the result of its last run.
 
+mod databases;
 pub mod schedule;
 mod skipped;
 mod summary;
@@ -15,9 +16,11 @@ use crate::api::v1alpha1::{
 };
 use crate::api::{Outcome, Phase, Time, Trigger};
 use crate::config::{Mode, Settings};
+use crate::facts::Facts;
 use crate::mutant;
 use crate::notification::started_at;
 
+pub use databases::{WINDOW_READS, shared_nodes};
 use skipped::Skipped;
 
 /// Maximum number of runs, and of waiting nodes, that a report lists.
@@ -96,6 +99,7 @@ struct Results<'a> {
     runs: Vec<WindowRun<'a>>,
     /// Oldest first.
     skipped: Vec<Skipped>,
+    notes: Vec<String>,
 }
 
 impl<'a> Results<'a> {
@@ -150,9 +154,12 @@ fn was_evaluated_in(span: &WindowSpan, maintenance: &Maintenance) -> bool {
     })
 }
 
-/// Builds the report status. It includes the queued notification, so that one write stores both.
-pub fn window_report(input: &WindowInput<'_>, report: &MaintenanceReport) -> MaintenanceReportStatus {
-    let results = Results { runs: runs(input), skipped: skipped::find(input) };
+/// Builds the report status. It includes the queued notification, so that one write stores both. `facts` has
+/// [`WINDOW_READS`].
+pub fn window_report(input: &WindowInput<'_>, report: &MaintenanceReport, facts: &Facts) -> MaintenanceReportStatus {
+    let runs = runs(input);
+    let notes = if runs.is_empty() { Vec::new() } else { shared_nodes(facts).take(MAX_LISTED).collect() };
+    let results = Results { runs, skipped: skipped::find(input), notes };
     let verdict = results.verdict(input.settings.mode);
     let next = input.settings.schedule().next(input.now, 1).pop();
     let mut outbox = Vec::new();
@@ -169,6 +176,7 @@ pub fn window_report(input: &WindowInput<'_>, report: &MaintenanceReport) -> Mai
         downtime: results.downtime(),
         runs: results.runs.into_iter().take(MAX_LISTED).map(|run| run.reported).collect(),
         skipped: results.skipped.into_iter().take(MAX_LISTED).map(|skipped| skipped.reported).collect(),
+        notes: results.notes,
         check: None,
         outbox,
     }

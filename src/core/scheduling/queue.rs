@@ -2,7 +2,8 @@
 //!
 //! Manual requests are not queued, but those of a [roll](super::roll) keep its order.
 //! The others start stage by stage, and the oldest first, so none starves. The leader's
-//! node is last in its stage, because it needs a leader change. A blocked request is skipped until it is unblocked, so
+//! node is last in its stage, because it needs a leader change. Only nodes with the primary of a database follow it,
+//! until as many runs have passed them as there are nodes. A blocked request is skipped until it is unblocked, so
 //! that one unhealthy node does not delay all others. A request that a run blocked keeps its position until it has been
 //! evaluated after that run. The gates enforce the limits; the queue only decides who starts. If runs may overlap,
 //! `parallel` adds its rules.
@@ -42,13 +43,16 @@ pub struct Request<'a> {
     pub is_manual: bool,
     /// How many pods of the node cannot move without an outage, if known.
     pub pods_with_outage: Option<i64>,
+    /// Whether the node has the primary of a database.
+    pub has_primary: bool,
 }
 
 impl<'a> From<&'a Maintenance> for Request<'a> {
     fn from(maintenance: &'a Maintenance) -> Self {
         let Maintenance { node_name, metadata, created, trigger, pods_with_outage, .. } = maintenance;
         let (name, is_manual) = (&metadata.name, *trigger == Trigger::Manual);
-        Self { node: node_name, name, created: *created, is_manual, pods_with_outage: *pods_with_outage }
+        let has_primary = maintenance.primaries > 0;
+        Self { node: node_name, name, created: *created, is_manual, pods_with_outage: *pods_with_outage, has_primary }
     }
 }
 
@@ -147,13 +151,23 @@ impl<'a> Queue<'a> {
         requests.into_iter().map(|(_, item)| item).collect()
     }
 
-    /// The order within a stage: nodes that repeat last, before them the leader's node, then by cost, age and name.
-    fn key<'r>(&self, request: Request<'r>) -> (Rank, bool, Option<Cost>, Option<Timestamp>, &'r str) {
+    /// The order within a stage: nodes that repeat last, before them those with primaries, before them the leader's
+    /// node, then by cost, age and name. A primary that moves to a node that has rebooted switches over only once.
+    fn key<'r>(&self, request: Request<'r>) -> (Rank, bool, bool, Option<Cost>, Option<Timestamp>, &'r str) {
         let cost = self.ends.as_ref().filter(|_| !request.is_manual).map(|ends| Cost {
             earlier_runs: ends.partition_point(|end| Some(*end) <= request.created),
             pods_with_outage: request.pods_with_outage.unwrap_or(i64::MAX),
         });
-        (self.repeats.rank(request.node), self.leader == Some(request.node), cost, request.created, request.name)
+        let has_waited = request.created.is_some_and(|created| self.repeats.have_all_had_a_turn_since(created));
+        let is_leader = self.leader == Some(request.node);
+        (
+            self.repeats.rank(request.node),
+            request.has_primary && !has_waited,
+            is_leader,
+            cost,
+            request.created,
+            request.name,
+        )
     }
 
     /// The unattended requests that are not blocked, or whose status still shows a run that has just ended, in order.

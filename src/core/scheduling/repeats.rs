@@ -61,8 +61,12 @@ impl<'a> Repeats<'a> {
 
     /// The rank of the node's request.
     pub fn rank(&self, node: &str) -> Rank {
-        let turns_since = |at: &Timestamp| self.starts.len() - self.starts.partition_point(|turn| turn <= at);
-        Rank(self.latest(node).and_then(Maintenance::ended).filter(|at| turns_since(at) < self.nodes))
+        Rank(self.latest(node).and_then(Maintenance::ended).filter(|at| !self.have_all_had_a_turn_since(*at)))
+    }
+
+    /// Whether as many unattended runs have ended since then as there are nodes. A request goes last only until then.
+    pub fn have_all_had_a_turn_since(&self, at: Timestamp) -> bool {
+        self.starts.len() - self.starts.partition_point(|turn| *turn <= at) >= self.nodes
     }
 
     /// What is wrong with the node, as a phrase that follows its name. `None` unless it repeats.

@@ -67,7 +67,7 @@ pub(super) struct Candidate {
 pub(super) fn candidates(facts: &Facts, stage: Stage) -> Vec<Candidate> {
     let mut found = Found(Vec::new());
     if stage == Stage::Operators {
-        let cnpg = Component::Operator(gates::CNPG_OPERATOR);
+        let cnpg = Component::Operator(crate::facts::cnpg::OPERATOR);
         found.add(SourceId::CnpgOperators, &facts.cnpg_operators, Some(cnpg), |set| {
             gates::resembles_cnpg_operator(set).then_some((&set.metadata, cnpg))
         });

@@ -9,7 +9,7 @@ use maint_core::api::SourceId;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, WindowSpan};
 use maint_core::config::Settings;
 use maint_core::report::schedule;
-use maint_core::report::{WindowInput, affects_report, window_report, window_report_name};
+use maint_core::report::{WINDOW_READS, WindowInput, affects_report, window_report, window_report_name};
 use maint_core::state;
 
 use super::Ports;
@@ -149,7 +149,8 @@ impl<O: Observe, F, R: MaintenanceStore> Reporter<O, F, R> {
             Some(report) => report.clone(),
             None => self.context.reports.create(&self.context.guard, &schedule::new_report(span)).await?,
         };
-        let status = window_report(input, &report);
+        let wanted = Wanted { sources: WINDOW_READS.into(), target: None, all_paths: false };
+        let status = window_report(input, &report, &self.ports.observe.observe(&wanted).await);
         tracing::info!(
             report = window_report_name(span),
             verdict = status.verdict,

@@ -83,10 +83,16 @@ pub fn register_longhorn(store: &mut Store, now: Timestamp) {
     store.seed(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": LONGHORN_NAMESPACE}}), now);
 }
 
-/// Registers the CloudNativePG Cluster kind and creates a cluster with `instances` instances.
+/// The label `app.kubernetes.io/name` of CloudNativePG's operator.
+pub const DATABASE_OPERATOR: &str = "cloudnative-pg";
+
+/// Installs CloudNativePG, whose operator has one replica and no budget, and creates a cluster with `instances` instances.
 pub fn database(store: &mut Store, name: &str, instances: usize, now: Timestamp) {
     let (group, version) = ("postgresql.cnpg.io".to_owned(), "v1".to_owned());
     store.register(Kind { group, version, namespaced: true, ..kind("Cluster", "clusters") });
+    store.seed(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "cnpg-system"}}), now);
+    let labels = json!({"app.kubernetes.io/name": DATABASE_OPERATOR});
+    store.seed(application("cnpg-system", "cnpg-controller-manager", &labels, 1).swap_remove(0), now);
     let cluster = json!({"apiVersion": "postgresql.cnpg.io/v1", "kind": "Cluster",
         "metadata": {"name": name, "namespace": "default"},
         "spec": {"instances": instances, "affinity": {"podAntiAffinityType": "required"}}, "status": {}});

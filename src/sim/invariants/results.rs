@@ -13,6 +13,7 @@ use maint_core::facts::{Facts, Observation};
 use maint_core::health::{HealthInput, assess};
 use serde_json::Value;
 
+use super::databases::serves_writes;
 use super::recovery::is_serving;
 use super::views::{self, changes, in_flight, node_of};
 use super::{History, Objects, Rules, Violation};
@@ -134,6 +135,7 @@ struct Run<'a> {
     ended: Option<Timestamp>,
     terms: BTreeSet<i64>,
     losses: Vec<Loss<'a>>,
+    /// The workloads that lost a pod, and the databases whose primary was on the node.
     evicted: BTreeSet<Workload<'a>>,
     /// The workloads with a pod on the node at its action or reboot. Such a pod appears Ready while it is down.
     stayed: Option<BTreeSet<Workload<'a>>>,
@@ -157,6 +159,12 @@ impl<'a> Run<'a> {
     fn record_status(&mut self, objects: &Objects, maintenance: &Value, step: &Step) {
         self.terms.extend(maintenance["status"]["term"].as_i64());
         let phase = views::phase(maintenance);
+        if self.cordoned.is_none() {
+            // The cordon alone makes a database switch over.
+            let primaries = views::all(objects, "", "pods").map(|(_, pod)| pod).filter(|pod| serves_writes(pod));
+            let here = primaries.filter(|pod| node_of(pod) == node_of(maintenance));
+            self.evicted.extend(here.filter_map(|pod| self.pods.workload_of(pod)));
+        }
         if phase != "Cordoning" {
             self.cordoned.get_or_insert(step.at);
         }

@@ -126,11 +126,6 @@ impl Drain {
         let log = self.log()?;
         Ok(log.evictions().into_iter().filter(|entry| entry.name != pod).cloned().collect())
     }
-
-    /// The writes of another client, selected by user agent.
-    pub fn written_by(&self, agent: &str) -> Result<Vec<Entry>> {
-        Ok(self.cluster.audit_since(&self.mark)?.by(agent).writes().into_iter().cloned().collect())
-    }
 }
 
 /// The status messages for the pods that are still on the node.

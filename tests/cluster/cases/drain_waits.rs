@@ -4,13 +4,12 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::json;
-use tokio::sync::oneshot;
 
 use super::drain_run::{Drain, NAMESPACE, PODS, accepted, app_on_node, lone_pod, ready, uid_in};
 use super::run::NODE;
 use super::{Case, case};
 use crate::harness::admission::{self, Admission, Verdict};
-use crate::harness::cnpg::{Database, OPERATOR};
+use crate::harness::cnpg::Database;
 use crate::harness::{Cluster, wait};
 
 pub fn cases() -> Vec<Case> {
@@ -24,24 +23,21 @@ pub fn cases() -> Vec<Case> {
     ]
 }
 
-/// The primary's budget allows no disruption until the operator sees the cordon and switches over.
+/// The primary stays through each step of the switchover, although no budget selects it after the first.
 async fn operator_moves_the_primary(cluster: Arc<Cluster>) -> Result<()> {
     cluster.namespace(NAMESPACE).await?;
     let database = Database::create(&cluster, NAMESPACE, [NODE, "worker3"]).await?;
     let drain = Drain::start(&cluster, &[], "").await?;
-    let (may, waits) = oneshot::channel();
-    let operator = database.operator(waits);
-    let fragments = ["is blocked by budget case-drain/db-primary", "CloudNativePG relaxes it automatically"];
-    drain.wait_only_left("db-1", &fragments).await?;
-    may.send(()).ok().context("the operator is gone")?;
-    operator.await??;
+    let waits = "waits until case-drain/db serves writes from another node";
+    drain.wait_only_left("db-1", &[waits, "has not begun the switchover"]).await?;
+    database.begin_switchover().await?;
+    drain.wait_only_left("db-1", &[waits, "is switching over to db-2"]).await?;
+    database.promote().await?;
+    drain.wait_only_left("db-1", &[waits, "has not labeled db-2"]).await?;
+    ensure!(drain.evictions("db-1")?.is_empty(), "before the switchover: {:?}", drain.evictions("db-1")?);
+    database.label_primary().await?;
     drain.ensure_drained().await?;
-    let moved = drain.written_by(OPERATOR)?;
-    let moved = moved.iter().find(|entry| entry.name == "db-1").context("the primary was not switched over")?;
     let evictions = drain.evictions("db-1")?;
-    // maint skips evictions that it knows will be rejected. One may still race with a budget update.
-    let early: Vec<_> = evictions.iter().filter(|entry| entry.time < moved.time).collect();
-    ensure!(early.len() <= 1 && early.iter().all(|entry| entry.code == 429), "before the switchover: {early:?}");
     ensure!(evictions.iter().filter(|entry| accepted(entry)).count() == 1, "{evictions:?}");
     ensure!(drain.evictions("db-2")?.is_empty(), "the new primary was evicted");
     ready(&drain.client, "db-2").await.map(drop)

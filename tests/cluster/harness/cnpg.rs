@@ -1,17 +1,15 @@
-//! A fake CloudNativePG database with two instances and a budget for the primary. The fake operator switches over when
-//! the primary's node is cordoned, which unblocks the eviction. The pods have only the fields that a drain reads.
+//! A fake CloudNativePG database with two instances and a budget for the primary. The fake operator switches over in the
+//! real one's steps, during which no budget selects the old primary. The pods have only the fields that a drain reads.
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use serde_json::{Value, json};
-use tokio::sync::oneshot;
-use tokio::task::JoinHandle;
 
 use super::client::Client;
 use super::objects::{self, CASE_LABEL};
 use super::{Cluster, wait};
 
 /// The operator's user agent in the audit log.
-pub const OPERATOR: &str = "cnpg-double";
+const OPERATOR: &str = "cnpg-double";
 /// The label that holds an instance's role.
 const ROLE: &str = "cnpg.io/instanceRole";
 
@@ -31,7 +29,7 @@ impl Database {
         objects::create_crd(&database.client, &crd()).await?;
         remove_leftovers(&cluster.client(1).await?).await?;
         let owner = json!({ "apiVersion": "postgresql.cnpg.io/v1", "kind": "Cluster", "metadata": { "name": "db" },
-            "spec": { "instances": 2 }, "status": status("db-1", 2) });
+            "spec": { "instances": 2 }, "status": healthy_status() });
         let owner = database.client.create(&database.clusters(), &owner).await?;
         for (index, (node, role)) in nodes.into_iter().zip(["primary", "replica"]).enumerate() {
             let name = format!("db-{}", index + 1);
@@ -59,24 +57,37 @@ impl Database {
         format!("/apis/postgresql.cnpg.io/v1/namespaces/{}/clusters", self.namespace)
     }
 
-    /// Runs the operator, which promotes the replica once the primary's node is cordoned and `proceed` fires.
-    pub fn operator(&self, proceed: oneshot::Receiver<()>) -> JoinHandle<Result<()>> {
-        let (client, pods, clusters) = (self.client.clone(), self.pods(), self.clusters());
+    /// Once the primary's node is cordoned, the operator names the target and takes the primary out of the Service.
+    pub async fn begin_switchover(&self) -> Result<()> {
         let node = format!("/api/v1/nodes/{}", self.primary_node);
-        tokio::spawn(async move {
-            wait::until(wait::CONTROLLERS, "the cordon of the primary's node", || async {
-                Ok((client.get(&node).await?["spec"]["unschedulable"] == true).then_some(()))
-            })
-            .await?;
-            proceed.await.context("the operator was never signaled to proceed")?;
-            for (name, role) in [("db-1", "replica"), ("db-2", "primary")] {
-                let labels = json!({ "metadata": { "labels": { ROLE: role } } });
-                client.merge(&format!("{pods}/{name}"), &labels).await?;
-            }
-            // The old primary restarts as a replica.
-            client.merge(&format!("{clusters}/db"), &json!({ "status": status("db-2", 1) })).await?;
-            Ok(())
+        wait::until(wait::CONTROLLERS, "the cordon of the primary's node", || async {
+            Ok((self.client.get(&node).await?["spec"]["unschedulable"] == true).then_some(()))
         })
+        .await?;
+        let now = jiff::Timestamp::now().to_string();
+        self.set_status(json!({ "targetPrimary": "db-2", "targetPrimaryTimestamp": now })).await?;
+        self.set_role("db-1", "unhealthy").await
+    }
+
+    /// The target promotes itself. The old primary restarts as a replica.
+    pub async fn promote(&self) -> Result<()> {
+        let now = jiff::Timestamp::now().to_string();
+        self.set_status(json!({ "currentPrimary": "db-2", "currentPrimaryTimestamp": now, "readyInstances": 1 })).await
+    }
+
+    /// The operator puts the new primary in the Service.
+    pub async fn label_primary(&self) -> Result<()> {
+        self.set_role("db-2", "primary").await?;
+        self.set_role("db-1", "replica").await
+    }
+
+    async fn set_status(&self, fields: Value) -> Result<()> {
+        self.client.merge(&format!("{}/db", self.clusters()), &json!({ "status": fields })).await.map(drop)
+    }
+
+    async fn set_role(&self, pod: &str, role: &str) -> Result<()> {
+        let labels = json!({ "metadata": { "labels": { ROLE: role } } });
+        self.client.merge(&format!("{}/{pod}", self.pods()), &labels).await.map(drop)
     }
 }
 
@@ -91,14 +102,12 @@ async fn remove_leftovers(client: &Client) -> Result<()> {
     Ok(())
 }
 
-/// The status of a two-instance cluster with `ready` ready instances.
-fn status(primary: &str, ready: u8) -> Value {
-    let is_healthy = ready == 2;
+fn healthy_status() -> Value {
     json!({
-        "instances": 2, "readyInstances": ready, "currentPrimary": primary, "targetPrimary": primary,
-        "phase": if is_healthy { "Cluster in healthy state" } else { "Waiting for the instances to become active" },
-        "conditions": [{ "type": "Ready", "status": if is_healthy { "True" } else { "False" }, "reason": "Fake",
-            "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z" }],
+        "instances": 2, "readyInstances": 2, "currentPrimary": "db-1", "targetPrimary": "db-1",
+        "phase": "Cluster in healthy state",
+        "conditions": [{ "type": "Ready", "status": "True", "reason": "Fake", "message": "",
+            "lastTransitionTime": "2026-01-01T00:00:00Z" }],
     })
 }
 

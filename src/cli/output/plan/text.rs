@@ -121,6 +121,8 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
         || "the node of maint's leader (unknown here) goes last".to_owned(),
         |node| format!("{node} runs maint's leader and goes last"),
     );
+    let leader =
+        if report.has_primaries { format!("{leader}, except for nodes with database primaries") } else { leader };
     let per_window = format!("at most {}", maint_core::text::count(report.max_nodes_per_window, "node"));
     let order = if report.night.has_pools {
         format!(

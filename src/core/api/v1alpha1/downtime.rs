@@ -42,6 +42,12 @@ pub struct WorkloadDowntime {
     /// The workload had no Ready pod when it was last observed.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub still_down: bool,
+    /// The workload is a CloudNativePG cluster, and the times are those without a primary that accepts writes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub database: bool,
+    /// Its operator switched over to another instance.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub switchover: bool,
     /// While the run is in flight: the end of the measured period, RFC 3339 UTC.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub counted_until: Option<Time>,
@@ -61,6 +67,7 @@ impl WorkloadDowntime {
             (0, _) => format!("unknown (at most {most})"),
             (least, _) => format!("{} to {most}", duration(least)),
         };
+        let time = if self.switchover { format!("{time} (switchover)") } else { time };
         if self.still_down { format!("{time} and still down when last observed") } else { time }
     }
 }
@@ -72,7 +79,7 @@ impl fmt::Display for WorkloadDowntime {
 }
 
 impl DowntimeStatus {
-    /// The number of workloads that [`Self::summary`] names.
+    /// The number of databases, and of other workloads, that [`Self::summary`] names.
     const NAMED: usize = 5;
 
     /// The workloads that were or may have been down.
@@ -100,7 +107,11 @@ impl DowntimeStatus {
             let earlier = sums.remove(&key).unwrap_or_default();
             let seconds = one.seconds.saturating_add(earlier.seconds);
             let unknown_seconds = one.unknown_seconds.saturating_add(earlier.unknown_seconds);
-            sums.insert(key, WorkloadDowntime { seconds, unknown_seconds, counted_until: None, ..one.clone() });
+            let switchover = one.switchover || earlier.switchover;
+            sums.insert(
+                key,
+                WorkloadDowntime { seconds, unknown_seconds, switchover, counted_until: None, ..one.clone() },
+            );
         }
         runs.iter().any(Option::is_some).then(|| Self {
             complete: runs.iter().all(|run| run.is_some_and(|run| run.complete)),
@@ -111,16 +122,26 @@ impl DowntimeStatus {
 
     /// One line for messages. `None` if no workload is known to be affected, but the measurement is incomplete.
     pub fn summary(&self) -> Option<String> {
-        let named: Vec<String> = self.affected().take(Self::NAMED).map(ToString::to_string).collect();
-        let unnamed = i64::try_from(self.affected().count() - named.len()).unwrap_or(i64::MAX);
-        let times = match (named.join(", "), unnamed.saturating_add(self.workloads_left_out)) {
-            (named, _) if named.is_empty() && !self.complete => return None,
-            (named, 0) if named.is_empty() => return Some("no workload was down".to_owned()),
-            (named, more) if named.is_empty() => format!("unknown for {}", count(more, "workload")),
-            (named, 0) => named,
-            (named, more) => format!("{named}, and {more} more"),
-        };
-        Some(format!("time without a Ready pod{}: {times}", if self.complete { "" } else { " (incomplete)" }))
+        if self.affected().next().is_none() && !self.complete {
+            return None;
+        }
+        let (databases, others): (Vec<_>, Vec<_>) = self.affected().partition(|one| one.database);
+        let state = if self.complete { "" } else { " (incomplete)" };
+        let groups = [("a Ready pod", times(&others, self.workloads_left_out)), ("a primary", times(&databases, 0))];
+        let part = |(what, times): (&str, Option<String>)| Some(format!("time without {what}{state}: {}", times?));
+        let parts: Vec<String> = groups.into_iter().filter_map(part).collect();
+        Some(if parts.is_empty() { "no workload was down".to_owned() } else { parts.join("; ") })
+    }
+}
+
+/// Names the first workloads with their times, and counts the others. `None` if there are none.
+fn times(workloads: &[&WorkloadDowntime], left_out: i64) -> Option<String> {
+    let named: Vec<String> = workloads.iter().take(DowntimeStatus::NAMED).map(ToString::to_string).collect();
+    let unnamed = i64::try_from(workloads.len() - named.len()).unwrap_or(i64::MAX);
+    match (named.join(", "), unnamed.saturating_add(left_out)) {
+        (named, 0) => Some(named).filter(|named| !named.is_empty()),
+        (named, more) if named.is_empty() => Some(format!("unknown for {}", count(more, "workload"))),
+        (named, more) => Some(format!("{named}, and {more} more")),
     }
 }
 

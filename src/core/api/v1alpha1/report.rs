@@ -78,6 +78,9 @@ pub struct MaintenanceReportStatus {
     /// How long workloads had no Ready pod, summed over the runs. Absent if no run measured it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub downtime: Option<DowntimeStatus>,
+    /// What is less redundant after the runs, with the remedy: databases with several instances on one node.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
     /// Nodes whose requested maintenance did not start, longest waiting first. The list can be truncated.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub skipped: Vec<SkippedNode>,

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::{ALLOW_UNHEALTHY, EvictionCheck, Refusal, check_eviction, csi, operator_of, refusal};
 use crate::api::GateId;
-use crate::drain::operator::{self, Operator};
+use crate::drain::operator::Operator;
 use crate::drain::surge::Surge;
 use crate::drain::view::{DrainView, PodEntry};
 use crate::facts::{Pod, PodDisruptionBudget};
@@ -264,7 +264,7 @@ fn evaluate(
         }
         Some(Refusal::NoneAllowed { .. }) if expected > 0 && desired >= expected => match operator {
             Some(candidate) => {
-                let primary = entries.iter().any(|entry| operator::is_primary(entry.pod));
+                let primary = entries.iter().any(|entry| crate::facts::cnpg::has_primary_role(entry.pod));
                 let held = if primary {
                     "it protects the primary until the switchover"
                 } else {

@@ -1,4 +1,4 @@
-//! Predicts which workloads a run leaves without a Ready pod.
+//! Predicts which workloads a run leaves without a Ready pod, and which databases without a primary.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,16 +6,20 @@ use serde::Serialize;
 
 use crate::drain::capacity::{FreeCapacity, with_requests};
 use crate::drain::classify::Disposition;
+use crate::drain::database::switches_over;
 use crate::drain::eviction::EvictionQueue;
 use crate::drain::guard::is_replaceable;
 use crate::drain::obstacle::lacks_image_elsewhere;
 use crate::drain::pinning::Destination;
 use crate::drain::view::{DrainView, PodEntry};
+use crate::facts::cnpg::{self, Database};
 use crate::facts::{Facts, Listed, Pod};
 
 crate::api::names! {
     /// Until when a workload has no Ready pod, shortest first.
     DownUntil, "end of the downtime", {
+        /// Another instance of a database has become the primary.
+        SwitchedOver = "switched-over",
         /// A replacement is Ready on another node.
         Replaced = "replaced",
         /// The node returns.
@@ -31,6 +35,7 @@ impl DownUntil {
     /// A description that precedes the workloads.
     pub const fn label(self) -> &'static str {
         match self {
+            Self::SwitchedOver => "refuses writes during a switchover",
             Self::Replaced => "briefly down",
             Self::NodeReturns => "down until the node returns",
             Self::Repaired => "down until you intervene",
@@ -68,8 +73,8 @@ pub fn ready_daemon_pods(pod: &Pod, facts: &Facts) -> Option<i64> {
     sets.find(|set| set.metadata.name == owner.name).map(|set| set.ready)
 }
 
-/// Returns the workloads that have a Ready pod now and will have none, by namespace and name. `evicts` is false for
-/// strategy cordon-only.
+/// Returns the workloads that have a Ready pod now and will have none, by namespace and name. In a database, only the
+/// primary counts. `evicts` is false for strategy cordon-only.
 pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> Vec<ExpectedDowntime> {
     fn key_of(pod: &Pod) -> Option<(&str, &str, &str)> {
         workload_of(pod).map(|(kind, name)| (pod.metadata.namespace.as_str(), name, kind))
@@ -85,8 +90,22 @@ pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> V
     let until_of = |entry: &&PodEntry<'_>| {
         down_until(view, entry, evicts, reboots, !without_room.contains(&entry.pod.metadata.uid))
     };
-    let mut found = BTreeMap::new();
+    let (mut found, mut databases) = (BTreeMap::new(), BTreeMap::new());
     for (key, entries) in workloads {
+        if let Some(of_database) = entries.first().and_then(|entry| Database::of(view.facts, entry.pod).transpose()) {
+            let is_primary = |entry: &&&PodEntry<'_>| match &of_database {
+                Ok(database) => database.is_primary(entry.pod),
+                Err(_) => cnpg::has_primary_role(entry.pod),
+            };
+            let until =
+                entries.iter().find(is_primary).and_then(|entry| match switches_over(view, entry.pod, evicts) {
+                    Some(true) => Some(DownUntil::SwitchedOver),
+                    Some(false) => until_of(entry),
+                    None => Some(DownUntil::Unknown),
+                });
+            databases.extend(until.map(|until| (key, until)));
+            continue;
+        }
         // The pod that is down for the shortest time decides.
         let Some(until) = entries.iter().map(until_of).min().flatten() else {
             continue;
@@ -109,6 +128,7 @@ pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> V
             found.remove(&key);
         }
     }
+    found.append(&mut databases);
     let downtime = |((namespace, name, kind), until): ((&str, &str, &str), DownUntil)| ExpectedDowntime {
         kind: kind.into(),
         namespace: namespace.into(),

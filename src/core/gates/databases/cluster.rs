@@ -1,46 +1,46 @@
 //! Checks one CloudNativePG cluster at one moment.
 
-use crate::api::{Evidence, GateId, Moment, Reason, Status, Strategy};
-use crate::config::Then;
-use crate::drain::{FreeCapacity, Treatment, is_pinned};
-use crate::facts::cnpg::Cluster;
+use crate::api::names::LABELS_FLUX;
+use crate::api::{Evidence, GateId, Moment, Reason, SelfResolving, Status, Strategy};
+use crate::drain::{DatabaseBaseline, has_successor, is_pinned};
+use crate::facts::cnpg::{self, Cluster, Database};
 use crate::facts::{Metadata, Pod, TriState};
 use crate::gates::support::baseline::{evidence_of, is_no_lower};
-use crate::gates::support::storage::NodeIndex;
 use crate::gates::{Draft, GateInput};
 
 /// The expected value in the evidence for a primary without a switchover candidate.
 const CANDIDATE: &str = "a Ready instance on another node";
+/// What precedes a cluster's name in the evidence.
+const KIND: &str = "Cluster ";
+/// The proposed `spec.smartShutdownTimeout` for a cluster that goes down with the node.
+const SHORT_SHUTDOWN_SECONDS: i64 = 15;
+
+/// What the gate reported when the run started. A block in it was overridden or exempted.
+pub(crate) fn baseline(input: &GateInput<'_>) -> DatabaseBaseline {
+    let mut found = DatabaseBaseline::default();
+    for then in evidence_of(input, GateId::Databases) {
+        let clusters = if then.wanted == CANDIDATE { &mut found.outages } else { &mut found.failing };
+        clusters.extend(then.object.strip_prefix(KIND).map(str::to_owned));
+    }
+    found
+}
 
 /// A cluster with its instances and their nodes.
 pub(super) struct ClusterCheck<'a> {
     input: &'a GateInput<'a>,
-    nodes: &'a NodeIndex<'a>,
     cluster: &'a Cluster,
-    instances: Vec<&'a Pod>,
+    database: Database<'a>,
     /// Whether a Job is creating an instance on the target.
     creating_on_target: bool,
     object: String,
 }
 
 impl<'a> ClusterCheck<'a> {
-    pub(super) fn new(
-        input: &'a GateInput<'a>,
-        nodes: &'a NodeIndex<'a>,
-        pods: &[&'a Pod],
-        cluster: &'a Cluster,
-    ) -> Self {
-        let instances = pods.iter().copied().filter(|pod| is_instance(pod, cluster)).collect();
+    pub(super) fn new(input: &'a GateInput<'a>, pods: &[&'a Pod], cluster: &'a Cluster) -> Self {
+        let database = Database::new(cluster, pods.iter().copied());
         let creating_on_target =
             pods.iter().any(|pod| creates_instance(pod, cluster) && pod.node_name.as_deref() == Some(input.target));
-        Self {
-            input,
-            nodes,
-            cluster,
-            instances,
-            creating_on_target,
-            object: format!("Cluster {}", cluster.metadata.full_name()),
-        }
+        Self { input, cluster, database, creating_on_target, object: format!("{KIND}{}", cluster.metadata.full_name()) }
     }
 
     fn name(&self) -> String {
@@ -48,12 +48,12 @@ impl<'a> ClusterCheck<'a> {
     }
 
     pub(super) fn check(&self, draft: &mut Draft<'_>) {
-        if self.cluster.hibernated && self.instances.is_empty() {
+        if self.cluster.hibernated && self.database.instances.is_empty() {
             return;
         }
         let ready = self.cluster.ready_instances;
-        if i64::try_from(self.instances.len()).is_ok_and(|found| found < ready) {
-            let found = self.instances.len();
+        if i64::try_from(self.database.instances.len()).is_ok_and(|found| found < ready) {
+            let found = self.database.instances.len();
             let (instances, pods) = (crate::text::count(ready, "ready instance"), crate::text::count(found, "pod"));
             let message = format!("PostgreSQL cluster {} reports {instances} but has {pods}", self.name());
             let evidence = Evidence::new(&self.object, "status.readyInstances", ready.to_string(), found.to_string());
@@ -67,7 +67,7 @@ impl<'a> ClusterCheck<'a> {
         match self.input.moment {
             Moment::Start => self.check_start(draft),
             // It has never had an instance, so no run can have harmed it.
-            _ if self.cluster.current_primary.is_empty() && self.instances.is_empty() => {
+            _ if self.cluster.current_primary.is_empty() && self.database.instances.is_empty() => {
                 self.check_transition(draft, Status::Warn);
             }
             Moment::Handover => self.check_handover(draft),
@@ -83,7 +83,8 @@ impl<'a> ClusterCheck<'a> {
         let status = if here { Status::Block } else { Status::Warn };
         self.check_transition(draft, status);
         self.check_instances(draft, self.cluster.instances, status);
-        let has_primary = self.instances.iter().any(|pod| self.may_be_on_target(pod) && self.is_primary(pod));
+        let has_primary =
+            self.database.instances.iter().any(|pod| self.may_be_on_target(pod) && self.database.is_primary(pod));
         if here && self.cluster.reconciliation_disabled {
             self.report_not_reconciled(draft, has_primary);
         }
@@ -114,7 +115,7 @@ impl<'a> ClusterCheck<'a> {
     /// The hand-over tolerates one missing instance, and an instance that can run only on the target stays down.
     fn check_pinned(&self, draft: &mut Draft<'_>) {
         let (input, instances) = (self.input, self.cluster.instances);
-        let here = self.instances.iter().filter(|pod| pod.node_name.as_deref() == Some(input.target));
+        let here = self.database.instances.iter().filter(|pod| pod.node_name.as_deref() == Some(input.target));
         let pinned = here.filter(|pod| is_pinned(pod, input.target, input.facts)).count();
         let left = instances - i64::try_from(pinned).unwrap_or(instances);
         // Without an instance elsewhere, the check of the primary decides whether the outage is accepted.
@@ -137,7 +138,9 @@ impl<'a> ClusterCheck<'a> {
         if self.input.strategy == Strategy::CordonOnly || single {
             return;
         }
-        if let Some(pod) = self.instances.iter().find(|pod| self.may_be_on_target(pod) && self.is_primary(pod)) {
+        if let Some(pod) =
+            self.database.instances.iter().find(|pod| self.may_be_on_target(pod) && self.database.is_primary(pod))
+        {
             let message = format!(
                 "{}, the primary of PostgreSQL cluster {}, is still on {}",
                 pod.metadata.name,
@@ -147,28 +150,34 @@ impl<'a> ClusterCheck<'a> {
             let evidence = Evidence::new(&self.object, "status.currentPrimary", &pod.metadata.name, "on another node");
             draft.block(Reason::DatabasePrimaryOnTarget, message, evidence);
         }
-        if !self.outage_was_accepted() {
+        if !baseline(self.input).outages.contains(&self.name()) {
             self.check_instances(draft, self.cluster.instances - 1, Status::Block);
         }
     }
 
-    /// Whether the run started although this cluster goes down with the target.
-    fn outage_was_accepted(&self) -> bool {
-        evidence_of(self.input, GateId::Databases).any(|then| then.object == self.object && then.wanted == CANDIDATE)
-    }
-
     /// Whether an instance may be on the target.
     pub(super) fn has_instance_on_target(&self) -> bool {
-        self.instances.iter().any(|pod| self.may_be_on_target(pod))
+        self.database.instances.iter().any(|pod| self.may_be_on_target(pod))
     }
 
     /// Reports a switchover, fencing or hibernation in progress.
     fn check_transition(&self, draft: &mut Draft<'_>, status: Status) {
         let (cluster, name) = (self.cluster, self.name());
-        let problem = if cluster.current_primary.is_empty() || cluster.current_primary != cluster.target_primary {
-            let (now, wanted) = (or_none(&cluster.current_primary), or_none(&cluster.target_primary));
-            let message = format!("PostgreSQL cluster {name} is switching over from {now} to {wanted}");
+        let (now, wanted) = (or_none(&cluster.current_primary), or_none(&cluster.target_primary));
+        let other_role = self.database.primary().filter(|pod| !cnpg::has_primary_role(pod)).and_then(cnpg::role);
+        let problem = if cluster.current_primary.is_empty() {
+            let message = format!("PostgreSQL cluster {name} has no primary yet");
+            Some((message, Evidence::new(&self.object, "status.currentPrimary", now, "an instance")))
+        } else if cluster.is_switching() {
+            let message = if cluster.is_failing_over() {
+                format!("PostgreSQL cluster {name} is failing over from {now}")
+            } else {
+                format!("PostgreSQL cluster {name} is switching over from {now} to {wanted}")
+            };
             Some((message, Evidence::new(&self.object, "status.currentPrimary", now, wanted)))
+        } else if let Some(role) = other_role {
+            let message = format!("PostgreSQL cluster {name} accepts no writes: its primary {now} has the role {role}");
+            Some((message, Evidence::new(&self.object, "role of the primary", role, "primary")))
         } else if cluster.fenced {
             let field = "metadata.annotations.cnpg.io/fencedInstances";
             let message = format!("PostgreSQL cluster {name} has fenced instances");
@@ -224,13 +233,16 @@ impl<'a> ClusterCheck<'a> {
     /// The operator also switches over the designated primary of a replica cluster (cloudnative-pg#8108).
     fn check_primary_can_move(&self, draft: &mut Draft<'_>) {
         let (cluster, name, target) = (self.cluster, self.name(), &self.input.target);
-        let candidate = self.instances.iter().any(|pod| self.may_take_over(pod));
-        let why = if cluster.instances == 1 {
-            "it has one instance".to_owned()
-        } else if candidate || self.standbys_can_leave() {
+        let GateInput { facts, settings, strategy, .. } = *self.input;
+        if has_successor(&self.database, target, facts, settings, strategy == Strategy::Drain) {
             return;
-        } else {
-            "no other instance is Ready on another Ready, schedulable node".to_owned()
+        }
+        let why = match cluster.instances {
+            1 => "it has one instance",
+            _ if strategy == Strategy::CordonOnly && self.database.has_standby_beside_primary() => {
+                "a standby on the same node prevents a switchover, so it can only fail over"
+            }
+            _ => "no other instance is Ready on another Ready, schedulable node",
         };
         let primary = &cluster.current_primary;
         let evidence =
@@ -240,46 +252,34 @@ impl<'a> ClusterCheck<'a> {
             draft.warn(Reason::DatabaseGoesDown, message, evidence);
             return;
         }
-        let remedy = format!(
-            "kubectl -n {} patch clusters.postgresql.cnpg.io {} --type merge -p '{{\"spec\":{{\"enablePDB\":false}}}}'",
-            cluster.metadata.namespace, cluster.metadata.name
-        );
         let message = format!(
             "{primary}, the primary of PostgreSQL cluster {name}, cannot leave {target}: {why}; to accept the \
-             downtime, run: {remedy}"
+             downtime, {}",
+            self.how_to_accept_downtime()
         );
         draft.block(Reason::DatabasePrimaryCannotMove, message, evidence);
+        if cluster.instances == 1 {
+            draft.set_self_resolving(SelfResolving::No, None);
+        }
     }
 
-    /// Whether all standbys are on the target, and the drain moves them to other nodes. The budget keeps the primary
-    /// meanwhile, and the operator switches over when they are Ready (`setPrimaryOnSchedulableNode`).
-    fn standbys_can_leave(&self) -> bool {
-        let GateInput { facts, settings, target, strategy, .. } = *self.input;
-        let can_leave = |pod: &Pod| {
-            pod.node_name.as_deref() == Some(target)
-                && pod.is_ready()
-                && pod.would_move()
-                && !pod.placement.tolerates_cordon()
-                && !pod.placement.has_anti_affinity()
-                && pod.placement.companions.is_empty()
-                && Treatment::of(pod, &settings.drain).then == Then::Evict
-                && facts.volumes_of(pod).filter(|volume| !volume.is_host_path()).count()
-                    == pod.placement.lasting_claims().count()
-                && !is_pinned(pod, target, facts)
-        };
-        let standbys = self.instances.iter().copied().filter(|pod| !self.is_primary(pod));
-        let leaving: Option<Vec<_>> =
-            standbys.map(|pod| Some(pod).zip(pod.requests).filter(|_| can_leave(pod))).collect();
-        let Some(leaving) = leaving.filter(|pods| !pods.is_empty()) else { return false };
-        let free =
-            FreeCapacity::of(facts.nodes.valid(), target).and_then(|free| free.without(facts.other_pods.valid()));
-        self.cluster.budget
-            && strategy == Strategy::Drain
-            && free.is_some_and(|mut free| free.place(leaving, facts).is_empty())
-    }
-
-    fn is_primary(&self, pod: &Pod) -> bool {
-        pod.metadata.name == self.cluster.current_primary
+    /// An evicted primary refuses new connections while it waits for the open ones, which adds to the downtime.
+    fn how_to_accept_downtime(&self) -> String {
+        let Metadata { namespace, name, labels, .. } = &self.cluster.metadata;
+        let mut spec = serde_json::json!({"enablePDB": false});
+        let mut effect = String::new();
+        if self.cluster.smart_shutdown_seconds > SHORT_SHUTDOWN_SECONDS {
+            spec["smartShutdownTimeout"] = SHORT_SHUTDOWN_SECONDS.into();
+            let time = crate::text::duration(self.cluster.smart_shutdown_seconds);
+            effect = format!("and keep open connections from adding {time} to it, ");
+        }
+        if LABELS_FLUX.iter().any(|label| labels.contains_key(label)) {
+            return format!("{effect}add this to its spec in Git, because Flux applies it: {spec}");
+        }
+        let patch = serde_json::json!({"spec": spec});
+        format!(
+            "{effect}run: kubectl -n {namespace} patch clusters.postgresql.cnpg.io {name} --type merge -p '{patch}'"
+        )
     }
 
     /// Whether the pod may be on the target. That includes a pod whose node is unknown if it or its cluster reports it
@@ -291,23 +291,6 @@ impl<'a> ClusterCheck<'a> {
             None => pod.has_ready_condition() || self.cluster.ready_instances >= self.cluster.instances,
         }
     }
-
-    fn may_take_over(&self, pod: &Pod) -> bool {
-        let elsewhere = pod.node_name.as_deref().filter(|node| *node != self.input.target);
-        let fit = |node: &str| self.nodes.is_ready(node) && self.nodes.is_schedulable(node);
-        !self.is_primary(pod) && pod.is_ready() && elsewhere.is_some_and(fit)
-    }
-}
-
-/// Whether a pod is an instance of the cluster, rather than a pooler or a bootstrap Job. Without the label, the primary
-/// is matched by name. A pod without a namespace matches any namespace.
-fn is_instance(pod: &Pod, cluster: &Cluster) -> bool {
-    let labels = &pod.metadata.labels;
-    let of = labels.get("cnpg.io/cluster").is_some_and(|name| *name == cluster.metadata.name)
-        || pod.metadata.name == cluster.current_primary;
-    let other = ["cnpg.io/jobRole", "cnpg.io/poolerName"].iter().any(|label| labels.contains_key(label));
-    let here = [cluster.metadata.namespace.as_str(), ""].contains(&pod.metadata.namespace.as_str());
-    here && of && !other && !pod.is_finished()
 }
 
 /// Whether the pod belongs to a Job that creates an instance. Interrupting it leaves the cluster stuck

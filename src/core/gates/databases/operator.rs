@@ -4,15 +4,12 @@
 //! which therefore stays healthy while the operator is down.
 
 use crate::api::{Evidence, Reason, SourceId, Status, Strategy};
-use crate::facts::ReplicaSet;
+use crate::facts::{ReplicaSet, cnpg};
 use crate::gates::support::listing::read_built_in;
 use crate::gates::{Draft, GateInput};
 
-/// The operator's label `app.kubernetes.io/name`.
-pub(crate) const CNPG_OPERATOR: &str = "cloudnative-pg";
-
 pub(crate) fn resembles_cnpg_operator(set: &ReplicaSet) -> bool {
-    set.metadata.labels.get("app.kubernetes.io/name").is_some_and(|name| name == CNPG_OPERATOR)
+    cnpg::is_operator(&set.metadata)
 }
 
 /// Reports an operator without a Ready pod. An operator that lacks the standard label or is not trusted is not checked.

@@ -219,8 +219,9 @@ const UNHEALTHY: &[Row] = &[
         start,
         Block,
         DatabasePrimaryCannotMove,
-        "it has one instance; to accept the downtime, run: kubectl -n db patch clusters.postgresql.cnpg.io pg \
-         --type merge -p '{\"spec\":{\"enablePDB\":false}}'",
+        "it has one instance; to accept the downtime, and keep open connections from adding 3m to it, run: kubectl -n \
+         db patch clusters.postgresql.cnpg.io pg --type merge -p \
+         '{\"spec\":{\"enablePDB\":false,\"smartShutdownTimeout\":15}}'",
     ),
     (
         "one instance without a budget",
@@ -483,7 +484,7 @@ fn a_standby_beside_the_primary_suffices_if_the_drain_moves_it() {
     fn too_large(world: &mut World) {
         pod(world, "pg-2")["spec"]["containers"] = json!([{"resources": {"requests": {"cpu": "9"}}}]);
     }
-    let rows: [(fn(&mut World), Reason); 8] = [
+    let rows: [(fn(&mut World), Reason); 9] = [
         (same, Passed),
         (local_volume, DatabasePrimaryCannotMove),
         (too_large, DatabasePrimaryCannotMove),
@@ -491,7 +492,14 @@ fn a_standby_beside_the_primary_suffices_if_the_drain_moves_it() {
         (|w| cordon(w, "worker1"), DatabasePrimaryCannotMove),
         (|w| pod(w, "pg-2")["spec"]["tolerations"] = json!([{"operator": "Exists"}]), DatabasePrimaryCannotMove),
         (|w| pod(w, "pg-2")["metadata"]["labels"]["cluster.x-k8s.io/drain"] = json!("skip"), DatabasePrimaryCannotMove),
-        (|w| pg(w)["spec"]["enablePDB"] = json!(false), DatabaseGoesDown),
+        (|w| pg(w)["spec"]["enablePDB"] = json!(false), Passed),
+        (
+            |w| {
+                pg(w)["spec"]["enablePDB"] = json!(false);
+                local_volume(w);
+            },
+            DatabaseGoesDown,
+        ),
     ];
     for (row, (change, expected)) in rows.into_iter().enumerate() {
         let mut world = spread(&["worker2", "worker2"]);
@@ -504,5 +512,30 @@ fn a_standby_beside_the_primary_suffices_if_the_drain_moves_it() {
         world.set(PersistentVolumes, &[json!({"metadata": {"name": "pv"}, "spec": {"claimRef": claim}})]);
         change(&mut world);
         assert_eq!(world.case().evaluate(&GATE).reason, expected, "row {row}");
+    }
+}
+
+#[test]
+fn the_advice_for_a_single_instance_names_git_under_flux() {
+    let mut world = spread(&["worker2"]);
+    pg(&mut world)["metadata"]["labels"] = json!({"kustomize.toolkit.fluxcd.io/name": "apps"});
+    pg(&mut world)["spec"]["smartShutdownTimeout"] = json!(5);
+    let finding = world.case().evaluate(&GATE);
+    assert!(finding.message.ends_with(r#"in Git, because Flux applies it: {"enablePDB":false}"#), "{finding:?}");
+    assert_eq!(finding.outlook.map(|outlook| outlook.heals), Some(crate::api::SelfResolving::No));
+}
+
+#[test]
+fn a_cluster_is_in_transition_until_a_primary_has_its_role() {
+    let rows: [(fn(&mut World), &str); 3] = [
+        (|w| pg(w)["status"] = json!({}), "has no primary yet"),
+        (|w| pg(w)["status"]["targetPrimary"] = json!("pending"), "is failing over from pg-1"),
+        (|w| pod(w, "pg-1")["metadata"]["labels"]["cnpg.io/instanceRole"] = json!("unhealthy"), "accepts no writes"),
+    ];
+    for (change, expected) in rows {
+        let mut world = three();
+        change(&mut world);
+        let finding = world.case().evaluate(&GATE);
+        assert!(finding.reason == DatabaseInTransition && finding.message.contains(expected), "{finding:?}");
     }
 }

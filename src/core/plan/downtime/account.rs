@@ -3,6 +3,8 @@
 //! A pod's Ready condition shows since when it has been Ready, so one read also covers the time before it. Time that no
 //! pod covers counts as down only if the end of the last Ready pod is known.
 
+mod database;
+
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
@@ -10,6 +12,8 @@ use jiff::{SignedDuration, Timestamp};
 use crate::api::v1alpha1::WorkloadDowntime;
 use crate::api::{Time, after};
 use crate::facts::Pod;
+pub(super) use database::DatabaseSighting;
+use database::Primary;
 
 /// A started pod that was not observed for longer than this may have changed its readiness more than once.
 const MAX_UNOBSERVED: SignedDuration = SignedDuration::from_secs(30);
@@ -79,6 +83,7 @@ impl Period {
 
 /// The measurement of one workload.
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(super) struct Account {
     /// The end of the time that is counted.
     until: Timestamp,
@@ -92,6 +97,10 @@ pub(super) struct Account {
     starting: Vec<String>,
     /// By the pod's UID and the time at which it became Ready.
     periods: BTreeMap<(String, Timestamp), Period>,
+    /// The workload is a database, which is down while it has no primary.
+    is_database: bool,
+    has_switchover: bool,
+    primary: Option<Primary>,
 }
 
 /// When the pod's Ready condition last changed.
@@ -99,10 +108,15 @@ fn last_transition(pod: &Pod) -> Option<Timestamp> {
     pod.conditions.iter().find(|condition| condition.kind == "Ready")?.last_transition
 }
 
-/// When the pod's deletion was requested. The API rounds that down to a second, and the eviction's response does not.
-fn deleted_at(Sighting { pod, evicted_at, .. }: &Sighting<'_>) -> Option<Timestamp> {
+/// When the pod's deletion was requested, rounded down to a second.
+fn requested_deletion(pod: &Pod) -> Option<Timestamp> {
     let grace = pod.deletion_grace_seconds.unwrap_or(pod.grace_seconds);
-    let requested = after(pod.metadata.deletion_timestamp?, -grace.max(0));
+    Some(after(pod.metadata.deletion_timestamp?, -grace.max(0)))
+}
+
+/// The same, made exact by the response to its eviction.
+fn deleted_at(Sighting { pod, evicted_at, .. }: &Sighting<'_>) -> Option<Timestamp> {
+    let requested = requested_deletion(pod)?;
     Some(evicted_at.map_or(requested, |at| at.max(requested).min(after(requested, 1))))
 }
 
@@ -122,7 +136,14 @@ impl Account {
             is_current: false,
             starting: Vec::new(),
             periods: BTreeMap::new(),
+            is_database: stored.database,
+            has_switchover: stored.switchover,
+            primary: None,
         }
+    }
+
+    pub(super) const fn is_database(&self) -> bool {
+        self.is_database
     }
 
     /// Whether a pod is known to be Ready. One on the target counts only if `target_counts`.
@@ -244,6 +265,8 @@ impl Account {
             seconds: rounded_up(self.down),
             unknown_seconds: rounded_up(self.unknown),
             still_down: self.is_down,
+            database: self.is_database,
+            switchover: self.has_switchover,
             counted_until: Some(Time::from(self.until)),
             ..WorkloadDowntime::default()
         }

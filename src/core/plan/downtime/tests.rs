@@ -1,5 +1,7 @@
 //! Measures Deployment `shop/web` through sequences of observations. Times are seconds since the start of the drain.
 
+mod database;
+
 use serde_json::{Value, json};
 
 use super::*;

@@ -136,6 +136,7 @@ pub(super) fn notification(
     let report = Notification::new(MessageKind::Report, severity, headline(results))
         .lines(lines)
         .downtime(results.downtime().as_ref())
+        .lines(results.notes.iter().take(MAX_NOTIFIED / 2).cloned())
         .lines(backlog)
         .lines(next.map(|next| next_window(input, next)));
     let is_stranded = |run: &&WindowRun<'_>| {

@@ -77,7 +77,7 @@ fn report(mode: &str, maintenances: &[Maintenance]) -> MaintenanceReportStatus {
     let input = WindowInput { span: &span(), settings: &settings(mode), maintenances, term: 3, now: at("06:00:00") };
     let mut report = MaintenanceReport::default();
     report.metadata.uid = Some("u-9".into());
-    window_report(&input, &report)
+    window_report(&input, &report, &Facts::default())
 }
 
 /// The verdict, the severity, the verdict line, the headline and the lines before the next window.
@@ -97,7 +97,7 @@ fn the_report_names_a_blackout_that_delays_the_next_window() {
     let settings =
         Settings { blackouts: Settings::parse(text, "test").expect("settings").blackouts, ..settings("auto") };
     let input = WindowInput { span: &span(), settings: &settings, maintenances: &[], term: 3, now: at("06:00:00") };
-    let status = window_report(&input, &MaintenanceReport::default());
+    let status = window_report(&input, &MaintenanceReport::default(), &Facts::default());
     assert_eq!(status.next_window_at.as_str(), "2027-01-04T01:00:00Z");
     let lines = status.outbox[0].content.clone().expect("content").lines;
     assert!(

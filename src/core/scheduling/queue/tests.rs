@@ -1,4 +1,4 @@
-//! Tests of the order with steering.
+//! Tests of the order with steering and with databases.
 
 use serde_json::{Value, json};
 
@@ -22,6 +22,26 @@ fn facts(counts: [Option<i64>; 3], other: Option<Value>) -> Facts {
     let requests = [("a", 300), ("b", 200), ("c", 100)].into_iter().zip(counts);
     let runs: Vec<Value> = requests.map(|((node, age), pods)| request(node, age, pods)).chain(other).collect();
     Facts { maintenances: known(&runs), ..Facts::default() }
+}
+
+#[test]
+fn nodes_with_primaries_go_last_until_all_have_had_a_turn() {
+    let node = |name| json!({"metadata": {"name": name}, "spec": {}, "status": {"nodeInfo": {"bootID": "b"}}});
+    let rows = [
+        ("after younger requests", None, 0, "bca"),
+        ("after the leader's node", Some("b"), 0, "cba"),
+        ("during the night", None, 2, "bca"),
+        ("passed by as many runs as there are nodes", None, 3, "abc"),
+    ];
+    for (row, leader, runs, expected) in rows {
+        let mut all = vec![request("a", 300, None), request("b", 200, None), request("c", 100, None)];
+        all[0]["status"]["primaries"] = json!(1);
+        all.extend(std::iter::repeat_n(run("Succeeded", 250), runs));
+        let facts = Facts { maintenances: known(&all), nodes: known(&["a", "b", "c"].map(node)), ..Facts::default() };
+        let settings = settings("");
+        let queued = Queue::new(&facts, &settings, leader, now()).queued();
+        assert_eq!(queued.iter().map(|request| request.node_name.as_str()).collect::<String>(), expected, "{row}");
+    }
 }
 
 #[test]

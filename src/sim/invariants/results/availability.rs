@@ -1,4 +1,4 @@
-//! The Ready pods of each Deployment and StatefulSet over a history.
+//! The Ready pods of each Deployment and StatefulSet over a history. In a database, only the primary counts.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,11 +8,18 @@ use serde_json::Value;
 
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, object};
-use crate::invariants::recovery::is_serving;
+use crate::invariants::databases::{is_instance, serves_writes};
+use crate::invariants::recovery;
 use crate::invariants::views::{all, changes};
 use crate::invariants::{History, Objects};
 
-/// A Deployment or a StatefulSet.
+const DATABASES: &str = "clusters";
+
+fn is_serving(pod: &Value) -> bool {
+    if is_instance(pod) { serves_writes(pod) } else { recovery::is_serving(pod) }
+}
+
+/// A Deployment, a StatefulSet or a database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Workload<'a> {
     pub name: &'a str,
@@ -27,6 +34,7 @@ impl<'a> Workload<'a> {
         let (resource, name) = match object::text(owner, "/kind") {
             "ReplicaSet" => ("deployments", name.rsplit_once('-')?.0),
             "StatefulSet" => ("statefulsets", name),
+            "Cluster" => (DATABASES, name),
             _ => return None,
         };
         Some(Self { name, namespace: object::namespace(pod), resource })
@@ -34,6 +42,9 @@ impl<'a> Workload<'a> {
 
     /// The desired pods: none if the workload was deleted.
     pub fn desired(&self, objects: &Objects) -> i64 {
+        if self.resource == DATABASES {
+            return 1;
+        }
         let found = objects.get(&ObjectKey::new("apps", self.resource, self.namespace, self.name));
         found
             .filter(|found| !object::is_deleting(found))

@@ -8,6 +8,7 @@ use maint_core::config::{MonitorSettings, Settings, WhenHealed};
 use maint_core::gates::GATES;
 use serde_json::{Value, json};
 
+use crate::apiserver::ObjectKey;
 use crate::apiserver::http::Inner;
 use crate::cluster::fixture::{self, METRICS_SERVER};
 use crate::cluster::longhorn::{self, Delays, DrainPolicy, Longhorn, Volume};
@@ -32,6 +33,15 @@ pub enum RequestMethod {
     Restart,
 }
 
+/// The options of a database that change its drain.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct DatabaseSpec {
+    /// `enablePDB`
+    pub has_budgets: bool,
+    /// Its anti-affinity is only preferred, so a drain can join its instances.
+    pub may_share_nodes: bool,
+}
+
 /// A cluster and the maintenance requested in it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shape {
@@ -47,6 +57,8 @@ pub struct Shape {
     pub longhorn: longhorn::Settings,
     /// Instances of the database; 0 where CloudNativePG is not installed.
     pub instances: usize,
+    /// How the database is set up.
+    pub database: DatabaseSpec,
     /// How long a node is down. The shortest reboot ends before it is noticed.
     pub reboot: Duration,
     /// Each start of a server sets CoreDNS to one replica.
@@ -68,6 +80,7 @@ impl Shape {
             volumes: vec![3; 3],
             longhorn: longhorn::Settings::default(),
             instances: 3,
+            database: DatabaseSpec { has_budgets: true, may_share_nodes: false },
             reboot: Duration::from_secs(90),
             resets_coredns: false,
             when_healed: WhenHealed::Finish,
@@ -105,6 +118,7 @@ impl Shape {
                 ..longhorn::Settings::default()
             },
             instances: random.one_of([0, 2, 3, 3]),
+            database: DatabaseSpec { has_budgets: first % 2 == 0, may_share_nodes: count > 1 && first < 3 },
             reboot: Duration::from_secs(random.one_of([5, 20, 20, 70])),
             resets_coredns: random.chance(250),
             when_healed: random.one_of([WhenHealed::Finish, WhenHealed::Wait]),
@@ -143,6 +157,12 @@ impl Shape {
         fixture::register_longhorn(&mut inner.store, now);
         if self.instances > 0 {
             fixture::database(&mut inner.store, DATABASE, self.instances, now);
+            inner.store.edit(&ObjectKey::new("postgresql.cnpg.io", "clusters", "default", DATABASE), |cluster| {
+                cluster["spec"]["enablePDB"] = json!(self.database.has_budgets);
+                if self.database.may_share_nodes {
+                    cluster["spec"]["affinity"] = json!({});
+                }
+            });
         }
         let (mut objects, mut random) = (defaults::controllers(now).to_vec(), Random::new(!seed));
         for (index, name) in self.nodes.iter().enumerate().skip(SERVERS) {

@@ -52,6 +52,24 @@ fn tightest_cluster_completes_unattended() {
 }
 
 #[test]
+fn a_database_switches_over_once_in_a_night_and_the_result_says_so() {
+    let specs = [(false, true), (true, true), (false, false), (true, false)];
+    for (has_budgets, may_share_nodes) in specs.into_iter().take(crate::sample::or_full(1, specs.len())) {
+        let database = super::shape::DatabaseSpec { has_budgets, may_share_nodes };
+        let round = undisturbed(Transport::Typed, &Shape { database, volumes: vec![3], ..Shape::tight() });
+        let changes = |pointer| observed_values(&round, ("postgresql.cnpg.io", "clusters"), pointer);
+        assert_eq!(changes("/status/currentPrimary").len(), 2, "{database:?}");
+        assert_eq!(changes("/status/targetPrimaryTimestamp").len(), 2, "{database:?}");
+        let messages = observed_values(&round, ("maint.dev", "maintenances"), "/status/message");
+        let told: Vec<_> = messages.iter().filter(|text| text.contains("time without a primary")).collect();
+        assert!(
+            matches!(told[..], [text] if text.contains("s (switchover)") && !text.contains("unknown (")),
+            "{told:?}"
+        );
+    }
+}
+
+#[test]
 fn every_shape_succeeds_on_the_first_attempt() {
     for seed in 1..=crate::sample::or_full(2, 30) {
         undisturbed(Transport::Typed, &Shape::random(&mut Random::new(seed)));

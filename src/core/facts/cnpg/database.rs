@@ -1,0 +1,141 @@
+//! A CloudNativePG cluster together with its pods.
+
+use super::Cluster;
+use crate::api::SourceId;
+use crate::facts::{Facts, Item, Listed, Metadata, Observation, Pod, Source as _};
+
+/// The label with which a pod names its cluster.
+const CLUSTER_LABEL: &str = "cnpg.io/cluster";
+/// The labels of a cluster's pods that are not instances.
+const OTHER_ROLES: [&str; 2] = ["cnpg.io/jobRole", "cnpg.io/poolerName"];
+
+/// The name of the cluster to which the pod belongs, also as a pooler or a Job.
+pub fn cluster_of(pod: &Pod) -> Option<&str> {
+    pod.metadata.labels.get(CLUSTER_LABEL).map(String::as_str)
+}
+
+/// The name of the cluster that controls the pod as one of its instances.
+pub fn instance_of(pod: &Pod) -> Option<&str> {
+    cluster_of(pod).filter(|_| may_be_instance(pod) && pod.is_controlled_by(Cluster::SPEC.kind))
+}
+
+fn may_be_instance(pod: &Pod) -> bool {
+    !pod.is_finished() && !OTHER_ROLES.iter().any(|label| pod.metadata.labels.contains_key(label))
+}
+
+/// The role by which the Services select an instance. Versions before 1.19 use the label `role`.
+pub fn role(pod: &Pod) -> Option<&str> {
+    ["cnpg.io/instanceRole", "role"].iter().find_map(|key| pod.metadata.labels.get(key)).map(String::as_str)
+}
+
+/// Whether the Service for writes selects the instance.
+pub fn has_primary_role(pod: &Pod) -> bool {
+    role(pod) == Some("primary")
+}
+
+/// Whether a pod or its controller has the operator's label.
+pub fn is_operator(metadata: &Metadata) -> bool {
+    metadata.labels.get("app.kubernetes.io/name").is_some_and(|name| name == super::OPERATOR)
+}
+
+/// A cluster and its instances.
+#[derive(Debug, Clone)]
+pub struct Database<'a> {
+    /// The Cluster.
+    pub cluster: &'a Cluster,
+    /// Its instances, including terminating ones.
+    pub instances: Vec<&'a Pod>,
+}
+
+impl<'a> Database<'a> {
+    /// Selects the instances from these pods. Without the label, the primary is matched by name. A pod without a
+    /// namespace matches any namespace.
+    pub fn new(cluster: &'a Cluster, pods: impl IntoIterator<Item = &'a Pod>) -> Self {
+        let Metadata { namespace, name, .. } = &cluster.metadata;
+        let is_instance = |pod: &&Pod| {
+            [namespace.as_str(), ""].contains(&pod.metadata.namespace.as_str())
+                && (pod.metadata.name == cluster.current_primary || cluster_of(pod) == Some(name))
+                && may_be_instance(pod)
+        };
+        Self { cluster, instances: pods.into_iter().filter(is_instance).collect() }
+    }
+
+    /// The clusters that were read.
+    pub fn all(facts: &'a Facts) -> impl Iterator<Item = Self> {
+        facts.cnpg_clusters.valid().map(|cluster| Self::new(cluster, facts.cnpg_pods.valid()))
+    }
+
+    /// Looks up a cluster. `None` if it is known not to exist. Fails with the source that could not be read in full.
+    pub fn named(facts: &'a Facts, namespace: &str, name: &str) -> Result<Option<Self>, SourceId> {
+        fn is_whole<T>(listed: &Listed<T>, namespace: &str) -> bool {
+            let is_malformed = |item: &Item<T>| matches!(item, Item::Malformed(one) if one.object.may_be_in(namespace));
+            listed.known().is_some_and(|items| !items.iter().any(is_malformed))
+        }
+        let is_it = |cluster: &&Cluster| cluster.metadata.namespace == namespace && cluster.metadata.name == name;
+        match facts.cnpg_clusters.valid().find(is_it) {
+            Some(cluster) if is_whole(&facts.cnpg_pods, namespace) => {
+                Ok(Some(Self::new(cluster, facts.cnpg_pods.valid())))
+            }
+            Some(_) => Err(SourceId::CnpgPods),
+            None if matches!(facts.cnpg_clusters, Observation::Absent { .. }) => Ok(None),
+            None if is_whole(&facts.cnpg_clusters, namespace) => Ok(None),
+            None => Err(SourceId::CnpgClusters),
+        }
+    }
+
+    /// The cluster that controls the pod, if the pod is an instance. See [`Self::named`].
+    pub fn of(facts: &'a Facts, pod: &Pod) -> Result<Option<Self>, SourceId> {
+        instance_of(pod).map_or(Ok(None), |name| Self::named(facts, &pod.metadata.namespace, name))
+    }
+
+    /// Whether the Cluster's status names the pod as its primary.
+    pub fn is_primary(&self, pod: &Pod) -> bool {
+        pod.metadata.name == self.cluster.current_primary
+    }
+
+    /// The pod that the Cluster's status names as its primary.
+    pub fn primary(&self) -> Option<&'a Pod> {
+        self.instances.iter().copied().find(|pod| self.is_primary(pod))
+    }
+
+    /// The other instances.
+    pub fn standbys(&self) -> impl Iterator<Item = &'a Pod> {
+        self.instances.iter().copied().filter(|pod| !self.is_primary(pod))
+    }
+
+    /// Whether the primary is on the node.
+    pub fn has_primary_on(&self, node: &str) -> bool {
+        self.primary().is_some_and(|pod| pod.node_name.as_deref() == Some(node))
+    }
+
+    /// The instance that accepts writes.
+    ///
+    /// A primary shuts down when another one becomes the target. The new one is reachable only once the operator has
+    /// labeled it, and in a failover the two names can be equal although no instance has the role.
+    pub fn serving_primary(&self) -> Option<&'a Pod> {
+        self.primary().filter(|pod| !self.cluster.is_switching() && pod.is_ready() && has_primary_role(pod))
+    }
+
+    /// Whether a standby shares the primary's node. The operator does not switch over until it has left.
+    pub fn has_standby_beside_primary(&self) -> bool {
+        self.standbys().any(|pod| pod.node_name.as_deref().is_some_and(|node| self.has_primary_on(node)))
+    }
+
+    /// Whether every instance has a pod.
+    pub fn has_all_pods(&self) -> bool {
+        i64::try_from(self.instances.len()).is_ok_and(|pods| pods >= self.cluster.instances)
+    }
+
+    /// The standbys on the node of another instance. One instance of each node is left out, the primary if it is there.
+    pub fn surplus_standbys(&self) -> Vec<&'a Pod> {
+        let mut nodes: Vec<&str> = self.primary().and_then(|pod| pod.node_name.as_deref()).into_iter().collect();
+        let mut found = Vec::new();
+        for (pod, node) in self.standbys().filter_map(|pod| Some((pod, pod.node_name.as_deref()?))) {
+            if nodes.contains(&node) {
+                found.push(pod);
+            }
+            nodes.push(node);
+        }
+        found
+    }
+}
