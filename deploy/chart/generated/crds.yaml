@@ -868,6 +868,11 @@ spec:
                           description: "While the run is in flight: the end of the measured period, RFC 3339 UTC."
                           nullable: true
                           type: string
+                        database:
+                          description: >-
+                            The workload is a CloudNativePG cluster, and the times are those without a
+                            primary that accepts writes.
+                          type: boolean
                         kind:
                           default: ""
                           description: The workload's kind, such as Deployment.
@@ -887,6 +892,9 @@ spec:
                           type: integer
                         stillDown:
                           description: The workload had no Ready pod when it was last observed.
+                          type: boolean
+                        switchover:
+                          description: Its operator switched over to another instance.
                           type: boolean
                         unknownSeconds:
                           description: >-
@@ -1792,6 +1800,11 @@ spec:
                                     description: "While the run is in flight: the end of the measured period, RFC 3339 UTC."
                                     nullable: true
                                     type: string
+                                  database:
+                                    description: >-
+                                      The workload is a CloudNativePG cluster, and the times are those without a
+                                      primary that accepts writes.
+                                    type: boolean
                                   kind:
                                     default: ""
                                     description: The workload's kind, such as Deployment.
@@ -1811,6 +1824,9 @@ spec:
                                     type: integer
                                   stillDown:
                                     description: The workload had no Ready pod when it was last observed.
+                                    type: boolean
+                                  switchover:
+                                    description: Its operator switched over to another instance.
                                     type: boolean
                                   unknownSeconds:
                                     description: >-
@@ -1979,6 +1995,12 @@ spec:
               pool:
                 description: The node's pool, if it has one. Fixed when the run starts.
                 type: string
+              primaries:
+                description: >-
+                  How many databases with a standby have their primary on an unattended request's
+                  node. Such nodes go last.
+                format: int64
+                type: integer
               progressMark:
                 description: What was unhealthy at the last check in Settling. A change counts as progress.
                 type: string
@@ -2519,6 +2541,11 @@ spec:
                           description: "While the run is in flight: the end of the measured period, RFC 3339 UTC."
                           nullable: true
                           type: string
+                        database:
+                          description: >-
+                            The workload is a CloudNativePG cluster, and the times are those without a
+                            primary that accepts writes.
+                          type: boolean
                         kind:
                           default: ""
                           description: The workload's kind, such as Deployment.
@@ -2538,6 +2565,9 @@ spec:
                           type: integer
                         stillDown:
                           description: The workload had no Ready pod when it was last observed.
+                          type: boolean
+                        switchover:
+                          description: Its operator switched over to another instance.
                           type: boolean
                         unknownSeconds:
                           description: >-
@@ -2564,6 +2594,11 @@ spec:
               nextWindowAt:
                 description: When the next window opens, RFC 3339 UTC.
                 type: string
+              notes:
+                description: "What is less redundant after the runs, with the remedy: databases with several instances on one node."
+                items:
+                  type: string
+                type: array
               outbox:
                 description: Queued notifications.
                 items:
@@ -2607,6 +2642,11 @@ spec:
                                     description: "While the run is in flight: the end of the measured period, RFC 3339 UTC."
                                     nullable: true
                                     type: string
+                                  database:
+                                    description: >-
+                                      The workload is a CloudNativePG cluster, and the times are those without a
+                                      primary that accepts writes.
+                                    type: boolean
                                   kind:
                                     default: ""
                                     description: The workload's kind, such as Deployment.
@@ -2626,6 +2666,9 @@ spec:
                                     type: integer
                                   stillDown:
                                     description: The workload had no Ready pod when it was last observed.
+                                    type: boolean
+                                  switchover:
+                                    description: Its operator switched over to another instance.
                                     type: boolean
                                   unknownSeconds:
                                     description: >-
