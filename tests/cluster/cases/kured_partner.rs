@@ -213,8 +213,13 @@ impl Partners {
     /// Kills and restarts the leader, freeing its Lease. Returns the old term.
     pub async fn restart_leader(&mut self) -> Result<i64> {
         let (leader, term) = self.maint.kill_leader().await?;
-        self.maint.start(&leader, if leader == REPLICAS[0] { 1 } else { 3 })?;
+        self.start_replica(&leader)?;
         Ok(term)
+    }
+
+    /// Starts a replica again, on its own API server.
+    pub fn start_replica(&mut self, name: &str) -> Result<()> {
+        self.maint.start(name, if name == REPLICAS[0] { 1 } else { 3 })
     }
 
     /// The current value of kured's lock.

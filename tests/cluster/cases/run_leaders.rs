@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
 use super::run::{
@@ -13,8 +13,7 @@ use super::run::{
 };
 use super::{Case, case};
 use crate::harness::audit::{Entry, Log};
-use crate::harness::client::WatchEvents;
-use crate::harness::maint::{MAINTENANCES, Maint, REPLICAS, describe_run};
+use crate::harness::maint::{Maint, REPLICAS, describe_run};
 use crate::harness::net::NODES;
 use crate::harness::wait::Limit;
 use crate::harness::{Cluster, wait};
@@ -27,7 +26,7 @@ pub fn cases() -> Vec<Case> {
 }
 
 /// All non-terminal phases.
-const PHASES: [&str; 8] =
+pub(super) const PHASES: [&str; 8] =
     ["Pending", "Cordoning", "Draining", "Acting", "Returning", "Verifying", "Uncordoning", "Settling"];
 /// Deadlines keep running while there is no leader.
 const LONG_TIMEOUTS: [(&str, u64); 4] = [
@@ -43,25 +42,12 @@ async fn killed_in_every_phase(cluster: Arc<Cluster>) -> Result<()> {
     let mut maint = Maint::up(&cluster, &LONG_TIMEOUTS, [1, 3]).await?;
     let (before, to_evict) = (cluster.boot_id(NODE)?, pods_to_evict(&cluster, NODE).await?);
     let (mark, start) = (cluster.audit_mark(), Instant::now());
-    // Some phases are shorter than the interval of a poll.
-    let mut events = cluster.client(1).await?.watch(&format!("{MAINTENANCES}?watch=true")).await?;
+    let mut runs = maint.watch_runs().await?;
     maint.create_run("killed-1", NODE, "reboot", "pod", json!({})).await?;
     let mut killed = Vec::new();
     for phase in PHASES {
-        let maintenance =
-            tokio::time::timeout(RUN.duration, next_in_phase(&mut events, phase)).await.context(phase)??;
-        for replica in REPLICAS {
-            maint.freeze(replica, true);
-        }
-        let (leader, term) = maint.leader().await?.context("no leader")?;
-        maint.kill(&leader);
-        maint.freeze(Maint::other(&leader), false);
-        let now = maint.get_run("killed-1").await?;
-        ensure!(now["status"]["phase"] == phase, "killed too late for {phase}: {}", describe_run(&now));
-        killed.push(format!(
-            "{phase} (term {term}, {} entries)",
-            maintenance["status"]["timeline"].as_array().map_or(0, Vec::len)
-        ));
+        let (leader, term) = maint.kill_leader_in(phase, &mut runs, RUN).await?;
+        killed.push(format!("{phase} in term {term}"));
         maint.start(&leader, if leader == REPLICAS[0] { 1 } else { 3 })?;
     }
     let maintenance = maint.wait_phase("killed-1", "Succeeded", RUN).await?;
@@ -75,15 +61,6 @@ async fn killed_in_every_phase(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(evicted(&log, &to_evict)? == to_evict, "not all were evicted");
     // A new leader may resend a notification, with the same ID.
     maint.wait_notified("killed-1", &["started", "finished"]).await
-}
-
-async fn next_in_phase(events: &mut WatchEvents, phase: &str) -> Result<Value> {
-    while let Some(mut event) = events.next().await? {
-        if event["object"]["status"]["phase"] == phase {
-            return Ok(event["object"].take());
-        }
-    }
-    bail!("the watch ended before phase {phase}")
 }
 
 /// A leader that resumes after its Lease has expired does no harm, both while it evicts and just before the action.

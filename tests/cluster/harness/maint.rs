@@ -8,11 +8,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use super::audit::Log;
+use super::client::WatchEvents;
 use super::net::{HUB, NODES};
 use super::process::{Process, Spec};
 use super::wait::{self, Limit};
@@ -216,8 +217,34 @@ impl Maint {
     pub async fn kill_leader(&mut self) -> Result<(String, i64)> {
         let (leader, term) = self.leader().await?.context("no leader")?;
         self.kill(&leader);
+        self.free_lease().await?;
+        Ok((leader, term))
+    }
+
+    /// Spares the next leader the wait for the Lease of one that was killed.
+    pub async fn free_lease(&self) -> Result<()> {
         let free = json!({ "spec": { "holderIdentity": null } });
-        self.cluster.any_client().await?.merge(LEASE, &free).await?;
+        self.cluster.any_client().await?.merge(LEASE, &free).await.map(drop)
+    }
+
+    /// Watches the Maintenances, because some phases are shorter than the interval of a poll.
+    pub async fn watch_runs(&self) -> Result<WatchEvents> {
+        self.cluster.client(1).await?.watch(&format!("{MAINTENANCES}?watch=true")).await
+    }
+
+    /// Kills the leader as soon as the watch shows a run in this phase, and checks that the run is still in it. Returns
+    /// the leader and its term.
+    pub async fn kill_leader_in(&mut self, phase: &str, runs: &mut WatchEvents, limit: Limit) -> Result<(String, i64)> {
+        let name =
+            tokio::time::timeout(limit.duration, next_in_phase(runs, phase)).await.context(phase.to_owned())??;
+        for replica in REPLICAS {
+            self.freeze(replica, true);
+        }
+        let (leader, term) = self.leader().await?.context("no leader")?;
+        self.kill(&leader);
+        let run = self.get_run(&name).await?;
+        self.freeze(Self::other(&leader), false);
+        ensure!(run["status"]["phase"] == phase, "killed too late for {phase}: {}", describe_run(&run));
         Ok((leader, term))
     }
 
@@ -273,6 +300,16 @@ impl Maint {
         })
         .await
     }
+}
+
+/// The name of the next Maintenance that the watch shows in this phase.
+async fn next_in_phase(runs: &mut WatchEvents, phase: &str) -> Result<String> {
+    while let Some(event) = runs.next().await? {
+        if event["object"]["status"]["phase"] == phase {
+            return Ok(event["object"]["metadata"]["name"].as_str().context("no name")?.to_owned());
+        }
+    }
+    bail!("the watch ended before phase {phase}")
 }
 
 /// The CLI.

@@ -6,25 +6,22 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::super::kured_partner::{acquired, lock_of};
 use super::super::run::{RUN, cordon_changes};
+use super::super::run_leaders::PHASES;
 use super::{NODE, start_with_request};
 use crate::harness::Cluster;
 use crate::harness::maint::describe_run;
 use crate::harness::service::Route;
 use crate::harness::wait;
 
-/// All non-terminal phases.
-const PHASES: [&str; 8] =
-    ["Pending", "Cordoning", "Draining", "Acting", "Returning", "Verifying", "Uncordoning", "Settling"];
-
 /// The leader is killed in each phase of one run, and no step is repeated.
 pub async fn killed_in_every_phase(cluster: Arc<Cluster>) -> Result<()> {
     let (mut partners, name) = start_blocked(&cluster).await?;
+    let mut runs = partners.maint.watch_runs().await?;
     let mut killed = Vec::new();
     for phase in PHASES {
-        partners.maint.wait_phase(&name, phase, RUN).await?;
-        let term = partners.restart_leader().await?;
-        let maintenance = partners.maint.get_run(&name).await?;
-        ensure!(maintenance["status"]["phase"] == phase, "killed too late for {phase}: {}", describe_run(&maintenance));
+        let (leader, term) = partners.maint.kill_leader_in(phase, &mut runs, RUN).await?;
+        partners.maint.free_lease().await?;
+        partners.start_replica(&leader)?;
         killed.push(format!("{phase} in term {term}"));
         if phase == "Pending" {
             partners.write_lock(None).await?;
