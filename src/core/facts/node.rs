@@ -206,7 +206,7 @@ impl Node {
 
     /// Whether the node is in `ignore_nodes`. A server is never ignored.
     pub fn is_ignored(&self, settings: &Settings) -> bool {
-        settings.limits.ignore_nodes.contains(&self.metadata.name) && !self.is_server(settings)
+        is_in_ignore_nodes(&self.metadata.name, settings) && !self.is_server(settings)
     }
 }
 
@@ -329,6 +329,15 @@ impl super::Facts {
     pub fn is_away(&self, node: &str, settings: &Settings) -> bool {
         self.nodes.named(node).is_some_and(|node| node.is_ignored_and_down(settings))
     }
+
+    /// Like [`Self::is_away`], but also true of a node in `ignore_nodes` while the nodes are unreadable.
+    pub fn may_be_away(&self, node: &str, settings: &Settings) -> bool {
+        self.is_away(node, settings) || (self.nodes.known().is_none() && is_in_ignore_nodes(node, settings))
+    }
+}
+
+fn is_in_ignore_nodes(node: &str, settings: &Settings) -> bool {
+    settings.limits.ignore_nodes.iter().any(|ignored| ignored == node)
 }
 
 #[cfg(test)]

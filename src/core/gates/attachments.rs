@@ -169,10 +169,7 @@ fn check_attachment(
         let value = deleted.map(|at| at.to_string()).unwrap_or_default();
         let evidence = Evidence::new(object, "metadata.deletionTimestamp", value, format!("<= {limit} s ago"));
         // A node that is off cannot finish the detachment. Unreadable nodes are already an unknown.
-        let is_listed = input.settings.limits.ignore_nodes.iter().any(|ignored| ignored == node);
-        let may_be_away =
-            input.facts.is_away(node, input.settings) || (is_listed && input.facts.nodes.known().is_none());
-        let status = if may_be_away { Status::Warn } else { Status::Block };
+        let status = if input.facts.may_be_away(node, input.settings) { Status::Warn } else { Status::Block };
         return block(Reason::VolumeAttachmentStale, message, deleted, evidence)
             .map(|stuck| Problem { status, ..stuck });
     }

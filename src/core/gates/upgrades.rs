@@ -80,18 +80,13 @@ fn check(input: &GateInput<'_>) -> Finding {
     draft.finish(format!("no upgrade or chart installation is in progress{checked}"))
 }
 
-/// A node that cannot be read is not known to be away.
-fn is_away(input: &GateInput<'_>, node: &str) -> bool {
-    input.facts.is_away(node, input.settings)
-}
-
 fn check_plan(draft: &mut Draft<'_>, input: &GateInput<'_>, plan: &Plan) {
     let (name, complete) = (plan.metadata.full_name(), plan.complete());
     let object = format!("Plan {name}");
     let since = complete.and_then(|complete| complete.last_transition);
     if !plan.applying.is_empty() {
         let nodes = plan.applying.join(", ");
-        let only_waits = plan.applying.iter().all(|node| is_away(input, node));
+        let only_waits = plan.applying.iter().all(|node| input.facts.is_away(node, input.settings));
         let (status, verb) = if only_waits { (Status::Warn, "waits for") } else { (Status::Block, "is upgrading") };
         let message = format!("upgrade plan {name} {verb} {nodes}{}", format_cause(complete));
         let evidence = Evidence::new(object, "status.applying", nodes, "no node");
@@ -141,7 +136,7 @@ fn check_job(draft: &mut Draft<'_>, input: &GateInput<'_>, job: &Job, is_upgrade
         let chart = label(LABEL_CHART).unwrap_or_else(|| chart_of(&job.metadata.name));
         (Reason::HelmJobRunning, format!("Job {name} is running for chart {chart}"))
     };
-    let only_waits = is_upgrade && label(LABEL_NODE).is_some_and(|node| is_away(input, node));
+    let only_waits = is_upgrade && label(LABEL_NODE).is_some_and(|node| input.facts.is_away(node, input.settings));
     draft.add(if only_waits { Status::Warn } else { Status::Block }, reason, message, job.started, vec![evidence]);
 }
 

@@ -14,13 +14,23 @@ fn stuck(world: &mut World) {
     world.of(VolumeAttachments)[0]["metadata"]["deletionTimestamp"] = json!(ago(900));
 }
 
+fn stuck_on_node_that_is_off(world: &mut World) {
+    stuck(world);
+    world.switch_off_worker("worker1");
+}
+
+fn ignore_worker1(case: &mut Case) {
+    case.settings.limits.ignore_nodes = vec!["worker1".to_owned()];
+}
+
 #[rustfmt::skip]
 const ROWS: &[Row] = &[
     ("healthy", same, start, Pass, Passed, "no VolumeAttachment is stale (2 checked)"),
     ("no attachments", |w| w.of(VolumeAttachments).clear(), start, Pass, Passed, "no VolumeAttachment is stale (0 checked)"),
     ("node gone", |w| w.of(VolumeAttachments).push(volume_attachment("pvc-d", "old1")), start, Block, VolumeAttachmentStale, "PersistentVolume pvc-d is attached to node old1, which does not exist"),
     ("stuck in deletion, with the claim named", |w| w.of(VolumeAttachments)[0]["metadata"]["deletionTimestamp"] = json!(ago(361)), start, Block, VolumeAttachmentStale, "PersistentVolume pvc-a (media/pvc-a) has been detaching from worker1 for 6m1s (limit 6m)"),
-    ("stuck on an ignored node that is down", |w| { stuck(w); w.switch_off_worker("worker1"); }, |c| c.settings.limits.ignore_nodes = vec!["worker1".to_owned()], Warn, VolumeAttachmentStale, "PersistentVolume pvc-a (media/pvc-a) has been detaching from worker1 for 15m (limit 6m)"),
+    ("stuck on an ignored node that is down", stuck_on_node_that_is_off, ignore_worker1, Warn, VolumeAttachmentStale,
+        "PersistentVolume pvc-a (media/pvc-a) has been detaching from worker1 for 15m (limit 6m)"),
     ("in deletion at the limit", |w| w.of(VolumeAttachments)[0]["metadata"]["deletionTimestamp"] = json!(ago(360)), start, Pass, Passed, "no VolumeAttachment is stale (2 checked)"),
     ("two for one ReadWriteOnce volume of Longhorn", |w| w.of(VolumeAttachments).push(volume_attachment("pvc-a", "worker2")), start, Block, VolumeAttachmentStale, "PersistentVolume pvc-a (media/pvc-a) is attached to 2 nodes: worker1, worker2"),
     ("two for one shared volume of Longhorn", |w| { let mut volume = longhorn_volume("pvc-a", 3, "worker1"); volume["spec"]["accessMode"] = json!("rwx"); w.set(LonghornVolumes, &[volume]); w.of(VolumeAttachments).push(volume_attachment("pvc-a", "worker2")); }, start, Pass, Passed, "no VolumeAttachment is stale (3 checked)"),
