@@ -46,6 +46,8 @@ pub(super) const GATE: GateSpec = GateSpec {
 
 /// The maximum length of a condition message in a finding. Helm's messages can be very long.
 const MAX_MESSAGE_CHARS: usize = 160;
+/// The reason of an object that waits for another in its `spec.dependsOn`.
+const WAITING: &str = "DependencyNotReady";
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Gitops, input);
@@ -58,7 +60,8 @@ fn check(input: &GateInput<'_>) -> Finding {
     let kustomizations =
         kustomizations.unwrap_or_default().into_iter().map(|kustomization| ("Kustomization", &kustomization.0));
     let releases = releases.unwrap_or_default().into_iter().map(|release| ("HelmRelease", &release.0));
-    let all: Vec<(&str, &FluxObject)> = kustomizations.chain(releases).collect();
+    let mut all: Vec<(&str, &FluxObject)> = kustomizations.chain(releases).collect();
+    all.sort_by_key(|(_, object)| rank(object));
     for (kind, object) in &all {
         if object.metadata.deletion_timestamp.is_none() {
             check_object(input, &mut draft, kind, object);
@@ -66,6 +69,15 @@ fn check(input: &GateInput<'_>) -> Finding {
     }
     let count = all.len();
     draft.finish(format!("{} reconciled{}", crate::text::count(count, "Flux object"), owners(input)))
+}
+
+/// The first problem leads the finding, so a cause comes before the objects that wait for it.
+fn rank(object: &FluxObject) -> u8 {
+    match object.state() {
+        FluxState::Failing(condition) | FluxState::Reconciling(Some(condition)) if condition.reason == WAITING => 2,
+        FluxState::Failing(_) => 0,
+        FluxState::Ready | FluxState::Suspended | FluxState::Reconciling(_) => 1,
+    }
 }
 
 /// Lists one kind. Returns `None` if it is not installed or cannot be read.

@@ -70,7 +70,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
     }
     if !installed {
-        let message = "neither system-upgrade-controller nor helm-controller was found";
+        let message = "neither system-upgrade-controller nor a Helm Job of k3s or RKE2 was found";
         return draft.not_applicable(Reason::NotInstalled, message);
     }
     let checked = match plans.len() {

@@ -145,6 +145,28 @@ const UNHEALTHY: &[Row] = &[
         "Kustomization flux-system/apps is failing (HealthCheckFailed: timeout waiting for: [Deployment/web",
     ),
     (
+        "the failure leads, not the object that waits for it",
+        |w| {
+            ready(apps(w), "False", "DependencyNotReady", "dependency 'flux-system/storage' is not ready");
+            ready(longhorn(w), "False", "InstallFailed", "no such chart");
+        },
+        start,
+        Block,
+        GitOpsFailing,
+        "HelmRelease flux-system/longhorn is failing (InstallFailed: no such chart); and 1 more",
+    ),
+    (
+        "a dependency that is being applied leads too",
+        |w| {
+            ready(apps(w), "False", "DependencyNotReady", "dependency 'flux-system/storage' is not ready");
+            ready(longhorn(w), "Unknown", "Progressing", "Running 'install' action");
+        },
+        start,
+        Block,
+        GitOpsReconciling,
+        "HelmRelease flux-system/longhorn is reconciling",
+    ),
+    (
         "a HelmRelease is stalled",
         |w| {
             ready(longhorn(w), "False", "UpgradeFailed", "Helm upgrade failed\nwith a page of text");

@@ -103,7 +103,7 @@ const HEALTHY: &[Row] = &[
         start,
         NotApplicable,
         NotInstalled,
-        "neither system-upgrade-controller nor helm-controller",
+        "neither system-upgrade-controller nor a Helm Job of k3s or RKE2",
     ),
     ("no plan at all", |w| w.of(UpgradePlans).clear(), start, Pass, Passed, "no upgrade or chart installation"),
     (
