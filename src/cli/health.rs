@@ -4,9 +4,11 @@ use futures_util::future::join_all;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, Lease, Observation};
-use maint_core::health::{HealthInput, Level, SOURCES, regression_sources};
+use maint_core::health::{Health, HealthInput, Level, SOURCES, assess, regression_sources};
 use maint_core::history::shown_runs;
 use maint_core::jiff::Timestamp;
+use maint_core::setup::uninstall::{CLEANUP_SOURCES, after_removal};
+use maint_core::state::installation::Presence;
 use maint_engine::controller::MaintenanceStore as _;
 use maint_engine::execute::WriteError;
 use maint_engine::ports::UNFINISHED;
@@ -48,6 +50,9 @@ impl Observed {
         let maintenances = keep(maintenances, facts.maintenances.known().map(|_| "Maintenances"), &mut errors);
         let reports = keep(reports, facts.maintenance_reports.known().map(|_| "reports"), &mut errors);
         let mut sources = regression_sources(&maintenances);
+        if session.installation.presence == Presence::Absent {
+            sources.extend(CLEANUP_SOURCES);
+        }
         let facts = if sources.is_empty() {
             facts
         } else {
@@ -70,6 +75,12 @@ impl Observed {
     /// The facts, for a forecast, which modifies them temporarily.
     pub const fn facts_mut(&mut self) -> &mut Facts {
         &mut self.facts
+    }
+
+    /// The verdict.
+    pub fn health(&self, session: &Session) -> Health {
+        let input = self.input(&session.settings);
+        after_removal(&input, &session.installation.presence).unwrap_or_else(|| assess(&input))
     }
 
     /// The input of the verdict.

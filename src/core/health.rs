@@ -1,6 +1,7 @@
 //! The health verdict: whether maint can do its work, and whether anything needs the user.
 //!
-//! [`assess`] is the only place that decides this. `maint status`, `maint doctor` and `maint report` show its result.
+//! [`assess`] is the only place that decides this while maint is installed. `maint status`, `maint doctor` and
+//! `maint report` show its result.
 
 mod delivery;
 mod kured;
@@ -73,6 +74,8 @@ impl Level {
 crate::api::names! {
     /// What is wrong. Problems of the same level are listed in this order, causes before their effects.
     ProblemKind, "problem", {
+        /// maint is not installed any more, and has left a cordon, a run or something else.
+        Removed = "removed",
         /// A run is held.
         RunHeld = "run-held",
         /// A node's latest run failed.
@@ -135,7 +138,7 @@ pub struct Problem {
 }
 
 impl Problem {
-    fn new(kind: ProblemKind, level: Level, summary: impl Into<String>, next: NextStep) -> Self {
+    pub(crate) fn new(kind: ProblemKind, level: Level, summary: impl Into<String>, next: NextStep) -> Self {
         Self {
             kind,
             level,

@@ -1,8 +1,10 @@
 //! The taints and released pods that maint has left: `doctor` names them, and the pre-delete hook removes them.
+//! After a removal, `status` names them too.
 
 use serde_json::{Value, json};
 
-use crate::api::{Api, config_map};
+use crate::api::{Api, MAINTENANCES, config_map};
+use crate::installation::binding;
 
 const PODS: &str = "/api/v1/namespaces/shop/pods";
 const HOOK: [&str; 3] = ["pre-delete", "--timeout-seconds", "0"];
@@ -52,6 +54,22 @@ fn doctor_names_each_leftover_with_its_command() {
         "kubectl -n shop delete pod old-5d8f-x",
     ] {
         assert!(run.stdout.contains(command), "{command}: {run}");
+    }
+}
+
+#[test]
+fn status_names_the_leftovers_only_after_a_removal() {
+    let without_crd = cluster().with_response(&format!("GET {MAINTENANCES}"), 404, json!("404 page not found"));
+    for api in [cluster(), without_crd] {
+        let run = api.maint(&["status"]);
+        let commands = "  To clean up:\n    kubectl taint node worker1 maint.dev/reboot-pending:PreferNoSchedule- &&\n    \
+            kubectl -n shop delete pod old-5d8f-x &&\n";
+        assert!(run.code == 3 && run.stdout.contains(commands) && !run.stdout.contains("NO LEADER"), "{run}");
+    }
+    let unreadable = cluster().refuse("GET /apis/apps/v1/deployments", 403, "no");
+    for api in [cluster().with_objects([binding("maint")]), unreadable] {
+        let run = api.maint(&["status"]);
+        assert!(run.stdout.contains("NO LEADER") && !run.stdout.contains("REMOVED"), "{run}");
     }
 }
 

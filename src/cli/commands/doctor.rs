@@ -2,7 +2,6 @@
 
 use clap::Args;
 use maint_core::facts::Facts;
-use maint_core::health;
 use maint_core::setup::doctor::{self, Input as Question, Live, Stage};
 
 use crate::cli::cluster::Session;
@@ -78,7 +77,7 @@ async fn inspect(session: &Session, facts: &Facts, stage: Stage) -> Live {
     let (observed, kubernetes, crds, denied) =
         tokio::join!(Observed::read(session), requests.kubernetes_version(), requests.installed_crds(), denied);
     Live {
-        health: health::assess(&observed.input(settings)),
+        health: observed.health(session),
         stored: observed.stored_runs + observed.stored_reports,
         kubernetes,
         crds,

@@ -3,7 +3,7 @@
 use clap::Args;
 use maint_core::api::v1alpha1::MaintenanceReport;
 use maint_core::api::{Acceptance, ReportKind, Time, Verdict};
-use maint_core::health::{self, Health, Level};
+use maint_core::health::{Health, Level};
 use maint_core::monitor::{acceptance, is_monitor_report, verdict_of};
 use maint_core::report::WindowVerdict;
 use maint_engine::execute::ReportList;
@@ -49,7 +49,7 @@ impl Report {
             report = accept(&session, &report, self.who.name()?, reason).await?;
         }
         let health = match self.name {
-            None => Some(health::assess(&Box::pin(Observed::read(&session)).await.input(&session.settings))),
+            None => Some(Box::pin(Observed::read(&session)).await.health(&session)),
             Some(_) => None,
         };
         let now = session.now();

@@ -22,6 +22,7 @@ const OPERATIONS: &[(&str, &str)] = operations![
     "lost-lock",
     "no-leader",
     "overdue-reboot",
+    "removed-during-a-run",
     "repeated-reboots",
     "stuck-drain",
 ];

@@ -10,6 +10,8 @@ use crate::cli::terminal::Style;
 
 /// The most problems and the most details of one problem in text output. The JSON has all of them.
 const MAX_SHOWN: usize = 10;
+/// A longer chain of commands gets a line for each.
+const MAX_CHAIN_BYTES: usize = 100;
 
 /// Renders each problem with its cause and the command that helps, followed by an empty line.
 pub fn problems(health: &Health, style: Style, now: Timestamp) -> String {
@@ -40,5 +42,9 @@ fn push_rest(text: &mut String, indent: &str, total: usize) {
 /// Prints the advice, and below it the command, so that it can be copied.
 pub(super) fn push_step(text: &mut String, step: &NextStep) {
     push(text, &format!("  {}:", sanitize(&step.advice)));
-    push(text, &format!("    {}", sanitize(&step.command)));
+    let command = sanitize(&step.command);
+    let lines = if command.len() > MAX_CHAIN_BYTES { command.replace(" && ", " &&\n") } else { command };
+    for line in lines.split('\n') {
+        push(text, &format!("    {line}"));
+    }
 }

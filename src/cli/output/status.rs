@@ -159,10 +159,14 @@ pub struct RunRow {
 }
 
 impl StatusReport {
-    /// Builds the report.
+    /// Builds the report of a cluster in which maint is installed.
     pub fn new(input: &StatusInput<'_>) -> Self {
+        Self::with_health(input, health::assess(&input.cluster))
+    }
+
+    /// Builds the report around a verdict.
+    pub fn with_health(input: &StatusInput<'_>, health: Health) -> Self {
         let HealthInput { facts, lease, maintenances, settings, now, .. } = input.cluster;
-        let health = health::assess(&input.cluster);
         let maintenances: Vec<Maintenance> =
             maintenances.iter().filter(|maintenance| !maintenance.phase().is_terminal()).cloned().collect();
         let locations = context::queue_positions(&input.cluster);
@@ -177,7 +181,9 @@ impl StatusReport {
         runs.sort_by(|a, b| (a.0, rank(&a.1), &a.1.name).cmp(&(b.0, rank(&b.1), &b.1.name)));
         let mut forecast = input.forecast.clone();
         let has_no_leader = health.find(ProblemKind::NoLeader).is_some_and(|problem| problem.level == Level::Broken);
-        if has_no_leader && forecast.nodes.iter().any(|node| node.expected == Expectation::Starts) {
+        if health.find(ProblemKind::Removed).is_some() {
+            forecast = without_starts(forecast, "maint is not installed");
+        } else if has_no_leader && forecast.nodes.iter().any(|node| node.expected == Expectation::Starts) {
             forecast = without_starts(forecast, "no run starts without a leader");
         }
         let boots = Boots::of(facts);

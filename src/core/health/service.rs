@@ -48,7 +48,7 @@ pub(super) fn halt_error(input: &HealthInput<'_>) -> Option<String> {
 
 fn no_leader(input: &HealthInput<'_>) -> Option<Problem> {
     let (level, detail, since) = match input.lease {
-        Observation::Absent { .. } => (Level::Broken, "no leader has ever been elected".to_owned(), None),
+        Observation::Absent { .. } => (Level::Broken, "the Lease does not exist".to_owned(), None),
         Observation::Known { value: lease, .. } => {
             let (level, detail) = match (lease.leader(input.settings, input.now), lease.holder.as_str()) {
                 (Leadership::Held(_), _) => return None,

@@ -5,6 +5,7 @@
 //! What is then left of steering and surges is removed without the leader.
 
 mod cleanup;
+mod removal;
 
 use jiff::Timestamp;
 
@@ -14,6 +15,7 @@ use crate::facts::Restriction;
 use crate::plan::FINALIZER;
 
 pub use cleanup::{CLEANUP_SOURCES, Cleanup, cleanups};
+pub use removal::after_removal;
 
 /// The author of the cancellations and of the halt.
 pub const AUTHOR: &str = "helm uninstall";

@@ -2,6 +2,8 @@
 //!
 //! New pods stay unready until a case makes them Ready, so each case acts at a known point of the surge.
 
+mod removal;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,6 +29,7 @@ pub fn cases() -> Vec<Case> {
         case("surge::deployment_is_deleted", deployment_is_deleted),
         case("surge::beside_a_daemon_set", beside_a_daemon_set),
         case("surge::pre_delete_hook_cleans_up", pre_delete_hook_cleans_up),
+        case("surge::status_cleans_up_after_a_removal", removal::status_cleans_up),
     ]
 }
 

@@ -31,6 +31,11 @@ pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> Strin
     let mut health = report.health.clone();
     health.problems.retain(|problem| !has_notes(report, problem));
     let (overview, problems) = (overview(report, style, limit), problems(&health, style, now));
+    let source = style.dim(&sanitize(&format!("{}, {}", report.source, now.strftime("%Y-%m-%dT%H:%M:%SZ"))));
+    // Without maint there is no forecast, and no run makes progress.
+    if health.find(ProblemKind::Removed).is_some() {
+        return format!("{problems}{source}\n");
+    }
     let parts = if report.health.level > Level::Warning { [problems, overview] } else { [overview, problems] };
     let mut text = parts.concat();
     if !report.runs.is_empty() {
@@ -53,7 +58,7 @@ pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> Strin
     for (severity, line) in lines.chain(locks).chain(running).chain(last) {
         push(&mut text, &format!("{} {}", style.mark(severity), sanitize(&line)));
     }
-    push(&mut text, &style.dim(&sanitize(&format!("{}, {}", report.source, now.strftime("%Y-%m-%dT%H:%M:%SZ")))));
+    push(&mut text, &source);
     text
 }
 

@@ -1,0 +1,181 @@
+//! What is left if maint was removed without ending its runs, and the commands that clean up.
+//!
+//! The commands follow the order of a rollback. A run's record is deleted after its node is released, because only the
+//! record says whether the node may still go down. `maint lock release` comes last, because it refuses an entry that a
+//! run needs.
+
+mod node;
+#[cfg(test)]
+mod tests;
+
+use serde_json::json;
+
+use super::{cleanups, is_unfinished};
+use crate::api::NextStep;
+use crate::api::v1alpha1::{HookState, HookStatus, Maintenance};
+use crate::facts::{Item, Listed, Observation};
+use crate::health::{self, Health, HealthInput, Level, Problem, ProblemKind};
+use crate::kured::lock::Entry;
+use crate::kured::{Gating, LockLocation, LockLocations, find_locks, gating, hold};
+use crate::plan::FINALIZER;
+use crate::state::installation::Presence;
+use crate::text::quoted;
+
+const GUIDE: &str = "maint explain removed-during-a-run";
+
+/// What was found.
+#[derive(Default)]
+struct Findings {
+    /// Why some commands are left out.
+    obstacles: Vec<String>,
+    /// What maint has left.
+    leftovers: Vec<String>,
+    /// The commands that are safe now, in their order.
+    commands: Vec<String>,
+}
+
+impl Findings {
+    fn add(&mut self, leftover: String, commands: impl IntoIterator<Item = String>) {
+        self.leftovers.push(leftover);
+        self.commands.extend(commands);
+    }
+}
+
+/// The verdict, if maint is certainly not installed and has left something. It replaces that of [`health::assess`], whose
+/// advice needs the service. The facts also need the [`super::CLEANUP_SOURCES`].
+pub fn after_removal(input: &HealthInput<'_>, presence: &Presence) -> Option<Health> {
+    let has_no_pods = input.facts.own_pods.known().is_some_and(Vec::is_empty);
+    if *presence != Presence::Absent || !matches!(input.lease, Observation::Absent { .. }) || !has_no_pods {
+        return None;
+    }
+    let Findings { obstacles, leftovers, commands } = find(input);
+    if leftovers.is_empty() {
+        return None;
+    }
+    let next = match (commands.is_empty(), obstacles.is_empty()) {
+        (true, _) => NextStep::required("Nothing can be cleaned up yet. Run `maint status` again later, or see", GUIDE),
+        (false, true) => NextStep::required("To clean up", commands.join(" && ")),
+        (false, false) => NextStep::required(
+            "To clean up what is safe now; `maint status` prints the rest later",
+            commands.join(" && "),
+        ),
+    };
+    let is_gated = gating(input.facts, input.settings, input.now).0 == Gating::Gated;
+    let kured =
+        is_gated.then(|| "kured still queries maint, and starts no reboot until you remove its flags".to_owned());
+    let summary = "REMOVED: maint is not installed, and has not cleaned up";
+    let removed = Problem {
+        details: obstacles.into_iter().chain(leftovers).chain(kured).collect(),
+        ..Problem::new(ProblemKind::Removed, Level::Broken, summary, next)
+    };
+    let unreadable =
+        health::assess(input).problems.into_iter().filter(|problem| problem.kind == ProblemKind::Unreadable);
+    Some(Health { level: removed.level, problems: std::iter::once(removed).chain(unreadable).collect() })
+}
+
+fn find(input: &HealthInput<'_>) -> Findings {
+    let (facts, mut found) = (input.facts, Findings::default());
+    let runs: Vec<&Maintenance> = input.maintenances.iter().filter(|run| is_unfinished(run)).collect();
+    let locks = locks(input);
+    let is_known =
+        locks.is_some() && input.errors.is_empty() && is_complete(&facts.nodes) && is_complete(&facts.maintenances);
+    if !is_known {
+        found.obstacles.push("a node may be rebooting: the nodes, the runs or kured's lock cannot be read".to_owned());
+    }
+    let locks = locks.unwrap_or_default();
+    let mut rebooting = Vec::new();
+    for node in facts.nodes.valid() {
+        let name = &node.metadata.name;
+        let own: Vec<&Maintenance> = runs.iter().copied().filter(|run| run.spec.node_name == *name).collect();
+        let entries = || locks.iter().flat_map(|(_, entries)| entries);
+        let is_involved = !own.is_empty()
+            || node::is_cordoned_by_maint(node)
+            || entries().any(|entry| hold::node_of(entry) == Some(name));
+        let is_locked_by_kured = entries().any(|entry| entry.node_id == *name && !entry.is_expired(input.now));
+        if let Some(why) = node::why_rebooting(node, &own, is_locked_by_kured).filter(|_| is_involved) {
+            found.obstacles.push(format!("{name} may be rebooting, so leave its cordon and kured's lock: {why}"));
+            rebooting.push(name);
+        }
+    }
+
+    for cleanup in cleanups(facts) {
+        match cleanup {
+            Ok(cleanup) => found.add(cleanup.to_string(), [cleanup.command()]),
+            Err(why) if facts.released_pods.valid().next().is_some() => found.leftovers.push(why),
+            Err(why) => found.obstacles.push(why),
+        }
+    }
+    let is_safe = |node: &String| is_known && !rebooting.contains(&node);
+    for node in facts.nodes.valid() {
+        for (leftover, commands) in node::leftovers(node, input.now) {
+            found.add(leftover, commands.into_iter().filter(|_| is_safe(&node.metadata.name)));
+        }
+    }
+    for run in runs {
+        let (name, node) = (run.name(), &run.spec.node_name);
+        let leftover =
+            format!("run {name} of {node} stopped in phase {}, and keeps its CRD from being deleted", run.phase());
+        found.add(leftover, deletion(run).into_iter().filter(|_| is_safe(node)));
+        found.leftovers.extend(node::notes(run, facts.nodes.named(node)));
+        found
+            .leftovers
+            .extend(open_hooks(run).map(|hook| format!("the post step of hook {hook} has not passed for {node}")));
+    }
+    for (location, entries) in &locks {
+        let lock = format!("{}/{}", location.namespace, location.name);
+        for entry in entries.iter().filter(|entry| hold::is_maint_entry(entry)) {
+            let holder = &entry.node_id;
+            let command =
+                format!("maint lock release --holder {} --daemon-set {} --yes", quoted(holder), quoted(&lock));
+            found.add(format!("{holder} holds kured's lock"), (is_known && rebooting.is_empty()).then_some(command));
+        }
+    }
+    found
+}
+
+/// Whether every object of a kind was read. A kind without its CRD has none.
+fn is_complete<T>(listed: &Listed<T>) -> bool {
+    match listed {
+        Observation::Known { value, .. } => value.iter().all(|item| matches!(item, Item::Valid(_))),
+        Observation::Absent { .. } => true,
+        Observation::Failed { .. } | Observation::NotQueried => false,
+    }
+}
+
+/// kured's locks with their entries. `None` if one cannot be read.
+fn locks(input: &HealthInput<'_>) -> Option<Vec<(LockLocation, Vec<Entry>)>> {
+    let locations = match find_locks(input.facts) {
+        LockLocations::Found(locations) => locations,
+        LockLocations::NotInstalled => Vec::new(),
+        LockLocations::Unreadable(_) => return None,
+    };
+    let with_entries = |location: LockLocation| {
+        let entries = hold::read(&location).ok()?.map(|lock| lock.entries).unwrap_or_default();
+        Some((location, entries))
+    };
+    locations.into_iter().map(with_entries).collect()
+}
+
+/// The commands that delete a run. They keep the finalizers of other programs.
+fn deletion(run: &Maintenance) -> Vec<String> {
+    let (name, mut commands) = (quoted(run.name()), Vec::new());
+    let (own, others): (Vec<&String>, Vec<&String>) =
+        run.metadata.finalizers.iter().flatten().partition(|finalizer| *finalizer == FINALIZER);
+    if !own.is_empty() {
+        let patch = json!({"metadata": {"finalizers": others}}).to_string();
+        commands.push(format!("kubectl patch maintenance {name} --type=merge -p {}", quoted(&patch)));
+    }
+    if run.metadata.deletion_timestamp.is_none() {
+        commands.push(format!("kubectl delete maintenance {name} --ignore-not-found"));
+    }
+    commands
+}
+
+/// The hooks whose post step has yet to revert their pre step.
+fn open_hooks(run: &Maintenance) -> impl Iterator<Item = &str> {
+    let is_open = |hook: &&HookStatus| {
+        let post = hook.post.as_ref();
+        hook.started && post.is_some_and(|step| !matches!(step.state(), HookState::Passed | HookState::Accepted))
+    };
+    run.status.iter().flat_map(|status| &status.hooks).filter(is_open).map(|hook| hook.name.as_str())
+}
