@@ -1,7 +1,7 @@
 //! The short-lived privileged pod that runs the action, such as a reboot, on a node.
 
 use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, SecurityContext};
-use maint_core::config::Settings;
+use maint_core::config::{PodAction, Settings};
 
 use super::pod::{self, Program};
 
@@ -23,12 +23,18 @@ const DEADLINE_SECONDS: i64 = 300;
 /// Builds the pod with the configured image and command.
 pub(super) fn manifest(settings: &Settings, program: Program, name: &str, node: &str, boot_id: &str) -> Pod {
     let (action, env) = (&settings.action.pod, [("EXPECTED_BOOT_ID", boot_id)]);
-    privileged(settings, name, node, program.container("action", settings, &action.image, &action.command, &env))
+    let mut container = program.container("action", settings, &action.image, &action.command, &env);
+    // The command stays in the pod's cgroup. The default only calls systemd, but another may upgrade packages first.
+    if action.command != PodAction::default().command {
+        container.resources.get_or_insert_default().limits = None;
+    }
+    privileged(settings, name, node, container)
 }
 
 /// Builds the pod around a container. It sets `nodeName`, because the scheduler would not place a pod on a cordoned node.
 pub(super) fn privileged(settings: &Settings, name: &str, node: &str, mut container: Container) -> Pod {
-    let mut metadata = pod::metadata(&settings.action.pod.namespace, name, "maint.dev/action", "pod");
+    let mut metadata =
+        pod::metadata(&settings.action.pod.namespace, name, "maint-action", &[("maint.dev/action", "pod")]);
     metadata.annotations = Some(pod::map(&[("maint.dev/reboot-action", "true")]));
     container.security_context =
         Some(SecurityContext { privileged: Some(true), run_as_user: Some(0), ..SecurityContext::default() });
@@ -46,6 +52,17 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_command_of_the_user_has_no_memory_limit() {
+        let limits = |settings: &Settings| {
+            json!(manifest(settings, RUN, "maint-a", "worker2", "boot-1"))["spec"]["containers"][0]["resources"]["limits"].take()
+        };
+        let mut settings = Settings::default();
+        assert_eq!(limits(&settings), json!({"memory": "256Mi"}));
+        settings.action.pod.command = vec!["/usr/local/bin/upgrade-and-reboot".into()];
+        assert_eq!(limits(&settings), json!(null));
+    }
 
     #[test]
     fn checks_the_boot_id_and_binds_to_the_node() {

@@ -1,6 +1,6 @@
 //! The canary pod. It has no privileges, token or volumes, and reports its result in its termination message.
 
-use k8s_openapi::api::core::v1::{Container, Pod, PodSecurityContext, PodSpec, SeccompProfile};
+use k8s_openapi::api::core::v1::{Container, Pod, PodSecurityContext, PodSpec};
 use maint_core::api::names;
 use maint_core::config::Settings;
 
@@ -15,7 +15,7 @@ const RESULT_FILE: &str = "/dev/termination-log";
 /// Builds the pod. It sets `nodeName`, because the scheduler would not place a pod on a cordoned node.
 pub(super) fn manifest(settings: &Settings, name: &str, node: &str, mark: &str) -> Pod {
     let canary = &settings.canary;
-    let mut metadata = pod::metadata(names::CANARY, name, "app.kubernetes.io/name", names::CANARY);
+    let mut metadata = pod::metadata(names::CANARY, name, names::CANARY, &[]);
     metadata.annotations = Some(pod::map(&[(names::ANNOTATION_CANARY, mark)]));
     let (queries, max_lost) = (canary.queries.to_string(), canary.max_lost.to_string());
     let args = [
@@ -48,7 +48,7 @@ pub(super) fn manifest(settings: &Settings, name: &str, node: &str, mark: &str) 
             run_as_non_root: Some(true),
             run_as_user: Some(USER),
             run_as_group: Some(USER),
-            seccomp_profile: Some(SeccompProfile { type_: "RuntimeDefault".into(), localhost_profile: None }),
+            seccomp_profile: Some(pod::default_seccomp()),
             ..PodSecurityContext::default()
         }),
         ..PodSpec::default()

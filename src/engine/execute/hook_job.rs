@@ -45,6 +45,7 @@ pub(super) fn manifest(settings: &Settings, maintenance: &Maintenance, attempt: 
     let command: Vec<String> = job.command.iter().map(|word| literal(word)).collect();
     let labels = json!({
         "app.kubernetes.io/managed-by": "maint",
+        "app.kubernetes.io/name": "maint-hook",
         "maint.dev/hook": hook.name,
         "maint.dev/hook-step": attempt.stage,
         "maint.dev/maintenance": maintenance.metadata.uid,

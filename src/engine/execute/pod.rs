@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{
-    Capabilities, Container, EnvVar, Pod, PodSpec, ResourceRequirements, SecurityContext, Toleration,
+    Capabilities, Container, EnvVar, Pod, PodSpec, ResourceRequirements, SeccompProfile, SecurityContext, Toleration,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::core::ObjectMeta;
 use maint_core::api::names::ENV_ON_NODE;
 use maint_core::config::Settings;
+
+/// The memory limit of maint's own steps, with the host's programs that they start, such as `systemctl`.
+const MEMORY_LIMIT: &str = "256Mi";
 
 /// Completes a pod that runs once on a node, tolerates every taint and has no API token.
 pub(super) fn on_node(node: &str, metadata: ObjectMeta, container: Container, spec: PodSpec) -> Pod {
@@ -23,12 +26,13 @@ pub(super) fn on_node(node: &str, metadata: ObjectMeta, container: Container, sp
     Pod { metadata, spec: Some(spec), status: None }
 }
 
-/// Metadata with maint's `managed-by` label and one more label.
-pub(super) fn metadata(namespace: &str, name: &str, label: &str, value: &str) -> ObjectMeta {
+/// Metadata with maint's `managed-by` label, the name of the application, and more labels.
+pub(super) fn metadata(namespace: &str, name: &str, application: &str, labels: &[(&str, &str)]) -> ObjectMeta {
+    let common = [("app.kubernetes.io/managed-by", "maint"), ("app.kubernetes.io/name", application)];
     ObjectMeta {
         name: Some(name.into()),
         namespace: Some(namespace.into()),
-        labels: Some(map(&[("app.kubernetes.io/managed-by", "maint"), (label, value)])),
+        labels: Some(map(&[common.as_slice(), labels].concat())),
         ..ObjectMeta::default()
     }
 }
@@ -59,7 +63,7 @@ impl Program {
             name: name.into(),
             image: image_or_own(settings, image),
             env: Some(env.iter().map(variable).collect()),
-            resources: Some(resources("10m", "16Mi", None)),
+            resources: Some(resources("10m", "16Mi", Some(MEMORY_LIMIT))),
             ..Container::default()
         };
         if image.is_empty() {
@@ -85,6 +89,11 @@ pub(super) fn restricted() -> SecurityContext {
         capabilities: Some(Capabilities { drop: Some(strings(&["ALL"])), add: None }),
         ..SecurityContext::default()
     }
+}
+
+/// The container runtime's default seccomp profile.
+pub(super) fn default_seccomp() -> SeccompProfile {
+    SeccompProfile { type_: "RuntimeDefault".into(), localhost_profile: None }
 }
 
 /// Requests for CPU and memory, and an optional memory limit.

@@ -65,12 +65,18 @@ pub(super) fn running(settings: &Settings, program: Program, request: &SentinelR
     let sentinel = &settings.kured.sentinel;
     let (folder, file) = request.path.rsplit_once('/').unwrap_or_default();
     let folder = if folder.is_empty() { "/" } else { folder };
-    let metadata = pod::metadata(&sentinel.namespace, request.name, "maint.dev/action", "sentinel");
+    let metadata =
+        pod::metadata(&sentinel.namespace, request.name, "maint-sentinel", &[("maint.dev/action", "sentinel")]);
     let file = format!("{MOUNT_PATH}/{file}");
     let env = [("FILE", &*file), ("MARK", request.mark), ("EXPECTED_BOOT_ID", request.wanted_on.unwrap_or_default())];
     let mount = VolumeMount { name: "folder".into(), mount_path: MOUNT_PATH.into(), ..VolumeMount::default() };
     let container = Container {
-        security_context: Some(SecurityContext { privileged: Some(false), run_as_user: Some(0), ..pod::restricted() }),
+        security_context: Some(SecurityContext {
+            privileged: Some(false),
+            run_as_user: Some(0),
+            seccomp_profile: Some(pod::default_seccomp()),
+            ..pod::restricted()
+        }),
         volume_mounts: Some(vec![mount]),
         ..program.container("sentinel", settings, &sentinel.image, &[], &env)
     };
