@@ -21,6 +21,8 @@ configMapGenerator:
     options:
       annotations:
         maint.dev/image: maint
+        # Flux would delete the old configuration at once, and the remaining replica could not start again.
+        kustomize.toolkit.fluxcd.io/prune: disabled
 configurations:
   - references.yaml
 labels:

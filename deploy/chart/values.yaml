@@ -73,13 +73,17 @@ podLog:
   # Any image that idles and writes no log. Your nodes already have one: `crictl images`.
   image: registry.k8s.io/pause:3.10
 
-# Admits connections only from kured's namespace and, with `monitoring`, from Prometheus. Egress is not restricted.
+# Admits connections only from kured's namespace and, with `monitoring`, from Prometheus.
 networkPolicy:
   enabled: false
   prometheusNamespace: monitoring
   # More peers. If kured uses hostNetwork, add an ipBlock with the addresses of your nodes. On Cilium, that matches
   # nodes only with its option `policyCIDRMatchMode: nodes`.
   from: []
+  # For a cluster that denies egress by default: the rules for the service, the uninstall Job and the Jobs of hooks, such
+  # as [{ports: [{port: 443}, {port: 6443}]}]. The chart adds DNS, also for the canary. Without a rule, it neither admits
+  # nor restricts egress. See runbooks/guide/platforms.md.
+  egress: []
 
 # The read-only status page: kubectl port-forward deploy/maint 8081. See runbooks/guide/status-page.md.
 page:

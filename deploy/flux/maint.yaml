@@ -1,4 +1,5 @@
 # maint with Flux. Set the URL of your copy of this repository, and your image.
+# This has not run with Flux's helm-controller. See ../../runbooks/guide/platforms.md.
 apiVersion: v1
 kind: Namespace
 metadata:

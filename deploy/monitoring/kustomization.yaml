@@ -14,5 +14,8 @@ configMapGenerator:
       - maint.json=dashboard.json
     options:
       disableNameSuffixHash: true
+      annotations:
+        # Flux would take Grafana's variables for its own.
+        kustomize.toolkit.fluxcd.io/substitute: disabled
       labels:
         grafana_dashboard: "1"

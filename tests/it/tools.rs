@@ -3,8 +3,10 @@
 mod alertmanager;
 #[cfg(target_os = "linux")]
 mod chromium;
+mod flux;
 mod helm;
 mod init;
+mod kyverno;
 mod prometheus;
 #[cfg(target_os = "linux")]
 mod terminal;

@@ -35,6 +35,9 @@ kind: ConfigMap
 metadata:
   {{- include "maint.metadata" (list $ "maint-dashboard") | nindent 2 }}
     grafana_dashboard: "1"
+  annotations:
+    # If the rendered chart is in Git, Flux would take Grafana's variables for its own.
+    kustomize.toolkit.fluxcd.io/substitute: disabled
 data:
   maint.json: {{ .Files.Get "generated/dashboard.json" | toJson }}
 {{- end }}

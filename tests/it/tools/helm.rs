@@ -10,13 +10,13 @@ use crate::support::{folder, maint, root};
 use crate::tidy::read_text;
 
 /// Objects by `Kind/namespace/name`.
-type Objects = BTreeMap<String, Value>;
+pub(super) type Objects = BTreeMap<String, Value>;
 
 const CHECK_JOB: &str = "Job/maint/maint-check-image-and-config";
 const CHECK_CONFIG: &str = "ConfigMap/maint/maint-check-image-and-config";
 
 /// Runs a program without a cluster. Returns its output, or its error message.
-fn run(program: &str, arguments: &[&str]) -> Result<String, String> {
+pub(super) fn run(program: &str, arguments: &[&str]) -> Result<String, String> {
     let output = Command::new(program).args(arguments).env("KUBECONFIG", "/dev/null").current_dir(root()).output();
     let output = output.unwrap_or_else(|error| panic!("cannot run {program}: {error}"));
     let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
@@ -24,7 +24,7 @@ fn run(program: &str, arguments: &[&str]) -> Result<String, String> {
 }
 
 /// The configuration's name loses its hash, which each tool computes differently.
-fn objects(text: &str) -> Objects {
+pub(super) fn objects(text: &str) -> Objects {
     let text = regex::Regex::new(r"maint-config-\w{10}").expect("a pattern").replace_all(text, "maint-config");
     let mut objects = Objects::new();
     for object in serde_saphyr::from_multiple::<Value>(&text).expect("YAML").into_iter().filter(Value::is_object) {
@@ -46,7 +46,7 @@ fn template_with(namespace: &str, values: &Value, flags: &[&str]) -> Result<Stri
     run("helm", &[arguments.as_slice(), flags].concat())
 }
 
-fn chart(namespace: &str, values: &Value) -> Objects {
+pub(super) fn chart(namespace: &str, values: &Value) -> Objects {
     objects(&template(namespace, values).expect("the chart renders"))
 }
 
@@ -64,7 +64,7 @@ fn kustomize(resources: &[&str], components: &[&str]) -> Objects {
     objects(&run("kubectl", &["kustomize", &path]).expect("the overlay renders"))
 }
 
-fn all_switches() -> Value {
+pub(super) fn all_switches() -> Value {
     let on = json!({"enabled": true});
     json!({"kured": on, "monitoring": on, "actions": on, "canary": on, "hooks": on, "corednsFloor": on, "podLog": {"enabled": true, "image": "pause:3.10"}})
 }
@@ -180,6 +180,42 @@ fn every_object_follows_the_chosen_names() {
              matrix = {{ probe = 'pod-log', pod_log_namespace = 'idle-pods' }}"
         );
         assert_eq!(Ok(settings(&objects, namespace)), Settings::parse(&expected, "expected"));
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn egress_is_limited_only_on_request() {
+    let limiting = |policy: Value| {
+        let mut values = all_switches();
+        values["networkPolicy"] = policy;
+        let mut objects = chart("ops", &values);
+        objects.retain(|_, object| object["spec"]["policyTypes"].to_string().contains("Egress"));
+        objects
+    };
+    let rule = json!({"ports": [{"port": 6443}]});
+    // The second is as with `--reuse-values` from a release without the value.
+    for policy in [json!({"enabled": true}), json!({"enabled": true, "egress": null}), json!({"egress": [rule]})] {
+        assert_eq!(limiting(policy), Objects::new());
+    }
+    let policies = limiting(json!({"enabled": true, "egress": [rule]}));
+    let dns = json!({"ports": [{"port": 53, "protocol": "UDP"}, {"port": 53, "protocol": "TCP"}]});
+    let objects = chart("ops", &all_switches());
+    let labels = |key: &str| objects[key]["spec"]["template"]["metadata"]["labels"].clone();
+    let canary = super::kyverno::pods().into_iter().find(|pod| pod["metadata"]["namespace"] == "maint-canary");
+    let rows = [
+        ("ops", labels("Deployment/ops/maint"), json!([dns, rule])),
+        ("ops", labels("Job/ops/maint-uninstall"), json!([dns, rule])),
+        ("maint-canary", canary.expect("a canary")["metadata"]["labels"].take(), json!([dns])),
+        // The policy `maint-hook-jobs` requires this label.
+        ("maint-hooks", json!({"app.kubernetes.io/managed-by": "maint"}), json!([dns, rule])),
+    ];
+    for (namespace, labels, rules) in rows {
+        let spec = &policies[&format!("NetworkPolicy/{namespace}/maint-egress")]["spec"];
+        let selector = &spec["podSelector"]["matchExpressions"][0];
+        let label = &labels[selector["key"].as_str().expect("a key")];
+        assert!(selector["values"].as_array().expect("a list").contains(label), "{labels}: {selector}");
+        assert_eq!(spec["egress"], rules, "{labels}");
     }
 }
 
