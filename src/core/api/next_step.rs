@@ -182,7 +182,15 @@ impl Subject<'_> {
             ],
             Ok(outcome @ (Outcome::ActionFailed | Outcome::NodeDidNotReboot)) => match spec.action.get() {
                 _ if !status.reboots => vec![NextStep::required("Finish the work manually, then verify it", &resume)],
-                Ok(Action::Pod) => vec![NextStep::required("Fix the reboot command, then retry", &resume)],
+                Ok(Action::Pod) => {
+                    // A run does not wait for an inhibitor if gate `host` is overridden or only warns.
+                    let inhibitor = status.host.as_ref().and_then(|host| host.before.as_ref()?.inhibitors.first());
+                    let advice = inhibitor.map_or_else(
+                        || "Fix the reboot command, then retry".to_owned(),
+                        |holder| format!("Let the shutdown inhibitor end ({holder}), then retry"),
+                    );
+                    vec![NextStep::required(advice, &resume)]
+                }
                 Ok(Action::Kured) => {
                     // A node that is no longer drained needs a new run.
                     let then = if status.cordon_off_at.is_some() { "end the run" } else { "retry" };
