@@ -23,7 +23,7 @@ use crate::mutant;
 use crate::text::{count, list};
 
 /// The registry entry of this gate.
-pub(super) const GATE: GateSpec = GateSpec {
+pub(crate) const GATE: GateSpec = GateSpec {
     id: GateId::Host,
     moments: &[Moment::Cordoned, Moment::Handover, Moment::Verify],
     reads: &[],
@@ -53,14 +53,15 @@ fn check(input: &GateInput<'_>) -> Finding {
     match (input.moment, &host.before, &host.after) {
         _ if !host.error.is_empty() => {
             let message = format!("cannot examine the host of node {node}: {}", host.error);
-            draft.unknown(Reason::HostNotExamined, message, evidence(node, "examination", "failed", "a report"));
+            let evidence = Evidence::new(format!("Node {node}"), "examination", "failed", "a report");
+            draft.unknown(Reason::HostNotExamined, message, evidence);
             draft.finish("")
         }
         (Moment::Verify, Some(before), Some(after)) => {
             compare_mounts(&mut draft, node, before, after);
             compare_storage_units(&mut draft, node, before, after);
-            for (reason, message) in warnings(node, before, after, &host.reported_kernel) {
-                draft.warn(reason, message, evidence(node, reason.as_str(), "true", "false"));
+            for (reason, message, evidence) in warnings(node, before, after, &host.reported_kernel) {
+                draft.warn(reason, message, evidence);
             }
             draft.finish(format!("node {node} has its {} again", count(before.mounts.len(), "mount")))
         }
@@ -72,19 +73,20 @@ fn check(input: &GateInput<'_>) -> Finding {
     }
 }
 
-fn evidence(node: &str, field: &str, value: &str, expected: &str) -> Evidence {
-    Evidence::new(format!("Node {node}"), format!("host {field}"), value, expected)
+/// The object is the process, mount or unit, because a run stores a finding again only if its objects change.
+fn state_of(kind: &str, name: &str, value: &str, expected: &str) -> Evidence {
+    Evidence::new(format!("{kind} {name}"), "state", value, expected)
 }
 
 fn check_idle(draft: &mut Draft<'_>, node: &str, report: &HostReport) {
     mutant!(IgnoresBusyHost => return);
     for holder in &report.package_locks {
         let message = format!("a package manager is running on node {node}: {holder}");
-        draft.block(Reason::PackageManagerRunning, message, evidence(node, "package lock", holder, "free"));
+        draft.block(Reason::PackageManagerRunning, message, state_of("Process", holder, "running", "finished"));
     }
     for holder in &report.inhibitors {
         let message = format!("a shutdown of node {node} is inhibited by {holder}");
-        draft.block(Reason::ShutdownInhibited, message, evidence(node, "shutdown inhibitor", holder, "none"));
+        draft.block(Reason::ShutdownInhibited, message, state_of("Process", holder, "running", "finished"));
     }
 }
 
@@ -93,13 +95,12 @@ fn compare_mounts(draft: &mut Draft<'_>, node: &str, before: &HostReport, after:
     // A sorted list whose end is omitted says nothing about the later paths.
     let is_listed = |path: &&String| !after.omits_mounts || after.mounts.last().is_some_and(|last| *path <= last);
     for path in before.mounts.iter().filter(is_listed) {
-        let field = format!("mount {path}");
         if !after.mounts.contains(path) {
             let message = format!("{path} is no longer mounted on node {node}");
-            draft.block(Reason::HostMountMissing, message, evidence(node, &field, "missing", "mounted"));
+            draft.block(Reason::HostMountMissing, message, state_of("Mount", path, "missing", "mounted"));
         } else if after.read_only.contains(path) && !before.read_only.contains(path) {
             let message = format!("{path} has become read-only on node {node}");
-            draft.block(Reason::HostMountReadOnly, message, evidence(node, &field, "read-only", "writable"));
+            draft.block(Reason::HostMountReadOnly, message, state_of("Mount", path, "read-only", "writable"));
         }
     }
 }
@@ -112,11 +113,11 @@ fn once_active<'a>(before: &'a HostReport, units: &'a [String]) -> impl Iterator
 fn compare_storage_units(draft: &mut Draft<'_>, node: &str, before: &HostReport, after: &HostReport) {
     for unit in once_active(before, &after.failed).filter(|unit| is_storage_unit(unit)) {
         let message = format!("{unit}, which volumes need, was active on node {node} and has failed");
-        draft.block(Reason::HostUnitFailed, message, evidence(node, &format!("unit {unit}"), "failed", "active"));
+        draft.block(Reason::HostUnitFailed, message, state_of("Unit", unit, "failed", "active"));
     }
     for unit in once_active(before, &after.starting).filter(|unit| is_storage_unit(unit)) {
         let message = format!("{unit}, which volumes need, has not finished starting on node {node}");
-        draft.unknown(Reason::HostUnitFailed, message, evidence(node, &format!("unit {unit}"), "starting", "active"));
+        draft.unknown(Reason::HostUnitFailed, message, state_of("Unit", unit, "starting", "active"));
     }
 }
 
@@ -126,17 +127,19 @@ pub(crate) fn warnings(
     before: &HostReport,
     after: &HostReport,
     reported_kernel: &str,
-) -> Vec<(Reason, String)> {
+) -> Vec<(Reason, String, Evidence)> {
     let mut found = Vec::new();
     let failed: Vec<&String> = once_active(before, &after.failed).filter(|unit| !is_storage_unit(unit)).collect();
     if !failed.is_empty() {
-        let message = format!("failed on node {node} since the start of the run: {}", list(failed, SHOWN_UNITS));
-        found.push((Reason::HostUnitFailed, message));
+        let units = list(failed, SHOWN_UNITS);
+        let message = format!("failed on node {node} since the start of the run: {units}");
+        found.push((Reason::HostUnitFailed, message, state_of("Unit", &units, "failed", "active")));
     }
     let HostReport { boot_id, kernel, newer_kernel, .. } = after;
     if *boot_id != before.boot_id && !newer_kernel.is_empty() && newer_kernel != reported_kernel {
         let message = format!("node {node} runs kernel {kernel}, although {newer_kernel} is installed");
-        found.push((Reason::NewerKernelInstalled, message));
+        let evidence = Evidence::new(format!("Node {node}"), "kernel", kernel, newer_kernel);
+        found.push((Reason::NewerKernelInstalled, message, evidence));
     }
     found
 }

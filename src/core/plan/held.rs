@@ -7,7 +7,6 @@ use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use super::{Effect, NodeCleanup, canary, failure, hooks, host, labels, returning, settle, verify};
 use crate::api::{Action, Author, Moment, Outcome, Phase};
 use crate::config::{Severity, WhenHealed};
-use crate::drain::is_only_node;
 use crate::facts::Node;
 use crate::mutant;
 
@@ -65,9 +64,10 @@ pub(super) fn step(run: &mut Run<'_>) {
         if was_back && verify::all_pass(&findings) && !canary::is_holding_run(run, node) {
             return run.enter(Phase::Verifying, "the failed gates now pass: verifying again");
         }
-        // The other gates of the only node can pass only after its uncordon.
-        if is_only_node(run.input.facts) && host::has_recovered(run) {
-            return run.enter(Phase::Verifying, "the host has recovered: verifying again");
+        // Verification holds the run again for what is left, with its own advice. It also uncordons the only node, whose
+        // other gates can pass only after that.
+        if was_back && host::has_another_cause(run, &findings) {
+            return run.enter(Phase::Verifying, "the first cause has ended: verifying again");
         }
     }
     run.requeue_in(POLL_SECONDS);

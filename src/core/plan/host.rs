@@ -7,11 +7,11 @@
 //! result says so. Any other failure is an unknown.
 
 use super::run::{ActionPod, FAST_POLL_SECONDS, Run, Target};
-use super::{Effect, Preflight, failure};
+use super::{Effect, Preflight, failure, verify};
 use crate::api::v1alpha1::{ActionFailure, HostReport, HostStatus, MaintenanceStatus};
-use crate::api::{Action, Finding, GateId, Moment, Outcome, Phase, Policy, Reason, Time, after};
+use crate::api::{Action, Finding, Moment, Outcome, Phase, Policy, Reason, Status, Time, after};
 use crate::facts::{Node, Pod, PodPhase};
-use crate::gates;
+use crate::gates::host::{GATE, warnings};
 use crate::text::{count, duration};
 
 /// How long one examination may take.
@@ -26,6 +26,8 @@ const MAX_AGE_SECONDS: i64 = RENEW_SECONDS + TIMEOUT_SECONDS;
 const MAX_FAILURES: i64 = 3;
 /// The exit code of a maint that does not know the subcommand.
 const USAGE_EXIT_CODE: i64 = 2;
+/// The message of a run that waits for a result.
+const EXAMINING: &str = "examining the host";
 
 /// How an examination has ended.
 enum Examined {
@@ -76,7 +78,7 @@ pub(super) fn forget_result(status: &mut MaintenanceStatus) {
 pub(super) fn has_result(run: &mut Run<'_>) -> bool {
     let waits = needs_result(run) && is_enabled(&run.status) && !is_newer_than(run, MAX_AGE_SECONDS);
     if waits {
-        run.status.message = "examining the host".to_owned();
+        run.status.message = EXAMINING.to_owned();
         run.requeue_in(FAST_POLL_SECONDS);
     }
     !waits
@@ -95,10 +97,16 @@ pub(super) fn allows_pods(run: &Run<'_>) -> bool {
     })
 }
 
-/// Whether the run is Held for a fault of the host that has ended.
-pub(super) fn has_recovered(run: &Run<'_>) -> bool {
-    let is_own = |reason: Reason| gates::spec_of(GateId::Host).is_some_and(|gate| gate.reasons.contains(&reason));
-    run.status.outcome.parse().is_ok_and(is_own) && blocker(run, Moment::Verify).is_none()
+/// Whether the cause of a Held run has ended, and either it or the only remaining one is a fault of the host. A host often
+/// has several, which are repaired one by one. `findings` are the current ones.
+pub(super) fn has_another_cause(run: &Run<'_>, findings: &[Finding]) -> bool {
+    let (own, others): (Vec<Finding>, Vec<Finding>) =
+        findings.iter().filter(|finding| finding.blocks()).cloned().partition(|finding| finding.gate == GATE.id);
+    match run.status.outcome.parse::<Reason>().ok().filter(|reason| GATE.reasons.contains(reason)) {
+        // An unknown does not show that the fault has ended.
+        Some(cause) => own.iter().all(|finding| finding.status == Status::Block && finding.reason != cause),
+        None => verify::all_pass(&others) && own.iter().any(|finding| finding.status == Status::Block),
+    }
 }
 
 fn needs_result(run: &Run<'_>) -> bool {
@@ -138,7 +146,7 @@ pub(super) fn observe(run: &mut Run<'_>) {
 /// Why the run cannot examine the host.
 fn obstacle(run: &Run<'_>, node: &Node) -> Option<&'static str> {
     let settings = run.input.settings;
-    if gates::spec_of(GateId::Host).is_none_or(|gate| gate.policy(settings) == Policy::Off) {
+    if GATE.policy(settings) == Policy::Off {
         Some("gate host is off")
     } else if !settings.action.pod.enabled {
         Some("[action.pod] is not enabled")
@@ -161,7 +169,7 @@ fn is_due(run: &Run<'_>) -> bool {
     let Some(examined) = active(&run.status).and_then(|host| host.examined_at.as_ref()?.instant()) else { return true };
     let entered = run.status.step_started_at.as_ref().and_then(Time::instant).unwrap_or(examined);
     let pause = (examined.duration_since(entered).as_secs() / 10).clamp(MIN_PAUSE_SECONDS, MAX_PAUSE_SECONDS);
-    let blocks = run.status.findings.iter().any(|finding| finding.gate == GateId::Host.as_str() && finding.blocks());
+    let blocks = run.status.findings.iter().any(|finding| finding.gate == GATE.id.as_str() && finding.blocks());
     match run.status.phase.effective() {
         _ if blocks => !is_newer_than(run, pause),
         Phase::Acting => !is_newer_than(run, RENEW_SECONDS),
@@ -202,6 +210,10 @@ fn store(run: &mut Run<'_>, node: &Node, examined: Examined) {
     let (now, has_returned) = (run.input.now, run.status.returned_at.is_some());
     let is_first_boot = !run.has_new_boot(node);
     forget_result(&mut run.status);
+    // A step whose gates block sets no message, so that of an earlier wait would stay.
+    if run.status.phase == Phase::Cordoning || run.status.message == EXAMINING {
+        "the examination of the host has ended".clone_into(&mut run.status.message);
+    }
     let Some(host) = &mut run.status.host else { return };
     match examined {
         Examined::Impossible(why) if host.before.is_none() => return host.skipped = why,
@@ -246,7 +258,7 @@ pub(super) fn delete_pods(run: &mut Run<'_>, except: Option<&str>) {
 
 /// Whether gate `host` blocks at this moment, and what it has found.
 pub(super) fn blocker(run: &Run<'_>, moment: Moment) -> Option<Finding> {
-    let finding = run.with_gate_input(moment, |input| gates::spec_of(GateId::Host)?.evaluate(input))?;
+    let finding = run.with_gate_input(moment, |input| GATE.evaluate(input))?;
     (finding.blocks() && !run.is_overridden(moment, &finding)).then_some(finding)
 }
 
@@ -254,15 +266,15 @@ pub(super) fn blocker(run: &Run<'_>, moment: Moment) -> Option<Finding> {
 pub(super) fn warn_of_changes(run: &mut Run<'_>) {
     let Some(host) = active(&run.status).filter(|host| host.examined_at.is_some()).cloned() else { return };
     let (Some(before), Some(after)) = (&host.before, &host.after) else { return };
-    for (reason, message) in gates::host_warnings(run.node_name(), before, after, &host.reported_kernel) {
+    for (reason, message, _) in warnings(run.node_name(), before, after, &host.reported_kernel) {
         run.warn(format!("{message}; see `maint explain {reason}`"));
         if let Some(host) = run.status.host.as_mut().filter(|_| reason == Reason::NewerKernelInstalled) {
             host.reported_kernel = after.newer_kernel.clone();
         }
     }
     // With policy `warn`, or after `resume --accept`, the run has continued despite these.
-    let finding = run.with_gate_input(Moment::Verify, |input| Some((gates::spec_of(GateId::Host)?.check)(input)));
-    if let Some(finding) = finding.filter(Finding::blocks) {
+    let finding = run.with_gate_input(Moment::Verify, GATE.check);
+    if finding.blocks() {
         run.warn(finding.message);
     }
 }

@@ -17,7 +17,7 @@ on_vm 'e2label /dev/vdb data && udevadm trigger --settle /dev/vdb && mount -o ro
 is_blocked_by HostMountReadOnly "/var/lib/longhorn has become read-only"
 record read-only after
 on_vm mount -o remount,rw /var/lib/longhorn
-is_blocked_by HostUnitFailed "iscsid.service, which volumes need" '.phase == "Held"'
+is_blocked_by HostUnitFailed "iscsid.service, which volumes need" '.outcome != "HostMountMissing"'
 record failed-iscsid after
 assert_equal "$(cordoned_nodes)" "node/$VM"
 on_vm 'rm /etc/broken/iscsid && systemctl reset-failed iscsid.service iscsid.socket && systemctl start iscsid.socket iscsid.service'

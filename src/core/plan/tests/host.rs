@@ -113,6 +113,24 @@ fn a_run_that_cannot_examine_its_host_says_so() {
 }
 
 #[test]
+fn a_run_ends_although_an_older_crd_drops_its_reports() {
+    let rows: [(fn(&mut Simulation), &str, &str); 2] =
+        [(|_| {}, "Succeeded Proven", "host not examined"), (inhibit, "Failed HandoverTimeout", "backup (PID 7)")];
+    for spec in SPECS {
+        for (change, end, says) in rows {
+            let mut sim = examining(spec());
+            change(&mut sim);
+            while sim.advance() && sim.steps < 1000 {
+                let stored = sim.scene.maintenance.as_mut().and_then(|maintenance| maintenance.status.as_mut());
+                stored.expect("a status").host = None;
+            }
+            let text = assert_ends(&mut sim, end);
+            assert!(sim.steps < 1000 && text.contains(says), "{text}");
+        }
+    }
+}
+
+#[test]
 fn an_examination_without_a_report_never_passes() {
     for status in [ended("Failed", 1, "timed out"), ended("Succeeded", 0, "{\"boo"), json!({"phase": "Running"})] {
         let mut sim = examining(reboot());
@@ -138,6 +156,7 @@ fn a_busy_host_is_not_cordoned() {
         inhibit(&mut sim);
         until_blocked(&mut sim, "ShutdownInhibited");
         assert_eq!((sim.phase(), sim.scene.node_line().as_str()), (Cordoning, "schedulable"));
+        assert_eq!(sim.status().message, "the examination of the host has ended");
         if ends {
             report(&mut sim).inhibitors.clear();
             assert_ends(&mut sim, "Succeeded Proven");
@@ -210,6 +229,16 @@ fn a_command_that_fails_on_an_idle_host_is_not_retried() {
 }
 
 #[test]
+fn a_gate_that_only_warns_does_not_blame_the_command_for_an_inhibitor() {
+    let mut sim = refused();
+    sim.scene.settings.gates.insert(crate::api::GateId::Host, Policy::Warn);
+    inhibit(&mut sim);
+    sim.run_until(Held, 0);
+    let text = sim.status().outbox.pop().expect("a notification").text;
+    assert!(text.contains("backup (PID 7)") && !text.contains("fix the reboot command"), "{text}");
+}
+
+#[test]
 fn a_missing_mount_keeps_the_cordon_until_it_is_back() {
     for spec in SPECS {
         let mut sim = examining(spec());
@@ -222,6 +251,55 @@ fn a_missing_mount_keeps_the_cordon_until_it_is_back() {
         report(&mut sim).mounts.push("/data".into());
         assert_ends(&mut sim, "Succeeded Proven");
     }
+}
+
+#[test]
+fn a_held_run_names_the_fault_that_is_left() {
+    let mut sim = examining(reboot());
+    report(&mut sim).active.push("iscsid.service".into());
+    sim.run_until(Returning, 0);
+    let host = report(&mut sim);
+    (host.mounts, host.failed) = (vec!["/".into()], std::mem::take(&mut host.active));
+    sim.run_until(Held, 0);
+    assert_eq!(sim.status().outcome, "HostMountMissing");
+
+    sim.scene.cluster.host.status = Some(ended("Failed", 1, ""));
+    until_blocked(&mut sim, "HostNotExamined");
+    assert_eq!(sim.phase(), Held, "a failed examination ends no fault");
+
+    sim.scene.cluster.host.status = None;
+    report(&mut sim).mounts.push("/data".into());
+    sim.run_until(Verifying, 0);
+    sim.run_until(Held, 20);
+    assert_eq!((sim.phase(), sim.status().outcome.as_str()), (Held, "HostUnitFailed"));
+    assert_eq!(sim.scene.node_line(), "cordoned by maint, owned");
+    assert_eq!(sim.messages(), "started:info held:critical held:critical");
+    let text = sim.status().outbox.pop().expect("a notification").text;
+    assert!(text.contains("iscsid.service") && !text.contains("/data"), "{text}");
+}
+
+#[test]
+fn a_run_that_is_held_by_another_gate_names_the_host_after_that() {
+    let mut sim = examining(reboot());
+    sim.run_until(Verifying, 0);
+    report(&mut sim).mounts.pop();
+    sim.run_until(Held, 0);
+    let stored = sim.scene.maintenance.as_mut().and_then(|maintenance| maintenance.status.as_mut());
+    stored.expect("a status").outcome = "NodeClockBehind".into();
+    sim.run_until(Verifying, 0);
+    sim.run_until(Held, 0);
+    assert_eq!(sim.status().outcome, "HostMountMissing");
+}
+
+#[test]
+fn a_wait_names_the_process_that_inhibits_now() {
+    let mut sim = examining(reboot());
+    inhibit(&mut sim);
+    until_blocked(&mut sim, "ShutdownInhibited");
+    report(&mut sim).inhibitors = vec!["scrub (PID 8): weekly".to_owned()];
+    assert_ends(&mut sim, "Failed HandoverTimeout");
+    let findings = format!("{:?}", sim.status().findings);
+    assert!(findings.contains("scrub (PID 8)") && !findings.contains("backup (PID 7)"), "{findings}");
 }
 
 #[test]
