@@ -10,20 +10,20 @@ on_vm date --set "@$(date +%s)"
 wait_for_phase "$VM" Held
 run_has "$VM" '.outcome == "HostMountMissing" and .host.after.failed == ["iscsid.service", "extra.service"]'
 wait_until 60 notified "$VM rebooted, but a file system is no longer mounted.*/var/lib/longhorn"
-record missing-mount after
+save_report missing-mount after
 
 # Each repair shows the next fault. The node stays cordoned, and the run continues by itself after the last one.
 on_vm 'e2label /dev/vdb data && udevadm trigger --settle /dev/vdb && mount -o ro /dev/vdb /var/lib/longhorn'
 is_blocked_by HostMountReadOnly "/var/lib/longhorn has become read-only"
-record read-only after
+save_report read-only after
 on_vm mount -o remount,rw /var/lib/longhorn
 is_blocked_by HostUnitFailed "iscsid.service, which volumes need" '.outcome != "HostMountMissing"'
-record failed-iscsid after
+save_report failed-iscsid after
 assert_equal "$(cordoned_nodes)" "node/$VM"
 on_vm 'rm /etc/broken/iscsid && systemctl reset-failed iscsid.service iscsid.socket && systemctl start iscsid.socket iscsid.service'
 has_succeeded 2
 wait_until 60 notified "$VM is rebooted and verified, 2 warnings.*extra.service.*although 6.99.0.deb13-cloud-amd64 is installed"
-record failed-unit after
+save_report failed-unit after
 
 # kured's reboot meets an inhibitor and is repeated after its end. The same kernel causes no second warning.
 on_vm 'rm /etc/broken/extra && systemctl restart extra'
@@ -33,7 +33,7 @@ is_blocked_by ShutdownInhibited backup '.phase == "Acting" and .kured.grants == 
 end_inhibitor
 has_succeeded 1
 run_has "$VM" '.warnings[0] | test("kured failed")'
-record newer-kernel after
+save_report newer-kernel after
 
 # An inhibitor that stays ends the run, which names it and uncordons the node.
 before=$(vm_boot_id)

@@ -15,7 +15,7 @@ before=$(vm_boot_id)
 maint reboot "$VM" --action pod --yes --detach
 is_blocked_by PackageManagerRunning 'apt-get .PID [0-9]+. holds /var/lib/dpkg/lock-frontend' '.phase == "Cordoning"'
 assert_equal "$(cordoned_nodes)" ""
-record apt before
+save_report apt before
 # An inhibitor comes between the last examination and the command, and ends while the run waits to retry.
 inhibit_at_reboot
 on_vm touch /run/installed
@@ -25,8 +25,8 @@ end_inhibitor
 has_succeeded 0
 [[ $(vm_boot_id) != "$before" ]]
 expect 0 "install ok installed" on_vm dpkg --status slow
-record healthy before
-record rebooted after
+save_report healthy before
+save_report rebooted after
 
 # Unattended through kured, after an inhibitor has ended.
 before=$(vm_boot_id)
@@ -34,7 +34,7 @@ inhibit
 on_vm touch /var/run/reboot-required
 is_blocked_by ShutdownInhibited 'backup .PID [0-9]+.: nightly copy' '.phase == "Cordoning"'
 assert_equal "$(cordoned_nodes)" ""
-record inhibitor before
+save_report inhibitor before
 end_inhibitor
 has_succeeded 0
 [[ $(vm_boot_id) != "$before" ]]

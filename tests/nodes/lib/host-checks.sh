@@ -1,7 +1,7 @@
 # What the cases with the virtual machine share.
 
-# record NAME FIELD: saves a report of the latest run, for tests/fixtures/host.
-record() {
+# save_report NAME FIELD: saves a report of the latest run, for tests/fixtures/host.
+save_report() {
   mkdir -p "$STATE/recordings"
   latest_run "$VM" | jq -e ".status.host.$2" >"$STATE/recordings/$1.json"
 }
