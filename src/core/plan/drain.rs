@@ -10,8 +10,8 @@ use super::{Effect, surge};
 use crate::api::v1alpha1::{DrainStatus, PodWait, RemainingPod};
 use crate::api::{Moment, Outcome, Phase, Policy, Time, after};
 use crate::drain::{
-    DeadEnd, DrainInput, DrainPlan, DrainStep, DrainTriggers, DrainView, Eviction, LabelMove, PodEntry, Refusal,
-    WaitReason, WaitingPod, Warning, WarningKind, cutoff, next_step,
+    DatabaseWait, DeadEnd, DrainInput, DrainPlan, DrainStep, DrainTriggers, DrainView, Eviction, LabelMove, PodEntry,
+    Refusal, WaitReason, WaitingPod, Warning, WarningKind, cutoff, next_step,
 };
 use crate::facts::Maintenance as Summary;
 use crate::gates::databases;
@@ -27,6 +27,9 @@ const MAX_NAMED_WORKLOADS: usize = 5;
 const IMPOSSIBLE_SECONDS: i64 = 60;
 /// Poll interval for blocked pods. A PodDisruptionBudget change triggers an earlier step.
 const BLOCKED_POLL_SECONDS: i64 = POLL_SECONDS / 2;
+
+/// Poll interval during a switchover. Only the lists show when its clients lose and regain their primary.
+const SWITCHOVER_POLL_SECONDS: i64 = 1;
 
 /// The state of a drain.
 pub(super) enum DrainState {
@@ -178,7 +181,9 @@ fn poll_interval(waiting: &[WaitingPod], watched: bool) -> i64 {
             || matches!(why, WaitReason::StatefulSet { .. } | WaitReason::LastReplica { .. } | WaitReason::Surge(_))
             || matches!(why, WaitReason::DatabaseOrder(_))
     });
-    if soon || (!watched && any(WaitReason::is_leaving)) {
+    if any(|why| matches!(why, WaitReason::DatabaseOrder(DatabaseWait::Switchover { .. }))) {
+        SWITCHOVER_POLL_SECONDS
+    } else if soon || (!watched && any(WaitReason::is_leaving)) {
         FAST_POLL_SECONDS
     } else if waiting.iter().all(|pod| pod.why.is_leaving()) {
         POLL_SECONDS

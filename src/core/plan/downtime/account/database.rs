@@ -1,17 +1,20 @@
 //! Counts the time in which a CloudNativePG cluster has no primary that accepts writes.
 //!
-//! The Cluster's status shows when a switchover began and when the new primary was promoted. The label that makes it
-//! reachable has no time, so it came between the promotion and the first list that shows it.
+//! The Cluster's status shows when a switchover began and when the new primary was promoted. Clients follow the labels,
+//! which change some seconds after each and have no time, so only the lists show when they did.
 
 use jiff::{SignedDuration, Timestamp};
 
 use super::{Account, MAX_UNOBSERVED, Reboot, last_transition, requested_deletion};
 use crate::api::after;
 use crate::facts::Pod;
-use crate::facts::cnpg::Database;
+use crate::facts::cnpg::{self, Database};
 
 /// A change between two reads that are at most this far apart is placed in the middle. After a longer time it is unknown.
 const MAX_ESTIMATED: SignedDuration = SignedDuration::from_secs(3);
+
+/// The earliest and the latest time of a change.
+type Range = (Timestamp, Timestamp);
 
 /// The last instance that was observed to accept writes.
 #[derive(Debug, Clone)]
@@ -19,6 +22,8 @@ pub(super) struct Primary {
     name: String,
     uid: String,
     since: Timestamp,
+    /// The last list in which it had its label.
+    labeled_at: Timestamp,
     /// It failed before the operator replaced it, which is not a switchover.
     has_failed: bool,
 }
@@ -49,6 +54,14 @@ impl Account {
             }
             Reboot::ReturnedAt(returned) => Some(returned),
         };
+        if let Some(former) = &mut self.primary
+            && database.cluster.is_switching()
+            && database.primary().is_some_and(|pod| pod.is_ready() && cnpg::has_primary_role(pod))
+        {
+            // It still commits if the operator is about to remove its label. Older versions leave it on a stopped primary.
+            former.labeled_at = former.labeled_at.max(at);
+            return;
+        }
         self.is_current = true;
         if at < self.until {
             return;
@@ -58,6 +71,7 @@ impl Account {
             name: pod.metadata.name.clone(),
             uid: pod.metadata.uid.clone(),
             since: ready.max(database.cluster.current_since.unwrap_or(ready)),
+            labeled_at: at,
             has_failed: false,
         });
         let has_served_throughout = !self.is_down
@@ -70,23 +84,23 @@ impl Account {
             // A pod that became Ready after its promotion already had the label.
             let regained =
                 primary.as_ref().map(|new| (new.since, if Some(new.since) == ready { new.since } else { at }));
-            self.count_outage(self.lost_at(&database), regained.unwrap_or((at, at)), at);
+            self.count_outage(self.lost_at(&database, at), regained.unwrap_or((at, at)), at);
         }
         (self.until, self.is_down) = (at, primary.is_none());
         self.primary = primary.or(self.primary.take());
     }
 
-    /// Counts an outage that began at `lost`, if that is known, and ended between two times.
-    fn count_outage(&mut self, lost: Option<Timestamp>, (earliest, latest): (Timestamp, Timestamp), at: Timestamp) {
-        let latest = latest.clamp(self.until, at);
-        let earliest = earliest.clamp(self.until, latest);
-        let start = if self.is_down { Some(self.until) } else { lost.map(|lost| lost.clamp(self.until, earliest)) };
+    /// Counts an outage. Its beginning, if known, and its end each lie between two times.
+    fn count_outage(&mut self, lost: Option<Range>, regained: Range, at: Timestamp) {
+        let latest = regained.1.clamp(self.until, at);
+        let earliest = regained.0.clamp(self.until, latest);
+        let lost = if self.is_down { Some((self.until, self.until)) } else { lost };
         // In a long time without a read, the cluster may have had further primaries.
-        let start = start.filter(|_| earliest.duration_since(self.until) <= MAX_UNOBSERVED);
-        match start {
-            Some(start) => self.down = self.down.saturating_add(earliest.duration_since(start)),
-            None => self.estimate(earliest.duration_since(self.until)),
-        }
+        let lost = lost.filter(|_| earliest.duration_since(self.until) <= MAX_UNOBSERVED);
+        let (from, to) = lost.unwrap_or((self.until, earliest));
+        let to = to.clamp(self.until, earliest);
+        self.estimate(to.duration_since(from.clamp(self.until, to)));
+        self.down = self.down.saturating_add(earliest.duration_since(to));
         self.estimate(latest.duration_since(earliest));
     }
 
@@ -100,13 +114,18 @@ impl Account {
     }
 
     /// When the last primary stopped accepting writes, if the objects still show that.
-    fn lost_at(&self, database: &Database<'_>) -> Option<Timestamp> {
-        let replaced = database.cluster.target_since.filter(|at| *at >= after(self.until, -1));
-        match self.former_pod(database) {
-            Some(pod) => failed_at(pod).into_iter().chain(replaced).min(),
+    fn lost_at(&self, database: &Database<'_>, at: Timestamp) -> Option<Range> {
+        let replaced = database.cluster.target_since.filter(|began| *began >= after(self.until, -1));
+        let promoted = database.cluster.current_since.filter(|promoted| Some(*promoted) > replaced).unwrap_or(at);
+        let Some((pod, former)) = self.former_pod(database).zip(self.primary.as_ref()) else {
             // A primary that has vanished was down before its replacement began.
-            None => replaced.filter(|_| self.primary.is_none() && is_switchover(database)),
-        }
+            return replaced.filter(|_| self.primary.is_none() && is_switchover(database)).map(|began| (began, at));
+        };
+        let failed = failed_at(pod);
+        let Some(began) = replaced else { return failed.map(|failed| (failed, failed)) };
+        let began = if cnpg::role(pod) == Some("unhealthy") { began.max(former.labeled_at) } else { began };
+        let latest = promoted.min(failed.unwrap_or(at));
+        Some((began.min(latest), latest))
     }
 
     fn former_pod<'a>(&self, database: &Database<'a>) -> Option<&'a Pod> {

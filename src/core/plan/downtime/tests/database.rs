@@ -30,6 +30,10 @@ fn switching() -> State {
     state(["unhealthy", "replica"], ("b", 2), FIRST)
 }
 
+fn chosen() -> State {
+    State { target: ("b", 2), ..healthy() }
+}
+
 fn promoted() -> State {
     State { current: ("b", 9), ..switching() }
 }
@@ -67,15 +71,25 @@ fn a_database_is_down_until_its_new_primary_has_the_label() {
     let rows = [
         ("no change", vec![start(), (500, standby_gone)], NONE),
         ("a switchover", vec![start(), (3, switching()), (9, promoted()), (11, switched())], "8s (switchover)"),
-        ("a late label", vec![start(), (20, promoted()), (44, promoted()), (46, switched())], "43s (switchover)"),
-        ("between two reads", vec![start(), (20, switched())], "7s to 18s (switchover)"),
-        ("not finished", vec![start(), (5, switching())], "3s (switchover) and still down when last observed"),
+        (
+            "a late demotion",
+            vec![start(), (6, chosen()), (8, switching()), (9, promoted()), (11, switched())],
+            "3s (switchover)",
+        ),
+        ("an older operator", vec![start(), (6, chosen()), (10, switched())], "1s to 8s (switchover)"),
+        (
+            "a late label",
+            vec![start(), (3, switching()), (20, promoted()), (44, promoted()), (46, switched())],
+            "43s (switchover)",
+        ),
+        ("between two reads", vec![start(), (20, switched())], "unknown (at most 18s) (switchover)"),
+        ("not finished", vec![start(), (5, switching())], "2s (switchover) and still down when last observed"),
         ("a failover", vec![start(), (3, failed(FIRST)), (5, failed(("pending", 4))), (11, recovered)], "8s"),
     ];
     for (row, reads, expected) in rows {
         assert_eq!(measure(&reads, None), expected, "{row}");
     }
     let reads = [start(), (5, switching()), (11, switched())];
-    assert_eq!(measure(&reads, Some(NewLeader)), "8s (switchover)");
+    assert_eq!(measure(&reads, Some(NewLeader)), "7s (switchover)");
     assert_eq!(measure(&[start(), (40, healthy())], Some(Commit)), "unknown (at most 39s)", "it stays on the target");
 }
