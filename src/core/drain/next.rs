@@ -53,6 +53,18 @@ pub struct DrainStep {
     pub dead_ends: Vec<DeadEnd>,
 }
 
+impl DrainStep {
+    /// The same step for a drain that ends without sending its evictions.
+    #[must_use]
+    pub fn unsent(mut self) -> Self {
+        self.send.clear();
+        for pod in self.waiting.iter_mut().filter(|pod| pod.why == WaitReason::Evicting) {
+            pod.why = WaitReason::Queued;
+        }
+        self
+    }
+}
+
 /// Whether a pod can be evicted, before waves and queues are considered.
 enum Eligibility<'v, 'a> {
     Waiting(WaitReason),

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::Operator;
 use super::rules::Treatment;
-use crate::facts::Pod;
+use crate::facts::{Pod, cnpg};
 
 crate::api::names! {
     /// A wave of a drain. The next wave starts when the previous one is empty or waits only for budgets, surges and
@@ -108,7 +108,13 @@ fn kind_of(pod: &Pod) -> WaveKind {
         return WaveKind::Database;
     }
     let class = pod.priority_class.as_deref().is_some_and(|class| class.starts_with("system-"));
-    if class || pod.priority >= SYSTEM_CRITICAL { WaveKind::Critical } else { WaveKind::Ordinary }
+    if class || pod.priority >= SYSTEM_CRITICAL {
+        WaveKind::Critical
+    } else if cnpg::is_operator(&pod.metadata) {
+        WaveKind::DatabaseOperator
+    } else {
+        WaveKind::Ordinary
+    }
 }
 
 #[cfg(test)]
@@ -133,6 +139,7 @@ mod tests {
                 "coredns",
                 json!({"spec": {"priorityClassName": "system-cluster-critical", "priority": 2_000_000_000}}),
             ),
+            labelled("cnpg", json!({"app.kubernetes.io/name": "cloudnative-pg"})),
             labelled("db", json!({"cnpg.io/cluster": "db"})),
             labelled("kafka", json!({"strimzi.io/cluster": "k"})),
             pod("web", json!({"spec": {"priority": 1000}})),
@@ -149,6 +156,7 @@ mod tests {
             "web: ordinary",
             "db: database",
             "kafka: database",
+            "cnpg: database-operator",
             "coredns: critical",
             "instance-manager: storage",
             "osd: storage",

@@ -161,7 +161,7 @@ pub(super) fn update_final_counts(run: &mut Run<'_>) {
         return;
     }
     if let Ok(view) = view(run) {
-        store_progress(run, &next_step(&view, run.input.responses, run.input.now));
+        store_progress(run, &next_step(&view, run.input.responses, run.input.now).unsent());
     }
 }
 

@@ -308,8 +308,7 @@ fn each_budget_has_a_verdict_and_a_remedy() {
             cnpg(),
             selects(json!({"cnpg.io/cluster": "db", "cnpg.io/instanceRole": "primary"}), status(0, 1, 1, 1)),
             "now (-): it protects the primary until the switchover; CloudNativePG relaxes it automatically | \
-             the operator moves the primary after the cordon; for a single-instance cluster, set \
-             nodeMaintenanceWindow inProgress with reusePVC, or enablePDB: false",
+             the operator moves the primary after the cordon; gate databases says if it cannot",
         ),
         (
             "an instance manager is waited for",

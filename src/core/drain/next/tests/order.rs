@@ -13,6 +13,12 @@ fn pinned_pod_goes_last_in_its_queue() {
 }
 
 #[test]
+fn a_drain_that_ends_claims_no_eviction_that_it_does_not_send() {
+    let step = decide(&cluster(vec![web("a")], vec![]), &EvictionHistory::default(), 0);
+    assert_eq!(describe(&step.unsent()), "[] a waits for its turn");
+}
+
+#[test]
 fn stateful_set_on_a_single_node_does_not_wait_for_replacements() {
     let cluster =
         Cluster { pods: vec![stateful_pod("db", 1)], stateful_sets: vec![workload("db", 2, 1)], ..Cluster::default() };
