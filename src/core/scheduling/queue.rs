@@ -189,16 +189,16 @@ impl<'a> Queue<'a> {
             return parallel::wait(self, own, passing_since);
         }
         let first = self.queued().into_iter().next().filter(|first| self.is_ahead(first, own));
-        let first = first.or_else(|| self.unevaluated_before_hand_over(own))?;
+        let first = first.or_else(|| self.unevaluated_before_last(own))?;
         // The leader must hand over first, perhaps to the replica on this node. That one takes the Lease only while the
         // request of its node counts as blocked.
         Some(Wait { is_long: self.leader == Some(first.node_name.as_str()), ..Wait::behind(first) })
     }
 
-    /// A request ahead of the leader's node that has not been evaluated since the window opened. An early hand-over would
-    /// put another node last.
-    fn unevaluated_before_hand_over(&self, own: &Maintenance) -> Option<&'a Maintenance> {
-        if self.leader != Some(own.node_name.as_str()) {
+    /// A request that has not been evaluated since the window opened, and is ahead of one that goes last. An early
+    /// hand-over would put another node last, and an early switchover would need a second one.
+    fn unevaluated_before_last(&self, own: &Maintenance) -> Option<&'a Maintenance> {
+        if self.leader != Some(own.node_name.as_str()) && own.primaries == 0 {
             return None;
         }
         let WindowState::Open(open) = self.settings.schedule_of(None).state(self.now) else { return None };

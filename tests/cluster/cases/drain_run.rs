@@ -20,7 +20,6 @@ pub const RUN_NAME: &str = "drain-1";
 
 /// A run that drains the node.
 pub struct Drain {
-    pub cluster: Arc<Cluster>,
     pub maint: Maint,
     pub client: Client,
     /// The start of the run in the audit log.
@@ -35,7 +34,7 @@ impl Drain {
         maint.wait_leader(REPLICAS[0]).await?;
         let (client, mark) = (cluster.any_client().await?, cluster.audit_mark());
         maint.create_run(RUN_NAME, NODE, "reboot", "external", json!({ "commandWaits": true })).await?;
-        Ok(Self { cluster: cluster.clone(), maint, client, mark })
+        Ok(Self { maint, client, mark })
     }
 
     /// Waits until only this pod is left and the status message for it contains all `fragments`.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use serde_json::json;
 
 use super::drain_run::{Drain, NAMESPACE, PODS, accepted, app_on_node, lone_pod, ready, uid_in};

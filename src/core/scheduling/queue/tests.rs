@@ -45,6 +45,22 @@ fn nodes_with_primaries_go_last_until_all_have_had_a_turn() {
 }
 
 #[test]
+fn a_node_with_a_primary_waits_for_the_others_to_see_that_the_window_has_opened() {
+    let mut other = request("b", 200, None);
+    other["status"]["blockedSince"] = json!(ago(200));
+    other["status"]["findings"] = json!([{"gate": "window", "status": "block", "reason": "OutsideWindow"}]);
+    let settings = settings("windows = [{ name = 'w', days = ['mon'], start = '01:00', end = '05:00', zone = 'UTC' }]");
+    for (primaries, seconds, waits) in [(1, 5, true), (0, 5, false), (1, STALE_BLOCK_SECONDS, false)] {
+        let mut own = request("a", 300, None);
+        own["status"]["primaries"] = json!(primaries);
+        let node = json!({"metadata": {"name": "a"}, "spec": {}, "status": {"nodeInfo": {"bootID": "b"}}});
+        let facts = Facts { maintenances: known(&[own, other.clone()]), nodes: known(&[node]), ..Facts::default() };
+        let queue = Queue::new(&facts, &settings, None, after(crate::testing::now(), seconds));
+        assert_eq!(queue.wait(queue.queued()[0], None).is_some(), waits, "{primaries} after {seconds}s");
+    }
+}
+
+#[test]
 fn the_fewest_outages_go_first_among_requests_that_no_run_separates() {
     let falling = [Some(2), Some(1), Some(0)];
     let rows = [
