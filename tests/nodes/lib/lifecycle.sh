@@ -17,7 +17,7 @@ cluster_down() {
   fi
   [[ -e $STATE/cgroups ]] || return 0
   for node in "${NODES[@]}"; do remove_cgroups "$node"; done
-  rm -rf --one-file-system "${STATE:?}"/{bin,longhorn,hub.pid,vm/{root,*.img},worker?/lib}
+  rm -rf --one-file-system "${STATE:?}"/{bin,cnpg,longhorn,hub.pid,vm/{root,*.img},worker?/lib}
 }
 
 # cluster_up [NODE_COUNT [SERVER_COUNT]]
@@ -25,6 +25,7 @@ cluster_up() {
   local -i started
   local node
   [[ -z ${MAINT_TEST_LONGHORN:-} ]] || check_longhorn
+  [[ -z ${MAINT_TEST_CNPG:-} ]] || check_cnpg
   cluster_down
   rm -rf --one-file-system "$STATE"
   install -d -m 700 "$STATE" "$STATE/home"
@@ -34,6 +35,7 @@ cluster_up() {
   echo "${SERVERS[*]}" >"$STATE/servers"
   copy_programs
   [[ -z ${MAINT_TEST_LONGHORN:-} ]] || copy_longhorn
+  [[ -z ${MAINT_TEST_CNPG:-} ]] || copy_cnpg
   started=$SECONDS
   cgroup_prefixes >"$STATE/cgroups"
   set_down_seconds "${MAINT_TEST_DOWN_SECONDS:-5}"
@@ -50,6 +52,7 @@ cluster_up() {
   kubectl label nodes "${SERVERS[@]}" node-role.kubernetes.io/control-plane=
   install_coredns
   ! has_longhorn || install_longhorn
+  ! has_cnpg || install_cnpg
   echo "figure nodes.start $((SECONDS - started)) s"
 }
 

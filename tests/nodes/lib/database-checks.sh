@@ -1,0 +1,96 @@
+# What the clients of the databases saw during a case, and what the operator did.
+
+# Each node has both kinds of client: one keeps its connection open, and one connects for each commit.
+readonly CLIENTS=(open new)
+# A shorter time between two commits is not an outage.
+readonly OUTAGE_SECONDS=2
+
+# record_databases NAME: starts a recording, in which every running node commits through the Services NAME-rw.
+record_databases() {
+  local name node client
+  local -a targets=()
+  start_recording "$1"
+  record databases.jsonl hub databases.py
+  for name in "${DATABASES[@]}"; do targets+=("$name=$(service_address data "$name-rw")"); done
+  for node in "${NODES[@]}"; do record "$node.probes" "$node" commits.py "${targets[@]}"; done
+  for name in "${DATABASES[@]}"; do
+    wait_until 60 grep -q "\"name\": \"$name\"" "$RECORDING/databases.jsonl"
+    for client in "${CLIENTS[@]}"; do wait_until 60 grep -rq " $name.$client 1 " "$RECORDING"; done
+  done
+}
+
+# gaps NAME.CLIENT FROM UNTIL: the seconds between the commits that any node got acknowledged, one on each line.
+gaps() {
+  sort -n "$RECORDING"/*.probes | awk -v name="$1" -v last="$2" -v until="$3" '
+    $2 == name && $3 == 1 && $1 > last && $1 < until { printf "%.1f\n", $1 - last; last = $1 }
+    END { printf "%.1f\n", until - last }'
+}
+
+# longest_gap FROM UNTIL: of any database and kind of client.
+longest_gap() {
+  local name client
+  for name in "${DATABASES[@]}"; do
+    for client in "${CLIENTS[@]}"; do gaps "$name.$client" "$@"; done
+  done | jq -s max
+}
+
+acknowledged_rows() { awk -v name="^$1[.]" '$2 ~ name && $3 == 1 { print $4 }' "$RECORDING"/*.probes | sort; }
+stored_rows() { data exec "$(primary_of "$1")" -c postgres -- psql -Atc "select id from commits" app | sort; }
+
+lost_commits() {
+  local name
+  for name in "${DATABASES[@]}"; do comm -23 <(acknowledged_rows "$name") <(stored_rows "$name"); done | wc -l
+}
+
+# A failover begins with the target `pending`, and may end with the same primary.
+failovers() {
+  jq -s 'map(select(.kind == "Cluster" and .state.target == "pending") | .state.current) | unique | length' "$RECORDING/databases.jsonl"
+}
+
+# most_switchovers FROM: the most changes of one database's primary.
+most_switchovers() {
+  jq -s --argjson from "$1" 'map(select(.kind == "Cluster")) | group_by(.name) |
+    map([range(1; length) as $i | select(.[$i].at >= $from and .[$i].state.current != .[$i - 1].state.current)] | length) | max
+  ' "$RECORDING/databases.jsonl"
+}
+
+# reported_downtime NODE NAME: the database's entry in the node's latest run, or null.
+reported_downtime() {
+  latest_run "$1" | jq --arg name "$2" '.status.downtime.workloads // [] | map(select(.namespace == "data" and .name == $name))[0]'
+}
+
+# reported_error NODE...: the largest difference between a database's downtime in a run and a client's outages during it.
+reported_error() {
+  local node name client from until reported
+  for node; do
+    read -r from until < <(latest_run "$node" | jq -r '.status.timeline | map(select(.phase != "Pending").at | fromdate) | "\(first) \(last)"')
+    for name in "${DATABASES[@]}"; do
+      reported=$(reported_downtime "$node" "$name" | jq '.seconds // 0')
+      for client in "${CLIENTS[@]}"; do
+        gaps "$name.$client" "$from" "$until" | jq -s "map(select(. > $OUTAGE_SECONDS)) | (add // 0) - $reported | fabs * 10 | round / 10"
+      done
+    done
+  done | jq -s max
+}
+
+# first_change JQ_CONDITION: the number of the first recorded change that meets it. Changes of pods are in the API's order.
+first_change() { jq -es "map($1) | index(true)" "$RECORDING/databases.jsonl" || fail "no change was recorded with: $1"; }
+
+# promotion_of NAME FORMER_PRIMARY: the change in which another instance got the label that the Service selects.
+promotion_of() { first_change ".state.database == \"$1\" and .state.role == \"primary\" and .name != \"$2\""; }
+eviction_of() { first_change ".name == \"$1\" and .state.stopping"; }
+
+# limited_figure NAME VALUE UNIT LIMIT: a miss fails the case in check_limits, so that all figures are printed first.
+limited_figure() {
+  figure "database.$1" "$2" "$3"
+  [[ $(jq -n "$2 <= $4") == true ]] || MISSED+=("database.$1=$2 (at most $4)")
+}
+check_limits() { ((${#MISSED[@]} == 0)) || fail "figures exceed their limits: ${MISSED[*]}"; }
+
+# print_run_figures PREFIX FROM NODE...: the figures of the latest runs on these nodes, after the recording has stopped.
+print_run_figures() {
+  limited_figure "$1lost_commits" "$(lost_commits)" commits 0
+  limited_figure "$1failovers" "$(failovers)" failovers 0
+  limited_figure "$1switchovers" "$(most_switchovers "$2")" switchovers 1
+  limited_figure "$1reported.error_seconds" "$(reported_error "${@:3}")" s 3
+}
