@@ -28,4 +28,4 @@ primary_left=$(eviction_of "$primary")
 
 run_has "$node" '.outcome == "Proven"'
 assert_equal "$(reported_downtime "$node" movable | jq .switchover)" true
-wait_until 30 notified "$node is rebooted and verified.*data/movable[^,]*switchover"
+wait_until 30 notified "$node is rebooted and verified.*data/movable [^,;]*\(switchover\)"

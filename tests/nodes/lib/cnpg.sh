@@ -63,7 +63,7 @@ install_cnpg() {
   wait_for_databases
 }
 
-# Every node sees the directories. Only the node affinity of `pinned` keeps an instance on its node.
+# Every node sees the directories. Only its node affinity keeps a volume of `pinned` on one node.
 create_database_volumes() {
   local node number
   for node in "${NODES[@]}"; do

@@ -21,4 +21,8 @@ spec:
   accessModes: [ReadWriteOnce]
   storageClassName: static
   claimRef: {namespace: data, name: movable-@NUMBER@}
-  hostPath: {path: "@DIRECTORY@/movable-@NUMBER@"}
+  local: {path: "@DIRECTORY@/movable-@NUMBER@"}
+  nodeAffinity:
+    required:
+      nodeSelectorTerms:
+        - matchExpressions: [{key: kubernetes.io/os, operator: In, values: [linux]}]
