@@ -2,11 +2,13 @@
 # after the switchover, which the result names.
 wait_for_databases
 assert_equal "$(data get poddisruptionbudgets -l cnpg.io/cluster=movable -o name)" ""
-spread_replicas
 primary=$(primary_of movable)
-replica=$(replicas_of movable | sed -n 1p)
 node=$(node_of "$primary")
+# A replica that is already there need not move.
+read -r replica other < <(instances movable |
+  jq -r --arg node "$node" 'map(select(.role == "replica")) | sort_by(.node != $node) | map(.name) | join(" ")')
 move_replica "$replica" "$node"
+[[ $(node_of "$other") != "$node" ]] || move_replica "$other" "$(printf '%s\n' "${NODES[@]}" | grep -vx -m 1 "$node")"
 wait_until 120 is_clear
 
 record_databases database-no-budget

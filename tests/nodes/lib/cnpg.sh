@@ -80,7 +80,6 @@ instances() {
     ready: (.metadata.deletionTimestamp == null and any(.status.conditions[]?; .type == "Ready" and .status == "True"))})'
 }
 primary_of() { instances "$1" | jq -er '.[] | select(.role == "primary").name'; }
-replicas_of() { instances "$1" | jq -er '.[] | select(.role == "replica").name'; }
 node_of() { data get pod "$1" -o 'jsonpath={.spec.nodeName}'; }
 primary_node() { node_of "$(primary_of "$1")"; }
 
