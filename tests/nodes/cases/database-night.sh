@@ -2,7 +2,7 @@
 wait_for_databases
 spread_replicas
 # The switchover by hand brings both primaries to the operator's node.
-node=$(printf '%s\n' "${NODES[@]}" | grep -vx -m 1 -e "$(primary_node pinned)" -e "$(primary_node movable)")
+node=$(other_node "$(primary_node pinned)" "$(primary_node movable)")
 schedule_on "$node" restart_operator
 
 record_databases database-night
@@ -12,7 +12,12 @@ wait_for_databases
 for name in "${DATABASES[@]}"; do assert_equal "$(primary_node "$name")" "$node"; done
 wait_until 120 is_clear
 
+# The window is open, so the first request starts at once. That of the primaries' node is second, and must yield to the third.
 night_at=$EPOCHSECONDS
+for asking in "$(other_node "$node")" "$node"; do
+  on "$asking" touch /var/run/reboot-required
+  wait_until 60 run_has "$asking" '.phase | IN("Pending", "Cordoning", "Draining")'
+done
 # shellcheck source=/dev/null
 source "$HERE/cases/night.sh"
 morning_at=$EPOCHSECONDS

@@ -83,6 +83,9 @@ primary_of() { instances "$1" | jq -er '.[] | select(.role == "primary").name'; 
 node_of() { data get pod "$1" -o 'jsonpath={.spec.nodeName}'; }
 primary_node() { node_of "$(primary_of "$1")"; }
 
+# other_node NODE...: the first node that is none of these.
+other_node() { printf '%s\n' "${NODES[@]}" | grep -vxF "${@/#/-e}" | sed -n 1p; }
+
 is_database_healthy() {
   instances "$1" | jq -e 'debug | map(select(.ready).role) | sort == ["primary", "replica", "replica"]' &&
     data get clusters.postgresql.cnpg.io "$1" -o json | jq -e '.status.phase | debug | . == "Cluster in healthy state"'
