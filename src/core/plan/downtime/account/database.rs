@@ -54,12 +54,13 @@ impl Account {
             }
             Reboot::ReturnedAt(returned) => Some(returned),
         };
-        if let Some(former) = &mut self.primary
-            && database.cluster.is_switching()
-            && database.primary().is_some_and(|pod| pod.is_ready() && cnpg::has_primary_role(pod))
-        {
-            // It still commits if the operator is about to remove its label. Older versions leave it on a stopped primary.
-            former.labeled_at = former.labeled_at.max(at);
+        let labeled = database.instances.iter().find(|pod| pod.is_ready() && cnpg::has_primary_role(pod));
+        if let Some(labeled) = labeled.filter(|_| serving.is_none()) {
+            // The Cluster and the pods disagree, so the state is unknown. Either list can be the older one, a primary
+            // commits until its label is removed, and older operators leave the label on a stopped primary.
+            if let Some(former) = self.primary.as_mut().filter(|former| former.uid == labeled.metadata.uid) {
+                former.labeled_at = former.labeled_at.max(at);
+            }
             return;
         }
         self.is_current = true;

@@ -82,6 +82,11 @@ fn a_database_is_down_until_its_new_primary_has_the_label() {
             vec![start(), (3, switching()), (20, promoted()), (44, promoted()), (46, switched())],
             "43s (switchover)",
         ),
+        (
+            "the pods are newer than the Cluster",
+            vec![start(), (3, switching()), (25, State { current: FIRST, ..switched() }), (26, switched())],
+            "7s to 24s (switchover)",
+        ),
         ("between two reads", vec![start(), (20, switched())], "unknown (at most 18s) (switchover)"),
         ("not finished", vec![start(), (5, switching())], "2s (switchover) and still down when last observed"),
         ("a failover", vec![start(), (3, failed(FIRST)), (5, failed(("pending", 4))), (11, recovered)], "8s"),
