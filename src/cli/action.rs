@@ -4,8 +4,8 @@ use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Action, SourceId};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, FailureKind, Node, Observation};
-use maint_core::plan::Preflight;
 use maint_core::preview::{ActionChoice, Reboot, Routes};
+use maint_core::run::Preflight;
 use maint_core::setup::doctor::DryRun;
 
 use super::cluster::{Permission, Session, forbidden};

@@ -10,8 +10,8 @@ use clap::Args;
 use maint_core::api::{GateId, Reason, UnknownName, names};
 use maint_core::gates::custom::REASONS as CUSTOM_REASONS;
 use maint_core::gates::{COMMON_REASONS, GATES, GateSpec, spec_of};
-use maint_core::plan::CANARY_REASONS;
 use maint_core::post_check::REASONS as POST_CHECK_REASONS;
+use maint_core::run::CANARY_REASONS;
 use maint_core::trust::REASONS as TRUST_REASONS;
 use serde_json::{Value, json};
 

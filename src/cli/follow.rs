@@ -8,8 +8,8 @@ use std::time::Duration;
 use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
 use maint_core::api::{Author, Outcome, Phase};
 use maint_core::jiff::Timestamp;
-use maint_core::plan::RunInFlight;
 use maint_core::report::Follow;
+use maint_core::run::RunInFlight;
 use maint_core::stop::{Stop, StopEffect};
 use maint_core::text::sanitize;
 use maint_engine::controller::MaintenanceStore as _;
@@ -290,7 +290,7 @@ fn held_hints(maintenance: &Maintenance, name: &str) -> String {
     if on_hold {
         return format!("see: maint show {name}; continue: maint release {}\n", maintenance.spec.node_name);
     }
-    let resume = if maint_core::plan::can_retry(maintenance) { "retry the action" } else { "continue" };
+    let resume = if maint_core::run::can_retry(maintenance) { "retry the action" } else { "continue" };
     format!(
         "see: maint show {name}; {resume}: maint resume {name}; uncordon without verification: maint cancel \
          {name} --accept\n"

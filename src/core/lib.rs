@@ -3,7 +3,7 @@
 //! This crate reads no clock, file or network, and depends on no async runtime or client. Time and facts are passed in
 //! as values.
 //!
-//! Data flows `facts -> gates -> plan -> report`. `api` holds every name that is an external contract, `state` is what
+//! Data flows `facts -> gates -> run -> report`. `api` holds every name that is an external contract, `state` is what
 //! the leader persists in the cluster, and `monitor` covers the checks between runs.
 
 // For `report/testing.rs`.
@@ -26,10 +26,10 @@ pub mod meta;
 pub mod monitor;
 pub mod mutants;
 mod notification;
-pub mod plan;
 pub mod post_check;
 pub mod preview;
 pub mod report;
+pub mod run;
 pub mod scheduling;
 pub mod setup;
 pub mod state;

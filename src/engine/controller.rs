@@ -1,6 +1,6 @@
 //! The leader's controller. It runs one reconciler task for each Maintenance that needs work.
 //!
-//! A reconciler reads its Maintenance and the facts, decides ([`maint_core::plan::step`]), writes the status, applies
+//! A reconciler reads its Maintenance and the facts, decides ([`maint_core::run::step`]), writes the status, applies
 //! the effects and waits. It keeps no essential state, so a new leader continues with the same result. The manager only
 //! starts and wakes reconcilers. During a drain, partial refreshes select the next pods between full refreshes
 //! (decision 0016). The reconcilers share their reads, and a waiting run skips its steps (decision 0013).

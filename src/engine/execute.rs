@@ -28,7 +28,7 @@ use maint_core::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use maint_core::config::Settings;
 use maint_core::drain::{Eviction, EvictionResponse, LabelMove};
 use maint_core::mutant;
-use maint_core::plan::{Effect, FINALIZER};
+use maint_core::run::{Effect, FINALIZER};
 use maint_core::scheduling::steering::TaintChange;
 use serde_json::{Value, json};
 

@@ -20,7 +20,7 @@ use kube::core::Request;
 use maint_core::api::names::FIELD_MANAGER;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, OperatorCommand};
 use maint_core::api::{Acceptance, LastQuery, Unhalt, names};
-use maint_core::plan::SetLock;
+use maint_core::run::SetLock;
 use serde_json::{Value, json};
 
 use crate::client::api::{self, patch_as, post_as};

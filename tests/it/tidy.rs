@@ -207,7 +207,7 @@ fn imports_are_found_in_every_spelling() {
         ("super::super::report::conditions(run)", 2, &["report"]),
         ("use super::report;", 1, &["report"]),
         ("use super::run::Run;", 2, &[]),
-        ("// crate::plan\n#[cfg(test)]\nmod tests {\n    use crate::plan;\n}", 1, &[]),
+        ("// crate::run\n#[cfg(test)]\nmod tests {\n    use crate::run;\n}", 1, &[]),
     ];
     for (text, depth, expected) in rows {
         assert_eq!(Vec::from_iter(imports(text, *depth)), *expected, "{text}");

@@ -7,7 +7,7 @@ use maint_core::api::SourceId;
 use maint_core::facts::{Facts, Item, Maintenance, Observation};
 use maint_core::kured::release::{Change, ReleaseError, ReleaseRequest, release};
 use maint_core::kured::{LockLocation, LockLocations, find_locks, inspect_lock};
-use maint_core::plan::{LockChange, SetLock};
+use maint_core::run::{LockChange, SetLock};
 use maint_engine::execute::WriteError;
 
 use serde_json::json;

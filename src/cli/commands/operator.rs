@@ -6,7 +6,7 @@ mod cancel;
 use clap::Args;
 use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
 use maint_core::api::{Action, Outcome, Phase};
-use maint_core::plan::{can_retry, hold_prevents_resume};
+use maint_core::run::{can_retry, hold_prevents_resume};
 use maint_core::stop;
 use maint_core::text::{quoted, sanitize};
 use maint_engine::execute::WriteError;

@@ -7,7 +7,7 @@ use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Author, Halt, SourceId};
-use maint_core::plan;
+use maint_core::run;
 use maint_core::setup::uninstall::{self, AUTHOR, HaltChange, Progress};
 use maint_engine::controller::MaintenanceStore as _;
 use maint_engine::execute::WriteError;
@@ -64,7 +64,7 @@ async fn advance(session: &Session, author: &Author) -> anyhow::Result<Progress>
     let facts = session.facts(&[SourceId::ConfigMaps]).await;
     let halt = facts.halt(&session.settings, session.now()).map_err(|unknown| anyhow!("{unknown}"))?;
     let mut maintenances = Vec::new();
-    let keep = |page: Vec<Maintenance>| maintenances.extend(page.into_iter().filter(|run| !plan::is_complete(run)));
+    let keep = |page: Vec<Maintenance>| maintenances.extend(page.into_iter().filter(|run| !run::is_complete(run)));
     let malformed = match session.maintenances.visit(None, keep).await {
         // Without the CRD there are no runs.
         Err(WriteError::NotFound(_)) => return clean_up(session).await,

@@ -2,7 +2,7 @@
 
 use maint_core::api::{Phase, Time};
 use maint_core::jiff::Timestamp;
-use maint_core::plan::RunInFlight;
+use maint_core::run::RunInFlight;
 use maint_engine::execute::WriteError;
 
 /// Tracks what was printed, so that an outage is one line however its errors vary.

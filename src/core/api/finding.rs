@@ -4,8 +4,8 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::gate::names;
-use super::v1alpha1::{EvidenceStatus, Explanation, FindingStatus};
-use super::{GateId, Reason, Remediation};
+use super::v1alpha1::{EvidenceStatus, Explanation, FindingStatus, RemediationStatus};
+use super::{GateId, Reason, Remediation, Time};
 use crate::mutant;
 
 names! {
@@ -69,7 +69,47 @@ impl From<&Evidence> for EvidenceStatus {
     }
 }
 
+impl From<&Finding> for FindingStatus {
+    fn from(finding: &Finding) -> Self {
+        Self {
+            gate: finding.gate.as_str().to_owned(),
+            status: finding.status.as_str().to_owned(),
+            reason: finding.reason.as_str().to_owned(),
+            message: finding.message.clone(),
+            since: finding.since.map(Time::from),
+            evidence_left_out: i64::try_from(finding.evidence_left_out).ok().filter(|count| *count > 0),
+            outlook: finding.outlook.as_ref().map(|outlook| RemediationStatus {
+                needs: outlook.needs.clone(),
+                heals: outlook.heals.as_str().to_owned(),
+                wait_ends: outlook.wait_ends.map(Time::from),
+            }),
+            explanation: finding.explanation.is_some().then(|| finding.explain()),
+            evidence: finding.evidence.iter().map(EvidenceStatus::from).collect(),
+        }
+    }
+}
+
 impl FindingStatus {
+    /// The finding that was stored. `None` if it has a value that this version does not know.
+    pub fn parse(&self) -> Option<Finding> {
+        Some(Finding {
+            gate: self.gate.parse().ok()?,
+            status: self.status.parse().ok()?,
+            reason: self.reason.parse().ok()?,
+            message: self.message.clone(),
+            evidence: self.evidence.iter().map(Evidence::from).collect(),
+            evidence_left_out: self.evidence_left_out.and_then(|count| count.try_into().ok()).unwrap_or(0),
+            outlook: self.outlook.as_ref().and_then(|stored| {
+                let wait_ends = stored.wait_ends.as_ref().and_then(Time::instant);
+                Some(Remediation { needs: stored.needs.clone(), heals: stored.heals.parse().ok()?, wait_ends })
+            }),
+            observed_at: None,
+            explanation: self.explanation.clone().map(Box::new),
+            parts: Vec::new(),
+            since: self.since.as_ref().and_then(Time::instant),
+        })
+    }
+
     /// Whether the status is `block` or `unknown`.
     pub fn blocks(&self) -> bool {
         matches!(self.status.parse(), Ok(Status::Block | Status::Unknown))

@@ -10,8 +10,6 @@ mod successor;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
-
 use jiff::Timestamp;
 
 use super::classify::Disposition;
@@ -20,7 +18,7 @@ use super::view::{DrainView, PodEntry, current};
 use super::waves::{Wave, WaveKind};
 use crate::api::SourceId;
 use crate::facts::cnpg::{self, Cluster, Database};
-use crate::facts::{Facts, Observation, Pod, PodPhase, Source as _, TriState};
+use crate::facts::{Observation, Pod, PodPhase, Source as _};
 use crate::mutant;
 pub use successor::has_successor;
 use successor::{is_fit, may_take_over};
@@ -30,23 +28,6 @@ pub const DATABASE_READS: [SourceId; 2] = [SourceId::CnpgClusters, SourceId::Cnp
 
 /// The assumed time in seconds for an instance without clients to stop. Its grace period is 30 minutes by default.
 const STOP_SECONDS: i64 = 30;
-
-/// What a run has accepted of the databases when it started.
-#[derive(Debug, Clone, Default)]
-pub struct DatabaseBaseline {
-    /// The clusters, as `namespace/name`, that were not healthy. The drain does not wait for their recovery.
-    pub failing: BTreeSet<String>,
-    /// The clusters, as `namespace/name`, that were said to go down with the node.
-    pub outages: BTreeSet<String>,
-}
-
-impl DatabaseBaseline {
-    /// That of a run which starts now, as far as a preview needs it.
-    pub(super) fn predicted(facts: &Facts) -> Self {
-        let failing = facts.cnpg_clusters.valid().filter(|cluster| cluster.ready() != Some(TriState::True));
-        Self { failing: failing.map(|cluster| cluster.metadata.full_name()).collect(), outages: BTreeSet::new() }
-    }
-}
 
 /// Why an instance or the operator is not evicted yet.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use super::pinning::Destination;
+use super::destination::Destination;
 use super::view::{DrainInput, DrainView, PodEntry};
 use crate::config::Settings;
 use crate::facts::cnpg::Database;

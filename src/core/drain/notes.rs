@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::pinning::Destination;
+use super::destination::Destination;
 use super::view::{DrainView, PodEntry};
 use super::warnings::loses_data;
 use super::webhooks::lost_webhooks;
@@ -103,7 +103,7 @@ fn downtime(view: &DrainView<'_>, entry: &PodEntry<'_>, has_room: bool) -> Optio
         return None;
     }
     match view.destination(entry) {
-        Destination::OtherNode if super::obstacle::lacks_image_elsewhere(view, entry) => None,
+        Destination::OtherNode if super::node_content::lacks_image_elsewhere(view, entry) => None,
         Destination::OtherNode => {
             (has_room && view.workloads.replicas(entry.pod) == Some(1)).then_some(NoteKind::BrieflyDown)
         }

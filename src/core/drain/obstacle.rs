@@ -1,11 +1,5 @@
 //! Decides whether a pod can come back after an eviction or a reboot has stopped it.
 
-mod node_content;
-mod replacement;
-
-pub(super) use node_content::lacks_image_elsewhere;
-pub use replacement::ReplacementCheck;
-
 use super::rules::Treatment;
 use crate::api::{Evidence, Reason};
 use crate::facts::{Facts, FailureKind, Item, Metadata, Observation, PersistentVolumeClaim, Pod, SecurityLevel};

@@ -2,8 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::view::{DrainView, PodEntry};
-use crate::facts::{Constraints, Facts, Item, Node, Pod, Taints};
+use crate::facts::{Constraints, Facts, Item, Pod, Taints};
 
 /// Whether no other node admits the pod's replacement, so that it stays Pending until the node is uncordoned.
 ///
@@ -18,43 +17,6 @@ pub fn is_pinned(pod: &Pod, node: &str, facts: &Facts) -> bool {
         Item::Valid(other) => other.metadata.name != node && constraints.allow(other, Taints::Lasting),
         Item::Malformed(_) => true,
     })
-}
-
-/// Where the replacement of an evicted pod can run.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Destination {
-    /// Another node admits it.
-    OtherNode,
-    /// Only the drained node admits it.
-    SameNode,
-    /// No node admits it, as after the removal of a label that it selects.
-    NoNode,
-}
-
-impl DrainView<'_> {
-    /// Where the pod's replacement can run. Unlike [`is_pinned`], this also counts the devices that the pod requests.
-    pub fn destination(&self, entry: &PodEntry<'_>) -> Destination {
-        let (pod, nodes) = (entry.pod, &self.facts.nodes);
-        if pod.placement.names_only(self.node) || entry.returns == Some(ReturnCause::NodeName) {
-            return Destination::SameNode;
-        }
-        if !entry.pinned && pod.devices.is_empty() {
-            return Destination::OtherNode;
-        }
-        let constraints = Constraints::of(pod, self.facts);
-        let admits = |node: &Node| {
-            constraints.allow(node, Taints::Lasting)
-                && pod.devices.iter().all(|name| node.devices.allocatable(name) > 0)
-        };
-        let mut others = nodes.valid().filter(|node| node.metadata.name != self.node);
-        if !entry.pinned && (nodes.known().is_none() || others.any(admits)) {
-            Destination::OtherNode
-        } else if nodes.named(self.node).is_none_or(admits) {
-            Destination::SameNode
-        } else {
-            Destination::NoNode
-        }
-    }
 }
 
 /// Whether the pod may use a device or files of its node, which a second replica would not have.

@@ -3,7 +3,8 @@
 
 use super::budgets::is_static;
 use super::classify::Disposition;
-use super::pinning::{Destination, is_pinned};
+use super::destination::Destination;
+use super::pinning::is_pinned;
 use super::view::{DrainView, PodEntry};
 use super::wait::WaitReason;
 use super::waves::{Wave, WaveKind};

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::classify::Disposition;
 use super::eviction::EvictionQueue;
-use super::view::{DrainView, PodEntry};
+use super::view::{DrainView, PodEntry, VolumeClient};
 use super::wait::WaitReason;
 use super::waves::{Wave, WaveKind};
 use crate::facts::{
@@ -15,15 +15,6 @@ use crate::facts::{
 
 /// The label with which a Longhorn share manager names its volume (`GetShareManagerLabels`).
 const SHARE_MANAGER_LABEL: &str = "longhorn.io/share-manager";
-
-/// A pod on the node that mounts a volume from another.
-#[derive(Debug, Clone)]
-pub struct VolumeClient<'a> {
-    /// The pod.
-    pub pod: &'a Pod,
-    /// Whether a drain removes it before the server stops.
-    pub leaves_first: bool,
-}
 
 /// Finds the clients of each pod, and moves each server to a wave after theirs.
 pub(super) fn order(entries: &mut [PodEntry<'_>], facts: &Facts, node: &str) {

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use super::database;
 use super::eviction::EvictionQueue;
 use super::operator::{Operator, database_cluster};
-use super::surge::{self, Surge};
+use super::surge;
+use super::surge_state::Surge;
 use super::view::PodEntry;
 use super::wait::WaitReason;
 

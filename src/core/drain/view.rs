@@ -1,26 +1,21 @@
 //! A snapshot of a node's pods, each classified for the drain.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::capacity::is_small_cluster;
-use super::classify::{DaemonSets, Disposition, StayReason, UnevictableReason, classify};
-use super::database::{self, DatabaseBaseline};
+use super::classify::{Disposition, StayReason};
 use super::eviction::EvictionQueue;
-use super::guarded;
 use super::obstacle::Obstacle;
 use super::operator::Operator;
-use super::pinning::{ReturnCause, has_returned, is_only_node, is_pinned};
-use super::postponed;
+use super::pinning::{ReturnCause, is_only_node};
 use super::rules::Treatment;
-use super::servers::{self, VolumeClient};
-use super::surge::{self, Surge};
+use super::surge_state::Surge;
 use super::waves::Wave;
 use crate::api::Action;
-use crate::config::{Settings, Then};
+use crate::config::Settings;
 use crate::facts::{
-    Facts, Item, Listed, Metadata, Observation, Pod, PodDisruptionBudget, ReplicaSet, Source, StatefulSet,
+    Facts, Item, Listed, Metadata, Observation, Pod, PodDisruptionBudget, ReplicaSet, Source, StatefulSet, TriState,
 };
 
 /// The parameters of a [`DrainView`].
@@ -61,7 +56,7 @@ pub struct DrainView<'a> {
     pub(super) checks_capacity: bool,
     pub(super) workloads: Workloads<'a>,
     /// Unschedulable pods of any controller. Empty if unknown.
-    unscheduled: Vec<&'a Pod>,
+    pub(super) unscheduled: Vec<&'a Pod>,
 }
 
 /// A pod and how the drain treats it.
@@ -130,6 +125,32 @@ impl PodEntry<'_> {
     }
 }
 
+/// A pod on the node that mounts a volume from another.
+#[derive(Debug, Clone)]
+pub struct VolumeClient<'a> {
+    /// The pod.
+    pub pod: &'a Pod,
+    /// Whether a drain removes it before the server stops.
+    pub leaves_first: bool,
+}
+
+/// What a run has accepted of the databases when it started.
+#[derive(Debug, Clone, Default)]
+pub struct DatabaseBaseline {
+    /// The clusters, as `namespace/name`, that were not healthy. The drain does not wait for their recovery.
+    pub failing: BTreeSet<String>,
+    /// The clusters, as `namespace/name`, that were said to go down with the node.
+    pub outages: BTreeSet<String>,
+}
+
+impl DatabaseBaseline {
+    /// That of a run which starts now, as far as a preview needs it.
+    pub(super) fn predicted(facts: &Facts) -> Self {
+        let failing = facts.cnpg_clusters.valid().filter(|cluster| cluster.ready() != Some(TriState::True));
+        Self { failing: failing.map(|cluster| cluster.metadata.full_name()).collect(), outages: BTreeSet::new() }
+    }
+}
+
 /// The known StatefulSets and ReplicaSets.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Workloads<'a> {
@@ -183,7 +204,7 @@ fn by_uid<'a, T>(
 }
 
 impl<'a> Workloads<'a> {
-    fn of(facts: &'a Facts, now: Timestamp) -> Self {
+    pub(super) fn of(facts: &'a Facts, now: Timestamp) -> Self {
         Self {
             stateful_sets: by_uid(&facts.stateful_sets, now, StatefulSet::SPEC.max_age_seconds, |set| {
                 &set.metadata.uid
@@ -208,7 +229,7 @@ impl<'a> Workloads<'a> {
     }
 
     /// The pod's controller, if known.
-    fn controller(&self, pod: &Pod) -> Option<Controller<'a>> {
+    pub(super) fn controller(&self, pod: &Pod) -> Option<Controller<'a>> {
         let owner = pod.controller.as_ref().filter(|owner| owner.group() == "apps")?;
         match owner.kind.as_str() {
             "StatefulSet" => {
@@ -251,180 +272,15 @@ impl<'a> Workloads<'a> {
 
 /// What StatefulSets and ReplicaSets have in common.
 #[derive(Clone, Copy)]
-struct Controller<'a> {
-    metadata: &'a Metadata,
-    replicas: i64,
+pub(super) struct Controller<'a> {
+    pub(super) metadata: &'a Metadata,
+    pub(super) replicas: i64,
     ready_replicas: i64,
     /// The `nodeName` in its template.
-    node_name: Option<&'a str>,
-}
-
-/// The budgets of the cluster.
-struct Budgets<'a> {
-    valid: Vec<&'a PodDisruptionBudget>,
-    /// Namespaces with a malformed budget, and the problem.
-    malformed: BTreeMap<String, String>,
-    unknown: Option<String>,
-    at: Option<Timestamp>,
-}
-
-impl<'a> Budgets<'a> {
-    fn of(facts: &'a Facts, now: Timestamp) -> Self {
-        let listed = &facts.pod_disruption_budgets;
-        let mut budgets = Self { valid: Vec::new(), malformed: BTreeMap::new(), unknown: None, at: None };
-        match current(listed, now, PodDisruptionBudget::SPEC.max_age_seconds) {
-            Err(why) => budgets.unknown = Some(format!("cannot read PodDisruptionBudgets: {why}")),
-            Ok((items, at)) => {
-                budgets.at = Some(at);
-                for item in items {
-                    match item {
-                        Item::Valid(budget) => budgets.valid.push(budget),
-                        Item::Malformed(malformed) => match &malformed.object.namespace {
-                            Some(namespace) => drop(budgets.malformed.insert(namespace.clone(), malformed.to_string())),
-                            None => budgets.unknown = Some(malformed.to_string()),
-                        },
-                    }
-                }
-            }
-        }
-        budgets
-    }
-
-    fn covering(&self, pod: &Pod) -> (Vec<&'a PodDisruptionBudget>, Option<String>) {
-        let found = self.valid.iter().copied().filter(|budget| budget.covers(&pod.metadata)).collect();
-        let unknown = self.unknown.clone().or_else(|| self.malformed.get(&pod.metadata.namespace).cloned());
-        (found, unknown)
-    }
-}
-
-/// Returns the queue for a pod's eviction. Names replace UIDs if a dump has none.
-fn queue_of(pod: &Pod, budgets: &[&PodDisruptionBudget]) -> EvictionQueue {
-    let or_name = |uid: &str, namespace: &str, name: &str| {
-        if uid.is_empty() { format!("{namespace}/{name}") } else { uid.to_owned() }
-    };
-    let metadata = &pod.metadata;
-    if let Some(budget) = budgets.first() {
-        return EvictionQueue::Budget(or_name(&budget.metadata.uid, &budget.metadata.namespace, &budget.metadata.name));
-    }
-    match &pod.controller {
-        Some(owner) if owner.kind == "StatefulSet" => {
-            EvictionQueue::StatefulSet(or_name(&owner.uid, &metadata.namespace, &owner.name))
-        }
-        _ => EvictionQueue::Pod(or_name(&metadata.uid, &metadata.namespace, &metadata.name)),
-    }
-}
-
-/// Why a pod that could be evicted is left running.
-fn reason_to_leave(pod: &Pod, treatment: &Treatment, facts: &Facts, input: &DrainInput<'_>) -> Option<StayReason> {
-    if treatment.then != Then::Evict {
-        None
-    } else if has_returned(pod, input.cutoff) {
-        Some(StayReason::Returned)
-    } else if pod.is_terminating() {
-        None
-    } else if pod.is_own(&input.settings.namespace) && is_pinned(pod, input.node, facts) {
-        Some(StayReason::Own)
-    } else {
-        (guarded::serves_dns(pod, input.settings) && is_only_node(facts)).then_some(StayReason::Dns)
-    }
+    pub(super) node_name: Option<&'a str>,
 }
 
 impl<'a> DrainView<'a> {
-    /// Classifies a node's pods, ignoring those that match `leave_out`.
-    /// Fails if the pods could not be read, or one of them is malformed.
-    pub fn of(facts: &'a Facts, input: &DrainInput<'a>, leave_out: impl Fn(&Pod) -> bool) -> Result<Self, String> {
-        let now = input.now;
-        let (items, pods_at) = current(&facts.target_pods, now, Pod::ON_TARGET.max_age_seconds)
-            .map_err(|why| format!("cannot read the node's pods: {why}"))?;
-        let budgets = Budgets::of(facts, now);
-        let daemon_sets = DaemonSets::of(&facts.daemon_sets);
-        let by_kured = input.action == Some(Action::Kured);
-        let workloads = Workloads::of(facts, now);
-        let mut entries = Vec::new();
-        for item in items {
-            let pod = match item {
-                Item::Valid(pod) => pod,
-                Item::Malformed(malformed) => return Err(malformed.to_string()),
-            };
-            if pod.node_name.as_deref() != Some(input.node) || leave_out(pod) {
-                continue;
-            }
-            let treatment = Treatment::of(pod, &input.settings.drain);
-            let disposition = match classify(pod, &treatment, &daemon_sets, &input.settings.namespace, by_kured) {
-                evict @ Disposition::Evict(_) => {
-                    reason_to_leave(pod, &treatment, facts, input).map_or(evict, Disposition::Stays)
-                }
-                other => other,
-            };
-            let controller = workloads.controller(pod);
-            let obstacle = Obstacle::of(pod, controller.map(|set| set.metadata), &treatment, facts, by_kured);
-            let disposition = match &obstacle {
-                Some(obstacle) if obstacle.destroys_data() && !matches!(disposition, Disposition::Stays(_)) => {
-                    Disposition::Unevictable(UnevictableReason::DestroysData(obstacle.clone()))
-                }
-                _ => disposition,
-            };
-            let (covering, budgets_unknown) = budgets.covering(pod);
-            let (queue, operator) = (queue_of(pod, &covering), Operator::of_pod(pod));
-            let is_replaced = matches!(disposition, Disposition::Evict(_) | Disposition::Stays(StayReason::Returned))
-                && !pod.is_terminating();
-            let of_job = || facts.jobs.controlling(pod)?.node_name.as_deref();
-            let is_bound = controller.map_or_else(of_job, |set| set.node_name) == Some(input.node);
-            let pinned = is_replaced && (is_bound || is_pinned(pod, input.node, facts));
-            let returns =
-                ReturnCause::of(pod, is_bound, pinned).filter(|_| is_replaced && treatment.then == Then::Evict);
-            let guarded = guarded::is_candidate(pod, &treatment, covering.iter().copied(), input.settings);
-            let dns = guarded::is_dns(pod, &treatment, input.settings);
-            let scalable = is_replaced
-                && !pinned
-                && surge::can_scale_up(pod, controller.map_or(1, |set| set.replicas), &treatment, facts, now);
-            entries.push(PodEntry {
-                pod,
-                disposition,
-                treatment,
-                budgets: covering,
-                budgets_unknown,
-                queue,
-                operator,
-                pinned,
-                returns,
-                obstacle,
-                scalable,
-                guarded,
-                dns,
-                clients: Vec::new(),
-                surge: Surge::NotNeeded,
-            });
-        }
-        let kubelet_unresponsive = facts.nodes.named(input.node).is_some_and(|node| !node.is_ready());
-        let unscheduled = current(&facts.unscheduled_pods, now, Pod::UNSCHEDULED.max_age_seconds).map_or_else(
-            // Unscheduled pods only improve messages. They affect no decision.
-            |_| Vec::new(),
-            |_| facts.unscheduled_pods.valid().filter(|pod| pod.unschedulable().is_some()).collect(),
-        );
-        let budgets_at = budgets.at;
-        let mut view = Self {
-            node: input.node,
-            entries,
-            pods_at,
-            budgets_at,
-            kubelet_unresponsive,
-            preceding_nodes: Vec::new(),
-            databases: DatabaseBaseline::predicted(facts),
-            facts,
-            settings: input.settings,
-            checks_capacity: is_small_cluster(facts, input.settings),
-            workloads,
-            unscheduled,
-        };
-        postponed::order(&mut view);
-        servers::order(&mut view.entries, facts, input.node);
-        database::order(&mut view.entries);
-        view.entries.sort_by(|a, b| sort_key(a).cmp(&sort_key(b)));
-        surge::assess(&mut view, input);
-        Ok(view)
-    }
-
     /// Returns the name and scheduler message of the first unschedulable pod, by name, with the same controller.
     pub(super) fn unschedulable_sibling(&self, pod: &Pod) -> Option<(&'a str, &'a str)> {
         let owner = pod.controller.as_ref().filter(|owner| !owner.uid.is_empty())?;
@@ -447,11 +303,4 @@ impl<'a> DrainView<'a> {
     pub fn to_evict(&self) -> impl Iterator<Item = &PodEntry<'a>> {
         self.entries.iter().filter(|entry| !matches!(entry.disposition, Disposition::Stays(_)))
     }
-}
-
-/// Pods are evicted by wave, then by ascending priority, then by name. A pinned pod goes after those that share its
-/// queue, because they would wait for its replacement.
-fn sort_key<'e>(entry: &'e PodEntry<'_>) -> (Option<Wave>, bool, i64, &'e str, &'e str) {
-    let is_last = entry.pinned && !matches!(entry.queue, EvictionQueue::Pod(_));
-    (entry.wave(), is_last, entry.pod.priority, &entry.pod.metadata.namespace, &entry.pod.metadata.name)
 }

@@ -6,8 +6,9 @@ use serde::Serialize;
 
 use super::classify::{Disposition, StayReason};
 use super::database::{self, cluster_of_instance};
+use super::destination::Destination;
 use super::guard::is_replaceable;
-use super::pinning::{Destination, ReturnCause};
+use super::pinning::ReturnCause;
 use super::rules::{Treatment, TreatmentSource};
 use super::view::{DrainView, PodEntry};
 use crate::config::Then;

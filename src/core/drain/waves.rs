@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use serde::Serialize;
 
-use super::Operator;
+use super::operator::Operator;
 use super::rules::Treatment;
 use crate::facts::{Pod, cnpg};
 

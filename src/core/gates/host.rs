@@ -7,7 +7,7 @@
 //!
 //! Why: a node is Ready without its data disk, and a pod that starts there writes to the empty directory beneath it.
 //!
-//! Source of truth: the reports in `status.host`, see `plan::host`. The run waits for a report itself, so the gate is
+//! Source of truth: the reports in `status.host`, see `run::host`. The run waits for a report itself, so the gate is
 //! not applicable without one.
 //!
 //! When unknown: the latest examination failed, or a unit that storage needs is still starting.

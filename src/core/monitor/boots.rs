@@ -8,7 +8,7 @@ use super::{Input, reports};
 use crate::api::{ReportKind, Verdict};
 use crate::facts::Node;
 use crate::gates::NO_NODE;
-use crate::plan::is_verified;
+use crate::run::is_verified;
 use crate::text::hash;
 
 /// Maximum boots in one report, at 24 bytes each. The next post-check covers the rest.

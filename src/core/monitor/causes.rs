@@ -12,8 +12,8 @@ use crate::api::names::ANNOTATION_PROVEN;
 use crate::api::{CheckStatus, Phase, ReportKind, after};
 use crate::facts::{Maintenance, Node};
 use crate::matrix::Readiness;
-use crate::plan::is_verified;
 use crate::post_check::SHOWN;
+use crate::run::is_verified;
 
 /// Nodes and Maintenances are read concurrently. For this many seconds, a Maintenance may show success before its Node
 /// shows the annotation.

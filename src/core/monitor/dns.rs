@@ -8,12 +8,12 @@ use jiff::Timestamp;
 
 use super::Input;
 use super::reports::{self, Update};
+use crate::api::v1alpha1::FindingStatus;
 use crate::api::{Finding, GateId, MessageKind, Moment, Reason, ReportKind, SourceId, Status, Verdict, after};
 use crate::config::{Settings, Severity};
 use crate::facts::Observation;
 use crate::gates::{NO_NODE, spec_of};
 use crate::notification::Notification;
-use crate::plan::maintenance_of;
 use crate::post_check::evaluate_at_settle;
 
 /// The gates, and the reasons that count as a fault of each.
@@ -101,7 +101,7 @@ impl DnsChecks {
 fn failed(input: &Input<'_>, faults: &[Finding]) -> Update {
     let mut update = reports::open_or_new(input, ReportKind::Dns);
     let mut check = update.1.check.take().unwrap_or_default();
-    let findings: Vec<_> = faults.iter().map(maintenance_of).collect();
+    let findings: Vec<_> = faults.iter().map(FindingStatus::from).collect();
     let is_new = findings.iter().any(|finding| !check.told.contains(&finding.reason));
     let headline = match faults.first().map(|fault| fault.gate) {
         Some(GateId::CorednsHpa) => "the DNS autoscaler is inactive",

@@ -1,8 +1,8 @@
 //! Takes from a forecast what a request for an approval says. The plan cannot forecast, because it reads only the pods
 //! of its own node.
 
-use crate::plan::{ExpectedRun, Turn};
 use crate::preview::{Forecast, Obstacle};
+use crate::run::{ExpectedRun, Turn};
 
 /// What a node can expect if every waiting request is approved. `None` if the forecast does not know its request.
 pub fn expected_run(forecast: &Forecast, name: &str) -> Option<ExpectedRun> {

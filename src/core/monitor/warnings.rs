@@ -14,7 +14,6 @@ use crate::api::{Attention, Explanation, Extent, Finding, MessageKind, NextStep,
 use crate::config::{Mode, Severity};
 use crate::facts::{Facts, Item, Listed};
 use crate::notification::Notification;
-use crate::plan::maintenance_of;
 use crate::preview::{Expectation, Forecast, Need, NodeForecast, needs_gates};
 use crate::text::{list, quoted};
 use crate::windows::{Schedule, WindowState};
@@ -190,7 +189,7 @@ fn blocked(input: &Input<'_>, forecast: &Forecast, causes: &[Cause<'_>], mut kno
     known.sort();
     known.dedup();
     let findings: Vec<FindingStatus> =
-        causes.iter().take(MAX_LISTED).map(|cause| maintenance_of(cause.finding)).collect();
+        causes.iter().take(MAX_LISTED).map(|cause| FindingStatus::from(cause.finding)).collect();
     (update.1.verdict, update.1.message) = (Verdict::Blocked.to_string(), headline);
     let check = update.1.check.get_or_insert_default();
     check.told = known;

@@ -4,7 +4,7 @@ use crate::api::{Action, names};
 use crate::config::Settings;
 use crate::facts::Facts;
 use crate::kured::{LockLocations, find_locks, is_gated, kured_container, sentinel_of};
-use crate::plan::Preflight;
+use crate::run::Preflight;
 use crate::scheduling::requests::unsupported;
 
 /// An action that the settings and kured's configuration allow.

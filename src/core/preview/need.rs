@@ -14,7 +14,7 @@ use crate::facts::{Maintenance, Node};
 use crate::kured::backoff::Backoff;
 use crate::kured::request::REQUESTED_BY;
 use crate::kured::{LockLocations, Window, find_locks, installations};
-use crate::plan::silence_limit;
+use crate::run::silence_limit;
 use crate::scheduling::fleet::Fleet;
 use crate::scheduling::requests::{HeldBack, due, held_back, is_requested_by_kured, triggers_of, uptime_limit_at};
 use crate::scheduling::roll::{Turn, turn};

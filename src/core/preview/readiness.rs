@@ -6,7 +6,7 @@ use super::{ActionChoice, Input, Reboot};
 use crate::api::{Action, Trigger};
 use crate::facts::Maintenance;
 use crate::kured::{LockLocations, find_locks};
-use crate::plan::{PodImage, Preflight};
+use crate::run::{PodImage, Preflight};
 use crate::scheduling::requests::triggers_of;
 
 /// What is known about a run's action and images before it starts.

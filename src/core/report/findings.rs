@@ -8,7 +8,6 @@ use serde::Serialize;
 use crate::api::v1alpha1::FindingStatus;
 use crate::api::{Evidence, Explanation, Finding, GateId, Reason, Remediation, Status};
 use crate::gates::replace_node_name;
-use crate::plan::finding_of;
 use crate::text::list;
 
 /// Maximum number of objects in an evidence line. The rest are counted.
@@ -70,7 +69,7 @@ impl From<Finding> for FindingReport {
 /// Converts a stored finding to the format of `check`. Returns `None` if it contains a value that this version does not
 /// know.
 pub fn from_status(stored: &FindingStatus) -> Option<FindingReport> {
-    finding_of(stored).map(FindingReport::from)
+    stored.parse().map(FindingReport::from)
 }
 
 /// Formats evidence, worst first, as at most `max` lines plus one that counts the rest. Entries that differ only by

@@ -67,7 +67,7 @@ pub fn waits_for(maintenance: &Maintenance) -> Option<Wait> {
             let from = put_on.or_else(|| status.step_started_at.as_ref()?.instant());
             wait("question", "waiting for kured's query".to_owned(), within(from))
         }
-        Phase::Returning if crate::plan::repeat_grant::is_requested(maintenance) => {
+        Phase::Returning if crate::run::is_grant_requested_again(maintenance) => {
             wait(if status.intent.is_some() { "granted" } else { "question" }, status.message.clone(), None)
         }
         Phase::Returning if kured.seen_lock.is_some() => {

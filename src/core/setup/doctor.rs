@@ -27,7 +27,7 @@ use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::config::Settings;
 use crate::facts::{DaemonSet, Facts, Item, KuredPod, Listed, Maintenance, Node, Observation};
 use crate::health::Health;
-use crate::plan::Preflight;
+use crate::run::Preflight;
 
 pub use access::{Access, install_access, service_access};
 pub use actions::{DryRun, configured_pods};

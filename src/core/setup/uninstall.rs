@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{Halt, Phase, after, is_expired};
 use crate::facts::Restriction;
-use crate::plan::FINALIZER;
+use crate::run::FINALIZER;
 
 pub use cleanup::{CLEANUP_SOURCES, Cleanup, cleanups};
 pub use removal::after_removal;

@@ -6,7 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::drain::DrainTriggers;
 use maint_core::facts::Facts;
-use maint_core::plan::Step;
+use maint_core::run::Step;
 
 use crate::runtime::{Clock, Instant};
 

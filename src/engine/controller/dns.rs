@@ -4,7 +4,7 @@
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use maint_core::plan::dns::DnsTracker;
+use maint_core::run::dns::DnsTracker;
 use tokio::sync::watch;
 
 use super::watch::{SILENCE_LIMIT, WatchEvent, WatchTarget, Watches, watch_with_gaps};

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use maint_core::config::Settings;
 use maint_core::monitor::expected_run;
-use maint_core::plan::{ExpectedRun, LeaderPlacement};
 use maint_core::preview::{self, Forecast};
+use maint_core::run::{ExpectedRun, LeaderPlacement};
 use tokio::sync::Mutex;
 
 use crate::ports::{Observe, Wanted};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use maint_core::api::SourceId;
 use maint_core::facts::{Facts, Node};
-use maint_core::plan;
+use maint_core::run;
 
 use crate::execute::WriteError;
 use crate::ports::{Observe, Wanted};
@@ -24,7 +24,7 @@ pub(super) async fn version_for_retry(
     let wanted =
         Wanted { sources: [SourceId::Nodes].into(), target: Some(node.metadata.name.clone()), all_paths: false };
     let facts = clock.timeout(READ_TIMEOUT, Box::pin(observe.observe_around(&wanted))).await.ok();
-    let version = facts.as_ref().and_then(|facts| plan::version_after_heartbeat(node, facts));
+    let version = facts.as_ref().and_then(|facts| run::version_after_heartbeat(node, facts));
     tracing::debug!(
         node = node.metadata.name,
         timed_out = facts.is_none(),

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::{HookHttp, SecretSource, Settings};
-use maint_core::plan::{HookAttempt, HookResponse};
+use maint_core::run::{HookAttempt, HookResponse};
 use reqwest::header::CONTENT_TYPE;
 use reqwest::{Method, Url};
 use secrecy::{ExposeSecret as _, SecretString};

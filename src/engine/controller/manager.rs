@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
-use maint_core::plan::LeaderPlacement;
+use maint_core::run::LeaderPlacement;
 use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinHandle;
 use tracing::Instrument as _;
@@ -224,7 +224,7 @@ where
                 evictions: evictions.clone(),
                 pods: PodWatch::new(self.watches.clone(), maintenance.spec.node_name.clone()),
                 dns: DnsWatch::new(self.watches.clone(), self.settings.coredns.namespace.clone()),
-                downtime: maint_core::plan::DowntimeTracker::default(),
+                downtime: maint_core::run::DowntimeTracker::default(),
                 triggers: RequeueTriggers::default(),
                 cached: None,
                 awaits: None,

@@ -11,8 +11,8 @@ use maint_core::api::Phase;
 use maint_core::api::v1alpha1::{Maintenance, OutboxEntry};
 use maint_core::config::Settings;
 use maint_core::mutant;
-use maint_core::plan;
 use maint_core::report::silences;
+use maint_core::run;
 use tokio::sync::Notify;
 
 use crate::notify::{Delivery, KnownRuns, OutboxOwner, Silences};
@@ -42,7 +42,7 @@ impl Dispatcher {
 
     /// Returns whether a run has finished and is cleaned up. If so, its undelivered notifications are submitted.
     pub(super) fn adopt_if_complete(&self, run: &Maintenance) -> bool {
-        if !plan::is_complete(run) {
+        if !run::is_complete(run) {
             return false;
         }
         if !self.is_settled(run) {

@@ -12,7 +12,7 @@ use maint_core::drain::{DrainTriggers, Eviction, EvictionQueue};
 use maint_core::facts::{Facts, Node};
 use maint_core::monitor::can_forecast;
 use maint_core::mutant;
-use maint_core::plan::{
+use maint_core::run::{
     self, DowntimeTracker, Effect, LeaderPlacement, ReadPolicy, Rejection, RequiredFacts, Step, StepInput,
 };
 use tokio::sync::Notify;
@@ -287,7 +287,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
             }
             permit = Some(granted);
         }
-        if permit.is_none() && plan::is_retry_due(&maintenance, &self.settings) {
+        if permit.is_none() && run::is_retry_due(&maintenance, &self.settings) {
             permit = Some(self.admit_retry().await);
         }
         let may_start = permit.as_ref().is_some_and(|permit| permit.may_start);
@@ -358,11 +358,11 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
     /// Reads the Maintenance, the Node and the halt again. The final gate check can be slow, and no 409 reveals an
     /// uncordon, a reboot, or a stop that was not written to the run.
     async fn may_act(&self, maintenance: &Maintenance, node: &str, boot_id: &str) -> bool {
-        let target = wanted(RequiredFacts { sources: plan::ACTION_SOURCES.into(), node: node.to_owned() });
+        let target = wanted(RequiredFacts { sources: run::ACTION_SOURCES.into(), node: node.to_owned() });
         let (read, facts) =
             tokio::join!(self.ports.maintenances.get(&self.name), self.ports.observe.observe_around(&target));
         matches!(read, Ok(Some(now)) if now.metadata.resource_version == maintenance.metadata.resource_version)
-            && plan::is_ready_for_action(&facts, &self.settings, node, boot_id, self.clock.now())
+            && run::is_ready_for_action(&facts, &self.settings, node, boot_id, self.clock.now())
     }
 
     /// Whether a deleted Maintenance has undelivered notifications, which removing the finalizer would lose.
@@ -478,7 +478,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
         let (run_state, clock, term) = (Arc::clone(&self.run_state), self.clock.clone(), self.guard.term().0);
         let policy = ReadPolicy::of(maintenance, &self.settings, clock.now());
         let sharing = self.reads.start(&run_state, &clock, maintenance, policy, &self.settings.run).await;
-        if let Some(required) = plan::commit_facts(maintenance, &self.settings) {
+        if let Some(required) = run::commit_facts(maintenance, &self.settings) {
             // After kured has taken its lock, the gates decide nothing and their probes can hang.
             let facts = self.ports.observe.observe_shared(&wanted(required), &sharing).await;
             let step = self.step(maintenance, &facts);
@@ -486,7 +486,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
                 return step;
             }
         }
-        let mut required = plan::required_facts(maintenance, &self.settings, self.awaits.as_ref());
+        let mut required = run::required_facts(maintenance, &self.settings, self.awaits.as_ref());
         required.sources.extend(self.downtime.sources(maintenance));
         if self.placement.as_ref().is_none_or(|placement| placement.node != required.node) {
             // Only a leader on the target looks for another replica.
@@ -510,7 +510,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
         let read = forecasts::read(&self.ports.observe, &self.settings, self.placement.as_ref(), &self.clock);
         let request = (maintenance.spec.node_name.as_str(), self.name.as_str());
         let expected = self.run_state.forecast.expected_run(request, &self.clock, read).await;
-        let repeat = |input: &StepInput<'_>| plan::step_with_forecast(&StepInput { now, ..*input }, expected.as_ref());
+        let repeat = |input: &StepInput<'_>| run::step_with_forecast(&StepInput { now, ..*input }, expected.as_ref());
         let mut step = self.with_input(maintenance, facts, repeat);
         self.outbox.mark(&mut step.status.outbox);
         step
@@ -520,7 +520,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
     /// do more than that, it cancels the unsent evictions and returns `None` to request a full refresh.
     async fn decide_from_cache(&mut self, maintenance: &Maintenance) -> Option<Step> {
         let mut cached = self.cached.take().filter(|cached| cached.is_usable(maintenance, self.clock.instant()))?;
-        let wanted = wanted(plan::required_drain_facts(maintenance, &self.settings, &cached.awaits));
+        let wanted = wanted(run::required_drain_facts(maintenance, &self.settings, &cached.awaits));
         cached.facts.overlay(self.ports.observe.observe_around(&wanted).await, &maintenance.spec.node_name);
         let mut step = self.step(maintenance, &cached.facts);
         match &step.awaits {
@@ -543,7 +543,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
     fn step(&mut self, maintenance: &Maintenance, facts: &Facts) -> Step {
         let (term, now) = (self.guard.term().0, self.clock.now());
         self.downtime.observe((maintenance, term), facts, &self.settings, &self.evictions.responses(), now);
-        let mut step = self.with_input(maintenance, facts, plan::step);
+        let mut step = self.with_input(maintenance, facts, run::step);
         self.outbox.mark(&mut step.status.outbox);
         self.awaits.clone_from(&step.awaits);
         self.target = facts.nodes.named(&maintenance.spec.node_name).cloned();

@@ -7,7 +7,7 @@ use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Phase, SourceId};
 use maint_core::config::RunSettings;
 use maint_core::facts::Facts;
-use maint_core::plan::{Effect, ReadPolicy};
+use maint_core::run::{Effect, ReadPolicy};
 
 use super::run_state::SharedRunState;
 use crate::observe::{Freshness, Mark, Sharing};

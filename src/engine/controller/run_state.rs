@@ -8,7 +8,7 @@ use std::time::Duration;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use maint_core::api::{Phase, SourceId};
 use maint_core::facts::Facts;
-use maint_core::plan;
+use maint_core::run;
 use tokio::sync::{Mutex, Notify};
 
 use super::forecasts::SharedForecast;
@@ -86,7 +86,7 @@ impl SharedRunState {
         let is_retry = has_turn && from == Phase::Held && to != Phase::Held;
         if (from == Phase::Pending || is_retry) && to.is_in_flight() {
             // No later start, and no run that counts this one, rests on a view of the runs from before it.
-            for source in plan::overlap_sources() {
+            for source in run::overlap_sources() {
                 self.reads.invalidate(source);
             }
             self.announce(|_| {});

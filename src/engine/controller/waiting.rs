@@ -7,7 +7,7 @@ use std::time::Duration;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Phase, SourceId, Trigger};
 use maint_core::mutant;
-use maint_core::plan::{self, QueueWait, ReadPolicy, Step};
+use maint_core::run::{self, QueueWait, ReadPolicy, Step};
 use tokio::sync::OwnedMutexGuard;
 
 use super::Reconciler;
@@ -90,7 +90,7 @@ impl Waiting {
         let cause = match maintenance.phase() {
             Phase::Pending => Cause::Queue { wait: permit?.wait?, interval, outdated_since: None },
             phase => Cause::Gate {
-                sources: plan::blocker_sources(&maintenance, clock.now())?,
+                sources: run::blocker_sources(&maintenance, clock.now())?,
                 interval: if phase == Phase::Verifying { GATE_POLL.1 } else { interval },
             },
         };
@@ -121,7 +121,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
     /// Waits for the permission to evaluate a pending request. Only one with a finalizer can start.
     pub(super) async fn admit(&mut self, maintenance: &Maintenance) -> Permit {
         let has_finalizer =
-            maintenance.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == plan::FINALIZER);
+            maintenance.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == run::FINALIZER);
         let mut was_delayed = false;
         loop {
             let (start, wait) = self.check_queue(maintenance, START_AGE).await;
@@ -186,7 +186,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
         let sharing = self.reads.start(&self.run_state, &self.clock, maintenance, policy, &self.settings.run).await;
         let wanted = Wanted { sources, target: Some(maintenance.spec.node_name.clone()), all_paths: false };
         let facts = Box::pin(self.ports.observe.observe_shared(&wanted, &sharing)).await;
-        self.with_input(maintenance, &facts, plan::is_still_blocked)
+        self.with_input(maintenance, &facts, run::is_still_blocked)
     }
 
     /// Takes the start lock and checks whether it is the request's turn, on facts that all requests share.
@@ -204,10 +204,10 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
         } else {
             let freshness = Freshness { since: self.seen.ended, max_age, ..Freshness::default() };
             let sharing = Sharing::new(&self.run_state.reads, &self.clock, freshness);
-            let wanted = Wanted { sources: plan::queue_sources(), target: None, all_paths: false };
+            let wanted = Wanted { sources: run::queue_sources(), target: None, all_paths: false };
             Snapshot { version, at, facts: Box::pin(self.ports.observe.observe_shared(&wanted, &sharing)).await }
         };
-        let wait = self.with_input(maintenance, &snapshot.facts, plan::queue_wait);
+        let wait = self.with_input(maintenance, &snapshot.facts, run::queue_wait);
         *start = Some(snapshot);
         (start, wait)
     }

@@ -3,7 +3,7 @@
 use maint_core::api::names;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
-use maint_core::plan::HookAttempt;
+use maint_core::run::HookAttempt;
 use serde_json::{Value, json};
 
 /// Seconds between the attempt's timeout and the Job's own deadline, which stops it if maint cannot.

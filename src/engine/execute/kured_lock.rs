@@ -7,7 +7,7 @@
 use http::header::{CONTENT_TYPE, HeaderValue};
 use k8s_openapi::api::apps::v1::DaemonSet;
 use kube::api::Patch;
-use maint_core::plan::SetLock;
+use maint_core::run::SetLock;
 use serde_json::{Value, json};
 
 use crate::client::api::{self, ApiRequest, RequestError};
@@ -36,7 +36,7 @@ fn patch(set: &SetLock) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use maint_core::plan::LockChange;
+    use maint_core::run::LockChange;
 
     use super::*;
 

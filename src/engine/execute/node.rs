@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use maint_core::api::{Time, names};
 use maint_core::facts::Taint;
 use maint_core::monitor::{CONDITION_REASON, ConditionChange};
-use maint_core::plan::{Effect, NodeCleanup};
+use maint_core::run::{Effect, NodeCleanup};
 use maint_core::scheduling::requests::TriggerMarks;
 use maint_core::scheduling::steering::TaintChange;
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@ use std::future::Future;
 
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use maint_core::drain::{Eviction, EvictionResponse};
-use maint_core::plan::Effect;
+use maint_core::run::Effect;
 use maint_core::scheduling::steering::TaintChange;
 
 use super::{PodPresence, StateWrite, WriteError};

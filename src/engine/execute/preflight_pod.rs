@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::core::v1::Pod;
 use maint_core::config::Settings;
-use maint_core::plan::Preflight;
+use maint_core::run::Preflight;
 
 use super::pod::{Program, strings};
 use super::{action_pod, canary_pod, sentinel_pod};

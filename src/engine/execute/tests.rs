@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use maint_core::api::v1alpha1::MaintenanceSpec;
-use maint_core::plan::{LockChange, SetLock};
+use maint_core::run::{LockChange, SetLock};
 
 use super::*;
 use crate::metrics::Metrics;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use maint_core::api::v1alpha1::Maintenance;
-use maint_core::plan::RunInFlight;
+use maint_core::run::RunInFlight;
 
 /// The runs by name. Clones share them.
 #[derive(Debug, Clone, Default)]

@@ -5,7 +5,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::api::{ListParams, PostParams};
 use maint_core::api::names::LABEL_OWN_PODS;
 use maint_core::config::Settings;
-use maint_core::plan::Preflight;
+use maint_core::run::Preflight;
 use maint_core::setup::doctor::DryRun;
 use serde_json::{Value, json};
 

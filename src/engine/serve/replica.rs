@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
 use maint_core::election::{InvalidTiming, Term};
-use maint_core::plan::{self, LeaderPlacement};
+use maint_core::run::{self, LeaderPlacement};
 use maint_core::state;
 use maint_core::state::receivers::ReceiverKeys;
 use tokio::sync::{Notify, mpsc};
@@ -349,7 +349,7 @@ async fn read_runs<O, F, R: MaintenanceStore>(
     }
     let unfinished = ports.maintenances.unfinished().await.ok()?;
     runs.replace(&unfinished);
-    Some(node.is_some_and(|node| plan::declines_lease(&unfinished, node)))
+    Some(node.is_some_and(|node| run::declines_lease(&unfinished, node)))
 }
 
 /// Passes the highest stored term to the election, because a deleted Lease would restart at a low term. If the terms

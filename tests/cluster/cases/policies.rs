@@ -8,7 +8,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use http::Method;
 use maint_core::api::v1alpha1::{HookStage, Maintenance};
 use maint_core::config::Settings;
-use maint_core::plan::{Effect, HookAttempt, Preflight};
+use maint_core::run::{Effect, HookAttempt, Preflight};
 use maint_engine::execute::{WriteError, creation};
 use serde::Deserialize;
 use serde_json::{Value, json};

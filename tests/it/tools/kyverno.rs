@@ -9,7 +9,7 @@ use std::process::Command;
 
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use maint_core::config::Settings;
-use maint_core::plan::{Effect, Preflight};
+use maint_core::run::{Effect, Preflight};
 use serde_json::{Value, json};
 
 use super::helm::{all_switches, chart, objects};

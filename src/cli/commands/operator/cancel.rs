@@ -8,7 +8,7 @@ use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
 use maint_core::api::{Action, Phase};
 use maint_core::config::PodSelection;
 use maint_core::facts::Facts;
-use maint_core::plan::{can_abort, is_retry_requested};
+use maint_core::run::{can_abort, is_retry_requested};
 use maint_core::scheduling::requests::returning_request;
 use maint_core::scheduling::roll::is_left_out;
 use maint_core::stop::{StopEffect, Stopped};

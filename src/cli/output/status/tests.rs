@@ -1,9 +1,9 @@
 //! Tests for the output of `maint status`.
 
+use maint_core::api::v1alpha1::FindingStatus;
 use maint_core::api::{Evidence, Finding, GateId, Moment, Reason, Remediation, SelfResolving, Strategy, Trigger};
 use maint_core::config::Settings;
 use maint_core::facts::{ConfigMap, DaemonSet, Facts, FailureKind, Item, Lease, Listed, Observation, Pod, Source};
-use maint_core::plan::maintenance_of;
 use maint_core::report::events;
 use serde_json::{Value, json};
 
@@ -480,7 +480,7 @@ fn check_status_and_show_print_a_finding_like_its_event() {
     };
     let now = at("01:30:00");
     let run = maintenance("Pending", |status| {
-        status.findings = vec![maintenance_of(&finding)];
+        status.findings = vec![FindingStatus::from(&finding)];
         status.blocked_since = finding.since.map(Time::from);
     });
     let (scope, strategy, moment, trigger) = ("reboot".to_owned(), Strategy::Drain, Moment::Start, Trigger::Manual);

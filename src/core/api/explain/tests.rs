@@ -30,7 +30,7 @@ fn every_reason_has_a_short_headline_and_a_remedy() {
         let headline = &explanation.headline;
         assert!(headline.len() <= 120 && !headline.contains(". ") && !headline.contains("target "), "{headline}");
         assert_eq!((&*explanation.cause, &*explanation.evidence[0]), ("a; b", "Node n1: f is v, expected w"));
-        assert_eq!(crate::plan::maintenance_of(&finding).explain(), explanation, "it is the same when stored");
+        assert_eq!(FindingStatus::from(&finding).explain(), explanation, "it is the same when stored");
     }
     assert_eq!(Reason::TargetNotReady.headline(), "the node is not Ready");
     assert_eq!(Reason::GitOpsFailing.headline(), "Flux could not apply an object");

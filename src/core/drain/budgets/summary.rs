@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::{ALLOW_UNHEALTHY, EvictionCheck, Refusal, check_eviction, csi, operator_of, refusal};
 use crate::api::GateId;
 use crate::drain::operator::Operator;
-use crate::drain::surge::Surge;
+use crate::drain::surge_state::Surge;
 use crate::drain::view::{DrainView, PodEntry};
 use crate::facts::{Pod, PodDisruptionBudget};
 use crate::text::count;

@@ -1,7 +1,9 @@
 //! Predicts whether another instance can replace the primary on a node.
 
 use crate::config::{Settings, Then};
-use crate::drain::{FreeCapacity, Treatment, is_pinned};
+use crate::drain::capacity::FreeCapacity;
+use crate::drain::pinning::is_pinned;
+use crate::drain::rules::Treatment;
 use crate::facts::cnpg::Database;
 use crate::facts::{Facts, Node, Pod};
 

@@ -3,8 +3,10 @@
 use serde_json::{Value, json};
 
 use super::*;
+use crate::drain::DatabaseBaseline;
 use crate::drain::testing::{self, NODE, merge, now, pod_document, settings, with_view};
 use crate::drain::{DrainPlan, EvictionHistory, WaitReason, expected_downtime, next_step};
+use crate::facts::Facts;
 use crate::facts::{FailureKind, Listed, Source};
 
 struct World {

@@ -7,11 +7,12 @@ use serde::Serialize;
 use crate::drain::capacity::{FreeCapacity, with_requests};
 use crate::drain::classify::Disposition;
 use crate::drain::database::switches_over;
+use crate::drain::destination::Destination;
 use crate::drain::eviction::EvictionQueue;
 use crate::drain::guard::is_replaceable;
-use crate::drain::obstacle::lacks_image_elsewhere;
-use crate::drain::pinning::Destination;
+use crate::drain::node_content::lacks_image_elsewhere;
 use crate::drain::view::{DrainView, PodEntry};
+use crate::drain::workload::workload_of;
 use crate::facts::cnpg::{self, Database};
 use crate::facts::{Facts, Listed, Pod};
 
@@ -56,14 +57,6 @@ pub struct ExpectedDowntime {
     pub name: String,
     /// Until when it is down.
     pub until: DownUntil,
-}
-
-/// The kind and name of the pod's workload. `None` for a static pod, and for one that runs to completion.
-pub fn workload_of(pod: &Pod) -> Option<(&str, &str)> {
-    let own = ("Pod", pod.metadata.name.as_str());
-    let (kind, name) = pod.controller.as_ref().map_or(own, |owner| (owner.kind.as_str(), owner.name.as_str()));
-    let is_service = pod.restarts_always || matches!(kind, "ReplicaSet" | "StatefulSet" | "DaemonSet");
-    (is_service && !pod.mirror).then(|| pod.deployment().map_or((kind, name), |name| ("Deployment", name)))
 }
 
 /// The number of Ready pods in the status of the pod's DaemonSet, if it has one and that is known.

@@ -1,7 +1,7 @@
 //! Finds the surges that failed in a node's last run, and that its next run would try again.
 
 use crate::api::Phase;
-use crate::drain::DrainView;
+use crate::drain::view::DrainView;
 use crate::facts::Maintenance;
 
 /// The pods that surge, and have the template of one that failed in the last run that was not cancelled.

@@ -5,24 +5,11 @@ use jiff::Timestamp;
 use super::{NoSurge, deployment_of, read};
 use crate::drain::pinning::may_use_host;
 use crate::drain::rules::{SurgeRule, Treatment};
+use crate::drain::surge_state::Risk;
 use crate::facts::{
     Access, Adoption, Deployment, Facts, LastingVolume, Metadata, NetworkIdentity, Observation, Pod, Rollout, Storage,
 };
 use crate::mutant;
-
-/// What is safe for some applications only, so that a rule for the workload must accept it.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Risk {
-    /// Both pods could write to the same files.
-    #[error("two pods could write to its {0}")]
-    Writers(LastingVolume),
-    /// Both pods may have the same identity.
-    #[error("it {0}")]
-    Identity(NetworkIdentity),
-    /// The new pod may become Ready only after the old one has stopped.
-    #[error("its Deployment's maxUnavailable lets a rollout stop the old pod first")]
-    Rollout,
-}
 
 /// Whether one more replica is known to be safe on another node, so that maint may advise it.
 pub(in crate::drain) fn can_scale_up(

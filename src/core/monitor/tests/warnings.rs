@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::config::Mode;
-use crate::plan::{ExpectedRun, Turn};
 use crate::preview::{Forecast, forecast};
+use crate::run::{ExpectedRun, Turn};
 
 const WARNING: &str = "worker2 cannot reboot in the next window";
 const RESOLVED: &str = "resolved: the warning about worker2";

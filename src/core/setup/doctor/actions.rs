@@ -7,8 +7,8 @@ use crate::api::{Reason, SourceId, Status};
 use crate::config::Settings;
 use crate::facts::{DaemonSet, Distribution, Facts, Node};
 use crate::kured::{SentinelError, kured_container, sentinel_of};
-use crate::plan::{PodImage, Preflight};
 use crate::preview::Reboot;
+use crate::run::{PodImage, Preflight};
 use crate::scheduling::requests::unattended_action;
 use crate::text::list;
 

@@ -17,7 +17,7 @@ use crate::facts::{Item, Listed, Observation};
 use crate::health::{self, Health, HealthInput, Level, Problem, ProblemKind};
 use crate::kured::lock::Entry;
 use crate::kured::{Gating, LockLocation, LockLocations, find_locks, gating, hold};
-use crate::plan::FINALIZER;
+use crate::run::FINALIZER;
 use crate::state::installation::Presence;
 use crate::text::quoted;
 

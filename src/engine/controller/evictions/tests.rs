@@ -3,7 +3,7 @@
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceStatus};
-use maint_core::plan::Effect;
+use maint_core::run::Effect;
 
 use super::*;
 use crate::controller::watch::{NodeState, WatchEvent, WatchEvents, WatchTarget, Watches};

@@ -124,7 +124,7 @@ fn a_finished_run_of_a_lost_term_does_not_end_the_leader() {
     fn prepare(inner: &mut Inner, now: Timestamp) {
         long_history(inner, now);
         let run = json!({"apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance",
-            "metadata": {"name": "old-5", "finalizers": [maint_core::plan::FINALIZER]},
+            "metadata": {"name": "old-5", "finalizers": [maint_core::run::FINALIZER]},
             "spec": {"nodeName": "n1", "scope": "reboot", "action": "pod", "trigger": "manual"},
             "status": {"phase": "Cancelled", "term": 40}});
         inner.store.seed(run, now).expect("a known kind");

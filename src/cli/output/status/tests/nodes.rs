@@ -112,7 +112,7 @@ fn states_a_lasting_blocker_once() {
     for blockers in [vec![lasting_blocker()], Vec::new()] {
         let has_note = !blockers.is_empty();
         let request =
-            maintenance("Pending", |status| status.findings = vec![maintenance_of(&lasting_blocker().finding)]);
+            maintenance("Pending", |status| status.findings = vec![FindingStatus::from(&lasting_blocker().finding)]);
         let shown = shown_with(request, |node| node.blockers = blockers);
         assert_eq!(shown.contains("BLOCKED worker2: "), !has_note, "{shown}");
         assert_eq!(shown.contains("worker2: it has the last replica"), has_note, "{shown}");

@@ -7,7 +7,7 @@ use crate::api::names::{ANNOTATION_EXCLUDED, ANNOTATION_OWNER, FIELD_MANAGER, LA
 use crate::api::v1alpha1::Maintenance;
 use crate::facts::Node;
 use crate::monitor::{CONDITION_REASON, NodeCondition};
-use crate::plan::is_verified;
+use crate::run::is_verified;
 use crate::text::quoted;
 
 pub(super) fn is_cordoned_by_maint(node: &Node) -> bool {

@@ -1,0 +1,59 @@
+//! Determines where the replacement of an evicted pod can run.
+
+use super::pinning::ReturnCause;
+use super::view::{DrainView, PodEntry};
+use crate::facts::{Constraints, Node, Taints};
+
+/// Where the replacement of an evicted pod can run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Destination {
+    /// Another node admits it.
+    OtherNode,
+    /// Only the drained node admits it.
+    SameNode,
+    /// No node admits it, as after the removal of a label that it selects.
+    NoNode,
+}
+
+impl DrainView<'_> {
+    /// Where the pod's replacement can run. Unlike [`super::is_pinned`], this also counts the devices that the pod requests.
+    pub fn destination(&self, entry: &PodEntry<'_>) -> Destination {
+        let (pod, nodes) = (entry.pod, &self.facts.nodes);
+        if pod.placement.names_only(self.node) || entry.returns == Some(ReturnCause::NodeName) {
+            return Destination::SameNode;
+        }
+        if !entry.pinned && pod.devices.is_empty() {
+            return Destination::OtherNode;
+        }
+        let constraints = Constraints::of(pod, self.facts);
+        let admits = |node: &Node| {
+            constraints.allow(node, Taints::Lasting)
+                && pod.devices.iter().all(|name| node.devices.allocatable(name) > 0)
+        };
+        let mut others = nodes.valid().filter(|node| node.metadata.name != self.node);
+        if !entry.pinned && (nodes.known().is_none() || others.any(admits)) {
+            Destination::OtherNode
+        } else if nodes.named(self.node).is_none_or(admits) {
+            Destination::SameNode
+        } else {
+            Destination::NoNode
+        }
+    }
+}
+
+/// Those of `nodes`, other than its own, on which the scheduler may place the pod's replacement now.
+pub(super) fn destinations<'a>(
+    view: &DrainView<'a>,
+    entry: &PodEntry<'a>,
+    nodes: impl Iterator<Item = &'a Node>,
+) -> impl Iterator<Item = &'a Node> {
+    let (own, is_bound) = (view.node, entry.returns == Some(ReturnCause::NodeName));
+    let constraints = Constraints::of(entry.pod, view.facts);
+    nodes.filter(move |node| {
+        !is_bound
+            && node.metadata.name != own
+            && !node.is_cordoned()
+            && !node.is_down()
+            && constraints.allow(node, Taints::All)
+    })
+}

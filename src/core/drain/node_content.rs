@@ -1,0 +1,75 @@
+//! Finds the images and data that a pod leaves on its node. Its replacement stays where it is bound, also after the
+//! uncordon.
+
+use super::destination::{Destination, destinations};
+use super::obstacle::Obstacle;
+use super::view::{DrainView, PodEntry};
+use super::workload::workload_of;
+use crate::facts::{HOST_NAME, ImageName, Node};
+
+/// The other nodes that the replacement can go to. There are none if it must follow a pod that waits for this node.
+fn other_nodes<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> impl Iterator<Item = &'a Node> {
+    let pod = entry.pod;
+    let waits = |entry: &PodEntry<'_>| view.destination(entry) != Destination::OtherNode;
+    let follows = |other: &PodEntry<'_>| {
+        other.pod.metadata.namespace == pod.metadata.namespace
+            && other.pod.would_move()
+            && pod.placement.companions.iter().any(|selector| selector.matches(&other.pod.metadata.labels))
+    };
+    let moves = pod.would_move() && !waits(entry) && !view.entries.iter().any(|other| follows(other) && waits(other));
+    let nodes = view.facts.nodes.valid().take_while(move |_| moves);
+    destinations(view, entry, nodes)
+        .filter(move |node| pod.devices.iter().all(|name| node.devices.allocatable(name) > 0))
+}
+
+fn node_selector(view: &DrainView<'_>) -> String {
+    let label = view.facts.nodes.named(view.node).and_then(|node| node.metadata.labels.get(HOST_NAME));
+    format!("{HOST_NAME}={}", label.map_or(view.node, String::as_str))
+}
+
+fn omits(view: &DrainView<'_>, node: &Node, image: &str) -> bool {
+    let image = ImageName::of(image);
+    let size = view.facts.nodes.named(view.node).and_then(|own| own.local_images.as_ref()?.size_of(&image));
+    node.local_images.as_ref().is_some_and(|listed| listed.omits(&image, size))
+}
+
+/// The images that the pod does not pull. If even its own node omits one, the lists say nothing about it.
+fn images<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<&'a String> {
+    let is_here = |image: &&String| view.facts.nodes.named(view.node).is_some_and(|node| !omits(view, node, image));
+    entry.pod.node_content.images.iter().filter(is_here).collect()
+}
+
+pub(super) fn missing_image<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obstacle> {
+    images(view, entry).into_iter().find_map(|image| {
+        let lacking = other_nodes(view, entry).filter(|node| omits(view, node, image));
+        let nodes: Vec<String> = lacking.map(|node| node.metadata.name.clone()).collect();
+        (!nodes.is_empty()).then(|| Obstacle::MissingImage {
+            image: image.clone(),
+            nodes,
+            selector: node_selector(view),
+            is_certain: entry.surge.is_planned() && lacks_image_elsewhere(view, entry),
+        })
+    })
+}
+
+/// Whether the replacement goes to another node, and can start on none.
+pub(super) fn lacks_image_elsewhere<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> bool {
+    let images = images(view, entry);
+    !images.is_empty()
+        && other_nodes(view, entry).next().is_some()
+        && other_nodes(view, entry).all(|node| images.iter().any(|image| omits(view, node, image)))
+}
+
+/// A pod that runs to completion does not count, because each of its runs can be on another node anyway.
+pub(super) fn host_data<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obstacle> {
+    let content = &entry.pod.node_content;
+    workload_of(entry.pod)?;
+    let claimed = view.facts.volumes_of(entry.pod).filter_map(|volume| {
+        let (_, claim) = volume.claim.as_ref()?;
+        // A volume with a node affinity says where its data is.
+        volume.data_path.as_ref().filter(|_| volume.nodes.is_empty() && !content.unwritten_claims.contains(claim))
+    });
+    let paths: Vec<String> = content.data_paths.iter().chain(claimed).cloned().collect();
+    let is_left = !paths.is_empty() && other_nodes(view, entry).next().is_some();
+    is_left.then(|| Obstacle::HostData { paths, selector: node_selector(view) })
+}

@@ -1,0 +1,146 @@
+//! Finds what can keep the replacement of a stopped pod from starting.
+
+use std::cell::OnceCell;
+use std::collections::BTreeSet;
+
+use super::classify::Disposition;
+use super::destination::destinations;
+use super::node_content;
+use super::obstacle::Obstacle;
+use super::view::{DrainView, PodEntry};
+use crate::config::Then;
+use crate::facts::{Node, Pod};
+
+/// Finds the obstacles to the replacements of a node's pods. They do not change the drain, so a view does not store them.
+#[derive(Debug)]
+pub struct ReplacementCheck<'v, 'a> {
+    view: &'v DrainView<'a>,
+    /// The known pods that are not on the node.
+    elsewhere: Vec<&'v Pod>,
+    /// The nodes that lack one of this node's CSI drivers. They are found once for all pods.
+    lacking_drivers: OnceCell<Vec<&'a Node>>,
+}
+
+impl<'v, 'a> ReplacementCheck<'v, 'a> {
+    /// `elsewhere` are the known pods that are not on the node.
+    pub const fn new(view: &'v DrainView<'a>, elsewhere: Vec<&'v Pod>) -> Self {
+        Self { view, elsewhere, lacking_drivers: OnceCell::new() }
+    }
+
+    /// Returns the obstacles for a pod that the drain removes.
+    pub fn after_drain(&self, entry: &PodEntry<'a>) -> Vec<Obstacle> {
+        if !is_replaced(entry) {
+            return Vec::new();
+        }
+        let view = self.view;
+        let found = [
+            node_content::host_data(view, entry),
+            node_content::missing_image(view, entry),
+            missing_driver(view, entry, &self.lacking_drivers),
+            pod_security(view, entry.pod, false),
+            shared_claim(view, entry, &self.elsewhere),
+        ];
+        found.into_iter().flatten().collect()
+    }
+
+    /// Returns the obstacles for a pod that goes down with the node. A graceful node shutdown ends the pod, and its
+    /// controller creates another.
+    pub fn after_reboot(&self, pod: &Pod) -> Vec<Obstacle> {
+        pod_security(self.view, pod, true).filter(|_| pod.is_recreated()).into_iter().collect()
+    }
+}
+
+fn is_replaced(entry: &PodEntry<'_>) -> bool {
+    let is_evicted = matches!(entry.disposition, Disposition::Evict(_)) && entry.treatment.then == Then::Evict;
+    is_evicted && entry.pod.is_recreated()
+}
+
+/// The scheduler does not check that a node has a volume's driver, and a pod stays on the node that it was bound to.
+fn missing_driver<'a>(
+    view: &DrainView<'a>,
+    entry: &PodEntry<'a>,
+    lacking: &OnceCell<Vec<&'a Node>>,
+) -> Option<Obstacle> {
+    let (facts, pod) = (view.facts, entry.pod);
+    // Unless the pod's own node lists a driver, the input does not show where it runs.
+    let here = facts.nodes.named(view.node).filter(|node| !node.csi_drivers.is_empty())?;
+    // A new ephemeral volume with a topology is provisioned only where its driver runs.
+    let anywhere = facts.volumes_in_use(pod).filter(|volume| volume.nodes.is_empty());
+    let of_volumes = facts.volumes_of(pod).chain(anywhere).filter_map(|volume| volume.csi_driver.as_ref());
+    let mut drivers: BTreeSet<&String> = of_volumes.chain(&pod.placement.inline_drivers).collect();
+    let has = |node: &Node, driver: &String| node.csi_drivers.contains(driver);
+    drivers.retain(|driver| has(here, driver));
+    if drivers.is_empty() {
+        return None;
+    }
+    let lacks_any = |node: &&Node| here.csi_drivers.iter().any(|driver| !has(node, driver));
+    let lacking = lacking.get_or_init(|| facts.nodes.valid().filter(lacks_any).collect());
+    let nodes: Vec<&Node> = destinations(view, entry, lacking.iter().copied()).collect();
+    let driver = *drivers.iter().find(|driver| nodes.iter().any(|node| !has(node, driver)))?;
+    let can_work =
+        destinations(view, entry, facts.nodes.valid()).any(|node| drivers.iter().all(|driver| has(node, driver)));
+    Some(Obstacle::MissingDriver {
+        driver: driver.clone(),
+        nodes: nodes.iter().filter(|node| !has(node, driver)).map(|node| node.metadata.name.clone()).collect(),
+        // `force` accepts the loss of the pod.
+        is_certain: !can_work
+            && !entry.treatment.force
+            && entry.returns.is_none()
+            && pod.placement.companions.is_empty(),
+    })
+}
+
+/// Admission checks a pod only when it is created, so a running pod can violate the level of its namespace.
+fn pod_security(view: &DrainView<'_>, pod: &Pod, stays: bool) -> Option<Obstacle> {
+    let namespace = view.facts.namespaces.named(&pod.metadata.namespace)?;
+    let policy = namespace.enforces?;
+    // A pod that was admitted under this policy is exempt from it.
+    if pod.metadata.created.zip(namespace.enforced_at).is_some_and(|(created, enforced)| created > enforced) {
+        return None;
+    }
+    let controls = pod.violations.under(policy, view.facts.nodes.named(view.node).and_then(|node| node.minor_version));
+    (!controls.is_empty()).then_some(Obstacle::PodSecurity { level: policy.level, controls, stays })
+}
+
+/// A `ReadWriteOnce` volume serves the pods of one node. The first pod that gets it keeps the others waiting.
+fn shared_claim<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, elsewhere: &[&Pod]) -> Option<Obstacle> {
+    let pod = entry.pod;
+    let follows = |pod: &Pod, other: &Pod| pod.placement.companions.iter().any(|to| to.matches(&other.metadata.labels));
+    let mut volumes = view
+        .facts
+        .volumes_of(pod)
+        .filter(|volume| volume.is_for_one_pod || (volume.exclusive && !volume.is_file_share));
+    volumes.find_map(|volume| {
+        let competes = |other: &Pod| volume.is_used_by(other) && !other.is_finished() && !other.is_terminating();
+        let may_part = |other: &&PodEntry<'a>| {
+            let stay_together = || {
+                entry.pinned
+                    || follows(pod, other.pod)
+                    || (is_replaced(other) && follows(other.pod, pod))
+                    || land_together(view, entry, other)
+            };
+            other.pod.metadata.name != pod.metadata.name && competes(other.pod) && !stay_together()
+        };
+        // A waiting replica of the same workload serves in the pod's place. Only one node can mount a local volume.
+        let takes_over = |other: &&Pod| {
+            let is_sibling = other.controller == pod.controller
+                || pod.deployment().is_some_and(|name| other.deployment() == Some(name));
+            competes(other) && !is_sibling && (!entry.pinned || volume.is_for_one_pod)
+        };
+        let here = view.entries.iter().find(may_part).map(|other| other.pod.metadata.full_name());
+        let other =
+            here.or_else(|| elsewhere.iter().copied().find(takes_over).map(|other| other.metadata.full_name()))?;
+        let (namespace, claim) = volume.claim.as_ref()?;
+        Some(Obstacle::SharedClaim { claim: format!("{namespace}/{claim}"), other })
+    })
+}
+
+/// Whether both replacements have the same single node to go to, or none.
+fn land_together<'a>(view: &DrainView<'a>, first: &PodEntry<'a>, second: &PodEntry<'a>) -> bool {
+    let names = |entry: &PodEntry<'a>| -> Vec<&str> {
+        let others = destinations(view, entry, view.facts.nodes.valid()).map(|node| node.metadata.name.as_str());
+        others.chain(entry.returns.map(|_| view.node)).collect()
+    };
+    let nodes = names(first);
+    nodes.is_empty() || (nodes.len() == 1 && is_replaced(second) && nodes == names(second))
+}

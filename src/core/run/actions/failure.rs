@@ -1,0 +1,75 @@
+//! Determines why a pod of the run has failed, was rejected or cannot start.
+
+use std::ops::ControlFlow::Continue;
+
+use crate::api::v1alpha1::ActionFailure;
+use crate::api::{Outcome, Phase, after};
+use crate::facts::{Cause, Diagnosis, Pod, PodPhase};
+use crate::run::state::{ActionPod, Run};
+use crate::run::transition::{Flow, back_out};
+use crate::text::tail;
+
+/// Maximum characters of output in the status.
+const OUTPUT_CHARS: usize = 1024;
+/// How long a pod may fail to start. The kubelet retries a failed pull after 10 s.
+const START_SECONDS: i64 = 20;
+/// Rejections in a row that count as final. An API server that has just started rejects requests for a moment.
+const MAX_REJECTIONS: u32 = 5;
+
+/// How a pod failed, or why it cannot start.
+pub fn of_pod(run: &Run<'_>, pod: &Pod) -> Option<ActionFailure> {
+    let Diagnosis { ended, waiting, exit, .. } = pod.diagnosis.as_deref().cloned().unwrap_or_default();
+    let is_overdue = pod.metadata.created.is_some_and(|created| run.input.now >= after(created, START_SECONDS));
+    let (exit_code, cause) = match (pod.phase.known()?, exit) {
+        (PodPhase::Failed, Some(exit)) => {
+            let reason = ended.map_or(exit.cause.reason, |cause| cause.reason);
+            (Some(exit.code), Cause { reason, message: exit.cause.message })
+        }
+        (PodPhase::Failed, None) => (None, ended.or(waiting).unwrap_or_default()),
+        (PodPhase::Pending, _) if is_overdue => (None, waiting?),
+        _ => return None,
+    };
+    Some(of_cause(pod, exit_code, cause))
+}
+
+pub fn of_cause(pod: &Pod, exit_code: Option<i64>, cause: Cause) -> ActionFailure {
+    ActionFailure {
+        pod: pod.metadata.full_name(),
+        exit_code,
+        reason: cause.reason,
+        output: tail(cause.message.trim(), OUTPUT_CHARS),
+    }
+}
+
+/// The API server's message if it keeps refusing to create this pod or Job.
+pub fn final_rejection<'a>(run: &Run<'a>, name: &str) -> Option<&'a str> {
+    let rejection = run.input.rejection.filter(|rejection| rejection.pod == name && rejection.count >= MAX_REJECTIONS);
+    rejection.map(|rejection| rejection.message.as_str())
+}
+
+/// Before commit: the failure of a pod that was rejected, cannot start or has failed.
+pub fn before_commit(run: &Run<'_>, pod: ActionPod<'_>, name: &str) -> Option<ActionFailure> {
+    match (pod, final_rejection(run, name)) {
+        (ActionPod::Found(pod), _) => of_pod(run, pod),
+        (ActionPod::Missing, Some(message)) => {
+            let output = tail(message, OUTPUT_CHARS);
+            Some(ActionFailure { reason: "Rejected".to_owned(), output, ..ActionFailure::default() })
+        }
+        _ => None,
+    }
+}
+
+/// Before commit: backs out because of this failure. `remedy` is set if the cause is known.
+pub fn back_out_for<T>(run: &mut Run<'_>, failure: ActionFailure, summary: &str, remedy: Option<&str>) -> Flow<T> {
+    let why = format!("{summary}: {failure}; {}", remedy.unwrap_or("run `maint doctor`"));
+    run.status.action_failure = Some(failure);
+    back_out(Outcome::ActionNotStarted, Phase::Failed, why)
+}
+
+/// Before commit: backs out if this pod was rejected, cannot start or has failed.
+pub fn back_out_on_failure(run: &mut Run<'_>, name: &str, summary: &str) -> Flow {
+    match before_commit(run, run.own_pod(name), name) {
+        Some(failure) => back_out_for(run, failure, summary, None),
+        None => Continue(()),
+    }
+}

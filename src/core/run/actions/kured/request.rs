@@ -1,0 +1,78 @@
+//! Whether kured requests the reboot of the node.
+
+use crate::api::v1alpha1::Maintenance;
+use crate::api::{Action, LastQuery, Phase, Time, after, names};
+use crate::facts::Node;
+use crate::kured::LockLocation;
+use crate::run::state::Run;
+use crate::scheduling::requests;
+
+/// A request from kured expires when kured has not queried for at least this long and this many periods.
+const SILENCE_SECONDS: i64 = 30 * 60;
+const SILENCE_PERIODS: i64 = 3;
+
+/// Pending: why the reboot is no longer requested, if so.
+pub fn withdrawal_reason(run: &mut Run<'_>, node: &Node) -> Option<String> {
+    let requested_on = run.input.maintenance.spec.boot_id.as_ref();
+    if let Some(boot) = requested_on.filter(|boot| !boot.is_empty() && **boot != node.boot_id) {
+        return Some(format!("the node rebooted after the request (boot {boot} then, {} now)", node.boot_id));
+    }
+    if !run.uses_kured() || !run.is_kured_request() {
+        return requests::withdrawn(&run.input.maintenance.spec, node, run.input.settings, run.input.now);
+    }
+    let now = run.input.now;
+    let new_leader = run.input.maintenance.status.as_ref().is_none_or(|status| status.term != run.input.term);
+    let kured = run.kured_mut();
+    if new_leader || kured.listening_since.is_none() {
+        // Earlier queries may have gone unrecorded.
+        kured.listening_since = Some(Time::from(now));
+    }
+    let listening = kured.listening_since.as_ref().and_then(Time::instant)?;
+    let query = run.last_query()?;
+    let location = run.kured_location()?;
+    let ready = run.kured_pods()?.iter().any(|pod| pod.is_ready());
+    let silent = now >= after(query.at.max(listening), silence_limit(&location));
+    // kured does not query outside its own window, so silence counts only if that window is known to be always open.
+    (ready && location.always_open && silent).then(|| {
+        let period = crate::text::duration(location.period_seconds);
+        format!("kured has not queried maint since {}, although it checks every {period}", Time::from(query.at))
+    })
+}
+
+/// The seconds without a query after which kured no longer wants the reboot.
+pub(crate) fn silence_limit(location: &LockLocation) -> i64 {
+    SILENCE_SECONDS.max(location.period_seconds.saturating_mul(SILENCE_PERIODS))
+}
+
+/// Whether kured already wants the reboot without a sentinel from maint, as far as is known.
+pub fn is_requested_by_kured(run: &Run<'_>, node: Option<&Node>) -> bool {
+    let annotated =
+        node.is_some_and(|node| node.metadata.annotations.contains_key(names::ANNOTATION_KURED_IN_PROGRESS));
+    // A request of maint's own can wait for days, and it stays when the node's sentinel is removed.
+    let is_stale = |query: &LastQuery| {
+        (run.input.maintenance.spec.own_cause().is_some() || run.roll().is_some())
+            && run.kured_location().is_none_or(|location| run.input.now >= after(query.at, silence_limit(&location)))
+    };
+    annotated || run.last_query().is_some_and(|query| query.is_confirmed() && !is_stale(&query))
+}
+
+/// A warning about the annotation that kured left on the node, if any.
+pub fn leftover_warning(node: &Node) -> Option<String> {
+    node.metadata.annotations.contains_key(names::ANNOTATION_KURED_IN_PROGRESS).then(|| {
+        let (key, name) = (names::ANNOTATION_KURED_IN_PROGRESS, &node.metadata.name);
+        format!("annotation {key} is still on the node: kubectl annotate node {name} {key}-")
+    })
+}
+
+/// Whether kured has queried since it used its grant. A kured that drains or reboots its node sends no query.
+pub(crate) fn is_grant_requested_again(maintenance: &Maintenance) -> bool {
+    let Some(status) = &maintenance.status else { return false };
+    let Some(kured) = status.kured.as_ref().filter(|kured| kured.grants > 0) else { return false };
+    // The epoch does not suffice for a run that an earlier release committed.
+    let committed = status.committed_at.as_ref().and_then(Time::instant);
+    let follows_commit =
+        |query: &LastQuery| query.epoch == kured.query_epoch && committed.is_some_and(|at| query.at >= at);
+    maintenance.phase() == Phase::Returning
+        && maintenance.spec.action == Action::Kured
+        && maintenance.last_query().is_some_and(|query| query.is_confirmed() && follows_commit(&query))
+}

@@ -1,0 +1,119 @@
+//! Carries out a [`Transition`]: changes the phase in the status, and queues its notification.
+
+use std::ops::ControlFlow::Break;
+
+use super::state::Run;
+use super::steps::{host, regressions, workloads};
+use super::transition::{Flow, Transition};
+use crate::api::v1alpha1::HeldFrom;
+use crate::api::{Lenient, Outcome, Phase, Time, after};
+use crate::config::Severity;
+use crate::mutant;
+
+impl Run<'_> {
+    /// Carries out the transition that ends a step, if any.
+    pub fn apply<T>(&mut self, flow: Flow<T>) {
+        let Break(transition) = flow else { return };
+        match transition {
+            Transition::Stay => {}
+            Transition::Start { why } => {
+                self.enter(Phase::Cordoning, why);
+                self.notify_started();
+            }
+            Transition::Enter { phase, why } => self.enter(phase, why),
+            Transition::Commit { why, notifies_go } => {
+                self.commit(why);
+                if notifies_go {
+                    self.notify_go();
+                }
+            }
+            Transition::BackOut { outcome, ends_as, why } => self.back_out(outcome, ends_as, why),
+            Transition::Hold { outcome, severity, why } => self.hold(outcome, severity, why),
+            Transition::HoldForHook { why } => {
+                let from = HeldFrom { phase: self.status.phase.clone(), outcome: self.status.outcome.clone() };
+                let accepted_by = self.status.accepted_by.clone();
+                self.hold(Outcome::PostHookFailed.to_string(), Severity::Critical, why);
+                (self.status.accepted_by, self.status.held_from) = (accepted_by, Some(from));
+            }
+            Transition::ResumeAfterHook { phase, why } => self.enter_with_findings(phase, why),
+            Transition::End { phase, outcome, why } => self.end(phase, outcome, why),
+        }
+    }
+
+    /// Enters a phase: resets its timers, sets its deadline and adds the cause to the timeline.
+    fn enter(&mut self, phase: Phase, why: String) {
+        let now = self.input.now;
+        self.status.phase = phase.into();
+        self.status.step_started_at = Some(Time::from(now));
+        self.status.blocked_since = None;
+        self.status.halted_since = None;
+        self.status.held_from = None;
+        if phase != Phase::Held {
+            self.status.explanation = None;
+        }
+        if matches!(phase, Phase::Acting | Phase::Verifying) {
+            host::forget_result(&mut self.status);
+        }
+        self.status.progress_mark.clear();
+        if matches!(phase, Phase::Returning | Phase::Verifying | Phase::Uncordoning | Phase::Settling)
+            && self.status.outcome != Outcome::RebootedElsewhere.as_str()
+        {
+            // The timeline still shows why the run was Held.
+            self.status.outcome.clear();
+        }
+        self.status.healthy_since = None;
+        self.status.healthy_sweeps = 0;
+        self.status.last_sweep = None;
+        self.status.findings.clear();
+        self.status.message.clone_from(&why);
+        self.status.deadline = self.timeout_of(phase).map(|seconds| Time::from(after(now, seconds)));
+        self.note(why);
+        self.requeue_in(0);
+    }
+
+    /// Enters a phase, and keeps the findings that led to it.
+    fn enter_with_findings(&mut self, phase: Phase, why: String) {
+        let findings = std::mem::take(&mut self.status.findings);
+        self.enter(phase, why);
+        self.status.findings = findings;
+    }
+
+    fn commit(&mut self, why: String) {
+        // Clear the result of a rollback that the commit interrupts.
+        self.status.outcome.clear();
+        self.status.ends_as = Lenient::default();
+        self.status.ends_because.clear();
+        self.status.committed_at = Some(Time::from(self.input.now));
+        self.enter(Phase::Returning, why);
+    }
+
+    fn back_out(&mut self, outcome: String, ends_as: Phase, why: String) {
+        self.status.outcome = outcome;
+        self.status.ends_as = ends_as.into();
+        self.status.ends_because.clone_from(&why);
+        self.withdraw();
+        self.effects.clear();
+        self.enter_with_findings(Phase::BackingOut, why);
+    }
+
+    fn hold(&mut self, outcome: String, severity: Severity, why: String) {
+        mutant!(ForgetsHeldNodes => return self.end(Phase::Failed, outcome, why));
+        self.status.outcome = outcome;
+        self.status.accepted_by.clear();
+        self.effects.clear();
+        self.status.held_at = Some(Time::from(self.input.now));
+        self.enter_with_findings(Phase::Held, why);
+        self.notify_held(severity);
+    }
+
+    fn end(&mut self, phase: Phase, outcome: String, why: String) {
+        self.end_downtime();
+        let unrecovered = workloads::conclude(self);
+        let new_problems = regressions::record(self);
+        self.status.outcome = outcome;
+        self.enter_with_findings(phase, why.clone());
+        self.status.message.push_str(&unrecovered);
+        self.status.message.push_str(&new_problems);
+        self.notify_ended(phase, &why);
+    }
+}

@@ -1,0 +1,72 @@
+//! Acknowledges the commands of an operator that the phase of the run does not handle.
+
+use std::ops::ControlFlow::Continue;
+
+use super::actions::retry;
+use super::state::{Run, Target};
+use super::transition::{Flow, enter};
+use crate::api::{Action, Author, Phase};
+
+impl Run<'_> {
+    /// Acknowledges commands that do not apply in this phase, so that they cannot take effect hours later.
+    pub fn acknowledge_inapplicable_commands(&mut self, phase: Phase) {
+        if let Some(command) = self.new_resume()
+            && !matches!(phase, Phase::Held | Phase::Verifying)
+        {
+            self.acknowledge_resume();
+            if phase.is_in_flight() {
+                self.note(format!("ignored a resume by {}: the run is not held", command.author()));
+            }
+        }
+        if phase.is_committed() && self.is_deleted() && self.status.held_from.is_none() {
+            self.warn("the Maintenance was deleted after commit: maint still verifies the node");
+        }
+    }
+
+    /// Held: a cancel drops a resume that waits to retry the action.
+    pub fn cancel_retry(&mut self) -> Flow {
+        let cancel = self.new_cancel().filter(|command| !command.accept);
+        let Some(command) = cancel.filter(|_| retry::is_retry_requested(self.input.maintenance)) else {
+            return Continue(());
+        };
+        self.acknowledge_resume();
+        enter(Phase::Held, format!("{} cancelled the retry of the action", command.author()))
+    }
+
+    /// Acknowledges a cancel that comes after commit, unless the phase handles it.
+    pub fn acknowledge_late_cancel(&mut self, phase: Phase) {
+        let Some(command) = self.new_cancel().filter(|_| phase.is_committed()) else { return };
+        match (phase, command.accept) {
+            // The Held phase handles it.
+            (Phase::Held, true) => return,
+            (Phase::Returning, true) if retry::can_abort(self.input.maintenance) && !self.has_rebooted() => return,
+            (Phase::Held, false) => self.warn(format!(
+                "{} cancelled the run while it was held: the node is left unchanged until `maint cancel {} \
+                 --accept`",
+                command.author(),
+                self.name()
+            )),
+            _ => {
+                self.warn(format!(
+                    "{} cancelled the run after commit: maint still verifies the node",
+                    command.author()
+                ));
+                self.notify_operator_of_cancel(phase, &command.author());
+            }
+        }
+        self.acknowledge_cancel();
+    }
+
+    /// Notifies an operator who received the GO that the run was cancelled. They may not have acted yet.
+    fn notify_operator_of_cancel(&mut self, phase: Phase, by: &Author) {
+        let by_operator = matches!(self.action(), Ok(Action::External)) && !self.input.maintenance.spec.command_waits;
+        if by_operator && phase == Phase::Returning && !self.has_rebooted() {
+            self.notify_go_cancelled(by);
+        }
+    }
+
+    /// Whether the action was to reboot the node, and a new boot ID shows that it did.
+    fn has_rebooted(&self) -> bool {
+        self.status.reboots && matches!(self.target(), Target::Found(node) if self.has_new_boot(node))
+    }
+}

@@ -1,0 +1,4 @@
+//! What a leader measures in memory during a run.
+
+pub mod dns;
+pub mod downtime;

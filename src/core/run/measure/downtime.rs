@@ -1,0 +1,226 @@
+//! Measures how long the workloads of a run have no Ready pod, and its databases no primary. The result is
+//! informational and affects no decision.
+//!
+//! The leader measures in memory, and the figures are stored with the next other change of the status. The pods of other
+//! nodes are read only while a workload has no known Ready pod, and at the end of the run.
+
+mod account;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use account::{Account, DatabaseSighting, Listing, Reboot, Sighting};
+use jiff::Timestamp;
+
+use crate::api::v1alpha1::{DowntimeStatus, Maintenance, MaintenanceStatus, WorkloadDowntime};
+use crate::api::{Phase, SourceId, Time};
+use crate::config::Settings;
+use crate::drain::{DATABASE_READS, EvictionHistory, EvictionResponse, workload_of};
+use crate::facts::cnpg::{Cluster, Database};
+use crate::facts::{Facts, Item, Listed, Pod, Source as _};
+use crate::gates::follow_up::selections;
+
+/// Maximum number of workloads that a run measures. It is the kubelet's default limit of pods.
+pub const MAX_MEASURED: usize = 110;
+/// Maximum number of workloads in the result of a run.
+const MAX_LISTED: usize = 50;
+/// The kind of a CloudNativePG cluster. Other operators use it too.
+pub const DATABASE_KIND: &str = Cluster::SPEC.kind;
+
+/// Namespace, kind and name.
+type Key = (String, String, String);
+
+pub fn key(namespace: &str, kind: &str, name: &str) -> Key {
+    (namespace.to_owned(), kind.to_owned(), name.to_owned())
+}
+
+/// Whether workloads of this kind are measured only if the node has their only Ready pod.
+fn is_local(kind: &str) -> bool {
+    matches!(kind, "DaemonSet" | "Pod")
+}
+
+/// What one leader has observed of the workloads during one run.
+#[derive(Debug, Clone, Default)]
+pub struct DowntimeTracker {
+    /// `None` until this leader continues from the stored figures.
+    accounts: Option<BTreeMap<Key, Account>>,
+    left_out: i64,
+    /// The measured workload of each ReplicaSet. `None` until the ReplicaSets were read.
+    owners: Option<BTreeMap<Key, Key>>,
+}
+
+impl DowntimeTracker {
+    /// The sources that the measurement needs in the next step of the run.
+    pub fn sources(&self, maintenance: &Maintenance) -> BTreeSet<SourceId> {
+        let (phase, mut sources) = (maintenance.phase(), BTreeSet::new());
+        let Some((status, stored)) = measured(maintenance) else { return sources };
+        let stays_cordoned = status.node.as_ref().is_some_and(|node| node.was_unschedulable);
+        let may_end = matches!(phase, Phase::Settling | Phase::BackingOut | Phase::Held)
+            || (stays_cordoned && matches!(phase, Phase::Verifying | Phase::Uncordoning));
+        for workload in &stored.workloads {
+            let key = key(&workload.namespace, &workload.kind, &workload.name);
+            let account = self.accounts.as_ref().and_then(|accounts| accounts.get(&key));
+            if workload.kind == DATABASE_KIND {
+                sources.extend(DATABASE_READS);
+            }
+            if account.is_some_and(Account::is_database) {
+                continue;
+            }
+            if is_local(&workload.kind) {
+                sources.insert(SourceId::TargetPods);
+            } else if may_end || !account.is_some_and(|account| account.has_ready_pod(!phase.is_committed())) {
+                // The Maintenances supply the namespaces to list.
+                sources.extend([SourceId::WorkloadPods, SourceId::Maintenances]);
+                sources.extend(self.owners.is_none().then_some(SourceId::ReplicaSets));
+            }
+        }
+        sources
+    }
+
+    /// Records the facts of a step by the leader of `term`.
+    pub fn observe(
+        &mut self,
+        (maintenance, term): (&Maintenance, i64),
+        facts: &Facts,
+        settings: &Settings,
+        evictions: &EvictionHistory,
+        now: Timestamp,
+    ) {
+        // Until the status has this term, the previous leader can still add to it.
+        let Some((status, stored)) = measured(maintenance).filter(|(status, _)| status.term == term) else { return };
+        self.left_out = stored.workloads_left_out;
+        let accounts = self.accounts.get_or_insert_default();
+        for one in &stored.workloads {
+            accounts.entry(key(&one.namespace, &one.kind, &one.name)).or_insert_with(|| {
+                self.owners = None;
+                Account::resume(one, now)
+            });
+        }
+        if facts.replica_sets.known().is_some() {
+            let owned = facts.replica_sets.valid().filter_map(|set| {
+                let (owner, namespace) = (set.controller.as_ref()?, &set.metadata.namespace);
+                Some((key(namespace, "ReplicaSet", &set.metadata.name), key(namespace, &owner.kind, &owner.name)))
+            });
+            self.owners = Some(owned.filter(|(_, owner)| accounts.contains_key(owner)).collect());
+        }
+        let accepted = evictions.last().into_iter().filter(|result| result.response == EvictionResponse::Accepted);
+        let evicted: BTreeMap<&str, Timestamp> =
+            accepted.map(|result| (result.eviction.uid.as_str(), result.at)).collect();
+        let (node, owners) = (maintenance.spec.node_name.as_str(), self.owners.as_ref());
+        let reboot = reboot_of(status, facts, node);
+        let lists = [&facts.target_pods, &facts.replica_pods, &facts.workload_pods];
+        let lists = lists.map(|list| (list.at(), by_workload(list, owners)));
+        let selected = selections(SourceId::WorkloadPods, facts, settings);
+        for (key, account) in accounts {
+            let database = if key.1 == DATABASE_KIND { Database::named(facts, &key.0, &key.2) } else { Ok(None) };
+            crate::mutant!(CountsStandbyAsUp => let database = Ok(None));
+            if account.is_database() || !matches!(database, Ok(None)) {
+                let current = database.ok().flatten().zip(complete_at(&facts.cnpg_pods, &key.0, now));
+                account.count_database(current.map(|(database, at)| DatabaseSighting {
+                    database,
+                    at,
+                    target: (node, reboot),
+                }));
+                continue;
+            }
+            for (at, pods) in lists.iter().filter_map(|(at, pods)| Some(((*at)?, pods.get(key)?))) {
+                for pod in pods {
+                    let is_on_target = pod.node_name.as_deref() == Some(node);
+                    let evicted_at = evicted.get(pod.metadata.uid.as_str()).copied();
+                    let reboot = if is_on_target { reboot } else { Reboot::NotStarted };
+                    account.see(&Sighting { pod, at, now, is_on_target, reboot, evicted_at });
+                }
+            }
+            let is_selected = selected.iter().any(|(namespace, _)| namespace.is_empty() || *namespace == key.0);
+            let (at, pods) = if is_local(&key.1) {
+                (complete_at(&facts.target_pods, &key.0, now), &lists[0].1)
+            } else {
+                (
+                    complete_at(&facts.workload_pods, &key.0, now).filter(|_| is_selected && owners.is_some()),
+                    &lists[2].1,
+                )
+            };
+            let pods = pods.get(key).map_or(&[][..], Vec::as_slice);
+            account.count(&evicted, at.map(|at| Listing { at, pods }));
+        }
+    }
+
+    /// The figures so far, or `None` before the first step of a measured run.
+    pub fn record(&self) -> Option<DowntimeStatus> {
+        let workloads = self.accounts.as_ref()?.iter().map(|(key, account)| named(key, account.record())).collect();
+        Some(DowntimeStatus { complete: false, workloads, workloads_left_out: self.left_out }.truncated(MAX_MEASURED))
+    }
+
+    /// The figures of a run that ends in this step.
+    pub fn result(&self, now: Timestamp) -> Option<DowntimeStatus> {
+        let all = self.accounts.as_ref()?.iter().map(|(key, account)| named(key, account.result(now)));
+        let workloads = all.filter(WorkloadDowntime::is_affected).collect();
+        Some(DowntimeStatus { complete: true, workloads, workloads_left_out: self.left_out }.truncated(MAX_LISTED))
+    }
+}
+
+/// The status of a run in flight, and its figures. There are none before the drain, if an older version began it, or if
+/// an older CRD drops them.
+pub fn measured(maintenance: &Maintenance) -> Option<(&MaintenanceStatus, &DowntimeStatus)> {
+    let status = maintenance.status.as_ref().filter(|_| maintenance.phase().is_in_flight())?;
+    Some((status, status.downtime.as_ref()?))
+}
+
+fn named(key: &Key, figures: WorkloadDowntime) -> WorkloadDowntime {
+    let (namespace, kind, name) = key.clone();
+    WorkloadDowntime { kind, namespace, name, ..figures }
+}
+
+fn by_workload<'a>(list: &'a Listed<Pod>, owners: Option<&BTreeMap<Key, Key>>) -> BTreeMap<Key, Vec<&'a Pod>> {
+    let mut groups: BTreeMap<Key, Vec<&Pod>> = BTreeMap::new();
+    for pod in list.valid() {
+        let Some((kind, name)) = workload_of(pod) else { continue };
+        let namespace = &pod.metadata.namespace;
+        let of_set = pod.controller.as_ref().and_then(|set| owners?.get(&key(namespace, &set.kind, &set.name)));
+        groups.entry(of_set.cloned().unwrap_or_else(|| key(namespace, kind, name))).or_default().push(pod);
+    }
+    groups
+}
+
+/// When the pods were listed, if the list is current and has no malformed pod in the namespace.
+fn complete_at(list: &Listed<Pod>, namespace: &str, now: Timestamp) -> Option<Timestamp> {
+    let is_malformed = |item: &Item<Pod>| matches!(item, Item::Malformed(pod) if pod.object.may_be_in(namespace));
+    let is_whole = !list.known()?.iter().any(is_malformed);
+    list.at().filter(|at| is_whole && now.duration_since(*at).as_secs() <= Pod::WORKLOADS.max_age_seconds)
+}
+
+fn reboot_of(status: &MaintenanceStatus, facts: &Facts, node: &str) -> Reboot {
+    let before = status.node.as_ref().map_or("", |node| node.boot_id_before.as_str());
+    let has_new_boot = facts.nodes.named(node).is_some_and(|node| !node.boot_id.is_empty() && node.boot_id != before);
+    if has_new_boot || (status.reboots && status.phase.effective().is_committed()) {
+        status.returned_at.as_ref().and_then(Time::instant).map_or(Reboot::Started, Reboot::ReturnedAt)
+    } else {
+        Reboot::NotStarted
+    }
+}
+
+/// The figures at the start: the run's workloads, and the DaemonSets and bare pods whose only Ready pod is on the node.
+pub fn initial(status: &MaintenanceStatus, facts: &Facts, node: &str, now: Timestamp) -> DowntimeStatus {
+    let mut keys: BTreeSet<Key> =
+        status.workloads.iter().map(|one| key(&one.namespace, &one.kind, &one.name)).collect();
+    for pod in facts.target_pods.valid().filter(|pod| pod.is_ready() && pod.node_name.as_deref() == Some(node)) {
+        if let Some((kind, name)) = workload_of(pod).filter(|(kind, _)| is_local(kind))
+            && crate::drain::ready_daemon_pods(pod, facts).is_none_or(|ready| ready <= 1)
+        {
+            keys.insert(key(&pod.metadata.namespace, kind, name));
+        }
+    }
+    let mut downtime = status.downtime.clone().unwrap_or_default();
+    for known in &downtime.workloads {
+        keys.remove(&key(&known.namespace, &known.kind, &known.name));
+    }
+    downtime.workloads.extend(keys.iter().map(|key| unaffected(key, now)));
+    downtime.truncated(MAX_MEASURED)
+}
+
+/// The figures of a workload whose measurement begins at `since`.
+pub fn unaffected(key: &Key, since: Timestamp) -> WorkloadDowntime {
+    named(key, WorkloadDowntime { counted_until: Some(Time::from(since)), ..WorkloadDowntime::default() })
+}
+
+#[cfg(test)]
+mod tests;

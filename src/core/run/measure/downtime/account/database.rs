@@ -1,0 +1,161 @@
+//! Counts the time in which a CloudNativePG cluster has no primary that accepts writes.
+//!
+//! The Cluster's status shows when a switchover began and when the new primary was promoted. Clients follow the labels,
+//! which change some seconds after each and have no time, so only the lists show when they did.
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::{Account, MAX_UNOBSERVED, Reboot, last_transition, requested_deletion};
+use crate::api::after;
+use crate::facts::Pod;
+use crate::facts::cnpg::{self, Database};
+
+/// A change between two reads that are at most this far apart is placed in the middle. After a longer time it is unknown.
+const MAX_ESTIMATED: SignedDuration = SignedDuration::from_secs(3);
+
+/// The earliest and the latest time of a change.
+type Range = (Timestamp, Timestamp);
+
+/// The last instance that was observed to accept writes.
+#[derive(Debug, Clone)]
+pub(super) struct Primary {
+    name: String,
+    uid: String,
+    since: Timestamp,
+    /// The last list in which it had its label.
+    labeled_at: Timestamp,
+    /// It failed before the operator replaced it, which is not a switchover.
+    has_failed: bool,
+}
+
+/// A cluster at one time.
+pub(in crate::run::measure::downtime) struct DatabaseSighting<'a> {
+    pub(in crate::run::measure::downtime) database: Database<'a>,
+    /// When its pods were listed.
+    pub(in crate::run::measure::downtime) at: Timestamp,
+    /// The run's node, and its reboot.
+    pub(in crate::run::measure::downtime) target: (&'a str, Reboot),
+}
+
+impl Account {
+    /// Counts the time until this sighting. `None` if the cluster could not be read.
+    pub(in crate::run::measure::downtime) fn count_database(&mut self, sighting: Option<DatabaseSighting<'_>>) {
+        self.is_current = false;
+        let Some(DatabaseSighting { database, at, target: (target, reboot) }) = sighting else { return };
+        self.is_database = true;
+        let serving = database.serving_primary();
+        let returned = match reboot {
+            _ if serving.is_none_or(|pod| pod.node_name.as_deref() != Some(target)) => None,
+            Reboot::NotStarted => None,
+            // It appears Ready, and nothing will show when it stopped.
+            Reboot::Started => {
+                self.primary = None;
+                return;
+            }
+            Reboot::ReturnedAt(returned) => Some(returned),
+        };
+        let labeled = database.instances.iter().find(|pod| pod.is_ready() && cnpg::has_primary_role(pod));
+        if let Some(labeled) = labeled.filter(|_| serving.is_none()) {
+            // The Cluster and the pods disagree, so the state is unknown. Either list can be the older one, a primary
+            // commits until its label is removed, and older operators leave the label on a stopped primary.
+            if let Some(former) = self.primary.as_mut().filter(|former| former.uid == labeled.metadata.uid) {
+                former.labeled_at = former.labeled_at.max(at);
+            }
+            return;
+        }
+        self.is_current = true;
+        if at < self.until {
+            return;
+        }
+        let ready = serving.map(|pod| last_transition(pod).unwrap_or(at).max(returned.unwrap_or(Timestamp::MIN)));
+        let primary = serving.zip(ready).map(|(pod, ready)| Primary {
+            name: pod.metadata.name.clone(),
+            uid: pod.metadata.uid.clone(),
+            since: ready.max(database.cluster.current_since.unwrap_or(ready)),
+            labeled_at: at,
+            has_failed: false,
+        });
+        let has_served_throughout = !self.is_down
+            && primary.as_ref().is_some_and(|new| match &self.primary {
+                Some(old) => (&old.uid, old.since) == (&new.uid, new.since),
+                None => new.since <= self.until,
+            });
+        if !has_served_throughout {
+            self.note_switchover(&database);
+            // A pod that became Ready after its promotion already had the label.
+            let regained =
+                primary.as_ref().map(|new| (new.since, if Some(new.since) == ready { new.since } else { at }));
+            self.count_outage(self.lost_at(&database, at), regained.unwrap_or((at, at)), at);
+        }
+        (self.until, self.is_down) = (at, primary.is_none());
+        self.primary = primary.or(self.primary.take());
+    }
+
+    /// Counts an outage. Its beginning, if known, and its end each lie between two times.
+    fn count_outage(&mut self, lost: Option<Range>, regained: Range, at: Timestamp) {
+        let latest = regained.1.clamp(self.until, at);
+        let earliest = regained.0.clamp(self.until, latest);
+        let lost = if self.is_down { Some((self.until, self.until)) } else { lost };
+        // In a long time without a read, the cluster may have had further primaries.
+        let lost = lost.filter(|_| earliest.duration_since(self.until) <= MAX_UNOBSERVED);
+        let (from, to) = lost.unwrap_or((self.until, earliest));
+        let to = to.clamp(self.until, earliest);
+        self.estimate(to.duration_since(from.clamp(self.until, to)));
+        self.down = self.down.saturating_add(earliest.duration_since(to));
+        self.estimate(latest.duration_since(earliest));
+    }
+
+    /// Counts a time in which the state changed at an unknown moment.
+    fn estimate(&mut self, time: SignedDuration) {
+        if time <= MAX_ESTIMATED {
+            self.down = self.down.saturating_add(time / 2);
+        } else {
+            self.unknown = self.unknown.saturating_add(time);
+        }
+    }
+
+    /// When the last primary stopped accepting writes, if the objects still show that.
+    fn lost_at(&self, database: &Database<'_>, at: Timestamp) -> Option<Range> {
+        let replaced = database.cluster.target_since.filter(|began| *began >= after(self.until, -1));
+        let promoted = database.cluster.current_since.filter(|promoted| Some(*promoted) > replaced).unwrap_or(at);
+        let Some((pod, former)) = self.former_pod(database).zip(self.primary.as_ref()) else {
+            // A primary that has vanished was down before its replacement began.
+            return replaced.filter(|_| self.primary.is_none() && is_switchover(database)).map(|began| (began, at));
+        };
+        let failed = failed_at(pod);
+        let Some(began) = replaced else { return failed.map(|failed| (failed, failed)) };
+        let began = if cnpg::role(pod) == Some("unhealthy") { began.max(former.labeled_at) } else { began };
+        let latest = promoted.min(failed.unwrap_or(at));
+        Some((began.min(latest), latest))
+    }
+
+    fn former_pod<'a>(&self, database: &Database<'a>) -> Option<&'a Pod> {
+        let uid = &self.primary.as_ref()?.uid;
+        database.instances.iter().copied().find(|pod| pod.metadata.uid == *uid)
+    }
+
+    fn note_switchover(&mut self, database: &Database<'_>) {
+        let (cluster, pod) = (database.cluster, self.former_pod(database));
+        let Some(former) = &mut self.primary else {
+            self.has_switchover |= is_switchover(database);
+            return;
+        };
+        let is_replaced = cluster.target_primary != former.name;
+        // A demoted primary restarts, so only an earlier failure counts.
+        let is_earlier = |failed| !is_replaced || cluster.target_since.is_none_or(|began| after(failed, 1) <= began);
+        former.has_failed |= cluster.is_failing_over() || pod.is_none_or(|pod| failed_at(pod).is_some_and(is_earlier));
+        self.has_switchover |= is_replaced && !former.has_failed;
+    }
+}
+
+/// Whether the operator is replacing a primary that works.
+fn is_switchover(database: &Database<'_>) -> bool {
+    let cluster = database.cluster;
+    cluster.is_switching() && !cluster.is_failing_over() && database.primary().is_some_and(Pod::is_ready)
+}
+
+/// When the pod was deleted or stopped being Ready.
+fn failed_at(pod: &Pod) -> Option<Timestamp> {
+    let unready = last_transition(pod).filter(|_| !pod.has_ready_condition());
+    requested_deletion(pod).into_iter().chain(unready).min()
+}

@@ -1,0 +1,293 @@
+//! The notifications about the start, the go, the hold and the end of a run, and their reminders.
+
+use super::actions::kured::closing::SLOW_CLOSING;
+use super::state::{Run, Target};
+use super::steps::{hooks, host};
+use crate::api::{
+    Author, Circumstances, Explanation, MessageKind, NextStep, Outcome, Phase, Reason, Strategy, Time, Trigger,
+    explain_run, next_steps,
+};
+use crate::config::{Severity, WhenHealed};
+use crate::facts::longhorn::Robustness;
+use crate::facts::{Item, Observation};
+use crate::notification::{self, Notification};
+use crate::scheduling::repeats::Repeats;
+use crate::text::{count, duration};
+
+/// Seconds until the first reminder of a go, which is valid only for the return timeout.
+const GO_REMINDER_SECONDS: i64 = 600;
+
+impl Run<'_> {
+    fn next_step(&self) -> Option<NextStep> {
+        next_steps(self.name(), &self.input.maintenance.spec, &self.status).into_iter().next()
+    }
+
+    /// The gate reason that is the outcome, or else that of the worst blocking finding.
+    fn cause(&self) -> String {
+        if self.status.outcome.parse::<Reason>().is_ok() {
+            return self.status.outcome.clone();
+        }
+        self.status
+            .findings
+            .iter()
+            .find(|finding| finding.blocks())
+            .map(|finding| finding.reason.clone())
+            .unwrap_or_default()
+    }
+
+    fn dns_outage(&self) -> Option<String> {
+        self.status.dns.as_ref().filter(|dns| dns.had_outage()).map(ToString::to_string)
+    }
+
+    pub fn notify_started(&mut self) {
+        let (spec, node) = (&self.input.maintenance.spec, self.node_name());
+        let first = match self.strategy() {
+            Strategy::Drain => "maint cordons and drains the node first",
+            Strategy::CordonOnly => "maint cordons the node and evicts no pods",
+        };
+        let headline = format!("{node} is being maintained ({})", spec.scope);
+        let started = Notification::new(MessageKind::Started, Severity::Info, headline)
+            .line(spec.requested())
+            .line(first)
+            .command(self.show_command());
+        self.notify(started);
+    }
+
+    /// Reports, once per request, that the earlier runs of its node were in vain.
+    pub fn notify_repeat(&mut self) {
+        if self.trigger() == Trigger::Manual || self.open_notifications(MessageKind::Repeat).next().is_some() {
+            return;
+        }
+        let node = self.node_name();
+        let Some(why) = Repeats::of(self.input.facts, self.input.now).describe(node) else { return };
+        let repeat =
+            Notification::new(MessageKind::Repeat, Severity::Warning, format!("{node} keeps requesting a reboot"))
+                .line(format!("{node} {why}"))
+                .line("other nodes go first")
+                .next_step(Repeats::next_step());
+        self.notify(repeat);
+    }
+
+    /// Tells the user to perform the action. The run is committed, and the instruction lasts until its deadline.
+    pub fn notify_go(&mut self) {
+        let (spec, node) = (&self.input.maintenance.spec, self.node_name());
+        let action = match (spec.scope.as_str(), self.status.reboots) {
+            ("reboot", true) => "reboot it".to_owned(),
+            ("power-off", true) => "power it off".to_owned(),
+            ("service-restart", false) => "restart its service".to_owned(),
+            (scope, true) => format!("perform {scope} and reboot it"),
+            (scope, false) => format!("perform {scope}"),
+        };
+        let state = if self.strategy() == Strategy::Drain { "cordoned and drained" } else { "cordoned" };
+        let deadline = self.status.deadline.clone().unwrap_or_default();
+        let until = deadline.instant().map(|at| notification::local_time(at, self.input.settings));
+        let mut go = Notification::new(MessageKind::Go, Severity::Info, format!("{node} is ready: {action} now"))
+            .line(format!("{node} is {state}, and all gates passed"))
+            .lines((!spec.reason.is_empty()).then(|| format!("requested for: {}", spec.reason)))
+            .lines(until.map(|until| format!("valid until {until}; the run is held if you have not finished by then")))
+            .next_step(NextStep::required("When you have finished", format!("maint done {}", self.name())));
+        go.content.expires_at = deadline;
+        self.notify(go);
+    }
+
+    /// Withdraws the go of a run that was cancelled. The user may not have acted yet.
+    pub fn notify_go_cancelled(&mut self, by: &Author) {
+        let (node, abort) = (self.node_name(), format!("maint cancel {} --accept", self.name()));
+        let headline = format!("do not start on {node}: the go is withdrawn");
+        let cancelled = Notification::new(MessageKind::Go, Severity::Warning, headline)
+            .line(format!("{by} asked to cancel, but the run continues in case someone has acted"))
+            .line(format!("{node} stays cordoned, and is verified if it comes back"))
+            .next_step(NextStep::required("If nobody has acted, uncordon the node and end the run", abort))
+            .resolves(self.open_notifications(MessageKind::Go));
+        self.notify(cancelled);
+    }
+
+    /// Stores why the run is held or has failed. `None` if it has ended otherwise.
+    fn store_explanation(&mut self, effects: Vec<String>) -> Option<Explanation> {
+        let is_cordoned = match self.target() {
+            Target::Found(node) => Some(node.unschedulable),
+            Target::Gone | Target::Unknown => None,
+        };
+        // A request that never started has not changed its node.
+        let is_cordoned = is_cordoned.filter(|_| self.status.node.is_some());
+        let continues = self.settings().when_healed == WhenHealed::Finish;
+        let circumstances = Circumstances { is_cordoned, continues, effects };
+        self.status.explanation = explain_run(self.name(), &self.input.maintenance.spec, &self.status, &circumstances);
+        self.status.explanation.clone()
+    }
+
+    /// A notification with the parts of an explanation. Its command is the first next step.
+    fn explained(&self, kind: MessageKind, severity: Severity, explanation: Explanation) -> Notification {
+        let step = self.next_step().unwrap_or_else(|| NextStep::optional("Details", self.show_command()));
+        let (show, outcome) = (self.show_command(), &self.status.outcome);
+        let details = if step.command == format!("maint explain {outcome}") {
+            format!("Details: `{show}`, `{}`", step.command)
+        } else {
+            format!("Details: `{show}` ({outcome})")
+        };
+        Notification::new(kind, severity, explanation.headline.clone())
+            .explained(explanation)
+            .lines(self.dns_outage())
+            .downtime(self.status.downtime.as_ref().filter(|downtime| downtime.complete))
+            .line(details)
+            .reason(self.cause())
+            .needs_action(step.required)
+            .command(step.command)
+    }
+
+    pub fn notify_held(&mut self, severity: Severity) {
+        let is_path = [Reason::KubeletUnreachable, Reason::KubeletUnhealthy, Reason::APIServerUnreachable]
+            .iter()
+            .chain(&[Reason::KubeletPathUnknown])
+            .any(|reason| self.status.outcome == reason.as_str());
+        let rebuilds = if is_path { blocked_rebuilds(self) } else { None };
+        let hooks = hooks::outstanding(&self.status).join(", ");
+        let hooks = (!hooks.is_empty()).then(|| format!("These post-hooks run only when the run continues: {hooks}"));
+        let explanation = self.store_explanation(rebuilds.into_iter().chain(hooks).collect()).unwrap_or_default();
+        let held = self
+            .explained(MessageKind::Held, severity, explanation)
+            .needs_action(true)
+            .resolves(self.open_notifications(MessageKind::Held).chain(self.open_notifications(MessageKind::Go)));
+        self.notify(held);
+    }
+
+    /// Reports the result, which resolves every open notification of the run.
+    pub fn notify_ended(&mut self, phase: Phase, why: &str) {
+        let explanation = self.store_explanation(Vec::new());
+        let is_explained = explanation.is_some();
+        let mut ended = match (phase, self.status.outcome.parse(), explanation) {
+            // The newer request sends its own notifications.
+            (_, Ok(Outcome::Superseded), _) => return,
+            (_, Ok(Outcome::RollStopped), _) => return self.notify_roll_stopped(why),
+            (Phase::Succeeded, ..) => self.succeeded(),
+            (.., Some(explanation)) => self
+                .explained(MessageKind::BackedOut, Severity::Warning, explanation)
+                .lines(notification::earlier_hold(&self.status).map(|held| format!("no longer {held}")))
+                .lines(self.other_requests()),
+            _ => self.not_maintained(why),
+        };
+        ended = ended.lines(self.status.warnings.iter().map(|warning| format!("warning: {warning}")));
+        // A cordon that is left keeps workloads and storage off the node.
+        let is_left_cordoned = self.status.node.as_ref().is_some_and(|node| !node.was_unschedulable)
+            && self.status.outcome != Outcome::NodeOnHold.as_str()
+            && matches!(self.target(), Target::Found(node) if node.unschedulable);
+        ended.content.needs_action |= is_left_cordoned;
+        ended = match self.next_step() {
+            _ if is_explained && self.status.unrecovered.is_empty() => ended,
+            Some(step) => ended.next_step(step),
+            None if ended.severity == Severity::Info => ended,
+            None => ended.command(self.show_command()),
+        };
+        let ended = ended.resolves(notification::open(&self.status.outbox));
+        self.notify(ended);
+    }
+
+    fn succeeded(&self) -> Notification {
+        let (node, status) = (self.node_name(), &self.status);
+        let is_accepted = status.outcome == Outcome::AcceptedUnproven.as_str();
+        let verdict = match status.outcome.parse() {
+            Ok(Outcome::AcceptedUnproven) => "was accepted without verification",
+            Ok(Outcome::RebootedElsewhere) => "rebooted outside maint and is verified",
+            _ if status.reboots => "is rebooted and verified",
+            _ => "is maintained and verified",
+        };
+        let (severity, warnings) = match status.warnings.len() {
+            0 => (Severity::Info, String::new()),
+            _ if is_accepted => (Severity::Warning, String::new()),
+            number => (Severity::Warning, format!(", {}", count(number, "warning"))),
+        };
+        let end_of_hold = if is_accepted { "no longer" } else { "resolved: the run was" };
+        let seconds = notification::started_at(status).map(|at| self.input.now.duration_since(at).as_secs());
+        let evicted = status.drain.as_ref().map(|drain| format!(", {} evicted", count(drain.evicted, "pod")));
+        let matrix = status.matrix.as_ref().filter(|matrix| !matrix.after.is_empty());
+        Notification::new(MessageKind::Finished, severity, format!("{node} {verdict}{warnings}"))
+            .lines(notification::earlier_hold(status).map(|held| format!("{end_of_hold} {held}")))
+            .lines(seconds.map(|seconds| format!("took {}{}", duration(seconds), evicted.unwrap_or_default())))
+            .lines(notification::kernel_change(status))
+            .lines(matrix.map(|matrix| format!("matrix {} -> {}", matrix.before, matrix.after)))
+            .lines(status.dns.as_ref().map(ToString::to_string))
+            .line(host::summary(status))
+            .downtime(status.downtime.as_ref())
+            .lines(status.canary.as_ref().map(|canary| canary.message.clone()).filter(|message| !message.is_empty()))
+    }
+
+    fn not_maintained(&self, why: &str) -> Notification {
+        let (node, outcome) = (self.node_name(), &self.status.outcome);
+        let (severity, headline) = match outcome.parse() {
+            Ok(Outcome::WishWithdrawn) => (Severity::Info, format!("{node} no longer requests a reboot")),
+            Ok(Outcome::AcceptedUnproven) => (Severity::Warning, format!("{node} was cancelled without verification")),
+            _ => (Severity::Warning, format!("{node} was not maintained ({outcome})")),
+        };
+        let is_schedulable = matches!(self.target(), Target::Found(node) if !node.unschedulable);
+        Notification::new(MessageKind::BackedOut, severity, headline)
+            .line(why)
+            .lines(notification::earlier_hold(&self.status).map(|held| format!("no longer {held}")))
+            .lines(self.dns_outage())
+            .downtime(self.status.downtime.as_ref())
+            .lines((is_schedulable && self.status.node.is_some()).then(|| format!("{node} is schedulable")))
+            .lines(self.other_requests())
+            .reason(self.cause())
+    }
+
+    /// Repeats the notification that the run waits on, and expires a go that no longer applies.
+    pub fn remind(&mut self) {
+        let (now, phase) = (self.input.now, self.status.phase.effective());
+        if !self.awaits_action() {
+            let contents = self.status.outbox.iter_mut().filter_map(|entry| entry.content.as_mut());
+            for content in contents.filter(|content| content.expires_at.instant().is_some_and(|at| at > now)) {
+                content.expires_at = Time::from(now);
+            }
+        }
+        let is_untouched = || matches!(self.target(), Target::Found(node) if node.is_ready());
+        let last = match phase {
+            Phase::Held => self.open_notifications(MessageKind::Held).last().cloned(),
+            Phase::Returning if self.awaits_action() && is_untouched() && self.halt().is_free() => {
+                // Release 0.1.0 stored no expiry.
+                self.open_notifications(MessageKind::Go).filter(|go| go.content.is_some()).last().cloned()
+            }
+            Phase::BackingOut if self.closing().is_some() => self.open_for(MessageKind::Held, SLOW_CLOSING).pop(),
+            _ if phase.is_terminal() && self.has_finalizer() => {
+                self.open_for(MessageKind::BackedOut, SLOW_CLOSING).pop()
+            }
+            _ => None,
+        };
+        let Some(last) = last else { return };
+        let since = self.status.step_started_at.as_ref().and_then(Time::instant).unwrap_or(now);
+        let first = notification::first_reminder_seconds(&last, self.input.settings);
+        let first = if phase == Phase::Returning { first.min(GO_REMINDER_SECONDS) } else { first };
+        if notification::is_reminder_due(&last, since, first, now)
+            && let Some(again) = Notification::of(&last, &format!("{} is held", self.node_name()))
+        {
+            self.notify(again.reminder(since, now).resolves([&last]));
+        }
+    }
+
+    /// Whether a go still applies: the run waits for the action, and nothing shows that it was performed or withdrawn.
+    fn awaits_action(&self) -> bool {
+        let spec = &self.input.maintenance.spec;
+        let has_rebooted = matches!(self.target(), Target::Found(node) if self.has_new_boot(node));
+        self.status.phase == Phase::Returning
+            && spec.action_done.is_none()
+            && spec.cancel.is_none()
+            && !self.is_deleted()
+            && !has_rebooted
+    }
+}
+
+/// Describes the volumes that wait for the uncordon. Longhorn does not rebuild on a cordoned node.
+pub fn blocked_rebuilds(run: &Run<'_>) -> Option<String> {
+    match &run.input.facts.longhorn_volumes {
+        Observation::Absent { .. } | Observation::NotQueried => None,
+        Observation::Failed { .. } => Some("It is unknown how many volumes cannot rebuild meanwhile".to_owned()),
+        Observation::Known { value, .. } => {
+            let waits = value.iter().filter(|item| match item {
+                Item::Valid(volume) => {
+                    matches!(volume.robustness.known(), Some(Robustness::Degraded | Robustness::Faulted))
+                }
+                Item::Malformed(_) => true,
+            });
+            let waits = waits.count();
+            (waits > 0).then(|| format!("{} cannot rebuild meanwhile", crate::text::count(waits, "volume")))
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! Succeeded, Failed and Cancelled: the cleanup after a run.
+
+use crate::run::actions::kured::{closing, sentinel};
+use crate::run::effect::Effect;
+use crate::run::state::{ActionPod, FAST_POLL_SECONDS, Run, Target};
+use crate::run::steps::{canary, preflight, workloads};
+use crate::run::transition::{Next, stay};
+
+/// Cleans up after a finished run (action pod, sentinel, kured's lock, canary), then removes the finalizer.
+pub fn step(run: &mut Run<'_>) -> Next {
+    workloads::follow(run);
+    if !run.has_finalizer() {
+        // The finalizer is removed last, so the run either never started or is cleaned up.
+        run.done = run.status.unrecovered.is_empty();
+        return stay();
+    }
+    match run.action_pod() {
+        // It is unknown whether a pod is left.
+        ActionPod::Unreadable => return run.wait(FAST_POLL_SECONDS),
+        ActionPod::Found(pod) if pod.metadata.deletion_timestamp.is_none() => {
+            run.emit(Effect::DeleteActionPod { name: pod.metadata.name.clone(), uid: pod.metadata.uid.clone() });
+        }
+        ActionPod::Found(_) | ActionPod::Missing => {}
+    }
+    let node = match run.target() {
+        Target::Found(node) => Some(node),
+        Target::Gone => None,
+        Target::Unknown if run.status.kured.is_some() => return run.wait(FAST_POLL_SECONDS),
+        Target::Unknown => None,
+    };
+    // The sentinel keeps kured querying, which shows when an old grant is spent. Remove the file only after that,
+    // and release the lock last.
+    if !closing::may_end(run, node) || !sentinel::ensure_removed(run, node) || !run.finish_lock_release() {
+        return stay();
+    }
+    run.notify_lock_released();
+    if !canary::is_gone(run) || !preflight::clean_up(run) {
+        return run.wait(FAST_POLL_SECONDS);
+    }
+    if run.is_deleted() && !run.status.unrecovered.is_empty() {
+        // The workloads would be forgotten with the Maintenance.
+        return stay();
+    }
+    run.emit(Effect::RemoveFinalizer);
+    run.wait(0)
+}

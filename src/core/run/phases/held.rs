@@ -1,0 +1,88 @@
+//! The Held phase. The run keeps its cordon and keeps observing the node until an operator acts or the node recovers.
+//!
+//! A `NotSettled` run has no cordon and only keeps its place in the queue. Its messages state that.
+
+mod cancel;
+mod post_hook;
+mod resume;
+
+use crate::api::{Finding, Moment, Outcome, Phase, Reason, Status};
+use crate::config::WhenHealed;
+use crate::gates::host::GATE;
+use crate::mutant;
+use crate::run::actions::pod;
+use crate::run::effect::Effect;
+use crate::run::state::{POLL_SECONDS, Run};
+use crate::run::steps::{canary, cordon, verification};
+use crate::run::transition::{Next, enter};
+
+pub fn step(run: &mut Run<'_>) -> Next {
+    if let Some(from) = run.status.held_from.clone() {
+        return post_hook::step(run, from);
+    }
+    let node = run.require_node()?;
+    cordon::update_owner_term(run, node)?;
+    mutant!(RebootsAgain => {
+        let name = format!("{}-again", run.action_pod_name());
+        run.emit(Effect::CreateActionPod { name, node: node.metadata.name.clone(), boot_id: node.boot_id.clone() });
+    });
+    let unsettled = run.status.outcome == Outcome::NotSettled.as_str();
+    let findings = run.findings(if unsettled { Moment::Settle } else { Moment::Verify });
+    run.store_findings(&findings);
+    verification::note_matrix(run);
+    // No halt delays these two, because they only keep the action from starting later.
+    resume::drop_if_prevented(run, node);
+    pod::delete_unfinished(run, node)?;
+    if run.waits_for_unhalt("held") {
+        return run.wait(POLL_SECONDS);
+    }
+    if run.status.message.starts_with("held; ")
+        && let Some(cause) = run.status.held_because().map(str::to_owned)
+    {
+        // The halt has ended.
+        run.status.message = cause;
+    }
+    let on_hold = !run.hold_on(node).is_free();
+    if let Some(command) = run.new_cancel().filter(|command| command.accept) {
+        return cancel::accept(run, node, &command.author());
+    }
+    if let Some(command) = run.new_resume() {
+        return resume::handle(run, node, &command.author(), command.accept, unsettled);
+    }
+    // Without a new resume, no retry waits.
+    run.status.blocked_since = None;
+    if on_hold {
+        return run.wait(POLL_SECONDS);
+    }
+    if run.status.outcome == Outcome::NodeOnHold.as_str() {
+        return enter(Phase::Verifying, "the hold was released: verifying again");
+    }
+    if run.settings().when_healed == WhenHealed::Finish {
+        let was_back = run.status.returned_at.is_some();
+        if !was_back && verification::is_back(run, node) {
+            verification::record_return(run, node);
+            return enter(Phase::Verifying, "the node is back");
+        }
+        if was_back && verification::all_pass(&findings) && !canary::is_holding_run(run, node) {
+            return enter(Phase::Verifying, "the failed gates now pass: verifying again");
+        }
+        // Verification holds the run again for what is left, with its own advice. It also uncordons the only node, whose
+        // other gates can pass only after that.
+        if was_back && has_another_cause(run, &findings) {
+            return enter(Phase::Verifying, "the first cause has ended: verifying again");
+        }
+    }
+    run.wait(POLL_SECONDS)
+}
+
+/// Whether the cause of a Held run has ended, and either it or the only remaining one is a fault of the host. A host often
+/// has several, which are repaired one by one. `findings` are the current ones.
+pub fn has_another_cause(run: &Run<'_>, findings: &[Finding]) -> bool {
+    let (own, others): (Vec<Finding>, Vec<Finding>) =
+        findings.iter().filter(|finding| finding.blocks()).cloned().partition(|finding| finding.gate == GATE.id);
+    match run.status.outcome.parse::<Reason>().ok().filter(|reason| GATE.reasons.contains(reason)) {
+        // An unknown does not show that the fault has ended.
+        Some(cause) => own.iter().all(|finding| finding.status == Status::Block && finding.reason != cause),
+        None => verification::all_pass(&others) && own.iter().any(|finding| finding.status == Status::Block),
+    }
+}

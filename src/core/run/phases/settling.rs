@@ -1,0 +1,89 @@
+//! The Settling phase. A run ends only after the cluster has recovered and stayed healthy.
+
+use crate::api::{Finding, GateId, Moment, Outcome, Reason, Time, after};
+use crate::config::Severity;
+use crate::run::actions::kured::request;
+use crate::run::state::{POLL_SECONDS, Run};
+use crate::run::steps::{hooks, host, success, verification};
+use crate::run::transition::{Next, hold, stay};
+
+pub fn step(run: &mut Run<'_>) -> Next {
+    let node = run.require_node()?;
+    // The results of a canary and of the host's examination are valid for one boot, and only Verifying gets them.
+    if run.status.canary.is_some() || host::is_enabled(&run.status) {
+        verification::restart_if_rebooted(run, node)?;
+    }
+    if run.has_another_boot(node) {
+        // The gates of Settling include those of Verifying, so restarting this phase is enough.
+        run.warn("the node rebooted again while the cluster was settling");
+        verification::record_return(run, node);
+        run.status.healthy_since = None;
+        run.status.accepted_by.clear();
+    }
+    // The gates of this phase may wait for what only a post-hook undoes.
+    if hooks::must_revert(run, Some(node)) {
+        return if run.waits_for_unhalt("uncordoned") { stay() } else { hooks::revert(run, Some(node)) };
+    }
+    let findings = run.findings(Moment::Settle);
+    let progressed = note_progress(run, &findings);
+    run.store_findings(&findings);
+    verification::note_matrix(run);
+    let blocking = || findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
+    // kured's lock says nothing of health, so the soak overlaps the wait for it.
+    let is_healthy = blocking().all(|finding| finding.reason == Reason::KuredLockNotReleased);
+    let since = run.status.healthy_since.as_ref().and_then(Time::instant).unwrap_or(run.input.now);
+    run.status.healthy_since = is_healthy.then(|| Time::from(since));
+    if let Some(worst) = blocking().next() {
+        if progressed {
+            let limit = run.status.limits.as_ref().map_or(0, |limits| limits.settle_seconds);
+            run.status.deadline = Some(Time::from(after(run.input.now, limit)));
+        }
+        if run.is_past_deadline() {
+            let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.cause());
+            return hold(Outcome::NotSettled, Severity::Critical, why);
+        }
+        return run.wait(POLL_SECONDS);
+    }
+    if run.input.now < after(since, run.settings().settle_for_seconds) {
+        run.requeue_in_soak();
+        return stay();
+    }
+    if run.waits_for_unhalt("settled") {
+        return run.wait(POLL_SECONDS);
+    }
+    success::mark_verified(run, node)?;
+    if let Some(warning) = request::leftover_warning(node).filter(|_| run.uses_kured()) {
+        run.warn(warning);
+    }
+    success::succeed(run)
+}
+
+/// Whether the cluster is healthier than at any earlier point in this phase: fewer gates block, or Longhorn has rebuilt
+/// more. Other changes and flapping do not count, or the deadline would never be reached.
+fn note_progress(run: &mut Run<'_>, findings: &[Finding]) -> bool {
+    let is_storage = |finding: &&Finding| finding.gate == GateId::LonghornVolumes;
+    let blocking = || findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
+    let gates = blocking().filter(|finding| !is_storage(finding)).count();
+    let broken: usize =
+        blocking().filter(is_storage).map(|finding| finding.evidence.len() + finding.evidence_left_out).sum();
+    let engines = run.input.facts.longhorn_engines.valid();
+    let rebuilt: i64 = engines
+        .flat_map(|engine| &engine.rebuilds)
+        .filter(|progress| progress.is_rebuilding)
+        .filter_map(|progress| progress.progress)
+        .sum();
+    // In hundredths of a broken item.
+    let broken = i64::try_from(broken).unwrap_or(i64::MAX).saturating_mul(100).saturating_sub(rebuilt).max(0);
+    let gates = i64::try_from(gates).unwrap_or(i64::MAX);
+    let best = run
+        .status
+        .progress_mark
+        .split_once(' ')
+        .and_then(|(gates, broken)| Some((gates.parse::<i64>().ok()?, broken.parse::<i64>().ok()?)));
+    let Some((least_gates, least_broken)) = best else {
+        run.status.progress_mark = format!("{gates} {broken}");
+        return false;
+    };
+    run.status.progress_mark = format!("{} {}", least_gates.min(gates), least_broken.min(broken));
+    gates < least_gates || broken < least_broken
+}

@@ -1,0 +1,34 @@
+//! The Uncordoning phase: removes the cordon of a verified node.
+
+use crate::api::{Moment, Phase, Time};
+use crate::run::state::{POLL_SECONDS, Run};
+use crate::run::steps::{cordon, success, verification};
+use crate::run::transition::{Next, enter, stay};
+
+pub fn step(run: &mut Run<'_>) -> Next {
+    let node = run.require_node()?;
+    verification::restart_if_rebooted(run, node)?;
+    cordon::update_owner_term(run, node)?;
+    if run.was_unschedulable() {
+        cordon::hold_if_node_on_hold(run, node, "verified")?;
+        return if run.waits_for_unhalt("verified") { stay() } else { success::finish_with_existing_cordon(run, node) };
+    }
+    if !run.owns_node(node) {
+        // Settling starts in the next step, which reads the facts that it needs.
+        run.status.cordon_off_at.get_or_insert_with(|| Time::from(run.input.now));
+        if node.unschedulable {
+            run.warn("the node stays cordoned because another client cordoned it");
+        }
+        return enter(Phase::Settling, "maint's cordon was removed");
+    }
+    cordon::hold_if_node_on_hold(run, node, "verified")?;
+    if run.waits_for_unhalt("verified") {
+        return run.wait(POLL_SECONDS);
+    }
+    // The verification may be stale after a leader change or an API outage.
+    if run.status.accepted_by.is_empty() && !verification::all_pass(&run.findings(Moment::Verify)) {
+        return enter(Phase::Verifying, "the gates no longer pass: verifying again");
+    }
+    cordon::release_node(run, node, false)?;
+    stay()
+}

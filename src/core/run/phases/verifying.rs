@@ -1,0 +1,124 @@
+//! The Verifying phase: the checks that must pass before the node is uncordoned, unless it is the only one.
+
+use std::ops::ControlFlow::Continue;
+
+use crate::api::{Finding, GateId, Moment, Outcome, Phase, Reason, Strategy, Time, after};
+use crate::config::Severity;
+use crate::drain::is_only_node;
+use crate::facts::Node;
+use crate::matrix::Probe;
+use crate::mutant;
+use crate::run::record::incidents;
+use crate::run::state::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
+use crate::run::steps::{canary, cordon, host, success, verification};
+use crate::run::transition::{Flow, Next, enter, hold, stay};
+
+pub fn step(run: &mut Run<'_>) -> Next {
+    let node = run.require_node()?;
+    verification::restart_if_rebooted(run, node)?;
+    cordon::update_owner_term(run, node)?;
+    uncordon_only_node(run, node)?;
+    let findings = run.findings(Moment::Verify);
+    run.store_findings(&findings);
+    // Findings are cleared on a phase change, so keep this one as a warning for the final report.
+    if let Some(moved) = findings.iter().find(|finding| finding.reason == Reason::NodeAddressChanged) {
+        run.warn(&moved.message);
+    }
+    verification::note_matrix(run);
+    cordon::note_loss(run, node);
+    if let Some(command) = run.new_resume() {
+        run.acknowledge_resume();
+        canary::resume(run);
+        if command.accept && run.hold_on(node).is_free() {
+            return verification::accept_unverified(run, &command.author());
+        }
+        if command.accept {
+            let release = format!("run `maint release {}` first", run.node_name());
+            run.warn(format!("{} accepted the node while it is on hold: {release}", command.author()));
+        }
+    }
+    let passes = verification::all_pass(&findings);
+    mutant!(TimeOutPasses => let passes = passes || run.is_past_deadline());
+    if !passes {
+        run.status.healthy_sweeps = 0;
+        run.status.last_sweep = None;
+        if run.is_past_deadline() {
+            return hold_for_failed_gate(&findings);
+        }
+        if findings.iter().any(|finding| finding.blocks() && finding.gate != GateId::Host) {
+            // Gate `host` changes only with an examination, which schedules its own steps.
+            run.requeue_in(FAST_POLL_SECONDS);
+        }
+        return stay();
+    }
+    count_passed_sweep(run, node)
+}
+
+/// Uncordons the only node before it is verified. Its cordon protects nothing, because pods have no other place, and it
+/// keeps DNS and all other evicted pods Pending. Gates, the canary and notifications can depend on those.
+fn uncordon_only_node(run: &mut Run<'_>, node: &Node) -> Flow {
+    let is_due = is_only_node(run.input.facts) && run.strategy() == Strategy::Drain && run.may_uncordon(node);
+    if !is_due || run.is_past_deadline() || !run.halt().is_free() || !run.hold_on(node).is_free() {
+        return Continue(());
+    }
+    if !host::allows_pods(run) {
+        return Continue(());
+    }
+    if run.status.cordon_off_at.is_none() {
+        run.status.cordon_off_at = Some(Time::from(run.input.now));
+        run.note("uncordoning the only node first, so that its pods can start");
+    }
+    cordon::release_node(run, node, false)
+}
+
+fn hold_for_failed_gate(findings: &[Finding]) -> Next {
+    let worst = findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
+    // Take the first of the worst findings, in gate table order.
+    match worst.rev().max_by_key(|finding| finding.status) {
+        Some(finding) => hold(finding.reason, Severity::Critical, finding.cause()),
+        None => hold(Outcome::NotVerified, Severity::Critical, "verification timed out"),
+    }
+}
+
+/// Counts a passed sweep. Continues after enough consecutive ones that are far enough apart.
+fn count_passed_sweep(run: &mut Run<'_>, node: &Node) -> Next {
+    let needed = run.settings().sweeps;
+    if run.status.healthy_sweeps < needed {
+        let matrix = run.input.facts.matrix.known();
+        let swept = matrix.map_or(run.input.now, |matrix| matrix.swept_at);
+        let last = run.status.last_sweep.as_ref().and_then(Time::instant);
+        // A sweep from before the node returned does not count.
+        let since = run.status.returned_at.as_ref().and_then(Time::instant).is_none_or(|returned| swept >= returned);
+        let counts = last.is_none_or(|last| swept >= after(last, run.settings().sweep_interval_seconds));
+        if since && counts {
+            run.status.healthy_sweeps += 1;
+            // Probe `pod-log` repeats results at a different interval for each path, so no result known now may count
+            // again. Round up, because status times are truncated to seconds.
+            let repeats = matrix.is_some_and(|matrix| matrix.probe == Probe::PodLog);
+            run.status.last_sweep = Some(Time::from(if repeats { after(run.input.now, 1) } else { swept }));
+        }
+    }
+    if run.status.healthy_sweeps < needed {
+        run.requeue_in_soak();
+        return stay();
+    }
+    incidents::record_servers(run);
+    cordon::hold_if_node_on_hold(run, node, "verified")?;
+    if run.waits_for_unhalt("verified") {
+        return run.wait(POLL_SECONDS);
+    }
+    host::require_result(run)?;
+    canary::require_pass(run, node)?;
+    if run.was_unschedulable() {
+        let waiting =
+            run.status.findings.iter().find(|finding| finding.reason == Reason::WorkloadNotRecovered.as_str());
+        if let Some(message) = waiting.map(|finding| finding.message.clone()) {
+            run.warn(message);
+        }
+        return success::finish_with_existing_cordon(run, node);
+    }
+    let matrix = run.status.matrix.as_ref().map(|matrix| matrix.after.clone()).unwrap_or_default();
+    let has_excused = run.status.matrix.as_ref().is_some_and(|matrix| !matrix.broken.is_empty());
+    let excused = if has_excused { "; the other paths do not count against this node" } else { "" };
+    enter(Phase::Uncordoning, format!("verified: matrix {matrix}{excused}"))
+}

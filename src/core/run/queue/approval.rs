@@ -1,0 +1,212 @@
+//! Mode `approve`: an unattended request starts only with an approval for its node's boot and for one window.
+//!
+//! The leader binds each new `spec.approved` to the current boot, and to the window in which the request can start
+//! next. The approval is valid for as long as both stay the same. Its timestamp can only shorten that: an approval
+//! whose window passed before a leader read it is for no window.
+
+use jiff::Timestamp;
+
+use crate::api::v1alpha1::{ApprovalStatus, OperatorCommand, WindowSpan};
+use crate::api::{Finding, GateId, MessageKind, Moment, NextStep, Reason, Status, Strategy, Time, Trigger};
+use crate::config::{Mode, Severity};
+use crate::drain::{DrainInput, DrainPlan, DrainView};
+use crate::facts::Node;
+use crate::gates;
+use crate::notification::Notification;
+use crate::run::input::{ExpectedRun, Turn};
+use crate::run::state::Run;
+use crate::text::{list, quoted};
+use crate::windows::{self, Occurrence, Schedule, WindowState};
+
+/// The most nodes, pods and warnings in a notification.
+const MAX_NODES: usize = 4;
+const MAX_PODS: usize = 8;
+const MAX_WARNINGS: usize = 6;
+
+impl ExpectedRun {
+    fn describe(&self, window: &Occurrence) -> String {
+        match self {
+            Self::Starts(Turn { at, before }) => {
+                let start = format!("expected to start {}", windows::local_time(*at, &window.zone));
+                if before.is_empty() {
+                    start
+                } else {
+                    format!("{start}, after {} if approved", list(before, MAX_NODES))
+                }
+            }
+            Self::Blocked(finding) => {
+                format!("not expected to start even if approved ({}): {}", finding.reason, finding.cause())
+            }
+            Self::LeftOut(why) => format!("not expected to start in this window if all requests are approved: {why}"),
+        }
+    }
+}
+
+/// The window in which a request can start next.
+pub struct NextWindow {
+    occurrence: Occurrence,
+    /// Another window is open, but the request cannot start in it.
+    follows_open: bool,
+}
+
+/// Updates `status.approval`, which gate `control` reads. Returns the window that still needs an approval, if any.
+pub fn update(run: &mut Run<'_>, node: &Node) -> Option<NextWindow> {
+    if run.input.settings.mode != Mode::Approve || run.trigger() == Trigger::Manual {
+        if run.status.approval.take().is_some() {
+            resolve(run, "no longer needs an approval", format!("the mode is {}", run.input.settings.mode));
+        }
+        return None;
+    }
+    let before = run.status.approval.clone().unwrap_or_default();
+    // Without the earlier runs, it is unknown whether the open window is used up. The gates block meanwhile.
+    run.input.facts.maintenances.known()?;
+    let schedule = run.input.settings.schedule_for(node);
+    let next = next_window(&schedule, run.input.now, is_used_up(run));
+    let window = next.as_ref().map(|next| &next.occurrence);
+    let id = window.map(Occurrence::id).unwrap_or_default();
+    let mut approval = ApprovalStatus { window: window.map(span_of), ..before.clone() };
+    let command = run.input.maintenance.spec.approved.as_ref();
+    let is_new = command.is_some_and(|command| !command.is_handled(before.handled.as_ref()));
+    if let Some(command) = command.filter(|_| is_new) {
+        approval.approved_for = if is_current(&schedule, command, run.input.now) { id.clone() } else { String::new() };
+        (approval.handled, approval.boot_id) = (Some(command.clone()), node.boot_id.clone());
+    }
+    let has_window = window.is_some() && approval.approved_for == id;
+    approval.valid = command.is_some() && has_window && approval.boot_id == node.boot_id;
+    let by = approval.handled.as_ref().map(OperatorCommand::author).unwrap_or_default();
+    if let Some(window) = window.filter(|_| approval.valid) {
+        if is_new || !before.valid {
+            run.note(format!("approved by {by} for window {id}"));
+            resolve(run, "is approved", format!("{by} approved it for {}", describe(window)));
+        }
+    } else if is_new {
+        run.note(format!("ignored the approval by {by}: its time is invalid, or it is for no upcoming window"));
+    } else if before.valid {
+        let why = match command {
+            None => "was removed".to_owned(),
+            Some(_) if has_window => "lapsed, because the node rebooted".to_owned(),
+            Some(_) => format!("lapsed, because the run did not start in window {}", approval.approved_for),
+        };
+        run.note(format!("the approval by {by} {why}"));
+        approval.notified_for.clear();
+    }
+    let is_valid = approval.valid;
+    run.status.approval = Some(approval);
+    next.filter(|_| !is_valid)
+}
+
+/// Whether the earlier runs of the open window leave no room for this one.
+fn is_used_up(run: &Run<'_>) -> bool {
+    let finding = run.with_gate_input(Moment::Start, |input| gates::spec_of(GateId::Window)?.evaluate(input));
+    finding.is_some_and(|finding| {
+        matches!(finding.reason, Reason::WindowFull | Reason::WindowStopped | Reason::WindowTried)
+    })
+}
+
+/// The window that is open at `at` if a run can still start in it, and otherwise the next one.
+fn next_window(schedule: &Schedule<'_>, at: Timestamp, is_used_up: bool) -> Option<NextWindow> {
+    let follows_open = match schedule.state(at) {
+        WindowState::Open(open) if at <= open.latest_start && !is_used_up => {
+            return Some(NextWindow { occurrence: open.occurrence, follows_open: false });
+        }
+        WindowState::Open(_) => true,
+        WindowState::Closed(_) => false,
+    };
+    let (occurrence, _) = schedule.next_start(at)?;
+    Some(NextWindow { occurrence, follows_open })
+}
+
+/// Whether no window has passed since the approval was given.
+fn is_current(schedule: &Schedule<'_>, command: &OperatorCommand, now: Timestamp) -> bool {
+    let id = |at| next_window(schedule, at, false).map(|next| next.occurrence.id());
+    command.at.instant().is_some_and(|at| id(at.min(now)) == id(now))
+}
+
+fn span_of(window: &Occurrence) -> WindowSpan {
+    WindowSpan { occurrence: window.id(), starts_at: Time::from(window.starts_at), ends_at: Time::from(window.ends_at) }
+}
+
+fn describe(window: &Occurrence) -> String {
+    let (from, to) =
+        (windows::local(window.starts_at, &window.zone), windows::local_time(window.ends_at, &window.zone));
+    format!("window {}, {from} to {to}", window.window)
+}
+
+/// Ends the open request for an approval, if there is one.
+fn resolve(run: &mut Run<'_>, verdict: &str, line: String) {
+    let headline = format!("{} {verdict}", run.node_name());
+    let resolved = Notification::new(MessageKind::Approval, Severity::Info, headline)
+        .line(line)
+        .resolves(run.open_notifications(MessageKind::Approval));
+    if !resolved.content.resolves.is_empty() {
+        run.notify(resolved);
+    }
+}
+
+/// Asks for an approval, once per window. The first time is when the request appears. After a window that the request
+/// could not use, maint waits for the day, unless the next window opens before.
+pub fn request(run: &mut Run<'_>, next: &NextWindow, findings: &[Finding]) {
+    let (window, now, id) = (&next.occurrence, run.input.now, next.occurrence.id());
+    let Some(approval) = run.status.approval.as_ref().filter(|approval| approval.notified_for != id) else { return };
+    let blocks = |reason: Reason| findings.iter().any(|finding| finding.blocks() && finding.reason == reason);
+    // A halt, a hold or the breaker hides this reason, and an approval would not help then.
+    if !blocks(Reason::ApprovalRequired) || blocks(Reason::KuredWishUnconfirmed) {
+        return;
+    }
+    let is_first = approval.notified_for.is_empty() && approval.handled.is_none() && !next.follows_open;
+    if !is_first && window.can_wait_for_day(now) {
+        return;
+    }
+    let (spec, node) = (&run.input.maintenance.spec, run.node_name());
+    let request = Notification::new(MessageKind::Approval, Severity::Warning, format!("{node} needs your approval"))
+        .line(format!("{} with action {}, {}", spec.scope, spec.action, spec.requested()))
+        .line(describe(window))
+        .lines(run.expected.map(|expected| expected.describe(window)))
+        .lines(plan(run, findings))
+        .line(format!("details: maint plan {}", quoted(node)))
+        .reason(Reason::ApprovalRequired.as_str())
+        .next_step(NextStep::required("To allow it in this window", format!("maint approve {}", quoted(run.name()))))
+        .resolves(run.open_notifications(MessageKind::Approval));
+    run.notify(request);
+    run.asks_for_approval = true;
+    run.status.approval.get_or_insert_default().notified_for = id;
+}
+
+/// The strategy, the pods to evict, and what the drain and the gates warn about.
+fn plan(run: &Run<'_>, findings: &[Finding]) -> Vec<String> {
+    let (settings, strategy) = (run.input.settings, run.strategy());
+    let mut found: Vec<&Finding> = findings.iter().filter(|finding| finding.status >= Status::Warn).collect();
+    found.retain(|finding| !matches!(finding.gate, GateId::Control | GateId::Window));
+    if let Some(ExpectedRun::Blocked(named)) = run.expected {
+        found.retain(|finding| finding.reason != named.reason);
+    }
+    found.sort_by_key(|finding| std::cmp::Reverse(finding.status));
+    let label = |finding: &Finding| if finding.blocks() { "blocked for now" } else { "warning" };
+    let mut warnings: Vec<String> = found
+        .into_iter()
+        .map(|finding| format!("{} ({}): {}", label(finding), finding.reason, finding.message))
+        .collect();
+    let input =
+        DrainInput { node: run.node_name(), settings, action: run.action().ok(), cutoff: None, now: run.input.now };
+    let view = || DrainView::of(run.input.facts, &input, |pod| gates::is_action_pod(settings, pod));
+    let mut lines = match (strategy == Strategy::Drain).then(view) {
+        None => vec![format!("strategy {strategy}: no pod is evicted")],
+        Some(Err(why)) => vec![format!("strategy {strategy}: the pods to evict are unknown: {why}")],
+        Some(Ok(view)) => {
+            let drain = DrainPlan::of(&view, settings.run.drain_timeout_seconds);
+            // A gate reports some of the drain's warnings too.
+            let is_new = |message: &str| !findings.iter().any(|finding| finding.message.contains(message));
+            let own = drain.other_warnings().filter(|warning| is_new(&warning.message));
+            warnings.extend(own.map(|evidence| format!("warning: {} {}", evidence.object, evidence.message)));
+            warnings.extend(drain.notes.iter().map(|note| note.line(MAX_PODS)));
+            let pods =
+                drain.waves.iter().flat_map(|wave| &wave.pods).map(|pod| format!("{}/{}", pod.namespace, pod.name));
+            let pods = (drain.planned() > 0).then(|| format!("evicts {}", list(pods, MAX_PODS)));
+            [format!("strategy {strategy}: {}", drain.verdict_line())].into_iter().chain(pods).collect()
+        }
+    };
+    let more = warnings.len().saturating_sub(MAX_WARNINGS);
+    lines.extend(warnings.into_iter().take(MAX_WARNINGS));
+    lines.extend((more > 0).then(|| format!("and {more} more")));
+    lines
+}

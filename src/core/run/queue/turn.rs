@@ -1,0 +1,44 @@
+//! Whether it is a request's turn, and how long it may wait for it.
+
+use crate::api::{Time, Trigger, after};
+use crate::run::input::StepInput;
+use crate::run::state::{self, Run};
+use crate::scheduling::queue::{Queue, Wait};
+use crate::scheduling::roll::Turn;
+
+/// Why this request must wait in the queue, if so. A manual request waits only for its roll.
+pub fn queue_wait(run: &Run<'_>) -> Option<Wait> {
+    let StepInput { facts, settings, placement, now, .. } = *run.input;
+    if run.trigger() == Trigger::Manual {
+        return run.roll_wait();
+    }
+    let own = match state::listed(run) {
+        Ok(own) => own,
+        Err(wait) => return Some(wait),
+    };
+    let queue = Queue::new(facts, settings, placement.map(|leader| leader.node.as_str()), now);
+    queue.wait(own, run.status.healthy_since.as_ref().and_then(Time::instant))
+}
+
+pub fn start_timeout(run: &Run<'_>) -> i64 {
+    run.input.maintenance.spec.start_timeout_seconds.unwrap_or(run.settings().start_timeout_seconds)
+}
+
+/// Whether a manual request has waited for its start timeout.
+pub fn has_timed_out(run: &Run<'_>) -> bool {
+    has_waited(run, start_timeout(run))
+}
+
+/// Whether a manual request has waited this long. In a roll, the time counts from its turn. An unparsable start time
+/// counts as timed out.
+pub fn has_waited(run: &Run<'_>, seconds: i64) -> bool {
+    let turn = match run.turn() {
+        None => None,
+        Some(Ok(Turn::Now(since))) => since,
+        Some(Err(_)) if run.roll().is_some_and(|roll| roll.position == 1) => None,
+        Some(_) => return false,
+    };
+    let started = run.status.step_started_at.as_ref().and_then(Time::instant);
+    run.trigger() == Trigger::Manual
+        && started.is_none_or(|started| run.input.now >= after(started.max(turn.unwrap_or(started)), seconds))
+}

@@ -1,0 +1,55 @@
+//! Records what kept an unattended request from starting in a window. After the window has closed, the findings no
+//! longer show that, and the window's report needs it.
+
+use crate::api::v1alpha1::{FindingStatus, WaitStatus};
+use crate::api::{GateId, Reason, SelfResolving, Status, Time};
+use crate::run::state::Run;
+use crate::windows::Open;
+
+/// Stores the main blocking finding, or else `why`. The last cause before the latest start is the one that stays.
+pub fn record(run: &mut Run<'_>, open: &Open, why: &str) {
+    let occurrence = open.occurrence.id();
+    let known = run.status.waited.as_ref().filter(|known| known.occurrence == occurrence);
+    // In mode `observe`, a request that only the mode blocked would have started at that moment.
+    let is_final =
+        |known: &WaitStatus| run.input.now > open.latest_start || known.reason == Reason::ObserveMode.as_str();
+    if known.is_some_and(is_final) {
+        return;
+    }
+    // A step that could not evaluate the gates can leave the findings from before the window.
+    let is_stale = run.status.findings.iter().any(|finding| finding.reason == Reason::OutsideWindow.as_str());
+    let cause =
+        run.status.findings.iter().filter(|finding| finding.blocks() && !is_stale).min_by_key(|finding| rank(finding));
+    let mut new = WaitStatus { occurrence, ends_at: Time::from(open.ends_at), ..WaitStatus::default() };
+    match cause {
+        Some(finding) => {
+            (new.gate, new.reason, new.message) =
+                (finding.gate.clone(), finding.reason.clone(), finding.cause().to_owned());
+            new.object = finding.evidence.first().map(|evidence| evidence.object.clone()).unwrap_or_default();
+            new.needs_action = needs_action(finding);
+        }
+        None => why.clone_into(&mut new.message),
+    }
+    run.status.waited = Some(new);
+}
+
+fn needs_action(finding: &FindingStatus) -> bool {
+    !matches!(finding.reason.parse(), Ok(Reason::ObserveMode | Reason::ApprovalRequired))
+        && finding.outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::No.as_str())
+}
+
+/// Orders causes before their consequences. A held node, for example, also fails the checks of paths and volumes.
+fn rank(finding: &FindingStatus) -> u8 {
+    match (finding.gate.parse(), finding.reason.parse()) {
+        (_, Ok(Reason::ObserveMode)) => 7,
+        _ if finding.status != Status::Block.as_str() => 6,
+        // An approval lapses when the window is used up, which is then the cause.
+        (_, Ok(Reason::ApprovalRequired)) => 4,
+        (Ok(GateId::Control), _) => 0,
+        (_, Ok(Reason::WindowStopped)) => 1,
+        _ if needs_action(finding) => 2,
+        (Ok(GateId::Window), _) => 3,
+        (Ok(GateId::Exclusive), _) => 4,
+        _ => 5,
+    }
+}

@@ -1,0 +1,5 @@
+//! Which facts a step needs, and how new they must be.
+
+pub mod policy;
+pub mod required;
+pub mod waits;

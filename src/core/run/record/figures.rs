@@ -1,0 +1,105 @@
+//! Stores the DNS statistics, the downtime and the matrix in the status.
+
+use std::borrow::Cow;
+
+use crate::api::v1alpha1::{DnsStatus, DowntimeStatus, WorkloadStatus};
+use crate::api::{Moment, Phase};
+use crate::facts::cnpg::Database;
+use crate::gates::parallel::busy_nodes;
+use crate::matrix::PathVerdict;
+use crate::run::measure::downtime::{self, DATABASE_KIND, DowntimeTracker, MAX_MEASURED};
+use crate::run::state::Run;
+
+/// Maximum number of failed paths in the status.
+const MAX_PATHS: usize = 8;
+
+impl Run<'_> {
+    /// Stores the DNS statistics while the run is in flight. They are part of its result.
+    pub fn store_dns(&mut self) {
+        if let Some(dns) = self.input.dns.filter(|_| self.input.maintenance.phase().is_in_flight()) {
+            self.status.dns = Some(dns.clone());
+        }
+    }
+
+    /// Avoids a write when only the DNS timers or the downtime advanced. They are written with the next other change. A
+    /// held run can wait days for one, so it also writes when a workload goes down or recovers.
+    pub fn skip_idle_write(&mut self) {
+        let Some(written) = &self.input.maintenance.status else { return };
+        let counters = |dns: &DnsStatus| (dns.changes, dns.min_ready);
+        let counted = std::mem::replace(&mut self.status.dns, written.dns.clone());
+        let measured = std::mem::replace(&mut self.status.downtime, written.downtime.clone());
+        let down = |downtime: &DowntimeStatus| downtime.affected().filter(|workload| workload.still_down).count();
+        if self.status != *written
+            || counted.as_ref().map(counters) != written.dns.as_ref().map(counters)
+            || (written.phase == Phase::Held && measured.as_ref().map(down) != written.downtime.as_ref().map(down))
+        {
+            (self.status.dns, self.status.downtime) = (counted, measured);
+        }
+    }
+
+    /// The matrix summary, such as `9/9`, and the paths that did not pass. The nodes of other runs are left out.
+    pub fn matrix_line(&self) -> Option<(String, Vec<String>)> {
+        let mut matrix = Cow::Borrowed(self.input.facts.matrix.known()?);
+        let other_runs = self.with_gate_input(Moment::Verify, |input| {
+            busy_nodes(input).into_iter().map(str::to_owned).collect::<Vec<_>>()
+        });
+        if other_runs.iter().any(|node| node != self.node_name()) {
+            matrix.to_mut().paths.retain(|path| path.node == self.node_name() || !other_runs.contains(&path.node));
+        }
+        let broken = matrix
+            .paths
+            .iter()
+            .filter(|path| path.verdict != PathVerdict::Reachable)
+            .take(MAX_PATHS)
+            .map(|path| format!("{} -> {}: {} ({})", path.server, path.node, path.verdict, path.detail))
+            .collect();
+        Some((matrix.summary(), broken))
+    }
+
+    /// Starts to measure the databases whose primary is on the node, because the cordon alone makes them switch over.
+    pub fn start_database_downtime(&mut self) {
+        let here = Database::all(self.input.facts).filter(|database| database.has_primary_on(self.node_name()));
+        let keys =
+            here.map(|one| downtime::key(&one.cluster.metadata.namespace, DATABASE_KIND, &one.cluster.metadata.name));
+        let workloads: Vec<_> = keys.map(|key| downtime::unaffected(&key, self.input.now)).collect();
+        if !workloads.is_empty() && self.status.downtime.is_none() {
+            self.status.downtime = Some(DowntimeStatus { workloads, ..Default::default() }.truncated(MAX_MEASURED));
+        }
+    }
+
+    /// Starts the measurement, once the run's workloads are stored.
+    pub fn start_downtime(&mut self) {
+        self.status.downtime =
+            Some(downtime::initial(&self.status, self.input.facts, self.node_name(), self.input.now));
+    }
+
+    /// Adds a workload that joins the run later. Its pods may not account for the time since the start.
+    pub fn measure_downtime(&mut self, workload: &WorkloadStatus) {
+        let since = crate::notification::started_at(&self.status).unwrap_or(self.input.now);
+        let Some(downtime) = &mut self.status.downtime else { return };
+        let new = downtime::key(&workload.namespace, &workload.kind, &workload.name);
+        if downtime.workloads.iter().any(|one| downtime::key(&one.namespace, &one.kind, &one.name) == new) {
+            return;
+        }
+        if downtime.workloads.len() < MAX_MEASURED {
+            downtime.workloads.push(downtime::unaffected(&new, since));
+        } else {
+            downtime.workloads_left_out = downtime.workloads_left_out.saturating_add(1);
+        }
+    }
+
+    /// Stores the figures while the run is in flight.
+    pub fn store_downtime(&mut self) {
+        let tracker = self.input.downtime.filter(|_| downtime::measured(self.input.maintenance).is_some());
+        if let Some(downtime) = tracker.and_then(DowntimeTracker::record) {
+            self.status.downtime = Some(downtime);
+        }
+    }
+
+    /// Stores the final figures.
+    pub fn end_downtime(&mut self) {
+        if let Some(downtime) = self.input.downtime.and_then(|tracker| tracker.result(self.input.now)) {
+            self.status.downtime = Some(downtime);
+        }
+    }
+}

@@ -1,0 +1,203 @@
+//! Records API outages and failures of other nodes and API servers during a run. Each causes a notification and
+//! appears in the run's result, except for an expected outage that ends in time.
+
+use jiff::Timestamp;
+
+use super::api_outage::{self, RunInFlight};
+use crate::api::v1alpha1::{Incident, IncidentKind, MaintenanceStatus};
+use crate::api::{MessageKind, Phase, Time, after};
+use crate::config::Severity;
+use crate::drain::is_only_node;
+use crate::election::Outage;
+use crate::facts::Node;
+use crate::gates::reading::deletion_taint;
+use crate::gates::{failed_servers, nodes};
+use crate::matrix::Readiness;
+use crate::notification::Notification;
+use crate::run::state::Run;
+use crate::text::list;
+
+/// Maximum number of outage incidents per run, and of node incidents.
+const MAX_INCIDENTS: usize = 10;
+/// How long the kubelet gets to report after an outage. Until it has, its Node shows the state from before the reboot.
+const REPORT_SECONDS: i64 = 60;
+
+pub fn record(run: &mut Run<'_>, phase: Phase) {
+    if let Some(outage) = run.input.outage.filter(|_| phase.is_in_flight()) {
+        record_outage(run, outage);
+    }
+    // Before commit, a failing node ends the run with an outcome of its own.
+    if phase.is_committed() {
+        record_nodes(run);
+        end_server_incidents(run);
+        notify_recovery(run, IncidentKind::NodeNotReady, "Ready");
+        notify_recovery(run, IncidentKind::ApiServerNotReady, "serving the API");
+    }
+}
+
+/// Whether the action can have caused an outage: the node was handed over, and was not yet back when it began.
+fn began_with_action(status: &MaintenanceStatus, from: Timestamp) -> bool {
+    let phase = status.phase.effective();
+    let back = status.timeline.iter().find(|entry| entry.phase == Phase::Verifying);
+    let was_offered = status.offered_at.is_some() || status.kured.as_ref().is_some_and(|kured| kured.grants > 0);
+    ((phase == Phase::Acting && was_offered) || phase.is_committed())
+        && back.and_then(|entry| entry.at.instant()).is_none_or(|at| from <= at)
+}
+
+/// The deadline that passed during an outage after the hand-over. A held run has none.
+fn missed_deadline(run: &Run<'_>, from: Timestamp, until: Timestamp) -> Option<Timestamp> {
+    let known = RunInFlight::of(run.input.maintenance).filter(|known| known.phase != Phase::Held)?;
+    let is_handed_over = known.phase.is_committed() || began_with_action(&run.status, from);
+    Some(known.deadline(from)).filter(|deadline| is_handed_over && (from..=until).contains(deadline))
+}
+
+fn record_outage(run: &mut Run<'_>, Outage { kind, from, until }: Outage) {
+    let known: Vec<&Incident> = run.status.incidents.iter().filter(|incident| incident.node.is_empty()).collect();
+    // The start of a run is a write, so no outage spans it. Its observed bounds can, by a few seconds.
+    let was_earlier =
+        started_at(&run.status).is_none_or(|started| until.duration_since(started) < started.duration_since(from));
+    // Two replicas observe the same outage with different bounds.
+    let is_known = known.iter().any(|incident| incident.ended_at.as_ref().and_then(Time::instant) > Some(from));
+    if was_earlier || is_known || known.len() >= MAX_INCIDENTS {
+        return;
+    }
+    let (started_at, seconds) = (Time::from(from), until.duration_since(from).as_secs());
+    let what = match kind {
+        IncidentKind::NoLeader => "the Kubernetes API or maint itself was unavailable",
+        _ => "the Kubernetes API was unreachable",
+    };
+    let missed = missed_deadline(run, from, until);
+    let late = missed.map(|deadline| format!(", past the run's deadline of {}", Time::from(deadline)));
+    let text = format!("{what} for {} from {started_at}{}", crate::text::duration(seconds), late.unwrap_or_default());
+    run.status.incidents.push(Incident {
+        kind: kind.to_string(),
+        node: String::new(),
+        started_at,
+        ended_at: Some(Time::from(until)),
+    });
+    // Time that was not observed does not count as healthy.
+    run.status.healthy_since = None;
+    if run.status.phase == Phase::Returning {
+        let deadline = run.status.deadline.as_ref().and_then(Time::instant);
+        run.status.deadline = deadline.max(Some(after(until, REPORT_SECONDS))).map(Time::from);
+    }
+    let is_predicted = api_outage::expects_outage(&run.status);
+    if (is_predicted || is_only_node(run.input.facts)) && began_with_action(&run.status, from) && missed.is_none() {
+        return run.note(format!("as expected, {text}"));
+    }
+    run.warn(&text);
+    if !is_predicted {
+        let headline = format!("{}: the Kubernetes API is back after an outage", run.node_name());
+        let back = Notification::new(MessageKind::Incident, Severity::Warning, headline).reason(kind.as_str());
+        run.notify(back.line(format!("resolved: {text}")).line("the run continues").command(run.show_command()));
+    }
+}
+
+fn record_nodes(run: &mut Run<'_>) {
+    let mut failed = Vec::new();
+    for node in run.input.facts.nodes.valid() {
+        let (name, now) = (&node.metadata.name, run.input.now);
+        if let Some(known) =
+            run.status.incidents.iter_mut().find(|incident| incident.node == *name && !is_of_server(incident))
+        {
+            known.ended_at = node.is_ready().then(|| known.ended_at.take().unwrap_or_else(|| Time::from(now)));
+        } else if has_failed(run, node)
+            && run.status.incidents.iter().filter(|incident| !incident.node.is_empty()).count() < MAX_INCIDENTS
+        {
+            let kind = IncidentKind::NodeNotReady.to_string();
+            run.status.incidents.push(Incident {
+                kind,
+                node: name.clone(),
+                started_at: Time::from(now),
+                ended_at: None,
+            });
+            failed.push(name.as_str());
+        }
+    }
+    if !failed.is_empty() {
+        let text = format!("{} became NotReady", failed.join(", "));
+        run.warn(format!("{text} during the run"));
+        notify_failure(run, IncidentKind::NodeNotReady, &text);
+    }
+}
+
+fn is_of_server(incident: &Incident) -> bool {
+    incident.kind == IncidentKind::ApiServerNotReady.as_str()
+}
+
+/// Records the other API servers that still fail once the target is verified. Earlier, a server can be briefly unready
+/// because the target's etcd member rejoins. A server on a node that is down is covered by that node's incident.
+pub fn record_servers(run: &mut Run<'_>) {
+    let facts = run.input.facts;
+    for server in failed_servers(facts, run.node_name()) {
+        let is_node_down =
+            facts.nodes.valid().any(|node| server.node.as_ref() == Some(&node.metadata.name) && node.is_down());
+        let known: Vec<&Incident> = run.status.incidents.iter().filter(|incident| is_of_server(incident)).collect();
+        if is_node_down || known.len() >= MAX_INCIDENTS || known.iter().any(|incident| incident.node == server.name) {
+            continue;
+        }
+        run.status.incidents.push(Incident {
+            kind: IncidentKind::ApiServerNotReady.to_string(),
+            node: server.name.clone(),
+            started_at: Time::from(run.input.now),
+            ended_at: None,
+        });
+        let text = format!("API server {} failed", server.name);
+        run.warn(format!("{text} during the run"));
+        notify_failure(run, IncidentKind::ApiServerNotReady, &text);
+    }
+}
+
+fn end_server_incidents(run: &mut Run<'_>) {
+    let servers = run.input.facts.api_servers.known().into_iter().flatten();
+    for server in servers.filter(|server| server.readiness == Readiness::Ready) {
+        for incident in
+            run.status.incidents.iter_mut().filter(|incident| is_of_server(incident) && incident.node == server.name)
+        {
+            incident.ended_at.get_or_insert_with(|| Time::from(run.input.now));
+        }
+    }
+}
+
+/// Whether another node is down unexpectedly: it was not down at the start, and is not joining, leaving or under maintenance.
+fn has_failed(run: &Run<'_>, node: &Node) -> bool {
+    let name = &node.metadata.name;
+    let Some((_, _, now)) = nodes::not_ready(node) else { return false };
+    let mut baseline = run.status.baseline.iter().flat_map(|finding| &finding.evidence);
+    let was_down = baseline.any(|old| old.object == now.object && old.field == now.field);
+    let is_joining =
+        node.metadata.created.zip(started_at(&run.status)).is_some_and(|(created, started)| created > started);
+    let is_leaving = node.metadata.deletion_timestamp.is_some() || deletion_taint(node).is_some();
+    let is_maintained = name == run.node_name() || (node.unschedulable && node.owner().is_some());
+    !(was_down || is_joining || is_leaving || is_maintained || node.is_ignored(run.input.settings))
+}
+
+fn started_at(status: &MaintenanceStatus) -> Option<Timestamp> {
+    status.timeline.iter().find(|entry| entry.phase != Phase::Pending).map(|entry| &entry.at).and_then(Time::instant)
+}
+
+fn notify_failure(run: &mut Run<'_>, kind: IncidentKind, what: &str) {
+    let node = run.node_name();
+    let failed =
+        Notification::new(MessageKind::Incident, Severity::Critical, format!("{what} during the run on {node}"))
+            .line(format!("the maintenance of {node} cannot be rolled back and continues"))
+            .line("no other run starts until the cluster has recovered")
+            .needs_action(true)
+            .reason(kind.as_str());
+    run.notify(failed.command("maint status"));
+}
+
+/// Resolves the notified failures of one kind once all of them have ended.
+fn notify_recovery(run: &mut Run<'_>, kind: IncidentKind, state: &str) {
+    let open = run.open_for(MessageKind::Incident, kind.as_str());
+    let incidents = || run.status.incidents.iter().filter(|incident| incident.kind == kind.as_str());
+    if open.is_empty() || incidents().any(|incident| incident.ended_at.is_none()) {
+        return;
+    }
+    let verb = crate::text::plural(incidents().count(), "is", "are");
+    let headline = format!("{} {verb} {state} again", list(incidents().map(|incident| &incident.node), 3));
+    let recovered = Notification::new(MessageKind::Incident, Severity::Info, headline)
+        .line(format!("resolved: the failure during the maintenance of {}", run.node_name()))
+        .reason(kind.as_str());
+    run.notify(recovered.resolves(&open));
+}

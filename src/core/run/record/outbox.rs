@@ -1,0 +1,34 @@
+//! Queues notifications in the status.
+
+use crate::api::MessageKind;
+use crate::api::v1alpha1::OutboxEntry;
+use crate::mutant;
+use crate::notification::{self, Notification};
+use crate::run::state::Run;
+
+impl Run<'_> {
+    /// Queues a notification in the same write as the change that it reports.
+    pub fn notify(&mut self, mut notification: Notification) {
+        mutant!(SkipsOutbox => return);
+        mutant!(SkipsHeldNotification if notification.kind == MessageKind::Held => return);
+        notification.content.outcome.clone_from(&self.status.outcome);
+        self.node_name().clone_into(&mut notification.content.node);
+        let uid = self.uid().to_owned();
+        notification.queue(&mut self.status.outbox, &uid, self.input.now);
+    }
+
+    /// The open notifications of one kind.
+    pub fn open_notifications(&self, kind: MessageKind) -> impl Iterator<Item = &OutboxEntry> {
+        notification::open(&self.status.outbox).filter(move |entry| entry.kind == kind.as_str())
+    }
+
+    /// The open notifications of one kind that have this reason.
+    pub fn open_for(&self, kind: MessageKind, reason: &str) -> Vec<OutboxEntry> {
+        let has_reason = |entry: &&OutboxEntry| entry.content.as_ref().is_some_and(|content| content.reason == reason);
+        self.open_notifications(kind).filter(has_reason).cloned().collect()
+    }
+
+    pub fn show_command(&self) -> String {
+        format!("maint show {}", self.name())
+    }
+}

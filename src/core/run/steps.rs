@@ -1,0 +1,15 @@
+//! The parts of a run that several phases use, or that span several steps.
+
+pub mod canary;
+pub mod cordon;
+pub mod denial;
+pub mod drain;
+pub mod hooks;
+pub mod host;
+pub mod preconditions;
+pub mod preflight;
+pub mod regressions;
+pub mod soak;
+pub mod success;
+pub mod verification;
+pub mod workloads;

@@ -1,0 +1,184 @@
+//! The canary: a short-lived pod on the node, and the last check of Verifying
+//! (`runbooks/decisions/0023-dns-figures-and-canary.md`).
+//!
+//! An attempt is persisted before its pod is created, and its result before its pod is deleted. All attempts of a run
+//! use the same pod name, and an annotation identifies the attempt. A pod with that name that is not the running
+//! attempt is deleted.
+
+use std::ops::ControlFlow::Continue;
+
+use crate::api::v1alpha1::{CanaryResult, CanaryStatus};
+use crate::api::{Phase, Reason, Time, after, names};
+use crate::config::Severity;
+use crate::facts::{CanaryPod, Item, Node, Pod, PodPhase, Source as _};
+use crate::run::effect::Effect;
+use crate::run::state::{FAST_POLL_SECONDS, Run};
+use crate::run::transition::{Flow, hold};
+use crate::stop::LATE_CREATE_SECONDS;
+
+/// The reasons for which the canary holds a run.
+pub const CANARY_REASONS: &[Reason] = &[Reason::CanaryFailed, Reason::CanaryTimedOut];
+/// Maximum characters of a message that includes pod or kubelet output.
+const MAX_MESSAGE: usize = 400;
+
+/// The state of the canary pod.
+#[derive(Clone, Copy)]
+enum CanaryPodState<'a> {
+    Unreadable,
+    Missing,
+    /// The pod of the latest attempt.
+    Latest(&'a CanaryPod),
+    Earlier(&'a CanaryPod),
+}
+
+fn pod_name(run: &Run<'_>) -> String {
+    format!("maint-{}", run.name())
+}
+
+fn mark(run: &Run<'_>) -> String {
+    format!("{}/{}", run.uid(), run.status.canary.as_ref().map_or(0, |canary| canary.attempt))
+}
+
+fn find<'a>(run: &Run<'a>) -> CanaryPodState<'a> {
+    let Some(pods) = run.current(&run.input.facts.canary_pods, CanaryPod::SPEC.max_age_seconds) else {
+        return CanaryPodState::Unreadable;
+    };
+    let name = pod_name(run);
+    let found = pods.iter().find_map(|item| match item {
+        Item::Valid(pod) if pod.metadata.name == name => {
+            let latest = pod.metadata.annotations.get(names::ANNOTATION_CANARY) == Some(&mark(run));
+            Some(if latest { CanaryPodState::Latest(pod) } else { CanaryPodState::Earlier(pod) })
+        }
+        Item::Malformed(malformed) if malformed.object.is_named(&name) => Some(CanaryPodState::Unreadable),
+        _ => None,
+    });
+    found.unwrap_or(CanaryPodState::Missing)
+}
+
+/// The attempt that is valid for the node's current boot.
+fn current_attempt<'r>(run: &'r Run<'_>, node: &Node) -> Option<&'r CanaryStatus> {
+    let aborted = |canary: &CanaryStatus| canary.ended_at.is_some() && canary.reason.is_empty();
+    run.status.canary.as_ref().filter(|canary| canary.boot_id == node.boot_id && !canary.resumed && !aborted(canary))
+}
+
+/// Continues if the run may leave Verifying once all gates pass. Otherwise the canary is running or holds the run.
+pub fn require_pass(run: &mut Run<'_>, node: &Node) -> Flow {
+    let enabled = run.input.settings.canary.enabled;
+    match current_attempt(run, node).cloned() {
+        None if !enabled => return Continue(()),
+        None if waits_for_dns(run) => {
+            "all gates passed; the canary waits for DNS to start".clone_into(&mut run.status.message);
+            return run.wait(FAST_POLL_SECONDS);
+        }
+        None => start_attempt(run, node),
+        Some(canary) if canary.ended_at.is_none() => {}
+        Some(canary) if canary.reason == Reason::Passed.as_str() => return Continue(()),
+        Some(canary) => return hold(canary.reason, Severity::Critical, canary.message),
+    }
+    run.status.message = format!("all gates passed; waiting for canary pod {}/{}", names::CANARY, pod_name(run));
+    if enabled && matches!(find(run), CanaryPodState::Missing) {
+        run.emit(Effect::CreateCanaryPod { name: pod_name(run), node: run.node_name().to_owned(), mark: mark(run) });
+    }
+    run.wait(FAST_POLL_SECONDS)
+}
+
+/// On the only node, DNS starts after the reboot too. The canary waits for it until the phase's deadline.
+fn waits_for_dns(run: &Run<'_>) -> bool {
+    let facts = run.input.facts;
+    crate::drain::is_only_node(facts) && !facts.dns_pods.valid().any(Pod::is_ready) && !run.is_past_deadline()
+}
+
+fn start_attempt(run: &mut Run<'_>, node: &Node) {
+    let attempt = run.status.canary.as_ref().map_or(0, |canary| canary.attempt).saturating_add(1);
+    let deadline = Time::from(after(run.input.now, run.input.settings.canary.timeout_seconds));
+    let (boot_id, message) = (node.boot_id.clone(), format!("canary started, deadline {deadline}"));
+    run.note(&message);
+    run.status.canary = Some(CanaryStatus { attempt, boot_id, deadline, message, ..CanaryStatus::default() });
+}
+
+/// Ends the running attempt if its pod has finished, it has timed out, or the run has left Verifying.
+pub fn evaluate(run: &mut Run<'_>) {
+    let Some(canary) = run.status.canary.clone().filter(|canary| canary.ended_at.is_none()) else { return };
+    let late = canary.deadline.instant().is_none_or(|deadline| run.input.now >= deadline);
+    let (reason, message, result) = match find(run) {
+        CanaryPodState::Latest(pod) if pod.phase.is_finished() => {
+            let result = serde_json::from_str::<CanaryResult>(&pod.output).ok();
+            let summary =
+                result.as_ref().map_or_else(|| format!("no result, {}", describe_pod(pod)), ToString::to_string);
+            let max_lost = run.input.settings.canary.max_lost;
+            if pod.phase == PodPhase::Succeeded && result.as_ref().is_some_and(|result| result.passes(max_lost)) {
+                (Reason::Passed.as_str(), format!("canary passed: {summary}"), result)
+            } else {
+                (Reason::CanaryFailed.as_str(), format!("canary failed: {summary}"), result)
+            }
+        }
+        _ if run.input.maintenance.phase() != Phase::Verifying => ("", "canary aborted".to_owned(), None),
+        found if late => (Reason::CanaryTimedOut.as_str(), format!("canary timed out: {}", timeout_cause(found)), None),
+        _ => return,
+    };
+    let message = crate::text::shorten(&message.split_whitespace().collect::<Vec<_>>().join(" "), MAX_MESSAGE);
+    run.note(&message);
+    let ended_at = Some(Time::from(run.input.now));
+    run.status.canary = Some(CanaryStatus { ended_at, reason: reason.to_owned(), message, result, ..canary });
+}
+
+fn describe_pod(pod: &CanaryPod) -> String {
+    let why = if pod.reasons.is_empty() { String::new() } else { format!(" ({})", pod.reasons.join(": ").trim()) };
+    format!("its pod is {}{why}", pod.phase)
+}
+
+fn timeout_cause(found: CanaryPodState<'_>) -> String {
+    match found {
+        CanaryPodState::Latest(pod) => describe_pod(pod),
+        CanaryPodState::Earlier(pod) => {
+            format!("pod {} from an earlier attempt has not terminated", pod.metadata.full_name())
+        }
+        CanaryPodState::Unreadable => format!("cannot read the pods in namespace {}", names::CANARY),
+        CanaryPodState::Missing => {
+            "its pod could not be created; check that deploy/canary is applied, and see maint's log for the error"
+                .to_owned()
+        }
+    }
+}
+
+/// Whether the run is Held because of its canary. Passing gates do not resolve that.
+pub fn is_holding_run(run: &Run<'_>, node: &Node) -> bool {
+    current_attempt(run, node).is_some_and(|canary| canary.ended_at.is_some() && canary.reason == run.status.outcome)
+}
+
+/// Handles `maint resume`: a failed attempt is retried.
+pub fn resume(run: &mut Run<'_>) {
+    if let Some(canary) = &mut run.status.canary {
+        canary.resumed = canary.ended_at.is_some() && canary.reason != Reason::Passed.as_str();
+    }
+}
+
+/// Deletes a pod that is no longer needed. Returns false while a pod exists or may exist.
+fn delete(run: &mut Run<'_>) -> bool {
+    let running = run.status.canary.as_ref().is_some_and(|canary| canary.ended_at.is_none());
+    match find(run) {
+        CanaryPodState::Unreadable => false,
+        CanaryPodState::Latest(_) if running => false,
+        CanaryPodState::Latest(pod) | CanaryPodState::Earlier(pod) if pod.metadata.deletion_timestamp.is_none() => {
+            run.emit(Effect::DeleteCanaryPod { name: pod.metadata.name.clone(), uid: pod.metadata.uid.clone() });
+            false
+        }
+        _ => true,
+    }
+}
+
+/// Runs last in a step, so that a failed deletion does not block other effects.
+pub fn clean_up(run: &mut Run<'_>) {
+    let phase = run.input.maintenance.phase();
+    // A step that enters a phase does nothing else.
+    if run.status.canary.is_some() && phase.is_in_flight() && run.status.phase == phase && run.halt().is_free() {
+        delete(run);
+    }
+}
+
+/// For a finished run: whether no pod is left and no pending create request can still produce one.
+pub fn is_gone(run: &mut Run<'_>) -> bool {
+    let Some(canary) = &run.status.canary else { return true };
+    let ended = canary.ended_at.as_ref().and_then(Time::instant).filter(|_| canary.result.is_none());
+    delete(run) && ended.is_none_or(|ended| run.input.now >= after(ended, LATE_CREATE_SECONDS))
+}

@@ -1,0 +1,285 @@
+//! Examines the node's host with a privileged pod that only reads. Gate `host` judges the reports.
+//!
+//! Cordoning, Acting and Verifying each wait for a result of their own, and repeat the examination while the gate
+//! blocks. An attempt is stored before its pod is created, and has its own pod name, so no result counts twice.
+//!
+//! If the first pod is not allowed or cannot start, or finds no systemd, the run goes on without examinations and its
+//! result says so. Any other failure is an unknown.
+
+use std::ops::ControlFlow::Continue;
+
+use crate::api::v1alpha1::{ActionFailure, HostReport, HostStatus, MaintenanceStatus};
+use crate::api::{Action, Finding, Moment, Outcome, Phase, Policy, Reason, Time, after};
+use crate::facts::{Node, Pod, PodPhase};
+use crate::gates::host::{GATE, warnings};
+use crate::run::actions::failure;
+use crate::run::effect::{Effect, Preflight};
+use crate::run::state::{ActionPod, FAST_POLL_SECONDS, Run, Target};
+use crate::run::transition::Flow;
+use crate::text::{count, duration};
+
+/// How long one examination may take.
+const TIMEOUT_SECONDS: i64 = 120;
+/// The pause before an examination is repeated. It grows with the age of the phase, because a run can be Held for days.
+const MIN_PAUSE_SECONDS: i64 = 10;
+const MAX_PAUSE_SECONDS: i64 = 300;
+/// The age at which Acting renews a result while it waits, and the age at which a result no longer counts, as after a halt.
+const RENEW_SECONDS: i64 = 45;
+const MAX_AGE_SECONDS: i64 = RENEW_SECONDS + TIMEOUT_SECONDS;
+/// After so many failures in a row, the examination may depend on a pod that the cordon keeps from starting.
+const MAX_FAILURES: i64 = 3;
+/// The exit code of a maint that does not know the subcommand.
+const USAGE_EXIT_CODE: i64 = 2;
+/// The message of a run that waits for a result.
+const EXAMINING: &str = "examining the host";
+
+/// How an examination has ended.
+enum Examined {
+    Report(Box<HostReport>),
+    /// maint cannot examine this host, whatever its state.
+    Impossible(String),
+    Failed(String),
+}
+
+fn pod_prefix(run: &Run<'_>) -> String {
+    format!("maint-{}-host-", run.name())
+}
+
+fn pod_name(run: &Run<'_>) -> String {
+    format!("{}{}-preflight", pod_prefix(run), run.status.host.as_ref().map_or(0, |host| host.attempt))
+}
+
+/// Whether this pod belongs to one of the run's examinations.
+pub fn is_own_pod(run: &Run<'_>, pod: &Pod) -> bool {
+    let attempt = pod.metadata.name.strip_prefix(&pod_prefix(run)).and_then(|rest| rest.strip_suffix("-preflight"));
+    attempt.is_some_and(|attempt| attempt.parse::<i64>().is_ok())
+}
+
+/// The status, if the run examines its host.
+fn active(status: &MaintenanceStatus) -> Option<&HostStatus> {
+    status.host.as_deref().filter(|host| host.skipped.is_empty())
+}
+
+/// Whether the run examines its host.
+pub fn is_enabled(status: &MaintenanceStatus) -> bool {
+    active(status).is_some()
+}
+
+/// Whether an examination has started and has no result yet.
+pub fn is_in_progress(status: &MaintenanceStatus) -> bool {
+    active(status).is_some_and(|host| host.started_at.is_some())
+}
+
+/// Discards the result and abandons the attempt, so that the host is examined again.
+pub fn forget_result(status: &mut MaintenanceStatus) {
+    if let Some(host) = &mut status.host {
+        (host.started_at, host.examined_at) = (None, None);
+        host.error.clear();
+    }
+}
+
+/// Continues if the phase has its result, or needs none. Otherwise the run waits.
+pub fn require_result(run: &mut Run<'_>) -> Flow {
+    if needs_result(run) && is_enabled(&run.status) && !is_newer_than(run, MAX_AGE_SECONDS) {
+        run.status.message = EXAMINING.to_owned();
+        return run.wait(FAST_POLL_SECONDS);
+    }
+    Continue(())
+}
+
+fn is_newer_than(run: &Run<'_>, seconds: i64) -> bool {
+    let examined = active(&run.status).and_then(|host| host.examined_at.as_ref()?.instant());
+    examined.is_some_and(|examined| run.input.now < after(examined, seconds))
+}
+
+/// Whether the only node may be uncordoned ahead of its verification. Its pods must not start without their disks, but an
+/// examination that keeps failing may need one of them, such as a webhook.
+pub fn allows_pods(run: &Run<'_>) -> bool {
+    active(&run.status).is_none_or(|host| {
+        is_newer_than(run, MAX_AGE_SECONDS) && (host.failures >= MAX_FAILURES || blocker(run, Moment::Verify).is_none())
+    })
+}
+
+fn needs_result(run: &Run<'_>) -> bool {
+    let status = &run.status;
+    match status.phase.effective() {
+        Phase::Cordoning | Phase::Verifying => true,
+        Phase::Acting => status.reboots,
+        Phase::Returning => status.reboots && status.action_failure.is_some() && run.action() == Ok(Action::Pod),
+        Phase::Held => status.returned_at.is_some() && status.outcome != Outcome::NotSettled.as_str(),
+        _ => false,
+    }
+}
+
+/// Runs first in a step: starts an examination that is due, and stores the result of one that has ended.
+pub fn observe(run: &mut Run<'_>) {
+    let Target::Found(node) = run.target() else { return };
+    if run.status.host.is_none() && run.status.phase == Phase::Cordoning {
+        let (skipped, reported_kernel) = (obstacle(run, node).unwrap_or_default().to_owned(), reported_kernel(run));
+        run.status.host = Some(Box::new(HostStatus { skipped, reported_kernel, ..HostStatus::default() }));
+    }
+    let (now, is_halted) = (run.input.now, !run.halt().is_free());
+    let (is_needed, is_due) = (needs_result(run), is_due(run));
+    let Some(host) = run.status.host.as_mut().filter(|host| host.skipped.is_empty()) else { return };
+    if !is_needed || is_halted {
+        host.started_at = None;
+    } else if host.started_at.is_none() && is_due {
+        (host.attempt, host.started_at) = (host.attempt.saturating_add(1), Some(Time::from(now)));
+    }
+    let Some(started) = host.started_at.as_ref().map(Time::instant) else { return };
+    let is_late = started.is_none_or(|started| now >= after(started, TIMEOUT_SECONDS));
+    let late = || Examined::Failed(format!("its pod did not finish within {}", duration(TIMEOUT_SECONDS)));
+    if let Some(examined) = outcome(run, node).or_else(|| is_late.then(late)) {
+        store(run, node, examined);
+    }
+}
+
+/// Why the run cannot examine the host.
+fn obstacle(run: &Run<'_>, node: &Node) -> Option<&'static str> {
+    let settings = run.input.settings;
+    if GATE.policy(settings) == Policy::Off {
+        Some("gate host is off")
+    } else if !settings.action.pod.enabled {
+        Some("[action.pod] is not enabled")
+    } else if settings.image.is_none() {
+        Some("maint does not know its own image")
+    } else {
+        // The operator has overridden gate `target`.
+        (!node.is_ready()).then_some("the node was not Ready")
+    }
+}
+
+/// The kernel that the latest earlier run of the node has stored.
+fn reported_kernel(run: &Run<'_>) -> String {
+    let earlier = run.input.facts.maintenances.valid().filter(|other| other.node_name == run.node_name());
+    let latest = earlier.filter(|other| !other.reboot.reported_kernel.is_empty()).max_by_key(|other| other.created);
+    latest.map(|other| other.reboot.reported_kernel.clone()).unwrap_or_default()
+}
+
+fn is_due(run: &Run<'_>) -> bool {
+    let Some(examined) = active(&run.status).and_then(|host| host.examined_at.as_ref()?.instant()) else { return true };
+    let entered = run.status.step_started_at.as_ref().and_then(Time::instant).unwrap_or(examined);
+    let pause = (examined.duration_since(entered).as_secs() / 10).clamp(MIN_PAUSE_SECONDS, MAX_PAUSE_SECONDS);
+    let blocks = run.status.findings.iter().any(|finding| finding.gate == GATE.id.as_str() && finding.blocks());
+    match run.status.phase.effective() {
+        _ if blocks => !is_newer_than(run, pause),
+        Phase::Acting => !is_newer_than(run, RENEW_SECONDS),
+        Phase::Held => false,
+        _ => !is_newer_than(run, MAX_AGE_SECONDS),
+    }
+}
+
+fn outcome(run: &Run<'_>, node: &Node) -> Option<Examined> {
+    let name = pod_name(run);
+    let found = run.own_pod(&name);
+    if let Some(failure) = failure::before_commit(run, found, &name) {
+        return Some(of_failure(&failure));
+    }
+    let ActionPod::Found(pod) = found else { return None };
+    if pod.phase != PodPhase::Succeeded {
+        return None;
+    }
+    let output = pod.diagnosis.as_ref().map_or("", |diagnosis| &diagnosis.output);
+    Some(match serde_json::from_str::<HostReport>(output).map(HostReport::bounded) {
+        Err(_) => Examined::Failed("its pod ended without a report".to_owned()),
+        Ok(report) if !report.unsupported.is_empty() => Examined::Impossible(report.unsupported),
+        Ok(report) if report.boot_id != node.boot_id => Examined::Failed("the report is of another boot".to_owned()),
+        Ok(report) => Examined::Report(Box::new(report)),
+    })
+}
+
+fn of_failure(failure: &ActionFailure) -> Examined {
+    match failure.exit_code {
+        // The codes are those of a container runtime that cannot run the program.
+        None | Some(126..=128 | 255) => Examined::Impossible(format!("its pod could not start: {failure}")),
+        Some(USAGE_EXIT_CODE) => Examined::Impossible("the image is of an earlier release".to_owned()),
+        Some(_) => Examined::Failed(format!("its pod failed with {failure}")),
+    }
+}
+
+fn store(run: &mut Run<'_>, node: &Node, examined: Examined) {
+    let (now, has_returned) = (run.input.now, run.status.returned_at.is_some());
+    let is_first_boot = !run.has_new_boot(node);
+    forget_result(&mut run.status);
+    // A step whose gates block sets no message, so that of an earlier wait would stay.
+    if run.status.phase == Phase::Cordoning || run.status.message == EXAMINING {
+        "the examination of the host has ended".clone_into(&mut run.status.message);
+    }
+    let Some(host) = &mut run.status.host else { return };
+    match examined {
+        Examined::Impossible(why) if host.before.is_none() => return host.skipped = why,
+        Examined::Impossible(why) | Examined::Failed(why) => host.error = why,
+        Examined::Report(report) if has_returned => host.after = Some(*report),
+        Examined::Report(report) if is_first_boot => host.before = Some(*report),
+        // The node has rebooted, which the phase is about to notice.
+        Examined::Report(_) => {}
+    }
+    host.failures = if host.error.is_empty() { 0 } else { host.failures.saturating_add(1) };
+    host.examined_at = Some(Time::from(now));
+}
+
+/// Runs last in a step: creates the pod of the running attempt, and deletes those whose result is stored.
+pub fn reconcile_pods(run: &mut Run<'_>) {
+    // A step that enters a phase does nothing else.
+    if !is_enabled(&run.status) || run.status.phase != run.input.maintenance.phase() || !needs_result(run) {
+        return;
+    }
+    let name = pod_name(run);
+    if run.halt().is_free() {
+        delete_pods(run, is_in_progress(&run.status).then_some(&name));
+    }
+    if is_in_progress(&run.status) {
+        if matches!(run.own_pod(&name), ActionPod::Missing) {
+            run.emit(Effect::CreatePreflightPod { name, node: run.node_name().to_owned(), of: Preflight::Host });
+        }
+        run.requeue_in(FAST_POLL_SECONDS);
+    }
+}
+
+/// Deletes the pods of the run's examinations, except the one with this name.
+pub fn delete_pods(run: &mut Run<'_>, except: Option<&str>) {
+    for pod in run.input.facts.action_pods.valid() {
+        let metadata = &pod.metadata;
+        if is_own_pod(run, pod) && !pod.is_terminating() && except != Some(&metadata.name) {
+            let (namespace, name, uid) = (metadata.namespace.clone(), metadata.name.clone(), metadata.uid.clone());
+            run.emit(Effect::DeletePreflightPod { namespace, name, uid });
+        }
+    }
+}
+
+/// Whether gate `host` blocks at this moment, and what it has found.
+pub fn blocker(run: &Run<'_>, moment: Moment) -> Option<Finding> {
+    let finding = run.with_gate_input(moment, |input| GATE.evaluate(input))?;
+    (finding.blocks() && !run.is_overridden(moment, &finding)).then_some(finding)
+}
+
+/// Adds to the result of a run what has changed on the host and did not keep the node cordoned.
+pub fn warn_of_changes(run: &mut Run<'_>) {
+    let Some(host) = active(&run.status).filter(|host| host.examined_at.is_some()).cloned() else { return };
+    let (Some(before), Some(after)) = (&host.before, &host.after) else { return };
+    for (reason, message, _) in warnings(run.node_name(), before, after, &host.reported_kernel) {
+        run.warn(format!("{message}; see `maint explain {reason}`"));
+        if let Some(host) = run.status.host.as_mut().filter(|_| reason == Reason::NewerKernelInstalled) {
+            host.reported_kernel = after.newer_kernel.clone();
+        }
+    }
+    // With policy `warn`, or after `resume --accept`, the run has continued despite these.
+    let finding = run.with_gate_input(Moment::Verify, GATE.check);
+    if finding.blocks() {
+        run.warn(finding.message);
+    }
+}
+
+/// What the result of a run says about the host.
+pub fn summary(status: &MaintenanceStatus) -> String {
+    let Some(host) = &status.host else { return "host not examined".to_owned() };
+    match (&host.before, &host.after) {
+        _ if !host.skipped.is_empty() => format!("host not examined ({})", host.skipped),
+        (Some(before), Some(after)) if host.examined_at.is_some() && host.error.is_empty() => {
+            let is_partial = [before, after].iter().any(|report| report.omits_mounts || report.omits_units);
+            let (mounts, units) = (count(before.mounts.len(), "mount"), count(before.active.len(), "unit"));
+            format!("host examined ({}{mounts}, {units})", if is_partial { "only the first " } else { "" })
+        }
+        _ => "host not examined".to_owned(),
+    }
+}

@@ -1,0 +1,122 @@
+//! The preflight check: before the cordon, a harmless copy of each pod that the run will need runs on the target.
+//!
+//! Only a real pod shows that the namespace exists, RBAC and admission allow it, the image can be pulled and the path
+//! or command exists. The finished pods are the evidence, so they stay until the run ends.
+
+pub mod image;
+
+use std::ops::ControlFlow::Continue;
+
+use super::host;
+use crate::api::{Action, Outcome, Phase, names};
+use crate::facts::{CanaryPod, Metadata, Node, Pod, PodPhase, Source as _};
+use crate::run::actions::failure;
+use crate::run::actions::kured::{request, sentinel};
+use crate::run::effect::{Effect, Preflight};
+use crate::run::state::{ActionPod, FAST_POLL_SECONDS, Run};
+use crate::run::transition::{Flow, back_out, stay};
+use image::PodImage;
+
+/// The kubelet's reasons for an image that it cannot get (`pkg/kubelet/images/types.go`).
+const NO_IMAGE: &[&str] = &["ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull"];
+
+fn action_pod_name(run: &Run<'_>) -> String {
+    format!("maint-{}-preflight", run.name())
+}
+
+fn canary_pod_name(run: &Run<'_>) -> String {
+    format!("maint-{}-canary-preflight", run.name())
+}
+
+/// Whether this is one of the run's preflight pods.
+pub fn is_own_pod(run: &Run<'_>, pod: &Pod) -> bool {
+    [action_pod_name(run), canary_pod_name(run)].contains(&pod.metadata.name) || host::is_own_pod(run, pod)
+}
+
+/// The pod that the action will need, if any.
+fn of_action(run: &Run<'_>) -> Option<Preflight> {
+    match run.action() {
+        Ok(Action::Pod) => Some(Preflight::ActionPod),
+        Ok(Action::Kured) if !run.is_kured_request() && !request::is_requested_by_kured(run, None) => {
+            sentinel::host_path(run).ok().map(Preflight::Sentinel)
+        }
+        _ => None,
+    }
+}
+
+/// Continues if the node may be cordoned. Otherwise a check is running, or the run backs out.
+pub fn require_pass(run: &mut Run<'_>, node: &Node) -> Flow {
+    // A node that is not Ready may be unable to start a pod. The operator has overridden that gate.
+    if !node.is_ready() {
+        return Continue(());
+    }
+    let needed = of_action(run).into_iter().chain(run.input.settings.canary.enabled.then_some(Preflight::Canary));
+    let mut all_pass = true;
+    for of in needed {
+        all_pass &= passes(run, node, of)?;
+    }
+    if all_pass { host::require_result(run) } else { stay() }
+}
+
+fn passes(run: &mut Run<'_>, node: &Node, of: Preflight) -> Flow<bool> {
+    let settings = run.input.settings;
+    let (name, found, subject) = if of == Preflight::Canary {
+        let name = canary_pod_name(run);
+        let found = in_canary_namespace(run, &name);
+        (name, found, "canary")
+    } else {
+        let name = action_pod_name(run);
+        let found = run.own_pod(&name);
+        (name, found, "action")
+    };
+    if let Some(failure) = failure::before_commit(run, found, &name) {
+        let image = PodImage::of(&of, settings).filter(|_| NO_IMAGE.contains(&failure.reason.as_str()));
+        let remedy = image.map(|image| image.remedy(node.distribution, &node.metadata.name));
+        let summary = format!("the preflight check of the {subject} failed before the cordon");
+        return failure::back_out_for(run, failure, &summary, remedy.as_deref());
+    }
+    let pod = format!("preflight pod {}/{name}", of.namespace(settings));
+    match found {
+        ActionPod::Found(pod) if pod.phase == PodPhase::Succeeded => return Continue(true),
+        _ if run.is_past_deadline() => {
+            return back_out(Outcome::ActionNotStarted, Phase::Failed, format!("{pod} did not finish in time"));
+        }
+        ActionPod::Missing => run.emit(Effect::CreatePreflightPod { name, node: node.metadata.name.clone(), of }),
+        ActionPod::Found(_) | ActionPod::Unreadable => {}
+    }
+    run.status.message = format!("waiting for {pod}");
+    run.requeue_in(FAST_POLL_SECONDS);
+    Continue(false)
+}
+
+/// Finds a pod among those of the target, which each step before the cordon reads again.
+fn in_canary_namespace<'a>(run: &Run<'a>, name: &str) -> ActionPod<'a> {
+    let pods = &run.input.facts.target_pods;
+    if run.current(pods, Pod::ON_TARGET.max_age_seconds).is_none() {
+        return ActionPod::Unreadable;
+    }
+    let found = pods.valid().find(|pod| pod.metadata.namespace == names::CANARY && pod.metadata.name == name);
+    found.map_or(ActionPod::Missing, ActionPod::Found)
+}
+
+/// Deletes the pods of a run that has ended. False if the pods could not be read.
+pub fn clean_up(run: &mut Run<'_>) -> bool {
+    let of_action = match run.own_pod(&action_pod_name(run)) {
+        ActionPod::Unreadable if run.action() != Ok(Action::External) || run.input.settings.action.pod.enabled => {
+            return false;
+        }
+        ActionPod::Found(pod) => Some(&pod.metadata),
+        ActionPod::Unreadable | ActionPod::Missing => None,
+    };
+    let (canaries, name) = (&run.input.facts.canary_pods, canary_pod_name(run));
+    if run.input.settings.canary.enabled && run.current(canaries, CanaryPod::SPEC.max_age_seconds).is_none() {
+        return false;
+    }
+    let of_canary = canaries.valid().map(|pod| &pod.metadata).find(|pod| pod.name == name);
+    for pod in of_action.into_iter().chain(of_canary).filter(|pod| pod.deletion_timestamp.is_none()) {
+        let Metadata { namespace, name, uid, .. } = pod.clone();
+        run.emit(Effect::DeletePreflightPod { namespace, name, uid });
+    }
+    host::delete_pods(run, None);
+    true
+}

@@ -1,0 +1,125 @@
+//! The image of a pod that a run needs on its node: whether the node can get it, and what to do if not.
+
+use crate::config::Settings;
+use crate::facts::{Distribution, ImageName, Node};
+use crate::run::effect::Preflight;
+use crate::text::quoted;
+
+/// The image of one of maint's pods.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PodImage<'a> {
+    /// Its full name.
+    pub name: &'a str,
+    /// The pod, for users.
+    pod: &'static str,
+    /// How to stop the kubelet from pulling an image that the node has, if it does.
+    stop_pulling: Option<&'static str>,
+    /// Whether maint's archive can hold the image.
+    is_own: bool,
+}
+
+impl<'a> PodImage<'a> {
+    /// `None` if the pod uses maint's own image, and these settings do not name it.
+    pub fn of(pod: &Preflight, settings: &'a Settings) -> Option<Self> {
+        let (configured, description) = match pod {
+            Preflight::ActionPod => (&settings.action.pod.image, "the action pod"),
+            Preflight::Sentinel(_) => (&settings.kured.sentinel.image, "the pod for kured's sentinel"),
+            Preflight::Canary => (&settings.canary.image, "the canary"),
+            Preflight::Host => (settings.image.as_ref()?, "the pod that examines the host"),
+        };
+        let name = [Some(configured), settings.image.as_ref()].into_iter().flatten().find(|name| !name.is_empty())?;
+        let stop_pulling = if *pod == Preflight::Canary {
+            settings.canary.always_pull.then_some("set [canary] always_pull = false")
+        } else {
+            ImageName::of(name).is_latest().then_some("give the image a tag other than `latest`")
+        };
+        let is_own = settings.image.as_ref() == Some(name);
+        Some(Self { name, pod: description, stop_pulling, is_own })
+    }
+
+    /// Why the pod can start on no node, and the remedy.
+    pub fn obstacle(&self) -> Option<(String, &'static str)> {
+        let remedy = self.stop_pulling.filter(|_| ImageName::of(self.name).is_local())?;
+        Some((format!("{} always pulls image {}, which no registry can have", self.pod, self.name), remedy))
+    }
+
+    /// Whether the node cannot pull the image and does not list it. Only the preflight pod proves that it is missing.
+    pub fn seems_missing_on(&self, node: &Node) -> bool {
+        let image = ImageName::of(self.name);
+        image.is_local() && node.local_images.as_ref().is_some_and(|listed| listed.omits(&image, None))
+    }
+
+    /// What to do if a node cannot get the image.
+    pub fn remedy(&self, distribution: Distribution, node: &str) -> String {
+        let check = format!("check the name, the registry and the pull secret of image {}", self.name);
+        match (ImageName::of(self.name).is_local(), self.stop_pulling, self.load_command(distribution, node)) {
+            (true, Some(remedy), _) => format!("no registry can have image {}, so {remedy}", self.name),
+            (true, None, Some(command)) => format!("load the image's archive: {command}"),
+            (true, None, None) => "Talos cannot load an archive, so push the image to a registry".to_owned(),
+            (false, None, Some(command)) if self.is_own => format!("{check}, or load its archive: {command}"),
+            (false, ..) => check,
+        }
+    }
+
+    /// The commands that `deploy/image/archive` prints for its default output.
+    fn load_command(&self, distribution: Distribution, node: &str) -> Option<String> {
+        let ImageName { repository, tag, .. } = ImageName::of(self.name);
+        // The remote shell parses the words again.
+        let word = |text: &str| quoted(&quoted(text));
+        let copy = format!("{}-{}.tar", repository.rsplit('/').next().unwrap_or(repository), tag.unwrap_or("image"));
+        let (file, ssh) = (word(&copy), format!("ssh -t {} sudo", quoted(node)));
+        let install = |directory: &str| format!("{ssh} install -Dm644 {file} {}", word(&format!("{directory}/{copy}")));
+        let load = match distribution {
+            Distribution::K3s => install("/var/lib/rancher/k3s/agent/images"),
+            Distribution::Rke2 => install("/var/lib/rancher/rke2/agent/images"),
+            Distribution::K0s => install("/var/lib/k0s/images"),
+            Distribution::Other => format!(
+                "{ssh} ctr -n k8s.io images import {file} && {ssh} ctr -n k8s.io images label {} \
+                 io.cri-containerd.pinned=pinned",
+                word(self.name)
+            ),
+            Distribution::Talos => return None,
+        };
+        Some(format!("scp target/maint-image.tar {} && {load}", quoted(&format!("{node}:{copy}"))))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use Distribution::{K0s, K3s, Other, Rke2, Talos};
+    use Preflight::{ActionPod, Canary};
+
+    #[test]
+    fn the_remedy_fits_the_image_and_the_node() {
+        const LOCAL: &str = "maint.invalid/maint:a";
+        let on_k3s = "archive: scp target/maint-image.tar n1:maint-a.tar && ssh -t n1 sudo install -Dm644 maint-a.tar \
+                      /var/lib/rancher/k3s/agent/images/maint-a.tar";
+        let twice = quoted(&quoted("/var/lib/k0s/images/maint-$(a).tar"));
+        // The pod, its image, the node, whether the pod can never start, and the end of the remedy.
+        let rows = [
+            (ActionPod, LOCAL, K3s, false, on_k3s),
+            (ActionPod, LOCAL, Rke2, false, " /var/lib/rancher/rke2/agent/images/maint-a.tar"),
+            (ActionPod, LOCAL, K0s, false, " /var/lib/k0s/images/maint-a.tar"),
+            (ActionPod, LOCAL, Other, false, "label maint.invalid/maint:a io.cri-containerd.pinned=pinned"),
+            (ActionPod, LOCAL, Talos, false, "push the image to a registry"),
+            (ActionPod, "maint.invalid/maint:$(a)", K0s, false, twice.as_str()),
+            (ActionPod, "maint.invalid/maint", K3s, true, "a tag other than `latest`"),
+            (ActionPod, "registry.example/maint:a", K3s, false, on_k3s),
+            (Canary, LOCAL, K3s, true, "set [canary] always_pull = false"),
+            (Canary, "registry.example/maint:a", K3s, false, "pull secret of image registry.example/maint:a"),
+        ];
+        for (pod, name, distribution, never_starts, end) in rows {
+            let settings = Settings { image: Some(name.to_owned()), ..Settings::default() };
+            let image = PodImage::of(&pod, &settings).expect("an image");
+            assert_eq!(image.obstacle().is_some(), never_starts, "{pod:?} {name}");
+            let remedy = image.remedy(distribution, "n1");
+            assert!(remedy.ends_with(end), "{remedy}");
+        }
+        let mut settings = Settings::default();
+        "busybox:1".clone_into(&mut settings.action.pod.image);
+        let remedy = PodImage::of(&ActionPod, &settings).expect("an image").remedy(K3s, "n1");
+        assert!(remedy.ends_with("pull secret of image busybox:1"), "{remedy}");
+        assert_eq!(PodImage::of(&Canary, &Settings::default()), None);
+    }
+}

@@ -1,0 +1,60 @@
+//! Records what a run leaves worse than it found it. The outcome stays the same, but the result needs the user.
+
+use super::drain::storage;
+use crate::api::v1alpha1::{FindingStatus, Regression};
+use crate::api::{Finding, Moment, SelfResolving};
+use crate::gates;
+use crate::notification::started_at;
+use crate::run::state::Run;
+use crate::text::count;
+
+/// The most regressions in the status, and the most that get a warning of their own.
+const MAX_STORED: usize = 20;
+const MAX_WARNED: usize = 5;
+
+/// Stores the regressions of a run that is ending, and warns about them. Returns the end of the run's message.
+pub fn record(run: &mut Run<'_>) -> String {
+    let mut found = find(run);
+    for regression in found.iter().take(MAX_WARNED) {
+        run.warn(format!("new since the start of the run: {regression}"));
+    }
+    if found.len() > MAX_WARNED {
+        run.warn(format!("{}: run `maint post-check`", count(found.len() - MAX_WARNED, "more new problem")));
+    }
+    let suffix = match found.as_slice() {
+        [] => String::new(),
+        [only] => format!("; new problem: {}", only.message),
+        [first, ..] => format!("; {} new problems, including: {}", found.len(), first.message),
+    };
+    found.truncate(MAX_STORED);
+    run.status.regressions = found;
+    suffix
+}
+
+fn find(run: &Run<'_>) -> Vec<Regression> {
+    if let Some(findings) = run.evaluated_at(Moment::Settle) {
+        return compare(run, findings, SelfResolving::Perhaps);
+    }
+    // A run that rolls back or leaves its node cordoned does not wait for the cluster to recover. Only the damage to
+    // volumes that cannot end by itself is known by then.
+    let has_disrupted = run.status.drain.is_some() || run.status.returned_at.is_some();
+    let gate = storage::gate(run.input.settings).filter(|_| has_disrupted);
+    let finding = gate.and_then(|gate| run.with_gate_input(Moment::Settle, |input| gate.evaluate(input)));
+    compare(run, finding.as_slice(), SelfResolving::No)
+}
+
+/// The regressions whose outlook is `least` or worse.
+fn compare(run: &Run<'_>, findings: &[Finding], least: SelfResolving) -> Vec<Regression> {
+    let baseline: Vec<Finding> = run.status.baseline.iter().filter_map(FindingStatus::parse).collect();
+    let found = gates::regressions(run.input.settings, &baseline, started_at(&run.status), findings).into_iter();
+    found
+        .filter(|(_, part)| part.outlook.heals >= least)
+        .map(|(gate, part)| Regression {
+            gate: gate.as_str().to_owned(),
+            reason: part.reason.as_str().to_owned(),
+            object: part.evidence.as_ref().map(|evidence| evidence.object.clone()).unwrap_or_default(),
+            message: part.message.clone(),
+            needs: part.outlook.needs.clone(),
+        })
+        .collect()
+}

@@ -1,0 +1,67 @@
+//! The return of the node, and the conditions of its verification.
+
+use std::ops::ControlFlow::Continue;
+
+use crate::api::v1alpha1::MatrixStatus;
+use crate::api::{Action, Author, Finding, GateId, Phase, Time};
+use crate::facts::{Node, PodPhase};
+use crate::mutant;
+use crate::run::state::{ActionPod, Run};
+use crate::run::transition::{Flow, Next, enter};
+
+/// Records the node's return.
+pub fn record_return(run: &mut Run<'_>, node: &Node) {
+    run.status.returned_at = Some(Time::from(run.input.now));
+    if let Some(stored) = &mut run.status.node {
+        stored.boot_id_after.clone_from(&node.boot_id);
+        stored.kernel_after.clone_from(&node.kernel_version);
+    }
+}
+
+/// Whether the node is Ready after the reboot or action that the scope requires.
+pub fn is_back(run: &Run<'_>, node: &Node) -> bool {
+    let acted = if run.status.reboots { run.has_new_boot(node) } else { has_succeeded(run) };
+    mutant!(TakesOldBoot => let acted = true);
+    acted && node.is_ready()
+}
+
+fn has_succeeded(run: &Run<'_>) -> bool {
+    match run.action() {
+        Ok(Action::External) => run.input.maintenance.spec.action_done.as_ref().is_some_and(|done| !done.failed),
+        Ok(Action::Pod) => matches!(run.action_pod(), ActionPod::Found(pod) if pod.phase == PodPhase::Succeeded),
+        Ok(Action::Kured) | Err(_) => false,
+    }
+}
+
+/// Restarts verification if the node rebooted again.
+pub fn restart_if_rebooted(run: &mut Run<'_>, node: &Node) -> Flow {
+    if !run.has_another_boot(node) {
+        return Continue(());
+    }
+    run.warn("the node rebooted again during verification");
+    record_return(run, node);
+    // An acceptance applies only to the previous boot.
+    run.status.accepted_by.clear();
+    enter(Phase::Verifying, "rebooted again; restarting verification")
+}
+
+pub fn note_matrix(run: &mut Run<'_>) {
+    if let Some((after, broken)) = run.matrix_line() {
+        let before = run.status.matrix.as_ref().map(|matrix| matrix.before.clone()).unwrap_or_default();
+        run.status.matrix = Some(MatrixStatus { before, after, broken });
+    }
+}
+
+/// Whether verification passes. A hold or halt does not fail it, and only keeps the cordon.
+pub fn all_pass(findings: &[Finding]) -> bool {
+    let blocking = || findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
+    mutant!(RedTunnelPasses => return blocking().all(|finding| finding.gate == GateId::KubeletReachability));
+    blocking().next().is_none()
+}
+
+/// Continues as if verification had passed.
+pub fn accept_unverified(run: &mut Run<'_>, by: &Author) -> Next {
+    run.warn(format!("{by} accepted the node without verification"));
+    by.by.clone_into(&mut run.status.accepted_by);
+    enter(Phase::Uncordoning, format!("{by} accepted the node without verification"))
+}

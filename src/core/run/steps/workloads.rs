@@ -1,0 +1,181 @@
+//! Keeps the workloads that a run has disrupted until each is back, scaled down, deleted or accepted.
+//!
+//! Settling waits for them on the way to success. A rollback waits for a minute. What is missing at the end of a run is
+//! stored in `status.unrecovered`, which keeps other runs from starting. The leader then only removes entries, so a
+//! workload that breaks again later is not blamed on the run.
+
+use crate::api::v1alpha1::{Regression, WorkloadStatus};
+use crate::api::{GateId, MessageKind, Moment, Outcome, Phase, Reason, Remediation, Time, after};
+use crate::config::Severity;
+use crate::facts::Pod;
+use crate::gates::recovery::{self, Shortfall};
+use crate::mutant;
+use crate::notification::{self, Notification, started_at};
+use crate::run::effect::Effect;
+use crate::run::state::{FAST_POLL_SECONDS, Run};
+use crate::stop::RECOVERY_SECONDS;
+use crate::text::list;
+
+/// The time after the end of a run from which its workloads are polled less often, and that interval.
+const RECENT_SECONDS: i64 = 600;
+const SLOW_POLL_SECONDS: i64 = 60;
+/// Maximum number of workloads that get a warning of their own, and that one message names.
+const MAX_WARNED: usize = 5;
+const MAX_NAMED: usize = 10;
+
+/// Adds the working pods that this step takes down to what must recover, unless they were counted at the cordon.
+pub fn join(run: &mut Run<'_>) {
+    mutant!(CountsOnlyAtCordon => return);
+    let evictions = run.effects.iter().flat_map(|effect| match effect {
+        Effect::Evict(evictions) => evictions.as_slice(),
+        _ => &[],
+    });
+    let evicted: Vec<String> = evictions.map(|eviction| eviction.uid.clone()).collect();
+    let was_offered = run.input.maintenance.status.as_ref().is_some_and(|status| status.offered_at.is_some());
+    let hands_over = run.status.offered_at.is_some() && !was_offered;
+    // A node can also reboot without a hand-over.
+    let commits = run.status.phase.effective().is_committed() && !run.input.maintenance.phase().is_committed();
+    let goes_down = (hands_over || commits) && run.status.downtime.is_some();
+    let started = started_at(&run.status);
+    for pod in run.input.facts.target_pods.valid() {
+        let (uid, is_evicted) = (&pod.metadata.uid, evicted.contains(&pod.metadata.uid));
+        let is_working = recovery::is_working(pod, started);
+        if let Some(workload) = run.status.workloads.iter_mut().find(|workload| workload.unready.contains(uid)) {
+            if is_working && (is_evicted || hands_over) {
+                workload.unready.retain(|unready| unready != uid);
+                workload.ready = workload.ready.saturating_add(1);
+            }
+        } else if (is_evicted || goes_down)
+            && let Some(workload) = new_workload(run, pod)
+        {
+            run.measure_downtime(&workload);
+            run.status.workloads.push(WorkloadStatus { ready: is_working.into(), ..workload });
+        }
+    }
+}
+
+/// The workload of a pod that came to the node after the cordon, if the run does not have it yet.
+fn new_workload(run: &Run<'_>, pod: &Pod) -> Option<WorkloadStatus> {
+    let owner = pod.controller.as_ref().filter(|_| recovery::is_replaced(pod) && recovery::is_live(pod))?;
+    let (namespace, kind, name) = recovery::key_of_pod(pod, run.input.facts)?;
+    let is_it = |known: &WorkloadStatus| {
+        known.namespace == namespace && [(kind, name), (&owner.kind, &owner.name)].contains(&(&known.kind, &known.name))
+    };
+    (!run.status.workloads.iter().any(is_it)).then(|| WorkloadStatus {
+        kind: kind.to_owned(),
+        namespace: namespace.to_owned(),
+        name: name.to_owned(),
+        ..WorkloadStatus::default()
+    })
+}
+
+/// The workloads that the run has taken pods from and that are not back.
+fn missing(run: &Run<'_>) -> Vec<Shortfall> {
+    mutant!(ForgetsWorkloads => return Vec::new());
+    if run.status.drain.is_none() && run.status.committed_at.is_none() && run.status.returned_at.is_none() {
+        return Vec::new();
+    }
+    run.with_gate_input(Moment::Settle, recovery::left_down)
+}
+
+/// Whether the run ends because a user has accepted a hold that covered its workloads.
+fn is_accepted(run: &Run<'_>) -> bool {
+    let outcome = run.status.outcome.as_str();
+    let is_unsettled = [Outcome::NotSettled.as_str(), Reason::WorkloadNotRecovered.as_str()].contains(&outcome);
+    is_unsettled || (run.was_unschedulable() && !run.status.accepted_by.is_empty())
+}
+
+/// The workloads that must be back before another run starts.
+pub fn awaited(run: &Run<'_>) -> Vec<String> {
+    let required = missing(run).into_iter().filter(|shortfall| shortfall.is_required && !is_accepted(run));
+    required.map(|shortfall| shortfall.object).collect()
+}
+
+/// Whether a rollback still gives the evicted pods time to return and to stay Ready. Updates the status message.
+pub fn waits(run: &mut Run<'_>) -> bool {
+    let mut awaited = awaited(run);
+    if awaited.is_empty() && run.status.drain.is_some() {
+        awaited = run.with_gate_input(Moment::Settle, recovery::just_replaced);
+    }
+    if awaited.is_empty() {
+        return false;
+    }
+    run.status.deadline.get_or_insert_with(|| Time::from(after(run.input.now, RECOVERY_SECONDS)));
+    if run.is_past_deadline() {
+        return false;
+    }
+    run.status.message = format!("{}; waiting for {} to recover", run.status.ends_because, list(awaited, MAX_NAMED));
+    run.requeue_in(FAST_POLL_SECONDS);
+    true
+}
+
+/// Stores the workloads that an ending run leaves down, and warns about them. Returns the end of the run's message.
+pub fn conclude(run: &mut Run<'_>) -> String {
+    // In Settling, the gate has just passed.
+    let missing = if run.status.phase == Phase::Settling { Vec::new() } else { missing(run) };
+    if missing.is_empty() {
+        return String::new();
+    }
+    let names = |some: &[Shortfall]| list(some.iter().map(|shortfall| &shortfall.object), MAX_NAMED);
+    let (first, others) = missing.split_at(missing.len().min(MAX_WARNED));
+    for shortfall in first {
+        run.warn(&shortfall.message);
+    }
+    if !others.is_empty() {
+        run.warn(format!("also not recovered: {}", names(others)));
+    }
+    if !is_accepted(run) {
+        run.status.unrecovered = missing.iter().filter(|shortfall| shortfall.is_required).map(entry).collect();
+    }
+    format!("; not recovered: {}", names(&missing))
+}
+
+fn entry(shortfall: &Shortfall) -> Regression {
+    Regression {
+        gate: GateId::Workloads.as_str().to_owned(),
+        reason: Reason::WorkloadNotRecovered.as_str().to_owned(),
+        object: shortfall.object.clone(),
+        message: shortfall.message.clone(),
+        needs: Remediation::of(Reason::WorkloadNotRecovered).needs,
+    }
+}
+
+/// After the end of a run: removes the workloads that are back or accepted, and notifies when none is left.
+pub fn follow(run: &mut Run<'_>) {
+    let maintenance = run.input.maintenance;
+    let Some(stored) = maintenance.status.as_ref().filter(|status| !status.unrecovered.is_empty()) else { return };
+    let names = list(stored.unrecovered.iter().map(|known| &known.object), MAX_NAMED);
+    let resume = maintenance.spec.resume.as_ref().filter(|resume| !resume.is_handled(stored.heard_resume.as_ref()));
+    if let Some(resume) = resume.filter(|resume| resume.accept) {
+        return close(run, format!("{} accepted the state of {names}", resume.author()));
+    }
+    let missing = missing(run);
+    let update = |known: &Regression| {
+        let current = missing.iter().find(|shortfall| shortfall.is_required && shortfall.object == known.object)?;
+        // The state after the count and the pod's name changes with each restart, which is not worth a write.
+        let is_same = current.message.split(':').take(2).eq(known.message.split(':').take(2));
+        Some(if is_same || !current.is_known { known.clone() } else { entry(current) })
+    };
+    run.status.unrecovered = stored.unrecovered.iter().filter_map(update).collect();
+    if run.status.unrecovered.is_empty() {
+        return close(run, format!("recovered or no longer required: {names}"));
+    }
+    let ended = stored.step_started_at.as_ref().and_then(Time::instant);
+    if ended.is_some_and(|ended| run.input.now >= after(ended, RECENT_SECONDS)) {
+        run.wake_at = after(run.input.now, SLOW_POLL_SECONDS);
+    }
+}
+
+fn close(run: &mut Run<'_>, why: String) {
+    run.status.unrecovered.clear();
+    run.note(&why);
+    let headline = format!("maint no longer waits for the workloads of {}", run.node_name());
+    // A failure or another new problem stays open.
+    let is_over = run.status.phase != Phase::Failed && run.status.regressions.is_empty() && !run.has_finalizer();
+    let resolved = notification::open(&run.status.outbox).filter(|_| is_over);
+    let closed = Notification::new(MessageKind::Incident, Severity::Info, headline)
+        .line(why)
+        .reason(Reason::WorkloadNotRecovered.as_str())
+        .resolves(resolved);
+    run.notify(closed);
+}

@@ -1,0 +1,154 @@
+//! Tests of the canary: pod results, operator commands while it runs, and cleanup.
+
+use serde_json::{Value, json};
+
+use super::simulation::Simulation;
+use super::table::*;
+use super::world::Scene;
+use crate::api::Phase::{Held, Settling, Verifying};
+use crate::api::{SourceId, names};
+
+/// The behavior of a canary pod.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum CanaryBehavior {
+    /// Ends in this phase, with this many of 200 UDP queries answered.
+    Counts(&'static str, i64),
+    /// Ends in this phase with this termination message.
+    Outputs(&'static str, &'static str),
+    NeverPulls,
+    Refused,
+}
+
+pub(super) const PASSING: CanaryBehavior = CanaryBehavior::Counts("Succeeded", 200);
+
+impl Scene {
+    pub(super) fn create_canary(&mut self, name: &str, mark: &str) -> Result<(), String> {
+        let ended = |phase: &'static str, message: &str| (phase, json!({"terminated": {"message": message}}));
+        let (phase, state): (&str, Value) = match self.cluster.canary {
+            CanaryBehavior::Counts(phase, answered) => {
+                let (udp, tcp) = (json!({"asked": 200, "answered": answered}), json!({"asked": 200, "answered": 200}));
+                ended(phase, &json!({"server": "10.43.0.10:53", "udp": udp, "tcp": tcp}).to_string())
+            }
+            CanaryBehavior::Outputs(phase, output) => ended(phase, output),
+            CanaryBehavior::NeverPulls => {
+                ("Pending", json!({"waiting": {"reason": "ImagePullBackOff", "message": "no route"}}))
+            }
+            CanaryBehavior::Refused => return Err("403".to_owned()),
+        };
+        let pods = self.world.of(SourceId::CanaryPods);
+        assert!(pods.iter().all(|pod| pod["metadata"]["name"] != name), "a second canary");
+        pods.push(json!({
+            "metadata": {"name": name, "namespace": names::CANARY, "uid": mark, "annotations": {names::ANNOTATION_CANARY: mark}},
+            "status": {"phase": phase, "containerStatuses": [{"name": names::CANARY, "state": state}]},
+        }));
+        Ok(())
+    }
+
+    pub(super) fn delete_canary(&mut self, uid: &str) {
+        let written = self
+            .maintenance
+            .as_ref()
+            .and_then(|maintenance| maintenance.status.as_ref()?.canary.clone())
+            .expect("an attempt");
+        let latest = uid == format!("{}/{}", super::world::UID, written.attempt);
+        assert!(!latest || written.ended_at.is_some(), "deleted before its end was written");
+        self.world.of(SourceId::CanaryPods).retain(|pod| pod["metadata"]["uid"] != uid);
+    }
+}
+
+pub(super) fn enable_canary(scene: &mut Scene, behavior: CanaryBehavior) {
+    (scene.settings.canary.enabled, scene.settings.canary.timeout_seconds) = (true, 150);
+    scene.cluster.canary = behavior;
+}
+
+fn passing(scene: &mut Scene) {
+    enable_canary(scene, PASSING);
+}
+
+fn lossy(scene: &mut Scene) {
+    enable_canary(scene, CanaryBehavior::Counts("Failed", 150));
+}
+
+fn stuck(scene: &mut Scene) {
+    enable_canary(scene, CanaryBehavior::NeverPulls);
+}
+
+fn refused(scene: &mut Scene) {
+    enable_canary(scene, CanaryBehavior::Refused);
+}
+
+fn repair(sim: &mut Simulation) {
+    passing(&mut sim.scene);
+}
+
+/// A passed pod with the same name that belongs to another Maintenance.
+fn stale(sim: &mut Simulation) {
+    repair(sim);
+    sim.scene.create_canary("maint-worker2-1", "another/1").expect("created");
+    lossy(&mut sim.scene);
+}
+
+/// A create request without a response takes effect after the run has ended.
+fn comes_late(sim: &mut Simulation) {
+    sim.run_until(crate::api::Phase::Cancelled, 3);
+    repair(sim);
+    sim.scene.create_canary("maint-worker2-1", "uid-record/1").expect("created");
+}
+
+macro_rules! then {
+    ($acts:literal) => {
+        concat!("add-finalizer cordon evict", $acts)
+    };
+}
+
+const ONCE: &str = then!(" create-canary delete-canary");
+const SECOND_PASSES: &str =
+    then!(" create-canary delete-canary create-canary uncordon delete-canary mark-proven remove-finalizer");
+const OURS: &str = "cordoned by maint, owned";
+const HEALED: &str = "started:info held:critical finished:info";
+
+/// Also run with a crash at every step.
+#[rustfmt::skip]
+pub(super) const PASSES: &[Row] = &[
+    Row { name: "the canary passes", spec: program, setup: |scene| enable_canary(scene, CanaryBehavior::Counts("Succeeded", 198)), events: &[], end: "Succeeded Proven", effects: then!(" create-canary uncordon delete-canary mark-proven remove-finalizer"), node: "schedulable", messages: "started:info finished:info", text: ", canary passed: DNS at 10.43.0.10:53 answered UDP 198/200 and TCP 200/200" },
+];
+
+#[rustfmt::skip]
+const ROWS: &[Row] = &[
+    Row { name: "lost queries hold the run although the gates pass", spec: program, setup: lossy, events: &[(Held, 1, repair)], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "canary failed: DNS at 10.43.0.10:53 answered UDP 150/200" },
+    Row { name: "success with one loss too many", spec: program, setup: |scene| enable_canary(scene, CanaryBehavior::Counts("Succeeded", 197)), events: &[], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "UDP 197/200" },
+    Row { name: "success without a result", spec: program, setup: |scene| enable_canary(scene, CanaryBehavior::Outputs("Succeeded", "{}")), events: &[], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "no result" },
+    Row { name: "it cannot run", spec: program, setup: |scene| enable_canary(scene, CanaryBehavior::Outputs("Failed", "exec format\n  error\n")), events: &[], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "its pod is Failed (exec format error)" },
+    Row { name: "it never ends", spec: program, setup: stuck, events: &[], end: "Held CanaryTimedOut", effects: ONCE, node: OURS, messages: HELD, text: "its pod is Pending (ImagePullBackOff: no route)" },
+    Row { name: "it may not be created", spec: program, setup: refused, events: &[], end: "Held CanaryTimedOut", effects: then!(""), node: OURS, messages: HELD, text: "check that deploy/canary is applied" },
+    Row { name: "it cannot be read", spec: program, setup: |scene| { passing(scene); scene.cluster.unreadable.insert(SourceId::CanaryPods); }, events: &[], end: "Held CanaryTimedOut", effects: then!(""), node: OURS, messages: HELD, text: "cannot read the pods" },
+    Row { name: "another pod with the same name does not count", spec: program, setup: lossy, events: &[(Verifying, 0, stale)], end: "Held CanaryFailed", effects: then!(" delete-canary create-canary delete-canary"), node: OURS, messages: HELD, text: "UDP 150/200" },
+    Row { name: "resume retries before the old pod is gone", spec: program, setup: lossy, events: &[(Held, 0, repair), (Held, 0, resume)], end: "Succeeded Proven", effects: SECOND_PASSES, node: "schedulable", messages: HEALED, text: "canary passed" },
+    Row { name: "resume, and it is stuck again", spec: program, setup: stuck, events: &[(Held, 1, resume)], end: "Held CanaryTimedOut", effects: then!(" create-canary delete-canary create-canary delete-canary"), node: OURS, messages: "started:info held:critical held:critical", text: "canary timed out" },
+    Row { name: "disabling the canary does not release the run", spec: program, setup: lossy, events: &[(Held, 0, |sim| sim.scene.settings.canary.enabled = false)], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "canary failed" },
+    Row { name: "a new boot gets a new attempt", spec: program, setup: lossy, events: &[(Held, 1, repair), (Held, 0, power_loss)], end: "Succeeded Proven", effects: SECOND_PASSES, node: "schedulable", messages: "started:info held:critical finished:warning", text: "canary passed" },
+    Row { name: "also while it settles", spec: program, setup: passing, events: &[(Settling, 0, |sim| lossy(&mut sim.scene)), (Settling, 0, power_loss)], end: "Held CanaryFailed", effects: then!(" create-canary uncordon delete-canary create-canary delete-canary"), node: "schedulable", messages: HELD, text: "not cordoned by maint" },
+    Row { name: "accepted while it is running", spec: program, setup: stuck, events: &[(Verifying, 8, resume_accept)], end: "Succeeded AcceptedUnproven", effects: then!(" create-canary uncordon delete-canary remove-finalizer"), node: "schedulable", messages: "started:info finished:warning", text: "canary aborted" },
+    Row { name: "the node is deleted", spec: program, setup: stuck, events: &[(Verifying, 8, remove_node)], end: "Failed NodeReplaced", effects: then!(" create-canary delete-canary remove-finalizer"), node: "gone", messages: "started:info backed-out:warning", text: "was deleted or replaced" },
+    Row { name: "its pod comes after the end", spec: program, setup: refused, events: &[(Held, 0, cancel_accept), (Held, 0, comes_late)], end: "Cancelled AcceptedUnproven", effects: then!(" uncordon delete-canary remove-finalizer"), node: "schedulable", messages: "started:info held:critical backed-out:warning", text: "without verification" },
+    Row { name: "none under a halt", spec: program, setup: passing, events: &[(Verifying, 0, halt)], end: "Verifying ", effects: then!(""), node: OURS, messages: "started:info", text: "halted by anna" },
+    Row { name: "none while a gate fails", spec: program, setup: passing, events: &[(Verifying, 0, break_path)], end: "Held KubeletUnreachable", effects: then!(""), node: OURS, messages: HELD, text: "worker1" },
+];
+
+#[test]
+fn run_continues_only_after_the_canary_passes() {
+    check(PASSES);
+    check(ROWS);
+}
+
+#[test]
+fn canary_pods_are_read_only_when_one_may_exist() {
+    for (enabled, phase, read) in [(false, Verifying, false), (true, Verifying, true), (true, Settling, true)] {
+        let mut sim = Simulation::new(program());
+        sim.scene.settings.canary.enabled = enabled;
+        sim.run_until(phase, 0);
+        let required =
+            crate::run::required_facts(sim.scene.maintenance.as_ref().expect("a record"), &sim.scene.settings, None);
+        assert_eq!(required.sources.contains(&SourceId::CanaryPods), read, "{enabled} {phase}");
+    }
+}

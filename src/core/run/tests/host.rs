@@ -1,0 +1,363 @@
+//! Runs that examine their host.
+
+use serde_json::{Value, json};
+
+use super::simulation::Simulation;
+use super::table::*;
+use super::world::{Scene, TARGET};
+use crate::api::Phase::{Acting, Cordoning, Draining, Held, Returning, Verifying};
+use crate::api::v1alpha1::{HostReport, MaintenanceSpec};
+use crate::api::{Policy, SourceId};
+use crate::run::Rejection;
+
+/// What a pod that examines the host meets.
+#[derive(Debug, Clone)]
+pub(super) struct FakeHost {
+    report: HostReport,
+    /// The pod's status, if it does not report.
+    status: Option<Value>,
+    is_denied: bool,
+}
+
+impl Default for FakeHost {
+    fn default() -> Self {
+        let (mounts, active) = (vec!["/".into(), "/data".into()], vec!["cron.service".into()]);
+        Self { report: HostReport { mounts, active, ..HostReport::default() }, status: None, is_denied: false }
+    }
+}
+
+impl Scene {
+    /// The status of a new pod that examines the host.
+    pub(super) fn examine_host(&mut self, pod: &str) -> Result<Value, String> {
+        let FakeHost { report, status, is_denied } = self.cluster.host.clone();
+        if is_denied {
+            let count = self.rejection.as_ref().map_or(0, |known| known.count) + 1;
+            self.rejection = Some(Rejection { pod: pod.to_owned(), message: "denied".to_owned(), count });
+            return Err("403".to_owned());
+        }
+        let boot_id = self.find(TARGET).ok_or("404")?["status"]["nodeInfo"]["bootID"].as_str().ok_or("no boot")?.into();
+        Ok(status.unwrap_or_else(|| ended("Succeeded", 0, &HostReport { boot_id, ..report }.to_json())))
+    }
+}
+
+fn ended(phase: &str, code: i64, message: &str) -> Value {
+    let terminated = json!({"exitCode": code, "message": message});
+    json!({"phase": phase, "containerStatuses": [{"restartCount": 0, "state": {"terminated": terminated}}]})
+}
+
+fn examining(spec: MaintenanceSpec) -> Simulation {
+    let uses_kured = spec.action == crate::api::Action::Kured;
+    let mut sim = Simulation::new(spec);
+    sim.scene.settings.image = Some("maint:1".to_owned());
+    if uses_kured {
+        quiet_kured(&mut sim.scene);
+    }
+    sim
+}
+
+fn report(sim: &mut Simulation) -> &mut HostReport {
+    &mut sim.scene.cluster.host.report
+}
+
+fn inhibit(sim: &mut Simulation) {
+    report(sim).inhibitors = vec!["backup (PID 7): nightly".to_owned()];
+}
+
+fn until_blocked(sim: &mut Simulation, reason: &str) {
+    for _ in 0..30 {
+        if sim.status().findings.iter().any(|finding| finding.reason == reason) {
+            return;
+        }
+        sim.advance();
+    }
+    panic!("never blocked by {reason}: {}", sim.describe());
+}
+
+/// Returns the last notification.
+fn assert_ends(sim: &mut Simulation, end: &str) -> String {
+    sim.run();
+    assert_eq!(format!("{} {}", sim.phase(), sim.status().outcome), end, "{}", sim.describe());
+    assert_eq!(sim.scene.node_line(), "schedulable");
+    sim.assert_nothing_left(end);
+    sim.status().outbox.pop().expect("a notification").text
+}
+
+const SPECS: [fn() -> MaintenanceSpec; 3] = [reboot, manual_by_kured, program];
+
+#[test]
+fn a_healthy_host_causes_no_warning() {
+    for spec in SPECS {
+        let mut sim = examining(spec());
+        let text = assert_ends(&mut sim, "Succeeded Proven");
+        assert!(text.contains("host examined (2 mounts, 1 unit)") && sim.status().warnings.is_empty(), "{text}");
+    }
+}
+
+#[test]
+fn a_run_that_cannot_examine_its_host_says_so() {
+    let rows: [(fn(&mut Scene), &str); 7] = [
+        (|scene| scene.cluster.host.status = Some(ended("Failed", 128, "")), "its pod could not start: exit code 128"),
+        (|scene| scene.settings.action.pod.enabled = false, "[action.pod] is not enabled"),
+        (|scene| _ = scene.settings.gates.insert(crate::api::GateId::Host, Policy::Off), "gate host is off"),
+        (|scene| scene.settings.image = None, "maint does not know its own image"),
+        (|scene| scene.cluster.host.is_denied = true, "its pod could not start: Rejected (denied)"),
+        (|scene| scene.cluster.host.status = Some(ended("Failed", 2, "")), "the image is of an earlier release"),
+        (|scene| scene.cluster.host.report.unsupported = "it has no systemd".into(), "it has no systemd"),
+    ];
+    for (change, why) in rows {
+        let mut sim = examining(manual_by_kured());
+        change(&mut sim.scene);
+        let text = assert_ends(&mut sim, "Succeeded Proven");
+        assert!(text.contains(&format!("host not examined ({why})")) && sim.status().warnings.is_empty(), "{text}");
+    }
+}
+
+#[test]
+fn a_run_ends_although_an_older_crd_drops_its_reports() {
+    let rows: [(fn(&mut Simulation), &str, &str); 2] =
+        [(|_| {}, "Succeeded Proven", "host not examined"), (inhibit, "Failed HandoverTimeout", "backup (PID 7)")];
+    for spec in SPECS {
+        for (change, end, says) in rows {
+            let mut sim = examining(spec());
+            change(&mut sim);
+            while sim.advance() && sim.steps < 1000 {
+                let stored = sim.scene.maintenance.as_mut().and_then(|maintenance| maintenance.status.as_mut());
+                stored.expect("a status").host = None;
+            }
+            let text = assert_ends(&mut sim, end);
+            assert!(sim.steps < 1000 && text.contains(says), "{text}");
+        }
+    }
+}
+
+#[test]
+fn an_examination_without_a_report_never_passes() {
+    for status in [ended("Failed", 1, "timed out"), ended("Succeeded", 0, "{\"boo"), json!({"phase": "Running"})] {
+        let mut sim = examining(reboot());
+        sim.scene.settings.run.handover_timeout_seconds = 200;
+        sim.scene.cluster.host.status = Some(status.clone());
+        let text = assert_ends(&mut sim, "Failed HandoverTimeout");
+        assert!(text.contains("cannot examine the host") && !sim.effect_line().contains("cordon"), "{text}");
+
+        let mut sim = examining(reboot());
+        sim.run_until(Returning, 0);
+        sim.scene.cluster.host.status = Some(status);
+        sim.run_until(Held, 0);
+        assert_eq!(sim.status().outcome, "HostNotExamined");
+        sim.scene.cluster.host.status = None;
+        assert_ends(&mut sim, "Succeeded Proven");
+    }
+}
+
+#[test]
+fn a_busy_host_is_not_cordoned() {
+    for (spec, ends) in [reboot, manual_by_kured].into_iter().flat_map(|spec| [(spec, true), (spec, false)]) {
+        let mut sim = examining(spec());
+        inhibit(&mut sim);
+        until_blocked(&mut sim, "ShutdownInhibited");
+        assert_eq!((sim.phase(), sim.scene.node_line().as_str()), (Cordoning, "schedulable"));
+        assert_eq!(sim.status().message, "the examination of the host has ended");
+        if ends {
+            report(&mut sim).inhibitors.clear();
+            assert_ends(&mut sim, "Succeeded Proven");
+        } else {
+            let text = assert_ends(&mut sim, "Failed HandoverTimeout");
+            assert!(text.contains("backup (PID 7)") && !text.contains("maint check"), "{text}");
+            assert!(!sim.effect_line().contains("cordon"), "{:?}", sim.effects);
+        }
+    }
+}
+
+#[test]
+fn an_inhibitor_from_the_time_of_the_drain_delays_the_action() {
+    for spec in [reboot, manual_by_kured] {
+        let mut sim = examining(spec());
+        sim.run_until(Draining, 0);
+        inhibit(&mut sim);
+        until_blocked(&mut sim, "ShutdownInhibited");
+        assert_eq!((sim.phase(), sim.status().offered_at), (Acting, None));
+        report(&mut sim).inhibitors.clear();
+        assert_ends(&mut sim, "Succeeded Proven");
+    }
+}
+
+#[test]
+fn a_result_from_before_a_halt_allows_no_action() {
+    let mut sim = examining(reboot());
+    sim.run_until(Acting, 2);
+    assert!(sim.status().intent.is_some() && sim.scene.pods_created.is_empty(), "{}", sim.describe());
+    halt(&mut sim);
+    sim.run();
+    inhibit(&mut sim);
+    unhalt(&mut sim);
+    until_blocked(&mut sim, "ShutdownInhibited");
+    assert_eq!(sim.scene.pods_created, [""; 0]);
+}
+
+fn refused() -> Simulation {
+    let mut sim = examining(reboot());
+    does_not_reboot(&mut sim.scene);
+    (sim.scene.cluster.action_fails, sim.scene.cluster.failed_status) = (true, ended("Failed", 1, "Access denied"));
+    sim.run_until(Returning, 0);
+    sim
+}
+
+#[test]
+fn a_reboot_that_an_inhibitor_refuses_is_retried_unless_it_is_stopped() {
+    let rows: [(fn(&mut Simulation), &str); 3] = [
+        (|sim| report(sim).inhibitors.clear(), "Succeeded Proven"),
+        (|_| {}, "Failed HandoverTimeout"),
+        (cancel, "Cancelled Cancelled"),
+    ];
+    for (then, end) in rows {
+        let mut sim = refused();
+        inhibit(&mut sim);
+        until_blocked(&mut sim, "ShutdownInhibited");
+        (sim.scene.cluster.action_fails, sim.scene.cluster.reboots_after) = (false, Some(4));
+        sim.scene.pods_created.clear();
+        then(&mut sim);
+        assert_ends(&mut sim, end);
+        assert_eq!(sim.scene.pods_created.len(), usize::from(end.starts_with("Succeeded")), "{}", sim.describe());
+    }
+}
+
+#[test]
+fn a_command_that_fails_on_an_idle_host_is_not_retried() {
+    let mut sim = refused();
+    sim.run();
+    assert_eq!((sim.phase(), sim.status().outcome.as_str()), (Held, "ActionFailed"));
+}
+
+#[test]
+fn a_gate_that_only_warns_does_not_blame_the_command_for_an_inhibitor() {
+    let mut sim = refused();
+    sim.scene.settings.gates.insert(crate::api::GateId::Host, Policy::Warn);
+    inhibit(&mut sim);
+    sim.run_until(Held, 0);
+    let text = sim.status().outbox.pop().expect("a notification").text;
+    assert!(text.contains("backup (PID 7)") && !text.contains("fix the reboot command"), "{text}");
+}
+
+#[test]
+fn a_missing_mount_keeps_the_cordon_until_it_is_back() {
+    for spec in SPECS {
+        let mut sim = examining(spec());
+        sim.run_until(Returning, 0);
+        report(&mut sim).mounts.pop();
+        sim.run_until(Held, 20);
+        assert_eq!((sim.phase(), sim.status().outcome.as_str()), (Held, "HostMountMissing"));
+        assert_eq!(sim.scene.node_line(), "cordoned by maint, owned");
+        assert!(sim.scene.world.of(SourceId::ActionPods).len() <= 4, "earlier pods are deleted");
+        report(&mut sim).mounts.push("/data".into());
+        assert_ends(&mut sim, "Succeeded Proven");
+    }
+}
+
+#[test]
+fn a_held_run_names_the_fault_that_is_left() {
+    let mut sim = examining(reboot());
+    report(&mut sim).active.push("iscsid.service".into());
+    sim.run_until(Returning, 0);
+    let host = report(&mut sim);
+    (host.mounts, host.failed) = (vec!["/".into()], std::mem::take(&mut host.active));
+    sim.run_until(Held, 0);
+    assert_eq!(sim.status().outcome, "HostMountMissing");
+
+    sim.scene.cluster.host.status = Some(ended("Failed", 1, ""));
+    until_blocked(&mut sim, "HostNotExamined");
+    assert_eq!(sim.phase(), Held, "a failed examination ends no fault");
+
+    sim.scene.cluster.host.status = None;
+    report(&mut sim).mounts.push("/data".into());
+    sim.run_until(Verifying, 0);
+    sim.run_until(Held, 20);
+    assert_eq!((sim.phase(), sim.status().outcome.as_str()), (Held, "HostUnitFailed"));
+    assert_eq!(sim.scene.node_line(), "cordoned by maint, owned");
+    assert_eq!(sim.messages(), "started:info held:critical held:critical");
+    let text = sim.status().outbox.pop().expect("a notification").text;
+    assert!(text.contains("iscsid.service") && !text.contains("/data"), "{text}");
+}
+
+#[test]
+fn a_run_that_is_held_by_another_gate_names_the_host_after_that() {
+    let mut sim = examining(reboot());
+    sim.run_until(Verifying, 0);
+    report(&mut sim).mounts.pop();
+    sim.run_until(Held, 0);
+    let stored = sim.scene.maintenance.as_mut().and_then(|maintenance| maintenance.status.as_mut());
+    stored.expect("a status").outcome = "NodeClockBehind".into();
+    sim.run_until(Verifying, 0);
+    sim.run_until(Held, 0);
+    assert_eq!(sim.status().outcome, "HostMountMissing");
+}
+
+#[test]
+fn a_wait_names_the_process_that_inhibits_now() {
+    let mut sim = examining(reboot());
+    inhibit(&mut sim);
+    until_blocked(&mut sim, "ShutdownInhibited");
+    report(&mut sim).inhibitors = vec!["scrub (PID 8): weekly".to_owned()];
+    assert_ends(&mut sim, "Failed HandoverTimeout");
+    let findings = format!("{:?}", sim.status().findings);
+    assert!(findings.contains("scrub (PID 8)") && !findings.contains("backup (PID 7)"), "{findings}");
+}
+
+#[test]
+fn the_only_node_is_not_uncordoned_early_without_its_disk() {
+    let rows: [(fn(&mut FakeHost), Option<i64>); 3] = [
+        (|_| {}, Some(0)),
+        (|host| host.report.mounts.clear(), None),
+        (|host| host.status = Some(ended("Failed", 1, "")), Some(3)),
+    ];
+    for (change, uncordoned_after_failures) in rows {
+        let mut sim = examining(reboot());
+        sim.run_until(Returning, 0);
+        sim.scene.world.of(SourceId::Nodes).retain(|node| node["metadata"]["name"] == TARGET);
+        change(&mut sim.scene.cluster.host);
+        while sim.phase() != Held && sim.scene.node_line() != "schedulable" {
+            assert!(sim.advance() && sim.steps < 300, "{}", sim.describe());
+        }
+        let failures = sim.status().host.map(|host| host.failures);
+        assert_eq!(failures.filter(|_| sim.phase() == Verifying), uncordoned_after_failures, "{}", sim.describe());
+    }
+}
+
+#[test]
+fn a_second_reboot_is_examined_too() {
+    let mut sim = examining(reboot());
+    sim.run_until(crate::api::Phase::Settling, 0);
+    report(&mut sim).mounts.pop();
+    sim.scene.boot();
+    sim.run_until(Verifying, 0);
+    sim.run_until(Held, 0);
+    assert_eq!(sim.status().outcome, "HostMountMissing");
+}
+
+#[test]
+fn an_accepted_fault_is_in_the_result() {
+    let mut sim = examining(reboot());
+    sim.run_until(Returning, 0);
+    report(&mut sim).mounts.pop();
+    sim.run_until(Held, 0);
+    sim.edit_spec(|spec| spec.resume = super::simulation::operator_command(true));
+    assert!(assert_ends(&mut sim, "Succeeded AcceptedUnproven").contains("/data is no longer mounted"));
+}
+
+#[test]
+fn a_failed_unit_warns_and_a_newer_kernel_warns_once() {
+    let mut sim = examining(manual());
+    sim.run_until(Returning, 0);
+    let host = report(&mut sim);
+    (host.failed, host.newer_kernel) = (std::mem::take(&mut host.active), "6.9".into());
+    let text = assert_ends(&mut sim, "Succeeded Proven");
+    assert!(["2 warnings", "cron.service", "although 6.9"].iter().all(|part| text.contains(part)), "{text}");
+    for (kernel, warnings) in [("6.9", 0), ("6.10", 1)] {
+        let mut earlier = json!(sim.scene.maintenance);
+        (earlier["metadata"]["name"], earlier["metadata"]["uid"]) = (json!("earlier"), json!("uid-earlier"));
+        sim.scene.others = vec![earlier];
+        sim.request_again(manual());
+        report(&mut sim).newer_kernel = kernel.into();
+        assert_ends(&mut sim, "Succeeded Proven");
+        assert_eq!(sim.status().warnings.len(), warnings, "{kernel}");
+    }
+}

@@ -1,0 +1,172 @@
+//! API outages and failures of other nodes during a run.
+
+use super::simulation::Simulation;
+use super::table::*;
+use super::world::later;
+use crate::api::Phase::{Returning, Settling};
+use crate::api::SourceId;
+use crate::api::v1alpha1::IncidentKind;
+use crate::election::Outage;
+use crate::run::{OngoingOutage, OutageNotices, RunInFlight};
+
+fn outage_has_ended(sim: &mut Simulation) {
+    sim.scene.outage =
+        Some(Outage { kind: IncidentKind::ApiOutage, from: later(sim.scene.now, -60), until: sim.scene.now });
+}
+
+#[test]
+fn outage_is_reported_once_across_leaders() {
+    let mut sim = Simulation::new(reboot());
+    sim.run_until(Returning, 0);
+    a_minute(&mut sim);
+    for _ in 0..2 {
+        outage_has_ended(&mut sim);
+        new_leader(&mut sim);
+        sim.advance();
+        sim.advance();
+        assert_eq!(sim.messages(), "started:info incident:warning");
+    }
+    sim.run();
+    assert!(
+        sim.status().outbox[2].text.contains("warning: the Kubernetes API was unreachable for 1m"),
+        "{}",
+        sim.describe()
+    );
+}
+
+#[test]
+fn an_outage_before_the_run_is_not_part_of_it() {
+    let mut sim = Simulation::new(reboot());
+    outage_has_ended(&mut sim);
+    sim.run();
+    assert_eq!(sim.messages(), "started:info finished:info");
+}
+
+fn without_spare_voter() -> Simulation {
+    let mut sim = Simulation::new(reboot());
+    sim.scene.settings.control_plane.allow_quorum_loss = true;
+    let worker = sim.scene.world.named(SourceId::Nodes, "worker3");
+    worker["metadata"]["labels"].take();
+    worker["status"]["conditions"].as_array_mut().unwrap().pop();
+    sim
+}
+
+#[test]
+fn an_expected_outage_is_no_warning() {
+    let mut sim = without_spare_voter();
+    sim.run_until(Returning, 0);
+    a_minute(&mut sim);
+    outage_has_ended(&mut sim);
+    sim.run();
+    let status = sim.status();
+    assert!(!status.warnings.iter().any(|warning| warning.contains("unreachable")), "{:?}", status.warnings);
+    assert!(status.timeline.iter().any(|entry| entry.message.starts_with("as expected, the Kubernetes API was")));
+    assert_eq!(
+        (status.incidents.len(), sim.messages().as_str()),
+        (1, "started:info finished:info"),
+        "{:?}",
+        status.warnings
+    );
+}
+
+/// The second and the headline of what a replica says during an outage of this length, and at its end.
+fn notices(sim: &Simulation, has_lost_lease: bool, seconds: i64) -> Vec<(i64, String)> {
+    let (run, since) = (RunInFlight::of(sim.scene.maintenance.as_ref().unwrap()).unwrap(), sim.scene.now);
+    let outage = OngoingOutage { replica: "maint-a", since, has_lost_lease };
+    let mut notices = OutageNotices::new(run, &outage);
+    for second in (20..seconds).step_by(20) {
+        notices.while_away(&outage, &sim.scene.settings, later(since, second));
+    }
+    assert_eq!(notices.is_open(), !notices.outbox.is_empty());
+    notices.when_back(later(since, seconds));
+    assert!(!notices.is_open());
+    let said = notices.outbox.iter().map(|entry| {
+        let (at, headline) = (entry.created_at.instant().unwrap(), &entry.content.as_ref().unwrap().headline);
+        (at.duration_since(since).as_secs(), format!("{} {}", entry.severity, headline.split_once(": ").unwrap().1))
+    });
+    said.collect()
+}
+
+#[test]
+fn an_api_that_stays_away_is_notified_at_the_deadline_and_when_it_is_back() {
+    const LOST: &str = "critical maint lost the Kubernetes API during the run";
+    const LATE: &str = "critical the Kubernetes API is not back in time";
+    const AGAIN: &str = "critical the Kubernetes API is not back in time (reminder)";
+    const BACK: &str = "info the Kubernetes API is back";
+    // Whether the outage is predicted, whether the replica was the leader, the seconds, and what is said.
+    let rows: [(bool, bool, i64, &[(i64, &str)]); 6] = [
+        (true, true, 1100, &[]),
+        (true, true, 1300, &[(1200, LATE), (1300, BACK)]),
+        (true, false, 16_000, &[(1200, LATE), (15_600, AGAIN), (16_000, BACK)]),
+        (false, true, 100, &[(20, LOST), (100, BACK)]),
+        (false, false, 100, &[]),
+        (false, true, 1300, &[(20, LOST), (1200, LATE), (1300, BACK)]),
+    ];
+    // A standby may have seen the run last before its hand-over.
+    for phase in [crate::api::Phase::Cordoning, crate::api::Phase::Acting, Returning] {
+        for (is_predicted, has_lost_lease, seconds, expected) in rows {
+            let mut sim = if is_predicted { without_spare_voter() } else { Simulation::new(reboot()) };
+            sim.scene.settings.run.return_timeout_seconds = 1200;
+            sim.run_until(phase, 0);
+            let said = notices(&sim, has_lost_lease, seconds);
+            let said: Vec<(i64, &str)> = said.iter().map(|(second, text)| (*second, text.as_str())).collect();
+            assert_eq!(said, expected, "{phase} {is_predicted} {has_lost_lease} {seconds}");
+        }
+    }
+}
+
+#[test]
+fn a_missed_deadline_is_in_the_result_and_the_kubelet_gets_time_to_report() {
+    let mut sim = without_spare_voter();
+    sim.run_until(Returning, 0);
+    let from = sim.scene.now;
+    sim.scene.now = later(from, 1500);
+    sim.scene.outage = Some(Outage { kind: IncidentKind::ApiOutage, from, until: sim.scene.now });
+    // The Node still has the old boot ID.
+    let (maintenance, facts) = (sim.scene.maintenance.clone().unwrap(), sim.scene.facts());
+    let next = sim.decide_at(&maintenance, &facts, sim.scene.now).status;
+    assert!(next.phase == Returning && next.deadline == Some(later(sim.scene.now, 60).into()), "{next:?}");
+    sim.run();
+    assert_eq!(sim.messages(), "started:info finished:warning");
+    let result = &sim.status().outbox[1].text;
+    assert!(result.contains("unreachable for 25m") && result.contains("past the run's deadline of"), "{result}");
+}
+
+#[test]
+fn an_outage_before_the_handover_is_not_expected() {
+    let mut sim = without_spare_voter();
+    sim.run_until(crate::api::Phase::Acting, 0);
+    assert_eq!(sim.status().offered_at, None);
+    sim.scene.now = later(sim.scene.now, 61);
+    outage_has_ended(&mut sim);
+    sim.run();
+    assert!(sim.status().warnings.iter().any(|warning| warning.contains("unreachable for 1m")), "{}", sim.describe());
+}
+
+#[test]
+fn an_outage_after_the_return_is_not_expected() {
+    let mut sim = without_spare_voter();
+    sim.run_until(Settling, 0);
+    sim.scene.now = later(sim.scene.now, 61);
+    outage_has_ended(&mut sim);
+    sim.run();
+    assert!(sim.status().warnings.iter().any(|warning| warning.contains("unreachable for 1m")), "{}", sim.describe());
+}
+
+#[test]
+fn a_node_failure_notifies_in_the_next_step() {
+    let mut sim = Simulation::new(reboot());
+    sim.run_until(Returning, 0);
+    other_down(&mut sim);
+    sim.advance();
+    assert_eq!(sim.messages(), "started:info incident:critical");
+    other_up(&mut sim);
+    sim.run_until(Settling, 0);
+    assert_eq!(crate::notification::open(&sim.status().outbox).count(), 0);
+    assert!(sim.status().outbox[2].text.starts_with("worker3 is Ready again\n- resolved"), "{}", sim.describe());
+    let incidents = sim.status().incidents;
+    assert!(
+        matches!(&incidents[..], [incident] if incident.node == "worker3" && incident.ended_at.is_some()),
+        "{incidents:?}"
+    );
+}
