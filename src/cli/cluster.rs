@@ -16,8 +16,8 @@ use maint_core::state::installation::Installation;
 use maint_core::text::sanitize;
 use maint_engine::client::{Exchange, api, send_with_retries};
 use maint_engine::controller::{KubeMaintenances, KubeWatches, MaintenanceChanges, MaintenanceStore as _};
-use maint_engine::execute::{KubeCalls, KubeReports, ReportList, WriteError};
-use maint_engine::observe::{History, KubeReader, LiveObserver, was_unauthorized};
+use maint_engine::execute::{KubeReports, ReportList, WriteError};
+use maint_engine::observe::{History, KubeReader, Observer, was_unauthorized};
 use maint_engine::ports::{Observe as _, Wanted};
 use maint_engine::probe::ProbeServers;
 use maint_engine::request::{Requests, Stops};
@@ -96,7 +96,7 @@ pub struct Session {
     /// Reads Maintenances.
     pub maintenances: KubeMaintenances,
     client: kube::Client,
-    observer: LiveObserver,
+    observer: Observer,
 }
 
 impl Session {
@@ -135,7 +135,7 @@ impl Session {
             rng,
             requests: Requests::new(client.clone(), clock.clone(), settings.namespace.clone()),
             maintenances: KubeMaintenances::new(client.clone(), clock.clone()),
-            observer: LiveObserver::new(reader, servers.into(), Arc::new(settings.clone()), clock.clone())
+            observer: Observer::new(reader, servers.into(), Arc::new(settings.clone()), clock.clone())
                 .with_results(installation.query_results()),
             settings,
             installation,
@@ -156,7 +156,7 @@ impl Session {
     }
 
     /// Stops runs.
-    pub const fn stops(&self) -> Stops<'_, KubeCalls, KubeMaintenances> {
+    pub const fn stops(&self) -> Stops<'_> {
         Stops { requests: &self.requests, maintenances: &self.maintenances }
     }
 
@@ -281,13 +281,13 @@ impl Session {
         let is_plain = |name: &&str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
         let selector = node.filter(is_plain).map(|node| format!("spec.nodeName={node}"));
         let (mut runs, mut left_out) = (Vec::<Maintenance>::new(), 0);
-        let keep = |page: Vec<Maintenance>| {
+        let mut keep = |page: Vec<Maintenance>| {
             runs.extend(page.into_iter().filter(|run| node.is_none_or(|node| run.spec.node_name == node)));
             runs.sort_by(|one, other| (other.created(), one.name()).cmp(&(one.created(), other.name())));
             left_out += runs.len().saturating_sub(limit);
             runs.truncate(limit);
         };
-        let listed = self.maintenances.visit(selector.as_deref(), keep).await;
+        let listed = self.maintenances.visit(selector.as_deref(), &mut keep).await;
         Ok(Newest { runs, left_out, malformed: listed.map_err(|error| explain(error, Permission::READ))? })
     }
 

@@ -14,7 +14,7 @@ use maint_core::text::sanitize;
 use maint_engine::client::{Access, ClientError, ProbeIdentity, connect_any, install_crypto_provider};
 use maint_engine::execute::KubeCalls;
 use maint_engine::observe::installation::{api_server_ips, bound, own_lease, search};
-use maint_engine::observe::{KubeReader, LiveObserver};
+use maint_engine::observe::{KubeReader, Observer};
 use maint_engine::probe::ProbeServers;
 use maint_engine::runtime::Clock;
 
@@ -115,9 +115,9 @@ impl Connection {
     }
 
     /// Builds an observer. With published settings, it sends no request outside the Kubernetes API.
-    pub fn observer(&self, settings: &Settings) -> LiveObserver {
+    pub fn observer(&self, settings: &Settings) -> Observer {
         let reader = KubeReader::new(self.client.clone(), self.clock.clone());
-        LiveObserver::new(reader, self.probe_servers(), Arc::new(settings.clone()), self.clock.clone())
+        Observer::new(reader, self.probe_servers(), Arc::new(settings.clone()), self.clock.clone())
             .with_results(self.installation.query_results())
     }
 }

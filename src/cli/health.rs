@@ -95,7 +95,7 @@ impl Observed {
 async fn maintenances(session: &Session, facts: &Facts) -> Result<(Vec<Maintenance>, Vec<String>), WriteError> {
     let (store, mut runs) = (&session.maintenances, Vec::new());
     let is_short = facts.maintenances.known().is_some() && !session.history().is_long();
-    let mut malformed = store.visit((!is_short).then_some(UNFINISHED), |page| runs.extend(page)).await?;
+    let mut malformed = store.visit((!is_short).then_some(UNFINISHED), &mut |page| runs.extend(page)).await?;
     if is_short {
         return Ok((runs, malformed));
     }

@@ -2,7 +2,7 @@
 
 use maint_core::facts::Facts;
 use maint_engine::client::ClientError;
-use maint_engine::observe::LiveObserver;
+use maint_engine::observe::Observer;
 use maint_engine::ports::{Observe, Wanted};
 use maint_engine::runtime::Clock;
 
@@ -14,7 +14,7 @@ pub fn context_of(source: &str) -> Option<String> {
 }
 
 /// Reads the wanted sources. If the `pod-log` probe is not ready yet, prints a notice, waits and reads again.
-pub async fn observe_when_ready(observer: &LiveObserver, clock: &Clock, expected: &Wanted) -> Facts {
+pub async fn observe_when_ready(observer: &Observer, clock: &Clock, expected: &Wanted) -> Facts {
     let facts = Box::pin(observer.observe(expected)).await;
     let Some(left) = observer.first_probe_in() else { return facts };
     let seconds = left.as_secs() + 1;

@@ -38,7 +38,7 @@ pub use maintenances::{CurrentRuns, KubeMaintenances, MaintenanceStore};
 pub use manager::{Controller, ControllerEnd};
 pub use monitor::Monitor;
 pub use outbox::Dispatcher;
-pub use reboot_requests::{RebootRequests, poll_requests};
+pub use reboot_requests::poll_requests;
 pub use receipts::Receipts;
 pub use receiver_checks::ReceiverChecks;
 pub use reconciler::{Ports, Reconciler, ReconcilerEnd};

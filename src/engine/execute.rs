@@ -19,6 +19,9 @@ mod report;
 mod sentinel_pod;
 mod state;
 
+use std::sync::Arc;
+
+use async_trait::async_trait;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ConfigMap, Node, Pod};
 use kube::api::{DeleteParams, Patch, PropagationPolicy};
@@ -51,28 +54,24 @@ use crate::leader::LeaseGuard;
 use crate::runtime::Clock;
 
 /// Performs fenced writes through [`Calls`], backed by a kube client or a fake.
-pub struct KubeFenced<C = KubeCalls> {
-    calls: C,
+pub struct KubeFenced {
+    calls: Arc<dyn Calls>,
     settings: Settings,
 }
 
 impl KubeFenced {
     /// Creates a writer. The client must have retries disabled.
-    pub const fn new(client: kube::Client, clock: Clock, settings: Settings) -> Self {
+    pub fn new(client: kube::Client, clock: Clock, settings: Settings) -> Self {
         Self::with_calls(KubeCalls::new(client, clock), settings)
     }
-}
 
-impl<C> KubeFenced<C> {
     /// Creates a writer that uses `calls`.
-    pub const fn with_calls(calls: C, settings: Settings) -> Self {
-        Self { calls, settings }
+    pub fn with_calls(calls: impl Calls + 'static, settings: Settings) -> Self {
+        Self { calls: Arc::new(calls), settings }
     }
-}
 
-impl<C: Calls> KubeFenced<C> {
     async fn write(&self, guard: &LeaseGuard, request: ApiRequest) -> Result<(), WriteError> {
-        fenced(&self.calls, guard, request).await.map(drop)
+        fenced(&*self.calls, guard, request).await.map(drop)
     }
 
     async fn create(&self, guard: &LeaseGuard, objects: Request, object: Value) -> Result<(), WriteError> {
@@ -151,7 +150,8 @@ fn set_finalizer(maintenance: &Maintenance, present: bool) -> Result<ApiRequest,
     Ok(api::all::<Maintenance>().patch(name, &patch_as(FIELD_MANAGER), &Patch::Merge(body))?)
 }
 
-impl<C: Calls> Fenced for KubeFenced<C> {
+#[async_trait]
+impl Fenced for KubeFenced {
     async fn write_status(
         &self,
         guard: &LeaseGuard,
@@ -162,7 +162,7 @@ impl<C: Calls> Fenced for KubeFenced<C> {
         next.status = Some(status.clone());
         let (name, body) = (maintenance.metadata.name.as_deref().unwrap_or_default(), api::body(&next)?);
         let request = api::all::<Maintenance>().replace_subresource("status", name, &post_as(FIELD_MANAGER), body)?;
-        decode(&*fenced(&self.calls, guard, request).await?)
+        decode(&*fenced(&*self.calls, guard, request).await?)
     }
 
     async fn write_state(&self, guard: &LeaseGuard, write: &StateWrite) -> Result<(), WriteError> {

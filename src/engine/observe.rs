@@ -13,24 +13,25 @@ pub mod installation;
 mod list;
 mod reader;
 mod shared;
+mod slots;
 mod snapshot;
 mod trust;
 
-use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use async_trait::async_trait;
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
 use maint_core::facts::log_pod::{LogPod, Logs};
 use maint_core::facts::network;
 use maint_core::facts::{
-    Facts, KuredPod, ListVisitor, Listed, LiveRead, Maintenance, MaintenanceReport, Namespaces, Node, Observation, Pod,
-    Source, SourceSpec,
+    Facts, KuredPod, LiveRead, Maintenance, MaintenanceReport, Namespaces, Node, Observation, Pod, Source as _,
 };
 use maint_core::gates::follow_up;
 use maint_core::kured;
@@ -41,10 +42,11 @@ use tokio::sync::Semaphore;
 
 use crate::client::{AccessOptions, ClientError, Fetch, HttpFetch, connect};
 use crate::execute::KubeCalls;
-use crate::ports::{Observe, Reader, Servers, UNFINISHED, Wanted};
+use crate::ports::{AnyList, Observe, Reader, Servers, UNFINISHED, Wanted, erased, items_of, typed};
 use crate::probe::{ProbeServers, Prober};
 use crate::runtime::Clock;
-use list::NodeFilter;
+use list::{ListRequest, NodeFilter};
+use slots::Slot;
 
 pub(crate) use api_servers::{READYZ_LIMIT, readyz, recheck_server};
 pub use api_servers::{ServerClient, check_servers};
@@ -62,32 +64,36 @@ const REUSE_SECONDS: u64 = 5;
 const LONG_SWEEP_SECONDS: u64 = 30;
 
 /// Reads a live or simulated cluster.
-#[derive(Debug)]
-pub struct Observer<R, S, F = HttpFetch> {
-    reader: R,
-    servers: S,
+pub struct Observer {
+    reader: Box<dyn Reader>,
+    servers: Box<dyn Servers>,
     settings: Arc<Settings>,
     clock: Clock,
     prober: Prober,
-    fetch: F,
+    fetch: Box<dyn Fetch>,
     /// The leader's results, which replace all requests outside the Kubernetes API.
     results: Option<QueryResults>,
     history: Arc<History>,
     trust: Trust,
 }
 
-impl<R: Reader, S: Servers> Observer<R, S> {
+impl Observer {
     /// Creates an observer. Reuse it, because its prober remembers which paths hung.
-    pub fn new(reader: R, servers: S, settings: Arc<Settings>, clock: Clock) -> Self {
+    pub fn new(
+        reader: impl Reader + 'static,
+        servers: impl Servers + 'static,
+        settings: Arc<Settings>,
+        clock: Clock,
+    ) -> Self {
         let prober = Prober::with_period(clock.clone(), settings.matrix.period());
         Self {
-            reader,
-            servers,
+            reader: Box::new(reader),
+            servers: Box::new(servers),
             settings,
             trust: Trust::new(clock.clone()),
             clock,
             prober,
-            fetch: HttpFetch::default(),
+            fetch: Box::new(HttpFetch::default()),
             results: None,
             history: Arc::default(),
         }
@@ -100,9 +106,9 @@ impl<R: Reader, S: Servers> Observer<R, S> {
     }
 
     /// Replaces the client for requests outside the Kubernetes API.
-    pub fn with_fetch<F: Fetch>(self, fetch: F) -> Observer<R, S, F> {
-        let Self { reader, servers, settings, clock, prober, results, history, trust, .. } = self;
-        Observer { reader, servers, settings, clock, prober, fetch, results, history, trust }
+    #[must_use]
+    pub fn with_fetch(self, fetch: impl Fetch) -> Self {
+        Self { fetch: Box::new(fetch), ..self }
     }
 
     /// Shares a history with other observers of the same cluster, so that it is scanned only once.
@@ -115,46 +121,63 @@ impl<R: Reader, S: Servers> Observer<R, S> {
     pub fn history(&self) -> &History {
         &self.history
     }
-}
 
-impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
+    /// Connects to a live cluster and sends one cheap request, so that an unreachable cluster causes one clear error.
+    ///
+    /// # Errors
+    /// As for [`connect`].
+    pub async fn connect(options: &AccessOptions, settings: Arc<Settings>, clock: Clock) -> Result<Self, ClientError> {
+        let (access, client) = connect(options, &clock).await?;
+        let calls = KubeCalls::new(client.clone(), clock.clone());
+        let servers = ProbeServers::new(&access, &options.probe, calls, &settings.namespace);
+        let reader = KubeReader::new(client, clock.clone());
+        Ok(Self::new(reader, servers, settings, clock))
+    }
+
+    /// Describes the context and the server for display.
+    pub fn source(&self) -> String {
+        self.servers.source()
+    }
+
     /// Returns the remaining initial delay of the `pod-log` probe, if any. The matrix is unknown until it ends.
     pub fn first_probe_in(&self) -> Option<Duration> {
         self.prober.first_probe_in()
     }
 
     /// Reads one list.
-    async fn list<T: Source>(&self, request: list::ListRequest<'_>, sharing: Option<&Sharing<'_>>) -> Listed<T> {
-        let list::ListRequest { spec, filter } = request;
+    async fn list(&self, request: ListRequest<'_>, sharing: Option<&Sharing<'_>>) -> AnyList {
+        let ListRequest { spec, filter, .. } = request;
         let node = filter.target.filter(|_| spec.namespaces == Namespaces::OnTarget);
         let selection = node.map(|node| (String::new(), node.to_owned())).into_iter().collect();
-        let read = Box::pin(list::read(&self.reader, &self.clock, &self.settings, request));
-        shared::list(sharing, &self.reader, spec, selection, read).await
+        let read = Box::pin(list::read(&*self.reader, &self.clock, &self.settings, request));
+        shared::list(sharing, &*self.reader, spec, selection, read).await
     }
 
     /// Reads the Maintenances. With `may_omit`, only the unfinished ones while a long history has not been scanned.
-    async fn runs(&self, sharing: Option<&Sharing<'_>>, may_omit: bool) -> Listed<Maintenance> {
-        let (Self { reader, clock, history, .. }, spec) = (self, &Maintenance::SPEC);
+    async fn runs(&self, sharing: Option<&Sharing<'_>>, may_omit: bool) -> AnyList {
+        let (reader, Self { clock, history, .. }, spec) = (&*self.reader, self, &Maintenance::SPEC);
         let omits = || may_omit && history.is_missing();
         if !omits() {
-            let listed = shared::list(sharing, reader, spec, Vec::new(), Box::pin(history.runs(reader, clock))).await;
+            let read = Box::pin(history.runs(reader, clock).map(erased));
+            let listed = shared::list(sharing, reader, spec, Vec::new(), read).await;
             if listed.known().is_some() || !omits() {
                 return listed;
             }
         }
         // The selection keeps this result from the steps that need the finished runs.
         let selection = vec![(String::new(), UNFINISHED.to_owned())];
-        shared::list(sharing, reader, spec, selection, Box::pin(list::read_by_fields(reader, clock, UNFINISHED))).await
+        let read = Box::pin(list::read_by_fields::<Maintenance>(reader, clock, UNFINISHED).map(erased));
+        shared::list(sharing, reader, spec, selection, read).await
     }
 
     /// Reads the reports. With `may_omit`, only if they are few.
-    async fn reports(&self, sharing: Option<&Sharing<'_>>, may_omit: bool) -> Listed<MaintenanceReport> {
-        let Self { reader, clock, history, .. } = self;
+    async fn reports(&self, sharing: Option<&Sharing<'_>>, may_omit: bool) -> AnyList {
+        let (reader, Self { clock, history, .. }) = (&*self.reader, self);
         let omits = || may_omit && history.has_many_reports();
         if omits() {
             return Observation::NotQueried;
         }
-        let read = Box::pin(history.reports(reader, clock, may_omit));
+        let read = Box::pin(history.reports(reader, clock, may_omit).map(erased));
         let listed = shared::list(sharing, reader, &MaintenanceReport::SPEC, Vec::new(), read).await;
         if omits() { Observation::NotQueried } else { listed }
     }
@@ -167,28 +190,47 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         sharing: Option<&Sharing<'_>>,
         facts: &mut Facts,
     ) {
-        let permits = Semaphore::new(CONCURRENT_SOURCES);
-        let mut lists = Lists { observer: self, sources, filter, sharing, permits: &permits, reads: Vec::new() };
-        facts.visit_lists(&mut lists);
-        join_in_order(lists.reads).await;
+        let permits = &Semaphore::new(CONCURRENT_SOURCES);
+        let may_omit = filter.this_node_only || sharing.is_some_and(Sharing::has_started);
+        let mut reads: Vec<BoxFuture<'_, ()>> = Vec::new();
+        for Slot { spec, new, list } in slots::of(facts, LiveRead::Direct, &|id| sources.contains(&id)) {
+            reads.push(Box::pin(async move {
+                // The semaphore is never closed. The source would be read even without a permit.
+                let _permit = permits.acquire().await.ok();
+                list.set(match spec.id {
+                    SourceId::Maintenances => Box::pin(self.runs(sharing, may_omit)).await,
+                    SourceId::MaintenanceReports => Box::pin(self.reports(sharing, may_omit)).await,
+                    _ => self.list(ListRequest { spec, new, filter }, sharing).await,
+                });
+            }));
+        }
+        join_in_order(reads).await;
     }
 
     /// Reads the lists whose selectors depend on other facts.
     async fn follow_up(&self, sources: &BTreeSet<SourceId>, sharing: Option<&Sharing<'_>>, facts: &mut Facts) {
+        let (reader, clock) = (&*self.reader, &self.clock);
         for is_last in [false, true] {
             let due = sources.iter().filter(|id| follow_up::is_read_last(**id) == is_last);
-            let selected = due.map(|id| (*id, follow_up::selections(*id, facts, &self.settings))).collect();
-            let mut lists =
-                FollowUps { reader: &self.reader, clock: &self.clock, sharing, selected, reads: Vec::new() };
-            facts.visit_lists(&mut lists);
-            join_in_order(lists.reads).await;
+            let selections = due.map(|id| (*id, follow_up::selections(*id, facts, &self.settings)));
+            let mut selections: BTreeMap<_, _> = selections.filter(|(_, selected)| !selected.is_empty()).collect();
+            let mut reads: Vec<BoxFuture<'_, ()>> = Vec::new();
+            let slots = slots::of(facts, LiveRead::FollowUp, &|id| selections.contains_key(&id));
+            for Slot { spec, new, list } in slots {
+                let selected = selections.remove(&spec.id).unwrap_or_default();
+                reads.push(Box::pin(async move {
+                    let read = Box::pin(list::read_selected(reader, clock, spec, new, &selected));
+                    list.set(shared::list(sharing, reader, spec, selected.clone(), read).await);
+                }));
+            }
+            join_in_order(reads).await;
         }
         self.separate(Stage::Operators, facts).await;
     }
 
     /// Separates look-alikes from components.
     async fn separate(&self, stage: Stage, facts: &mut Facts) {
-        Box::pin(self.trust.separate(&self.reader, &self.settings, stage, facts)).await;
+        Box::pin(self.trust.separate(&*self.reader, &self.settings, stage, facts)).await;
     }
 
     /// Checks the expected API servers, and sweeps the matrix if requested.
@@ -206,7 +248,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         };
         let mut selection: Vec<list::Selected> =
             expected.iter().map(|server| (server.name.clone(), server.address.clone().unwrap_or_default())).collect();
-        let check = Box::pin(async { (check_servers(&self.servers, &self.clock, expected).await, at) });
+        let check = Box::pin(async { (check_servers(&*self.servers, &self.clock, expected).await, at) });
         let (checked, at) = shared::probe(sharing, SourceId::ApiServers, selection.clone(), check).await;
         if wanted.sources.contains(&SourceId::Matrix) {
             let nodes = expected::node_names(facts);
@@ -242,7 +284,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
     /// Sweeps the matrix with the configured probe.
     async fn sweep(
         &self,
-        servers: &[ServerClient<S::Client>],
+        servers: &[ServerClient],
         nodes: &[String],
         target: Option<&str>,
         facts: &Facts,
@@ -252,7 +294,8 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
             return self.prober.sweep(servers, nodes, target, settings.full_matrix_limit).await;
         }
         let namespace = [(settings.pod_log_namespace.clone(), String::new())];
-        let pods = list::read_selected(&self.reader, &self.clock, &LogPod::SPEC, &namespace).await;
+        let pods = list::read_selected(&*self.reader, &self.clock, &LogPod::SPEC, items_of::<LogPod>, &namespace).await;
+        let pods = typed(pods);
         if let Observation::Failed { kind, detail, at } = pods {
             return Observation::Failed { kind, detail: format!("probe pod-log: {detail}"), at };
         }
@@ -264,7 +307,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
     async fn read(&self, wanted: &Wanted, sharing: Option<&Sharing<'_>>) -> Facts {
         let needs_history =
             wanted.sources.contains(&SourceId::Maintenances) && !sharing.is_some_and(Sharing::has_started);
-        let prepare = || Box::pin(self.history.prepare(&self.reader, &self.clock, &self.settings, sharing.is_none()));
+        let prepare = || Box::pin(self.history.prepare(&*self.reader, &self.clock, &self.settings, sharing.is_none()));
         let was_long = self.history.is_long();
         if needs_history && was_long {
             prepare().await;
@@ -305,11 +348,11 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         if sources.remove(&SourceId::Alerts) {
             let config = &self.settings.alerts;
             facts.alerts =
-                alerts::read(&self.fetch, &self.clock, config.endpoint(), &config.auth, config.silences_api()).await;
+                alerts::read(&*self.fetch, &self.clock, config.endpoint(), &config.auth, config.silences_api()).await;
         }
         if sources.remove(&SourceId::KuredAlerts) {
             let config = &self.settings.kured;
-            facts.kured_alerts = alerts::read(&self.fetch, &self.clock, config.endpoint(), &config.auth, None).await;
+            facts.kured_alerts = alerts::read(&*self.fetch, &self.clock, config.endpoint(), &config.auth, None).await;
         }
         let of_kured = sources.remove(&SourceId::KuredPods);
         let of_network = sources.remove(&SourceId::NetworkAgentPods);
@@ -317,7 +360,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         let filter = NodeFilter { target: wanted.target.as_deref(), this_node_only: false };
         self.lists(&sources, filter, sharing, &mut facts).await;
         self.separate(Stage::Components, &mut facts).await;
-        let (reader, clock) = (&self.reader, &self.clock);
+        let (reader, clock) = (&*self.reader, &self.clock);
         if of_kured {
             let selectors = kured::pod_selectors(&facts.daemon_sets);
             let spec = &KuredPod::SPEC;
@@ -332,14 +375,15 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         }
         // List CloudNativePG pods only if a CloudNativePG cluster exists.
         if cnpg && facts.cnpg_clusters.known().is_some_and(|clusters| !clusters.is_empty()) {
-            facts.cnpg_pods = self.list(list::ListRequest { spec: &Pod::CNPG, filter }, sharing).await;
+            facts.cnpg_pods = typed(self.list(ListRequest::of::<Pod>(&Pod::CNPG, filter), sharing).await);
         }
         Box::pin(self.follow_up(&sources, sharing, &mut facts)).await;
         facts
     }
 }
 
-impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
+#[async_trait]
+impl Observe for Observer {
     async fn observe(&self, wanted: &Wanted) -> Facts {
         self.read(wanted, None).await
     }
@@ -349,7 +393,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
         // The target's cordon, boot ID and resourceVersion must be from this step.
         if let Some(node) = wanted.target.as_deref().filter(|_| sharing.has_reused(SourceId::Nodes)) {
             let filter = NodeFilter { target: Some(node), this_node_only: true };
-            let nodes = self.list(list::ListRequest { spec: &Node::SPEC, filter }, None).await;
+            let nodes = typed(self.list(ListRequest::of::<Node>(&Node::SPEC, filter), None).await);
             facts.overlay(Facts { nodes, ..Facts::default() }, node);
         }
         facts
@@ -381,88 +425,6 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
 
     fn track_run(&self, name: &str) {
         self.history.track(name);
-    }
-}
-
-/// An observer of a live cluster, configured by a kubeconfig or a pod's service account.
-pub type LiveObserver = Observer<KubeReader, ProbeServers>;
-
-impl LiveObserver {
-    /// Connects and sends one cheap request, so that an unreachable cluster causes one clear error.
-    ///
-    /// # Errors
-    /// As for [`connect`].
-    pub async fn connect(options: &AccessOptions, settings: Arc<Settings>, clock: Clock) -> Result<Self, ClientError> {
-        let (access, client) = connect(options, &clock).await?;
-        let calls = KubeCalls::new(client.clone(), clock.clone());
-        let servers = ProbeServers::new(&access, &options.probe, calls, &settings.namespace);
-        let reader = KubeReader::new(client, clock.clone());
-        Ok(Self::new(reader, servers, settings, clock))
-    }
-
-    /// Describes the context and the server for display.
-    pub fn source(&self) -> String {
-        self.servers.source()
-    }
-}
-
-/// Reads several lists concurrently.
-struct Lists<'a, R, S, F> {
-    observer: &'a Observer<R, S, F>,
-    sources: &'a BTreeSet<SourceId>,
-    filter: NodeFilter<'a>,
-    sharing: Option<&'a Sharing<'a>>,
-    permits: &'a Semaphore,
-    reads: Vec<BoxFuture<'a, ()>>,
-}
-
-impl<'a, R: Reader, S: Servers, F: Fetch> ListVisitor<'a> for Lists<'a, R, S, F> {
-    fn visit<T: Source>(&mut self, spec: &'static SourceSpec, live: LiveRead, into: &'a mut Listed<T>) {
-        if live != LiveRead::Direct || !self.sources.contains(&spec.id) {
-            return;
-        }
-        let Self { observer, filter, sharing, permits, .. } = *self;
-        self.reads.push(Box::pin(async move {
-            // The semaphore is never closed. The source would be read even without a permit.
-            let _permit = permits.acquire().await.ok();
-            let may_omit = filter.this_node_only || sharing.is_some_and(Sharing::has_started);
-            if let Some(runs) = list_of::<T, Maintenance>(into) {
-                *runs = Box::pin(observer.runs(sharing, may_omit)).await;
-            } else if let Some(reports) = list_of::<T, MaintenanceReport>(into) {
-                *reports = Box::pin(observer.reports(sharing, may_omit)).await;
-            } else {
-                *into = observer.list(list::ListRequest { spec, filter }, sharing).await;
-            }
-        }));
-    }
-}
-
-/// The list, if its source is `U`.
-fn list_of<T: Source, U: Source>(listed: &mut Listed<T>) -> Option<&mut Listed<U>> {
-    let listed: &mut dyn Any = listed;
-    listed.downcast_mut()
-}
-
-/// Collects the reads of the follow-up sources.
-struct FollowUps<'a, R> {
-    reader: &'a R,
-    clock: &'a Clock,
-    sharing: Option<&'a Sharing<'a>>,
-    /// The namespaces and label selectors to list for each source.
-    selected: BTreeMap<SourceId, Vec<(String, String)>>,
-    reads: Vec<BoxFuture<'a, ()>>,
-}
-
-impl<'a, R: Reader> ListVisitor<'a> for FollowUps<'a, R> {
-    fn visit<T: Source>(&mut self, spec: &'static SourceSpec, live: LiveRead, into: &'a mut Listed<T>) {
-        let Self { reader, clock, sharing, .. } = *self;
-        let selected = self.selected.remove(&spec.id).unwrap_or_default();
-        if live == LiveRead::FollowUp && !selected.is_empty() {
-            self.reads.push(Box::pin(async move {
-                let read = Box::pin(list::read_selected(reader, clock, spec, &selected));
-                *into = shared::list(sharing, reader, spec, selected.clone(), read).await;
-            }));
-        }
     }
 }
 

@@ -1,13 +1,16 @@
 //! Traits through which the engine reads the cluster. Real clients and the simulator implement them.
 //!
 //! Decisions use [`Observe`], which turns a set of sources into [`Facts`]. Its live implementation builds on [`Reader`]
-//! (pages of lists) and [`Servers`] (each API server at its own address). Both are typed, so the simulator can skip
-//! serialization and still run the production observer.
+//! (pages of lists) and [`Servers`] (each API server at its own address). The simulator can skip serialization and still
+//! run the production observer. All ports are trait objects, so that the engine is compiled once.
+
+mod items;
 
 use std::collections::BTreeSet;
-use std::future::Future;
+use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use maint_core::api::SourceId;
 use maint_core::facts::log_pod::Log;
 use maint_core::facts::{Facts, FailureKind, Item, Source, SourceSpec};
@@ -16,6 +19,9 @@ use maint_core::matrix::classify::ProbeResult;
 use crate::client::ClientError;
 use crate::observe::Sharing;
 use crate::runtime::Clock;
+
+pub use items::{AnyItems, AnyList, AnyPage, NewItems, items_of};
+pub(crate) use items::{erased, typed};
 
 /// The field selector for unfinished Maintenances.
 pub const UNFINISHED: &str = "status.phase!=Succeeded,status.phase!=Failed,status.phase!=Cancelled";
@@ -65,19 +71,20 @@ impl Wanted {
 }
 
 /// Reads the cluster. This never fails: a source that cannot be read is `Failed` in the facts.
+#[async_trait]
 pub trait Observe: Send + Sync {
     /// Reads the most recent state of the wanted sources.
-    fn observe(&self, wanted: &Wanted) -> impl Future<Output = Facts> + Send;
+    async fn observe(&self, wanted: &Wanted) -> Facts;
 
     /// Like [`Observe::observe`], but may use the reads of other steps that `sharing` accepts.
-    fn observe_shared(&self, wanted: &Wanted, _sharing: &Sharing<'_>) -> impl Future<Output = Facts> + Send {
-        self.observe(wanted)
+    async fn observe_shared(&self, wanted: &Wanted, _sharing: &Sharing<'_>) -> Facts {
+        self.observe(wanted).await
     }
 
     /// Like [`Observe::observe`], but may read only the target node instead of all nodes. This keeps frequent checks
     /// cheap in large clusters. It may also omit finished runs and reports.
-    fn observe_around(&self, wanted: &Wanted) -> impl Future<Output = Facts> + Send {
-        self.observe(wanted)
+    async fn observe_around(&self, wanted: &Wanted) -> Facts {
+        self.observe(wanted).await
     }
 
     /// Announces that this process has become the leader, and will call [`Observe::track_run`].
@@ -88,17 +95,20 @@ pub trait Observe: Send + Sync {
 }
 
 /// Lists objects page by page.
+#[async_trait]
 pub trait Reader: Send + Sync {
-    /// Reads the most recent state of one page and decodes each object separately.
-    fn list_page<S: Source>(
-        &self,
-        request: &PageRequest<'_>,
-    ) -> impl Future<Output = Result<Page<S>, ReadError>> + Send;
+    /// Reads the most recent state of one page, and decodes each object separately into a list from `new`.
+    async fn read_page(&self, request: &PageRequest<'_>, new: NewItems) -> Result<AnyPage, ReadError>;
 
     /// Returns the API groups that the server lists, or `None` if they are unknown.
-    fn api_groups(&self) -> impl Future<Output = Option<BTreeSet<String>>> + Send {
-        std::future::ready(None)
+    async fn api_groups(&self) -> Option<BTreeSet<String>> {
+        None
     }
+}
+
+/// Reads one page of a source.
+pub async fn list_page<S: Source>(reader: &dyn Reader, request: &PageRequest<'_>) -> Result<Page<S>, ReadError> {
+    reader.read_page(request, items_of::<S>).await?.typed()
 }
 
 /// A request for one page of a list.
@@ -182,9 +192,10 @@ impl ReadError {
 }
 
 /// Sends matrix probes to one API server.
-pub trait Probes: Clone + Send + Sync + 'static {
+#[async_trait]
+pub trait Probes: Send + Sync {
     /// Sends the request and waits for the response until the request's timeout.
-    fn probe(&self, clock: &Clock, request: ProbeRequest<'_>) -> impl Future<Output = ProbeReply> + Send;
+    async fn probe(&self, clock: &Clock, request: ProbeRequest<'_>) -> ProbeReply;
 }
 
 /// A probe request to one API server.
@@ -211,13 +222,15 @@ pub struct ProbeReply {
 
 /// Builds clients for individual API servers.
 pub trait Servers: Send + Sync {
-    /// A client for one API server.
-    type Client: Probes;
-
     /// Builds an HTTP/1.1 client for the API server at `host:port`. If the user named the address, the client
     /// verifies the certificate against `tls_server_name` if set, otherwise against the address. Any other server must
     /// prove to be an API server. Each request uses a new connection, because a fresh dial closes its connection
     /// without notice and must not fail on a reused one.
     /// Fails if the address is invalid or the client cannot be built. No request is sent.
-    fn client(&self, address: &str, tls_server_name: Option<&str>) -> Result<Self::Client, ClientError>;
+    fn client(&self, address: &str, tls_server_name: Option<&str>) -> Result<Arc<dyn Probes>, ClientError>;
+
+    /// Describes where the cluster configuration came from, for messages.
+    fn source(&self) -> String {
+        String::new()
+    }
 }

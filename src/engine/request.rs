@@ -11,6 +11,7 @@ mod events;
 mod inspect;
 mod stops;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::api::authentication::v1::SelfSubjectReview;
@@ -66,8 +67,8 @@ fn command_patch(field: Field, command: &OperatorCommand) -> Value {
 
 /// Sends operator writes through a kube client or another [`Calls`] implementation.
 #[derive(Clone)]
-pub struct Requests<C = KubeCalls> {
-    calls: C,
+pub struct Requests {
+    calls: Arc<dyn Calls>,
     clock: Clock,
     namespace: String,
 }
@@ -77,16 +78,12 @@ impl Requests {
     pub fn new(client: kube::Client, clock: Clock, namespace: String) -> Self {
         Self::with_calls(KubeCalls::new(client, clock.clone()), clock, namespace)
     }
-}
 
-impl<C> Requests<C> {
     /// Creates a client for maint's namespace that sends its requests through `calls`.
-    pub const fn with_calls(calls: C, clock: Clock, namespace: String) -> Self {
-        Self { calls, clock, namespace }
+    pub fn with_calls(calls: impl Calls + 'static, clock: Clock, namespace: String) -> Self {
+        Self { calls: Arc::new(calls), clock, namespace }
     }
-}
 
-impl<C: Calls> Requests<C> {
     /// Sends a merge patch on behalf of a user.
     async fn patch(&self, objects: &Request, name: &str, patch: Value) -> Result<(), WriteError> {
         self.calls.call(objects.patch(name, &patch_as(USER_MANAGER), &Patch::Merge(patch))?).await.map(drop)

@@ -17,7 +17,7 @@ use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 
 use crate::client::ClientError;
 pub(crate) use crate::client::install_crypto_provider as install_crypto;
-use crate::ports::Servers;
+use crate::ports::{Probes, Servers};
 use crate::runtime::{Clock, Env, TaskOwner};
 
 pub(crate) type Error = Box<dyn std::error::Error + Send + Sync>;
@@ -108,19 +108,17 @@ impl FakeServers {
 }
 
 impl Servers for FakeServers {
-    type Client = kube::Client;
-
-    fn client(&self, address: &str, _: Option<&str>) -> Result<kube::Client, ClientError> {
+    fn client(&self, address: &str, _: Option<&str>) -> Result<Arc<dyn Probes>, ClientError> {
         let respond = self.responders.get(address).cloned().ok_or_else(|| ClientError::InvalidAddress {
             address: address.to_owned(),
             detail: "no such server in this test".to_owned(),
         })?;
         let (requests, address) = (Arc::clone(&self.requests), address.to_owned());
-        Ok(client(move |request| {
+        Ok(Arc::new(client(move |request| {
             let upgrade = if is_upgrade(&request) { " upgrade" } else { "" };
             requests.lock().expect("not poisoned").push(format!("{address} {}{upgrade}", request.uri()));
             respond(&request)
-        }))
+        })))
     }
 }
 

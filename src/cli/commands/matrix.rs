@@ -9,7 +9,7 @@ use maint_core::facts::Facts;
 use maint_core::jiff::SignedDuration;
 use maint_core::matrix::Matrix as Sweep;
 use maint_core::state::{self, HealthyMatrix};
-use maint_engine::observe::LiveObserver;
+use maint_engine::observe::Observer;
 use maint_engine::ports::Wanted;
 use maint_engine::runtime::Clock;
 
@@ -87,7 +87,7 @@ impl Matrix {
 
 struct Sweeper<'a> {
     args: &'a Matrix,
-    observer: LiveObserver,
+    observer: Observer,
     clock: &'a Clock,
     settings: &'a Settings,
     common: &'a Common,

@@ -9,7 +9,7 @@ use maint_core::facts::Facts;
 use maint_core::jiff::SignedDuration;
 use maint_core::post_check::{Next, PostCheck as Checked, PostCheckInput, Wait, examine, sources};
 use maint_core::text::{duration, sanitize};
-use maint_engine::observe::LiveObserver;
+use maint_engine::observe::Observer;
 use maint_engine::ports::Wanted;
 use maint_engine::runtime::{Clock, Instant};
 
@@ -150,7 +150,7 @@ struct Watch<'a> {
     /// The known API server addresses, from earlier connections and polls.
     known: Vec<String>,
     /// Reads through the last working connection.
-    observer: Option<LiveObserver>,
+    observer: Option<Observer>,
     /// The last progress message and when it was printed.
     last_progress: Option<(String, Duration)>,
     /// The last successful poll and its time.

@@ -64,8 +64,8 @@ async fn advance(session: &Session, author: &Author) -> anyhow::Result<Progress>
     let facts = session.facts(&[SourceId::ConfigMaps]).await;
     let halt = facts.halt(&session.settings, session.now()).map_err(|unknown| anyhow!("{unknown}"))?;
     let mut maintenances = Vec::new();
-    let keep = |page: Vec<Maintenance>| maintenances.extend(page.into_iter().filter(|run| !run::is_complete(run)));
-    let malformed = match session.maintenances.visit(None, keep).await {
+    let mut keep = |page: Vec<Maintenance>| maintenances.extend(page.into_iter().filter(|run| !run::is_complete(run)));
+    let malformed = match session.maintenances.visit(None, &mut keep).await {
         // Without the CRD there are no runs.
         Err(WriteError::NotFound(_)) => return clean_up(session).await,
         listed => listed.context("cannot list the runs")?,

@@ -13,7 +13,7 @@ use maint_core::preview::Forecast;
 use maint_core::state::installation::{Choice, Installation};
 use maint_core::state::{data_of, parse_api_servers};
 use maint_engine::client::{Access, AccessOptions, connect_any};
-use maint_engine::observe::{History, KubeReader, LiveObserver};
+use maint_engine::observe::{History, KubeReader, Observer};
 use maint_engine::ports::{Observe as _, Wanted};
 use maint_engine::runtime::{Clock, Rng};
 use tokio::sync::watch;
@@ -115,7 +115,7 @@ impl Reader {
 
         if !self.check.as_ref().is_some_and(|(at, _)| is_recent(*at)) {
             let reader = KubeReader::new(client, clock.clone());
-            let observer = LiveObserver::new(reader, access.into(), Arc::new(settings.clone()), clock.clone())
+            let observer = Observer::new(reader, access, Arc::new(settings.clone()), clock.clone())
                 .with_history(Arc::clone(&self.history));
             let check = clock.timeout(TIMEOUT, Box::pin(check(&observer, &snapshot.status, settings, clock))).await;
             self.check = Some((snapshot.now(), check.ok().flatten().map(Arc::new)));
@@ -135,12 +135,7 @@ fn choices(cluster: &HealthInput<'_>) -> Vec<String> {
 }
 
 /// Evaluates the gates without a sweep, which is left to the leader.
-async fn check(
-    observer: &LiveObserver,
-    status: &StatusReport,
-    settings: &Settings,
-    clock: &Clock,
-) -> Option<CheckReport> {
+async fn check(observer: &Observer, status: &StatusReport, settings: &Settings, clock: &Clock) -> Option<CheckReport> {
     let next = status.runs.first().map(|run| &run.node).or(status.nodes.first().map(|node| &node.name));
     let target = next.filter(|_| status.nodes.len() > MAX_CHECKED_NODES).cloned();
     let mut sources = sources_of(Moment::Start, settings);

@@ -16,7 +16,7 @@ use maint_core::matrix::classify::one_line;
 use super::proxy::Proxy;
 use super::stack::{self, Connections, PluginToken};
 use super::{ClientError, Failover};
-use crate::ports::Servers;
+use crate::ports::{Probes, Servers};
 
 /// Timeout for the TCP and TLS handshakes, in seconds.
 const CONNECT_SECONDS: u64 = 5;
@@ -214,7 +214,7 @@ impl Access {
     fn lazy_client(&self, address: &str) -> kube::Client {
         let (access, address, built) = (self.clone(), address.to_owned(), Arc::new(OnceLock::new()));
         let service = tower::service_fn(move |request: http::Request<kube::client::Body>| {
-            let build = || Servers::client(&access, &address, Some(FALLBACK_SERVER_NAME)).map_err(|e| e.to_string());
+            let build = || access.server_client(&address, Some(FALLBACK_SERVER_NAME)).map_err(|e| e.to_string());
             let client: Result<kube::Client, String> = built.get_or_init(build).clone();
             async move { Ok::<_, tower::BoxError>(client?.send(request).await?) }
         });
@@ -263,12 +263,13 @@ impl Access {
     pub(crate) fn unpooled(&self) -> Result<kube::Client, ClientError> {
         map_build_error(stack::build(&self.config, &self.token, Connections::Unpooled), &self.config)
     }
-}
 
-impl Servers for Access {
-    type Client = kube::Client;
-
-    fn client(&self, address: &str, tls_server_name: Option<&str>) -> Result<kube::Client, ClientError> {
+    /// Builds the client of [`Servers::client`].
+    pub(crate) fn server_client(
+        &self,
+        address: &str,
+        tls_server_name: Option<&str>,
+    ) -> Result<kube::Client, ClientError> {
         let mut config = self.config.clone();
         config.cluster_url = server_url(address)?;
         // If the configured server is reached directly, so are the API servers behind it.
@@ -355,5 +356,16 @@ async fn from_kubeconfig(kubeconfig: Kubeconfig, context: Option<&str>) -> Resul
 
 #[cfg(test)]
 mod credential_tests;
+
+impl Servers for Access {
+    fn client(&self, address: &str, tls_server_name: Option<&str>) -> Result<Arc<dyn Probes>, ClientError> {
+        Ok(Arc::new(self.server_client(address, tls_server_name)?))
+    }
+
+    fn source(&self) -> String {
+        Self::source(self)
+    }
+}
+
 #[cfg(test)]
 mod tests;

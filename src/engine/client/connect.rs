@@ -7,7 +7,6 @@ use futures_util::stream::FuturesUnordered;
 use maint_core::matrix::classify::{ProbeResult, one_line};
 
 use super::{Access, AccessOptions, ClientError, Exchange, FALLBACK_SERVER_NAME, FailureClass, api, send};
-use crate::ports::Servers;
 use crate::runtime::Clock;
 
 /// Timeout of the first request.
@@ -65,7 +64,7 @@ async fn connect_other<'a>(
     let mut attempts = FuturesUnordered::new();
     for address in addresses.iter().filter(|address| access.server() != format!("https://{address}/")) {
         attempts.push(async move {
-            let client = Servers::client(access, address, Some(FALLBACK_SERVER_NAME))?;
+            let client = access.server_client(address, Some(FALLBACK_SERVER_NAME))?;
             let code = check(address, &client, clock).await?;
             Ok::<_, ClientError>((address.as_str(), client, code))
         });

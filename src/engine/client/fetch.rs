@@ -1,7 +1,6 @@
 //! Plain requests outside the Kubernetes API: Prometheus, Alertmanager and kured's metrics.
 
-use std::future::Future;
-
+use async_trait::async_trait;
 use maint_core::config::HttpAuth;
 use reqwest::Method;
 use serde_json::Value;
@@ -12,13 +11,14 @@ use super::outside::{HttpClient, causes, read_body};
 const BODY_LIMIT: usize = 4 * 1024 * 1024;
 
 /// Fetches a URL without retries, redirects or a proxy. The caller sets the timeout.
+#[async_trait]
 pub trait Fetch: Send + Sync + 'static {
     /// Returns the status code and the body.
-    fn get(&self, url: &str) -> impl Future<Output = Result<(u16, Vec<u8>), String>> + Send;
+    async fn get(&self, url: &str) -> Result<(u16, Vec<u8>), String>;
 
     /// Like [`Fetch::get`], with credentials and a CA. Fakes ignore them.
-    fn get_with(&self, url: &str, _auth: &HttpAuth) -> impl Future<Output = Result<(u16, Vec<u8>), String>> + Send {
-        self.get(url)
+    async fn get_with(&self, url: &str, _auth: &HttpAuth) -> Result<(u16, Vec<u8>), String> {
+        self.get(url).await
     }
 }
 
@@ -45,6 +45,7 @@ impl HttpFetch {
     }
 }
 
+#[async_trait]
 impl Fetch for HttpFetch {
     async fn get(&self, url: &str) -> Result<(u16, Vec<u8>), String> {
         self.get_with(url, &HttpAuth::default()).await

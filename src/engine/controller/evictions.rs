@@ -63,8 +63,8 @@ struct State {
 }
 
 /// The dependencies for sending evictions.
-pub(super) struct SendContext<'a, F> {
-    pub(super) fenced: &'a F,
+pub(super) struct SendContext<'a> {
+    pub(super) fenced: &'a dyn Fenced,
     pub(super) guard: &'a LeaseGuard,
     pub(super) clock: &'a Clock,
     pub(super) pods: &'a PodWatch,
@@ -132,7 +132,7 @@ impl Evictions {
     }
 
     /// Sends submitted evictions forever.
-    pub(super) async fn send<F: Fenced>(&self, context: &SendContext<'_, F>) -> Infallible {
+    pub(super) async fn send(&self, context: &SendContext<'_>) -> Infallible {
         let mut in_flight = Vec::new();
         loop {
             while let Some(eviction) = self.next(context.clock.instant(), context.max_parallel) {
@@ -167,7 +167,7 @@ impl Evictions {
     }
 
     /// Processes one eviction, from the final check of its pod to the response.
-    async fn process<F: Fenced>(&self, context: &SendContext<'_, F>, eviction: Eviction) {
+    async fn process(&self, context: &SendContext<'_>, eviction: Eviction) {
         let response = match context.pods.state_of(&eviction.uid) {
             WatchedPodState::Gone => Some(EvictionResponse::Gone),
             WatchedPodState::Terminating => Some(EvictionResponse::Accepted),
@@ -178,9 +178,9 @@ impl Evictions {
     }
 
     /// Sends an eviction. If the watch shows the result, a lost response does not delay the drain.
-    async fn send_one<F: Fenced>(
+    async fn send_one(
         &self,
-        context: &SendContext<'_, F>,
+        context: &SendContext<'_>,
         eviction: &Eviction,
         presence: PodPresence,
     ) -> Option<EvictionResponse> {
@@ -197,7 +197,7 @@ impl Evictions {
         }
     }
 
-    fn complete<F>(&self, context: &SendContext<'_, F>, eviction: Eviction, reply: Option<EvictionResponse>) {
+    fn complete(&self, context: &SendContext<'_>, eviction: Eviction, reply: Option<EvictionResponse>) {
         let mut state = self.lock();
         state.in_flight.remove(&eviction.uid);
         let (uid, response) = (eviction.uid.clone(), reply.clone());

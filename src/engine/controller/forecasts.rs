@@ -16,7 +16,7 @@ const SHARED_FOR: Duration = Duration::from_secs(30);
 
 /// Forecasts the next window from new reads.
 pub(super) async fn read(
-    observe: &impl Observe,
+    observe: &dyn Observe,
     settings: &Settings,
     placement: Option<&LeaderPlacement>,
     clock: &Clock,

@@ -15,7 +15,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The resourceVersion with which to repeat a patch of the node, if it failed only because of a heartbeat.
 pub(super) async fn version_for_retry(
-    observe: &impl Observe,
+    observe: &dyn Observe,
     clock: &Clock,
     node: &Node,
     result: &Result<(), WriteError>,
@@ -35,13 +35,13 @@ pub(super) async fn version_for_retry(
 }
 
 /// Sends the Node patches that follow from one poll's facts.
-pub(super) struct NodePatches<'a, O> {
-    pub(super) observe: &'a O,
+pub(super) struct NodePatches<'a> {
+    pub(super) observe: &'a dyn Observe,
     pub(super) clock: &'a Clock,
     pub(super) facts: &'a Facts,
 }
 
-impl<O: Observe> NodePatches<'_, O> {
+impl NodePatches<'_> {
     /// Calls `patch` with the resourceVersion, and once more with a new one if only a heartbeat came first.
     pub(super) async fn send<F: Future<Output = Result<(), WriteError>>>(
         &self,
@@ -72,6 +72,7 @@ mod tests {
 
     struct Cluster(Facts);
 
+    #[async_trait::async_trait]
     impl Observe for Cluster {
         async fn observe(&self, _: &Wanted) -> Facts {
             self.0.clone()

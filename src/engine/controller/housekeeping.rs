@@ -13,8 +13,8 @@ use maint_core::monitor::ConditionChange;
 use super::heartbeat::NodePatches;
 use super::reboot_requests::RequestCreator;
 use super::{Ports, ReportContext};
-use crate::execute::{Fenced, PodPresence, WriteError};
-use crate::ports::{Observe, Wanted};
+use crate::execute::{PodPresence, WriteError};
+use crate::ports::Wanted;
 use crate::runtime::Instant;
 
 /// How long one poll may spend on the writes of each kind. The next poll continues.
@@ -41,7 +41,7 @@ impl Housekeeping {
         &mut self,
         context: &ReportContext,
         changes: &[ConditionChange],
-        patches: &NodePatches<'_, impl Observe>,
+        patches: &NodePatches<'_>,
     ) -> bool {
         let (until, mut has_conflict) = (context.clock.instant() + TIME_LIMIT, false);
         for change in changes.iter().take_while(|_| context.clock.instant() < until) {
@@ -63,12 +63,7 @@ impl Housekeeping {
 
     /// Restores or evicts the released pods that no run is responsible for. Unless a rule sets `surge`, it
     /// stops searching once there are none.
-    pub(super) async fn restore_pods<O: Observe, F: Fenced, R>(
-        &mut self,
-        ports: &Ports<O, F, R>,
-        context: &ReportContext,
-        settings: &Settings,
-    ) {
+    pub(super) async fn restore_pods(&mut self, ports: &Ports, context: &ReportContext, settings: &Settings) {
         let ReportContext { reports, guard, clock, .. } = context;
         if self.has_no_more_pods || self.pods_due.is_some_and(|due| clock.instant() < due) {
             return;

@@ -1,7 +1,6 @@
 //! Reads Maintenances from the API server.
 
-use std::future::Future;
-
+use async_trait::async_trait;
 use kube::api::GetParams;
 use maint_core::api::v1alpha1::Maintenance;
 use serde::Deserialize as _;
@@ -12,63 +11,60 @@ use crate::ports::UNFINISHED;
 use crate::request::Requests;
 use crate::runtime::Clock;
 
-/// Reads Maintenances. No method returns all of them, because a long history does not fit in memory.
+/// Reads Maintenances and creates requests. No method returns all of them, because a long history does not fit in memory.
+#[async_trait]
 pub trait MaintenanceStore: Send + Sync {
     /// Returns the latest version of a Maintenance, or `None` if it does not exist.
     /// Fails if the read failed. The caller must not assume that the Maintenance is gone.
-    fn get(&self, name: &str) -> impl Future<Output = Result<Option<Maintenance>, WriteError>> + Send;
+    async fn get(&self, name: &str) -> Result<Option<Maintenance>, WriteError>;
 
     /// Reads one page of the Maintenances that match a field selector.
     /// Fails if the read failed.
-    fn page(
-        &self,
-        selector: Option<&str>,
-        token: Option<String>,
-    ) -> impl Future<Output = Result<ObjectPage<Maintenance>, WriteError>> + Send;
+    async fn page(&self, selector: Option<&str>, token: Option<String>) -> Result<ObjectPage<Maintenance>, WriteError>;
 
     /// Passes each page to `visit`, and returns an error message for each malformed Maintenance.
     /// Fails if the list failed.
-    fn visit(
+    async fn visit(
         &self,
         selector: Option<&str>,
-        visit: impl FnMut(Vec<Maintenance>) + Send,
-    ) -> impl Future<Output = Result<Vec<String>, WriteError>> + Send {
-        visit_pages(move |token| self.page(selector, token), visit)
+        visit: &mut (dyn FnMut(Vec<Maintenance>) + Send),
+    ) -> Result<Vec<String>, WriteError> {
+        visit_pages(move |token| self.page(selector, token), visit).await
     }
 
     /// Lists the Maintenances that `keep` accepts. Malformed ones are logged and skipped.
     /// Fails if the list failed.
-    fn filter(
+    async fn filter(
         &self,
         selector: Option<&str>,
-        keep: &(dyn Fn(&Maintenance) -> bool + Sync),
-    ) -> impl Future<Output = Result<Vec<Maintenance>, WriteError>> + Send {
-        async move {
-            let mut kept = Vec::new();
-            let malformed = self.visit(selector, |page| kept.extend(page.into_iter().filter(keep))).await?;
-            log_skipped(&malformed);
-            Ok(kept)
-        }
+        keep: &(dyn for<'m> Fn(&'m Maintenance) -> bool + Sync),
+    ) -> Result<Vec<Maintenance>, WriteError> {
+        let mut kept = Vec::new();
+        let malformed = self.visit(selector, &mut |page| kept.extend(page.into_iter().filter(keep))).await?;
+        log_skipped(&malformed);
+        Ok(kept)
     }
 
     /// Lists the unfinished Maintenances. Malformed ones are logged and skipped.
     /// Fails if the list failed.
-    fn unfinished(&self) -> impl Future<Output = Result<Vec<Maintenance>, WriteError>> + Send {
-        self.filter(Some(UNFINISHED), &|_| true)
+    async fn unfinished(&self) -> Result<Vec<Maintenance>, WriteError> {
+        self.filter(Some(UNFINISHED), &|_| true).await
     }
 
     /// Lists all Maintenances if they fit in one page, and otherwise the unfinished ones.
     /// Fails if a list failed.
-    fn current(&self) -> impl Future<Output = Result<CurrentRuns, WriteError>> + Send {
-        async move {
-            let page = self.page(None, None).await?;
-            if page.next.is_some() {
-                return Ok(CurrentRuns { runs: self.unfinished().await?, is_complete: false });
-            }
-            log_skipped(&page.malformed);
-            Ok(CurrentRuns { runs: page.objects, is_complete: true })
+    async fn current(&self) -> Result<CurrentRuns, WriteError> {
+        let page = self.page(None, None).await?;
+        if page.next.is_some() {
+            return Ok(CurrentRuns { runs: self.unfinished().await?, is_complete: false });
         }
+        log_skipped(&page.malformed);
+        Ok(CurrentRuns { runs: page.objects, is_complete: true })
     }
+
+    /// Creates a pending Maintenance. Returns `false` if one with that name exists. This needs no Lease, because the name
+    /// prevents duplicates and creating a request starts nothing.
+    async fn create_request(&self, maintenance: &Maintenance) -> Result<bool, WriteError>;
 }
 
 /// The result of [`MaintenanceStore::current`].
@@ -102,6 +98,7 @@ impl KubeMaintenances {
     }
 }
 
+#[async_trait]
 impl MaintenanceStore for KubeMaintenances {
     async fn get(&self, name: &str) -> Result<Option<Maintenance>, WriteError> {
         match self.0.read(api::all::<Maintenance>().get(name, &GetParams::default())?).await {
@@ -115,6 +112,10 @@ impl MaintenanceStore for KubeMaintenances {
 
     async fn page(&self, selector: Option<&str>, token: Option<String>) -> Result<ObjectPage<Maintenance>, WriteError> {
         read_page(&self.0, selector, token).await
+    }
+
+    async fn create_request(&self, maintenance: &Maintenance) -> Result<bool, WriteError> {
+        self.requests().create_pending(maintenance).await
     }
 }
 
@@ -154,7 +155,7 @@ mod tests {
             testing::client(move |_| testing::json(200, &page))
         };
         let maintenances =
-            KubeMaintenances::new(endless("MaintenanceList"), Clock::real()).visit(None, drop).await.map(drop);
+            KubeMaintenances::new(endless("MaintenanceList"), Clock::real()).visit(None, &mut drop).await.map(drop);
         let reports =
             KubeReports::new(endless("MaintenanceReportList"), Clock::real()).read(&|_| false).await.map(drop);
         for result in [maintenances, reports] {

@@ -14,7 +14,7 @@ use tracing::Instrument as _;
 use super::dns::DnsWatch;
 use super::evictions::Evictions;
 use super::hook_calls::HookCalls;
-use super::maintenances::{CurrentRuns, MaintenanceStore};
+use super::maintenances::CurrentRuns;
 use super::outbox::{Dispatcher, Outbox};
 use super::pods::PodWatch;
 use super::recorder::{Recorder, Sinks};
@@ -24,9 +24,8 @@ use super::run_state::SharedRunState;
 use super::triggers::RequeueTriggers;
 use super::watch::{WatchEvent, WatchTarget, Watches, watch};
 use super::{Ports, Reconciler, ReconcilerEnd};
-use crate::execute::{Fenced, WriteError};
+use crate::execute::WriteError;
 use crate::leader::LeaseGuard;
-use crate::ports::Observe;
 use crate::runtime::Env;
 
 /// Interval between lists of the Maintenances when no watch event arrives.
@@ -50,9 +49,9 @@ pub enum ControllerEnd {
 }
 
 /// Starts and wakes reconcilers while this replica holds the Lease.
-pub struct Controller<O, F, R> {
+pub struct Controller {
     /// Access to the cluster.
-    pub ports: Arc<Ports<O, F, R>>,
+    pub ports: Arc<Ports>,
     /// The watches that wake the controller; `None` if watching is unavailable.
     pub watches: Option<Arc<dyn Watches>>,
     /// A wake-up at each opening of a window; `None` in a simulation. No decision depends on it.
@@ -77,12 +76,7 @@ struct RunningReconciler {
     node_watch: Option<JoinHandle<Option<()>>>,
 }
 
-impl<O, F, R> Controller<O, F, R>
-where
-    O: Observe + 'static,
-    F: Fenced + 'static,
-    R: MaintenanceStore + 'static,
-{
+impl Controller {
     /// Runs until the Lease is lost or shutdown is requested. All reconcilers have stopped when it returns.
     pub async fn run(self) -> ControllerEnd {
         let lost = self.guard.child_token();

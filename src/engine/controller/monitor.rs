@@ -19,14 +19,12 @@ use tokio::sync::Notify;
 use super::forecasts;
 use super::heartbeat::NodePatches;
 use super::housekeeping::Housekeeping;
-use super::maintenances::MaintenanceStore;
-use super::reboot_requests::RebootRequests;
 use super::report_outboxes::ReportOutboxes;
 use super::watch::{WatchTarget, Watches, watch};
 use super::{Ports, ReportContext, Sinks};
-use crate::execute::{Fenced, StateWrite, WriteError};
+use crate::execute::{StateWrite, WriteError};
 use crate::metrics::Group;
-use crate::ports::{Observe, Wanted};
+use crate::ports::Wanted;
 
 /// Delay after a failure to record a delivery.
 const RETRY_DELAY: Duration = Duration::from_secs(15);
@@ -40,9 +38,9 @@ const MAX_RUN_DELAY: Duration = Duration::from_secs(10);
 const VERIFY_WITHIN: Duration = Duration::from_secs(5);
 
 /// Runs post-checks and sweeps.
-pub struct Monitor<O, F, R> {
+pub struct Monitor {
     /// Access to the cluster, for reading and for new requests.
-    pub ports: Arc<Ports<O, F, R>>,
+    pub ports: Arc<Ports>,
     /// Writes reports and verifications, and sends notifications.
     pub context: ReportContext,
     /// The settings.
@@ -55,7 +53,7 @@ pub struct Monitor<O, F, R> {
     pub sinks: Sinks,
 }
 
-impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, R> {
+impl Monitor {
     /// Runs until it is dropped.
     pub async fn run(self) {
         let servers_changed = Notify::new();
@@ -155,7 +153,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, 
         }
         memory.retain_outages(&next);
         let is_stored = self.store_breaker(step.breaker.as_ref()).await;
-        let patches = NodePatches { observe: &self.ports.observe, clock, facts: &facts };
+        let patches = NodePatches { observe: &*self.ports.observe, clock, facts: &facts };
         self.mark_verified(&step.verified_boots, &patches).await;
         for (report, status) in &step.reports {
             self.write(report, status).await?;
@@ -165,7 +163,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, 
             self.reports(outboxes).await?;
         }
         let has_conflict = housekeeping.set_conditions(&self.context, &step.conditions, &patches).await;
-        housekeeping.requests.update(&self.ports.maintenances, &self.context, &patches, settings).await;
+        housekeeping.requests.update(&*self.ports.maintenances, &self.context, &patches, settings).await;
         let mut expired = retention::expired_reports(&reports, settings, now);
         expired.extend(&step.expired);
         // A run that the breaker has not stored must stay.
@@ -175,7 +173,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, 
             self.ports.observe.track_run(&run.metadata.name);
         }
         if step.wants_forecast {
-            let forecast = forecasts::read(&self.ports.observe, settings, self.placement.as_ref(), clock).await;
+            let forecast = forecasts::read(&*self.ports.observe, settings, self.placement.as_ref(), clock).await;
             if let Some((report, status)) = memory.on_forecast(&input, &forecast) {
                 self.write(&report, &status).await?;
                 self.reports(outboxes).await?;
@@ -223,7 +221,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests> Monitor<O, F, 
     }
 
     /// Marks nodes as verified. The next poll retries any that are left.
-    async fn mark_verified(&self, verifications: &[VerifiedBoot], patches: &NodePatches<'_, O>) {
+    async fn mark_verified(&self, verifications: &[VerifiedBoot], patches: &NodePatches<'_>) {
         let ReportContext { reports, guard, clock, .. } = &self.context;
         let until = clock.instant() + VERIFY_WITHIN;
         for verification in verifications {

@@ -1,7 +1,6 @@
 //! Creates the pending Maintenances that [`maint_core::scheduling::requests`] finds due, from the facts that the monitor has read.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,10 +13,10 @@ use maint_core::scheduling::requests;
 
 use super::heartbeat::NodePatches;
 use super::housekeeping::Housekeeping;
-use super::maintenances::{CurrentRuns, KubeMaintenances, MaintenanceStore};
+use super::maintenances::{CurrentRuns, MaintenanceStore};
 use super::{Ports, ReportContext, Steering};
-use crate::execute::{Fenced, WriteError};
-use crate::ports::{Observe, Wanted};
+use crate::execute::WriteError;
+use crate::ports::Wanted;
 
 /// Minimum and maximum poll interval in seconds without a monitor. Between them, the interval is one second per node,
 /// which limits the load in large clusters.
@@ -25,25 +24,9 @@ const POLL_SECONDS: (usize, usize) = (60, 600);
 /// How long one poll may spend on annotations, and on new Maintenances. The next poll continues.
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 
-/// Creates reboot requests. This needs no Lease, because the name prevents duplicates and creating a request starts
-/// nothing.
-pub trait RebootRequests: Send + Sync {
-    /// Creates a pending Maintenance. Returns `false` if one with that name exists.
-    ///
-    /// # Errors
-    /// See [`WriteError`].
-    fn create_request(&self, maintenance: &Maintenance) -> impl Future<Output = Result<bool, WriteError>> + Send;
-}
-
-impl RebootRequests for KubeMaintenances {
-    async fn create_request(&self, maintenance: &Maintenance) -> Result<bool, WriteError> {
-        self.requests().create_pending(maintenance).await
-    }
-}
-
 /// Polls for requests and released pods until it is dropped. It runs only while the monitor is disabled.
-pub async fn poll_requests<O: Observe, F: Fenced, R: MaintenanceStore + RebootRequests>(
-    ports: Arc<Ports<O, F, R>>,
+pub async fn poll_requests(
+    ports: Arc<Ports>,
     context: ReportContext,
     settings: Arc<Settings>,
     steering: Arc<Steering>,
@@ -53,8 +36,8 @@ pub async fn poll_requests<O: Observe, F: Fenced, R: MaintenanceStore + RebootRe
     loop {
         let facts = ports.observe.observe(&wanted).await;
         steering.on_nodes(&facts);
-        let patches = NodePatches { observe: &ports.observe, clock: &context.clock, facts: &facts };
-        housekeeping.requests.update(&ports.maintenances, &context, &patches, &settings).await;
+        let patches = NodePatches { observe: &*ports.observe, clock: &context.clock, facts: &facts };
+        housekeeping.requests.update(&*ports.maintenances, &context, &patches, &settings).await;
         let seconds = facts.nodes.valid().count().clamp(POLL_SECONDS.0, POLL_SECONDS.1);
         drop(facts);
         Box::pin(housekeeping.restore_pods(&ports, &context, &settings)).await;
@@ -70,11 +53,11 @@ pub(super) struct RequestCreator {
 
 impl RequestCreator {
     /// Handles one poll. Its facts cover [`requests::SOURCES`]. The next poll retries what fails.
-    pub(super) async fn update<R: MaintenanceStore + RebootRequests>(
+    pub(super) async fn update(
         &mut self,
-        maintenances: &R,
+        maintenances: &dyn MaintenanceStore,
         context: &ReportContext,
-        patches: &NodePatches<'_, impl Observe>,
+        patches: &NodePatches<'_>,
         settings: &Settings,
     ) {
         let (unmarked, mark_error) = write_marks(context, patches, settings).await;
@@ -89,7 +72,7 @@ impl RequestCreator {
 /// Records the boot of each new condition and label. Returns the nodes that are left, and the last error.
 async fn write_marks(
     context: &ReportContext,
-    patches: &NodePatches<'_, impl Observe>,
+    patches: &NodePatches<'_>,
     settings: &Settings,
 ) -> (BTreeSet<String>, Option<String>) {
     let until = context.clock.instant() + TIME_LIMIT;
@@ -113,8 +96,8 @@ async fn write_marks(
 
 /// Reads the Maintenances for these requests. A long history is not read for those that a backoff holds back, which
 /// are removed.
-async fn read_for<R: MaintenanceStore>(
-    store: &R,
+async fn read_for(
+    store: &dyn MaintenanceStore,
     due: &mut Vec<requests::Due<'_>>,
     facts: &Facts,
     settings: &Settings,
@@ -137,8 +120,8 @@ async fn read_for<R: MaintenanceStore>(
     store.filter(selector.as_deref(), &is_needed).await
 }
 
-async fn create<R: MaintenanceStore + RebootRequests>(
-    maintenances: &R,
+async fn create(
+    maintenances: &dyn MaintenanceStore,
     context: &ReportContext,
     facts: &Facts,
     settings: &Settings,

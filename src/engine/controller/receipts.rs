@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use maint_core::api::v1alpha1::OutboxEntry;
 
-use super::{MaintenanceStore, Ports};
-use crate::execute::{Fenced, Reports, WriteError};
+use super::Ports;
+use crate::execute::{Reports, WriteError};
 use crate::leader::LeaseGuard;
 use crate::notify::{Delivery, OutboxOwner};
 use crate::runtime::Clock;
@@ -20,9 +20,9 @@ const RETRY_DELAY: Duration = Duration::from_secs(2);
 const FINAL_ROUNDS: usize = 3;
 
 /// Writes delivery results.
-pub struct Receipts<O, F, R> {
+pub struct Receipts {
     /// Reads and writes Maintenances.
-    pub ports: Arc<Ports<O, F, R>>,
+    pub ports: Arc<Ports>,
     /// Reads and writes reports, if they are enabled.
     pub reports: Option<Arc<dyn Reports>>,
     /// The Lease guard.
@@ -33,7 +33,7 @@ pub struct Receipts<O, F, R> {
     pub delivery: Delivery,
 }
 
-impl<O, F: Fenced, R: MaintenanceStore> Receipts<O, F, R> {
+impl Receipts {
     /// Runs until it is dropped.
     pub async fn run(&self) {
         loop {

@@ -17,10 +17,10 @@ use serde_json::json;
 use tokio::sync::mpsc;
 
 use super::Ports;
-use crate::execute::{Fenced, StateWrite};
+use crate::execute::StateWrite;
 use crate::leader::LeaseGuard;
 use crate::notify::{Delivery, Notification, NotificationSender};
-use crate::ports::{Observe, Wanted};
+use crate::ports::Wanted;
 use crate::runtime::Clock;
 
 /// How long to wait for the monitor, which polls every minute by default.
@@ -30,9 +30,9 @@ const WRITE_TRIES: usize = 5;
 const WRITE_DELAY: Duration = Duration::from_secs(2);
 
 /// Checks and tests the receivers.
-pub struct ReceiverChecks<O, F, R> {
+pub struct ReceiverChecks {
     /// Access to the ConfigMaps.
-    pub ports: Arc<Ports<O, F, R>>,
+    pub ports: Arc<Ports>,
     /// The Lease guard.
     pub guard: LeaseGuard,
     /// The clock.
@@ -43,7 +43,7 @@ pub struct ReceiverChecks<O, F, R> {
     pub delivery: Delivery,
 }
 
-impl<O: Observe, F: Fenced, R> ReceiverChecks<O, F, R> {
+impl ReceiverChecks {
     /// Runs until it is dropped. `polled` yields the keys that other tasks have read.
     pub async fn run(self, mut polled: mpsc::Receiver<ReceiverKeys>) {
         let mut last_test: Option<TestResult> = None;

@@ -45,13 +45,24 @@ const MIN_REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 const RETRY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(30));
 
 /// The interfaces through which a reconciler accesses the cluster.
-pub struct Ports<O, F, R> {
+pub struct Ports {
     /// Reads facts.
-    pub observe: O,
+    pub observe: Box<dyn Observe>,
     /// Performs fenced writes.
-    pub fenced: F,
+    pub fenced: Box<dyn Fenced>,
     /// Reads Maintenances.
-    pub maintenances: R,
+    pub maintenances: Box<dyn MaintenanceStore>,
+}
+
+impl Ports {
+    /// Combines the interfaces.
+    pub fn new(
+        observe: impl Observe + 'static,
+        fenced: impl Fenced + 'static,
+        maintenances: impl MaintenanceStore + 'static,
+    ) -> Self {
+        Self { observe: Box::new(observe), fenced: Box::new(fenced), maintenances: Box::new(maintenances) }
+    }
 }
 
 /// Why a reconciler stopped.
@@ -70,11 +81,11 @@ pub enum ReconcilerEnd {
 }
 
 /// Reconciles one Maintenance.
-pub struct Reconciler<O, F, R> {
+pub struct Reconciler {
     /// Name of the Maintenance.
     pub name: String,
     /// Access to the cluster.
-    pub ports: Arc<Ports<O, F, R>>,
+    pub ports: Arc<Ports>,
     /// The Lease guard.
     pub guard: LeaseGuard,
     /// The clock.
@@ -183,7 +194,7 @@ impl Requeue {
     }
 }
 
-impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
+impl Reconciler {
     /// Runs until the run finishes, the Maintenance is deleted or the Lease is lost. Evictions are sent concurrently
     /// and never outlive the loop.
     pub async fn run(mut self) -> ReconcilerEnd {
@@ -193,7 +204,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
         let (dns, hook_calls) = (self.dns.clone(), self.hook_calls.clone());
         let max_parallel = self.settings.run.parallel_evictions;
         let context = SendContext {
-            fenced: &ports.fenced,
+            fenced: &*ports.fenced,
             guard: &guard,
             clock: &clock,
             pods: &pods,
@@ -451,7 +462,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
         let mut again = effect.clone();
         if let Some(node) = &self.target
             && let Some(precondition) = again.precondition_on(node)
-            && let Some(version) = version_for_retry(&self.ports.observe, &self.clock, node, &result).await
+            && let Some(version) = version_for_retry(&*self.ports.observe, &self.clock, node, &result).await
         {
             *precondition = version;
             return self.ports.fenced.perform(&self.guard, maintenance, &again).await;
@@ -507,7 +518,7 @@ impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
 
     /// Repeats a step that asked for an approval at `now`, with the forecast for its node.
     async fn ask_with_forecast(&self, maintenance: &Maintenance, facts: &Facts, now: jiff::Timestamp) -> Step {
-        let read = forecasts::read(&self.ports.observe, &self.settings, self.placement.as_ref(), &self.clock);
+        let read = forecasts::read(&*self.ports.observe, &self.settings, self.placement.as_ref(), &self.clock);
         let request = (maintenance.spec.node_name.as_str(), self.name.as_str());
         let expected = self.run_state.forecast.expected_run(request, &self.clock, read).await;
         let repeat = |input: &StepInput<'_>| run::step_with_forecast(&StepInput { now, ..*input }, expected.as_ref());

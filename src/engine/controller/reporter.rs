@@ -13,12 +13,12 @@ use maint_core::report::{WINDOW_READS, WindowInput, affects_report, window_repor
 use maint_core::state;
 
 use super::Ports;
-use super::maintenances::{CurrentRuns, MaintenanceStore};
+use super::maintenances::CurrentRuns;
 use super::outbox::Dispatcher;
 use super::report_outboxes::ReportOutboxes;
 use crate::execute::{Reports, WriteError};
 use crate::leader::LeaseGuard;
-use crate::ports::{Observe, Wanted};
+use crate::ports::Wanted;
 use crate::runtime::Clock;
 
 /// Interval between checks for windows that have ended.
@@ -38,9 +38,9 @@ pub struct ReportContext {
 }
 
 /// Creates window reports.
-pub struct Reporter<O, F, R> {
+pub struct Reporter {
     /// Access to the cluster, used to read Maintenances.
-    pub ports: Arc<Ports<O, F, R>>,
+    pub ports: Arc<Ports>,
     /// Writes reports and sends notifications.
     pub context: ReportContext,
     /// The settings.
@@ -57,7 +57,7 @@ struct Coverage {
     excluded: BTreeSet<String>,
 }
 
-impl<O: Observe, F, R: MaintenanceStore> Reporter<O, F, R> {
+impl Reporter {
     /// Polls until it is dropped.
     pub async fn run(self) {
         let mut outboxes = ReportOutboxes::default();

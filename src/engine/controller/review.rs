@@ -10,7 +10,6 @@ use maint_core::api::Time;
 use maint_core::api::v1alpha1::Maintenance;
 use tokio::sync::Notify;
 
-use super::maintenances::MaintenanceStore;
 use super::{Dispatcher, Ports};
 use crate::metrics::Metrics;
 use crate::runtime::Clock;
@@ -46,8 +45,8 @@ impl Uncounted {
 }
 
 /// One pass over the finished runs.
-pub(super) struct Review<O, F, R> {
-    pub(super) ports: Arc<Ports<O, F, R>>,
+pub(super) struct Review {
+    pub(super) ports: Arc<Ports>,
     pub(super) clock: Clock,
     pub(super) dispatcher: Arc<Dispatcher>,
     pub(super) metrics: Arc<Metrics>,
@@ -56,10 +55,10 @@ pub(super) struct Review<O, F, R> {
     pub(super) found: Arc<Notify>,
 }
 
-impl<O: Send + Sync, F: Send + Sync, R: MaintenanceStore> Review<O, F, R> {
+impl Review {
     /// Runs until a list has succeeded, or until it is dropped.
     pub(super) async fn run(self, mut uncounted: Option<Uncounted>) {
-        while let Err(error) = self.ports.maintenances.visit(None, |page| self.page(page, &mut uncounted)).await {
+        while let Err(error) = self.ports.maintenances.visit(None, &mut |page| self.page(page, &mut uncounted)).await {
             tracing::warn!(%error, "failed to list the finished runs");
             self.clock.sleep(RETRY_DELAY).await;
         }

@@ -15,10 +15,10 @@ use maint_core::report::events;
 use maint_core::state::{self, Decision, ObservedState, QueryResults, UnreadableKey};
 use tokio::sync::Notify;
 
-use super::{MaintenanceStore, Ports, Sinks};
-use crate::execute::{Fenced, StateWrite, WriteError};
+use super::{Ports, Sinks};
+use crate::execute::{StateWrite, WriteError};
 use crate::leader::LeaseGuard;
-use crate::ports::{Observe, Wanted};
+use crate::ports::Wanted;
 use crate::runtime::Clock;
 
 /// Minimum interval between writes.
@@ -75,9 +75,9 @@ struct StoredState {
 }
 
 /// Writes the ConfigMap `maint-state`.
-pub struct StateWriter<O, F, R> {
+pub struct StateWriter {
     /// Access to the cluster.
-    pub ports: Arc<Ports<O, F, R>>,
+    pub ports: Arc<Ports>,
     /// The clock.
     pub clock: Clock,
     /// The Lease guard.
@@ -95,7 +95,7 @@ enum Flow {
     Stop,
 }
 
-impl<O: Observe, F: Fenced, R: MaintenanceStore> StateWriter<O, F, R> {
+impl StateWriter {
     /// Runs until the lease is lost, or another leader has written the ConfigMap.
     pub async fn run(self) {
         let lost = self.guard.child_token();

@@ -16,9 +16,9 @@ use maint_core::scheduling::steering::{self, TaintChange};
 use tokio::sync::Notify;
 
 use super::Ports;
-use crate::execute::{Fenced, WriteError};
+use crate::execute::WriteError;
 use crate::leader::LeaseGuard;
-use crate::ports::{Observe, Wanted};
+use crate::ports::Wanted;
 use crate::runtime::{Clock, Instant};
 
 /// The longest time that one step of a drain waits for the taints.
@@ -100,9 +100,9 @@ impl Failures {
 }
 
 /// Keeps the taints as the rule wants them while this replica is the leader.
-pub struct TaintWriter<O, F, R> {
+pub struct TaintWriter {
     /// Access to the cluster.
-    pub ports: Arc<Ports<O, F, R>>,
+    pub ports: Arc<Ports>,
     /// The clock.
     pub clock: Clock,
     /// The Lease guard.
@@ -113,7 +113,7 @@ pub struct TaintWriter<O, F, R> {
     pub steering: Arc<Steering>,
 }
 
-impl<O: Observe, F: Fenced, R> TaintWriter<O, F, R> {
+impl TaintWriter {
     /// Runs until it is dropped.
     pub async fn run(self) {
         let Steering { wake, is_polling, requested, served, polled } = &*self.steering;

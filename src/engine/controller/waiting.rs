@@ -11,13 +11,11 @@ use maint_core::run::{self, QueueWait, ReadPolicy, Step};
 use tokio::sync::OwnedMutexGuard;
 
 use super::Reconciler;
-use super::maintenances::MaintenanceStore;
 use super::run_reads::START_AGE;
 use super::run_state::{Changes, SNAPSHOT_AGE, Snapshot};
 use super::triggers::Refresh;
-use crate::execute::Fenced;
 use crate::observe::{Freshness, Sharing};
-use crate::ports::{Observe, Wanted};
+use crate::ports::Wanted;
 use crate::runtime::{Clock, Instant};
 
 /// The interval between checks of a blocking gate, and the time between the full steps of Verifying meanwhile.
@@ -103,7 +101,7 @@ impl Waiting {
     }
 }
 
-impl<O: Observe, F: Fenced, R: MaintenanceStore> Reconciler<O, F, R> {
+impl Reconciler {
     /// Waits until another run or kured's lock changes in a way that concerns this run.
     pub(super) async fn others_changed(&self) -> Refresh {
         let seen = self.seen;

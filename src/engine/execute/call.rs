@@ -1,9 +1,9 @@
 //! Sends single API requests with a timeout, and defines the [`Calls`] trait for them.
 
-use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use kube::core::Status;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -73,13 +73,14 @@ impl Reply {
 }
 
 /// Exchanges JSON documents with the API server. Fenced writes and user requests are built on it.
+#[async_trait]
 pub trait Calls: Send + Sync {
     /// Sends a request and waits up to `limit` for a response with any status. A read is retried after a 429.
     /// Writes are never retried.
     ///
     /// # Errors
     /// [`WriteError::TimedOut`] or [`WriteError::Transport`] if there is no response.
-    fn exchange(&self, request: ApiRequest, limit: Duration) -> impl Future<Output = Result<Reply, WriteError>> + Send;
+    async fn exchange(&self, request: ApiRequest, limit: Duration) -> Result<Reply, WriteError>;
 
     /// Counts a write that failed or was not sent. Only the service has metrics.
     fn count_error(&self, _error: &WriteError) {}
@@ -88,28 +89,28 @@ pub trait Calls: Send + Sync {
     ///
     /// # Errors
     /// Unless the response is a 2xx with a document. See [`WriteError::from_response`].
-    fn call(&self, request: ApiRequest) -> impl Future<Output = Result<Arc<Value>, WriteError>> + Send {
-        async move { self.exchange(request, WRITE_LIMIT).await?.into_document() }
+    async fn call(&self, request: ApiRequest) -> Result<Arc<Value>, WriteError> {
+        self.exchange(request, WRITE_LIMIT).await?.into_document()
     }
 
     /// Reads one object or one page of a list.
     ///
     /// # Errors
     /// As for [`Self::call`], converted by [`WriteError::for_read`].
-    fn read(&self, request: ApiRequest) -> impl Future<Output = Result<Arc<Value>, WriteError>> + Send {
-        async move { self.call(request).await.map_err(WriteError::for_read) }
+    async fn read(&self, request: ApiRequest) -> Result<Arc<Value>, WriteError> {
+        self.call(request).await.map_err(WriteError::for_read)
     }
 }
 
 /// Fails unless the Lease outlasts the timeout of a write.
-pub(super) fn check_lease(calls: &impl Calls, guard: &LeaseGuard) -> Result<(), WriteError> {
+pub(super) fn check_lease(calls: &dyn Calls, guard: &LeaseGuard) -> Result<(), WriteError> {
     let checked = guard.check(WRITE_LIMIT).map_err(|error| WriteError::NotLeading(error.to_string()));
     checked.map(drop).inspect_err(|error| calls.count_error(error))
 }
 
 /// Sends a write that only the leader may make.
 pub(super) async fn fenced(
-    calls: &impl Calls,
+    calls: &dyn Calls,
     guard: &LeaseGuard,
     request: ApiRequest,
 ) -> Result<Arc<Value>, WriteError> {
@@ -147,6 +148,7 @@ impl KubeCalls {
     }
 }
 
+#[async_trait]
 impl Calls for KubeCalls {
     async fn exchange(&self, request: ApiRequest, limit: Duration) -> Result<Reply, WriteError> {
         let is_write = request.method() != http::Method::GET;

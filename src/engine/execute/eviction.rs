@@ -8,7 +8,7 @@ use maint_core::drain::{Eviction, EvictionResponse};
 use maint_core::mutant;
 use serde_json::{Value, json};
 
-use super::call::{Calls, Reply, check_lease, page_of};
+use super::call::{Reply, check_lease, page_of};
 use super::{KubeFenced, WriteError};
 use crate::client::api::{self, ApiRequest};
 use crate::leader::LeaseGuard;
@@ -26,7 +26,7 @@ pub enum PodPresence {
     Unknown,
 }
 
-impl<C: Calls> KubeFenced<C> {
+impl KubeFenced {
     /// Sends one eviction. The Lease must outlast only a normal write, because it is shorter than [`EVICTION_LIMIT`].
     /// If the Lease is lost, the caller drops the request. The UID precondition and the budget guard a request that has
     /// already arrived.
@@ -42,7 +42,7 @@ impl<C: Calls> KubeFenced<C> {
         {
             return Ok(response);
         }
-        check_lease(&self.calls, guard)?;
+        check_lease(&*self.calls, guard)?;
         let Eviction { namespace, name, .. } = eviction;
         let reply = async { self.calls.exchange(request(eviction)?, EVICTION_LIMIT).await }.await;
         let response = match &reply {

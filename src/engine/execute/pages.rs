@@ -28,7 +28,7 @@ pub struct ObjectPage<K> {
 
 /// Reads one page of a kind in the entire cluster.
 pub(crate) async fn read_page<K: Resource<DynamicType = ()> + DeserializeOwned>(
-    calls: &impl Calls,
+    calls: &dyn Calls,
     field_selector: Option<&str>,
     continue_token: Option<String>,
 ) -> Result<ObjectPage<K>, WriteError> {

@@ -1,5 +1,7 @@
 //! The leader's writes between runs: reports, verified boots, node conditions and the removal of expired runs.
 
+use std::sync::Arc;
+
 use futures_util::future::BoxFuture;
 use k8s_openapi::api::core::v1::Node;
 use kube::api::Patch;
@@ -94,32 +96,28 @@ pub trait Reports: Send + Sync {
 
 /// Implements [`Reports`] through [`Calls`], backed by a kube client or a fake.
 #[derive(Clone)]
-pub struct KubeReports<C = KubeCalls> {
-    calls: C,
+pub struct KubeReports {
+    calls: Arc<dyn Calls>,
 }
 
 impl KubeReports {
     /// Creates an instance. The client must have retries disabled.
-    pub const fn new(client: kube::Client, clock: Clock) -> Self {
+    pub fn new(client: kube::Client, clock: Clock) -> Self {
         Self::with_calls(KubeCalls::new(client, clock))
     }
-}
 
-impl<C> KubeReports<C> {
     /// Creates an instance that uses `calls`.
-    pub const fn with_calls(calls: C) -> Self {
-        Self { calls }
+    pub fn with_calls(calls: impl Calls + 'static) -> Self {
+        Self { calls: Arc::new(calls) }
     }
-}
 
-impl<C: Calls> KubeReports<C> {
     async fn patch_node(&self, guard: &LeaseGuard, name: &str, patch: Value) -> Result<(), WriteError> {
         let request = api::all::<Node>().patch(name, &patch_as(FIELD_MANAGER), &Patch::Merge(patch))?;
-        fenced(&self.calls, guard, request).await.map(drop)
+        fenced(&*self.calls, guard, request).await.map(drop)
     }
 
     async fn delete_from(&self, guard: &LeaseGuard, objects: Request, name: &str, uid: &str) -> Result<(), WriteError> {
-        fenced(&self.calls, guard, objects.delete(name, &api::if_uid(uid))?).await.map(drop)
+        fenced(&*self.calls, guard, objects.delete(name, &api::if_uid(uid))?).await.map(drop)
     }
 
     /// Lists the reports that [`thin_reports`] keeps, including the wanted ones.
@@ -134,7 +132,7 @@ impl<C: Calls> KubeReports<C> {
             reports.extend(page);
             thin_reports(&mut reports, is_wanted);
         };
-        let malformed = visit_pages(|token| read_page(&self.calls, None, token), keep).await?;
+        let malformed = visit_pages(|token| read_page(&*self.calls, None, token), keep).await?;
         Ok(ReportList { reports, malformed, total })
     }
 
@@ -147,7 +145,7 @@ impl<C: Calls> KubeReports<C> {
     }
 }
 
-impl<C: Calls> Reports for KubeReports<C> {
+impl Reports for KubeReports {
     fn list(&self) -> BoxFuture<'_, Result<Vec<MaintenanceReport>, WriteError>> {
         Box::pin(self.list_valid())
     }
@@ -159,7 +157,7 @@ impl<C: Calls> Reports for KubeReports<C> {
     ) -> BoxFuture<'a, Result<MaintenanceReport, WriteError>> {
         Box::pin(async move {
             let request = api::all::<MaintenanceReport>().create(&post_as(FIELD_MANAGER), api::body(report)?)?;
-            decode(&*fenced(&self.calls, guard, request).await?)
+            decode(&*fenced(&*self.calls, guard, request).await?)
         })
     }
 
@@ -174,7 +172,7 @@ impl<C: Calls> Reports for KubeReports<C> {
             let body = api::body(&MaintenanceReport { status: Some(status.clone()), ..report.clone() })?;
             let request =
                 api::all::<MaintenanceReport>().replace_subresource("status", name, &post_as(FIELD_MANAGER), body)?;
-            decode(&*fenced(&self.calls, guard, request).await?)
+            decode(&*fenced(&*self.calls, guard, request).await?)
         })
     }
 
@@ -218,7 +216,7 @@ impl<C: Calls> Reports for KubeReports<C> {
             let patch = Patch::Strategic(node::conditions_patch(change));
             let request =
                 api::all::<Node>().patch_subresource("status", &change.node, &patch_as(FIELD_MANAGER), &patch)?;
-            fenced(&self.calls, guard, request).await.map(drop)
+            fenced(&*self.calls, guard, request).await.map(drop)
         })
     }
 
@@ -227,7 +225,7 @@ impl<C: Calls> Reports for KubeReports<C> {
         guard: &'a LeaseGuard,
         change: &'a LabelMove,
     ) -> BoxFuture<'a, Result<(), WriteError>> {
-        Box::pin(async move { fenced(&self.calls, guard, label_request(change)?).await.map(drop) })
+        Box::pin(async move { fenced(&*self.calls, guard, label_request(change)?).await.map(drop) })
     }
 
     fn delete_run<'a>(&'a self, guard: &'a LeaseGuard, run: &'a Metadata) -> BoxFuture<'a, Result<(), WriteError>> {

@@ -114,9 +114,9 @@ impl Candidacy {
 
 /// Joins the leader election for the Lease in `store`. See [`Candidacy::abstain`] for `abstains`.
 /// Fails if the settings are invalid.
-pub fn start_election<S: LeaseStore>(
+pub fn start_election(
     env: &Env,
-    store: S,
+    store: Arc<dyn LeaseStore>,
     settings: &Election,
     pod: &str,
     abstains: bool,
@@ -127,9 +127,9 @@ pub fn start_election<S: LeaseStore>(
 }
 
 /// Returns a candidate and the future that runs it.
-pub(super) fn candidate<S: LeaseStore>(
+pub(super) fn candidate(
     env: &Env,
-    store: S,
+    store: Arc<dyn LeaseStore>,
     settings: &Election,
     pod: &str,
     abstains: bool,
@@ -143,7 +143,7 @@ pub(super) fn candidate<S: LeaseStore>(
     let (state, _) = step(State::new(identity.clone(), limits), event);
     let elector = Elector {
         env: env.clone(),
-        store: Arc::new(store),
+        store,
         origin: env.clock.instant(),
         state,
         publisher: LeadershipPublisher(shown),
@@ -158,9 +158,9 @@ pub(super) fn candidate<S: LeaseStore>(
     Ok((Candidacy { identity: identity.into(), leadership, availability, commands }, elector.run(receiver)))
 }
 
-struct Elector<S> {
+struct Elector {
     env: Env,
-    store: Arc<S>,
+    store: Arc<dyn LeaseStore>,
     origin: Instant,
     state: State,
     publisher: LeadershipPublisher,
@@ -196,7 +196,7 @@ impl Drop for LeadershipPublisher {
     }
 }
 
-impl<S: LeaseStore> Elector<S> {
+impl Elector {
     async fn run(mut self, mut receiver: mpsc::Receiver<Command>) {
         let mut kind = EventKind::Wake;
         loop {

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta};
 use kube::{Api, Client};
@@ -108,6 +109,7 @@ impl KubernetesLease {
     }
 }
 
+#[async_trait]
 impl LeaseStore for KubernetesLease {
     async fn get(&self) -> LeaseResponse {
         let api = match self.api() {

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use jiff::SignedDuration;
 use maint_core::config::Election;
 use maint_core::election::{LeaseRecord, LeaseResponse, Lost, ObservedLease, Term, Version};
@@ -87,6 +88,7 @@ impl Api {
     }
 }
 
+#[async_trait]
 impl LeaseStore for FakeStore {
     async fn get(&self) -> LeaseResponse {
         self.request(|api| api.lease.clone().map_or(LeaseResponse::NotFound, LeaseResponse::Lease)).await
@@ -169,7 +171,7 @@ impl Cluster {
             failovers: Arc::default(),
         };
         let (candidacy, work) =
-            candidate(&self.env, store.clone(), &Election::default(), pod, abstains).expect("good settings");
+            candidate(&self.env, Arc::new(store.clone()), &Election::default(), pod, abstains).expect("good settings");
         let stopped = Arc::new(AtomicBool::new(false));
         let work = Stoppable { stopped: Arc::clone(&stopped), inner: Box::pin(work) };
         let task = self.env.tasks.spawn(work).abort_handle();

@@ -10,7 +10,7 @@ use maint_core::report::events::EventNote;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use crate::execute::{Calls, KubeCalls, WriteError};
+use crate::execute::WriteError;
 use crate::request::Requests;
 use crate::runtime::Env;
 
@@ -26,14 +26,14 @@ pub trait EventSink: Send + Sync + 'static {
 
 /// Posts Events to the API server on behalf of a pod.
 #[derive(Clone)]
-pub struct EventPoster<C = KubeCalls> {
+pub struct EventPoster {
     /// The API client.
-    pub requests: Requests<C>,
+    pub requests: Requests,
     /// Name of this replica's pod.
     pub instance: String,
 }
 
-impl<C: Calls + 'static> EventSink for EventPoster<C> {
+impl EventSink for EventPoster {
     fn post_event<'a>(&'a self, note: &'a EventNote) -> BoxFuture<'a, Result<(), WriteError>> {
         Box::pin(self.requests.post_event(note, &self.instance))
     }

@@ -38,7 +38,8 @@ impl Delivery {
         Self::with_receivers(env, Arc::clone(&self.receivers))
     }
 
-    fn with_receivers(env: &Env, receivers: Arc<[Arc<dyn NotificationSender>]>) -> Self {
+    /// The same for receivers of several types.
+    pub(crate) fn with_receivers(env: &Env, receivers: Arc<[Arc<dyn NotificationSender>]>) -> Self {
         let (changed, seen) = watch::channel(());
         let shared = Arc::new(Shared::default());
         for receiver in receivers.iter() {

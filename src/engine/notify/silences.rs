@@ -92,7 +92,7 @@ impl Silences {
 }
 
 /// Lists all silences.
-pub(crate) async fn list(fetch: &impl Fetch, api: &str, auth: &HttpAuth) -> Result<Vec<Silence>, String> {
+pub(crate) async fn list(fetch: &dyn Fetch, api: &str, auth: &HttpAuth) -> Result<Vec<Silence>, String> {
     let (status, body) = fetch.get_with(&format!("{api}/silences"), auth).await?;
     let parsed = serde_json::from_slice(&body).ok().filter(|_| status == 200);
     parsed.ok_or_else(|| format!("status {status}, expected a list of silences"))

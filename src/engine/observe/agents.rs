@@ -6,12 +6,12 @@ use maint_core::facts::{FailureKind, Item, Listed, Metadata, Observation, PodSel
 
 use super::list::{self, Selected};
 use super::shared::{self, Sharing};
-use crate::ports::Reader;
+use crate::ports::{Reader, items_of, typed};
 use crate::runtime::Clock;
 
 /// Lists the pods that match the selectors of their DaemonSets.
 pub(super) async fn read<S: Source>(
-    reader: &impl Reader,
+    reader: &dyn Reader,
     clock: &Clock,
     sharing: Option<&Sharing<'_>>,
     spec: &SourceSpec,
@@ -22,8 +22,8 @@ pub(super) async fn read<S: Source>(
         Ok(selectors) => selectors.iter().map(|selector| (selector.namespace.clone(), selector.text())).collect(),
         Err((kind, detail)) => return Observation::Failed { kind, detail, at: clock.now() },
     };
-    let read = Box::pin(list::read_selected(reader, clock, spec, &selected));
-    let mut listed = shared::list(sharing, reader, spec, selected.clone(), read).await;
+    let read = Box::pin(list::read_selected(reader, clock, spec, items_of::<S>, &selected));
+    let mut listed = typed(shared::list(sharing, reader, spec, selected.clone(), read).await);
     if let Observation::Known { value, .. } = &mut listed {
         // Two selectors may match the same pod.
         let mut seen = BTreeSet::new();

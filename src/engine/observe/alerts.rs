@@ -16,7 +16,7 @@ const LIMIT: Duration = Duration::from_secs(10);
 
 /// Queries the configured server, if there is one. `silences_api` is set if the response includes silenced alerts.
 pub(super) async fn read(
-    fetch: &impl Fetch,
+    fetch: &dyn Fetch,
     clock: &Clock,
     endpoint: Option<(&str, String)>,
     auth: &HttpAuth,
@@ -37,7 +37,7 @@ pub(super) async fn read(
 
 /// Removes the alerts that a user silenced. maint's own silences never change a gate's result.
 async fn query(
-    fetch: &impl Fetch,
+    fetch: &dyn Fetch,
     url: &str,
     auth: &HttpAuth,
     silences_api: Option<String>,
@@ -62,6 +62,7 @@ mod tests {
     /// A fake server that always gives the same response, or hangs. It records the requested URLs.
     struct Script(Option<Result<(u16, Vec<u8>), String>>, Mutex<Vec<String>>);
 
+    #[async_trait::async_trait]
     impl Fetch for Script {
         async fn get(&self, url: &str) -> Result<(u16, Vec<u8>), String> {
             self.1.lock().expect("not poisoned").push(url.to_owned());
@@ -106,6 +107,7 @@ mod tests {
     /// An Alertmanager with one alert silenced by maint and one silenced by a user.
     struct Silenced;
 
+    #[async_trait::async_trait]
     impl Fetch for Silenced {
         async fn get(&self, url: &str) -> Result<(u16, Vec<u8>), String> {
             let alert = |id: &str| serde_json::json!({"labels": {"alertname": id}, "status": {"silencedBy": [id]}});

@@ -1,5 +1,6 @@
 //! Checks the readiness of each expected API server at its own address.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -18,37 +19,33 @@ const READYZ_BYTES: usize = 16 * 1024;
 
 /// A checked API server and its client.
 #[derive(Clone)]
-pub struct ServerClient<C = kube::Client> {
+pub struct ServerClient {
     /// The result of the check.
     pub server: ApiServer,
     /// The client; `None` if the address is missing or unusable.
-    pub client: Option<C>,
+    pub client: Option<Arc<dyn Probes>>,
 }
 
-impl<C> std::fmt::Debug for ServerClient<C> {
+impl std::fmt::Debug for ServerClient {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("ServerClient").field("server", &self.server).finish_non_exhaustive()
     }
 }
 
 /// Checks all servers concurrently and returns the results in the same order.
-pub async fn check_servers<S: Servers>(
-    servers: &S,
-    clock: &Clock,
-    expected: Vec<ExpectedServer>,
-) -> Vec<ServerClient<S::Client>> {
+pub async fn check_servers(servers: &dyn Servers, clock: &Clock, expected: Vec<ExpectedServer>) -> Vec<ServerClient> {
     join_all(expected.into_iter().map(|expected| check_server(servers, clock, expected))).await
 }
 
 /// Checks a server again, if it has a client.
-pub(crate) async fn recheck_server<C: Probes>(clock: &Clock, checked: &ServerClient<C>) -> Readiness {
+pub(crate) async fn recheck_server(clock: &Clock, checked: &ServerClient) -> Readiness {
     match &checked.client {
         Some(client) => classify::readiness(&client.probe(clock, ProbeRequest::Readyz).await.result),
         None => checked.server.readiness.clone(),
     }
 }
 
-async fn check_server<S: Servers>(servers: &S, clock: &Clock, expected: ExpectedServer) -> ServerClient<S::Client> {
+async fn check_server(servers: &dyn Servers, clock: &Clock, expected: ExpectedServer) -> ServerClient {
     let ExpectedServer { name, node, address, origin } = expected;
     let (readiness, client) = match (&address, &origin) {
         (_, Origin::MalformedNode { problem }) => {
@@ -72,7 +69,7 @@ async fn check_server<S: Servers>(servers: &S, clock: &Clock, expected: Expected
 
 /// Checks the server at `address`. If its certificate is trusted but lacks the address, retries with
 /// [`FALLBACK_SERVER_NAME`]. Verification is never disabled.
-async fn check_address<S: Servers>(servers: &S, clock: &Clock, address: &str) -> (Readiness, Option<S::Client>) {
+async fn check_address(servers: &dyn Servers, clock: &Clock, address: &str) -> (Readiness, Option<Arc<dyn Probes>>) {
     let first = match servers.client(address, None) {
         Ok(client) => client,
         Err(error) => return (no_client(&error), None),

@@ -11,9 +11,8 @@ use tokio::sync::Semaphore;
 
 use super::{Observer, list};
 use crate::cel;
-use crate::client::Fetch;
 use crate::client::api::escape;
-use crate::ports::{PageRequest, Reader, Servers, Wanted};
+use crate::ports::{PageRequest, Wanted, list_page, typed};
 
 type Failure = (FailureKind, String);
 
@@ -37,14 +36,14 @@ pub fn queries<'a>(
     all
 }
 
-impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
+impl Observer {
     /// Runs the queries of the requested custom gates.
     pub(super) async fn custom(&self, wanted: &Wanted) -> CustomResults {
         let gates = custom::gates_for(&self.settings, &wanted.sources);
         let mut nodes = Observation::NotQueried;
         if wanted.target.is_none() && gates.iter().any(|gate| gate.is_per_node()) {
-            let row = list::ListRequest { spec: &Node::SPEC, filter: list::NodeFilter::default() };
-            nodes = list::read(&self.reader, &self.clock, &self.settings, row).await;
+            let row = list::ListRequest::of::<Node>(&Node::SPEC, list::NodeFilter::default());
+            nodes = typed(list::read(&*self.reader, &self.clock, &self.settings, row).await);
         }
         let (permits, mut pending) = (&Semaphore::new(MAX_GATES), Vec::new());
         for (gate, node, gate_query) in queries(&gates, wanted.target.as_deref(), &nodes) {
@@ -100,7 +99,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
             limit: u32::try_from(MAX_ITEMS + 1).unwrap_or(u32::MAX),
         };
         let failed = |kind, why: String| Err((kind, format!("listing {}: {why}", gate_query.selection())));
-        match self.clock.timeout(limit, self.reader.list_page(&request)).await {
+        match self.clock.timeout(limit, list_page(&*self.reader, &request)).await {
             Ok(Ok(page)) if page.continue_token.is_some() => Err(cel::too_many(gate_query)),
             Ok(Ok(page)) => Ok(Some(page.items)),
             Ok(Err(error)) => error.kind().map_or(Ok(None), |kind| failed(kind, error.to_string())),

@@ -147,7 +147,7 @@ impl History {
     }
 
     /// Scans a long history if that is due. [`Self::runs`] reports a failure.
-    pub(super) async fn prepare(&self, reader: &impl Reader, clock: &Clock, settings: &Settings, may_refresh: bool) {
+    pub(super) async fn prepare(&self, reader: &dyn Reader, clock: &Clock, settings: &Settings, may_refresh: bool) {
         if !self.needs_scan(clock, may_refresh) {
             return;
         }
@@ -205,7 +205,7 @@ impl History {
     }
 
     /// Reads the unfinished runs, and the finished ones that decisions depend on. It fails while the scan is missing.
-    pub(super) async fn runs(&self, reader: &impl Reader, clock: &Clock) -> Listed<Maintenance> {
+    pub(super) async fn runs(&self, reader: &dyn Reader, clock: &Clock) -> Listed<Maintenance> {
         if !self.is_long() {
             match list::page::<Maintenance>(reader, clock, None).await {
                 Observation::Known { value, at } if value.continue_token.is_none() => {
@@ -282,7 +282,7 @@ impl History {
     /// verdict read no others. With `only_if_few`, several pages are a failure.
     pub(super) async fn reports(
         &self,
-        reader: &impl Reader,
+        reader: &dyn Reader,
         clock: &Clock,
         only_if_few: bool,
     ) -> Listed<MaintenanceReport> {
@@ -309,9 +309,9 @@ impl History {
     }
 }
 
-async fn start_scan(reader: &impl Reader, clock: &Clock, settings: &Settings) -> Scan {
-    let request = list::ListRequest { spec: &Node::SPEC, filter: list::NodeFilter::default() };
-    let nodes = list::read::<Node>(reader, clock, settings, request).await;
+async fn start_scan(reader: &dyn Reader, clock: &Clock, settings: &Settings) -> Scan {
+    let request = list::ListRequest::of::<Node>(&Node::SPEC, list::NodeFilter::default());
+    let nodes = crate::ports::typed::<Node>(list::read(reader, clock, settings, request).await);
     let name = |node: &Item<Node>| match node {
         Item::Valid(node) => Some(node.metadata.name.clone()),
         Item::Malformed(malformed) => malformed.object.name.clone(),

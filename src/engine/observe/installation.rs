@@ -13,14 +13,14 @@ use maint_core::state::installation::{Search, Traces, bound_namespaces};
 use super::list::{Selectors, read_parts};
 use crate::client::api;
 use crate::execute::Calls;
-use crate::ports::Reader;
+use crate::ports::{Reader, items_of, typed};
 use crate::runtime::Clock;
 
 /// The timeout for all pages of a list.
 const LIMIT: Duration = Duration::from_secs(8);
 
 /// Reads the namespaces that maint's ClusterRoleBinding names. The result is empty if it cannot be read.
-pub async fn bound(calls: &impl Calls) -> BTreeSet<String> {
+pub async fn bound(calls: &dyn Calls) -> BTreeSet<String> {
     let bindings = api::all::<ClusterRoleBinding>();
     let read = async { calls.read(bindings.get(names::SERVICE_BINDING, &GetParams::default())?).await };
     read.await.map(|binding| bound_namespaces(&binding)).unwrap_or_default()
@@ -29,7 +29,7 @@ pub async fn bound(calls: &impl Calls) -> BTreeSet<String> {
 /// Reads the traces of maint. If the binding names the namespace and the user `named` no other, reads no other.
 /// Otherwise searches all namespaces, or the `likely` ones as far as the user may not do that.
 pub async fn search(
-    reader: &impl Reader,
+    reader: &dyn Reader,
     clock: &Clock,
     bound: BTreeSet<String>,
     named: Option<&str>,
@@ -68,7 +68,7 @@ pub async fn search(
 }
 
 /// Reads the IP addresses of the running API servers. The result is empty if they cannot be read.
-pub async fn api_server_ips(reader: &impl Reader, clock: &Clock) -> Vec<String> {
+pub async fn api_server_ips(reader: &dyn Reader, clock: &Clock) -> Vec<String> {
     let label = format!("{}=kubernetes", names::LABEL_SERVICE_NAME);
     let slices: Listed<EndpointSlice> = list(reader, clock, Some("default"), Some(&label), None).await;
     let servers = slices.valid().filter(|slice| slice.lists_api_servers());
@@ -76,12 +76,12 @@ pub async fn api_server_ips(reader: &impl Reader, clock: &Clock) -> Vec<String> 
 }
 
 /// Reads maint's Lease in this namespace.
-pub async fn own_lease(reader: &impl Reader, clock: &Clock, namespace: &str) -> Listed<Lease> {
+pub async fn own_lease(reader: &dyn Reader, clock: &Clock, namespace: &str) -> Listed<Lease> {
     list(reader, clock, Some(namespace), None, Some(&format!("metadata.name={}", names::LEASE))).await
 }
 
 /// Lists a kind that no gate reads, in all namespaces.
-pub async fn list_all<S: Source>(reader: &impl Reader, clock: &Clock) -> Listed<S> {
+pub async fn list_all<S: Source>(reader: &dyn Reader, clock: &Clock) -> Listed<S> {
     list(reader, clock, None, None, None).await
 }
 
@@ -91,16 +91,16 @@ fn readable<T: Clone>(lists: &[Listed<T>]) -> Vec<Item<T>> {
 }
 
 async fn list<S: Source>(
-    reader: &impl Reader,
+    reader: &dyn Reader,
     clock: &Clock,
     namespace: Option<&str>,
     labels: Option<&str>,
     fields: Option<&str>,
 ) -> Listed<S> {
     let (spec, at) = (S::SPEC, clock.now());
-    let read = read_parts(reader, clock, &spec, vec![(namespace, Selectors { labels, fields })], None);
-    clock.timeout(LIMIT, Box::pin(read)).await.unwrap_or_else(|elapsed| {
+    let read = read_parts(reader, clock, &spec, items_of::<S>, vec![(namespace, Selectors { labels, fields })], None);
+    typed(clock.timeout(LIMIT, Box::pin(read)).await.unwrap_or_else(|elapsed| {
         let detail = format!("listing {}: {elapsed}", spec.resource);
         Observation::Failed { kind: FailureKind::Timeout, detail, at }
-    })
+    }))
 }

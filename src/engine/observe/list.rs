@@ -5,10 +5,10 @@ use std::time::Duration;
 use jiff::Timestamp;
 use maint_core::api::{SourceId, names};
 use maint_core::config::Settings;
-use maint_core::facts::{FailureKind, Item, Listed, Namespaces, Observation, Source, SourceSpec};
+use maint_core::facts::{FailureKind, Listed, Namespaces, Observation, Source, SourceSpec};
 
 use crate::client::retry_throttled;
-use crate::ports::{Page, PageRequest, ReadError, Reader};
+use crate::ports::{AnyItems, AnyList, AnyPage, NewItems, Page, PageRequest, ReadError, Reader, items_of, typed};
 use crate::runtime::Clock;
 
 /// Number of objects per page.
@@ -36,18 +36,21 @@ pub(super) struct NodeFilter<'a> {
 pub(super) struct ListRequest<'a> {
     /// The specification of the source.
     pub(super) spec: &'a SourceSpec,
+    /// Creates the list that decodes its objects.
+    pub(super) new: NewItems,
     /// The node filter.
     pub(super) filter: NodeFilter<'a>,
 }
 
+impl<'a> ListRequest<'a> {
+    pub(super) fn of<S: Source>(spec: &'a SourceSpec, filter: NodeFilter<'a>) -> Self {
+        Self { spec, new: items_of::<S>, filter }
+    }
+}
+
 /// Reads a source.
-pub(super) async fn read<S: Source>(
-    reader: &impl Reader,
-    clock: &Clock,
-    settings: &Settings,
-    listing: ListRequest<'_>,
-) -> Listed<S> {
-    let ListRequest { spec, filter } = listing;
+pub(super) async fn read(reader: &dyn Reader, clock: &Clock, settings: &Settings, listing: ListRequest<'_>) -> AnyList {
+    let ListRequest { spec, new, filter } = listing;
     let fields = match filter.target {
         Some(node) if spec.namespaces == Namespaces::OnTarget => Some(format!("spec.nodeName={node}")),
         Some(node) if spec.id == SourceId::Nodes && filter.this_node_only => Some(format!("metadata.name={node}")),
@@ -56,24 +59,25 @@ pub(super) async fn read<S: Source>(
     };
     let selectors = Selectors { labels: None, fields: fields.as_deref() };
     let parts = namespaces(spec, settings).into_iter().map(|namespace| (namespace, selectors)).collect();
-    read_parts(reader, clock, spec, parts, None).await
+    read_parts(reader, clock, spec, new, parts, None).await
 }
 
 /// Reads the objects of a cluster-scoped source that match a field selector.
-pub(super) async fn read_by_fields<S: Source>(reader: &impl Reader, clock: &Clock, fields: &str) -> Listed<S> {
-    read_parts(reader, clock, &S::SPEC, vec![(None, Selectors { labels: None, fields: Some(fields) })], None).await
+pub(super) async fn read_by_fields<S: Source>(reader: &dyn Reader, clock: &Clock, fields: &str) -> Listed<S> {
+    let parts = vec![(None, Selectors { labels: None, fields: Some(fields) })];
+    typed(read_parts(reader, clock, &S::SPEC, items_of::<S>, parts, None).await)
 }
 
 /// Reads one page of a cluster-scoped source.
 pub(super) async fn page<S: Source>(
-    reader: &impl Reader,
+    reader: &dyn Reader,
     clock: &Clock,
     continue_token: Option<&str>,
 ) -> Observation<Page<S>> {
     let (at, spec, limit) = (clock.now(), &S::SPEC, PAGE_LIMIT);
     let request =
         PageRequest { spec, namespace: None, label_selector: None, field_selector: None, continue_token, limit };
-    let read = read_page::<S>(reader, clock, super::PAGE_LIMIT, &request);
+    let read = async { read_page(reader, clock, &request, items_of::<S>).await?.typed() };
     let error = match clock.timeout(Duration::from_secs(SOURCE_SECONDS), read).await {
         Ok(Ok(page)) if continue_token.is_some() && page.continue_token.as_deref() == continue_token => {
             ReadError::Server("the list does not end".to_owned())
@@ -93,44 +97,47 @@ pub(super) async fn page<S: Source>(
 pub(super) type Selected = (String, String);
 
 /// Reads a source with only these namespaces and selectors.
-pub(super) async fn read_selected<S: Source>(
-    reader: &impl Reader,
+pub(super) async fn read_selected(
+    reader: &dyn Reader,
     clock: &Clock,
     spec: &SourceSpec,
+    new: NewItems,
     selected: &[Selected],
-) -> Listed<S> {
+) -> AnyList {
     let name = spec.only_name().map(|[name]| format!("metadata.name={name}"));
     let parts = selected.iter().map(|(namespace, labels)| {
         let selectors = Selectors { labels: (!labels.is_empty()).then_some(labels), fields: name.as_deref() };
         (Some(namespace.as_str()).filter(|name| !name.is_empty()), selectors)
     });
     let parts = parts.collect();
-    read_parts(reader, clock, spec, parts, Some("the cluster")).await
+    read_parts(reader, clock, spec, new, parts, Some("the cluster")).await
 }
 
 /// Joins the lists of several namespaces or selectors. In an error, `everywhere` stands for all namespaces.
-pub(super) async fn read_parts<S: Source>(
-    reader: &impl Reader,
+pub(super) async fn read_parts(
+    reader: &dyn Reader,
     clock: &Clock,
     spec: &SourceSpec,
+    new: NewItems,
     parts: Vec<(Option<&str>, Selectors<'_>)>,
     everywhere: Option<&str>,
-) -> Listed<S> {
+) -> AnyList {
     let at = clock.now();
     let is_history = spec.group == names::GROUP && parts.iter().all(|(_, selectors)| selectors.fields.is_none());
     let all = async {
-        let mut items = Vec::new();
+        let mut items = new();
         for (index, (namespace, selectors)) in parts.into_iter().enumerate() {
-            let read = one_namespace(reader, clock, spec, namespace, selectors, &mut items).await;
+            let read = one_namespace(reader, clock, spec, new, namespace, selectors, &mut *items).await;
             read.map_err(|(error, pages)| {
                 let within = namespace.or(everywhere).map(|name| format!(" in {name}")).unwrap_or_default();
                 // A failure in a later namespace is partial even if the earlier ones were empty.
-                let read_before = (pages > 0 || index > 0).then_some(items.len());
+                let read_before = (pages > 0 || index > 0).then_some(items.count());
                 Failure { error, location: format!("listing {}{within}", spec.resource), read_before }
             })?;
         }
-        items.shrink_to_fit();
-        Ok::<Vec<Item<S>>, Failure>(items)
+        let count = items.count();
+        items.keep_first(count);
+        Ok::<_, Failure>(items)
     };
     match clock.timeout(Duration::from_secs(if is_history { HISTORY_SECONDS } else { SOURCE_SECONDS }), all).await {
         Ok(Ok(value)) => Observation::Known { value, at },
@@ -192,15 +199,16 @@ fn namespaces<'a>(spec: &SourceSpec, settings: &'a Settings) -> Vec<Option<&'a s
 }
 
 /// Appends the objects of one namespace. An error includes the number of pages already read.
-async fn one_namespace<S: Source>(
-    reader: &impl Reader,
+async fn one_namespace(
+    reader: &dyn Reader,
     clock: &Clock,
     spec: &SourceSpec,
+    new: NewItems,
     namespace: Option<&str>,
     selectors: Selectors<'_>,
-    items: &mut Vec<Item<S>>,
+    items: &mut dyn AnyItems,
 ) -> Result<(), (ReadError, usize)> {
-    let first = items.len();
+    let first = items.count();
     let mut token: Option<String> = None;
     let mut restarts = 0;
     let mut pages = 0;
@@ -209,19 +217,19 @@ async fn one_namespace<S: Source>(
         let Selectors { labels: label_selector, fields: field_selector } = selectors;
         let request =
             PageRequest { spec, namespace, label_selector, field_selector, continue_token, limit: PAGE_LIMIT };
-        let page = match read_page(reader, clock, super::PAGE_LIMIT, &request).await {
+        let page = match read_page(reader, clock, &request, new).await {
             Ok(page) => page,
             // The pages so far belong to an older state. Restart, a limited number of times.
             Err(ReadError::Expired { .. }) if token.is_some() && restarts < MAX_RESTARTS => {
                 restarts += 1;
                 token = None;
-                items.truncate(first);
+                items.keep_first(first);
                 continue;
             }
             Err(error) => return Err((error, pages)),
         };
+        items.push_all(page.items).map_err(|error| (error, pages))?;
         pages += 1;
-        items.extend(page.items);
         match page.continue_token {
             None => return Ok(()),
             Some(next) if token.as_ref() == Some(&next) || pages >= MAX_PAGES => {
@@ -233,16 +241,16 @@ async fn one_namespace<S: Source>(
     }
 }
 
-/// Reads a page, and repeats the request within `limit` while the API server throttles it.
-pub(super) async fn read_page<S: Source>(
-    reader: &impl Reader,
+/// Reads a page, and repeats the request within the page's timeout while the API server throttles it.
+async fn read_page(
+    reader: &dyn Reader,
     clock: &Clock,
-    limit: Duration,
     request: &PageRequest<'_>,
-) -> Result<Page<S>, ReadError> {
-    let delay = |page: &Result<Page<S>, ReadError>| match page {
+    new: NewItems,
+) -> Result<AnyPage, ReadError> {
+    let delay = |page: &Result<AnyPage, ReadError>| match page {
         Err(ReadError::Throttled { retry_after, .. }) => Some(*retry_after),
         _ => None,
     };
-    retry_throttled(clock, limit, || reader.list_page(request), delay).await
+    retry_throttled(clock, super::PAGE_LIMIT, || reader.read_page(request, new), delay).await
 }

@@ -4,16 +4,16 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use kube::api::ListParams;
-use maint_core::facts::{Item, Malformed, ObjectName, Source, SourceSpec};
+use maint_core::facts::SourceSpec;
 use maint_core::matrix::classify::one_line;
 use serde::Deserialize;
-use serde_json::Value;
 use serde_json::value::RawValue;
 
 use crate::client::api::{self, ApiRequest, RequestError};
 use crate::client::{Exchange, FailureClass, retry_after, send};
-use crate::ports::{Page, PageRequest, ReadError, Reader};
+use crate::ports::{AnyPage, NewItems, PageRequest, ReadError, Reader};
 use crate::runtime::Clock;
 
 /// Timeout for one page.
@@ -43,6 +43,7 @@ impl KubeReader {
     }
 }
 
+#[async_trait]
 impl Reader for KubeReader {
     async fn api_groups(&self) -> Option<BTreeSet<String>> {
         let accept = [("accept", "application/json")];
@@ -55,13 +56,13 @@ impl Reader for KubeReader {
         }
     }
 
-    async fn list_page<S: Source>(&self, request: &PageRequest<'_>) -> Result<Page<S>, ReadError> {
+    async fn read_page(&self, request: &PageRequest<'_>, new: NewItems) -> Result<AnyPage, ReadError> {
         let accept = [("accept", "application/json")];
         match send(&self.client, &self.clock, list_request(request), &accept, PAGE_LIMIT, PAGE_BYTES).await {
             Exchange::Complete { truncated: true, .. } => {
                 Err(ReadError::Server(format!("a page exceeds {} MiB", PAGE_BYTES / 1024 / 1024)))
             }
-            Exchange::Complete { head, body, .. } => page(request, &head, &body),
+            Exchange::Complete { head, body, .. } => page(request, new, &head, &body),
             Exchange::Interrupted { status, failure } => Err(ReadError::Transport(format!(
                 "HTTP {}, but the body was interrupted: {}",
                 status.as_u16(),
@@ -131,10 +132,15 @@ struct StatusDetails {
     name: String,
 }
 
-fn page<S: Source>(request: &PageRequest<'_>, head: &http::response::Parts, body: &[u8]) -> Result<Page<S>, ReadError> {
+fn page(
+    request: &PageRequest<'_>,
+    new: NewItems,
+    head: &http::response::Parts,
+    body: &[u8],
+) -> Result<AnyPage, ReadError> {
     let status = head.status.as_u16();
     if status == 200 {
-        return list(request, body);
+        return list(request, new, body);
     }
     let object = serde_json::from_slice::<Status>(body).ok().filter(|status| status.kind == "Status");
     let text = object.as_ref().map_or_else(|| excerpt(body), |status| one_line(&status.message));
@@ -171,7 +177,7 @@ fn is_absent(spec: &SourceSpec, object: Option<&Status>, body: &[u8]) -> bool {
     says_so && !spec.built_in
 }
 
-fn list<S: Source>(request: &PageRequest<'_>, body: &[u8]) -> Result<Page<S>, ReadError> {
+fn list(request: &PageRequest<'_>, new: NewItems, body: &[u8]) -> Result<AnyPage, ReadError> {
     let no_list = |why: String| ReadError::Server(format!("invalid response ({why}): {}", excerpt(body)));
     let document: ListDocument<'_> = serde_json::from_slice(body)
         .map_err(|error| no_list(format!("not a list: {}", one_line(&error.to_string()))))?;
@@ -179,10 +185,11 @@ fn list<S: Source>(request: &PageRequest<'_>, body: &[u8]) -> Result<Page<S>, Re
     if document.kind != expected {
         return Err(no_list(format!("expected {expected}, found {}", one_line(&document.kind))));
     }
-    Ok(Page {
-        items: document.items.unwrap_or_default().iter().map(|raw| decode(raw)).collect(),
-        continue_token: document.metadata.continue_token.filter(|token| !token.is_empty()),
-    })
+    let mut items = new();
+    for object in document.items.unwrap_or_default() {
+        items.push_raw(object);
+    }
+    Ok(AnyPage { items, continue_token: document.metadata.continue_token.filter(|token| !token.is_empty()) })
 }
 
 /// Returns the start of a response, escaped for a terminal.
@@ -190,19 +197,6 @@ fn excerpt(body: &[u8]) -> String {
     // A character has at most four bytes, so more than the limit remains if the body is longer.
     let beginning = String::from_utf8_lossy(body.get(..=4 * EXCERPT_CHARS).unwrap_or(body));
     format!("`{}`", maint_core::text::shorten(&beginning, EXCERPT_CHARS).trim_end().escape_debug())
-}
-
-/// Decodes one object. Decoding them individually avoids holding a page of large Nodes in memory as one tree.
-pub(super) fn decode<S: Source>(raw: &RawValue) -> Item<S> {
-    match serde_json::from_str::<Value>(raw.get()) {
-        Ok(value) => S::item(&value),
-        // The page was valid JSON, so only parser limits fail here, such as out-of-range numbers or deep nesting.
-        Err(error) => Item::Malformed(Malformed {
-            object: ObjectName::new(S::SPEC.kind, None, None).into(),
-            path: "(entire object)".to_owned(),
-            problem: format!("cannot be read: {}", one_line(&error.to_string())),
-        }),
-    }
 }
 
 #[cfg(test)]

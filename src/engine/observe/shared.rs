@@ -8,12 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use maint_core::api::{SourceId, names};
-use maint_core::facts::{Listed, Observation, Source, SourceSpec};
+use maint_core::facts::{Observation, SourceSpec};
 
 use super::REUSE_SECONDS;
 use super::list::Selected;
-use crate::ports::Reader;
+use crate::ports::{AnyList, Reader};
 use crate::runtime::{Clock, Instant};
 
 /// The maximum age of a lasting source. It is also how long any result is retained.
@@ -163,7 +164,7 @@ impl<'a> Sharing<'a> {
         &self,
         source: SourceId,
         key: Key,
-        read: impl Future<Output = T>,
+        read: BoxFuture<'_, T>,
         has_failed: fn(&T) -> bool,
     ) -> T {
         let requested_at = self.clock.instant();
@@ -201,7 +202,7 @@ impl<'a> Sharing<'a> {
 
     /// Confirms with one request for all kinds that a kind is still not installed. Discovery alone never makes a kind
     /// absent, and the kind is listed if discovery fails or shows its group.
-    async fn confirm_absent<T>(&self, reader: &impl Reader, spec: &SourceSpec) -> Option<Observation<T>> {
+    async fn confirm_absent(&self, reader: &dyn Reader, spec: &SourceSpec) -> Option<AnyList> {
         let was_absent = self.reads.state().absent.contains(&spec.id);
         if !was_absent {
             return None;
@@ -211,7 +212,7 @@ impl<'a> Sharing<'a> {
             // An API server that is starting lists no group of a CRD, and so not maint's own.
             Some((reader.api_groups().await.filter(|groups| groups.contains(names::GROUP))?, at))
         };
-        let (groups, at) = self.get(spec.id, (None, Vec::new()), discover, Option::is_none).await?;
+        let (groups, at) = self.get(spec.id, (None, Vec::new()), Box::pin(discover), Option::is_none).await?;
         (!groups.contains(spec.group)).then_some(Observation::Absent { at })
     }
 }
@@ -221,7 +222,7 @@ pub(super) async fn probe<T: Clone + Send + 'static>(
     sharing: Option<&Sharing<'_>>,
     source: SourceId,
     selection: Vec<Selected>,
-    read: impl Future<Output = T>,
+    read: BoxFuture<'_, T>,
 ) -> T {
     match sharing {
         Some(sharing) => sharing.get(source, (Some(source), selection), read, |_| false).await,
@@ -230,18 +231,18 @@ pub(super) async fn probe<T: Clone + Send + 'static>(
 }
 
 /// Like [`probe`], for a list.
-pub(super) async fn list<S: Source>(
+pub(super) async fn list(
     sharing: Option<&Sharing<'_>>,
-    reader: &impl Reader,
+    reader: &dyn Reader,
     spec: &SourceSpec,
     selection: Vec<Selected>,
-    read: impl Future<Output = Listed<S>>,
-) -> Listed<S> {
+    read: BoxFuture<'_, AnyList>,
+) -> AnyList {
     let Some(sharing) = sharing else { return read.await };
     if let Some(absent) = sharing.confirm_absent(reader, spec).await {
         return absent;
     }
-    let has_failed = |listed: &Listed<S>| matches!(listed, Observation::Failed { .. });
+    let has_failed = |listed: &AnyList| matches!(listed, Observation::Failed { .. });
     let listed = sharing.get(spec.id, (Some(spec.id), selection), read, has_failed).await;
     if matches!(listed, Observation::Absent { .. }) {
         sharing.reads.state().absent.insert(spec.id);

@@ -1,25 +1,27 @@
 //! Reads the lists of a snapshot. Each page is reduced as it arrives.
 
+use async_trait::async_trait;
 use maint_core::dump::snapshot::{ListPlan, SavedList, reduced};
 use maint_core::facts::custom::AnyObject;
 use maint_core::facts::{Fields, Item, Malformed, Observation, Source, SourceSpec};
 use serde_json::Value;
 
 use super::{Observer, list};
-use crate::ports::{Page, PageRequest, ReadError, Reader};
+use crate::ports::{AnyPage, NewItems, PageRequest, ReadError, Reader, items_of, list_page, typed};
 
-impl<R: Reader, S, F> Observer<R, S, F> {
+impl Observer {
     /// Reads one list of a snapshot.
     pub async fn save(&self, plan: ListPlan) -> SavedList {
         let namespaces = if plan.namespaces.is_empty() { vec![String::new()] } else { plan.namespaces.clone() };
         let selected: Vec<list::Selected> = namespaces.into_iter().map(|name| (name, String::new())).collect();
-        let listed = list::read_selected::<Json>(&Reducing(&self.reader), &self.clock, &plan.spec, &selected).await;
+        let reader = Reducing(&*self.reader);
+        let listed = typed(list::read_selected(&reader, &self.clock, &plan.spec, items_of::<Json>, &selected).await);
         // An item that is not even JSON becomes an object that no source can decode.
         let json = |item: &Item<Json>| match item {
             Item::Valid(json) => json.0.clone(),
             Item::Malformed(_) => reduced(&plan.spec, &Value::Null).to_string(),
         };
-        let objects: Observation<Vec<String>> = listed.map(|items| items.iter().map(json).collect());
+        let objects: Observation<Vec<String>> = listed.map(|items: &Vec<Item<Json>>| items.iter().map(json).collect());
         (plan, objects)
     }
 }
@@ -41,15 +43,21 @@ impl Source for Json {
 }
 
 /// A reader whose objects have only what a snapshot keeps.
-struct Reducing<'a, R>(&'a R);
+struct Reducing<'a>(&'a dyn Reader);
 
-impl<R: Reader> Reader for Reducing<'_, R> {
-    async fn list_page<S: Source>(&self, request: &PageRequest<'_>) -> Result<Page<S>, ReadError> {
-        let Page { items, continue_token } = self.0.list_page::<Json>(request).await?;
-        let reduce = |item: Item<Json>| match item {
-            Item::Valid(json) => S::item(&reduced(request.spec, &serde_json::from_str(&json.0).unwrap_or_default())),
-            Item::Malformed(malformed) => Item::Malformed(malformed),
-        };
-        Ok(Page { items: items.into_iter().map(reduce).collect(), continue_token })
+#[async_trait]
+impl Reader for Reducing<'_> {
+    async fn read_page(&self, request: &PageRequest<'_>, new: NewItems) -> Result<AnyPage, ReadError> {
+        let page = list_page::<Json>(self.0, request).await?;
+        let mut items = new();
+        for item in page.items {
+            match item {
+                Item::Valid(json) => {
+                    items.push_object(&reduced(request.spec, &serde_json::from_str(&json.0).unwrap_or_default()))
+                }
+                Item::Malformed(malformed) => items.push_malformed(malformed),
+            }
+        }
+        Ok(AnyPage { items, continue_token: page.continue_token })
     }
 }

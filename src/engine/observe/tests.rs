@@ -7,13 +7,15 @@ mod trust;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Mutex;
 
+use async_trait::async_trait;
 use maint_core::facts::{FailureKind, Item, Lease, Node, longhorn};
 use maint_core::matrix::{PathVerdict, Readiness};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::ports::{Page, PageRequest, ReadError};
+use crate::ports::{AnyPage, NewItems, PageRequest, ReadError};
 use crate::testing::{FakeServers, env, healthy, refused};
+use maint_core::facts::Listed;
 
 /// A scripted response: objects and the continue token, or an error. `None` never responds.
 type ScriptedResponse = Option<Result<(Vec<Value>, Option<&'static str>), ReadError>>;
@@ -40,13 +42,14 @@ impl Script {
     }
 }
 
-impl Reader for Script {
+#[async_trait]
+impl Reader for Arc<Script> {
     async fn api_groups(&self) -> Option<BTreeSet<String>> {
         self.requests.lock().expect("not poisoned").push("discovery".to_owned());
         self.groups.lock().expect("not poisoned").clone()
     }
 
-    async fn list_page<S: Source>(&self, request: &PageRequest<'_>) -> Result<Page<S>, ReadError> {
+    async fn read_page(&self, request: &PageRequest<'_>, new: NewItems) -> Result<AnyPage, ReadError> {
         let key = format!("{} {}", request.spec.resource, request.namespace.unwrap_or("-"));
         let token = request.continue_token.unwrap_or("first");
         self.requests.lock().expect("not poisoned").push(format!("{key} {token}"));
@@ -59,11 +62,14 @@ impl Reader for Script {
             Clock::real().sleep(self.delay).await;
         }
         match response {
-            None => Ok(Page { items: Vec::new(), continue_token: None }),
+            None => Ok(AnyPage { items: new(), continue_token: None }),
             Some(None) => std::future::pending().await,
-            Some(Some(response)) => response.map(|(items, token)| Page {
-                items: items.iter().map(S::item).collect(),
-                continue_token: token.map(str::to_owned),
+            Some(Some(response)) => response.map(|(objects, token)| {
+                let mut items = new();
+                for object in &objects {
+                    items.push_object(object);
+                }
+                AnyPage { items, continue_token: token.map(str::to_owned) }
             }),
         }
     }
@@ -96,15 +102,34 @@ fn setting(name: &str) -> Value {
     json!({"metadata": {"name": name, "namespace": "longhorn-system"}, "value": "x"})
 }
 
-fn observer(script: Script, servers: FakeServers, clock: Clock) -> Observer<Script, FakeServers> {
-    Observer::new(script, servers, Arc::new(Settings::default()), clock)
+/// An observer, and the script that it reads.
+struct Scripted {
+    observer: Observer,
+    reader: Arc<Script>,
+}
+
+impl std::ops::Deref for Scripted {
+    type Target = Observer;
+
+    fn deref(&self) -> &Observer {
+        &self.observer
+    }
+}
+
+fn observer(script: Script, servers: FakeServers, clock: Clock) -> Scripted {
+    observer_with(script, servers, Arc::default(), clock)
+}
+
+fn observer_with(script: Script, servers: FakeServers, settings: Arc<Settings>, clock: Clock) -> Scripted {
+    let reader = Arc::new(script);
+    Scripted { observer: Observer::new(Arc::clone(&reader), servers, settings, clock), reader }
 }
 
 fn wanted(sources: &[SourceId]) -> Wanted {
     Wanted { sources: sources.iter().copied().collect(), target: None, all_paths: false }
 }
 
-async fn nodes_of(script: Script) -> (Listed<Node>, Script) {
+async fn nodes_of(script: Script) -> (Listed<Node>, Arc<Script>) {
     let (env, _owner) = env();
     let observer = observer(script, FakeServers::default(), env.clock.clone());
     let facts = observer.observe(&wanted(&[SourceId::Nodes])).await;
@@ -442,7 +467,7 @@ async fn a_custom_gate_sends_one_request_at_its_moments() {
     for (response, expected) in rows {
         let (env, _owner) = env();
         let script = Script::default().with("things -", [response]);
-        let observer = Observer::new(script, FakeServers::default(), Arc::clone(&settings), env.clock.clone());
+        let observer = observer_with(script, FakeServers::default(), Arc::clone(&settings), env.clock.clone());
         assert!(observer.observe(&wanted(&[SourceId::CustomAtSettle])).await.custom.is_empty());
         let responses = format!("{:?}", observer.observe(&wanted(&[SourceId::CustomAtStart])).await.custom);
         assert!(responses.contains(expected), "{expected}: {responses}");

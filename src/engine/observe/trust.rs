@@ -9,7 +9,7 @@ use maint_core::facts::{Facts, Listed, Observation, Pod, Source, SourceSpec};
 use maint_core::trust::{self, Claim, Memory, Missing, Stage, Verdict};
 
 use super::list;
-use crate::ports::Reader;
+use crate::ports::{Reader, items_of, typed};
 use crate::runtime::Clock;
 
 /// The bindings, the roles and the pods.
@@ -32,7 +32,7 @@ impl Trust {
     }
 
     /// Separates the lists of one stage. It sends no request if every component is in a trusted namespace.
-    pub(crate) async fn separate(&self, reader: &impl Reader, settings: &Settings, stage: Stage, facts: &mut Facts) {
+    pub(crate) async fn separate(&self, reader: &dyn Reader, settings: &Settings, stage: Stage, facts: &mut Facts) {
         let mut verdicts = BTreeMap::new();
         for claim in trust::claims(facts, settings, stage) {
             let known = self.memory().recall(&claim, self.clock.now());
@@ -49,7 +49,7 @@ impl Trust {
 
     async fn judge(
         &self,
-        reader: &impl Reader,
+        reader: &dyn Reader,
         settings: &Settings,
         stage: Stage,
         claim: &Claim,
@@ -69,11 +69,12 @@ impl Trust {
         trust::judge(claim, facts, &pods, settings, stage)
     }
 
-    async fn list_all<S: Source>(&self, reader: &impl Reader) -> Listed<S> {
+    async fn list_all<S: Source>(&self, reader: &dyn Reader) -> Listed<S> {
         self.list(reader, &S::SPEC, "").await
     }
 
-    async fn list<S: Source>(&self, reader: &impl Reader, spec: &SourceSpec, namespace: &str) -> Listed<S> {
-        list::read_selected(reader, &self.clock, spec, &[(namespace.to_owned(), String::new())]).await
+    async fn list<S: Source>(&self, reader: &dyn Reader, spec: &SourceSpec, namespace: &str) -> Listed<S> {
+        let selected = [(namespace.to_owned(), String::new())];
+        typed(list::read_selected(reader, &self.clock, spec, items_of::<S>, &selected).await)
     }
 }

@@ -18,7 +18,7 @@ use tower::BoxError;
 
 use crate::client::{Access, ClientError, NoToken, ProbeIdentity, api};
 use crate::execute::{Calls as _, KubeCalls, WriteError};
-use crate::ports::Servers;
+use crate::ports::{Probes, Servers};
 use crate::runtime::{Instant, TimedOut};
 
 /// The requested token lifetime in seconds. This is the minimum that an authentication.k8s.io/v1 TokenRequest allows.
@@ -50,11 +50,6 @@ impl ProbeServers {
             },
         }
     }
-
-    /// Describes where the cluster configuration came from, for messages.
-    pub fn source(&self) -> String {
-        self.access.source()
-    }
 }
 
 impl From<Access> for ProbeServers {
@@ -64,14 +59,16 @@ impl From<Access> for ProbeServers {
 }
 
 impl Servers for ProbeServers {
-    type Client = kube::Client;
+    fn source(&self) -> String {
+        self.access.source()
+    }
 
-    fn client(&self, address: &str, tls_server_name: Option<&str>) -> Result<kube::Client, ClientError> {
-        let client = Servers::client(&self.access, address, tls_server_name)?;
-        Ok(match &self.account {
+    fn client(&self, address: &str, tls_server_name: Option<&str>) -> Result<Arc<dyn Probes>, ClientError> {
+        let client = self.access.server_client(address, tls_server_name)?;
+        Ok(Arc::new(match &self.account {
             None => client,
             Some(token) => with_token(client, token),
-        })
+        }))
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use async_trait::async_trait;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use kube::api::LogParams;
 use maint_core::facts::log_pod::Log;
@@ -37,6 +38,7 @@ impl From<Exchange> for ProbeReply {
     }
 }
 
+#[async_trait]
 impl Probes for kube::Client {
     async fn probe(&self, clock: &Clock, request: ProbeRequest<'_>) -> ProbeReply {
         match request {

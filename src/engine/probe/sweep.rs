@@ -46,8 +46,8 @@ pub struct Prober {
 }
 
 /// One API server's part of a sweep.
-struct Row<'a, C> {
-    server: &'a ServerClient<C>,
+struct Row<'a> {
+    server: &'a ServerClient,
     /// `None` for the `node-proxy` probe.
     logs: Option<&'a Logs<'a>>,
     /// The end of the row's time budget.
@@ -56,7 +56,7 @@ struct Row<'a, C> {
     last_response: Mutex<Instant>,
 }
 
-impl<C> Row<'_, C> {
+impl Row<'_> {
     /// The latest time at which the row may start a probe.
     fn deadline(&self) -> Instant {
         self.end.min(*locked(&self.last_response) + ROW_GRACE)
@@ -109,9 +109,9 @@ impl Prober {
 
     /// Probes all cells, or only those around the target if the matrix has more than `full_limit` cells. The rows are
     /// `servers`, whose readiness is already known, and the columns are `nodes`.
-    pub async fn sweep<C: Probes>(
+    pub async fn sweep(
         &self,
-        servers: &[ServerClient<C>],
+        servers: &[ServerClient],
         nodes: &[String],
         target: Option<&str>,
         full_limit: usize,
@@ -120,10 +120,10 @@ impl Prober {
     }
 
     /// Like [`Prober::sweep`], but uses the `pod-log` probe if `logs` is set.
-    pub async fn sweep_with_logs<C: Probes>(
+    pub async fn sweep_with_logs(
         &self,
         logs: Option<&Logs<'_>>,
-        servers: &[ServerClient<C>],
+        servers: &[ServerClient],
         nodes: &[String],
         target: Option<&str>,
         full_limit: usize,
@@ -185,9 +185,9 @@ impl Prober {
     }
 
     /// Probes one API server's cells. A cell that repeats an earlier response comes with that response's time.
-    async fn probe_row<C: Probes>(
+    async fn probe_row(
         &self,
-        row: Row<'_, C>,
+        row: Row<'_>,
         nodes: &[String],
         columns: Vec<usize>,
     ) -> Vec<(PathResult, Option<Timestamp>)> {
@@ -212,7 +212,7 @@ impl Prober {
         probed.into_iter().map(|probed| self.classify_path(probed, server, &readiness, nodes)).collect()
     }
 
-    async fn probe_path<C: Probes>(&self, column: usize, row: &Row<'_, C>, node: &str) -> ProbedPath {
+    async fn probe_path(&self, column: usize, row: &Row<'_>, node: &str) -> ProbedPath {
         let mut started = self.clock.instant();
         let outcome = self.outcome(row, node, &mut started).await;
         let elapsed = self.clock.instant().duration_since(started);
@@ -221,7 +221,7 @@ impl Prober {
     }
 
     /// Resets `started` once the cell is acquired, so that the latency excludes the wait.
-    async fn outcome<C: Probes>(&self, row: &Row<'_, C>, node: &str, started: &mut Instant) -> Outcome {
+    async fn outcome(&self, row: &Row<'_>, node: &str, started: &mut Instant) -> Outcome {
         let (server, until) = (row.server, row.deadline());
         let not_sent =
             |detail: &str| Outcome::Proxy { dial: ProbeResult::NotSent { detail: detail.to_owned() }, health: None };
@@ -250,8 +250,8 @@ impl Prober {
         };
         *started = self.clock.instant();
         let outcome = match log {
-            Some(log) => self.probe_by_log(client, &pair, log).await,
-            None => self.probe_by_proxy(client, node).await,
+            Some(log) => self.probe_by_log(&**client, &pair, log).await,
+            None => self.probe_by_proxy(&**client, node).await,
         };
         if !outcome.timed_out() {
             *locked(&row.last_response) = self.clock.instant();
@@ -259,7 +259,7 @@ impl Prober {
         outcome
     }
 
-    async fn probe_by_log(&self, client: &impl Probes, pair: &PathKey, log: Log<'_>) -> Outcome {
+    async fn probe_by_log(&self, client: &dyn Probes, pair: &PathKey, log: Log<'_>) -> Outcome {
         let request = ProbeRequest::PodLog(&pair.1, log);
         let turn = locked(&self.rate_limiter).decide(pair, log.boot_id, self.age(), request.timeout());
         match turn {
@@ -279,7 +279,7 @@ impl Prober {
         }
     }
 
-    async fn probe_by_proxy(&self, client: &impl Probes, node: &str) -> Outcome {
+    async fn probe_by_proxy(&self, client: &dyn Probes, node: &str) -> Outcome {
         let dial = client.probe(&self.clock, ProbeRequest::FreshDial(node)).await.result;
         // The server's readiness does not affect the verdict of a successful dial.
         let reachable = classify::fresh_dial(&dial, &Readiness::Ready).0 == PathVerdict::Reachable;
@@ -288,10 +288,10 @@ impl Prober {
         Outcome::Proxy { dial, health }
     }
 
-    fn classify_path<C>(
+    fn classify_path(
         &self,
         probed: ProbedPath,
-        server: &ServerClient<C>,
+        server: &ServerClient,
         readiness: &Readiness,
         nodes: &[String],
     ) -> (PathResult, Option<Timestamp>) {

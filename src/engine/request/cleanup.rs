@@ -5,9 +5,9 @@ use maint_core::setup::uninstall::Cleanup;
 
 use super::Requests;
 use crate::client::api;
-use crate::execute::{Calls, WriteError, eviction_request, taints_patch};
+use crate::execute::{WriteError, eviction_request, taints_patch};
 
-impl<C: Calls> Requests<C> {
+impl Requests {
     /// Sends the write.
     ///
     /// # Errors

@@ -11,13 +11,13 @@ use serde_json::{Value, json};
 
 use super::Requests;
 use crate::client::api;
-use crate::execute::{Calls, WriteError, preflight_pod};
+use crate::execute::{WriteError, preflight_pod};
 use crate::serve::own_image::image_of;
 
 /// Text in the API server's message that distinguishes an RBAC denial from an admission denial.
 const DENIED_BY_RBAC: &str = "cannot create resource";
 
-impl<C: Calls> Requests<C> {
+impl Requests {
     /// Creates the pod as a dry run. The caller need not be the service, so the service's RBAC is reviewed separately.
     pub async fn dry_run(&self, settings: &Settings, pod: &Preflight, node: &str) -> DryRun {
         match self.try_dry_run(settings, pod, node).await {

@@ -13,12 +13,12 @@ use serde_json::{Value, json};
 
 use super::Requests;
 use crate::client::api::{self, patch_as, post_as};
-use crate::execute::{Calls, WriteError};
+use crate::execute::WriteError;
 
 /// The maximum length of `reportingInstance` (ReportingInstanceLengthLimit in Kubernetes).
 const MAX_INSTANCE: usize = 128;
 
-impl<C: Calls> Requests<C> {
+impl Requests {
     /// Creates an Event, or updates the count of its series. An Event that already exists is not an error.
     ///
     /// # Errors

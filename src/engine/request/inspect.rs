@@ -15,12 +15,12 @@ use serde_json::{Value, json};
 
 use super::Requests;
 use crate::client::api;
-use crate::execute::{Calls, WriteError};
+use crate::execute::WriteError;
 
 /// The most access reviews in flight.
 const PARALLEL_REVIEWS: usize = 8;
 
-impl<C: Calls> Requests<C> {
+impl Requests {
     /// The API server's version, such as `v1.33.4+k3s1`.
     pub async fn kubernetes_version(&self) -> Observation<String> {
         let version = async { self.calls.read(api::get("/version")?).await }.await;

@@ -11,10 +11,11 @@ use maint_core::mutant;
 use maint_core::stop::{self, LATE_CREATE_SECONDS, RECOVERY_SECONDS, Stop, StopEffect, Stopped};
 use serde_json::{Value, json};
 
-use super::{Field, Requests, USER_MANAGER, command_patch};
+use super::Requests;
+use super::{Field, USER_MANAGER, command_patch};
 use crate::client::api::{self, patch_as};
 use crate::controller::MaintenanceStore;
-use crate::execute::{Calls, WriteError, decode};
+use crate::execute::{WriteError, decode};
 
 /// How long a command waits for the leader, which reads each run at least every ten seconds.
 pub const LEADER_TIMEOUT: Duration = Duration::from_secs(15);
@@ -24,14 +25,14 @@ const ROLLBACK_TIMEOUT: Duration =
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Stops runs on behalf of a user.
-pub struct Stops<'a, C, R> {
+pub struct Stops<'a> {
     /// Sends the writes.
-    pub requests: &'a Requests<C>,
+    pub requests: &'a Requests,
     /// Reads the runs.
-    pub maintenances: &'a R,
+    pub maintenances: &'a dyn MaintenanceStore,
 }
 
-impl<C: Calls, R: MaintenanceStore> Stops<'_, C, R> {
+impl Stops<'_> {
     /// Applies a halt that is already stored to all unfinished runs.
     /// Fails if they cannot be listed.
     pub async fn after_halt(&self) -> Result<Vec<Stopped>, WriteError> {

@@ -49,9 +49,9 @@ const MAX_CONCURRENT_WRITES: usize = 8;
 const NAME_LIMIT: usize = 253;
 
 /// Handles kured's queries.
-pub struct QueryHandler<P, F> {
-    port: P,
-    fetch: F,
+pub struct QueryHandler {
+    port: Box<dyn QueryPort>,
+    fetch: Box<dyn Fetch>,
     settings: Arc<Settings>,
     env: Env,
     cache: Mutex<QueryCache>,
@@ -61,12 +61,12 @@ pub struct QueryHandler<P, F> {
     filtered: AtomicBool,
 }
 
-impl<P: QueryPort, F: Fetch> QueryHandler<P, F> {
+impl QueryHandler {
     /// Creates the handler. A process needs only one.
-    pub fn new(port: P, fetch: F, settings: Arc<Settings>, env: Env) -> Arc<Self> {
+    pub fn new(port: impl QueryPort, fetch: impl Fetch, settings: Arc<Settings>, env: Env) -> Arc<Self> {
         Arc::new(Self {
-            port,
-            fetch,
+            port: Box::new(port),
+            fetch: Box::new(fetch),
             settings,
             env,
             cache: Mutex::default(),

@@ -147,17 +147,12 @@ async fn run_replica(
     let replica = Replica {
         env: env.clone(),
         settings: Arc::clone(&settings),
-        ports: Arc::new(Ports {
-            observe: Observer::new(
-                KubeReader::new(call.clone(), clock.clone()),
-                probes,
-                Arc::clone(&settings),
-                clock.clone(),
-            ),
-            fenced: KubeFenced::with_calls(calls.clone(), Settings::clone(&settings)),
-            maintenances: KubeMaintenances(calls.clone()),
-        }),
-        lease: KubernetesLease::new(settings.namespace.clone(), sources).with_metrics(health.metrics()),
+        ports: Arc::new(Ports::new(
+            Observer::new(KubeReader::new(call.clone(), clock.clone()), probes, Arc::clone(&settings), clock.clone()),
+            KubeFenced::with_calls(calls.clone(), Settings::clone(&settings)),
+            KubeMaintenances(calls.clone()),
+        )),
+        lease: Arc::new(KubernetesLease::new(settings.namespace.clone(), sources).with_metrics(health.metrics())),
         reports: Some(Arc::new(KubeReports::with_calls(calls.clone()))),
         watches: Some(Arc::new(KubeWatches::new(call))),
         events: Some(Arc::new(EventPoster {
@@ -165,7 +160,7 @@ async fn run_replica(
             instance: options.pod.clone(),
         })),
         ticks: Some(ticks::at_window_starts(env, Arc::clone(&settings))),
-        receivers: receivers(&settings),
+        receivers: receivers(&settings).into_iter().map(|receiver| Arc::new(receiver) as _).collect(),
         pod: options.pod.clone(),
         node: options.node.clone(),
         health: Arc::clone(&health),
@@ -210,7 +205,7 @@ async fn api_endpoints(env: &Env, access: &Access, settings: &Arc<Settings>) -> 
 fn client_of(access: &Access, endpoint: &ApiEndpoint) -> Result<kube::Client, ClientError> {
     match endpoint {
         None => access.client(),
-        Some(address) => crate::ports::Servers::client(access, address, None),
+        Some(address) => access.server_client(address, None),
     }
 }
 

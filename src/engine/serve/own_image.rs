@@ -16,7 +16,7 @@ pub(crate) fn image_of(pod: &Value) -> Option<&str> {
 }
 
 /// Reads the image of a pod, once the API answers. It lists the pod, because the service may not get one.
-pub(super) async fn read(calls: &impl Calls, clock: &Clock, namespace: &str, pod: &str) -> Result<String, ServeError> {
+pub(super) async fn read(calls: &dyn Calls, clock: &Clock, namespace: &str, pod: &str) -> Result<String, ServeError> {
     let list = || async { calls.read(api::namespaced::<Pod>(namespace).list(&api::named(pod))?).await };
     let listed = when_answered(clock, list).await;
     let failed = |why: String| ServeError::OwnImage { pod: format!("{namespace}/{pod}"), why };

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use jiff::Timestamp;
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
@@ -17,14 +18,14 @@ use tracing::Instrument as _;
 
 use super::Health;
 use crate::controller::{
-    Controller, ControllerEnd, Dispatcher, MaintenanceStore, Monitor, Ports, RebootRequests, Receipts, ReceiverChecks,
-    ReportContext, Reporter, Sinks, StateWriter, TaintWriter, Watches,
+    Controller, ControllerEnd, Dispatcher, Monitor, Ports, Receipts, ReceiverChecks, ReportContext, Reporter, Sinks,
+    StateWriter, TaintWriter, Watches,
 };
-use crate::execute::{Fenced, Reports};
+use crate::execute::Reports;
 use crate::leader::{Candidacy, Leadership, LeaseGuard, LeaseStore, Release, start_election};
 use crate::metrics::Metrics;
 use crate::notify::{Delivery, EventSink, Events, KnownRuns, NotificationSender, OutageNotifier};
-use crate::ports::{Observe, Wanted};
+use crate::ports::Wanted;
 use crate::runtime::Env;
 
 /// The timeout for releasing the Lease.
@@ -39,15 +40,15 @@ const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 const HAND_OVER_PAUSE: Duration = Duration::from_secs(600);
 
 /// A replica and its dependencies.
-pub struct Replica<O, F, R, L, P> {
+pub struct Replica {
     /// Time, tasks, randomness.
     pub env: Env,
     /// The settings.
     pub settings: Arc<Settings>,
     /// Access to facts, fenced writes and Maintenances.
-    pub ports: Arc<Ports<O, F, R>>,
+    pub ports: Arc<Ports>,
     /// The Lease.
-    pub lease: L,
+    pub lease: Arc<dyn LeaseStore>,
     /// Watches that wake the controller, if available.
     pub watches: Option<Arc<dyn Watches>>,
     /// Stores the reports of windows, post-checks and sweeps. `None` disables reports.
@@ -57,7 +58,7 @@ pub struct Replica<O, F, R, L, P> {
     /// Wakes the controller when a window opens. With `None` the controller relies on its own timer.
     pub ticks: Option<Arc<Notify>>,
     /// The notification receivers.
-    pub receivers: Vec<P>,
+    pub receivers: Vec<Arc<dyn NotificationSender>>,
     /// The name of this replica's pod or process.
     pub pod: String,
     /// The node that this replica runs on, if known.
@@ -77,22 +78,20 @@ pub enum ReplicaEnd {
     ElectionFailed,
 }
 
-impl<O, F, R, L, P> Replica<O, F, R, L, P>
-where
-    O: Observe + 'static,
-    F: Fenced + 'static,
-    R: MaintenanceStore + RebootRequests + 'static,
-    L: LeaseStore,
-    P: NotificationSender,
-{
+impl Replica {
     /// Runs until the replica is shut down. A leader that loses the Lease stops its tasks and stands by.
     /// Fails if the leader election settings are invalid.
-    pub async fn run(self) -> Result<ReplicaEnd, InvalidTiming> {
+    pub fn run(self) -> BoxFuture<'static, Result<ReplicaEnd, InvalidTiming>> {
+        // Boxing compiles the leader's tasks here, instead of in each crate that awaits them.
+        Box::pin(self.lead_or_stand_by())
+    }
+
+    async fn lead_or_stand_by(self) -> Result<ReplicaEnd, InvalidTiming> {
         let Self { env, settings, ports, lease, watches, reports, events, ticks, receivers, pod, node, health } = self;
         let (version, config_hash) = (env!("CARGO_PKG_VERSION"), settings.hash());
         tracing::info!(version, config_hash, mode = settings.mode.as_str(), pod, node, "starting");
         health.metrics().set_config_hash(config_hash);
-        let dispatcher = Dispatcher::new(Delivery::start(&env, receivers), &settings);
+        let dispatcher = Dispatcher::new(Delivery::with_receivers(&env, receivers.into()), &settings);
         let runs = dispatcher.runs.clone();
         // The election takes a released Lease at its first read, so decide this first. When in doubt, abstain.
         let declines = env.clock.timeout(FIRST_CHECK_TIMEOUT, read_runs(&ports, &runs, node.as_deref())).await;
@@ -166,10 +165,10 @@ where
 }
 
 /// The dependencies of the leader's tasks.
-struct LeaderContext<O, F, R> {
+struct LeaderContext {
     env: Env,
     settings: Arc<Settings>,
-    ports: Arc<Ports<O, F, R>>,
+    ports: Arc<Ports>,
     watches: Option<Arc<dyn Watches>>,
     reports: Option<Arc<dyn Reports>>,
     events: Option<Arc<dyn EventSink>>,
@@ -178,12 +177,7 @@ struct LeaderContext<O, F, R> {
     metrics: Arc<Metrics>,
 }
 
-impl<O, F, R> LeaderContext<O, F, R>
-where
-    O: Observe + 'static,
-    F: Fenced + 'static,
-    R: MaintenanceStore + RebootRequests + 'static,
-{
+impl LeaderContext {
     /// Runs the leader's tasks. When this returns, no task that depends on the lease is still running.
     async fn lead(&self, guard: &LeaseGuard, placement: Option<LeaderPlacement>) -> ControllerEnd {
         self.ports.observe.start_term();
@@ -245,7 +239,7 @@ where
         ended
     }
 
-    fn receipts(&self, guard: &LeaseGuard) -> Receipts<O, F, R> {
+    fn receipts(&self, guard: &LeaseGuard) -> Receipts {
         Receipts {
             ports: Arc::clone(&self.ports),
             reports: self.reports.clone(),
@@ -339,11 +333,7 @@ fn needs_runs(runs: &KnownRuns, node: Option<&str>) -> bool {
 }
 
 /// Updates the known runs. Returns whether one on this replica's node is active, or `None` if they cannot be read.
-async fn read_runs<O, F, R: MaintenanceStore>(
-    ports: &Ports<O, F, R>,
-    runs: &KnownRuns,
-    node: Option<&str>,
-) -> Option<bool> {
+async fn read_runs(ports: &Ports, runs: &KnownRuns, node: Option<&str>) -> Option<bool> {
     if !needs_runs(runs, node) {
         return Some(false);
     }
@@ -354,11 +344,7 @@ async fn read_runs<O, F, R: MaintenanceStore>(
 
 /// Passes the highest stored term to the election, because a deleted Lease would restart at a low term. If the terms
 /// cannot be read, each Maintenance's fence still rejects a leader with a lower term.
-async fn restore_term<O: Observe, F, R: MaintenanceStore>(
-    ports: &Ports<O, F, R>,
-    settings: &Settings,
-    candidacy: &Candidacy,
-) {
+async fn restore_term(ports: &Ports, settings: &Settings, candidacy: &Candidacy) {
     let expected = Wanted { sources: BTreeSet::from([SourceId::ConfigMaps]), target: None, all_paths: false };
     let persisted = state::term_of(&ports.observe.observe(&expected).await, settings);
     let in_records = match ports.maintenances.current().await {

@@ -39,7 +39,7 @@ pub(super) async fn when_answered<T, F: Future<Output = Result<T, WriteError>>>(
 }
 
 /// Waits until the API answers a read of the Lease. If it refuses, the election reports that.
-pub(super) async fn wait_for_api(calls: &impl Calls, clock: &Clock, namespace: &str) {
+pub(super) async fn wait_for_api(calls: &dyn Calls, clock: &Clock, namespace: &str) {
     let read = || async {
         match calls.read(api::namespaced::<Lease>(namespace).get(names::LEASE, &GetParams::default())?).await {
             Ok(_) | Err(WriteError::NotFound(_)) => Ok(()),

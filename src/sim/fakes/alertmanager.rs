@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use async_trait::async_trait;
 use maint_engine::client::Fetch;
 use serde_json::{Value, json};
 
@@ -14,6 +15,7 @@ use crate::invariants::views::is_cordoned;
 #[derive(Debug)]
 pub struct Alertmanager(pub Arc<Cluster>);
 
+#[async_trait]
 impl Fetch for Alertmanager {
     async fn get(&self, _: &str) -> Result<(u16, Vec<u8>), String> {
         let mut alerts = vec![json!({"labels": {"alertname": "Watchdog", "severity": "none"}})];

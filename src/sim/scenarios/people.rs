@@ -25,7 +25,7 @@ use crate::clock::sleep;
 /// A user with operator permissions.
 pub struct Person<'a> {
     sim: &'a Simulation,
-    requests: Requests<TransportCalls>,
+    requests: Requests,
     calls: TransportCalls,
     maintenances: KubeMaintenances,
     name: &'static str,

@@ -8,11 +8,11 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use maint_engine::request::Requests;
 use maint_engine::runtime::Env;
 use maint_engine::serve::{ApiQueryPort, Fetch, QueryHandler};
 
-use super::transport::{TransportCalls, TransportReader};
 use super::{REPLICAS, Simulation};
 use crate::apiserver::http::Cluster;
 use crate::apiserver::{ObjectKey, object};
@@ -32,6 +32,7 @@ const UNKNOWN_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 42, 7, 7));
 /// Makes kured's metrics unreachable, so maint trusts a query based on its address only.
 pub struct NoMetrics;
 
+#[async_trait]
 impl Fetch for NoMetrics {
     async fn get(&self, _: &str) -> Result<(u16, Vec<u8>), String> {
         Err("connection refused".to_owned())
@@ -51,7 +52,7 @@ pub enum ResponseFault {
 
 /// The query handler of one replica.
 struct Process {
-    questions: Arc<QueryHandler<ApiQueryPort<TransportReader, TransportCalls>, NoMetrics>>,
+    questions: Arc<QueryHandler>,
     env: Env,
 }
 

@@ -11,11 +11,7 @@ use maint_core::config::{ReceiverKind, Severity};
 use maint_core::election::InvalidTiming;
 use maint_core::report::delivery::{Attempt, message_to_edit};
 use maint_core::text::{FNV_OFFSET, fnv1a};
-use maint_engine::controller::{MaintenanceStore, RebootRequests};
-use maint_engine::execute::Fenced;
-use maint_engine::leader::LeaseStore;
 use maint_engine::notify::{Notification, NotificationSender, redacted};
-use maint_engine::ports::Observe;
 use maint_engine::runtime::{Env, TaskOwner};
 use maint_engine::serve::{Health, Replica, ReplicaEnd};
 use secrecy::SecretString;
@@ -167,18 +163,12 @@ fn start(
     (owner, async move { running.await.ok().flatten().and_then(Result::ok) })
 }
 
-fn run<O, F, R, L>(
+fn run(
     sim: &Simulation,
     env: &Env,
     (name, node): (&'static str, Option<String>),
-    connection: Connection<O, F, R, L>,
-) -> JoinHandle<Option<Result<ReplicaEnd, InvalidTiming>>>
-where
-    O: Observe + 'static,
-    F: Fenced + 'static,
-    R: MaintenanceStore + RebootRequests + 'static,
-    L: LeaseStore,
-{
+    connection: Connection,
+) -> JoinHandle<Option<Result<ReplicaEnd, InvalidTiming>>> {
     let replica = Replica {
         env: env.clone(),
         settings: sim.current_settings(),
@@ -188,7 +178,7 @@ where
         watches: Some(connection.watches),
         events: Some(connection.events),
         ticks: None,
-        receivers: vec![sim.mail.clone()],
+        receivers: vec![Arc::new(sim.mail.clone())],
         pod: name.to_owned(),
         node,
         health: Arc::new(Health::default()),

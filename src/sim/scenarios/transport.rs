@@ -3,16 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use maint_core::config::Settings;
-use maint_core::facts::Source;
 use maint_engine::client::api::ApiRequest;
 use maint_engine::client::{ClientError, Failover};
 use maint_engine::controller::{KubeMaintenances, KubeWatches, Ports, Watches};
 use maint_engine::execute::{Calls, KubeCalls, KubeFenced, KubeReports, Reply, Reports, WriteError};
-use maint_engine::leader::{ClientSource, KubernetesLease};
+use maint_engine::leader::{ClientSource, KubernetesLease, LeaseStore};
 use maint_engine::notify::{EventPoster, EventSink};
 use maint_engine::observe::{KubeReader, Observer};
-use maint_engine::ports::{Page, PageRequest, ReadError, Reader, Servers};
+use maint_engine::ports::{AnyPage, NewItems, PageRequest, Probes, ReadError, Reader, Servers};
 use maint_engine::request::Requests;
 use maint_engine::runtime::Clock;
 
@@ -31,9 +31,9 @@ pub enum Transport {
 }
 
 /// All ports through which a replica reaches the cluster.
-pub(super) struct Connection<O, F, R, L> {
-    pub(super) ports: Ports<O, F, R>,
-    pub(super) lease: L,
+pub(super) struct Connection {
+    pub(super) ports: Ports,
+    pub(super) lease: Arc<dyn LeaseStore>,
     pub(super) watches: Arc<dyn Watches>,
     pub(super) reports: Arc<dyn Reports>,
     pub(super) events: Arc<dyn EventSink>,
@@ -46,35 +46,28 @@ pub(super) struct SimServers {
 }
 
 impl Servers for SimServers {
-    type Client = kube::Client;
-
-    fn client(&self, address: &str, _: Option<&str>) -> Result<kube::Client, ClientError> {
+    fn client(&self, address: &str, _: Option<&str>) -> Result<Arc<dyn Probes>, ClientError> {
         // Any other address is unreachable.
         let server = self.cluster.server_at(address).unwrap_or(usize::MAX);
-        Ok(self.cluster.client(server, self.client))
+        Ok(Arc::new(self.cluster.client(server, self.client)))
     }
 }
 
 /// A connection through the real client.
-pub(super) fn api(
-    sim: &Simulation,
-    name: &'static str,
-    order: Vec<usize>,
-    clock: &Clock,
-) -> Connection<Observer<KubeReader, SimServers, Alertmanager>, KubeFenced, KubeMaintenances, KubernetesLease> {
+pub(super) fn api(sim: &Simulation, name: &'static str, order: Vec<usize>, clock: &Clock) -> Connection {
     let (cluster, settings) = (&sim.cluster, &sim.current_settings());
     let call = sim.failover(name, &order);
     let servers = SimServers { cluster: Arc::clone(cluster), client: name };
     let reader = KubeReader::new(call.clone(), clock.clone());
     let endpoints = order.into_iter().map(|server| client_source(Arc::clone(cluster), server, name)).collect();
     Connection {
-        ports: Ports {
-            observe: Observer::new(reader, servers, Arc::clone(settings), clock.clone())
+        ports: Ports::new(
+            Observer::new(reader, servers, Arc::clone(settings), clock.clone())
                 .with_fetch(Alertmanager(Arc::clone(cluster))),
-            fenced: KubeFenced::new(call.clone(), clock.clone(), Settings::clone(settings)),
-            maintenances: KubeMaintenances::new(call.clone(), clock.clone()),
-        },
-        lease: KubernetesLease::new(settings.namespace.clone(), endpoints),
+            KubeFenced::new(call.clone(), clock.clone(), Settings::clone(settings)),
+            KubeMaintenances::new(call.clone(), clock.clone()),
+        ),
+        lease: Arc::new(KubernetesLease::new(settings.namespace.clone(), endpoints)),
         watches: Arc::new(KubeWatches::new(call.clone())),
         reports: Arc::new(KubeReports::new(call.clone(), clock.clone())),
         events: events(KubeCalls::new(call, clock.clone()), sim, name, clock),
@@ -92,25 +85,19 @@ fn events(calls: impl Calls + 'static, sim: &Simulation, name: &str, clock: &Clo
 }
 
 /// A typed connection.
-pub(super) fn typed(
-    sim: &Simulation,
-    name: &'static str,
-    order: Vec<usize>,
-    clock: &Clock,
-) -> Connection<Observer<TypedReader, TypedServers, Alertmanager>, KubeFenced<TypedCalls>, TypedMaintenances, TypedLease>
-{
+pub(super) fn typed(sim: &Simulation, name: &'static str, order: Vec<usize>, clock: &Clock) -> Connection {
     let (cluster, settings, decoded) = (&sim.cluster, &sim.current_settings(), &sim.decoded);
     let endpoints = ApiEndpoints::new(Arc::clone(cluster), name, order.clone(), clock.clone());
     let servers = TypedServers::new(Arc::clone(cluster), name);
     let reader = TypedReader::new(endpoints.clone(), Arc::clone(decoded));
     Connection {
-        ports: Ports {
-            observe: Observer::new(reader, servers, Arc::clone(settings), clock.clone())
+        ports: Ports::new(
+            Observer::new(reader, servers, Arc::clone(settings), clock.clone())
                 .with_fetch(Alertmanager(Arc::clone(cluster))),
-            fenced: KubeFenced::with_calls(TypedCalls::new(endpoints.clone()), Settings::clone(settings)),
-            maintenances: TypedMaintenances::new(endpoints.clone(), Arc::clone(decoded)),
-        },
-        lease: TypedLease::new(Arc::clone(cluster), name, order, &settings.namespace),
+            KubeFenced::with_calls(TypedCalls::new(endpoints.clone()), Settings::clone(settings)),
+            TypedMaintenances::new(endpoints.clone(), Arc::clone(decoded)),
+        ),
+        lease: Arc::new(TypedLease::new(Arc::clone(cluster), name, order, &settings.namespace)),
         watches: Arc::new(TypedWatches::new(endpoints.clone())),
         reports: Arc::new(KubeReports::with_calls(TypedCalls::new(endpoints.clone()))),
         events: events(TypedCalls::new(endpoints), sim, name, clock),
@@ -124,6 +111,7 @@ pub(super) enum TransportCalls {
     Typed(TypedCalls),
 }
 
+#[async_trait]
 impl Calls for TransportCalls {
     async fn exchange(&self, request: ApiRequest, limit: Duration) -> Result<Reply, WriteError> {
         match self {
@@ -139,11 +127,12 @@ pub(super) enum TransportReader {
     Typed(TypedReader),
 }
 
+#[async_trait]
 impl Reader for TransportReader {
-    async fn list_page<S: Source>(&self, request: &PageRequest<'_>) -> Result<Page<S>, ReadError> {
+    async fn read_page(&self, request: &PageRequest<'_>, new: NewItems) -> Result<AnyPage, ReadError> {
         match self {
-            Self::Api(reader) => reader.list_page(request).await,
-            Self::Typed(reader) => reader.list_page(request).await,
+            Self::Api(reader) => reader.read_page(request, new).await,
+            Self::Typed(reader) => reader.read_page(request, new).await,
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use jiff::Timestamp;
 use maint_engine::client::api::ApiRequest;
 use maint_engine::client::retry_throttled;
@@ -130,6 +131,7 @@ impl TypedCalls {
     }
 }
 
+#[async_trait]
 impl Calls for TypedCalls {
     async fn exchange(&self, request: ApiRequest, limit: Duration) -> Result<Reply, WriteError> {
         let (head, body) = request.into_parts();

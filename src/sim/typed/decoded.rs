@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use maint_core::api::SourceId;
 use maint_core::api::v1alpha1::Maintenance;
-use maint_core::facts::{Item, Source};
+use maint_engine::ports::{AnyItems, NewItems};
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -15,17 +15,21 @@ use super::reader::List;
 /// The key of a list: its source, decoded type, namespace and label selector (each empty for all). Lists for different
 /// nodes share a key, so that the cache does not grow with the number of nodes.
 type ListKey = (SourceId, TypeId, String, String);
-/// The objects of a list at its last read, with their facts.
-type CachedList<S> = Vec<(Arc<Value>, Item<S>)>;
+
+/// The objects of a list at its last read, and their facts in the same order.
+struct CachedList {
+    objects: Vec<Arc<Value>>,
+    items: Box<dyn AnyItems>,
+}
 
 /// The last state of every list and Maintenance, decoded. Stored objects are immutable, so the same pointer means the
 /// same resourceVersion. All replicas of a simulation share the cache.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub struct Decoded(Mutex<Inner>);
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 struct Inner {
-    lists: BTreeMap<ListKey, Box<dyn Any + Send>>,
+    lists: BTreeMap<ListKey, CachedList>,
     maintenances: BTreeMap<String, (Arc<Value>, Maintenance)>,
     decoded: u64,
 }
@@ -41,32 +45,30 @@ impl Decoded {
     }
 
     /// The facts of a list's objects.
-    pub(super) fn items<S: Source>(&self, list: &List<'_>, objects: Vec<Arc<Value>>) -> Vec<Item<S>> {
+    pub(super) fn items(&self, list: &List<'_>, objects: Vec<Arc<Value>>, new: NewItems) -> Box<dyn AnyItems> {
         self.with(|inner| {
-            let (namespace, labels) = (list.namespace.to_owned(), list.label_selector.to_owned());
-            let key = (list.spec.id, TypeId::of::<S>(), namespace, labels);
-            let before = inner.lists.remove(&key).and_then(|cached| cached.downcast::<CachedList<S>>().ok());
-            let mut before = before.map(|cached| *cached).unwrap_or_default().into_iter().peekable();
-            let mut cached: CachedList<S> = Vec::with_capacity(objects.len());
-            for object in objects {
-                if let Some(same) = before.next_if(|(old, _)| Arc::ptr_eq(old, &object)) {
-                    cached.push(same);
-                    continue;
+            let mut items = new();
+            let kind = <dyn Any>::type_id(&*items);
+            let key = (list.spec.id, kind, list.namespace.to_owned(), list.label_selector.to_owned());
+            let cached = inner.lists.entry(key).or_insert_with(|| CachedList { objects: Vec::new(), items: new() });
+            let mut before = cached.objects.iter().enumerate().peekable();
+            let mut has_changed = objects.len() != cached.objects.len();
+            for object in &objects {
+                let known = before.next_if(|(_, old)| Arc::ptr_eq(old, object)).or_else(|| {
+                    has_changed = true;
+                    // Both lists are sorted by name, so earlier entries were deleted or changed.
+                    while before.next_if(|(_, old)| sort_key(old) < sort_key(object)).is_some() {}
+                    before.next_if(|(_, old)| sort_key(old) == sort_key(object))
+                });
+                let same = known.filter(|(_, old)| Arc::ptr_eq(old, object));
+                if !same.is_some_and(|(index, _)| items.push_copy(&*cached.items, index)) {
+                    inner.decoded += 1;
+                    items.push_object(object);
                 }
-                // Both lists are sorted by name, so earlier entries were deleted or changed.
-                while before.next_if(|(old, _)| sort_key(old) < sort_key(&object)).is_some() {}
-                let known = before.next_if(|(old, _)| sort_key(old) == sort_key(&object));
-                let item = match known {
-                    Some((old, item)) if Arc::ptr_eq(&old, &object) => item,
-                    _ => {
-                        inner.decoded += 1;
-                        S::item(&object)
-                    }
-                };
-                cached.push((object, item));
             }
-            let items = cached.iter().map(|(_, item)| item.clone()).collect();
-            inner.lists.insert(key, Box::new(cached));
+            if has_changed {
+                *cached = CachedList { objects, items: items.clone() };
+            }
             items
         })
     }

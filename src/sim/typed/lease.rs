@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use async_trait::async_trait;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use maint_core::api::names;
@@ -101,6 +102,7 @@ fn query() -> String {
     format!("&fieldManager={}", names::FIELD_MANAGER)
 }
 
+#[async_trait]
 impl LeaseStore for TypedLease {
     async fn get(&self) -> LeaseResponse {
         let found = self.send("GET", &name(), "", None).await;

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use async_trait::async_trait;
 use kube::api::GetParams;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::facts::{self, Source as _};
 use maint_engine::client::api;
-use maint_engine::controller::{MaintenanceStore, RebootRequests};
+use maint_engine::controller::MaintenanceStore;
 use maint_engine::execute::{Calls as _, ObjectPage, WRITE_LIMIT, WriteError};
 use maint_engine::request::Requests;
 
@@ -29,6 +30,7 @@ impl TypedMaintenances {
     }
 }
 
+#[async_trait]
 impl MaintenanceStore for TypedMaintenances {
     async fn get(&self, name: &str) -> Result<Option<Maintenance>, WriteError> {
         let request = api::all::<Maintenance>().get(name, &GetParams::default())?;
@@ -64,9 +66,7 @@ impl MaintenanceStore for TypedMaintenances {
         }
         Ok(page)
     }
-}
 
-impl RebootRequests for TypedMaintenances {
     async fn create_request(&self, maintenance: &Maintenance) -> Result<bool, WriteError> {
         let calls = TypedCalls::new(self.endpoints.clone());
         Requests::with_calls(calls, self.endpoints.clock.clone(), String::new()).create_pending(maintenance).await

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use jiff::Timestamp;
-use maint_core::facts::{Source, SourceSpec};
+use maint_core::facts::SourceSpec;
 use maint_engine::observe::PAGE_LIMIT;
-use maint_engine::ports::{Page, PageRequest, ReadError, Reader};
+use maint_engine::ports::{AnyPage, NewItems, PageRequest, ReadError, Reader};
 use serde_json::Value;
 
 use super::{ApiEndpoints, Decoded, trace_read};
@@ -31,12 +32,13 @@ impl TypedReader {
     }
 }
 
+#[async_trait]
 impl Reader for TypedReader {
     async fn api_groups(&self) -> Option<BTreeSet<String>> {
         self.endpoints.clock.timeout(PAGE_LIMIT, self.endpoints.send(&Discovery)).await.ok()?.ok()?
     }
 
-    async fn list_page<S: Source>(&self, request: &PageRequest<'_>) -> Result<Page<S>, ReadError> {
+    async fn read_page(&self, request: &PageRequest<'_>, new: NewItems) -> Result<AnyPage, ReadError> {
         let list = List {
             spec: request.spec,
             namespace: request.namespace.unwrap_or_default(),
@@ -45,8 +47,8 @@ impl Reader for TypedReader {
         };
         match self.endpoints.clock.timeout(PAGE_LIMIT, self.endpoints.send(&list)).await {
             Ok(Ok(Ok(objects))) => {
-                let items = self.decoded.items(&list, objects);
-                Ok(Page { items, continue_token: None })
+                let items = self.decoded.items(&list, objects, new);
+                Ok(AnyPage { items, continue_token: None })
             }
             Ok(Ok(Err(refusal))) => Err(read_error(request.spec, &refusal)),
             Ok(Err(error)) => Err(ReadError::Transport(error)),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use jiff::Timestamp;
 use maint_core::matrix::classify::{ProbeResult, Response};
 use maint_engine::client::ClientError;
@@ -32,12 +33,10 @@ impl TypedServers {
 }
 
 impl Servers for TypedServers {
-    type Client = TypedServer;
-
-    fn client(&self, address: &str, _: Option<&str>) -> Result<TypedServer, ClientError> {
+    fn client(&self, address: &str, _: Option<&str>) -> Result<Arc<dyn Probes>, ClientError> {
         // Any other address is unreachable.
         let server = self.cluster.server_at(address).unwrap_or(usize::MAX);
-        Ok(TypedServer { cluster: Arc::clone(&self.cluster), client: self.client, server })
+        Ok(Arc::new(TypedServer { cluster: Arc::clone(&self.cluster), client: self.client, server }))
     }
 }
 
@@ -49,6 +48,7 @@ pub struct TypedServer {
     server: usize,
 }
 
+#[async_trait]
 impl Probes for TypedServer {
     async fn probe(&self, clock: &Clock, probe: ProbeRequest<'_>) -> ProbeReply {
         let limit = probe.timeout();

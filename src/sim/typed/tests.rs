@@ -10,12 +10,10 @@ use maint_core::config::Settings;
 use maint_core::facts::{Facts, Node, Source as _};
 use maint_engine::client::api::{self, ApiRequest};
 use maint_engine::client::{ClientError, Failover};
-use maint_engine::controller::{
-    KubeMaintenances, KubeWatches, MaintenanceStore as _, RebootRequests as _, WatchTarget, Watches,
-};
+use maint_engine::controller::{KubeMaintenances, KubeWatches, MaintenanceStore as _, WatchTarget, Watches};
 use maint_engine::execute::{Calls, KubeCalls, WriteError};
 use maint_engine::observe::{KubeReader, Observer};
-use maint_engine::ports::{Observe as _, PageRequest, Reader as _, Servers, Wanted};
+use maint_engine::ports::{Observe as _, PageRequest, Probes, Servers, Wanted, list_page};
 use maint_engine::runtime::Clock;
 use serde_json::{Value, json};
 
@@ -52,10 +50,8 @@ fn client(cluster: &Arc<Cluster>) -> kube::Client {
 struct KubeServers(Arc<Cluster>);
 
 impl Servers for KubeServers {
-    type Client = kube::Client;
-
-    fn client(&self, address: &str, _: Option<&str>) -> Result<kube::Client, ClientError> {
-        Ok(self.0.client(self.0.server_at(address).unwrap_or(usize::MAX), "maint-1"))
+    fn client(&self, address: &str, _: Option<&str>) -> Result<Arc<dyn Probes>, ClientError> {
+        Ok(Arc::new(self.0.client(self.0.server_at(address).unwrap_or(usize::MAX), "maint-1")))
     }
 }
 
@@ -246,17 +242,17 @@ async fn object_is_decoded_once_per_change() {
     ];
     for (row, change, count, length) in rows {
         change(&mut cluster.lock());
-        let page = reader.list_page::<Node>(&request).await.expect(row);
+        let page = list_page::<Node>(&reader, &request).await.expect(row);
         assert_eq!((decoded.count(), page.items.len()), (count, length), "{row}");
         let fresh = TypedReader::new(endpoints(&cluster, &clock), Arc::default());
-        assert_eq!(page.items, fresh.list_page::<Node>(&request).await.expect(row).items, "{row}");
+        assert_eq!(page.items, list_page::<Node>(&fresh, &request).await.expect(row).items, "{row}");
     }
 }
 
 /// The result of a write without transport-specific error text, the last trace step, and the write count.
 type Outcome = (Result<Value, WriteError>, Option<String>, u64);
 
-async fn outcome(calls: &impl Calls, cluster: &Arc<Cluster>, write: &Write) -> Outcome {
+async fn outcome(calls: &dyn Calls, cluster: &Arc<Cluster>, write: &Write) -> Outcome {
     let response = calls.call(request_of(write)).await;
     let response = match response {
         // The typed transport returns no details of a success.

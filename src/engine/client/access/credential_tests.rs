@@ -115,7 +115,7 @@ async fn the_name_proves_nothing_without_the_ca_of_the_cluster() {
 
     config.root_cert = None;
     let access = Access::from_config(config).expect("verifies");
-    let error = Servers::client(&access, &server.tls.address, Some(FALLBACK_SERVER_NAME)).err().expect("no client");
+    let error = access.server_client(&server.tls.address, Some(FALLBACK_SERVER_NAME)).err().expect("no client");
     assert!(matches!(error, ClientError::Unverifiable { .. }), "{error}");
     let access = Access { named: vec![server.tls.address.clone()], ..access };
     for address in [server.tls.address.as_str(), "127.0.0.1:1"] {
@@ -142,7 +142,7 @@ async fn a_proxy_does_not_change_who_receives_credentials() {
         let proxy = Proxy::new(Some(&url), |_| None).expect("a proxy");
         let access = Access { proxy, ..Access::from_config(config).expect("verifies") };
         // Nothing listens on this port, so only the proxy can connect the client.
-        let client = Servers::client(&access, "127.0.0.1:2", None).expect("a client");
+        let client = access.server_client("127.0.0.1:2", None).expect("a client");
         let _ = send(&client, &Clock::real(), api::get("/version"), &[], Duration::from_secs(5), 100).await;
         assert_eq!(server.take(), is_api_server, "{name}");
     }

@@ -138,7 +138,7 @@ fn probes_do_not_use_the_main_credentials() {
         assert_eq!((auth.token_file.as_deref(), other.source()), (file, access.source()), "{row}");
     }
     let missing = access.with_token_file(Path::new("/nowhere/token"));
-    let error = Servers::client(&missing, "x:1", None).err().expect("no such file");
+    let error = missing.server_client("x:1", None).err().expect("no such file");
     assert!(matches!(error, ClientError::Credentials { .. }), "{error}");
 }
 
@@ -223,7 +223,7 @@ async fn connects_to_another_server_when_the_configured_one_is_down() {
         let others = ["127.0.0.1:2".to_owned(), "not an address".to_owned(), address.clone()];
         let found = connect_any(access.clone(), &others, &clock).await.ok();
         assert_eq!(found.as_ref().and_then(|(access, _)| access.fallback()), is_api_server.then_some(&*address));
-        let strict = Servers::client(&access, &address, None).expect("a client");
+        let strict = access.server_client(&address, None).expect("a client");
         let exchange = send(&strict, &clock, api::get("/version"), &[], Duration::from_secs(5), 100).await;
         assert_eq!(matches!(exchange, Exchange::Complete { .. }), is_api_server, "{name}: {exchange:?}");
         for server in [address.clone(), format!("https://{address}/")] {
@@ -288,7 +288,7 @@ async fn all_clients_use_the_proxy_and_share_one_run_of_the_plugin() {
         let mut access = Access::load(&options).await.expect("valid");
         access.config.root_cert = Some(vec![root]);
         // Nothing listens on port 1, so only the proxy can connect these clients.
-        for client in [access.client(), Servers::client(&access, "127.0.0.1:1", None)] {
+        for client in [access.client(), access.server_client("127.0.0.1:1", None)] {
             check(scheme, &client.expect("built"), &Clock::real()).await.expect(scheme);
         }
         assert_eq!(std::fs::read_to_string(runs.path()).expect("readable"), "run\n", "{scheme}");

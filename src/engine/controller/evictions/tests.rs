@@ -1,5 +1,6 @@
 //! Tests for eviction queues, limits and response handling.
 
+use async_trait::async_trait;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceStatus};
@@ -28,7 +29,7 @@ impl Api {
         Self { clock: clock.clone(), sent: Mutex::default(), started, now: Mutex::default(), triggers }
     }
 
-    fn context<'a>(&'a self, guard: &'a LeaseGuard, pods: &'a PodWatch) -> SendContext<'a, Self> {
+    fn context<'a>(&'a self, guard: &'a LeaseGuard, pods: &'a PodWatch) -> SendContext<'a> {
         SendContext { fenced: self, guard, clock: &self.clock, pods, max_parallel: IN_FLIGHT, triggers: &self.triggers }
     }
 
@@ -46,6 +47,7 @@ impl Api {
     }
 }
 
+#[async_trait]
 impl Fenced for Api {
     async fn write_status(
         &self,

@@ -2,11 +2,13 @@
 
 use std::sync::{Mutex, MutexGuard};
 
+use async_trait::async_trait;
 use maint_core::facts::{Listed, Observation, Source};
 use serde_json::{Value, json};
 
 use super::*;
 use crate::execute::KubeFenced;
+use crate::ports::Observe;
 use crate::runtime::TaskOwner;
 use crate::testing;
 
@@ -94,6 +96,7 @@ impl Cluster {
     }
 }
 
+#[async_trait]
 impl Observe for Cluster {
     async fn observe(&self, _: &Wanted) -> Facts {
         self.state().reads += 1;
@@ -118,9 +121,10 @@ fn start(steer: bool, state: State) -> (Cluster, Arc<Steering>, Clock, TaskOwner
     });
     let mut settings = Settings::default();
     settings.drain.steer = steer;
+    let maintenances = crate::controller::KubeMaintenances::new(client.clone(), clock.clone());
     let fenced = KubeFenced::new(client, clock.clone(), settings.clone());
     let writer = TaintWriter {
-        ports: Arc::new(Ports { observe: cluster.clone(), fenced, maintenances: () }),
+        ports: Arc::new(Ports::new(cluster.clone(), fenced, maintenances)),
         clock: clock.clone(),
         guard: LeaseGuard::for_test(&clock, 9 * HOUR),
         settings: Arc::new(settings),

@@ -4,6 +4,7 @@ use maint_core::facts::{Node, Source, longhorn};
 use serde_json::json;
 
 use super::*;
+use crate::ports::Page;
 use crate::testing::{
     Reply, client, env, json as response, no_response, no_such_path, refused, reply, status, truncated,
 };
@@ -14,7 +15,7 @@ fn request(spec: &SourceSpec) -> PageRequest<'_> {
 
 async fn read(spec: &SourceSpec, reply: impl Fn() -> Reply + Send + Sync + 'static) -> Result<Page<Node>, ReadError> {
     let (env, _owner) = env();
-    KubeReader::new(client(move |_| reply()), env.clock).list_page(&request(spec)).await
+    crate::ports::list_page(&KubeReader::new(client(move |_| reply()), env.clock), &request(spec)).await
 }
 
 #[tokio::test(start_paused = true)]

@@ -5,7 +5,7 @@ use super::*;
 const SECOND: Duration = Duration::from_secs(1);
 
 struct Fixture {
-    observer: Observer<Script, FakeServers>,
+    observer: Scripted,
     reads: SharedReads,
     clock: Clock,
 }

@@ -23,7 +23,7 @@ async fn without_its_pods_probe_pod_log_does_not_fall_back() {
     settings.matrix.probe = Probe::PodLog;
     let (env, _owner) = env();
     let fakes = FakeServers::default().with("10.0.0.1:6443", healthy);
-    let observer = Observer::new(script, fakes, Arc::new(settings), env.clock.clone());
+    let observer = observer_with(script, fakes, Arc::new(settings), env.clock.clone());
     let facts = observer.observe(&wanted(&[SourceId::Matrix])).await;
     assert_eq!(failed(&facts.matrix), (FailureKind::Forbidden, "probe pod-log: listing pods in maint-probe: HTTP 403"));
 }

@@ -1,11 +1,11 @@
 //! Cluster access for responding to kured: uncached reads about one node, and two writes that need no lease.
 
 use std::collections::BTreeSet;
-use std::future::Future;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use maint_core::api::LastQuery;
 use maint_core::api::names::CONTROL_CONFIG_MAP;
 use maint_core::api::v1alpha1::Maintenance as Resource;
@@ -18,9 +18,9 @@ use maint_core::kured::request::affects_requests;
 use maint_core::trust::{self, Stage};
 
 use crate::client::retry_throttled;
-use crate::execute::{Calls, KubeCalls, WriteError};
+use crate::execute::WriteError;
 use crate::observe::Trust;
-use crate::ports::{FULL_OBJECT_PAGE, MAX_HISTORY_PAGES, Page, PageRequest, ReadError, Reader, UNFINISHED};
+use crate::ports::{FULL_OBJECT_PAGE, MAX_HISTORY_PAGES, Page, PageRequest, ReadError, Reader, UNFINISHED, list_page};
 use crate::request::Requests;
 use crate::runtime::{Clock, Instant};
 
@@ -46,9 +46,10 @@ pub struct QuerySnapshot {
 pub type NodeMaintenances = Result<Vec<Resource>, String>;
 
 /// The reads and writes that handling kured's queries needs.
+#[async_trait]
 pub trait QueryPort: Send + Sync + 'static {
     /// Reads the most recent state that concerns a node, never from a cache.
-    fn snapshot(&self, node: &str) -> impl Future<Output = QuerySnapshot> + Send;
+    async fn snapshot(&self, node: &str) -> QuerySnapshot;
 
     /// Whether a snapshot that took too long was finding out which namespaces are trusted. A complete one remembers them.
     fn lacked_evidence(&self) -> bool {
@@ -56,37 +57,33 @@ pub trait QueryPort: Send + Sync + 'static {
     }
 
     /// Reads only the Maintenances of a node. The finished ones may be omitted.
-    fn maintenances(&self, node: &str) -> impl Future<Output = NodeMaintenances> + Send;
+    async fn maintenances(&self, node: &str) -> NodeMaintenances;
 
     /// Reads the finished runs of a node that affect a request or the record of a query, however long that takes. The
     /// successful ones matter only for a new request, and so not while the node `is_planned`.
-    fn finished(&self, node: &Node, is_planned: bool) -> impl Future<Output = NodeMaintenances> + Send;
+    async fn finished(&self, node: &Node, is_planned: bool) -> NodeMaintenances;
 
     /// The pods of a node.
-    fn pods(&self, node: &str) -> impl Future<Output = Listed<Pod>> + Send;
+    async fn pods(&self, node: &str) -> Listed<Pod>;
 
     /// Creates a pending Maintenance. Returns false if the name is taken.
     ///
     /// # Errors
     /// See [`WriteError`].
-    fn create_pending(&self, maintenance: &Resource) -> impl Future<Output = Result<bool, WriteError>> + Send;
+    async fn create_pending(&self, maintenance: &Resource) -> Result<bool, WriteError>;
 
     /// Records kured's query in a Maintenance.
     ///
     /// # Errors
     /// See [`WriteError`].
-    fn record_query(
-        &self,
-        maintenance: &Resource,
-        query: &LastQuery,
-    ) -> impl Future<Output = Result<(), WriteError>> + Send;
+    async fn record_query(&self, maintenance: &Resource, query: &LastQuery) -> Result<(), WriteError>;
 }
 
 /// Implements [`QueryPort`] with a [`Reader`] and [`Requests`]. It only lists, because the service has no permission to
 /// `get` nodes. A list by name costs the API server a single read.
-pub struct ApiQueryPort<R, C = KubeCalls> {
-    reader: R,
-    requests: Requests<C>,
+pub struct ApiQueryPort {
+    reader: Box<dyn Reader>,
+    requests: Requests,
     clock: Clock,
     settings: Arc<Settings>,
     trust: Trust,
@@ -96,12 +93,12 @@ pub struct ApiQueryPort<R, C = KubeCalls> {
     narrowed: Mutex<Option<(Instant, BTreeSet<String>)>>,
 }
 
-impl<R: Reader, C: Calls> ApiQueryPort<R, C> {
+impl ApiQueryPort {
     /// Creates a port.
-    pub fn new(reader: R, requests: Requests<C>, clock: Clock, settings: Arc<Settings>) -> Self {
+    pub fn new(reader: impl Reader + 'static, requests: Requests, clock: Clock, settings: Arc<Settings>) -> Self {
         let trust = Trust::new(clock.clone());
         Self {
-            reader,
+            reader: Box::new(reader),
             requests,
             clock,
             settings,
@@ -181,7 +178,7 @@ impl<R: Reader, C: Calls> ApiQueryPort<R, C> {
     }
 
     async fn page<S: Source>(&self, request: &PageRequest<'_>) -> Result<Page<S>, ReadError> {
-        retry_throttled(&self.clock, super::BUDGET, || self.reader.list_page::<S>(request), early_retry).await
+        retry_throttled(&self.clock, super::BUDGET, || list_page::<S>(&*self.reader, request), early_retry).await
     }
 
     /// Reads at most `max_pages` of the node's Maintenances that match `phases`. Returns those that `keep` accepts, or
@@ -257,7 +254,8 @@ fn maintenance(item: Item<FullMaintenance>) -> Result<Resource, String> {
     }
 }
 
-impl<R: Reader + 'static, C: Calls + 'static> QueryPort for ApiQueryPort<R, C> {
+#[async_trait]
+impl QueryPort for ApiQueryPort {
     async fn snapshot(&self, node: &str) -> QuerySnapshot {
         let (of_node, control) = (format!("metadata.name={node}"), format!("metadata.name={CONTROL_CONFIG_MAP}"));
         let mut facts = Facts::default();
@@ -271,7 +269,7 @@ impl<R: Reader + 'static, C: Calls + 'static> QueryPort for ApiQueryPort<R, C> {
             self.current(node),
         );
         self.is_separating.store(true, Ordering::Relaxed);
-        Box::pin(self.trust.separate(&self.reader, &self.settings, Stage::Kured, &mut facts)).await;
+        Box::pin(self.trust.separate(&*self.reader, &self.settings, Stage::Kured, &mut facts)).await;
         self.is_separating.store(false, Ordering::Relaxed);
         if narrowed.is_none() {
             self.narrow(&facts);

@@ -15,7 +15,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use maint_core::kured::response::{QueryDecision, Reply};
 
-use super::{Fetch, PATH, QueryHandler, QueryPort};
+use super::{PATH, QueryHandler};
 
 /// The maximum form size in bytes. kured's form has 36.
 const BODY_LIMIT: usize = 4096;
@@ -29,12 +29,12 @@ const QUERY: &str = "ALERTS";
 pub struct Peer(pub SocketAddr);
 
 /// The routes under `/kured/`.
-pub fn routes<P: QueryPort, F: Fetch>(handler: Arc<QueryHandler<P, F>>) -> Router {
-    Router::new().route(PATH, any(handle_query::<P, F>)).with_state(handler)
+pub fn routes(handler: Arc<QueryHandler>) -> Router {
+    Router::new().route(PATH, any(handle_query)).with_state(handler)
 }
 
-async fn handle_query<P: QueryPort, F: Fetch>(
-    State(handler): State<Arc<QueryHandler<P, F>>>,
+async fn handle_query(
+    State(handler): State<Arc<QueryHandler>>,
     Path(node): Path<String>,
     RawQuery(query): RawQuery,
     peer: Option<Extension<Peer>>,

@@ -9,6 +9,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use jiff::{SignedDuration, Timestamp};
 use maint_core::api::LastQuery;
 use maint_core::api::v1alpha1::Maintenance as Resource;
@@ -71,6 +72,7 @@ impl Fake {
     }
 }
 
+#[async_trait]
 impl QueryPort for Arc<Fake> {
     async fn snapshot(&self, node: &str) -> QuerySnapshot {
         self.reads.fetch_add(1, Ordering::SeqCst);
@@ -130,6 +132,7 @@ struct FakeHttp {
     requests: Mutex<Vec<String>>,
 }
 
+#[async_trait]
 impl Fetch for Arc<FakeHttp> {
     async fn get(&self, url: &str) -> Result<(u16, Vec<u8>), String> {
         self.requests.lock().expect("lock").push(url.to_owned());
@@ -143,7 +146,7 @@ impl Fetch for Arc<FakeHttp> {
 
 /// A query handler and a fake cluster in which `worker2` may reboot.
 struct Fixture {
-    handler: Arc<QueryHandler<Arc<Fake>, Arc<FakeHttp>>>,
+    handler: Arc<QueryHandler>,
     fake: Arc<Fake>,
     pages: Arc<FakeHttp>,
     env: Env,

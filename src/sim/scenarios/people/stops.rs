@@ -6,17 +6,17 @@ use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Halt, Hold};
 use maint_core::facts::{Fields, Node, Source as _};
 use maint_core::stop::{Stop, StopEffect, Stopped, hold_for_skip};
-use maint_engine::controller::{KubeMaintenances, MaintenanceStore as _};
+use maint_engine::controller::MaintenanceStore as _;
 use maint_engine::execute::WriteError;
 use maint_engine::request::Stops;
 use serde_json::json;
 
-use super::{Person, TransportCalls};
+use super::Person;
 use crate::apiserver::ObjectKey;
 use crate::truth::Statement;
 
 impl Person<'_> {
-    const fn stops(&self) -> Stops<'_, TransportCalls, KubeMaintenances> {
+    const fn stops(&self) -> Stops<'_> {
         Stops { requests: &self.requests, maintenances: &self.maintenances }
     }
 

@@ -3,6 +3,7 @@
 
 use std::net::IpAddr;
 
+use async_trait::async_trait;
 use maint_core::config::Mode;
 use maint_engine::execute::KubeCalls;
 use maint_engine::observe::KubeReader;
@@ -27,6 +28,7 @@ const CACHE_EXPIRY: Duration = Duration::from_secs(3);
 /// Refuses every connection.
 struct Unreachable;
 
+#[async_trait]
 impl Fetch for Unreachable {
     async fn get(&self, _: &str) -> Result<(u16, Vec<u8>), String> {
         Err("connection refused".to_owned())
@@ -35,7 +37,7 @@ impl Fetch for Unreachable {
 
 /// A replica that serves kured's queries.
 struct Process {
-    questions: Arc<QueryHandler<ApiQueryPort<TransportReader, TransportCalls>, Unreachable>>,
+    questions: Arc<QueryHandler>,
     env: Env,
     _owner: TaskOwner,
 }

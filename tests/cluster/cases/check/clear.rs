@@ -7,7 +7,7 @@ use maint_core::api::{Moment, Policy};
 use maint_core::config::Settings;
 use maint_core::gates::GATES;
 use maint_engine::client::AccessOptions;
-use maint_engine::observe::LiveObserver;
+use maint_engine::observe::Observer;
 use maint_engine::ports::{Observe as _, Wanted};
 use maint_engine::runtime::Clock;
 use serde_json::Value;
@@ -110,7 +110,7 @@ async fn matrix(cluster: Arc<Cluster>) -> Result<()> {
         ensure!(run.exit == 0 && report["counts"]["green"] == 9, "exit {}: {}", run.exit, run.stdout);
     }
     let options = AccessOptions { kubeconfig: Some(cluster.kubeconfig_path()), ..AccessOptions::default() };
-    let observer = LiveObserver::connect(&options, Arc::new(Settings::default()), Clock::real()).await?;
+    let observer = Observer::connect(&options, Arc::new(Settings::default()), Clock::real()).await?;
     let expected = Wanted {
         sources: Wanted::PROBE_SOURCES.iter().copied().chain([maint_core::api::SourceId::Matrix]).collect(),
         target: None,

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use maint_core::api::{Status, Verdict};
 use maint_core::preview::{self, Preview};
-use maint_engine::ports::{Observe as _, Wanted};
+use maint_engine::ports::Wanted;
 use serde_json::json;
 
 use super::*;

@@ -8,7 +8,7 @@ use maint_core::api::names::{ANNOTATION_HOLD, ANNOTATION_KURED_IN_PROGRESS, ANNO
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Mode;
 use maint_core::preview::{self, Forecast};
-use maint_engine::ports::{Observe as _, Wanted};
+use maint_engine::ports::Wanted;
 use serde_json::json;
 
 use super::*;

@@ -1,0 +1,45 @@
+//! Gives access to the lists of [`Facts`] without their types.
+
+use maint_core::api::SourceId;
+use maint_core::facts::{Facts, ListVisitor, Listed, LiveRead, Source, SourceSpec};
+
+use crate::ports::{AnyList, NewItems, items_of, typed};
+
+/// A list in the facts.
+pub(super) struct Slot<'a> {
+    pub(super) spec: &'static SourceSpec,
+    pub(super) new: NewItems,
+    pub(super) list: &'a mut dyn SetList,
+}
+
+/// A list whose content can be replaced.
+pub(super) trait SetList: Send {
+    fn set(&mut self, list: AnyList);
+}
+
+impl<S: Source> SetList for Listed<S> {
+    fn set(&mut self, list: AnyList) {
+        *self = typed(list);
+    }
+}
+
+/// The wanted lists that are read in this way, in the order of the source table.
+pub(super) fn of<'a>(facts: &'a mut Facts, live: LiveRead, is_wanted: &dyn Fn(SourceId) -> bool) -> Vec<Slot<'a>> {
+    let mut slots = Slots { live, is_wanted, found: Vec::new() };
+    facts.visit_lists(&mut slots);
+    slots.found
+}
+
+struct Slots<'a, 'w> {
+    live: LiveRead,
+    is_wanted: &'w dyn Fn(SourceId) -> bool,
+    found: Vec<Slot<'a>>,
+}
+
+impl<'a> ListVisitor<'a> for Slots<'a, '_> {
+    fn visit<S: Source>(&mut self, spec: &'static SourceSpec, live: LiveRead, list: &'a mut Listed<S>) {
+        if live == self.live && (self.is_wanted)(spec.id) {
+            self.found.push(Slot { spec, new: items_of::<S>, list });
+        }
+    }
+}
