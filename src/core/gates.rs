@@ -44,7 +44,7 @@ use crate::api::{Action, Finding, GateId, Moment, Policy, Reason, SourceId, Stat
 use crate::config::{Scope, Settings};
 use crate::facts::Facts;
 
-pub(crate) use control::{check_mode, report_leader_on_target};
+pub(crate) use control::{check_mode, leader_on_target};
 pub(crate) use control_plane::predicts_api_outage;
 pub(crate) use databases::operator::resembles_cnpg_operator;
 pub(crate) use disruption_budgets::operators::resembled_operator;
@@ -59,6 +59,7 @@ pub(crate) use support::dns::READS as DNS_READS;
 pub(crate) use support::dns::snapshot::DnsSnapshot;
 pub use support::draft::{Draft, Read};
 pub(crate) use support::drain::is_action_pod;
+pub use support::problem::Problem;
 pub use support::regressions::regressions;
 pub(crate) use support::storage::is_instance_manager;
 pub(crate) use support::{clocks, nodes, other_pods, parallel, reading};

@@ -50,6 +50,12 @@ impl Evidence {
     }
 }
 
+impl From<Evidence> for Vec<Evidence> {
+    fn from(evidence: Evidence) -> Self {
+        vec![evidence]
+    }
+}
+
 impl std::fmt::Display for Evidence {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}: {} is {}, expected {}", self.object, self.field, self.value, self.wanted)

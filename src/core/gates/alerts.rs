@@ -25,7 +25,7 @@ use super::support::baseline::was_failing;
 use super::support::listing::not_queried;
 use super::support::parallel::OtherRuns;
 use super::support::reading::may_be_a_dump;
-use super::{Draft, GateInput, GateSpec, Options, Read};
+use super::{Draft, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::Alert;
 
@@ -104,8 +104,8 @@ fn report_alert(input: &GateInput<'_>, draft: &mut Draft<'_>, alert: &Alert) {
     let after = matches!(input.moment, Moment::Verify | Moment::Settle);
     if after && was_failing(input, GateId::Alerts, &evidence) {
         let message = format!("{message}; already failing before the run");
-        draft.add(Status::Warn, Reason::AlertFiring, message, alert.since, vec![evidence]);
+        draft.push(Problem::warn(Reason::AlertFiring, message, evidence).since(alert.since));
     } else {
-        draft.add(Status::Block, Reason::AlertFiring, message, alert.since, vec![evidence]);
+        draft.push(Problem::block(Reason::AlertFiring, message, evidence).since(alert.since));
     }
 }

@@ -32,7 +32,7 @@ use jiff::Timestamp;
 use super::support::baseline::is_in_baseline;
 use super::support::drain;
 use super::support::storage::{NodeIndex, claims_of};
-use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
 use crate::drain::Disposition;
 use crate::facts::{VolumeAttachment, longhorn};
@@ -101,21 +101,9 @@ fn check(input: &GateInput<'_>) -> Finding {
     })
 }
 
-struct Problem {
-    status: Status,
-    reason: Reason,
-    message: String,
-    since: Option<Timestamp>,
-    evidence: Vec<Evidence>,
-}
-
 fn add_problem(draft: &mut Draft<'_>, input: &GateInput<'_>, problem: Problem) {
     let known = problem.evidence.first().is_some_and(|first| is_in_baseline(input, GateId::Attachments, first));
-    let (status, message) = match problem.status {
-        Status::Block if known => (Status::Warn, format!("{} (already failing before the run)", problem.message)),
-        status => (status, problem.message),
-    };
-    draft.add(status, problem.reason, message, problem.since, problem.evidence);
+    draft.push(problem.accepted_if(known));
 }
 
 fn target_must_be_detached(input: &GateInput<'_>) -> bool {
@@ -152,9 +140,7 @@ fn check_attachment(
     let (name, node) = (&attachment.metadata.name, &attachment.node_name);
     let label = volumes.label(attachment);
     let object = format!("VolumeAttachment {name}");
-    let block = |reason, message, since, evidence| {
-        Some(Problem { status: Status::Block, reason, message, since, evidence: vec![evidence] })
-    };
+    let block = |reason, message, since, evidence| Some(Problem::block(reason, message, evidence).since(since));
     if nodes.is_some_and(|nodes| nodes.is_gone(node)) {
         let message = format!("{label} is attached to node {node}, which does not exist");
         let evidence = Evidence::new(object, "spec.nodeName", node, "a Node that exists");
@@ -221,7 +207,7 @@ fn check_multi_attach(same: &[&VolumeAttachment], volumes: &Volumes<'_>) -> Opti
         )
     });
     let reason = Reason::VolumeAttachmentStale;
-    Some(Problem { status, reason, message, since: None, evidence: evidence.collect() })
+    Some(Problem::new(status, reason, message, evidence.collect::<Vec<_>>()))
 }
 
 /// CSI driver of Longhorn (`spec.attacher`).

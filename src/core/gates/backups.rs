@@ -33,7 +33,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use super::support::reading::required;
-use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::backup::Progress;
 use crate::facts::{Listed, Metadata, Pod, PodPhase};
@@ -131,14 +131,14 @@ impl Job<'_> {
         let evidence = Evidence::new(format!("{kind} {}", metadata.full_name()), *field, phase, "finished");
         if let Some(why) = abandoned::why(started, *last_success, now) {
             let message = format!("{name} appears abandoned ({phase}{since}): {why}");
-            return draft.add(Status::Warn, Reason::BackupAbandoned, message, started, vec![evidence]);
+            return draft.push(Problem::warn(Reason::BackupAbandoned, message, evidence).since(started));
         }
         add_block(draft, *reason, format!("{name} is in progress ({phase}{since})"), started, evidence);
     }
 }
 
 fn add_block(draft: &mut Draft<'_>, reason: Reason, message: String, since: Option<Timestamp>, evidence: Evidence) {
-    draft.add(Status::Block, reason, message, since, vec![evidence]);
+    draft.push(Problem::block(reason, message, evidence).since(since));
 }
 
 const fn phase_or_new(phase: &str) -> &str {
@@ -263,7 +263,7 @@ fn check_mover(draft: &mut Draft<'_>, input: &GateInput<'_>, pod: &Pod) {
     if let Some(why) = abandoned::why(pod.metadata.created, None, input.now).filter(|_| pod.phase == PodPhase::Pending)
     {
         let message = format!("pod {name} of {tool} on {target} is still Pending: {why}");
-        return draft.add(Status::Warn, Reason::BackupAbandoned, message, pod.metadata.created, vec![evidence]);
+        return draft.push(Problem::warn(Reason::BackupAbandoned, message, evidence).since(pod.metadata.created));
     }
     add_block(draft, Reason::BackupPodOnTarget, message, pod.metadata.created, evidence);
 }

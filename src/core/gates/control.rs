@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 
 use super::support::batch::nodes_that;
 use super::support::reading::{active, document, in_flight, installed, required};
-use super::{Batch, Draft, GateInput, GateSpec, Options};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::names::{ANNOTATION_HOLD, ANNOTATION_PROVEN, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY};
 use crate::api::{
     Evidence, Finding, GateId, Moment, Phase, Policy, Reason, ReportKind, SelfResolving, SourceId, Status, Trigger,
@@ -115,10 +115,7 @@ fn check_halt<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
         consequence(input.moment)
     );
     let evidence = Evidence::new(object, field, format!("halted by {}", halt.by), "absent or expired");
-    draft.add(Status::Block, Reason::Halted, message, Some(halt.since), vec![evidence]);
-    if halt.until.is_some() {
-        draft.set_self_resolving(SelfResolving::Yes, halt.until);
-    }
+    draft.push(Problem::block(Reason::Halted, message, evidence).since(halt.since).until(halt.until));
 }
 
 fn check_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
@@ -141,31 +138,25 @@ fn check_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
         hold.reason,
         consequence(input.moment)
     );
-    draft.block(
-        Reason::NodeOnHold,
-        message,
-        Evidence::new(object, field, format!("held by {}", hold.by), "absent or expired"),
-    );
-    if hold.until.is_some() {
-        draft.set_self_resolving(SelfResolving::Yes, hold.until);
-    }
+    let evidence = Evidence::new(object, field, format!("held by {}", hold.by), "absent or expired");
+    draft.push(Problem::block(Reason::NodeOnHold, message, evidence).until(hold.until));
 }
 
 fn check_leader_placement(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     if input.run.and_then(|run| run.leader_on_target) == Some(true) {
-        report_leader_on_target(input, draft);
+        draft.push(leader_on_target(input));
     }
 }
 
-/// Reports that the leader runs on the target and cannot hand over.
-pub(crate) fn report_leader_on_target(input: &GateInput<'_>, draft: &mut Draft<'_>) {
+/// The leader runs on the target and cannot hand over.
+pub(crate) fn leader_on_target(input: &GateInput<'_>) -> Problem {
     let message = format!(
         "the maint leader runs on node {}, and no replica on another node is Ready or took over the \
          released Lease",
         input.target
     );
     let evidence = Evidence::new("the leader's pod", "spec.nodeName", input.target, "another node, or a Ready standby");
-    draft.block(Reason::LeaderOnTarget, message, evidence);
+    Problem::block(Reason::LeaderOnTarget, message, evidence)
 }
 
 fn check_breaker(input: &GateInput<'_>, draft: &mut Draft<'_>) {
@@ -174,7 +165,7 @@ fn check_breaker(input: &GateInput<'_>, draft: &mut Draft<'_>) {
         Ok(state) if state.is_open() => {
             let message = format!("the circuit breaker is open, because {}", state.cause());
             let evidence = Evidence::new("the circuit breaker", "state", "open", "closed");
-            draft.add(Status::Block, Reason::BreakerOpen, message, state.opened_at, vec![evidence]);
+            draft.push(Problem::block(Reason::BreakerOpen, message, evidence).since(state.opened_at));
         }
         Ok(_) => {}
         Err(error) => {
@@ -206,7 +197,7 @@ pub(crate) fn check_mode(input: &GateInput<'_>, draft: &mut Draft<'_>) {
         ),
     };
     let status = if input.run.is_none() { Status::Warn } else { Status::Block };
-    draft.add(status, reason, message, None, vec![evidence]);
+    draft.push(Problem::new(status, reason, message, evidence));
 }
 
 fn check_post_checks(input: &GateInput<'_>, draft: &mut Draft<'_>, reports: &[&MaintenanceReport]) {
@@ -225,7 +216,7 @@ fn check_post_checks(input: &GateInput<'_>, draft: &mut Draft<'_>, reports: &[&M
         let message = format!("a post-check is {state}{note}; run `maint report {name}` for details");
         let evidence =
             Evidence::new(format!("MaintenanceReport {name}"), "status.verdict", state, Verdict::Clear.as_str());
-        draft.add(status, reason, message, Some(report.created), vec![evidence]);
+        draft.push(Problem::new(status, reason, message, evidence).since(report.created));
     }
 }
 
@@ -246,7 +237,7 @@ fn check_verified(draft: &mut Draft<'_>, nodes: &[&Node], maintenances: &[&Maint
         if verified.boot_id != node.boot_id {
             let message = format!("node {name} has rebooted since it was last verified ({})", verified.at);
             let evidence = Evidence::new(object, field.clone(), &verified.boot_id, &node.boot_id);
-            draft.add(Status::Warn, Reason::PostCheckMissing, message, None, vec![evidence]);
+            draft.push(Problem::warn(Reason::PostCheckMissing, message, evidence));
         }
     }
     if !never.is_empty() {
@@ -256,7 +247,7 @@ fn check_verified(draft: &mut Draft<'_>, nodes: &[&Node], maintenances: &[&Maint
                 format!("{} nodes have never been verified by a run or a post-check", never.len())
             }
         };
-        draft.add(Status::Warn, Reason::PostCheckMissing, message, None, never);
+        draft.push(Problem::warn(Reason::PostCheckMissing, message, never));
     }
 }
 

@@ -20,7 +20,7 @@ use super::support::batch::nodes_that;
 use super::support::listing::{Listing, read_built_in};
 use super::support::nodes;
 use super::support::reading::may_be_a_dump;
-use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{Lease, Node};
 use crate::matrix::{ApiServer, Readiness};
@@ -173,7 +173,7 @@ fn check_readiness(draft: &mut Draft<'_>, server: &ApiServer, on_target: bool) {
     let (name, address) = (&server.name, &server.address);
     let message = format!("API server {name} ({address}) is {value}{note}");
     let evidence = Evidence::new(format!("API server {name}"), "/readyz", value, "ready");
-    draft.add(status, Reason::APIServerNotReady, message, None, vec![evidence]);
+    draft.push(Problem::new(status, Reason::APIServerNotReady, message, evidence));
 }
 
 /// Protects the last working control-plane node, regardless of etcd (kubereboot/kured#841). With a single control-plane
@@ -197,8 +197,10 @@ fn check_last_control_plane(
         if !own.is_empty() && nodes.complete {
             let message = format!("{target} is the only control-plane node: the API is unavailable while it is down");
             let evidence = Evidence::new(format!("Node {target}"), field, "0", ">= 1");
-            draft.warn(Reason::APIServerNotReady, message, evidence);
-            draft.needs_more_nodes("more control-plane nodes to keep the API available");
+            draft.push(
+                Problem::warn(Reason::APIServerNotReady, message, evidence)
+                    .needs_more_nodes("more control-plane nodes to keep the API available"),
+            );
         }
     } else if !others.iter().any(working) {
         let message = format!("no control-plane node other than {target} is Ready ({} checked)", others.len());

@@ -10,7 +10,7 @@ use jiff::SignedDuration;
 
 use super::support::dns;
 use super::support::listing::{Listing, read_built_in};
-use super::{Batch, Draft, GateInput, GateSpec, Options};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{Deployment, Distribution, HorizontalPodAutoscaler, Lease, Node, TriState};
 
@@ -145,12 +145,13 @@ fn check_scaling(draft: &mut Draft<'_>, autoscaler: &HorizontalPodAutoscaler) {
         } else {
             format!(": {}", failing.message.trim_end_matches('.'))
         };
-        draft.add(
-            Status::Block,
-            Reason::HPAScalingInactive,
-            format!("{object} is inactive: {} is {value}{detail}", failing.kind),
-            failing.last_transition,
-            vec![Evidence::new(&object, format!("status.conditions[{}]", failing.kind), value, "True")],
+        draft.push(
+            Problem::block(
+                Reason::HPAScalingInactive,
+                format!("{object} is inactive: {} is {value}{detail}", failing.kind),
+                Evidence::new(&object, format!("status.conditions[{}]", failing.kind), value, "True"),
+            )
+            .since(failing.last_transition),
         );
     }
 }
@@ -228,7 +229,7 @@ fn check_controller_manager<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>,
     let limit = crate::text::duration(limit);
     let message = format!("no controller manager is updating autoscalers: {object} was {value} (limit {limit})");
     let evidence = Evidence::new(object, "spec.renewTime", value, format!("<= {limit}"));
-    draft.add(Status::Block, Reason::HPAStale, message, lease.renew_time, vec![evidence]);
+    draft.push(Problem::block(Reason::HPAStale, message, evidence).since(lease.renew_time));
 }
 
 /// Handles a cluster without an autoscaler. Warns if nothing else maintains the replica count.

@@ -7,7 +7,7 @@
 
 use super::support::dns::{self, Dns, Shortage, placement};
 use super::support::parallel::OtherRuns;
-use super::{Batch, Draft, GateInput, GateSpec, Options};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
 use crate::facts::Deployment;
 
@@ -52,7 +52,7 @@ fn check_count(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>) -> S
     if counted < wanted {
         let field = if without_target { "ready endpoints not on the target" } else { "ready endpoints" };
         let lack = Shortage { reason: Reason::CoreDNSReplicasInsufficient, field, message };
-        dns.report_shortage(draft, counted, wanted, lack);
+        draft.extend(dns.shortage(counted, wanted, lack));
         return String::new();
     }
     format!("{message}: {}", dns.describe())
@@ -88,7 +88,7 @@ fn check_rollout<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
         let object = format!("Deployment {}", deployment.metadata.full_name());
         let message = format!("{object} is being rolled out: {field} is {value}, expected {wanted}");
         let evidence = vec![Evidence::new(object, field, value, wanted)];
-        draft.add(Status::Block, Reason::CoreDNSRollingOut, message, None, evidence);
+        draft.push(Problem::block(Reason::CoreDNSRollingOut, message, evidence));
     }
 }
 

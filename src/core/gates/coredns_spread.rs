@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use super::support::dns::{self, Dns, Shortage, placement};
 use super::support::flight;
 use super::support::parallel::OtherRuns;
-use super::{Batch, Draft, GateInput, GateSpec, Options};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SelfResolving, SourceId, Strategy};
 use crate::facts::Pod;
 
@@ -89,18 +89,21 @@ fn check_distinct_nodes<'a>(draft: &mut Draft<'_>, input: &'a GateInput<'a>, dns
     let message = format!("ready DNS endpoints on {} (minimum {wanted})", ready_nodes(nodes));
     let (reason, field) = (Reason::CoreDNSReplicasColocated, "Ready nodes with an endpoint");
     let placed = placed_pods(input, dns, wanted);
-    if placed.is_some() && input.moment == Moment::Settle && input.run.is_some() {
+    let problem = if placed.is_some() && input.moment == Moment::Settle && input.run.is_some() {
         // Waiting would only hold a healthy node. The run warns, and no other starts until a pod has moved.
         let evidence = Evidence::new(&dns.backend, field, nodes.to_string(), format!(">= {wanted}"));
-        draft.warn(reason, format!("{message}: {}", dns.describe()), evidence);
+        Some(Problem::warn(reason, format!("{message}: {}", dns.describe()), evidence))
     } else {
-        dns.report_shortage(draft, nodes, wanted, Shortage { reason, field, message });
-    }
-    if wanted > 1 && placement::is_single_node(input) {
-        draft.needs_more_nodes("a second node, or `min_nodes = 1` under [coredns]");
+        dns.shortage(nodes, wanted, Shortage { reason, field, message })
+    };
+    let Some(problem) = problem else { return };
+    draft.push(if wanted > 1 && placement::is_single_node(input) {
+        problem.needs_more_nodes("a second node, or `min_nodes = 1` under [coredns]")
     } else if let Some(pods) = placed.filter(|_| dns.complete && dns.undetermined() == 0) {
-        draft.set_remediation(remedy::move_a_pod(input, &pods, wanted));
-    }
+        problem.with_outlook(remedy::move_a_pod(input, &pods, wanted))
+    } else {
+        problem
+    });
 }
 
 /// Warns if the target's pod must join another, unless its spec makes it wait for the target instead.
@@ -125,8 +128,10 @@ fn check_room_to_stay_apart(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &
         );
         let evidence =
             Evidence::new(&dns.backend, "other eligible nodes", nodes.len().to_string(), format!(">= {wanted}"));
-        draft.warn(Reason::CoreDNSReplicasColocated, message, evidence);
-        draft.set_remediation(remedy::spread(moving.first().copied()));
+        draft.push(
+            Problem::warn(Reason::CoreDNSReplicasColocated, message, evidence)
+                .with_outlook(remedy::spread(moving.first().copied())),
+        );
     }
 }
 
@@ -144,8 +149,10 @@ fn check_remaining_endpoint<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>,
     let is_served_here = input.moment == Moment::Start && dns.serving_nodes().any(|node| node == input.target);
     let evidence = Evidence::new(&dns.backend, field, "0", ">= 1");
     if is_served_here && placement::is_outage_accepted(input) {
-        draft.warn(Reason::CoreDNSOnlyOnTarget, format!("{message}, because it is the only node"), evidence);
-        draft.needs_more_nodes("a second node to keep DNS available");
+        draft.push(
+            Problem::warn(Reason::CoreDNSOnlyOnTarget, format!("{message}, because it is the only node"), evidence)
+                .needs_more_nodes("a second node to keep DNS available"),
+        );
     } else if is_served_here && input.strategy == Strategy::Drain && input.settings.coredns.min_nodes <= 1 {
         let Some(pods) = placement::live_pods(draft, input) else { return };
         if placement::hosts(input, dns, &pods).iter().all(|node| leaving(&node.metadata.name)) {
@@ -153,10 +160,9 @@ fn check_remaining_endpoint<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>,
             return draft.block(Reason::CoreDNSOnlyOnTarget, message, evidence);
         }
         let message = format!("{message}, so DNS fails until its pod has moved: {}", dns.describe());
-        draft.warn(Reason::CoreDNSOnlyOnTarget, message, evidence);
-        draft.set_self_resolving(SelfResolving::No, None);
+        draft.push(Problem::warn(Reason::CoreDNSOnlyOnTarget, message, evidence).lasting());
     } else {
-        dns.report_shortage(draft, staying, wanted, Shortage { reason: Reason::CoreDNSOnlyOnTarget, field, message });
+        draft.extend(dns.shortage(staying, wanted, Shortage { reason: Reason::CoreDNSOnlyOnTarget, field, message }));
     }
 }
 

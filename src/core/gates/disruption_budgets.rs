@@ -34,7 +34,7 @@ use super::support::drain;
 use super::support::listing::{read_built_in, report_missing_field};
 use super::support::other_pods::may_have_failing_replica;
 use super::support::reading::require_readable;
-use super::{Draft, GateInput, GateSpec, Options, spec_of};
+use super::{Draft, GateInput, GateSpec, Options, Problem, spec_of};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, Remediation, SourceId, Strategy};
 use crate::drain::{
     BudgetSummary, BudgetVerdict, DrainPlan, DrainView, Leftover, Operator, PodEntry, Surge, failing_sibling,
@@ -157,10 +157,8 @@ fn check_leftovers(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainVie
             let name = pod.metadata.full_name();
             let message = format!("{name} is left from a surge, and no other pod serves; {}", Leftover::KEEP_REMEDY);
             let evidence = Evidence::new(format!("Pod {name}"), "available replicas of its Deployment", "0", ">= 1");
-            let reason = Reason::LastReadyReplicaOnTarget;
-            draft.block(reason, message, evidence);
-            let needs = "an available pod of its Deployment".to_owned();
-            draft.set_remediation(Remediation { needs, ..Remediation::of(reason) });
+            let problem = Problem::block(Reason::LastReadyReplicaOnTarget, message, evidence);
+            draft.push(problem.needs("an available pod of its Deployment"));
         }
     }
 }

@@ -23,7 +23,7 @@ use jiff::Timestamp;
 use super::support::batch::{is_name_boundary, nodes_that};
 use super::support::nodes;
 use super::support::reading::{departure, in_flight, installed, node_exists, required};
-use super::{Batch, Draft, GateInput, GateSpec, Options};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Outcome, Policy, Reason, SelfResolving, SourceId, Status};
 use crate::facts::{DaemonSet, Maintenance, Node};
 use crate::kured::hold::{belongs_to_run, is_maint_entry, owner_of};
@@ -247,7 +247,7 @@ fn check_count(
     if evidence.is_empty() {
         evidence.push(Evidence::new("Settings limits", "max_unavailable", limit.to_string(), "at least 1"));
     }
-    draft.add(Status::Block, Reason::TooManyUnavailable, message, since, evidence);
+    draft.push(Problem::block(Reason::TooManyUnavailable, message, evidence).since(since));
 }
 
 fn check_lock(
@@ -287,25 +287,24 @@ fn check_lock(
             let maintenances: Vec<&Maintenance> = input.facts.maintenances.valid().collect();
             let message = super::kured::describe_other_maintenance(&object, entry, uid, &maintenances);
             let evidence = Evidence::new(&object, &field, holder, "free, or held by this run");
-            draft.add(Status::Block, Reason::KuredLockHeldByMaint, message, entry.created, vec![evidence]);
+            draft.push(Problem::block(Reason::KuredLockHeldByMaint, message, evidence).since(entry.created));
             continue;
         }
         let age = describe_age(input, entry);
         let evidence = Evidence::new(&object, &field, format!("{holder}{age}"), format!("free, or {}", input.target));
         if holder == MANUAL {
             let message = format!("kured's lock on {object} is held manually (nodeID `{MANUAL}`){age}");
-            draft.add(Status::Block, Reason::KuredLockHeld, message, entry.created, vec![evidence]);
-            draft.set_self_resolving(SelfResolving::No, None);
+            draft.push(Problem::block(Reason::KuredLockHeld, message, evidence).since(entry.created).lasting());
         } else if is_maint_entry(entry) {
             // kured drops the owner whenever it rewrites a multi-owner lock.
             let message = format!("a maint run holds kured's lock on {object} ({holder}){age}");
-            draft.add(Status::Block, Reason::KuredLockHeldByMaint, message, entry.created, vec![evidence]);
+            draft.push(Problem::block(Reason::KuredLockHeldByMaint, message, evidence).since(entry.created));
         } else if node_exists(input, holder) {
             let message = format!("node {holder} holds kured's lock on {object}{age}");
-            draft.add(Status::Block, Reason::KuredLockHeld, message, entry.created, vec![evidence]);
+            draft.push(Problem::block(Reason::KuredLockHeld, message, evidence).since(entry.created));
         } else {
             let message = format!("kured's lock on {object} is held by {holder}{age}, but that node does not exist");
-            draft.add(Status::Warn, Reason::KuredLockHeld, message, entry.created, vec![evidence]);
+            draft.push(Problem::warn(Reason::KuredLockHeld, message, evidence).since(entry.created));
         }
     }
 }

@@ -27,7 +27,7 @@ pub(super) mod tests;
 use super::support::baseline::was_failing;
 use super::support::listing::not_queried;
 use super::support::reading::may_be_a_dump;
-use super::{Draft, GateInput, GateSpec, Options, Read};
+use super::{Draft, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::flux::{FluxObject, FluxState};
 use crate::facts::{Condition, Listed, Metadata};
@@ -127,9 +127,9 @@ fn check_object(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, other:
     };
     let after = matches!(input.moment, Moment::Verify | Moment::Settle);
     if status == Status::Block && after && was_failing(input, GateId::Gitops, &evidence) {
-        draft.add(Status::Warn, reason, format!("{message}; already failing before the run"), since, vec![evidence]);
+        draft.push(Problem::warn(reason, format!("{message}; already failing before the run"), evidence).since(since));
     } else {
-        draft.add(status, reason, message, since, vec![evidence]);
+        draft.push(Problem::new(status, reason, message, evidence).since(since));
     }
 }
 

@@ -21,7 +21,7 @@ use super::support::baseline::was_failing;
 use super::support::nodes;
 use super::support::parallel::tolerated_failures;
 use super::support::reading::{may_be_a_dump, required, required_value};
-use super::{Batch, Draft, GateInput, GateSpec, Options};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{Facts, Node, Observation};
 use crate::matrix::classify::DialFailure;
@@ -291,15 +291,14 @@ fn mark_exemptions(input: &GateInput<'_>, paths: &mut [ExpectedPath<'_>]) {
 }
 
 /// Adds one problem for a group of paths. It only warns if all of them are exempt.
-fn add_problem(draft: &mut Draft<'_>, severity: Status, reason: Reason, message: &str, paths: &[&ExpectedPath<'_>]) {
+fn problem_of(severity: Status, reason: Reason, message: &str, paths: &[&ExpectedPath<'_>]) -> Problem {
     let blocking: Vec<&&ExpectedPath<'_>> = paths.iter().filter(|path| path.exemption.is_none()).collect();
     let (status, message, shown) = match (blocking.is_empty(), paths.iter().find_map(|path| path.exemption.as_deref()))
     {
         (true, Some(exemption)) => (Status::Warn, format!("{message}; {exemption}"), paths.iter().collect()),
         _ => (severity, message.to_owned(), blocking),
     };
-    let evidence = shown.into_iter().map(|path| path.evidence()).collect();
-    draft.add(status, reason, message, None, evidence);
+    Problem::new(status, reason, message, shown.into_iter().map(|path| path.evidence()).collect::<Vec<_>>())
 }
 
 /// Reports the paths that are known to be broken, using the wording of the diagnosis.
@@ -324,7 +323,7 @@ fn report_broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, 
         };
         // The raw error is long, so the remedy comes before it.
         let message = format!("{}{}; {}{new} ({at}{detail})", problem.what, misrouted(&members), problem.advice);
-        add_problem(draft, Status::Block, problem.reason, &message, &members);
+        let mut found = problem_of(Status::Block, problem.reason, &message, &members);
         if let Some(mut explanation) = problem.explanation.clone() {
             explanation.cause.push_str(misrouted(&members));
             explanation.cause.extend((!new.is_empty()).then_some(". Every path worked when the run started"));
@@ -332,8 +331,9 @@ fn report_broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, 
                 format!("{} to {}: {}", path.server.name, path.node.metadata.name, path.detail())
             };
             explanation.evidence = members.iter().take(MAX_PATHS_SHOWN).map(seen).collect();
-            draft.set_explanation(explanation);
+            found = found.explained(explanation);
         }
+        draft.push(found);
     }
 }
 
@@ -368,7 +368,7 @@ fn report_unknown(draft: &mut Draft<'_>, paths: &[ExpectedPath<'_>]) {
         };
         let total = crate::text::count(paths.len(), "path");
         let message = format!("{} of {total} could not be checked: {}{more}", part.len(), names.join(", "));
-        add_problem(draft, Status::Unknown, Reason::KubeletPathUnknown, &message, &part);
+        draft.push(problem_of(Status::Unknown, Reason::KubeletPathUnknown, &message, &part));
     }
 }
 

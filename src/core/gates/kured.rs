@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 
 use super::support::baseline::was_failing;
 use super::support::reading::{document, installed, node_exists, required};
-use super::{Draft, GateInput, GateSpec, Options};
+use super::{Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::names::ANNOTATION_LAST_QUERY;
 use crate::api::{Action, Evidence, Finding, GateId, LastQuery, Moment, Policy, Reason, SourceId, Status, Trigger};
 use crate::facts::{DaemonSet, KuredPod, Maintenance, Observation};
@@ -171,7 +171,7 @@ fn add_advice(input: &GateInput<'_>, draft: &mut Draft<'_>, object: &str, advice
     let field = advice.field();
     let ConfigIssue { status, reason, description: does, value, expected: wanted, .. } = advice;
     let evidence = Evidence::new(object, field, value, wanted);
-    draft.add(status, reason, format!("kured on {} {does}", input.target), None, vec![evidence]);
+    draft.push(Problem::new(status, reason, format!("kured on {} {does}", input.target), evidence));
 }
 
 fn check_rollout(input: &GateInput<'_>, draft: &mut Draft<'_>, installation: &Installation<'_>, pods: &[&KuredPod]) {
@@ -242,7 +242,7 @@ fn check_locks(
             if let Some(uid) = owner_of(&entry).filter(|uid| !is_own(input, uid) && !is_beside(uid)) {
                 let message = describe_holder(&object, &entry, uid, maintenances);
                 let evidence = Evidence::new(&object, &field, &entry.node_id, "free, or held by this run");
-                draft.add(Status::Block, Reason::KuredLockHeldByMaint, message, entry.created, vec![evidence]);
+                draft.push(Problem::block(Reason::KuredLockHeldByMaint, message, evidence).since(entry.created));
             }
         }
         check_stale_holders(input, draft, location, &field);
@@ -273,7 +273,7 @@ fn check_stale_holders(input: &GateInput<'_>, draft: &mut Draft<'_>, location: &
         input.target
     );
     let evidence = Evidence::new(&object, field, holder, "free, or held by a node");
-    draft.add(Status::Block, Reason::KuredLockHeld, message, entry.created, vec![evidence]);
+    draft.push(Problem::block(Reason::KuredLockHeld, message, evidence).since(entry.created));
 }
 
 fn check_flux_removal(draft: &mut Draft<'_>, daemon_sets: &[&DaemonSet], location: &LockLocation) {
@@ -430,7 +430,7 @@ fn check_leftover_entry<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, obj
     } else {
         (Status::Block, message)
     };
-    draft.add(status, reason, message, entry.created, vec![evidence]);
+    draft.push(Problem::new(status, reason, message, evidence).since(entry.created));
 }
 
 #[cfg(test)]

@@ -41,9 +41,9 @@ mod system;
 pub(super) mod tests;
 
 use super::support::batch::{AffectedIndex, Affects};
-use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SelfResolving, SourceId, Status};
-use system::{Problem, Selection, System};
+use system::{Selection, System};
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::LonghornSystem,
@@ -196,14 +196,7 @@ fn add_problem(draft: &mut Draft<'_>, input: &GateInput<'_>, problem: Problem) {
     let seen = problem.evidence.first();
     let known =
         back && seen.is_some_and(|first| super::support::baseline::was_failing(input, GateId::LonghornSystem, first));
-    let (status, message) = match problem.status {
-        Status::Block if known => (Status::Warn, format!("{} (already failing before the run)", problem.message)),
-        status => (status, problem.message),
-    };
-    draft.add(status, problem.reason, message, problem.since, problem.evidence);
-    if problem.is_lasting {
-        draft.set_self_resolving(SelfResolving::No, None);
-    }
+    draft.push(problem.accepted_if(known));
 }
 
 /// Claims only what this gate has checked. Whether Longhorn allows the drain also depends on gate `longhorn-volumes`.

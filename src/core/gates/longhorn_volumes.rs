@@ -50,10 +50,10 @@ use super::support::baseline::is_in_baseline;
 use super::support::batch::{AffectedIndex, Affects};
 use super::support::longhorn_settings::LonghornSettings;
 use super::support::storage::{List, NodeIndex, required};
-use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::longhorn::{AttachState, Robustness, Volume};
-use view::{LonghornIndex, Problem, VolumeState};
+use view::{LonghornIndex, VolumeState};
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::LonghornVolumes,
@@ -155,12 +155,7 @@ fn build_finding(mut draft: Draft<'_>, input: &GateInput<'_>, found: Found, tota
     problems.sort_by_key(|problem| REASONS.iter().position(|reason| *reason == problem.reason));
     for problem in problems {
         let known = problem.evidence.first().is_some_and(|first| is_in_baseline(input, GateId::LonghornVolumes, first));
-        let (status, message) = match problem.status {
-            Status::Block if known => (Status::Warn, format!("{} (already failing before the run)", problem.message)),
-            status => (status, problem.message),
-        };
-        draft.add(status, problem.reason, message, problem.since, problem.evidence);
-        draft.set_remediation(problem.outlook);
+        draft.push(problem.accepted_if(known));
     }
     draft.finish(pass)
 }

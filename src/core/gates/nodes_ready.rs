@@ -18,7 +18,7 @@ use super::support::baseline::was_failing;
 use super::support::nodes;
 use super::support::parallel::tolerated_failures;
 use super::support::reading::required;
-use super::{Batch, Draft, GateInput, GateSpec, Options};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{Lease, Node, TriState};
 
@@ -41,15 +41,6 @@ pub(super) const GATE: GateSpec = GateSpec {
 };
 
 const PRESSURES: [&str; 3] = ["MemoryPressure", "DiskPressure", "PIDPressure"];
-
-/// A problem on one node.
-struct Problem {
-    status: Status,
-    reason: Reason,
-    message: String,
-    since: Option<Timestamp>,
-    evidence: Evidence,
-}
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::NodesReady, input);
@@ -99,18 +90,16 @@ fn unhealthy_nodes<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
 
 /// `tolerated` is the limit under which the problem only warns, if it does.
 fn add(input: &GateInput<'_>, draft: &mut Draft<'_>, problem: Problem, tolerated: Option<u32>) {
-    let Problem { mut status, reason, mut message, since, evidence } = problem;
-    if input.moment == Moment::Verify {
-        status = Status::Warn;
-        message = format!("{message}; this does not keep {} cordoned, but no other run will start", input.target);
+    let was_failing = || problem.evidence.iter().any(|evidence| was_failing(input, GateId::NodesReady, evidence));
+    draft.push(if input.moment == Moment::Verify {
+        problem.excused(&format!("this does not keep {} cordoned, but no other run will start", input.target))
     } else if let Some(limit) = tolerated {
-        status = Status::Warn;
-        message = format!("{message}; tolerated while fewer than {limit} workers are failing (max_unavailable)");
-    } else if input.moment == Moment::Settle && was_failing(input, GateId::NodesReady, &evidence) {
-        status = Status::Warn;
-        message = format!("{message}; already the case before the run");
-    }
-    draft.add(status, reason, message, since, vec![evidence]);
+        problem.excused(&format!("tolerated while fewer than {limit} workers are failing (max_unavailable)"))
+    } else if input.moment == Moment::Settle && was_failing() {
+        problem.excused("already the case before the run")
+    } else {
+        problem
+    });
 }
 
 fn problems(input: &GateInput<'_>, node: &Node, leases: Option<&BTreeMap<&str, &Lease>>) -> Vec<Problem> {
@@ -119,12 +108,10 @@ fn problems(input: &GateInput<'_>, node: &Node, leases: Option<&BTreeMap<&str, &
     if let Some((message, since, evidence)) = nodes::not_ready(node) {
         let since_text = since.map_or_else(String::new, |since| format!(", since {since}"));
         let message = format!("{message}{since_text}");
-        return vec![Problem { status: Status::Block, reason: Reason::NodeNotReady, message, since, evidence }];
+        return vec![Problem::block(Reason::NodeNotReady, message, evidence).since(since)];
     }
     let name = node.metadata.name.as_str();
     let lease = leases.and_then(|leases| nodes::lease_problem(input, node, leases.get(name).copied()));
-    let lease =
-        lease.map(|(status, reason, message, evidence)| Problem { status, reason, message, since: None, evidence });
     let mut found: Vec<Problem> = lease.into_iter().collect();
     found.extend(PRESSURES.into_iter().filter_map(|kind| {
         let wrong = condition(node, kind, Reason::NodeUnderPressure);
@@ -148,18 +135,14 @@ fn condition(node: &Node, kind: &str, reason: Reason) -> Option<Problem> {
     let since = found.last_transition;
     let since_text = since.map_or_else(String::new, |since| format!(", since {since}"));
     let evidence = Evidence::new(format!("Node {name}"), field(kind), found.status.as_str(), "False");
-    Some(Problem { status, reason, message: format!("{message}{since_text}"), since, evidence })
+    Some(Problem::new(status, reason, format!("{message}{since_text}"), evidence).since(since))
 }
 
 fn missing(node: &Node, kind: &str) -> Problem {
     let name = &node.metadata.name;
-    Problem {
-        status: Status::Unknown,
-        reason: Reason::ObservationMalformed,
-        message: format!("node {name} is missing the required {kind} condition"),
-        since: None,
-        evidence: Evidence::new(format!("Node {name}"), field(kind), "missing", "False"),
-    }
+    let message = format!("node {name} is missing the required {kind} condition");
+    let evidence = Evidence::new(format!("Node {name}"), field(kind), "missing", "False");
+    Problem::unknown(Reason::ObservationMalformed, message, evidence)
 }
 
 fn field(kind: &str) -> String {

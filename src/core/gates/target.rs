@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use super::support::batch::nodes_that;
 use super::support::nodes;
 use super::support::reading::{departure, document, node_exists, required};
-use super::{Batch, Draft, GateInput, GateSpec, Options, RunContext};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, RunContext};
 use crate::api::names::{ANNOTATION_OWNER, FIELD_MANAGER};
 use crate::api::{Evidence, Finding, GateId, Moment, Owner, Policy, Reason, SourceId, Status, Trigger};
 use crate::facts::{Lease, Node};
@@ -101,7 +101,7 @@ fn not_found(draft: &mut Draft<'_>, name: &str, all: &[&Node]) {
 fn check_ready(draft: &mut Draft<'_>, node: &Node) {
     if let Some((message, since, evidence)) = nodes::not_ready(node) {
         let since_text = since.map_or_else(String::new, |since| format!(", since {since}"));
-        draft.add(Status::Block, Reason::TargetNotReady, format!("{message}{since_text}"), since, vec![evidence]);
+        draft.push(Problem::block(Reason::TargetNotReady, format!("{message}{since_text}"), evidence).since(since));
     }
 }
 
@@ -186,13 +186,15 @@ fn check_cordon_owned(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node)
 
 fn check_lease(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node, leases: &[&Lease]) {
     let lease = nodes::lease_of(leases, input.target);
-    let Some((status, reason, message, evidence)) = nodes::lease_problem(input, node, lease) else { return };
+    let Some(Problem { status, reason, message, evidence, .. }) = nodes::lease_problem(input, node, lease) else {
+        return;
+    };
     let (reason, message) = match (status, reason) {
         (_, Reason::NodeClockBehind) => (reason, message),
         (Status::Block, _) => (Reason::TargetNotReady, format!("the kubelet is not reporting: {message}")),
         _ => (Reason::TargetNotReady, message),
     };
-    draft.add(status, reason, message, None, vec![evidence]);
+    draft.push(Problem::new(status, reason, message, evidence));
 }
 
 fn check_rebooted(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {

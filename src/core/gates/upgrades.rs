@@ -23,7 +23,7 @@ pub(super) mod tests;
 
 use super::support::listing::{not_queried, read_built_in};
 use super::support::reading::may_be_a_dump;
-use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::upgrade::Plan;
 use crate::facts::{Condition, Job, Listed, Observation};
@@ -90,13 +90,13 @@ fn check_plan(draft: &mut Draft<'_>, input: &GateInput<'_>, plan: &Plan) {
         let (status, verb) = if only_waits { (Status::Warn, "waits for") } else { (Status::Block, "is upgrading") };
         let message = format!("upgrade plan {name} {verb} {nodes}{}", format_cause(complete));
         let evidence = Evidence::new(object, "status.applying", nodes, "no node");
-        draft.add(status, Reason::UpgradeApplying, message, since, vec![evidence]);
+        draft.push(Problem::new(status, Reason::UpgradeApplying, message, evidence).since(since));
     } else if plan.is_pending() {
         let message =
             format!("upgrade plan {name} is not complete and may cordon nodes at any time{}", format_cause(complete));
         let value = complete.map_or("missing", |complete| complete.status.as_str());
         let evidence = Evidence::new(object, "status.conditions[Complete]", value, "True");
-        draft.add(Status::Warn, Reason::UpgradePending, message, since, vec![evidence]);
+        draft.push(Problem::warn(Reason::UpgradePending, message, evidence).since(since));
     }
 }
 
@@ -137,7 +137,10 @@ fn check_job(draft: &mut Draft<'_>, input: &GateInput<'_>, job: &Job, is_upgrade
         (Reason::HelmJobRunning, format!("Job {name} is running for chart {chart}"))
     };
     let only_waits = is_upgrade && label(LABEL_NODE).is_some_and(|node| input.facts.is_away(node, input.settings));
-    draft.add(if only_waits { Status::Warn } else { Status::Block }, reason, message, job.started, vec![evidence]);
+    draft.push(
+        Problem::new(if only_waits { Status::Warn } else { Status::Block }, reason, message, evidence)
+            .since(job.started),
+    );
 }
 
 /// Prefix of the labels that system-upgrade-controller sets on its Jobs.

@@ -23,7 +23,7 @@
 pub(super) mod tests;
 
 use super::support::storage::{NodeIndex, required};
-use super::{Draft, GateInput, GateSpec, Options, Read};
+use super::{Draft, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
 use crate::facts::kubevirt::{Instance, Migration, VirtualPhase};
 
@@ -186,7 +186,7 @@ impl<'a> EvictionChecker<'a> {
                  migration ends"
         );
         let evidence = vec![Evidence::new(object, field, value, "finished")];
-        draft.add(Status::Block, Reason::VirtualMachineMigrating, message, since, evidence);
+        draft.push(Problem::block(Reason::VirtualMachineMigrating, message, evidence).since(since));
         true
     }
 
@@ -257,7 +257,7 @@ fn report_transition(draft: &mut Draft<'_>, input: &GateInput<'_>, instance: &In
     };
     let message = format!("virtual machine {name} is {state} on {target}");
     let evidence = vec![Evidence::new(object(instance), field, value, "Running")];
-    draft.add(Status::Block, Reason::VirtualMachineInTransition, message, since, evidence);
+    draft.push(Problem::block(Reason::VirtualMachineInTransition, message, evidence).since(since));
     true
 }
 

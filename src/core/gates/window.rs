@@ -16,7 +16,7 @@ use jiff::Timestamp;
 use super::support::batch::nodes_that;
 use super::support::clocks;
 use super::support::reading::installed;
-use super::{Batch, Draft, GateInput, GateSpec, HardStop, Options};
+use super::{Batch, Draft, GateInput, GateSpec, HardStop, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Phase, Policy, Reason, SelfResolving, SourceId, Status, Trigger};
 use crate::config::{Mode, Zone};
 use crate::facts::Maintenance;
@@ -100,7 +100,7 @@ fn no_window(input: &GateInput<'_>, draft: &mut Draft<'_>) -> String {
     let status = if observe_only { Status::Warn } else { Status::Block };
     let message = "no window is configured, so no unattended run can start".to_owned();
     let evidence = Evidence::new(SETTINGS, "[[windows]]", "missing", "at least one entry");
-    draft.add(status, Reason::NoWindowConfigured, message, None, vec![evidence]);
+    draft.push(Problem::new(status, Reason::NoWindowConfigured, message, evidence));
     String::new()
 }
 
@@ -137,11 +137,11 @@ fn for_blackout(input: &GateInput<'_>, stop: Timestamp) -> String {
     blackout.map_or_else(String::new, |blackout| format!(" for blackout {}", blackout.name))
 }
 
-fn report_blackout(draft: &mut Draft<'_>, blackout: &BlackoutPeriod, consequence: &str) {
+fn blackout_problem(blackout: &BlackoutPeriod, consequence: &str) -> Problem {
     let BlackoutPeriod { name, starts_at, ends_at, zone } = blackout;
     let message = format!("blackout {name} lasts until {}{consequence}", local_and_utc(*ends_at, zone));
     let evidence = Evidence::new(SETTINGS, "blackout", name.as_str(), "none");
-    draft.add(Status::Block, Reason::OutsideWindow, message, Some(*starts_at), vec![evidence]);
+    Problem::block(Reason::OutsideWindow, message, evidence).since(*starts_at)
 }
 
 fn report_closed(input: &GateInput<'_>, draft: &mut Draft<'_>, closed: &Closed) {
@@ -156,8 +156,8 @@ fn report_closed(input: &GateInput<'_>, draft: &mut Draft<'_>, closed: &Closed) 
             format!("{} opens {}{after}", next.window, local_and_utc(next.starts_at, &next.zone))
         },
     );
-    if let Some(blackout) = &current {
-        report_blackout(draft, blackout, &format!("; {opens}"));
+    let problem = if let Some(blackout) = &current {
+        blackout_problem(blackout, &format!("; {opens}"))
     } else {
         let last = closed.last.as_ref().map_or_else(String::new, |last| {
             format!(" since {} closed {}", last.window, local_and_utc(last.ends_at, &last.zone))
@@ -165,12 +165,12 @@ fn report_closed(input: &GateInput<'_>, draft: &mut Draft<'_>, closed: &Closed) 
         let message = format!("no window is open{last}; {opens}");
         let since = closed.last.as_ref().map(|last| last.ends_at);
         let evidence = Evidence::new(SETTINGS, "window", "closed", "open");
-        draft.add(Status::Block, Reason::OutsideWindow, message, since, vec![evidence]);
-    }
-    match &closed.next {
-        Some(next) => draft.set_self_resolving(SelfResolving::Yes, Some(next.starts_at)),
-        None => draft.set_self_resolving(SelfResolving::No, None),
-    }
+        Problem::block(Reason::OutsideWindow, message, evidence).since(since)
+    };
+    draft.push(match &closed.next {
+        Some(next) => problem.until(Some(next.starts_at)),
+        None => problem.lasting(),
+    });
 }
 
 fn check_time_left(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open) {
@@ -195,7 +195,7 @@ fn check_time_left(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open) {
         expected.to_string(),
         format!("at most {left} (the seconds left)"),
     );
-    draft.add(Status::Block, Reason::WindowTooShort, message, Some(open.latest_start), vec![evidence]);
+    draft.push(Problem::block(Reason::WindowTooShort, message, evidence).since(open.latest_start));
 }
 
 /// Checks the earlier runs: whether any failed, and how many nodes were started in this window occurrence.
@@ -223,7 +223,7 @@ fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, open: &O
     let message =
         format!("{started_text}{of_pool} already started in window {id} (limit {limit}): {}", names.join(", "));
     let evidence = Evidence::new(SETTINGS, "max_nodes_per_window", limit.to_string(), format!("more than {count}"));
-    draft.add(Status::Block, Reason::WindowFull, message, None, vec![evidence]);
+    draft.push(Problem::block(Reason::WindowFull, message, evidence));
 }
 
 /// A failed or Held run blocks the rest of the window, even if it has resumed by itself. The same cause could affect
@@ -251,13 +251,13 @@ fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open, 
             };
             let message = format!("{object} on {} was {what}{consequence}", maintenance.node_name);
             let evidence = Evidence::new(&object, "status.phase", what, "no failed or Held run in this window");
-            draft.add(Status::Block, Reason::WindowStopped, message, maintenance.held_at, vec![evidence]);
+            draft.push(Problem::block(Reason::WindowStopped, message, evidence).since(maintenance.held_at));
         } else if maintenance.node_name == input.target && maintenance.phase == Phase::Cancelled {
             let message =
                 format!("{object} was cancelled in window {id}{outcome}; the next attempt is in the next window");
             let evidence =
                 Evidence::new(&object, "status.phase", maintenance.phase.as_str(), "no earlier attempt in this window");
-            draft.add(Status::Block, Reason::WindowTried, message, None, vec![evidence]);
+            draft.push(Problem::block(Reason::WindowTried, message, evidence));
         }
     }
 }
@@ -270,7 +270,7 @@ fn check_repeated_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, r
             format!("{node} was already maintained {count} times in window {id}; the next run is in the next window");
         let expected = format!("fewer than {MAX_RUNS_PER_NODE}");
         let evidence = Evidence::new(format!("Node {node}"), "runs in this window", count.to_string(), expected);
-        draft.add(Status::Block, Reason::WindowTried, message, None, vec![evidence]);
+        draft.push(Problem::block(Reason::WindowTried, message, evidence));
     }
 }
 
@@ -280,7 +280,7 @@ fn hard_stop(input: &GateInput<'_>, draft: &mut Draft<'_>, stop: &HardStop) -> S
     let occurrence = &stop.occurrence;
     mutant!(IgnoresHardStop => return String::new());
     if let Some(blackout) = schedule.blackout_at(input.now) {
-        report_blackout(draft, &blackout, &format!(" and has closed window {occurrence}"));
+        draft.push(blackout_problem(&blackout, &format!(" and has closed window {occurrence}")));
         return String::new();
     }
     match stop.at {
@@ -290,7 +290,7 @@ fn hard_stop(input: &GateInput<'_>, draft: &mut Draft<'_>, stop: &HardStop) -> S
         Some(at) => {
             let message = format!("window {occurrence} closed {}", local_and_utc(at, &zone));
             let evidence = Evidence::new(occurrence, "hard stop", at.to_string(), "not passed");
-            draft.add(Status::Block, Reason::OutsideWindow, message, Some(at), vec![evidence]);
+            draft.push(Problem::block(Reason::OutsideWindow, message, evidence).since(at));
             String::new()
         }
         None => {

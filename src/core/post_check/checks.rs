@@ -6,7 +6,7 @@ use crate::api::names::ANNOTATION_PROVEN;
 use crate::api::{Evidence, Policy, Reason, SourceId, Status, VerifiedBoot};
 use crate::facts::{DaemonSet, Lease, Node};
 use crate::gates::reading::{document, required};
-use crate::gates::{Draft, GateInput, clocks as compared, nodes as nodes_of};
+use crate::gates::{Draft, GateInput, Problem, clocks as compared, nodes as nodes_of};
 
 /// Maximum number of names in a message.
 pub(crate) const SHOWN: usize = 5;
@@ -93,7 +93,7 @@ fn daemon_set(draft: &mut Draft<'_>, set: &DaemonSet, severity: Status, note: &s
     if set.ready < set.desired {
         let message = format!("DaemonSet {name} has {} of {} pods Ready{note}", set.ready, set.desired);
         let evidence = Evidence::new(object, "status.numberReady", set.ready.to_string(), set.desired.to_string());
-        draft.add(severity, Reason::DaemonSetPodNotReady, message, None, vec![evidence]);
+        draft.push(Problem::new(severity, Reason::DaemonSetPodNotReady, message, evidence));
     } else if set.metadata.generation.is_some_and(|generation| generation > set.observed_generation) {
         let message =
             format!("the status of DaemonSet {name} is stale: its controller has not observed the latest change");

@@ -12,7 +12,7 @@ use crate::facts::{Facts, Node, Pod};
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::reading::require_readable;
 use crate::gates::recovery::{self, Key, Workload};
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Draft, GateInput, Problem};
 use crate::text::{count, list};
 
 pub(super) fn pods<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
@@ -109,6 +109,6 @@ fn is_excused(draft: &mut Draft<'_>, input: &GateInput<'_>, object: &str, worklo
         None => (Status::Warn, format!("{object} lacks pods ({ready}/{desired} Ready): {cause}; {}", onset::UNKNOWN)),
     };
     let evidence = Evidence::new(object, "Ready pods", ready.to_string(), format!(">= {desired}"));
-    draft.add(status, Reason::WorkloadNotRecovered, message, None, vec![evidence]);
+    draft.push(Problem::new(status, Reason::WorkloadNotRecovered, message, evidence));
     false
 }

@@ -4,7 +4,7 @@ use super::checks::checked_nodes;
 use super::cordons::maintenances;
 use super::{PassResult, PostCheckInput};
 use crate::api::{Evidence, Outcome, Phase, Reason, Status};
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Draft, GateInput, Problem};
 use crate::text::quoted;
 
 /// Checks that no run on a checked node is held.
@@ -25,7 +25,7 @@ pub(super) fn runs<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inpu
         };
         let message = format!("run {name} on node {node} is held ({outcome}): {next}");
         let evidence = Evidence::new(format!("Maintenance {name}"), "status.phase", run.phase.as_str(), "not Held");
-        draft.add(Status::Block, Reason::RunHeld, message, run.held_at, vec![evidence]);
+        draft.push(Problem::block(Reason::RunHeld, message, evidence).since(run.held_at));
     }
     "no run is held".to_owned().into()
 }

@@ -8,7 +8,7 @@ use crate::facts::backup::Progress;
 use crate::facts::longhorn::{AttachState, Volume};
 use crate::facts::{Facts, Metadata};
 use crate::gates::support::storage::required;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Draft, GateInput, Problem};
 
 /// The final states of a backup, including `Unknown` (`backupInFinalState` in longhorn-manager).
 const FINAL_STATES: &[&str] = &["Completed", "Error", "Unknown", "Deleting"];
@@ -159,11 +159,9 @@ fn check_tickets<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, placement:
             let message = format!("Longhorn {work} volume {} on {}", attachment.volume, input.target);
             let object = format!("VolumeAttachment {}", attachment.metadata.full_name());
             let evidence = Evidence::new(object, "spec.attachmentTickets", *kind, "no such ticket on the target");
-            add_block(draft, Reason::LonghornWorkOnTarget, message, None, evidence);
-            if permanent {
-                let needs = "the standby volume to be activated, deleted or attached to another node".to_owned();
-                draft.set_remediation(Remediation { needs, heals: SelfResolving::No, wait_ends: None });
-            }
+            let problem = Problem::block(Reason::LonghornWorkOnTarget, message, evidence);
+            let needs = "the standby volume to be activated, deleted or attached to another node";
+            draft.push(if permanent { problem.needs(needs).lasting() } else { problem });
         }
     }
 }

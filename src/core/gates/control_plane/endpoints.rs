@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use crate::api::{Evidence, Reason, Status};
 use crate::facts::{EndpointSlice, Node};
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Draft, GateInput, Problem};
 
 /// Reports each node that should run an API server and is not in the slice. Without a slice it reports nothing.
 pub(super) fn check<'a>(draft: &mut Draft<'_>, input: &GateInput<'_>, nodes: impl Iterator<Item = &'a Node>) {
@@ -38,6 +38,6 @@ pub(super) fn check<'a>(draft: &mut Draft<'_>, input: &GateInput<'_>, nodes: imp
         };
         let message = format!("API server {name} is missing from the EndpointSlice of Service kubernetes{note}");
         let evidence = Evidence::new(format!("API server {name}"), "endpoint", "missing", "listed and ready");
-        draft.add(status, Reason::APIServerNotReady, message, None, vec![evidence]);
+        draft.push(Problem::new(status, Reason::APIServerNotReady, message, evidence));
     }
 }

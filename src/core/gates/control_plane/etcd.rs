@@ -10,7 +10,7 @@ use crate::api::{Evidence, Moment, Reason, Status};
 use crate::facts::{Lease, Node, Pod, TriState};
 use crate::gates::support::listing::Listing;
 use crate::gates::support::{flight, nodes};
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Draft, GateInput, Problem};
 use crate::mutant;
 use members::{Member, Signal};
 
@@ -94,15 +94,14 @@ fn check_quorum<'a>(
     // The draft already has an unknown for each member of unknown health.
     if healthy + uncertain < wanted {
         let evidence = Evidence::new("etcd", REMAINING_VOTERS, healthy.to_string(), format!(">= {wanted}"));
-        if input.settings.control_plane.allow_quorum_loss {
+        let problem = if input.settings.control_plane.allow_quorum_loss {
             let message = format!("{told}: the API is unavailable while it is down (allowed by allow_quorum_loss)");
-            draft.warn(Reason::EtcdQuorumAtRisk, message, evidence);
+            Problem::warn(Reason::EtcdQuorumAtRisk, message, evidence)
         } else {
-            draft.block(Reason::EtcdQuorumAtRisk, told.clone(), evidence);
-        }
-        if all == wanted {
-            draft.needs_more_nodes("three etcd voters to keep the quorum, or allow_quorum_loss to accept its loss");
-        }
+            Problem::block(Reason::EtcdQuorumAtRisk, &told, evidence)
+        };
+        let needs = "three etcd voters to keep the quorum, or allow_quorum_loss to accept its loss";
+        draft.push(if all == wanted { problem.needs_more_nodes(needs) } else { problem });
     }
     told
 }
@@ -133,14 +132,14 @@ fn check_member(
     let name = &member.node.metadata.name;
     let object = format!("Node {name}");
     if let Some((why, since, evidence)) = nodes::not_ready(member.node) {
-        draft.add(Status::Block, Reason::EtcdQuorumAtRisk, format!("etcd member: {why}"), since, vec![evidence]);
+        draft.push(Problem::block(Reason::EtcdQuorumAtRisk, format!("etcd member: {why}"), evidence).since(since));
         return Health::Unhealthy;
     }
     if !nodes::lease_is_fresh(input, &leases.items, name) {
         let age = nodes::lease_age_seconds(input, &leases.items, name);
         let value = age.map_or_else(|| "never".to_owned(), |age| format!("{} ago", crate::text::duration(age)));
         let message = match nodes::lease_problem(input, member.node, nodes::lease_of(&leases.items, name)) {
-            Some((_, Reason::NodeClockBehind, message, _)) => format!("etcd member: {message}"),
+            Some(Problem { reason: Reason::NodeClockBehind, message, .. }) => format!("etcd member: {message}"),
             _ => format!("etcd member {name} is not renewing its Lease (last renewal: {value})"),
         };
         let limit = crate::text::duration(input.settings.limits.node_lease_max_age_seconds);
@@ -191,7 +190,7 @@ fn condition_health(draft: &mut Draft<'_>, input: &GateInput<'_>, member: &Node)
         let message = format!("etcd member {name} is not a voter: EtcdIsVoter is {value}");
         let status = if unhealthy { Status::Block } else { Status::Unknown };
         let evidence = vec![Evidence::new(object, FIELD, value, "True")];
-        draft.add(status, Reason::EtcdMemberNotVoter, message, voter.last_transition, evidence);
+        draft.push(Problem::new(status, Reason::EtcdMemberNotVoter, message, evidence).since(voter.last_transition));
         return if unhealthy { Health::Unhealthy } else { Health::Unknown };
     }
     let limit = input.settings.control_plane.etcd_heartbeat_max_age_seconds;
@@ -205,7 +204,7 @@ fn condition_health(draft: &mut Draft<'_>, input: &GateInput<'_>, member: &Node)
     let message = format!("etcd member {name} has no recent EtcdIsVoter heartbeat (last: {value}, limit {limit})");
     let evidence =
         Evidence::new(object, "status.conditions[EtcdIsVoter].lastHeartbeatTime", value, format!("<= {limit}"));
-    draft.add(status, Reason::EtcdHeartbeatStale, message, voter.last_heartbeat, vec![evidence]);
+    draft.push(Problem::new(status, Reason::EtcdHeartbeatStale, message, evidence).since(voter.last_heartbeat));
     if status == Status::Block { Health::Unhealthy } else { Health::Unknown }
 }
 
@@ -264,12 +263,15 @@ fn verify(
     if heartbeat > returned || rejoined {
         return format!("etcd member {name} is a voter again");
     }
-    draft.add(
-        Status::Block,
-        Reason::EtcdHeartbeatStale,
-        format!("etcd has not confirmed {name} as a voter since it came back at {returned} (this can take up to 6m)"),
-        Some(heartbeat),
-        vec![Evidence::new(format!("Node {name}"), field, heartbeat.to_string(), format!("> {returned}"))],
+    draft.push(
+        Problem::block(
+            Reason::EtcdHeartbeatStale,
+            format!(
+                "etcd has not confirmed {name} as a voter since it came back at {returned} (this can take up to 6m)"
+            ),
+            Evidence::new(format!("Node {name}"), field, heartbeat.to_string(), format!("> {returned}")),
+        )
+        .since(heartbeat),
     );
     String::new()
 }

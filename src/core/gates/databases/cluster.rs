@@ -6,7 +6,7 @@ use crate::drain::{DatabaseBaseline, has_successor, is_pinned};
 use crate::facts::cnpg::{self, Cluster, Database};
 use crate::facts::{Metadata, Pod, TriState};
 use crate::gates::support::baseline::{evidence_of, is_no_lower};
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Draft, GateInput, Problem};
 
 /// The expected value in the evidence for a primary without a switchover candidate.
 const CANDIDATE: &str = "a Ready instance on another node";
@@ -109,7 +109,7 @@ impl<'a> ClusterCheck<'a> {
              kubectl -n {namespace} annotate clusters.postgresql.cnpg.io {name} {key}-"
         );
         let evidence = Evidence::new(&self.object, format!("metadata.annotations.{key}"), "disabled", "not set");
-        draft.add(status, Reason::DatabaseNotReconciled, message, None, vec![evidence]);
+        draft.push(Problem::new(status, Reason::DatabaseNotReconciled, message, evidence));
     }
 
     /// The hand-over tolerates one missing instance, and an instance that can run only on the target stays down.
@@ -220,7 +220,7 @@ impl<'a> ClusterCheck<'a> {
         } else {
             (status, message)
         };
-        draft.add(status, reason, message, None, vec![evidence]);
+        draft.push(Problem::new(status, reason, message, evidence));
     }
 
     /// Whether the problem was the same or worse at the start. This also applies at handover, for a cluster that only
@@ -257,10 +257,9 @@ impl<'a> ClusterCheck<'a> {
              downtime, {}",
             self.how_to_accept_downtime()
         );
-        draft.block(Reason::DatabasePrimaryCannotMove, message, evidence);
-        if cluster.instances == 1 {
-            draft.set_self_resolving(SelfResolving::No, None);
-        }
+        draft.push(
+            Problem::block(Reason::DatabasePrimaryCannotMove, message, evidence).lasting_if(cluster.instances == 1),
+        );
     }
 
     /// An evicted primary refuses new connections while it waits for the open ones, which adds to the downtime.

@@ -8,7 +8,7 @@ use crate::facts::Pod;
 use crate::gates::support::baseline;
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::parallel::OtherRuns;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Draft, GateInput, Problem};
 use crate::scheduling::fleet::database_group;
 
 const READY: &str = "Ready instances";
@@ -54,7 +54,7 @@ fn check_database(draft: &mut Draft<'_>, input: &GateInput<'_>, database: &Datab
     let mut report = |blocks: bool, reason, field: &str, count: usize, wanted: usize| {
         let message = format!("{object} has too few {field}: expected {wanted}, found {count}");
         let evidence = vec![Evidence::new(&object, field, count.to_string(), format!(">= {wanted}"))];
-        draft.add(if blocks { Status::Block } else { Status::Warn }, reason, message, None, evidence);
+        draft.push(Problem::new(if blocks { Status::Block } else { Status::Warn }, reason, message, evidence));
     };
     match input.moment {
         Moment::Start if ready < all => report(pods.iter().any(is_here), Reason::DatabaseIncomplete, READY, ready, all),

@@ -6,7 +6,7 @@
 use crate::api::{Evidence, Reason, SourceId, Status, Strategy};
 use crate::facts::{ReplicaSet, cnpg};
 use crate::gates::support::listing::read_built_in;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Draft, GateInput, Problem};
 
 pub(crate) fn resembles_cnpg_operator(set: &ReplicaSet) -> bool {
     cnpg::is_operator(&set.metadata)
@@ -29,7 +29,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     // Without a drain, the instances restart with their node.
     let status = if input.strategy == Strategy::Drain { Status::Block } else { Status::Warn };
     let evidence = Evidence::new(object, "status.readyReplicas", "0", ">= 1");
-    draft.add(status, Reason::DatabaseOperatorNotReady, message, None, vec![evidence]);
+    draft.push(Problem::new(status, Reason::DatabaseOperatorNotReady, message, evidence));
 }
 
 fn workload(set: &ReplicaSet) -> String {

@@ -3,7 +3,7 @@
 use crate::api::{Action, Evidence, Reason, Status};
 use crate::drain::{Disposition, DrainView, PERMANENTLY_STUCK_SECONDS, StayReason};
 use crate::facts::DaemonSet;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Draft, GateInput, Problem};
 use crate::kured::{Flag, installations};
 use crate::text::duration;
 
@@ -29,7 +29,7 @@ pub(super) fn check(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainVi
         let name = entry.pod.metadata.full_name();
         let message = format!("pod {name} has been terminating for {} ({cause}); {effect}", duration(overdue));
         let evidence = Evidence::new(format!("Pod {name}"), "metadata.deletionTimestamp", due.to_string(), "deleted");
-        draft.add(status, Reason::PodStuckTerminating, message, Some(due), vec![evidence]);
+        draft.push(Problem::new(status, Reason::PodStuckTerminating, message, evidence).since(due));
     }
 }
 

@@ -11,7 +11,7 @@ use crate::facts::{Alert, Observation};
 use crate::gates::alerts::{is_ignored, is_of_other_run};
 use crate::gates::support::parallel::OtherRuns;
 use crate::gates::support::reading::{may_be_a_dump, required};
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Draft, GateInput, Problem};
 use crate::kured::{Flag, Flags, host_of};
 
 /// The maximum number of alert names in a message.
@@ -55,7 +55,7 @@ pub(super) fn check<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, flags: 
     if !names.is_empty() {
         let message = format!("[kured] prometheus has active alerts: {}", crate::text::list(&names, MAX_NAMES));
         let evidence = names.iter().map(|name| Evidence::new(format!("Alert {name}"), "state", "active", "inactive"));
-        draft.add(Status::Block, Reason::KuredAlertActive, message, None, evidence.collect());
+        draft.push(Problem::block(Reason::KuredAlertActive, message, evidence.collect()));
     }
     None
 }

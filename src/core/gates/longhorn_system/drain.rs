@@ -4,9 +4,10 @@
 //! there satisfy `node-drain-policy` (`canDeleteInstanceManagerPDB` in longhorn-manager).
 
 use super::scheduler::{Scheduler, locations_elsewhere};
-use super::system::{Problem, Selection, System};
+use super::system::{Selection, System};
 use crate::api::{Evidence, Moment, Reason, Status, Strategy};
 use crate::facts::longhorn::{AttachState, ProcessState, Replica, Volume};
+use crate::gates::Problem;
 use crate::gates::support::longhorn_settings::{DrainPolicy, Setting};
 
 /// The type of a ticket that was created through Longhorn's API or UI.
@@ -37,7 +38,7 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
             let message =
                 format!("cannot determine whether Longhorn will allow the drain of {}: {why}", system.input.target);
             let evidence = Evidence::new("Setting node-drain-policy", "value", why, "a known policy");
-            return problems.push(Problem::new(Status::Unknown, Reason::LonghornDrainRefused, message, evidence));
+            return problems.push(Problem::unknown(Reason::LonghornDrainRefused, message, evidence));
         }
         Err(_) => return,
     };
@@ -76,7 +77,7 @@ fn manually_attached(system: &System<'_>, selection: &Selection<'_>) -> Vec<Prob
         );
         let object = format!("VolumeAttachment {}/{volume}", system.input.settings.longhorn.namespace);
         let evidence = Evidence::new(object, "spec.attachmentTickets", MANUAL_TICKET, "csi-attacher, or another node");
-        Problem::new(Status::Block, Reason::LonghornManuallyAttached, message, evidence)
+        Problem::block(Reason::LonghornManuallyAttached, message, evidence)
     };
     selection.attachments.iter().filter(here).map(|attachment| problem(&attachment.volume)).collect()
 }
@@ -118,7 +119,7 @@ fn check_protected_peer(
     );
     let object = format!("Replica {}", replica.metadata.full_name());
     let evidence = Evidence::new(object, "protected replicas on other nodes", "none", "at least one");
-    Some(Problem::new(Status::Block, Reason::LonghornDrainRefused, message, evidence))
+    Some(Problem::block(Reason::LonghornDrainRefused, message, evidence))
 }
 
 /// Checks the policies that evict replicas after the cordon and block the drain until that is done.
@@ -152,8 +153,8 @@ fn check_evictions(
         );
         let object = format!("Replica {}", replica.metadata.full_name());
         let evidence = Evidence::new(object, "nodes that could take it", "none", "at least one");
-        let problem = Problem::new(Status::Block, Reason::LonghornDrainRefused, message, evidence);
-        problems.push(Problem { is_lasting: system.nodes.are_all_available(), ..problem });
+        let problem = Problem::block(Reason::LonghornDrainRefused, message, evidence);
+        problems.push(problem.lasting_if(system.nodes.are_all_available()));
     }
     // An eviction does not remove a failed replica, which stays until it is stale.
     let mut replicas = held.iter().flat_map(|(_, _, all)| all.iter());
@@ -166,13 +167,13 @@ fn check_evictions(
         );
         let object = format!("Replica {}", replica.metadata.full_name());
         let evidence = Evidence::new(object, "spec.failedAt", "set", "not set");
-        problems.push(Problem::new(Status::Block, Reason::LonghornDrainRefused, message, evidence));
+        problems.push(Problem::block(Reason::LonghornDrainRefused, message, evidence));
     }
     let count = crate::text::count(moving.len(), "replica");
     let message = format!("cordoning {target} makes Longhorn evict {count} (node-drain-policy is {policy_name})");
     let object = format!("Replica {}", first.metadata.full_name());
     let evidence = Evidence::new(object, "spec.nodeID", target, "unchanged, with a different policy");
-    problems.push(Problem::new(Status::Warn, Reason::LonghornCordonMovesReplicas, message, evidence));
+    problems.push(Problem::warn(Reason::LonghornCordonMovesReplicas, message, evidence));
 }
 
 /// Explains why Longhorn cannot move the volume's replica off the target. `None` if it can.

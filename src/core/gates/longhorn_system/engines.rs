@@ -3,12 +3,13 @@
 //! Any engine keeps the budget of the instance manager, under every `node-drain-policy` (`canDeleteInstanceManagerPDB`
 //! in longhorn-manager).
 
-use super::system::{Problem, Selection, System, label};
+use super::system::{Selection, System, label};
 use crate::api::{Evidence, Reason, Status};
 use crate::config::{Settings, Then};
 use crate::drain::Treatment;
 use crate::facts::Pod;
 use crate::facts::longhorn::Volume;
+use crate::gates::Problem;
 use crate::gates::support::storage::{claims_of, is_instance_manager};
 
 pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
@@ -29,7 +30,7 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
         );
         let object = format!("Volume {}", volume.metadata.full_name());
         let evidence = Evidence::new(object, "used by", format!("Pod {name}"), "a pod that the drain evicts");
-        problems.push(Problem::new(Status::Block, Reason::LonghornEngineStays, message, evidence));
+        problems.push(Problem::block(Reason::LonghornEngineStays, message, evidence));
     }
 }
 

@@ -1,8 +1,9 @@
 //! Checks that instance managers are running where required, and that none would keep its budget indefinitely.
 
-use super::system::{Problem, Selection, System};
+use super::system::{Selection, System};
 use crate::api::{Evidence, Moment, Reason, Status, Strategy};
 use crate::facts::longhorn::{AttachState, InstanceManager, ProcessState};
+use crate::gates::Problem;
 use crate::gates::support::longhorn_settings::Setting;
 
 pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
@@ -42,7 +43,7 @@ fn on_deleted_node(system: &System<'_>, manager: &InstanceManager) -> Option<Pro
     let (name, node) = (&manager.metadata.name, &manager.node);
     let message = format!("instance manager {name} belongs to node {node}, which does not exist in Kubernetes");
     let evidence = Evidence::new(object(manager), "spec.nodeID", node, "a Node that exists");
-    Some(Problem::new(Status::Block, Reason::LonghornInstanceManagerOrphaned, message, evidence))
+    Some(Problem::block(Reason::LonghornInstanceManagerOrphaned, message, evidence))
 }
 
 /// Reports an instance manager that is not running, unless it is an empty leftover of an upgrade next to a running one.
@@ -63,7 +64,7 @@ fn not_running(system: &System<'_>, manager: &InstanceManager) -> Option<Problem
     };
     let message = format!("instance manager {name} on {node} {what}");
     let evidence = Evidence::new(object(manager), "status.currentState", state, "running");
-    Some(Problem::new(Status::Block, Reason::LonghornInstanceManagerNotRunning, message, evidence))
+    Some(Problem::block(Reason::LonghornInstanceManagerNotRunning, message, evidence))
 }
 
 /// Every Ready node needs a running instance manager, unless data engine v1 is disabled and v2 is not used on the node.
@@ -83,7 +84,7 @@ fn none_running(system: &System<'_>, node: &str) -> Option<Problem> {
     }
     let message = format!("no instance manager is running on {node}, so no volume can use its replicas");
     let evidence = Evidence::new(format!("Node {node}"), "running instance managers", "none", "at least one");
-    Some(Problem::new(Status::Block, Reason::LonghornInstanceManagerNotRunning, message, evidence))
+    Some(Problem::block(Reason::LonghornInstanceManagerNotRunning, message, evidence))
 }
 
 /// The budget remains while an engine is listed, and a drain does not remove an engine whose volume is not attached

@@ -1,8 +1,9 @@
 //! Checks Longhorn's nodes and their disks.
 
-use super::system::{Problem, Selection, System, not_true};
+use super::system::{Selection, System, not_true};
 use crate::api::{Evidence, Moment, Reason, Status};
 use crate::facts::longhorn::{Disk, Node};
+use crate::gates::Problem;
 
 pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
     for (name, member) in selection.nodes.iter().filter_map(|name| system.members.get_key_value(name)) {
@@ -48,7 +49,7 @@ fn not_ready(system: &System<'_>, member: &Node) -> Option<Problem> {
         format!("Longhorn node {name} is not Ready: {value}")
     };
     let evidence = Evidence::new(object(member), "status.conditions[Ready]", value, "True");
-    Some(Problem { since, ..Problem::new(Status::Block, Reason::LonghornNodeNotReady, message, evidence) })
+    Some(Problem::block(Reason::LonghornNodeNotReady, message, evidence).since(since))
 }
 
 /// Reports a node that hosts Longhorn data but has no Longhorn Node. It cannot release a budget or accept replicas.
@@ -64,7 +65,7 @@ fn check_missing_nodes(system: &System<'_>, selection: &Selection<'_>, problems:
         }
         let message = format!("{holder} is on {node}, which is not a Longhorn node");
         let evidence = Evidence::new(format!("Node {node}"), "nodes.longhorn.io", "missing", "a Longhorn node");
-        problems.push(Problem::new(Status::Block, Reason::LonghornNodeNotReady, message, evidence));
+        problems.push(Problem::block(Reason::LonghornNodeNotReady, message, evidence));
     }
 }
 
@@ -74,7 +75,7 @@ fn not_schedulable(member: &Node) -> Option<Problem> {
     let (value, since) = not_true(member.condition("Schedulable"))?;
     let message = format!("Longhorn cannot schedule replicas on {name} yet: Schedulable is {value}");
     let evidence = Evidence::new(object(member), "status.conditions[Schedulable]", value, "True");
-    Some(Problem { since, ..Problem::new(Status::Block, Reason::LonghornNotSchedulable, message, evidence) })
+    Some(Problem::block(Reason::LonghornNotSchedulable, message, evidence).since(since))
 }
 
 /// A disk that is not Ready has no usable replicas. A full disk only warns at start, where `rebuild` decides whether
@@ -94,14 +95,14 @@ fn check_disk(system: &System<'_>, member: &Node, disk: &Disk) -> Option<Problem
     if disk.conditions.is_none() {
         let message = format!("Longhorn reports no status for {label}");
         let evidence = evidence("Ready", "missing");
-        return Some(Problem::new(Status::Unknown, Reason::LonghornDiskNotReady, message, evidence));
+        return Some(Problem::unknown(Reason::LonghornDiskNotReady, message, evidence));
     }
     if let Some((value, since)) = not_true(disk.condition("Ready")) {
         // An unhealthy disk on the target must not block the maintenance that may fix it.
         let status = if target && moment == Moment::Start { Status::Warn } else { Status::Block };
         let message = format!("Longhorn {label} is not Ready: {value}");
         let problem = Problem::new(status, Reason::LonghornDiskNotReady, message, evidence("Ready", &value));
-        return Some(Problem { since, ..problem });
+        return Some(problem.since(since));
     }
     if !member.allow_scheduling || !disk.allow_scheduling || moment == Moment::Handover {
         return None;
@@ -110,7 +111,7 @@ fn check_disk(system: &System<'_>, member: &Node, disk: &Disk) -> Option<Problem
     let status = if target && moment == Moment::Settle { Status::Block } else { Status::Warn };
     let message = format!("Longhorn {label} accepts no new replicas: Schedulable is {value}");
     let problem = Problem::new(status, Reason::LonghornNotSchedulable, message, evidence("Schedulable", &value));
-    Some(Problem { since, ..problem })
+    Some(problem.since(since))
 }
 
 /// Reports replicas that are being evicted from a node or a disk. An eviction request with no replicas left is
@@ -130,5 +131,5 @@ fn evicting(system: &System<'_>, member: &Node) -> Option<Problem> {
     };
     let message = format!("Longhorn is evicting replicas from {from} ({count} remaining)");
     let evidence = Evidence::new(object(member), field, "true", "false, or no replicas remaining");
-    Some(Problem::new(Status::Block, Reason::LonghornEvicting, message, evidence))
+    Some(Problem::block(Reason::LonghornEvicting, message, evidence))
 }

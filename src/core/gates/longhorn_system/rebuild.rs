@@ -1,9 +1,10 @@
 //! Predicts, before the cordon, whether the volumes regain the replicas that they lose with the target.
 
 use super::scheduler::{Obstacle, Scheduler, locations_elsewhere};
-use super::system::{Problem, Selection, System, label};
+use super::system::{Selection, System, label};
 use crate::api::{Reason, Status, Strategy};
 use crate::facts::longhorn::{AttachState, Node, Volume};
+use crate::gates::Problem;
 
 pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
     let input = system.input;
@@ -45,15 +46,8 @@ fn check_volume<'a>(
     let problem = |cause: String, obstacles: Vec<Obstacle>| {
         let message = format!("volume {} would stay degraded after the run: {cause}", label(volume));
         let status = obstacles.iter().map(|obstacle| obstacle.status).min().unwrap_or(Status::Block);
-        let evidence = obstacles.into_iter().map(|obstacle| obstacle.evidence).collect();
-        Some(Problem {
-            status,
-            reason: Reason::LonghornCannotRebuild,
-            message,
-            since: None,
-            evidence,
-            is_lasting: false,
-        })
+        let evidence: Vec<Evidence> = obstacles.into_iter().map(|obstacle| obstacle.evidence).collect();
+        Some(Problem::new(status, Reason::LonghornCannotRebuild, message, evidence))
     };
     if let Err(why) = scheduler.check_enabled(volume) {
         return problem(format!("Longhorn does not rebuild replicas ({why})"), vec![why]);

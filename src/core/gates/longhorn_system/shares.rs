@@ -1,8 +1,9 @@
 //! Checks shared (RWX) volumes. Their share manager is a pod that serves NFS and has no budget.
 
-use super::system::{Problem, Selection, System, label};
+use super::system::{Selection, System, label};
 use crate::api::{Evidence, Moment, Reason, Status};
 use crate::facts::longhorn::{AttachState, Volume};
+use crate::gates::Problem;
 
 pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
     for volume in &selection.volumes {
@@ -39,7 +40,7 @@ fn not_running(system: &System<'_>, volume: &Volume) -> Option<Problem> {
     };
     let message = format!("shared volume {} is attached, but its share manager state is {state}", label(volume));
     let evidence = evidence(volume, "status.shareState", state, "running");
-    Some(Problem::new(Status::Block, Reason::LonghornShareNotRunning, message, evidence))
+    Some(Problem::block(Reason::LonghornShareNotRunning, message, evidence))
 }
 
 /// The share manager moves during the drain, and its clients on other nodes stall until it is back.
@@ -53,5 +54,5 @@ fn on_target(system: &System<'_>, volume: &Volume) -> Option<Problem> {
         label(volume)
     );
     let evidence = evidence(volume, "status.currentNodeID", target, "another node");
-    Some(Problem::new(Status::Warn, Reason::LonghornShareOnTarget, message, evidence))
+    Some(Problem::warn(Reason::LonghornShareOnTarget, message, evidence))
 }

@@ -13,26 +13,6 @@ use crate::gates::support::reading::require_readable;
 use crate::gates::support::storage::{List, NodeIndex, is_engine_image, other_engine_images, required};
 use crate::gates::{Draft, GateInput, Read};
 
-/// A problem that the gate found.
-#[derive(Debug)]
-pub(super) struct Problem {
-    pub status: Status,
-    pub reason: Reason,
-    pub message: String,
-    /// When the problem started, if Longhorn reports that.
-    pub since: Option<Timestamp>,
-    /// The evidence. The first entry is also compared with the run's baseline.
-    pub evidence: Vec<Evidence>,
-    /// The evidence shows that the problem needs a person, whatever its reason says.
-    pub is_lasting: bool,
-}
-
-impl Problem {
-    pub fn new(status: Status, reason: Reason, message: impl Into<String>, evidence: Evidence) -> Self {
-        Self { status, reason, message: message.into(), since: None, evidence: vec![evidence], is_lasting: false }
-    }
-}
-
 /// The objects to check: all of Longhorn, or those that affect one node. Lookups always use the [`System`].
 #[derive(Default)]
 pub(super) struct Selection<'a> {

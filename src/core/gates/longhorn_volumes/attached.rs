@@ -2,12 +2,13 @@
 
 use jiff::Timestamp;
 
-use super::view::{Problem, ReplicaState, VolumeState, format_locations};
+use super::view::{ReplicaState, VolumeState, format_locations};
 use super::volume::on_deleted_nodes;
 use super::{detached, local};
 use crate::api::{Evidence, Lenient, Moment, Reason, Remediation, SelfResolving, Status, Strategy};
 use crate::facts::TriState;
 use crate::facts::longhorn::{Engine, ProcessState, Replica, Robustness};
+use crate::gates::Problem;
 use crate::gates::support::baseline::add_missing;
 use crate::gates::support::longhorn_settings::DrainPolicy;
 use crate::gates::support::storage::NodeIndex;

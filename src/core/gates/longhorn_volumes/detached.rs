@@ -1,11 +1,12 @@
 //! Checks a detached volume. Longhorn always reports its robustness as "unknown", so the replicas are checked directly.
 
 use super::attached::{check_drain_policy, pending_eviction, remediation_for};
-use super::view::{Problem, ReplicaState, VolumeState, format_locations};
+use super::view::{ReplicaState, VolumeState, format_locations};
 use super::volume::on_deleted_nodes;
 use crate::api::{Moment, Reason, Remediation, SelfResolving, Status, Strategy};
 use crate::config::SingleReplica;
 use crate::facts::longhorn::Robustness;
+use crate::gates::Problem;
 use crate::gates::support::longhorn_settings::DrainPolicy;
 
 pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {

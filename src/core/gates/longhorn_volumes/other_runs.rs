@@ -1,8 +1,9 @@
 //! Excuses the problems of a volume that another run causes. That run does not end before the volume has recovered.
 
-use super::view::{Problem, ReplicaState, VolumeState};
+use super::view::{ReplicaState, VolumeState};
 use crate::api::{Moment, Reason, Status};
 use crate::facts::longhorn::Robustness;
+use crate::gates::Problem;
 
 /// Whether another run explains the problem, and the target holds no replica that the volume is about to lose.
 pub(super) fn explains(view: &VolumeState<'_, '_>, problem: &Problem) -> bool {

@@ -3,9 +3,10 @@
 //! If its engine cannot start, a volume loops through attaching, detaching and detached. Only the request to attach it
 //! distinguishes the last of these from a volume at rest, and shows how long the loop has lasted.
 
-use super::view::{Problem, VolumeState};
+use super::view::VolumeState;
 use crate::api::Reason;
 use crate::facts::longhorn::{AttachState, Robustness};
+use crate::gates::Problem;
 use crate::text::duration;
 
 /// The problem of a volume in a transient state, or of a detached one that is requested.
@@ -41,7 +42,7 @@ pub(super) fn problem(view: &VolumeState<'_, '_>) -> Problem {
         None => view.evidence("status.state", state.as_str(), "attached or detached"),
     };
     let block = view.block(Reason::LonghornVolumeInTransition, &format!("{what}{stuck}{cause}"), evidence);
-    Problem { since, ..block }.lasting_if(is_stuck && view.has_all_nodes())
+    block.since(since).lasting_if(is_stuck && view.has_all_nodes())
 }
 
 /// Longhorn marks a volume as faulted when its engine dies, even if its replicas are healthy.

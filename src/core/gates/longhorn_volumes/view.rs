@@ -8,35 +8,8 @@ use super::{List, NodeIndex};
 use crate::api::{Evidence, Moment, Reason, Remediation, SelfResolving, Status};
 use crate::facts::VolumeAttachment;
 use crate::facts::longhorn::{AttachState, Attachment, Engine, Replica, Volume};
-use crate::gates::GateInput;
 use crate::gates::support::longhorn_settings::LonghornSettings;
-
-/// A problem with one volume.
-#[derive(Debug)]
-pub(super) struct Problem {
-    /// Severity.
-    pub status: Status,
-    /// Reason code.
-    pub reason: Reason,
-    /// Message for the user.
-    pub message: String,
-    /// When the problem started, if Longhorn reports it.
-    pub since: Option<Timestamp>,
-    /// Supporting evidence. The first entry is compared with the baseline of the run.
-    pub evidence: Vec<Evidence>,
-    /// How the problem resolves.
-    pub outlook: Remediation,
-}
-
-impl Problem {
-    /// Marks the problem as one that needs a person, if the evidence shows that.
-    pub fn lasting_if(mut self, is_lasting: bool) -> Self {
-        if is_lasting {
-            self.outlook = self.outlook.with_resolution(SelfResolving::No, None);
-        }
-        self
-    }
-}
+use crate::gates::{GateInput, Problem};
 
 /// Longhorn objects indexed by volume, so that 5,000 volumes do not each scan 15,000 replicas.
 pub(super) struct LonghornIndex<'a> {
@@ -236,13 +209,9 @@ impl<'a, 'c> VolumeState<'a, 'c> {
     /// Creates a problem. The message is the volume name followed by `what`.
     pub fn problem(&self, status: Status, reason: Reason, what: &str, evidence: Vec<Evidence>) -> Problem {
         let message = format!("volume {} {what}", self.label());
-        let mut outlook = Remediation::of(reason);
         let last = matches!(reason, Reason::LonghornLastReplicaOnTarget | Reason::LonghornDetachedReplicaOnTarget);
-        if last && self.volume.number_of_replicas == 1 {
-            // Longhorn never builds more replicas than the volume requests.
-            outlook.heals = SelfResolving::No;
-        }
-        Problem { status, reason, message, since: None, evidence, outlook }
+        // Longhorn never builds more replicas than the volume requests.
+        Problem::new(status, reason, message, evidence).lasting_if(last && self.volume.number_of_replicas == 1)
     }
 }
 

@@ -1,10 +1,11 @@
 //! Evaluates one volume: its state, any operations in progress, and the checks for attached or detached volumes.
 
-use super::view::{Problem, ReplicaState, VolumeState, format_locations};
+use super::view::{ReplicaState, VolumeState, format_locations};
 use super::{attached, detached, transition};
 use crate::api::{Lenient, Moment, Reason, Status};
 use crate::facts::TriState;
 use crate::facts::longhorn::{AttachState, ProcessState, Volume};
+use crate::gates::Problem;
 use crate::gates::support::storage::NodeIndex;
 
 /// Appends the volume's problems to `problems`.

@@ -10,7 +10,7 @@ use crate::facts::{CiliumNode, Condition, DaemonSet, Node, Pod};
 use crate::gates::support::baseline::was_failing;
 use crate::gates::support::nodes;
 use crate::gates::support::parallel::tolerated_failures;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Draft, GateInput, Problem};
 
 /// How long the target's agent must be Ready after the node returns, in seconds (cilium#29405).
 const READY_SECONDS: i64 = 30;
@@ -28,13 +28,9 @@ pub(super) struct AgentChecker<'a> {
 }
 
 /// A problem on one node.
-pub(super) struct Problem<'a> {
+pub(super) struct NodeProblem<'a> {
     pub(super) node: &'a str,
-    status: Status,
-    reason: Reason,
-    message: String,
-    since: Option<Timestamp>,
-    evidence: Evidence,
+    problem: Problem,
 }
 
 impl<'a> AgentChecker<'a> {
@@ -61,7 +57,7 @@ impl<'a> AgentChecker<'a> {
         draft: &mut Draft<'_>,
         plugin: Plugin,
         daemon_set: &DaemonSet,
-    ) -> Vec<Problem<'a>> {
+    ) -> Vec<NodeProblem<'a>> {
         let is_agent_pod = |pod: &&&Pod| {
             let owner = pod.controller.as_ref();
             pod.metadata.namespace == daemon_set.metadata.namespace
@@ -98,10 +94,10 @@ impl<'a> AgentChecker<'a> {
     }
 
     /// Checks that the node has a Ready agent. At verify, the target's agent must have been Ready for `READY_SECONDS`.
-    fn check_node(&self, node: &'a str, plugin: Plugin, pods: &[&Pod]) -> Option<Problem<'a>> {
+    fn check_node(&self, node: &'a str, plugin: Plugin, pods: &[&Pod]) -> Option<NodeProblem<'a>> {
         let ready = |pod: &&Pod| pod.conditions.iter().find(|condition| condition.kind == "Ready").cloned();
         let block = |reason, message, since, evidence| {
-            Some(Problem { node, status: Status::Block, reason, message, since, evidence })
+            Some(NodeProblem { node, problem: Problem::block(reason, message, evidence).since(since) })
         };
         let Some(pod) = pods.iter().find(|pod| pod.is_ready()) else {
             let pod = pods.first()?;
@@ -127,7 +123,7 @@ impl<'a> AgentChecker<'a> {
             let message = format!("cannot determine when the {} agent on {node} became Ready", plugin.name);
             let evidence = Evidence::new(object, "status.conditions[Ready].lastTransitionTime", "missing", "a time");
             let (status, reason) = (Status::Unknown, Reason::ObservationMalformed);
-            return Some(Problem { node, status, reason, message, since: None, evidence });
+            return Some(NodeProblem { node, problem: Problem::new(status, reason, message, evidence) });
         };
         let age = self.input.now.duration_since(since).as_secs();
         if age >= READY_SECONDS {
@@ -165,21 +161,21 @@ impl<'a> AgentChecker<'a> {
     }
 
     /// Reports taints that mark a node's network as not ready.
-    pub(super) fn taints(&self) -> Vec<Problem<'a>> {
+    pub(super) fn taints(&self) -> Vec<NodeProblem<'a>> {
         let mut problems = Vec::new();
         for (&name, &node) in &self.checked {
             for taint in node.taints.iter().filter(|taint| TAINTS.contains(&taint.key.as_str())) {
                 let message = format!("node {name} has taint {}: its network is not ready", taint.key);
                 let evidence = Evidence::new(format!("Node {name}"), "spec.taints", &taint.key, "removed");
                 let (status, reason) = (Status::Block, Reason::NetworkAgentTaint);
-                problems.push(Problem { node: name, status, reason, message, since: None, evidence });
+                problems.push(NodeProblem { node: name, problem: Problem::new(status, reason, message, evidence) });
             }
         }
         problems
     }
 
     /// Checks that each agent allocates addresses from the pod CIDRs that Kubernetes assigned to its node.
-    pub(super) fn pod_cidrs(&self, of_agents: &[&CiliumNode]) -> Vec<Problem<'a>> {
+    pub(super) fn pod_cidrs(&self, of_agents: &[&CiliumNode]) -> Vec<NodeProblem<'a>> {
         let of_agents: BTreeMap<&str, &[String]> =
             of_agents.iter().map(|node| (node.metadata.name.as_str(), node.pod_cidrs.as_slice())).collect();
         let mut problems = Vec::new();
@@ -195,14 +191,14 @@ impl<'a> AgentChecker<'a> {
             let message = format!("the agent on node {name} uses pod CIDRs {used}, but the Node has {assigned}");
             let evidence = Evidence::new(format!("CiliumNode {name}"), "spec.ipam.podCIDRs", used, assigned);
             let (status, reason) = (Status::Block, Reason::NetworkPodCIDRMismatch);
-            problems.push(Problem { node: name, status, reason, message, since: None, evidence });
+            problems.push(NodeProblem { node: name, problem: Problem::new(status, reason, message, evidence) });
         }
         problems
     }
 
     /// Like [`Self::pod_cidrs`], but only for agents that use a CIDR that their Node does not have. An agent may use
     /// one address family of a dual-stack Node, or take its CIDRs from annotations if the Node has none.
-    pub(super) fn foreign_pod_cidrs(&self, of_agents: &[&CiliumNode]) -> Vec<Problem<'a>> {
+    pub(super) fn foreign_pod_cidrs(&self, of_agents: &[&CiliumNode]) -> Vec<NodeProblem<'a>> {
         let is_foreign = |agent: &&&CiliumNode| {
             self.checked.get(agent.metadata.name.as_str()).is_some_and(|node| {
                 !node.pod_cidrs.is_empty() && agent.pod_cidrs.iter().any(|cidr| !node.pod_cidrs.contains(cidr))
@@ -216,7 +212,7 @@ impl<'a> AgentChecker<'a> {
     }
 
     /// Adds the per-node problems to the draft. Their severity depends on how many workers fail, for any reason.
-    pub(super) fn report(&self, draft: &mut Draft<'_>, problems: Vec<Problem<'_>>) {
+    pub(super) fn report(&self, draft: &mut Draft<'_>, problems: Vec<NodeProblem<'_>>) {
         let strict = |name: &str| {
             name == self.input.target || self.checked.get(name).is_none_or(|node| node.is_server(self.input.settings))
         };
@@ -227,29 +223,27 @@ impl<'a> AgentChecker<'a> {
         let after = matches!(self.input.moment, Moment::Verify | Moment::Settle);
         // The cordon does not help another node. A run that leaves its node cordoned does not settle.
         let settles = self.input.moment == Moment::Verify && self.input.run.is_some_and(|run| !run.was_unschedulable);
-        for Problem { node, mut status, reason, mut message, since, evidence } in problems {
-            if tolerated && !strict(node) {
-                status = Status::Warn;
-                message =
-                    format!("{message}; tolerated while fewer than {limit} workers are failing (max_unavailable)");
-            } else if after && was_failing(self.input, GateId::NetworkAgent, &evidence) {
-                status = Status::Warn;
-                message = format!("{message}; already the case before the run");
+        for NodeProblem { node, problem } in problems {
+            let was_failing = || problem.evidence.iter().any(|one| was_failing(self.input, GateId::NetworkAgent, one));
+            draft.push(if tolerated && !strict(node) {
+                problem.excused(&format!("tolerated while fewer than {limit} workers are failing (max_unavailable)"))
+            } else if after && was_failing() {
+                problem.excused("already the case before the run")
             } else if settles && node != self.input.target {
-                status = Status::Warn;
-                message = format!("{message}; no other run starts until it recovers");
-            }
-            draft.add(status, reason, message, since, vec![evidence]);
+                problem.excused("no other run starts until it recovers")
+            } else {
+                problem
+            });
         }
     }
 }
 
-fn missing<'a>(node: &'a str, plugin: Plugin, daemon_set: &DaemonSet) -> Problem<'a> {
+fn missing<'a>(node: &'a str, plugin: Plugin, daemon_set: &DaemonSet) -> NodeProblem<'a> {
     let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
     let message = format!("node {node} has no {} agent ({object})", plugin.name);
     let evidence = Evidence::new(format!("Node {node}"), format!("pods of {object}"), "none", "1 Ready pod");
     let reason = Reason::NetworkAgentNotReady;
-    Problem { node, status: Status::Block, reason, message, since: None, evidence }
+    NodeProblem { node, problem: Problem::block(reason, message, evidence) }
 }
 
 fn check_rollout(draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet, lags_only_away: bool) {

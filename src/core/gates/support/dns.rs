@@ -15,7 +15,7 @@ use super::nodes;
 use crate::api::names::{LABEL_DNS, LABEL_SERVICE_NAME};
 use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status};
 use crate::facts::{Deployment, EndpointSlice, Lease, Metadata, Node, Pod, Service, TriState};
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Draft, GateInput, Problem};
 use crate::meta::selector::Labels;
 use crate::mutant;
 
@@ -313,7 +313,7 @@ fn state_on_node(
     match nodes::lease_age_seconds(input, &leases.items, name) {
         _ if nodes::lease_is_fresh(input, &leases.items, name) => EndpointState::ReadyOn(name.to_owned()),
         Some(age) => match nodes::lease_problem(input, node, nodes::lease_of(&leases.items, name)) {
-            Some((_, Reason::NodeClockBehind, message, _)) => EndpointState::Excluded(message),
+            Some(Problem { reason: Reason::NodeClockBehind, message, .. }) => EndpointState::Excluded(message),
             _ => EndpointState::Excluded(format!(
                 "node {name} last renewed its Lease {} ago",
                 crate::text::duration(age)
@@ -356,16 +356,16 @@ impl Dns<'_> {
     }
 
     /// Reports too few endpoints: a block if that is certain, otherwise an unknown.
-    pub(crate) fn report_shortage(&self, draft: &mut Draft<'_>, counted: usize, wanted: usize, shortage: Shortage) {
+    pub(crate) fn shortage(&self, counted: usize, wanted: usize, shortage: Shortage) -> Option<Problem> {
         let evidence = Evidence::new(&self.backend, shortage.field, counted.to_string(), format!(">= {wanted}"));
         if counted + self.undetermined() >= wanted {
             let message =
                 format!("{}, plus {} undetermined: {}", shortage.message, self.undetermined(), self.describe());
-            draft.unknown(Reason::ObservationMalformed, message, evidence);
-        } else if self.complete {
-            draft.block(shortage.reason, format!("{}: {}", shortage.message, self.describe()), evidence);
+            return Some(Problem::unknown(Reason::ObservationMalformed, message, evidence));
         }
         // For an incomplete list, the draft already has an unknown.
+        self.complete
+            .then(|| Problem::block(shortage.reason, format!("{}: {}", shortage.message, self.describe()), evidence))
     }
 }
 

@@ -5,8 +5,9 @@ mod explained;
 
 use jiff::Timestamp;
 
+use super::problem::Problem;
 use crate::api::{
-    Evidence, Explanation, Finding, FindingPart, GateId, Moment, Reason, Remediation, SelfResolving, SourceId, Status,
+    Evidence, Finding, FindingPart, GateId, Moment, Reason, Remediation, SelfResolving, SourceId, Status,
 };
 use crate::drain::is_only_node;
 use crate::facts::{FailureKind, Item, Listed, Observation, spec_of};
@@ -39,18 +40,6 @@ pub enum Read<T> {
     Unreadable,
     /// The input does not include this source.
     NotQueried,
-}
-
-#[derive(Debug, Clone)]
-struct Problem {
-    status: Status,
-    reason: Reason,
-    message: String,
-    since: Option<Timestamp>,
-    evidence: Vec<Evidence>,
-    /// Replaces the default remediation of the reason.
-    remediation: Option<Remediation>,
-    explanation: Option<Box<Explanation>>,
 }
 
 /// A finding under construction.
@@ -129,14 +118,12 @@ impl<'a> Draft<'a> {
             Observation::Absent { .. } => Read::Absent,
             Observation::Known { value, .. } => Read::Known(value),
             Observation::Failed { kind, detail, .. } => {
-                self.unknown(
-                    Reason::ObservationFailed,
-                    format!("cannot read {source} ({kind}): {detail}"),
-                    Evidence::new(source.as_str(), "read", kind.as_str(), "a response"),
+                let message = format!("cannot read {source} ({kind}): {detail}");
+                let evidence = Evidence::new(source.as_str(), "read", kind.as_str(), "a response");
+                self.push(
+                    Problem::unknown(Reason::ObservationFailed, message, evidence)
+                        .lasting_if(*kind == FailureKind::Forbidden),
                 );
-                if *kind == FailureKind::Forbidden {
-                    self.set_self_resolving(SelfResolving::No, None);
-                }
                 self.unreadable.push(source);
                 Read::Unreadable
             }
@@ -153,58 +140,27 @@ impl<'a> Draft<'a> {
 
     /// Adds a blocking problem.
     pub fn block(&mut self, reason: Reason, message: impl Into<String>, evidence: Evidence) {
-        self.add(Status::Block, reason, message.into(), None, vec![evidence]);
+        self.push(Problem::block(reason, message, evidence));
     }
 
     /// Adds a problem with status unknown.
     pub fn unknown(&mut self, reason: Reason, message: impl Into<String>, evidence: Evidence) {
-        self.add(Status::Unknown, reason, message.into(), None, vec![evidence]);
+        self.push(Problem::unknown(reason, message, evidence));
     }
 
     /// Adds a warning.
     pub fn warn(&mut self, reason: Reason, message: impl Into<String>, evidence: Evidence) {
-        self.add(Status::Warn, reason, message.into(), None, vec![evidence]);
+        self.push(Problem::warn(reason, message, evidence));
     }
 
-    /// Adds a problem with any status, several pieces of evidence and an optional start time. A block that
-    /// concerns only exempt objects becomes a warning.
-    pub fn add(
-        &mut self,
-        status: Status,
-        reason: Reason,
-        message: String,
-        since: Option<Timestamp>,
-        evidence: Vec<Evidence>,
-    ) {
-        let is_exempt = status == Status::Block && self.exemptions.cover(self.input, self.gate, reason, &evidence);
-        let status = if is_exempt { Status::Warn } else { status };
-        self.problems.push(Problem { status, reason, message, since, evidence, remediation: None, explanation: None });
-    }
-
-    /// Sets whether and when the last added problem resolves by itself, replacing the default of its reason.
-    pub fn set_self_resolving(&mut self, heals: SelfResolving, wait_ends: Option<Timestamp>) {
-        if let Some(last) = self.problems.last() {
-            self.set_remediation(Remediation::of(last.reason).with_resolution(heals, wait_ends));
+    /// Adds a problem. A block that concerns only exempt objects becomes a warning.
+    pub fn push(&mut self, mut problem: Problem) {
+        if problem.status == Status::Block
+            && self.exemptions.cover(self.input, self.gate, problem.reason, &problem.evidence)
+        {
+            problem.status = Status::Warn;
         }
-    }
-
-    /// Says that the last added problem follows from the size of the cluster, and so does not resolve by itself.
-    pub fn needs_more_nodes(&mut self, needs: &str) {
-        self.set_remediation(Remediation { needs: needs.to_owned(), heals: SelfResolving::No, wait_ends: None });
-    }
-
-    /// Sets the remediation of the last added problem.
-    pub fn set_remediation(&mut self, remediation: Remediation) {
-        if let Some(last) = self.problems.last_mut() {
-            last.remediation = Some(remediation);
-        }
-    }
-
-    /// Gives the last added problem its own headline, cause, remedy and evidence.
-    pub fn set_explanation(&mut self, explanation: Explanation) {
-        if let Some(last) = self.problems.last_mut() {
-            last.explanation = Some(Box::new(explanation));
-        }
+        self.problems.push(problem);
     }
 
     /// Whether the draft contains a block or an unknown.
@@ -245,7 +201,7 @@ impl<'a> Draft<'a> {
             Some(own)
         });
         let outlook_of = |problem: &Problem| {
-            let remediation = problem.remediation.clone().unwrap_or_else(|| Remediation::of(problem.reason));
+            let remediation = problem.outlook.clone();
             let lacks_node = NEED_ANOTHER_NODE.contains(&problem.reason) && is_only_node(self.input.facts);
             let remediation =
                 if lacks_node { remediation.with_resolution(SelfResolving::No, None) } else { remediation };
@@ -282,6 +238,14 @@ impl<'a> Draft<'a> {
             outlook: Remediation::combine(&remediations),
             explanation,
             parts,
+        }
+    }
+}
+
+impl Extend<Problem> for Draft<'_> {
+    fn extend<T: IntoIterator<Item = Problem>>(&mut self, problems: T) {
+        for problem in problems {
+            self.push(problem);
         }
     }
 }
@@ -400,7 +364,7 @@ mod tests {
         let old = Some(input.now - jiff::SignedDuration::from_hours(72));
         let finding = |since| {
             let mut draft = Draft::new(GateId::Upgrades, &input);
-            draft.add(Status::Block, Reason::HelmJobRunning, String::new(), since, Vec::new());
+            draft.push(Problem::block(Reason::HelmJobRunning, String::new(), Vec::new()).since(since));
             Finding { observed_at: Some(input.now), ..draft.finish("fine") }
         };
         let mut filled = finding(None);

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use crate::api::{Evidence, Reason, Status};
 use crate::facts::{Lease, Node};
-use crate::gates::GateInput;
+use crate::gates::{GateInput, Problem};
 use crate::text::duration;
 
 /// The interval at which a kubelet renews its Lease. A smaller difference between two clocks explains nothing.
@@ -43,11 +43,7 @@ pub(crate) fn lease_of<'a>(leases: &[&'a Lease], node: &str) -> Option<&'a Lease
 
 /// Why the Lease of a node does not show a working kubelet with a correct clock. The reason is `NodeLeaseStale` or
 /// `NodeClockBehind`.
-pub(crate) fn lease_problem(
-    input: &GateInput<'_>,
-    node: &Node,
-    lease: Option<&Lease>,
-) -> Option<(Status, Reason, String, Evidence)> {
+pub(crate) fn lease_problem(input: &GateInput<'_>, node: &Node, lease: Option<&Lease>) -> Option<Problem> {
     let (name, limit) = (&node.metadata.name, input.settings.limits.node_lease_max_age_seconds);
     let age = lease.and_then(|lease| lease.renew_time).map(|renewed| input.now.duration_since(renewed).as_secs());
     let (status, reason, observed, message) = match age {
@@ -74,7 +70,8 @@ pub(crate) fn lease_problem(
         }
     };
     let object = format!("Lease {}/{name}", Lease::NODE_NAMESPACE);
-    Some((status, reason, message, Evidence::new(object, "spec.renewTime", observed, format!("<= {limit} s ago"))))
+    let evidence = Evidence::new(object, "spec.renewTime", observed, format!("<= {limit} s ago"));
+    Some(Problem::new(status, reason, message, evidence))
 }
 
 /// Whether a Lease with an old renewal time is being renewed. The API server's time of the last write shows that. On

@@ -62,6 +62,7 @@ mod tests {
     use crate::api::Evidence;
     use crate::api::{Reason, Status};
     use crate::gates::Draft;
+    use crate::gates::Problem;
     use crate::gates::testing::{Case, now};
 
     /// The object, its number of healthy replicas out of three, and the age of the problem in seconds.
@@ -73,7 +74,7 @@ mod tests {
         let mut draft = Draft::new(gate, &input);
         for (name, healthy, age) in volumes {
             let evidence = vec![Evidence::new(name, "healthy copies", healthy.to_string(), "3")];
-            draft.add(Status::Warn, reason, name.clone(), Some(crate::api::after(now(), -age)), evidence);
+            draft.push(Problem::warn(reason, name.clone(), evidence).since(crate::api::after(now(), -age)));
         }
         draft.finish("")
     }

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use crate::api::{Evidence, Reason, SelfResolving, Status};
 use crate::config::Pool;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Draft, GateInput, Problem};
 use crate::scheduling::fleet::{CanaryNode, Fleet};
 use crate::text::{count, list};
 
@@ -40,8 +40,5 @@ fn check_soak(input: &GateInput<'_>, draft: &mut Draft<'_>, fleet: &Fleet<'_>, p
 }
 
 fn block(draft: &mut Draft<'_>, reason: Reason, message: String, evidence: Evidence, until: Option<Timestamp>) {
-    draft.add(Status::Block, reason, message, None, vec![evidence]);
-    if until.is_some() {
-        draft.set_self_resolving(SelfResolving::Yes, until);
-    }
+    draft.push(Problem::block(reason, message, evidence).until(until));
 }

@@ -2,7 +2,7 @@
 
 use crate::api::{Evidence, Reason, Remediation, SourceId, Status, accept_command};
 use crate::gates::support::reading::installed;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Draft, GateInput, Problem};
 
 /// Blocks for each entry of `status.unrecovered`, which the leader keeps current.
 pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
@@ -15,9 +15,10 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
         for (object, message) in &run.unrecovered {
             let message = format!("since the run of {}, {message}", run.node_name);
             let evidence = Evidence::new(object, "recovered", "false", "true");
-            draft.add(status, Reason::WorkloadNotRecovered, message, run.ended(), vec![evidence]);
             let needs = format!("the workload's recovery, or `{}`", accept_command(&run.metadata.name));
-            draft.set_remediation(Remediation { needs, ..Remediation::of(Reason::WorkloadNotRecovered) });
+            draft.push(
+                Problem::new(status, Reason::WorkloadNotRecovered, message, evidence).since(run.ended()).needs(needs),
+            );
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::config::Then;
 use crate::drain::{Destination, DrainView, LostWebhook, ReturnCause, lost_webhooks, webhooks_near};
 use crate::facts::{Listed, Node, Pod};
 use crate::gates::support::reading::required;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Draft, GateInput, Problem};
 
 /// Adds all impact warnings. Returns false if a capacity check was needed but not possible.
 pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>) -> bool {
@@ -49,7 +49,7 @@ pub(super) fn read_or_warn<'a, T>(
         return items;
     }
     let unknown = scratch.finish("");
-    draft.add(Status::Warn, unknown.reason, unknown.message, None, unknown.evidence);
+    draft.push(Problem::warn(unknown.reason, unknown.message, unknown.evidence));
     None
 }
 

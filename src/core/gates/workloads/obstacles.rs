@@ -9,7 +9,7 @@ use crate::facts::{FailureKind, Observation, Pod};
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::other_pods::is_small_cluster;
 use crate::gates::support::reading::{may_be_a_dump, require_readable};
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Draft, GateInput, Problem};
 
 const FORBIDDEN: &str = "listing them is forbidden; apply the roles of this version";
 
@@ -46,7 +46,7 @@ pub(super) fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainV
         for obstacle in obstacles {
             let status = if obstacle.is_certain() { Status::Block } else { Status::Warn };
             let message = format!("pod {} {obstacle}; {}", entry.pod.metadata.full_name(), obstacle.remedy());
-            draft.add(status, obstacle.reason(), message, None, vec![obstacle.evidence(entry.pod)]);
+            draft.push(Problem::new(status, obstacle.reason(), message, obstacle.evidence(entry.pod)));
         }
     }
 }

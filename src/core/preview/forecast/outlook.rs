@@ -250,8 +250,8 @@ fn problem_finding(query: &GateInput<'_>, problem: Problem) -> Finding {
         Problem::NoImage(why) => (why, "usable image", "an image that the node can get"),
     };
     finding(query, GateId::Control, |draft| {
-        draft.block(Reason::NotInstalled, message, Evidence::new("the configuration", field, "none", "one"));
-        draft.set_remediation(Remediation { needs: needs.to_owned(), ..Remediation::of(Reason::NotInstalled) });
+        let evidence = Evidence::new("the configuration", field, "none", "one");
+        draft.push(gates::Problem::block(Reason::NotInstalled, message, evidence).needs(needs));
     })
 }
 
@@ -264,10 +264,7 @@ fn leader_finding(input: &Input<'_>, query: &GateInput<'_>) -> Option<Finding> {
     let others: Vec<_> = own.filter(|pod| pod.node_name.as_deref() != Some(query.target)).collect();
     (!others.iter().any(|pod| pod.is_ready())).then(|| {
         finding(query, GateId::Control, |draft| {
-            gates::report_leader_on_target(query, draft);
-            if others.is_empty() {
-                draft.set_self_resolving(SelfResolving::No, None);
-            }
+            draft.push(gates::leader_on_target(query).lasting_if(others.is_empty()));
         })
     })
 }

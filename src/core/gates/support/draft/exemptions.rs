@@ -147,6 +147,7 @@ mod tests {
 
     use super::*;
     use crate::api::{SourceId, Status};
+    use crate::gates::Problem;
     use crate::gates::testing::World;
     use crate::gates::{Draft, longhorn_volumes};
 
@@ -205,7 +206,7 @@ mod tests {
         for (gate, reason, status, objects, expected) in rows {
             let mut draft = Draft::new(*gate, &input);
             let evidence = objects.iter().map(|object| Evidence::new(*object, "f", "v", "w")).collect();
-            draft.add(*status, *reason, String::new(), None, evidence);
+            draft.push(Problem::new(*status, *reason, String::new(), evidence));
             assert_eq!(draft.finish("fine").status, *expected, "{gate} {objects:?}");
         }
     }
