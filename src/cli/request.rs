@@ -30,9 +30,6 @@ const SUFFIX_LENGTH: usize = 5;
 const MAX_NODE_NAME_LENGTH: usize = 240;
 /// How many random names to try. Repeated collisions are not a coincidence.
 const NAME_ATTEMPTS: usize = 3;
-/// Gates that cannot be overridden. They enforce halts and holds, and prevent a second unavailable node or a lost
-/// quorum.
-const NOT_OVERRIDABLE: [GateId; 4] = [GateId::Control, GateId::Exclusive, GateId::Target, GateId::ControlPlane];
 
 /// The arguments that describe a manual run.
 #[derive(Debug, Args)]
@@ -279,7 +276,7 @@ fn parse_override(text: &str, settings: &Settings) -> Result<Override, Failure> 
     if matches!(id, GateId::Custom(_)) && !custom.is_empty() && !custom.iter().any(|known| known == gate) {
         return Err(Failure::usage(maint_core::api::UnknownName::new("gate", gate, custom).to_string()));
     }
-    if NOT_OVERRIDABLE.contains(&id) {
+    if id.protection() == maint_core::api::Protection::Always {
         return Err(Failure::usage(format!(
             "gate {id} cannot be overridden: it protects halts, holds, quorum or the limit on unavailable \
              nodes\n  hint: run `maint check NODE --manual` or `maint explain {id}` for details"
@@ -348,6 +345,7 @@ mod tests {
             ("longhorn-volume=x", Err("unknown gate `longhorn-volume`, did you mean `longhorn-volumes`?")),
             ("longhorn-volumes", Err("--override longhorn-volumes needs a reason")),
             ("longhorn-volumes= ", Err("--override longhorn-volumes needs a reason")),
+            ("target=a reboot may fix it", Ok("a reboot may fix it")),
             ("control=x", Err("gate control cannot be overridden")),
             ("exclusive=x", Err("gate exclusive cannot be overridden")),
             ("control-plane=x", Err("gate control-plane cannot be overridden")),

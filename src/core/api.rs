@@ -22,7 +22,7 @@ mod verdict;
 
 pub use author::{Author, Verified};
 pub(crate) use catalog::gate_table;
-pub use catalog::{Extent, GateId, Reason};
+pub use catalog::{Extent, GateId, Protection, Reason};
 pub use crds::crds;
 pub use custom::{CustomId, InternedName};
 pub(crate) use explain::{Circumstances, explain_run};

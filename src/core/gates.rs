@@ -114,7 +114,7 @@ enum Batch {
 }
 
 macro_rules! declare_gates {
-    ($($(#[$doc:meta])* $variant:ident = $name:literal, $module:ident;)*) => {
+    ($($(#[$doc:meta])* $variant:ident = $name:literal, $module:ident, $protection:ident;)*) => {
         /// All gates, in output order.
         pub const GATES: &[GateSpec] = &[$($module::GATE,)*];
     };

@@ -16,6 +16,7 @@ mod lint;
 mod location;
 pub mod lock;
 pub mod metrics;
+mod node_lock;
 pub mod query;
 mod redact;
 pub mod release;
@@ -30,7 +31,7 @@ mod zone;
 
 pub use flag::{Flag, Kind as FlagKind, Spec as FlagSpec};
 pub use flags::{FlagProblem, Flags, Origin as FlagOrigin};
-pub use gating::{Gating, active_entries, gating};
+pub use gating::{Gating, gating};
 pub use inspect::{Holder, ObservedLock, inspect_lock};
 pub use installation::{Installation, installations, lags_only_away, pods_of, template_flags};
 pub(crate) use lint::host_of;
@@ -38,6 +39,7 @@ pub use lint::{ConfigIssue, filters_alerts, flux_strips_lock, is_gated, lint_ale
 pub use location::{
     LockLocation, LockLocations, container_of, find_locks, find_locks_in, kured_container, lock_annotations,
 };
+pub use node_lock::{NodeLock, NodeLocks};
 pub use redact::redacted;
 pub use resolver::lint_resolver;
 pub use selectors::pod_selectors;

@@ -12,6 +12,7 @@ extern crate self as maint_core;
 
 pub mod api;
 pub mod config;
+pub mod cordon;
 pub mod drain;
 pub mod dump;
 pub mod election;

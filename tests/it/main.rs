@@ -15,6 +15,7 @@ mod authors;
 mod canary;
 mod check;
 mod config;
+mod cordons;
 mod credentials;
 mod custom;
 mod demo;

@@ -236,7 +236,7 @@ fn cordoned_by(node: &Node, maintenances: &[Maintenance]) -> Option<String> {
         return None;
     }
     let manager = node.unschedulable_manager.as_deref();
-    let own = node.owner().filter(|_| manager == Some(names::FIELD_MANAGER));
+    let own = node.owner().filter(|_| node.is_cordoned_by_maint());
     let Some(owner) = own else { return Some(manager.unwrap_or("unknown").to_owned()) };
     let maintenance =
         maintenances.iter().find(|maintenance| maintenance.metadata.uid.as_deref() == Some(owner.maintenance.as_str()));

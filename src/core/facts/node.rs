@@ -1,5 +1,7 @@
 //! Nodes.
 
+mod availability;
+
 use std::collections::BTreeMap;
 
 use super::source::{Namespaces, Source, SourceSpec};

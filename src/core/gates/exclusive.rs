@@ -22,7 +22,7 @@ use jiff::Timestamp;
 
 use super::support::batch::{is_name_boundary, nodes_that};
 use super::support::nodes;
-use super::support::reading::{departure, in_flight, installed, node_exists, required};
+use super::support::reading::{in_flight, installed, node_exists, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Outcome, Policy, Reason, SelfResolving, SourceId, Status};
 use crate::facts::{DaemonSet, Maintenance, Node};
@@ -54,7 +54,7 @@ pub(super) const GATE: GateSpec = GateSpec {
 /// The workers whose finding at moment `start` may differ from that of the other workers.
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let facts = input.facts;
-    let mut special = nodes_that(input, |node| node.is_cordoned() || departure(node).is_some());
+    let mut special = nodes_that(input, |node| node.is_cordoned() || node.departure().is_some());
     special.extend(nodes_that(input, |node| !node.is_ready()));
     special.extend(facts.maintenances.valid().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()));
     // Include every possible holder of kured's lock, regardless of its location and format.
@@ -172,7 +172,7 @@ fn unavailable<'a>(
             let evidence = Evidence::new(&object, field, seen, "not cordoned");
             mark_unavailable(&mut found, name, is_server, format!("cordoned{by}"), None, evidence);
         }
-        if let Some((why, field, value)) = departure(node) {
+        if let Some((why, field, value)) = node.departure() {
             let evidence = Evidence::new(&object, field, value, format!("not {why}"));
             mark_unavailable(&mut found, name, is_server, why.to_owned(), None, evidence);
         }

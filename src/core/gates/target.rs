@@ -12,17 +12,19 @@ use std::collections::BTreeSet;
 
 use super::support::batch::nodes_that;
 use super::support::nodes;
-use super::support::reading::{departure, document, node_exists, required};
+use super::support::reading::{document, node_exists, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, RunContext};
-use crate::api::names::{ANNOTATION_OWNER, FIELD_MANAGER};
+use crate::api::names::ANNOTATION_OWNER;
 use crate::api::{Evidence, Finding, GateId, Moment, Owner, Policy, Reason, SourceId, Status, Trigger};
+use crate::cordon::Cordon;
 use crate::facts::{Lease, Node};
+use crate::kured::NodeLocks;
 
 /// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Target,
     moments: &[Moment::Start, Moment::Cordoned, Moment::Handover, Moment::Verify],
-    reads: &[SourceId::Nodes, SourceId::Leases],
+    reads: &[SourceId::Nodes, SourceId::Leases, SourceId::Maintenances, SourceId::DaemonSets],
     reasons: &[
         Reason::TargetNotFound,
         Reason::TargetNotReady,
@@ -35,13 +37,18 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "the target node is Ready, has no other cordon, and is still cordoned for this run at hand-over",
     check,
-    options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
+    options: Options { unused_at, batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
+
+/// The runs and kured's lock only describe a cordon that exists at the start. Gate `exclusive` requires them.
+const fn unused_at(moment: Moment) -> &'static [SourceId] {
+    if matches!(moment, Moment::Start) { &[] } else { &[SourceId::Maintenances, SourceId::DaemonSets] }
+}
 
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     nodes_that(input, |node| {
         let is_owned = node.metadata.annotations.contains_key(ANNOTATION_OWNER);
-        is_owned || node.is_cordoned() || departure(node).is_some() || !node.is_ready()
+        is_owned || node.is_unavailable()
     })
 }
 
@@ -115,42 +122,35 @@ fn owner_field() -> String {
     format!("metadata.annotations[{ANNOTATION_OWNER}]")
 }
 
-fn is_cordoned_by_maint(node: &Node) -> bool {
-    node.unschedulable && node.unschedulable_manager.as_deref() == Some(FIELD_MANAGER)
-}
-
 fn manager(node: &Node) -> String {
     node.unschedulable_manager.as_ref().map_or_else(|| "an unknown field manager".to_owned(), Clone::clone)
 }
 
 fn check_cordon_at_start(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
-    let owner = owner(draft, node);
+    let is_own = owner(draft, node).zip(input.run).is_some_and(|(owner, run)| run.maintenance_uid == owner.maintenance);
     let name = &node.metadata.name;
     let object = format!("Node {name}");
-    let (message, evidence) = if let Some((why, field, value)) = departure(node) {
+    let (state, advice, evidence) = if let Some((why, field, value)) = node.departure() {
         let sign = if field == "spec.taints" { "taint" } else { "since" };
-        (format!("node {name} is {why} ({sign} {value})"), Evidence::new(&object, field, value, format!("not {why}")))
-    } else if !node.is_cordoned() {
+        (format!("{why} ({sign} {value})"), None, Evidence::new(&object, field, value, format!("not {why}")))
+    } else if !node.is_cordoned() || (is_own && node.is_cordoned_by_maint()) {
         return;
-    } else if !node.unschedulable {
-        let message = format!("node {name} is cordoned only by taint {}", Node::UNSCHEDULABLE_TAINT);
-        (message, Evidence::new(&object, "spec.taints", Node::UNSCHEDULABLE_TAINT, "not cordoned"))
     } else {
-        let set_by = manager(node);
-        let message = match &owner {
-            None => format!("node {name} was cordoned outside a maint run (set by {set_by})"),
-            Some(_) if !is_cordoned_by_maint(node) => {
-                format!("node {name} has maint's owner annotation, but its cordon was set by {set_by}")
-            }
-            Some(owner) if input.run.is_some_and(|run| run.maintenance_uid == owner.maintenance) => return,
-            Some(owner) => format!("node {name} is cordoned by another maint run (uid {})", owner.maintenance),
+        let locks = NodeLocks::of(input.facts, input.now);
+        let Some(Cordon { owner, remedy }) = Cordon::of(node, input.facts, &locks, input.now) else { return };
+        let (field, value) = match node.unschedulable {
+            true => ("spec.unschedulable", format!("true, set by {}", manager(node))),
+            false => ("spec.taints", Node::UNSCHEDULABLE_TAINT.to_owned()),
         };
-        (message, Evidence::new(&object, "spec.unschedulable", format!("true, set by {set_by}"), "not cordoned"))
+        (owner.to_string(), Some(remedy.advice(name)), Evidence::new(&object, field, value, "not cordoned"))
     };
     match input.trigger {
-        Trigger::Unattended => draft.block(Reason::TargetCordonedByOther, message, evidence),
+        Trigger::Unattended => {
+            let advice = advice.map(|advice| format!(": {advice}")).unwrap_or_default();
+            draft.block(Reason::TargetCordonedByOther, format!("node {name} is {state}{advice}"), evidence);
+        }
         Trigger::Manual => {
-            let message = format!("{message}; a manual run continues and leaves this cordon in place");
+            let message = format!("node {name} is {state}; a manual run continues and leaves this cordon in place");
             draft.warn(Reason::TargetCordonedByOther, message, evidence);
         }
     }
@@ -172,7 +172,7 @@ fn check_cordon_owned(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node)
         let message =
             format!("node {name} is cordoned, but no longer for this run: the owner annotation is {observed}");
         (message, Evidence::new(&object, owner_field(), observed, format!("uid {}", run.maintenance_uid)))
-    } else if !run.was_unschedulable && !is_cordoned_by_maint(node) {
+    } else if !run.was_unschedulable && !node.is_cordoned_by_maint() {
         // The node was uncordoned and cordoned again, which keeps the annotation. Pods may have been scheduled in
         // between.
         let set_by = manager(node);

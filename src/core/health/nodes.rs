@@ -1,9 +1,13 @@
 //! Nodes that are unavailable outside a run. They count against `max_unavailable`, so other nodes wait.
 
+use std::collections::BTreeMap;
+
 use super::{HealthInput, Level, MAX_NAMES, MINUTE, Problem, ProblemKind};
-use crate::api::{NextStep, names};
+use crate::api::NextStep;
+use crate::cordon::{Cordon, CordonOwner, CordonRemedy};
 use crate::facts::Node;
-use crate::kured::active_entries;
+use crate::kured::lock::Entry;
+use crate::kured::{NodeLock, NodeLocks};
 use crate::text::{list, quoted};
 
 /// How long after kured took its lock a node that is not Ready counts as rebooting.
@@ -17,46 +21,85 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     let busy: Vec<&str> =
         input.facts.maintenances.valid().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()).collect();
     let counts = |node: &&Node| !node.is_ignored(input.settings) && !busy.contains(&node.metadata.name.as_str());
-    let (ready, down): (Vec<&Node>, Vec<&Node>) =
-        input.facts.nodes.valid().filter(counts).partition(|node| node.is_ready());
-    let entries = active_entries(input.facts, input.now);
-    let entry_of = |node: &Node| entries.iter().flatten().find(|entry| entry.node_id == node.metadata.name);
-    let (mut of_kured, down): (Vec<&Node>, Vec<&Node>) = down.into_iter().partition(|node| {
-        entry_of(node).is_some_and(|entry| entry.created.is_some() && !input.is_older(entry.created, REBOOT_SECONDS))
-    });
-    let (locked, cordoned): (Vec<&Node>, Vec<&Node>) =
-        ready.into_iter().filter(|node| node.unschedulable).partition(|node| entry_of(node).is_some());
-    of_kured.extend(locked);
-    let (maybe_locked, cordoned): (Vec<&Node>, Vec<&Node>) = cordoned.into_iter().partition(|node| {
-        entries.is_none() && node.unschedulable_manager.as_deref() == Some(names::KURED_FIELD_MANAGER)
-    });
-    let (on_hold, free): (Vec<&Node>, Vec<&Node>) =
-        cordoned.into_iter().partition(|node| node.hold(input.now).is_set());
-    let (left_over, foreign): (Vec<&Node>, Vec<&Node>) =
-        free.into_iter().partition(|node| node.unschedulable_manager.as_deref() == Some(names::FIELD_MANAGER));
-    let problem = |nodes: &[&Node], level, (label, what): (&str, &str), next: fn(&str) -> NextStep| {
-        let first = quoted(&nodes.first()?.metadata.name);
-        let summary = format!("{label} {}: {what}", list(nodes.iter().map(|node| &node.metadata.name), MAX_NAMES));
-        Some(Problem::new(ProblemKind::NodeUnavailable, level, summary, next(&first)))
+    let locks = NodeLocks::of(input.facts, input.now);
+    let mut groups: BTreeMap<State, Vec<(&str, NextStep)>> = BTreeMap::new();
+    for node in input.facts.nodes.valid().filter(|node| node.is_unavailable()).filter(counts) {
+        if let Some((state, next)) = classify(input, node, &locks) {
+            groups.entry(state).or_default().push((&node.metadata.name, next));
+        }
+    }
+    let problem = |(state, nodes): (State, Vec<(&str, NextStep)>)| {
+        let (level, label, what) = state.text();
+        let summary =
+            format!("{label} {}: {what}other nodes wait", list(nodes.iter().map(|(name, _)| name), MAX_NAMES));
+        Some(Problem::new(ProblemKind::NodeUnavailable, level, summary, nodes.into_iter().next()?.1))
     };
-    let uncordon = |node: &str| NextStep::required("When it may be used again", format!("kubectl uncordon {node}"));
-    let found = [
-        problem(&down, Level::Warning, ("NOT READY", "other nodes wait"), |_| {
-            NextStep::required("Check its console and power; see", "maint explain NodeNotReady")
-        }),
-        problem(&of_kured, Level::Warning, ("REBOOTING", "by kured, outside maint; other nodes wait"), |_| {
-            NextStep::optional("Leave the node to kured while it holds its lock; see", "maint lock show")
-        }),
-        problem(&maybe_locked, Level::Warning, ("CORDONED", "by kured; other nodes wait"), |_| {
-            NextStep::optional("kured uncordons it if it holds its lock; see", "maint lock show")
-        }),
-        problem(&left_over, Level::Broken, ("CORDONED", "left by a finished run; other nodes wait"), uncordon),
-        problem(&foreign, Level::Warning, ("CORDONED", "not by maint; other nodes wait"), uncordon),
-        problem(&on_hold, Level::Warning, ("CORDONED", "on hold; other nodes wait"), |node| {
-            NextStep::optional("When it may be used again", format!("maint release {node} && kubectl uncordon {node}"))
-        }),
-    ];
-    found.into_iter().flatten().collect()
+    groups.into_iter().filter_map(problem).collect()
+}
+
+/// Why a node is unavailable, in the order of the problems.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum State {
+    NotReady,
+    RebootedByKured,
+    CordonedByKured,
+    LeftByRun,
+    CordonedByMaint,
+    CordonedByOther,
+    OnHold,
+    Leaving,
+}
+
+impl State {
+    const fn text(self) -> (Level, &'static str, &'static str) {
+        match self {
+            Self::NotReady => (Level::Warning, "NOT READY", ""),
+            Self::RebootedByKured => (Level::Warning, "REBOOTING", "by kured, outside maint; "),
+            Self::CordonedByKured => (Level::Warning, "CORDONED", "by kured; "),
+            Self::LeftByRun => (Level::Broken, "CORDONED", "left by a finished run; "),
+            Self::CordonedByMaint => (Level::Broken, "CORDONED", "by maint for an unknown run; "),
+            Self::CordonedByOther => (Level::Warning, "CORDONED", "not by maint; "),
+            Self::OnHold => (Level::Warning, "CORDONED", "on hold; "),
+            Self::Leaving => (Level::Warning, "UNAVAILABLE", "being deleted or shut down; "),
+        }
+    }
+}
+
+/// `None` for the taint of a cordon that was just removed.
+fn classify(input: &HealthInput<'_>, node: &Node, locks: &NodeLocks) -> Option<(State, NextStep)> {
+    let name = &node.metadata.name;
+    let leave = || NextStep::optional("Leave the node to kured while it holds its lock; see", "maint lock show");
+    if !node.is_ready() {
+        let is_recent = |entry: &Entry| entry.created.is_some() && !input.is_older(entry.created, REBOOT_SECONDS);
+        return Some(match locks.of_node(name) {
+            NodeLock::Held(entry) if is_recent(entry) => (State::RebootedByKured, leave()),
+            _ => {
+                (State::NotReady, NextStep::required("Check its console and power; see", "maint explain NodeNotReady"))
+            }
+        });
+    }
+    let cordon = Cordon::of(node, input.facts, locks, input.now).filter(|cordon| cordon.owner != CordonOwner::Taint);
+    let Some(Cordon { owner, remedy }) = cordon else {
+        let next = NextStep::optional("To see what marks it", format!("kubectl describe node {}", quoted(name)));
+        return node.departure().map(|_| (State::Leaving, next));
+    };
+    let command = remedy.command(name);
+    let next = match remedy {
+        CordonRemedy::WaitForKured => return Some((State::RebootedByKured, leave())),
+        CordonRemedy::CheckLock => NextStep::optional("kured uncordons it if it holds its lock; see", command),
+        CordonRemedy::FollowRun(_) => NextStep::optional("To follow its run", command),
+        CordonRemedy::CheckRuns => NextStep::required("To see its cordon", format!("maint check {}", quoted(name))),
+        CordonRemedy::KeepHold => NextStep::optional("When it may be used again", command),
+        CordonRemedy::Uncordon => NextStep::required("When it may be used again", command),
+    };
+    let state = match owner {
+        _ if node.hold(input.now).is_set() => State::OnHold,
+        _ if owner.is_left_by_run() => State::LeftByRun,
+        CordonOwner::Kured => State::CordonedByKured,
+        CordonOwner::Run(_) | CordonOwner::UnknownRun => State::CordonedByMaint,
+        _ => State::CordonedByOther,
+    };
+    Some((state, next))
 }
 
 pub(super) fn is_on_hold(input: &HealthInput<'_>, name: &str) -> bool {

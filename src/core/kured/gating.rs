@@ -1,11 +1,10 @@
-//! Whether kured asks maint before it reboots a node, and which nodes it is rebooting.
+//! Whether kured asks maint before it reboots a node.
 
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::lock::Entry;
-use super::{ConfigIssue, Flag, Flags, LockLocations, find_locks, hold, kured_container, lint_flags};
+use super::{ConfigIssue, Flag, Flags, LockLocations, find_locks, kured_container, lint_flags};
 use crate::api::{Reason, Status};
 use crate::config::Settings;
 use crate::facts::Facts;
@@ -52,26 +51,6 @@ pub fn gating(facts: &Facts, settings: &Settings, now: Timestamp) -> (Gating, BT
         (true, false, false) => Gating::NotInstalled,
     };
     (gating, causes)
-}
-
-/// The entries of kured's locks that kured acts on, or `None` if the locks cannot be found. kured takes its lock before
-/// it cordons its node, and releases it after the uncordon. It disowns an entry that has expired.
-pub fn active_entries(facts: &Facts, now: Timestamp) -> Option<Vec<Entry>> {
-    let locations = match find_locks(facts) {
-        LockLocations::Found(locations) => locations,
-        LockLocations::NotInstalled => Vec::new(),
-        LockLocations::Unreadable(_) => return None,
-    };
-    let locks = locations
-        .iter()
-        .filter(|location| !location.runners.is_empty())
-        .filter_map(|location| hold::read(location).ok()?);
-    Some(
-        locks
-            .flat_map(|lock| lock.entries)
-            .filter(|entry| !hold::is_maint_entry(entry) && !entry.is_expired(now))
-            .collect(),
-    )
 }
 
 #[cfg(test)]

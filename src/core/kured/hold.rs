@@ -59,14 +59,6 @@ pub enum AcquireError {
     },
 }
 
-/// Parses the lock. Returns `None` if there is no annotation, which means that the lock is free.
-///
-/// # Errors
-/// The lock is malformed.
-pub fn read(location: &LockLocation) -> Result<Option<Lock>, LockError> {
-    location.text.as_deref().map(Lock::parse).transpose()
-}
-
 /// Returns a lock value that no kured can take, or `None` if the run already holds the lock.
 ///
 /// # Errors
@@ -77,7 +69,7 @@ pub fn take(
     maintenance: &str,
     now: Timestamp,
 ) -> Result<Option<String>, AcquireError> {
-    let lock = read(location)?;
+    let lock = location.lock()?;
     let owned = |lock: &Lock| lock.entries.iter().filter(|entry| belongs_to_run(entry, node, maintenance)).count();
     if location.concurrency <= 1 {
         return match lock {
@@ -122,7 +114,7 @@ pub fn take(
 /// # Errors
 /// The lock is malformed.
 pub fn release(location: &LockLocation, node: &str, maintenance: &str) -> Result<(bool, Option<String>), LockError> {
-    let Some(mut lock) = read(location)? else { return Ok((false, None)) };
+    let Some(mut lock) = location.lock()? else { return Ok((false, None)) };
     let before = lock.entries.len();
     lock.entries.retain(|entry| !belongs_to_run(entry, node, maintenance));
     let text = lock.to_text();
@@ -135,7 +127,7 @@ pub fn release(location: &LockLocation, node: &str, maintenance: &str) -> Result
 /// # Errors
 /// The lock is malformed.
 pub fn keep_cordon(location: &LockLocation, node: &str) -> Result<Option<String>, LockError> {
-    let Some(mut lock) = read(location)? else { return Ok(None) };
+    let Some(mut lock) = location.lock()? else { return Ok(None) };
     let mut changed = false;
     for entry in lock.entries.iter_mut().filter(|entry| entry.node_id == node) {
         changed |= entry.unschedulable != Some(true);

@@ -76,10 +76,9 @@ pub fn inspect_lock(
     maintenances: &[&Maintenance],
     now: Timestamp,
 ) -> ObservedLock {
-    let lock = match location.text.as_deref().map(Lock::parse) {
-        None => None,
-        Some(Ok(lock)) => Some(lock),
-        Some(Err(error)) => {
+    let lock = match location.lock() {
+        Ok(lock) => lock,
+        Err(error) => {
             let consequence = "kured cannot parse the lock, so no node can take it or reboot".to_owned();
             return ObservedLock { format: None, parse_error: Some(error), holders: Vec::new(), consequence };
         }

@@ -2,7 +2,7 @@
 
 use super::flag::Flag;
 use super::flags::{FlagProblem, Flags, Origin};
-use super::lock::{Format, Lock};
+use super::lock::{Format, Lock, LockError};
 use crate::api::names::ANNOTATION_KURED_LOCK;
 use crate::facts::{Container, DaemonSet, Facts, Item, Observation, OwnerReference, Pod};
 
@@ -36,6 +36,12 @@ impl LockLocation {
         format!("DaemonSet {}/{}", self.namespace, self.name)
     }
 
+    /// Parses the lock. `None` if there is no annotation, which means that the lock is free.
+    /// Fails if the lock is malformed.
+    pub fn lock(&self) -> Result<Option<Lock>, LockError> {
+        self.text.as_deref().map(Lock::parse).transpose()
+    }
+
     /// Whether the lock is this annotation on this DaemonSet.
     pub fn is_at(&self, namespace: &str, name: &str, key: &str) -> bool {
         self.namespace == namespace && self.name == name && self.key == key
@@ -50,7 +56,7 @@ impl LockLocation {
 
     /// Whether the lock's format matches `--concurrency`. True for a free or malformed lock.
     pub fn format_matches(&self) -> bool {
-        let lock = self.text.as_deref().and_then(|text| Lock::parse(text).ok());
+        let lock = self.lock().ok().flatten();
         lock.is_none_or(|lock| (lock.format == Format::Multi) == (self.concurrency > 1))
     }
 }

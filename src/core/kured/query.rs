@@ -316,8 +316,8 @@ fn check_locks(query: &KuredQuery<'_>, maintenance: &Maintenance) -> Result<(), 
     };
     let mut is_holder = false;
     for location in found {
-        let lock: Option<Lock> = hold::read(&location)
-            .map_err(|error| QueryDecision::error(format!("{} lock {error}", location.object())))?;
+        let lock: Option<Lock> =
+            location.lock().map_err(|error| QueryDecision::error(format!("{} lock {error}", location.object())))?;
         for entry in lock.iter().flat_map(|lock| &lock.entries) {
             // Expiry is ignored, because kured's clock decides it and the node may still be rebooting.
             is_holder |= entry.node_id == name;

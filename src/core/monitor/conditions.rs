@@ -9,7 +9,7 @@ use crate::api::{Phase, Reason, Trigger};
 use crate::config::Mode;
 use crate::facts::{Item, Maintenance, Node, TriState};
 use crate::gates::NO_NODE;
-use crate::scheduling::breaker::Breaker;
+use crate::scheduling::queue::Permission;
 
 /// The reason of every node condition that maint sets.
 pub const CONDITION_REASON: &str = "MaintRun";
@@ -49,18 +49,11 @@ pub(super) fn changes(input: &Input<'_>) -> Vec<ConditionChange> {
     if runs.is_none_or(|runs| runs.iter().any(|run| matches!(run, Item::Malformed(_)))) {
         return Vec::new();
     }
-    let is_halted = input.control(NO_NODE).is_some_and(|finding| finding.reason == Reason::Halted);
-    let is_closed = Breaker::of(input.facts, input.settings, input.now).is_ok_and(|breaker| !breaker.is_open());
+    let permission = Permission::of(input.facts, input.settings, input.now);
     let is_expected = |run: &&Maintenance| {
-        let mode_allows = match input.settings.mode {
-            Mode::Observe => false,
-            Mode::Approve => run.approved,
-            Mode::Auto => true,
-        };
-        let may_start = !is_halted && (run.trigger == Trigger::Manual || (mode_allows && is_closed));
         input.settings.monitor.node_conditions
             && input.settings.monitor.is_enabled()
-            && (run.in_flight() || (run.phase == Phase::Pending && may_start))
+            && (run.in_flight() || (run.phase == Phase::Pending && permission.allows(run)))
     };
     let runs: Vec<&Maintenance> = input.facts.maintenances.valid().filter(is_expected).collect();
     let change = |node: &Node| {

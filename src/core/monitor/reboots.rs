@@ -8,7 +8,7 @@ use super::Input;
 use crate::api::names::ANNOTATION_PROVEN;
 use crate::api::{CheckStatus, Document as _, VerifiedBoot};
 use crate::facts::{Maintenance, Node};
-use crate::kured::active_entries;
+use crate::kured::NodeLocks;
 use crate::post_check::SHOWN;
 use crate::text::list;
 
@@ -24,8 +24,11 @@ pub(super) struct KuredLocks {
 
 impl KuredLocks {
     pub(super) fn observe(&mut self, input: &Input<'_>) {
-        let Some(entries) = active_entries(input.facts, input.now) else { return };
-        let taken = entries.into_iter().filter_map(|entry| Some((entry.node_id, entry.created?))).collect();
+        let locks = NodeLocks::of(input.facts, input.now);
+        if !locks.is_complete() {
+            return;
+        }
+        let taken = locks.held().filter_map(|entry| Some((entry.node_id.clone(), entry.created?))).collect();
         self.previous = std::mem::replace(&mut self.current, taken);
     }
 

@@ -101,15 +101,14 @@ pub fn of_settings(settings: &Settings, now: Timestamp) -> Vec<Metric> {
 /// The halt, the nodes and kured's lock, as of one poll.
 pub fn of_cluster(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Metric> {
     let is_halted = !facts.halt(settings, now).is_ok_and(|halt| !halt.is_set());
-    let unavailable =
-        facts.nodes.valid().filter(|node| (node.is_cordoned() || !node.is_ready()) && !node.is_ignored(settings));
+    let unavailable = facts.nodes.valid().filter(|node| node.is_unavailable() && !node.is_ignored(settings));
     let has_nodes = facts.nodes.known().is_some();
     let mut metrics = vec![
         Metric::time("poll_timestamp_seconds", "When the leader last read the nodes", has_nodes.then_some(now)),
         Metric::single("halted", "Whether maintenance is halted", facts.config_maps.known().map(|_| is_halted)),
         Metric::single(
             "nodes_unavailable",
-            "Nodes that are cordoned or not Ready",
+            "Nodes that are cordoned, not Ready, or being deleted or shut down",
             has_nodes.then(|| count(unavailable)),
         ),
         Metric::single(

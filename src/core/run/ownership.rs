@@ -7,9 +7,7 @@ use crate::facts::Node;
 /// `spec.unschedulable`. A client that uncordons and cordons again takes over the field, which the annotation alone
 /// does not show.
 pub fn owns_cordon(node: &Node, maintenance_uid: &str) -> bool {
-    node.unschedulable
-        && node.owner().is_some_and(|owner| owner.maintenance == maintenance_uid)
-        && node.unschedulable_manager.as_deref() == Some(names::FIELD_MANAGER)
+    node.is_cordoned_by_maint() && owns_node(node, maintenance_uid)
 }
 
 /// Whether the owner annotation names the Maintenance, regardless of who set the cordon.

@@ -13,6 +13,7 @@
 //! next request is younger than its run, so none starves.
 
 mod parallel;
+mod permission;
 #[cfg(test)]
 mod tests;
 
@@ -26,6 +27,8 @@ use crate::facts::{Facts, Maintenance};
 use crate::scheduling::fleet::{CanaryNode, Fleet, Order, kured_concurrency};
 use crate::scheduling::repeats::{Rank, Repeats};
 use crate::windows::WindowState;
+
+pub use permission::Permission;
 
 /// How long a block that has ended can still be in a request's status. Two polls in an open window.
 const STALE_BLOCK_SECONDS: i64 = 60;

@@ -14,9 +14,9 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::breaker::Breaker;
 use super::failures;
 use super::fleet::{Fleet, is_active};
+use super::queue::Permission;
 use super::roll::{Turn, turn};
 use crate::api::names::TAINT_REBOOT_PENDING;
 use crate::api::{Extent, Lenient, Phase, Reason, Remediation, SelfResolving, SourceId, Strategy, Trigger, after};
@@ -114,7 +114,7 @@ pub fn plan_removals(facts: &Facts, settings: &Settings, now: Timestamp) -> Opti
 
 fn decide(facts: &Facts, settings: &Settings, now: Timestamp, can_add: bool) -> Option<Plan> {
     facts.nodes.known()?;
-    let is_on = settings.drain.steer && !facts.halt(settings, now).is_ok_and(|halt| halt.is_set());
+    let is_on = settings.drain.steer && !facts.halt(settings, now).ok()?.is_set();
     if is_on && matches!(facts.maintenances, Observation::Failed { .. }) {
         return None;
     }
@@ -166,10 +166,10 @@ fn decide(facts: &Facts, settings: &Settings, now: Timestamp, can_add: bool) -> 
 fn waiting_nodes<'a>(facts: &'a Facts, settings: &'a Settings, now: Timestamp) -> BTreeSet<&'a str> {
     let fleet = Fleet::of(facts, settings);
     let pods_move = facts.maintenances.valid().any(moves_pods);
-    let is_stopped = Breaker::of(facts, settings, now).is_ok_and(|breaker| breaker.is_open());
+    let permission = Permission::of(facts, settings, now);
     let pools = settings.pools_and_rest();
     let open: BTreeSet<Option<&str>> = pools
-        .filter(|pool| !is_stopped && has_room(facts, settings, &fleet, *pool, now))
+        .filter(|pool| has_room(facts, settings, &fleet, *pool, now))
         .map(|pool| pool.map(|pool| pool.name.as_str()))
         .collect();
     let may_start = |request: &Maintenance| {
@@ -177,7 +177,7 @@ fn waiting_nodes<'a>(facts: &'a Facts, settings: &'a Settings, now: Timestamp) -
             let turn = request.request.roll.as_ref().map(|roll| turn(facts, roll, now));
             return !matches!(turn, Some(Turn::Stopped(_)));
         }
-        let follows = (settings.mode == Mode::Auto || request.approved)
+        let follows = permission.allows(request)
             && open.contains(&fleet.topology(&request.node_name).pool_name())
             && !request.blockers.iter().any(|reason| reason == Reason::WindowTried.as_str());
         settings.mode != Mode::Observe && (pods_move || follows)

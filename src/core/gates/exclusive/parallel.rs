@@ -169,7 +169,7 @@ fn check_new_replicas(input: &GateInput<'_>, draft: &mut Draft<'_>, others: &[&M
 fn check_concurrency(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     let LockLocations::Found(locations) = find_locks(input.facts) else { return };
     let Some(lowest) = locations.iter().min_by_key(|location| location.concurrency) else { return };
-    let locks = locations.iter().filter_map(|topology| hold::read(topology).ok().flatten());
+    let locks = locations.iter().filter_map(|topology| topology.lock().ok().flatten());
     let holders: BTreeSet<String> = locks.flat_map(|lock| lock.entries).map(|entry| entry.node_id).collect();
     let takes_slot = |run: &&Maintenance| {
         run.node_name != input.target

@@ -96,35 +96,3 @@ pub(crate) fn node_exists(input: &GateInput<'_>, name: &str) -> bool {
 pub(crate) fn in_flight<'a>(maintenances: &[&'a Maintenance]) -> BTreeMap<&'a str, &'a Maintenance> {
     maintenances.iter().filter(|run| run.in_flight()).map(|run| (run.node_name.as_str(), *run)).collect()
 }
-
-/// The key of a taint by which a cluster autoscaler or an operator marks the node for deletion.
-pub(crate) fn deletion_taint(node: &Node) -> Option<&str> {
-    // Karpenter never cordons. Before 1.0, its taint was `karpenter.sh/disruption`.
-    let is_deletion = |key: &&str| {
-        key.starts_with("ToBeDeleted") || matches!(*key, "karpenter.sh/disrupted" | "karpenter.sh/disruption")
-    };
-    node.taints.iter().map(|taint| taint.key.as_str()).find(is_deletion)
-}
-
-/// Taints of a node that is off or about to go down, even if it still appears Ready.
-const SHUTDOWN_TAINTS: [&str; 4] = [
-    "node.kubernetes.io/out-of-service",
-    "node.cloudprovider.kubernetes.io/shutdown",
-    "cloud.google.com/impending-node-termination",
-    "karpenter.sh/rebooting",
-];
-
-/// How something else is taking the node away, with the field and value that show it.
-///
-/// Cluster API cordons a node before it drains it. Its `outdated-revision` taint and the cluster autoscaler's
-/// `DeletionCandidate` taint only mark candidates and can stay indefinitely, so they do not count.
-pub(crate) fn departure(node: &Node) -> Option<(&'static str, &'static str, String)> {
-    if let Some(taint) = deletion_taint(node) {
-        return Some(("about to be deleted", "spec.taints", taint.to_owned()));
-    }
-    if let Some(at) = node.metadata.deletion_timestamp {
-        return Some(("being deleted", "metadata.deletionTimestamp", at.to_string()));
-    }
-    let taint = node.taints.iter().find(|taint| SHUTDOWN_TAINTS.contains(&taint.key.as_str()))?;
-    Some(("shutting down", "spec.taints", taint.key.clone()))
-}

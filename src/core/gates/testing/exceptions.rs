@@ -24,6 +24,7 @@ pub(super) fn reporter(gate: GateId, source: SourceId, case: &Case) -> Option<&'
 
 /// The declared sources that none of a gate's passing rows requires.
 pub(super) const NOT_REQUIRED: &[(GateId, &[SourceId])] = &[
+    (GateId::Target, &[Maintenances, DaemonSets]),
     (GateId::Kured, &[Nodes, KuredAlerts, PodDisruptionBudgets]),
     (GateId::LonghornVolumes, &[VolumeAttachments, TargetPods, CnpgClusters, StatefulSets, PersistentVolumes]),
     (GateId::LonghornSystem, &[DaemonSets]),

@@ -134,7 +134,7 @@ fn check(gate: &GateSpec, tables: &[Table]) {
 }
 
 macro_rules! declare_tables {
-    ($($(#[$doc:meta])* $variant:ident = $name:literal, $module:ident;)*) => {
+    ($($(#[$doc:meta])* $variant:ident = $name:literal, $module:ident, $protection:ident;)*) => {
         /// Each gate with its tables.
         pub(super) fn of_all_gates() -> Vec<(&'static GateSpec, Vec<Table>)> {
             vec![$((&crate::gates::$module::GATE, crate::gates::$module::tests::tables()),)*]

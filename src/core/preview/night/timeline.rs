@@ -10,7 +10,6 @@ use super::{Entry, LeftOut, Night, NightRun, NightWindow, Obstacle};
 use crate::api::{Action, after};
 use crate::config::Pool;
 use crate::facts::Node;
-use crate::gates::reading::departure;
 use crate::preview::Input;
 use crate::scheduling::fleet::{CanaryNode, Members, Order, Quorums, Stage, Topology, is_active};
 use crate::scheduling::queue::{Queue, Usage};
@@ -148,10 +147,7 @@ impl<'a> Timeline<'a> {
         let mut slots: BTreeMap<&str, Slot<'a>> = BTreeMap::new();
         let soaking = settings.pools.iter().flat_map(|pool| self.queue.fleet.soaking(pool, now));
         slots.extend(soaking.map(|(node, frees)| idle(node, frees)));
-        let is_down = |node: &&Node| {
-            let is_unavailable = node.is_cordoned() || departure(node).is_some() || !node.is_ready();
-            is_unavailable && !node.is_ignored(settings)
-        };
+        let is_down = |node: &&Node| node.is_unavailable() && !node.is_ignored(settings);
         slots.extend(facts.nodes.valid().filter(is_down).map(|node| idle(&node.metadata.name, Timestamp::MAX)));
         let held = facts.maintenances.valid().filter(|run| run.in_flight() && !is_active(run));
         slots.extend(held.map(|run| idle(&run.node_name, Timestamp::MAX)));

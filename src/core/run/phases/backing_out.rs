@@ -8,7 +8,6 @@
 
 use std::ops::ControlFlow::Continue;
 
-use crate::api::names::FIELD_MANAGER;
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::config::Severity;
 use crate::facts::Node;
@@ -122,7 +121,7 @@ fn roll_back(run: &mut Run<'_>, node: &Node) -> Flow {
     cordon::release_node(run, node, keep)?;
     if node.unschedulable && !run.was_unschedulable() {
         // The hold may have ended since an earlier step left the cordon.
-        let was_kept = node.owner().is_none() && node.unschedulable_manager.as_deref() == Some(FIELD_MANAGER);
+        let was_kept = node.owner().is_none() && node.is_cordoned_by_maint();
         if keep || was_kept {
             let name = run.node_name();
             run.warn(format!(

@@ -10,7 +10,6 @@ use crate::config::Severity;
 use crate::drain::is_only_node;
 use crate::election::Outage;
 use crate::facts::Node;
-use crate::gates::reading::deletion_taint;
 use crate::gates::{failed_servers, nodes};
 use crate::matrix::Readiness;
 use crate::notification::Notification;
@@ -167,7 +166,7 @@ fn has_failed(run: &Run<'_>, node: &Node) -> bool {
     let was_down = baseline.any(|old| old.object == now.object && old.field == now.field);
     let is_joining =
         node.metadata.created.zip(started_at(&run.status)).is_some_and(|(created, started)| created > started);
-    let is_leaving = node.metadata.deletion_timestamp.is_some() || deletion_taint(node).is_some();
+    let is_leaving = node.metadata.deletion_timestamp.is_some() || node.deletion_taint().is_some();
     let is_maintained = name == run.node_name() || (node.unschedulable && node.owner().is_some());
     !(was_down || is_joining || is_leaving || is_maintained || node.is_ignored(run.input.settings))
 }

@@ -3,7 +3,7 @@
 use super::Run;
 use super::placement::LeaderPosition;
 use crate::api::v1alpha1::FindingStatus;
-use crate::api::{Finding, GateId, Moment, Phase, Reason, Status, Time};
+use crate::api::{Finding, GateId, Moment, Phase, Status, Time};
 use crate::gates::{self, GateInput, HardStop, RunContext};
 use crate::mutant;
 use crate::state::FindingTimes;
@@ -78,16 +78,10 @@ impl Run<'_> {
         }
     }
 
-    /// An operator may override gates before commit, except those that prevent two nodes going down or a quorum loss.
-    /// For gate `target`, only a node that is not Ready can be overridden, because a reboot may fix it.
+    /// Whether an operator has overridden the finding. That is possible only before commit.
     pub fn is_overridden(&self, moment: Moment, finding: &Finding) -> bool {
         let may = matches!(moment, Moment::Start | Moment::Cordoned | Moment::Handover)
-            && match finding.gate {
-                // The worst reason may be another unhealthy server, which hides a quorum problem.
-                GateId::Control | GateId::Exclusive | GateId::ControlPlane => false,
-                GateId::Target => finding.reason == Reason::TargetNotReady,
-                _ => true,
-            };
+            && finding.gate.can_override(finding.reason);
         mutant!(OverridesAll => let may = true);
         may && self.input.maintenance.spec.overrides.iter().any(|overridden| overridden.gate == finding.gate.as_str())
     }

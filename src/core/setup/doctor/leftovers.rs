@@ -1,5 +1,5 @@
 //! Family `leftovers`: cordons, annotations and taints left by a kured that crashed or lost its lock, and the
-//! taints and released pods that maint has not cleaned up.
+//! cordons, taints and released pods that maint has not cleaned up.
 //!
 //! kured uncordons a node and removes its annotation only if it holds the lock at startup. Both remain if its lock
 //! entry expired or was removed, or if the API was down for minutes at startup (kured#63, kured#955).
@@ -7,12 +7,12 @@
 use jiff::Timestamp;
 
 use super::{CheckResult, Family, FamilyId, Input, KuredObjects, maintenances, read};
-use crate::api::names::{ANNOTATION_KURED_IN_PROGRESS, KURED_FIELD_MANAGER};
+use crate::api::names::{ANNOTATION_KURED_IN_PROGRESS, FIELD_MANAGER, KURED_FIELD_MANAGER};
 use crate::api::{Evidence, Reason, SourceId, Status};
+use crate::cordon::{Cordon, CordonOwner, CordonRemedy};
 use crate::drain::Leftover;
 use crate::facts::{KuredPod, Maintenance, Node, Observation, TaintEffect};
-use crate::kured::lock::Lock;
-use crate::kured::{Flag, LockLocations, Window, find_locks_in};
+use crate::kured::{Flag, NodeLock, NodeLocks, Window};
 use crate::scheduling::steering;
 use crate::setup::uninstall::Cleanup;
 
@@ -37,39 +37,27 @@ const SUGGESTED_TAINT: &str = "weave.works/kured-node-reboot";
 fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let mut results = Vec::new();
     let KuredObjects { daemon_sets, pods, nodes } = KuredObjects::of(input, &mut results);
-    let (Some(daemon_sets), Some(nodes), Some(pods)) = (daemon_sets, nodes, pods) else { return results };
+    let (Some(_), Some(nodes), Some(pods)) = (daemon_sets, nodes, pods) else { return results };
     // If a lock cannot be read, any node might hold it. Family `kured-lock` reports the details.
-    let held = match find_locks_in(&daemon_sets) {
-        LockLocations::NotInstalled => Some(Vec::new()),
-        LockLocations::Unreadable(_) => None,
-        LockLocations::Found(locations) => locations
-            .iter()
-            .map(|location| {
-                location.text.as_deref().map_or(Ok(Vec::new()), |text| Lock::parse(text).map(|lock| lock.entries))
-            })
-            .collect::<Result<Vec<_>, _>>()
-            .ok()
-            .map(|entries| entries.into_iter().flatten().map(|entry| entry.node_id).collect()),
-    };
+    let locks = NodeLocks::of(input.facts, input.now);
     let runs = maintenances(input, &mut results);
     let unread = results.len();
     for node in &nodes {
         let name = node.metadata.name.as_str();
-        let holds = held.as_ref().map(|held: &Vec<String>| held.iter().any(|holder| holder == name));
         let in_flight = runs.iter().any(|run| run.node_name == name && run.in_flight());
         let kured = pods.iter().copied().find(|pod| pod.node_name.as_deref() == Some(name) && !pod.is_finished());
-        if holds == Some(false) && !in_flight {
-            check_cordon(node, &mut results);
+        check_cordon(input, node, &locks, &mut results);
+        if matches!(locks.of_node(name), NodeLock::Free | NodeLock::Expired) && !in_flight {
             check_annotation(node, &mut results);
         }
         check_taint(input, node, kured, &mut results);
     }
     check_own(input, &runs, &mut results);
-    if held.is_none() {
+    if !locks.is_complete() {
         results.push(CheckResult::new(
             Status::Unknown,
             Some(Reason::KuredLockUnreadable),
-            "cannot check for leftover kured cordons because kured's lock cannot be read",
+            "cannot check for leftover cordons because kured's lock cannot be read",
         ));
     }
     if results.len() == unread {
@@ -104,16 +92,26 @@ fn check_own(input: &Input<'_>, runs: &[&Maintenance], results: &mut Vec<CheckRe
     }));
 }
 
-fn check_cordon(node: &Node, results: &mut Vec<CheckResult>) {
-    let name = &node.metadata.name;
-    if !node.unschedulable || node.unschedulable_manager.as_deref() != Some(KURED_FIELD_MANAGER) {
+fn check_cordon(input: &Input<'_>, node: &Node, locks: &NodeLocks, results: &mut Vec<CheckResult>) {
+    let Some(Cordon { owner, remedy: remedy @ CordonRemedy::Uncordon }) =
+        Cordon::of(node, input.facts, locks, input.now)
+    else {
         return;
-    }
-    let message = format!("kured cordoned {name} but holds no lock for it, so it will not uncordon the node");
+    };
+    let name = &node.metadata.name;
+    let (message, manager) = match owner {
+        CordonOwner::Kured => (
+            format!("node {name} is {owner}, which holds no lock for it and will not uncordon it"),
+            KURED_FIELD_MANAGER,
+        ),
+        _ if owner.is_left_by_run() => (format!("node {name} is {owner}"), FIELD_MANAGER),
+        _ => return,
+    };
+    let value = format!("true, set by {manager}");
     results.push(
         CheckResult::new(Status::Warn, Some(Reason::TargetCordonedByOther), message)
-            .with(Evidence::new(format!("Node {name}"), "spec.unschedulable", "true, set by kured", "not cordoned"))
-            .help(format!("kubectl uncordon {name}   # first check the cause: kubectl describe node {name}")),
+            .with(Evidence::new(format!("Node {name}"), "spec.unschedulable", value, "not cordoned"))
+            .help(format!("{}   # first check the cause: kubectl describe node {name}", remedy.command(name))),
     );
 }
 

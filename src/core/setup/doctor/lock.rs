@@ -110,7 +110,7 @@ fn check_lock(
         "maint lock release --garbage --yes{lock_flag}   # first check with `kubectl get nodes` that no \
              node is rebooting"
     );
-    if let Some(Err(error)) = location.text.as_deref().map(Lock::parse) {
+    if let Err(error) = location.lock() {
         results.push(
             CheckResult::new(
                 Status::Block,

@@ -152,7 +152,7 @@ fn reports_each_problem_with_a_remedy() {
                     json!([{"manager": "kured", "fieldsV1": {"f:spec": {"f:unschedulable": {}}}}]);
             },
             Status::Warn,
-            "kured cordoned worker2 but holds no lock for it",
+            "worker2 is cordoned by kured, which holds no lock for it",
         ),
         (
             "its own cordon while it holds the lock",

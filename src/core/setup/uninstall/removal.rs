@@ -88,9 +88,8 @@ fn find(input: &HealthInput<'_>) -> Findings {
         let name = &node.metadata.name;
         let own: Vec<&Maintenance> = runs.iter().copied().filter(|run| run.spec.node_name == *name).collect();
         let entries = || locks.iter().flat_map(|(_, entries)| entries);
-        let is_involved = !own.is_empty()
-            || node::is_cordoned_by_maint(node)
-            || entries().any(|entry| hold::node_of(entry) == Some(name));
+        let is_involved =
+            !own.is_empty() || node.is_cordoned_by_maint() || entries().any(|entry| hold::node_of(entry) == Some(name));
         let is_locked_by_kured = entries().any(|entry| entry.node_id == *name && !entry.is_expired(input.now));
         if let Some(why) = node::why_rebooting(node, &own, is_locked_by_kured).filter(|_| is_involved) {
             found.obstacles.push(format!("{name} may be rebooting, so leave its cordon and kured's lock: {why}"));
@@ -150,7 +149,7 @@ fn locks(input: &HealthInput<'_>) -> Option<Vec<(LockLocation, Vec<Entry>)>> {
         LockLocations::Unreadable(_) => return None,
     };
     let with_entries = |location: LockLocation| {
-        let entries = hold::read(&location).ok()?.map(|lock| lock.entries).unwrap_or_default();
+        let entries = location.lock().ok()?.map(|lock| lock.entries).unwrap_or_default();
         Some((location, entries))
     };
     locations.into_iter().map(with_entries).collect()

@@ -3,15 +3,11 @@
 use std::collections::BTreeMap;
 
 use crate::api::names::ANNOTATION_EXEMPT;
-use crate::api::{Evidence, GateId, Reason};
+use crate::api::{Evidence, GateId, Protection, Reason};
 use crate::config::Exemption;
 use crate::facts::{Facts, Listed, Metadata, MinimalMetadata};
 use crate::gates::GateInput;
 use crate::text;
-
-/// Gates that enforce halts, holds, windows, kured's lock, the limit of unavailable nodes and quorum.
-const PROTECTED_GATES: &[GateId] =
-    &[GateId::Control, GateId::Window, GateId::Exclusive, GateId::Target, GateId::Kured, GateId::ControlPlane];
 
 /// Problems that would stop the drain regardless, or that take another node down.
 const PROTECTED_REASONS: &[Reason] = &[
@@ -62,9 +58,7 @@ impl<'a> Exemptions<'a> {
             objects.filter(|object| !VOLUME_PARTS.iter().any(|part| object.starts_with(part))).collect();
         let found: Vec<(&str, &'a str)> =
             objects.iter().filter_map(|object| Some((*object, self.reason_of(input, object)?))).collect();
-        // A custom gate has its own selector.
-        let is_protected =
-            PROTECTED_GATES.contains(&gate) || matches!(gate, GateId::Custom(_)) || PROTECTED_REASONS.contains(&reason);
+        let is_protected = gate.protection() != Protection::None || PROTECTED_REASONS.contains(&reason);
         let refusal = if is_protected {
             "this problem cannot be exempted"
         } else if found.len() < objects.len() {

@@ -45,7 +45,7 @@ impl Run<'_> {
         };
         let mut unknown = None;
         for location in &found {
-            match hold::read(location) {
+            match location.lock() {
                 Ok(lock) => {
                     let mut entries = lock.iter().flat_map(|lock| &lock.entries);
                     if let Some(entry) = entries.find(|entry| entry.node_id == self.node_name()) {

@@ -10,10 +10,6 @@ use crate::monitor::{CONDITION_REASON, NodeCondition};
 use crate::run::is_verified;
 use crate::text::quoted;
 
-pub(super) fn is_cordoned_by_maint(node: &Node) -> bool {
-    node.unschedulable && node.unschedulable_manager.as_deref() == Some(FIELD_MANAGER)
-}
-
 /// Why a reboot may be under way, given the node's unfinished runs.
 pub(super) fn why_rebooting(node: &Node, runs: &[&Maintenance], is_locked_by_kured: bool) -> Option<String> {
     if !node.is_ready() {
@@ -56,7 +52,7 @@ pub(super) fn leftovers(node: &Node, now: Timestamp) -> Vec<(String, Vec<String>
     let owner = has_annotation(ANNOTATION_OWNER).then(|| remove_annotation(ANNOTATION_OWNER));
     // As in a rollback, the cordon of a hold stays, and so does one that maint has handed over to a hold.
     match owner {
-        Some(owner) if is_cordoned_by_maint(node) && !node.hold(now).is_set() => {
+        Some(owner) if node.is_cordoned_by_maint() && !node.hold(now).is_set() => {
             found.push((format!("{name} is cordoned by maint"), vec![format!("kubectl uncordon {name}"), owner]));
         }
         Some(owner) => {

@@ -1,0 +1,53 @@
+//! Whether a node counts as unavailable.
+
+use super::Node;
+use crate::api::names::{FIELD_MANAGER, KURED_FIELD_MANAGER};
+
+/// Taints of a node that is off or about to go down, even if it still appears Ready.
+const SHUTDOWN_TAINTS: [&str; 4] = [
+    "node.kubernetes.io/out-of-service",
+    "node.cloudprovider.kubernetes.io/shutdown",
+    "cloud.google.com/impending-node-termination",
+    "karpenter.sh/rebooting",
+];
+
+impl Node {
+    /// Whether the node counts against `max_unavailable`, unless it is ignored.
+    pub fn is_unavailable(&self) -> bool {
+        !self.is_ready() || self.is_cordoned() || self.departure().is_some()
+    }
+
+    /// Whether maint's field manager owns `spec.unschedulable`. A client that uncordons and cordons again takes it over.
+    pub fn is_cordoned_by_maint(&self) -> bool {
+        self.unschedulable && self.unschedulable_manager.as_deref() == Some(FIELD_MANAGER)
+    }
+
+    /// The same for kured's field manager.
+    pub fn is_cordoned_by_kured(&self) -> bool {
+        self.unschedulable && self.unschedulable_manager.as_deref() == Some(KURED_FIELD_MANAGER)
+    }
+
+    /// The key of a taint by which a cluster autoscaler or an operator marks the node for deletion.
+    pub fn deletion_taint(&self) -> Option<&str> {
+        // Karpenter never cordons. Before 1.0, its taint was `karpenter.sh/disruption`.
+        let is_deletion = |key: &&str| {
+            key.starts_with("ToBeDeleted") || matches!(*key, "karpenter.sh/disrupted" | "karpenter.sh/disruption")
+        };
+        self.taints.iter().map(|taint| taint.key.as_str()).find(is_deletion)
+    }
+
+    /// How something else is taking the node away, with the field and value that show it.
+    ///
+    /// Cluster API cordons a node before it drains it. Its `outdated-revision` taint and the cluster autoscaler's
+    /// `DeletionCandidate` taint only mark candidates and can stay indefinitely, so they do not count.
+    pub fn departure(&self) -> Option<(&'static str, &'static str, String)> {
+        if let Some(taint) = self.deletion_taint() {
+            return Some(("about to be deleted", "spec.taints", taint.to_owned()));
+        }
+        if let Some(at) = self.metadata.deletion_timestamp {
+            return Some(("being deleted", "metadata.deletionTimestamp", at.to_string()));
+        }
+        let taint = self.taints.iter().find(|taint| SHUTDOWN_TAINTS.contains(&taint.key.as_str()))?;
+        Some(("shutting down", "spec.taints", taint.key.clone()))
+    }
+}
