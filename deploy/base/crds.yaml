@@ -2047,6 +2047,19 @@ spec:
                 description: When the current phase started, RFC 3339 UTC.
                 nullable: true
                 type: string
+              stoppedBy:
+                description: The entry of `findings` that holds the run, or that has ended it.
+                nullable: true
+                properties:
+                  gate:
+                    default: ""
+                    description: The ID of the gate.
+                    type: string
+                  reason:
+                    default: ""
+                    description: The reason.
+                    type: string
+                type: object
               storageWait:
                 description: Set while a pending request waits for Longhorn to become healthy and stay so.
                 nullable: true

@@ -224,7 +224,7 @@ struct Intended<'a> {
     acts: ActionChoice,
     trigger: Trigger,
     request: Option<String>,
-    /// The overridden gates. The caller has checked that they can be overridden.
+    /// The overridden gates.
     overrides: Vec<&'a str>,
 }
 
@@ -272,8 +272,9 @@ fn finish(
     for request in active {
         fill_since_from_request(request, &mut findings);
     }
-    for finding in findings.iter_mut().filter(|finding| finding.blocks() && overrides.contains(&finding.gate.as_str()))
-    {
+    let is_overridden =
+        |finding: &Finding| overrides.contains(&finding.gate.as_str()) && finding.gate.can_override(finding.reason);
+    for finding in findings.iter_mut().filter(|finding| finding.blocks() && is_overridden(finding)) {
         finding.status = Status::Warn;
     }
     let (view, evicts) = (view_of(input, name, acts.action), strategy == Strategy::Drain);

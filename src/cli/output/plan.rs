@@ -82,6 +82,9 @@ pub struct PlanReport {
     pub message: String,
     /// Name of the scope.
     pub scope: String,
+    /// Whether the scope reboots the node.
+    #[serde(skip)]
+    pub reboots: bool,
     /// How pods are handled.
     pub strategy: Strategy,
     /// Why this strategy was chosen.
@@ -185,6 +188,7 @@ impl PlanReport {
             node,
             verdict,
             message,
+            reboots: scope.reboots,
             scope: scope.name,
             strategy,
             strategy_reason,

@@ -167,16 +167,20 @@ pub(crate) fn explain_run(
 /// The finding that stopped the run. Other outcomes have their own cause, whatever the gates report meanwhile.
 fn cause_of(status: &MaintenanceStatus, outcome: Option<Outcome>) -> Option<Explanation> {
     let mut blocking = status.findings.iter().filter(|finding| finding.blocks());
-    // A finding of an outcome is named in its message.
-    let named = match outcome {
-        None => blocking.find(|finding| finding.reason == status.outcome),
-        Some(
-            Outcome::NotSettled | Outcome::HandoverTimeout | Outcome::StartTimeout | Outcome::OtherNodeUnavailable,
+    let named = match (&status.stopped_by, outcome) {
+        (Some(by), _) => blocking.find(|finding| (&finding.gate, &finding.reason) == (&by.gate, &by.reason)),
+        (None, None) => blocking.find(|finding| finding.reason == status.outcome),
+        // An earlier release or its CRD has stored no field. The message names the finding.
+        (
+            None,
+            Some(
+                Outcome::NotSettled | Outcome::HandoverTimeout | Outcome::StartTimeout | Outcome::OtherNodeUnavailable,
+            ),
         ) => blocking.find(|finding| {
             let causes = [finding.reason.as_str(), finding.message.as_str(), finding.cause()];
             causes.iter().any(|cause| !cause.is_empty() && status.message.contains(cause))
         }),
-        Some(_) => return None,
+        (None, Some(_)) => return None,
     };
     let of_catalog = |reason| general(Status::Block, Some(reason), "", None, &[]);
     named.map(FindingStatus::explain).or_else(|| status.outcome.parse().ok().map(of_catalog))

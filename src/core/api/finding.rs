@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::gate::names;
-use super::v1alpha1::{EvidenceStatus, Explanation, FindingStatus, RemediationStatus};
+use super::v1alpha1::{EvidenceStatus, Explanation, FindingStatus, RemediationStatus, StoppedBy};
 use super::{GateId, Reason, Remediation, Time};
 use crate::mutant;
 
@@ -92,6 +92,12 @@ impl From<&Finding> for FindingStatus {
             explanation: finding.explanation.is_some().then(|| finding.explain()),
             evidence: finding.evidence.iter().map(EvidenceStatus::from).collect(),
         }
+    }
+}
+
+impl From<&Finding> for StoppedBy {
+    fn from(finding: &Finding) -> Self {
+        Self { gate: finding.gate.to_string(), reason: finding.reason.to_string() }
     }
 }
 

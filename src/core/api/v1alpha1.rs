@@ -283,6 +283,9 @@ pub struct MaintenanceStatus {
     /// Why the run is backing out. Meanwhile, `message` can describe what it is waiting for.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub ends_because: String,
+    /// The entry of `findings` that holds the run, or that has ended it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stopped_by: Option<StoppedBy>,
     /// Problems that existed when the run started. Later findings are compared against them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub baseline: Vec<FindingStatus>,
@@ -648,4 +651,14 @@ pub struct TimelineEntry {
     pub phase: Lenient<Phase>,
     /// A description of the event.
     pub message: String,
+}
+
+/// Identifies a finding.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct StoppedBy {
+    /// The ID of the gate.
+    pub gate: String,
+    /// The reason.
+    pub reason: String,
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
+
 use super::{Fields, Malformed};
 
 /// The reboot of a run.
@@ -11,6 +13,8 @@ pub struct Reboot {
     pub is_required: bool,
     /// Whether `status.committedAt` is set.
     pub is_committed: bool,
+    /// `status.returnedAt`
+    pub returned_at: Option<Timestamp>,
     /// `status.node.bootIdBefore`; empty before the start.
     pub boot_id_before: String,
     /// `status.node.bootIdAfter`; empty until the node has returned.
@@ -35,6 +39,8 @@ impl Reboot {
             reported_kernel: reported_kernel.unwrap_or_default(),
             is_required: status.optional_bool("reboots")? == Some(true),
             is_committed: status.optional_str("committedAt")?.is_some(),
+            // It only supplies a date.
+            returned_at: status.optional_time("returnedAt").ok().flatten(),
             boot_id_before: boot_id("bootIdBefore")?.unwrap_or_default().to_owned(),
             boot_id_after: boot_id("bootIdAfter")?.unwrap_or_default().to_owned(),
             devices_before: node

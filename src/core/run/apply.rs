@@ -48,6 +48,10 @@ impl Run<'_> {
         self.status.blocked_since = None;
         self.status.halted_since = None;
         self.status.held_from = None;
+        // The end of a rollback and a refused command keep the cause.
+        if !phase.is_terminal() && phase != Phase::Held {
+            self.status.stopped_by = None;
+        }
         if phase != Phase::Held {
             self.status.explanation = None;
         }
@@ -94,6 +98,7 @@ impl Run<'_> {
         self.withdraw();
         self.effects.clear();
         self.enter_with_findings(Phase::BackingOut, why);
+        self.status.stopped_by = self.blocker.take();
     }
 
     fn hold(&mut self, outcome: String, severity: Severity, why: String) {
@@ -102,6 +107,7 @@ impl Run<'_> {
         self.status.accepted_by.clear();
         self.effects.clear();
         self.status.held_at = Some(Time::from(self.input.now));
+        self.status.stopped_by = self.blocker.take();
         self.enter_with_findings(Phase::Held, why);
         self.notify_held(severity);
     }
@@ -110,6 +116,9 @@ impl Run<'_> {
         self.end_downtime();
         let unrecovered = workloads::conclude(self);
         let new_problems = regressions::record(self);
+        if self.status.phase != Phase::BackingOut {
+            self.status.stopped_by = self.blocker.take();
+        }
         self.status.outcome = outcome;
         self.enter_with_findings(phase, why.clone());
         self.status.message.push_str(&unrecovered);

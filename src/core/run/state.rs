@@ -13,7 +13,7 @@ use super::effect::Effect;
 use super::input::{ExpectedRun, FINALIZER, StepInput};
 use super::ownership;
 use super::transition::{Flow, back_out, stay};
-use crate::api::v1alpha1::{FindingStatus, MaintenanceStatus, Roll};
+use crate::api::v1alpha1::{FindingStatus, MaintenanceStatus, Roll, StoppedBy};
 use crate::api::{Action, Finding, Moment, Outcome, Phase, Strategy, Trigger, after};
 use crate::config::{RunSettings, Scope};
 use crate::drain::DrainTriggers;
@@ -35,6 +35,8 @@ pub struct Run<'a> {
     pub awaits: Option<DrainTriggers>,
     pub done: bool,
     pub hand_over: bool,
+    /// The finding because of which this step holds or ends the run, if it does.
+    pub blocker: Option<StoppedBy>,
     /// What a request for an approval says of the run's start.
     pub expected: Option<&'a ExpectedRun>,
     pub asks_for_approval: bool,
@@ -75,6 +77,7 @@ impl<'a> Run<'a> {
             awaits: None,
             done: false,
             hand_over: false,
+            blocker: None,
             expected: None,
             asks_for_approval: false,
             evaluated: None,

@@ -237,8 +237,7 @@ fn image_problems(report: &PlanReport) -> impl Iterator<Item = &String> {
 fn how_to_request(report: &PlanReport) -> String {
     let (node, scope) = (&report.node, report.scope.as_str());
     let run = format!("maint run {node} --scope {scope} -- COMMAND");
-    let reboots = scope == "reboot" || report.steps.iter().any(|step| step.what.contains("new boot ID"));
-    match (reboots, report.readiness.can_request) {
+    match (report.reboots, report.readiness.can_request) {
         (true, true) if scope == "reboot" => format!("to create one: maint reboot {node}"),
         (true, true) => format!("to create one: maint reboot {node} --scope {scope}"),
         (true, false) => format!("to reboot it with your own command: {run}"),

@@ -11,7 +11,8 @@ use maint_core::scheduling::fleet::schedule_of;
 use maint_core::text::quoted;
 use serde::Serialize;
 
-/// When a node last rebooted. A Node has no boot time, so this is the time at which maint verified the boot.
+/// When a node last rebooted. A Node has no boot time, so this is the time at which maint saw the node
+/// return, or verified the boot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LastReboot {
@@ -29,8 +30,12 @@ impl<'a> Boots<'a> {
         let rebooted = facts.maintenances.valid().filter(|run| {
             !run.reboot.boot_id_after.is_empty() && run.reboot.boot_id_after != run.reboot.boot_id_before
         });
-        let boots = rebooted
-            .filter_map(|run| Some(((run.node_name.as_str(), run.reboot.boot_id_after.as_str()), run.step_started?)));
+        let boots = rebooted.filter_map(|run| {
+            Some((
+                (run.node_name.as_str(), run.reboot.boot_id_after.as_str()),
+                run.reboot.returned_at.or(run.step_started)?,
+            ))
+        });
         Self(boots.collect())
     }
 

@@ -6,9 +6,9 @@ mod cancel;
 mod post_hook;
 mod resume;
 
-use crate::api::{Finding, Moment, Outcome, Phase, Reason, Status};
+use crate::api::{Finding, GateId, Moment, Outcome, Phase, Reason, SelfResolving, Status};
 use crate::config::WhenHealed;
-use crate::gates::host::GATE;
+use crate::gates;
 use crate::mutant;
 use crate::run::actions::pod;
 use crate::run::effect::Effect;
@@ -68,21 +68,30 @@ pub fn step(run: &mut Run<'_>) -> Next {
         }
         // Verification holds the run again for what is left, with its own advice. It also uncordons the only node, whose
         // other gates can pass only after that.
-        if was_back && has_another_cause(run, &findings) {
+        if was_back && has_another_cause(run, &findings) && !canary::is_holding_run(run, node) {
             return enter(Phase::Verifying, "the first cause has ended: verifying again");
         }
     }
     run.wait(POLL_SECONDS)
 }
 
-/// Whether the cause of a Held run has ended, and either it or the only remaining one is a fault of the host. A host often
-/// has several, which are repaired one by one. `findings` are the current ones.
-pub fn has_another_cause(run: &Run<'_>, findings: &[Finding]) -> bool {
-    let (own, others): (Vec<Finding>, Vec<Finding>) =
-        findings.iter().filter(|finding| finding.blocks()).cloned().partition(|finding| finding.gate == GATE.id);
-    match run.status.outcome.parse::<Reason>().ok().filter(|reason| GATE.reasons.contains(reason)) {
-        // An unknown does not show that the fault has ended.
-        Some(cause) => own.iter().all(|finding| finding.status == Status::Block && finding.reason != cause),
-        None => verification::all_pass(&others) && own.iter().any(|finding| finding.status == Status::Block),
-    }
+/// Whether the finding that holds the run has ended, and another one blocks. `findings` are the current ones.
+fn has_another_cause(run: &Run<'_>, findings: &[Finding]) -> bool {
+    let blocking = || findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
+    let is_cause = |finding: &Finding| match &run.status.stopped_by {
+        Some(by) => finding.gate.as_str() == by.gate,
+        // An earlier release or its CRD has stored only the reason, if the outcome is one.
+        None => match run.status.outcome.parse::<Reason>() {
+            Ok(reason) => gates::spec_of(finding.gate).is_some_and(|gate| gate.reasons.contains(&reason)),
+            Err(_) => finding.gate != GateId::Host,
+        },
+    };
+    let cause = run.status.stopped_by.as_ref().map_or(&run.status.outcome, |by| &by.reason).parse::<Reason>().ok();
+    // An unknown does not show that the fault has ended. Nor does its repair in progress, such as a rebuild.
+    let has_replaced = |finding: &Finding| {
+        let heals = finding.outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::Yes);
+        finding.status == Status::Block && cause.is_some_and(|cause| cause != finding.reason) && !heals
+    };
+    blocking().filter(|finding| is_cause(finding)).all(has_replaced)
+        && blocking().any(|finding| finding.status == Status::Block || cause.is_some())
 }

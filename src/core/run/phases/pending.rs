@@ -100,6 +100,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
     let changed = run.store_findings(&findings);
     stability::observe(run, &findings);
     if let Some(worst) = Run::worst(&findings) {
+        run.blocker = Some(worst.into());
         let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.cause());
         // A message that contains an age would change on every poll and cause a write each time.
         if changed || run.status.blocked_since.is_none() {

@@ -40,6 +40,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
         }
         if run.is_past_deadline() {
             let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.cause());
+            run.blocker = Some(worst.into());
             return hold(Outcome::NotSettled, Severity::Critical, why);
         }
         return run.wait(POLL_SECONDS);

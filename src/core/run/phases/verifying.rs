@@ -43,7 +43,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
         run.status.healthy_sweeps = 0;
         run.status.last_sweep = None;
         if run.is_past_deadline() {
-            return hold_for_failed_gate(&findings);
+            return hold_for_failed_gate(run, &findings);
         }
         if findings.iter().any(|finding| finding.blocks() && finding.gate != GateId::Host) {
             // Gate `host` changes only with an examination, which schedules its own steps.
@@ -71,10 +71,12 @@ fn uncordon_only_node(run: &mut Run<'_>, node: &Node) -> Flow {
     cordon::release_node(run, node, false)
 }
 
-fn hold_for_failed_gate(findings: &[Finding]) -> Next {
+fn hold_for_failed_gate(run: &mut Run<'_>, findings: &[Finding]) -> Next {
     let worst = findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
     // Take the first of the worst findings, in gate table order.
-    match worst.rev().max_by_key(|finding| finding.status) {
+    let worst = worst.rev().max_by_key(|finding| finding.status);
+    run.blocker = worst.map(Into::into);
+    match worst {
         Some(finding) => hold(finding.reason, Severity::Critical, finding.cause()),
         None => hold(Outcome::NotVerified, Severity::Critical, "verification timed out"),
     }

@@ -86,6 +86,7 @@ pub fn check<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) -> Flow<(&'a
         return back_out(Outcome::ActionNotStarted, Phase::Failed, "the pre-hooks are no longer in effect");
     }
     if let Some(finding) = findings.iter().find(|finding| is_other_node_failure(finding)) {
+        run.blocker = Some(finding.into());
         return back_out(Outcome::OtherNodeUnavailable, Phase::Failed, &finding.message);
     }
     if let Some(finding) = findings.iter().find(|finding| is_window_closed(finding)) {
@@ -150,6 +151,7 @@ fn pause_if_halted(run: &mut Run<'_>) -> Flow {
 /// Continues if the gates pass. While they do not, no eviction or action starts. After the timeout the run backs out.
 pub fn require_gates(run: &mut Run<'_>, findings: &[Finding]) -> Flow {
     if let Some(worst) = Run::worst(findings) {
+        run.blocker = Some(worst.into());
         return wait_while_blocked(run, &format!("{} ({}): {}", worst.gate, worst.reason, worst.cause()));
     }
     // Gate `control` reads the same documents. If the two results ever differ, the safer one applies.

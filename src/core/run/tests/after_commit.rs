@@ -106,6 +106,34 @@ fn settling() {
 }
 
 #[test]
+fn a_held_run_names_the_gate_that_blocks_now() {
+    let held_by = |sim: &mut Simulation| {
+        sim.run_until(Held, 1);
+        let status = sim.status();
+        (status.stopped_by.map(|by| by.reason).unwrap_or_default(), status.explanation.unwrap_or_default().cause)
+    };
+    let mut sim = Simulation::new(reboot());
+    sim.run_until(Verifying, 0);
+    not_ready(&mut sim);
+    assert_eq!(held_by(&mut sim).0, "TargetNotReady");
+    ready(&mut sim);
+    break_path(&mut sim);
+    sim.run_until(Verifying, 0);
+    let (reason, cause) = held_by(&mut sim);
+    assert!(reason == "KubeletUnreachable" && cause.contains("API server"), "{reason}: {cause}");
+
+    let mut sim = Simulation::new(reboot());
+    sim.run_until(Settling, 0);
+    rebuilt::<10>(&mut sim);
+    assert_eq!(held_by(&mut sim).0, "LonghornVolumeRebuilding");
+    storage_healthy(&mut sim);
+    other_down(&mut sim);
+    sim.run_until(Settling, 0);
+    let (reason, cause) = held_by(&mut sim);
+    assert!(reason == "NodeNotReady" && cause.contains("worker3"), "{reason}: {cause}");
+}
+
+#[test]
 fn the_stored_finding_follows_a_rebuild() {
     let mut sim = Simulation::new(super::simulation::spec("reboot", "pod"));
     assert!((0..200).any(|_| sim.advance() && sim.phase() == Settling), "{}", sim.describe());

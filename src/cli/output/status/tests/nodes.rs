@@ -16,7 +16,13 @@ fn the_last_reboot_is_exact_only_if_a_run_caused_it() {
         });
         vec![Source::item(&json!({"metadata": {"name": "r"}, "spec": {"nodeName": "n"}, "status": status}))]
     };
+    let held = json!({
+        "phase": "Held", "stepStartedAt": "2026-11-29T01:00:00Z", "returnedAt": "2026-10-30T01:00:00Z",
+        "node": {"bootIdBefore": "b0", "bootIdAfter": "b1"},
+    });
+    let held = vec![Source::item(&json!({"metadata": {"name": "r"}, "spec": {"nodeName": "n"}, "status": held}))];
     let rows = [
+        ("b0", held, "31d ago"),
         ("b1", run("b0"), "31d ago"),
         ("b1", run("b1"), ">31d ago"),
         ("b1", vec![], ">31d ago"),
