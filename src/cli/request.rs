@@ -337,7 +337,7 @@ mod tests {
     fn parses_overrides() {
         let settings =
             Settings::parse("custom = [{ id = 'custom-ups', http.url = 'http://a' }]", "f").expect("settings");
-        let rows: [(&str, Result<&str, &str>); 10] = [
+        let rows: [(&str, Result<&str, &str>); 11] = [
             ("custom-ups=on mains", Ok("on mains")),
             ("custom-usp=x", Err("unknown gate `custom-usp`, did you mean `custom-ups`?")),
             ("longhorn-volumes=backup is fresh", Ok("backup is fresh")),

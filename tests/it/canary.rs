@@ -13,20 +13,54 @@ const WRONG_ID: Reply = |response| vec![flipped(response, 0, 0x40)];
 const FEW: &str = "--queries 10";
 
 /// Name, UDP reply, TCP reply, flags, exit code, expected output.
-#[rustfmt::skip]
 const ROWS: &[(&str, Reply, Reply, &str, i32, &str)] = &[
     ("healthy", RIGHT, RIGHT, "", 0, "UDP 200/200 and TCP 200/200"),
     ("losses at the limit", one_lost_in::<100>, RIGHT, "", 0, "UDP 198/200 (2 timeout) and TCP 200/200"),
     ("losses above the limit", one_lost_in::<66>, RIGHT, "", 3, "UDP 197/200 (3 timeout) and TCP 200/200"),
     ("only TCP is silent", RIGHT, SILENT, FEW, 3, "UDP 10/10 and TCP 0/10 (10 timeout)"),
     ("silence never passes", SILENT, SILENT, "--queries 2", 3, "UDP 0/2 (2 timeout) and TCP 0/2 (2 timeout)"),
-    ("truncated", |response| vec![flipped(response[..20].to_vec(), 2, 2)], RIGHT, FEW, 3, "UDP 0/10 (10 truncated) and TCP 10/10"),
-    ("truncated without the TC flag", |response| vec![response[..response.len() - 2].to_vec()], |_| vec![vec![0]], FEW, 3, "UDP 0/10 (10 malformed) and TCP 0/10 (10 malformed)"),
+    (
+        "truncated",
+        |response| vec![flipped(response[..20].to_vec(), 2, 2)],
+        RIGHT,
+        FEW,
+        3,
+        "UDP 0/10 (10 truncated) and TCP 10/10",
+    ),
+    (
+        "truncated without the TC flag",
+        |response| vec![response[..response.len() - 2].to_vec()],
+        |_| vec![vec![0]],
+        FEW,
+        3,
+        "UDP 0/10 (10 malformed) and TCP 0/10 (10 malformed)",
+    ),
     ("wrong id", WRONG_ID, WRONG_ID, FEW, 3, "UDP 0/10 (10 wrong-id) and TCP 0/10 (10 wrong-id)"),
-    ("a stray answer first", |response| [WRONG_ID(response.clone()), RIGHT(response)].concat(), RIGHT, FEW, 0, "UDP 10/10 and TCP 10/10"),
+    (
+        "a stray answer first",
+        |response| [WRONG_ID(response.clone()), RIGHT(response)].concat(),
+        RIGHT,
+        FEW,
+        0,
+        "UDP 10/10 and TCP 10/10",
+    ),
     ("SERVFAIL", SERVFAIL, SERVFAIL, FEW, 3, "UDP 0/10 (10 SERVFAIL) and TCP 0/10 (10 SERVFAIL)"),
-    ("no record, no response", |response| vec![flipped(response, 7, 1)], |response| vec![flipped(response, 2, 0x80)], FEW, 3, "UDP 0/10 (10 no-address) and TCP 0/10 (10 malformed)"),
-    ("another domain", RIGHT, RIGHT, "--queries 5 --name a.example", 3, "UDP 0/5 (5 NXDOMAIN) and TCP 0/5 (5 NXDOMAIN)"),
+    (
+        "no record, no response",
+        |response| vec![flipped(response, 7, 1)],
+        |response| vec![flipped(response, 2, 0x80)],
+        FEW,
+        3,
+        "UDP 0/10 (10 no-address) and TCP 0/10 (10 malformed)",
+    ),
+    (
+        "another domain",
+        RIGHT,
+        RIGHT,
+        "--queries 5 --name a.example",
+        3,
+        "UDP 0/5 (5 NXDOMAIN) and TCP 0/5 (5 NXDOMAIN)",
+    ),
 ];
 
 /// Drops every Nth response by query ID, which counts from 1.

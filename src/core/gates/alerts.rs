@@ -26,7 +26,7 @@ use super::support::listing::not_queried;
 use super::support::parallel::OtherRuns;
 use super::support::reading::may_be_a_dump;
 use super::{Draft, GateInput, GateSpec, Options, Problem, Read};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId};
 use crate::facts::Alert;
 
 pub(super) const GATE: GateSpec = GateSpec {

@@ -27,8 +27,6 @@ pub(super) mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::Timestamp;
-
 use super::support::baseline::is_in_baseline;
 use super::support::drain;
 use super::support::storage::{NodeIndex, claims_of};

@@ -34,7 +34,7 @@ use jiff::Timestamp;
 
 use super::support::reading::required;
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId};
 use crate::facts::backup::Progress;
 use crate::facts::{Listed, Metadata, Pod, PodPhase};
 

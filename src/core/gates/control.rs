@@ -19,8 +19,8 @@ use super::support::reading::{active, document, in_flight, installed, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::names::{ANNOTATION_HOLD, ANNOTATION_PROVEN, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY};
 use crate::api::{
-    Evidence, Finding, GateId, Moment, Phase, Policy, Reason, ReportKind, SelfResolving, SourceId, Status, Trigger,
-    Verdict, VerifiedBoot,
+    Evidence, Finding, GateId, Moment, Phase, Policy, Reason, ReportKind, SourceId, Status, Trigger, Verdict,
+    VerifiedBoot,
 };
 use crate::config::Mode;
 use crate::facts::{Maintenance, MaintenanceReport, Node};

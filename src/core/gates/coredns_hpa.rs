@@ -11,7 +11,7 @@ use jiff::SignedDuration;
 use super::support::dns;
 use super::support::listing::{Listing, read_built_in};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId};
 use crate::facts::{Deployment, Distribution, HorizontalPodAutoscaler, Lease, Node, TriState};
 
 pub(super) const GATE: GateSpec = GateSpec {

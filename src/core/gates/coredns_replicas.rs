@@ -8,7 +8,7 @@
 use super::support::dns::{self, Dns, Shortage, placement};
 use super::support::parallel::OtherRuns;
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 use crate::facts::Deployment;
 
 pub(super) const GATE: GateSpec = GateSpec {

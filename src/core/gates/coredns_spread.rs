@@ -15,7 +15,7 @@ use super::support::dns::{self, Dns, Shortage, placement};
 use super::support::flight;
 use super::support::parallel::OtherRuns;
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SelfResolving, SourceId, Strategy};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 use crate::facts::Pod;
 
 pub(super) const GATE: GateSpec = GateSpec {

@@ -35,7 +35,7 @@ use super::support::listing::{read_built_in, report_missing_field};
 use super::support::other_pods::may_have_failing_replica;
 use super::support::reading::require_readable;
 use super::{Draft, GateInput, GateSpec, Options, Problem, spec_of};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, Remediation, SourceId, Strategy};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 use crate::drain::{
     BudgetSummary, BudgetVerdict, DrainPlan, DrainView, Leftover, Operator, PodEntry, Surge, failing_sibling,
     is_failing,

@@ -24,7 +24,7 @@ use super::support::batch::{is_name_boundary, nodes_that};
 use super::support::nodes;
 use super::support::reading::{in_flight, installed, node_exists, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
-use crate::api::{Evidence, Finding, GateId, Moment, Outcome, Policy, Reason, SelfResolving, SourceId, Status};
+use crate::api::{Evidence, Finding, GateId, Moment, Outcome, Policy, Reason, SourceId};
 use crate::facts::{DaemonSet, Maintenance, Node};
 use crate::kured::hold::{belongs_to_run, is_maint_entry, owner_of};
 use crate::kured::lock::{Entry, Format, Lock, MANUAL};

@@ -42,7 +42,7 @@ pub(super) mod tests;
 
 use super::support::batch::{AffectedIndex, Affects};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SelfResolving, SourceId, Status};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId};
 use system::{Selection, System};
 
 pub(super) const GATE: GateSpec = GateSpec {

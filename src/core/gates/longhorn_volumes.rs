@@ -51,7 +51,7 @@ use super::support::batch::{AffectedIndex, Affects};
 use super::support::longhorn_settings::LonghornSettings;
 use super::support::storage::{List, NodeIndex, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId};
 use crate::facts::longhorn::{AttachState, Robustness, Volume};
 use view::{LonghornIndex, VolumeState};
 

@@ -12,8 +12,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::Timestamp;
-
 use super::support::baseline::was_failing;
 use super::support::nodes;
 use super::support::parallel::tolerated_failures;

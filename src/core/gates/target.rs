@@ -14,7 +14,7 @@ use super::support::batch::nodes_that;
 use super::support::nodes;
 use super::support::reading::{document, node_exists, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, RunContext};
-use crate::api::names::ANNOTATION_OWNER;
+use crate::api::names::{ANNOTATION_OWNER, FIELD_MANAGER};
 use crate::api::{Evidence, Finding, GateId, Moment, Owner, Policy, Reason, SourceId, Status, Trigger};
 use crate::cordon::Cordon;
 use crate::facts::{Lease, Node};

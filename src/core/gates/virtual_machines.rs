@@ -24,7 +24,7 @@ pub(super) mod tests;
 
 use super::support::storage::{NodeIndex, required};
 use super::{Draft, GateInput, GateSpec, Options, Problem, Read};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 use crate::facts::kubevirt::{Instance, Migration, VirtualPhase};
 
 /// The registry entry of this gate.

@@ -17,7 +17,7 @@ use super::support::batch::nodes_that;
 use super::support::clocks;
 use super::support::reading::installed;
 use super::{Batch, Draft, GateInput, GateSpec, HardStop, Options, Problem};
-use crate::api::{Evidence, Finding, GateId, Moment, Phase, Policy, Reason, SelfResolving, SourceId, Status, Trigger};
+use crate::api::{Evidence, Finding, GateId, Moment, Phase, Policy, Reason, SourceId, Status, Trigger};
 use crate::config::{Mode, Zone};
 use crate::facts::Maintenance;
 use crate::mutant;

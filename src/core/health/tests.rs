@@ -225,32 +225,91 @@ fn a_failed_run_counts_until_it_is_made_good() {
 }
 
 #[test]
-#[rustfmt::skip]
 fn a_request_may_wait_but_not_for_ever() {
     const OVERDUE: &str = "broken reboot-overdue: maint plan worker2";
     check(&[
         ("a week", |c| c.runs(&[("Pending", 7 * DAY)]), ""),
         ("longer", |c| c.runs(&[("Pending", 7 * DAY + 1)]), OVERDUE),
         ("a new request for the same boot", |c| c.runs(&[("Cancelled", 8 * DAY), ("Pending", 5)]), OVERDUE),
-        ("a blackout", |c| c.waits_with("blackouts = [{ name = 'b', from = '11-25', to = '11-26', zone = 'UTC' }]"), ""),
-        ("a short blackout", |c| c.waits_with("blackouts = [{ name = 'b', from = '11-25 12:00', zone = 'UTC' }]"), OVERDUE),
-        ("its pool has a monthly window", |c| c.waits_with("pools = [{ name = 'p', selector = '!none', windows = ['monthly'] }]"), ""),
-        ("never overdue", |c| { c.runs(&[("Pending", 99 * DAY)]); c.settings.monitor.overdue_days = 0; }, ""),
-        ("on hold", |c| { c.hold(); c.runs(&[("Pending", 5)]); }, "warning waits-for-user: maint release worker2"),
+        (
+            "a blackout",
+            |c| c.waits_with("blackouts = [{ name = 'b', from = '11-25', to = '11-26', zone = 'UTC' }]"),
+            "",
+        ),
+        (
+            "a short blackout",
+            |c| c.waits_with("blackouts = [{ name = 'b', from = '11-25 12:00', zone = 'UTC' }]"),
+            OVERDUE,
+        ),
+        (
+            "its pool has a monthly window",
+            |c| c.waits_with("pools = [{ name = 'p', selector = '!none', windows = ['monthly'] }]"),
+            "",
+        ),
+        (
+            "never overdue",
+            |c| {
+                c.runs(&[("Pending", 99 * DAY)]);
+                c.settings.monitor.overdue_days = 0;
+            },
+            "",
+        ),
+        (
+            "on hold",
+            |c| {
+                c.hold();
+                c.runs(&[("Pending", 5)]);
+            },
+            "warning waits-for-user: maint release worker2",
+        ),
         ("on hold without a request", Cluster::hold, ""),
-        ("on hold for long", |c| { c.hold(); c.runs(&[("Pending", 8 * DAY)]); }, "warning reboot-overdue: maint plan worker2; warning waits-for-user: maint release worker2"),
-        ("not approved", |c| c.run("Pending", "", 5)["approval"] = json!({"valid": false}), "warning waits-for-user: maint approve worker2"),
+        (
+            "on hold for long",
+            |c| {
+                c.hold();
+                c.runs(&[("Pending", 8 * DAY)]);
+            },
+            "warning reboot-overdue: maint plan worker2; warning waits-for-user: maint release worker2",
+        ),
+        (
+            "not approved",
+            |c| c.run("Pending", "", 5)["approval"] = json!({"valid": false}),
+            "warning waits-for-user: maint approve worker2",
+        ),
         ("approved", |c| c.run("Pending", "", 5)["approval"] = json!({"valid": true}), ""),
-        ("again after each reboot", |c| c.runs(&[("Succeeded", 2 * HOUR), ("Succeeded", HOUR), ("Pending", 5)]), "warning node-repeats: maint explain repeated-reboots"),
+        (
+            "again after each reboot",
+            |c| c.runs(&[("Succeeded", 2 * HOUR), ("Succeeded", HOUR), ("Pending", 5)]),
+            "warning node-repeats: maint explain repeated-reboots",
+        ),
         ("blocked for a while", |c| c.request_blocked_by("BackupRunning", "yes", 5), ""),
         ("observed", |c| c.request_blocked_by("ObserveMode", "no", 5), ""),
-        ("blocked until the user acts", |c| c.request_blocked_by("HPAConflict", "no", 5), "warning waits-for-user: maint explain HPAConflict"),
-        ("kured does not ask", |c| c.kured["spec"]["template"]["spec"]["containers"][0]["args"] = json!([]), "warning kured-not-gated: maint explain KuredNotGated"),
-        ("kured asked after a run", |c| c.queries_after_run(60, 30, "kured"), "warning request-held-back: maint reboot worker2"),
+        (
+            "blocked until the user acts",
+            |c| c.request_blocked_by("HPAConflict", "no", 5),
+            "warning waits-for-user: maint explain HPAConflict",
+        ),
+        (
+            "kured does not ask",
+            |c| c.kured["spec"]["template"]["spec"]["containers"][0]["args"] = json!([]),
+            "warning kured-not-gated: maint explain KuredNotGated",
+        ),
+        (
+            "kured asked after a run",
+            |c| c.queries_after_run(60, 30, "kured"),
+            "warning request-held-back: maint reboot worker2",
+        ),
         ("it asked only during the run", |c| c.queries_after_run(60, 60, "kured"), ""),
         ("another client asked", |c| c.queries_after_run(60, 30, "elsewhere"), ""),
         ("the backoff has ended", |c| c.queries_after_run(600, 30, "kured"), ""),
-        ("a go", |c| { c.runs(&[("Returning", 5)]); c.maintenances[0]["spec"]["action"] = json!("external"); }, "warning waits-for-user: maint done run-0"),
+        (
+            "a go",
+            |c| {
+                c.runs(&[("Returning", 5)]);
+                c.maintenances[0]["spec"]["action"] = json!("external");
+            },
+            "warning waits-for-user: maint done run-0",
+        ),
     ]);
 }
 
@@ -298,27 +357,93 @@ fn the_service_needs_a_leader_and_working_replicas() {
 }
 
 #[test]
-#[rustfmt::skip]
 fn nodes_outside_a_run_are_available() {
     const BY_KURED: &str = "warning node-unavailable: maint lock show";
     check(&[
         ("left cordoned", |c| c.cordon("maint"), "broken node-unavailable: kubectl uncordon worker2"),
-        ("cordoned by a run", |c| { c.cordon("maint"); c.runs(&[("Draining", 5)]); }, ""),
+        (
+            "cordoned by a run",
+            |c| {
+                c.cordon("maint");
+                c.runs(&[("Draining", 5)]);
+            },
+            "",
+        ),
         ("cordoned by a user", |c| c.cordon("kubectl"), "warning node-unavailable: kubectl uncordon worker2"),
-        ("on hold", |c| { c.cordon("maint"); c.nodes[1]["metadata"]["annotations"] = json!({"maint.dev/hold": "yes"}); }, "warning node-unavailable: maint release worker2 && kubectl uncordon worker2"),
-        ("cordoned by kured, with its lock", |c| { c.cordon("kured"); c.lock("worker2", 5); }, BY_KURED),
-        ("and on hold", |c| { c.cordon("kured"); c.lock("worker2", 5); c.hold(); }, BY_KURED),
-        ("the lock is another node's", |c| { c.cordon("kured"); c.lock("worker1", 5); }, "warning node-unavailable: kubectl uncordon worker2"),
-        ("the lock has expired", |c| { c.cordon("kured"); c.set_lock(&json!({"nodeID": "worker2", "created": ago(5), "TTL": 1}).to_string()); }, "warning node-unavailable: kubectl uncordon worker2"),
-        ("the lock cannot be read", |c| { c.cordon("kured"); c.edit = |facts| facts.daemon_sets = failed(FailureKind::Timeout); }, "unknown unreadable: maint explain ObservationFailed; warning node-unavailable: maint lock show"),
-        ("kured reboots it", |c| { c.lock("worker1", 60); c.nodes[0]["status"]["conditions"][0]["status"] = json!("Unknown"); }, BY_KURED),
-        ("and it does not return", |c| { c.lock("worker1", HOUR); c.nodes[0]["status"]["conditions"][0]["status"] = json!("Unknown"); }, "warning node-unavailable: maint explain NodeNotReady"),
-        ("down", |c| c.nodes[0]["status"]["conditions"][0]["status"] = json!("Unknown"), "warning node-unavailable: maint explain NodeNotReady"),
+        (
+            "on hold",
+            |c| {
+                c.cordon("maint");
+                c.nodes[1]["metadata"]["annotations"] = json!({"maint.dev/hold": "yes"});
+            },
+            "warning node-unavailable: maint release worker2 && kubectl uncordon worker2",
+        ),
+        (
+            "cordoned by kured, with its lock",
+            |c| {
+                c.cordon("kured");
+                c.lock("worker2", 5);
+            },
+            BY_KURED,
+        ),
+        (
+            "and on hold",
+            |c| {
+                c.cordon("kured");
+                c.lock("worker2", 5);
+                c.hold();
+            },
+            BY_KURED,
+        ),
+        (
+            "the lock is another node's",
+            |c| {
+                c.cordon("kured");
+                c.lock("worker1", 5);
+            },
+            "warning node-unavailable: kubectl uncordon worker2",
+        ),
+        (
+            "the lock has expired",
+            |c| {
+                c.cordon("kured");
+                c.set_lock(&json!({"nodeID": "worker2", "created": ago(5), "TTL": 1}).to_string());
+            },
+            "warning node-unavailable: kubectl uncordon worker2",
+        ),
+        (
+            "the lock cannot be read",
+            |c| {
+                c.cordon("kured");
+                c.edit = |facts| facts.daemon_sets = failed(FailureKind::Timeout);
+            },
+            "unknown unreadable: maint explain ObservationFailed; warning node-unavailable: maint lock show",
+        ),
+        (
+            "kured reboots it",
+            |c| {
+                c.lock("worker1", 60);
+                c.nodes[0]["status"]["conditions"][0]["status"] = json!("Unknown");
+            },
+            BY_KURED,
+        ),
+        (
+            "and it does not return",
+            |c| {
+                c.lock("worker1", HOUR);
+                c.nodes[0]["status"]["conditions"][0]["status"] = json!("Unknown");
+            },
+            "warning node-unavailable: maint explain NodeNotReady",
+        ),
+        (
+            "down",
+            |c| c.nodes[0]["status"]["conditions"][0]["status"] = json!("Unknown"),
+            "warning node-unavailable: maint explain NodeNotReady",
+        ),
     ]);
 }
 
 #[test]
-#[rustfmt::skip]
 fn an_undelivered_notification_counts_for_a_day() {
     const LOST: &str = "broken not-delivered: maint notify test";
     const FAILING: &str = "warning not-delivered: maint notify test";
@@ -326,33 +451,92 @@ fn an_undelivered_notification_counts_for_a_day() {
         ("critical", |c| c.notified("critical", HOUR, &[]), LOST),
         ("just queued", |c| c.notified("critical", 5, &[]), ""),
         ("last tried over a day ago", |c| c.notified("critical", DAY + 1, &[]), ""),
-        ("and its run goes on", |c| { c.notified("critical", DAY + 1, &[]); c.maintenances[0]["status"]["phase"] = json!("Settling"); }, LOST),
+        (
+            "and its run goes on",
+            |c| {
+                c.notified("critical", DAY + 1, &[]);
+                c.maintenances[0]["status"]["phase"] = json!("Settling");
+            },
+            LOST,
+        ),
         ("another receiver has it", |c| c.notified("critical", HOUR, &["pager"]), FAILING),
-        ("replaced by its reminder", |c| { c.notified("critical", HOUR, &[]); c.maintenances[0]["status"]["outbox"][0]["pending"][0]["obsolete"] = json!(true); }, ""),
-        ("a later test passed", |c| { c.notified("info", HOUR, &[]); c.tested(5); }, ""),
-        ("an earlier test passed", |c| { c.notified("info", HOUR, &[]); c.tested(DAY); }, FAILING),
+        (
+            "replaced by its reminder",
+            |c| {
+                c.notified("critical", HOUR, &[]);
+                c.maintenances[0]["status"]["outbox"][0]["pending"][0]["obsolete"] = json!(true);
+            },
+            "",
+        ),
+        (
+            "a later test passed",
+            |c| {
+                c.notified("info", HOUR, &[]);
+                c.tested(5);
+            },
+            "",
+        ),
+        (
+            "an earlier test passed",
+            |c| {
+                c.notified("info", HOUR, &[]);
+                c.tested(DAY);
+            },
+            FAILING,
+        ),
         ("all receivers load", |c| c.loaded(&[None]), ""),
         ("one does not load", |c| c.loaded(&[None, Some("no file")]), FAILING),
         ("none loads", |c| c.loaded(&[Some("no file")]), LOST),
         ("not critical", |c| c.notified("info", HOUR, &[]), FAILING),
-        ("the receiver works again", |c| { c.notified("info", HOUR, &[]); c.notified("info", 5, &["ops"]); }, ""),
+        (
+            "the receiver works again",
+            |c| {
+                c.notified("info", HOUR, &[]);
+                c.notified("info", 5, &["ops"]);
+            },
+            "",
+        ),
     ]);
 }
 
 #[test]
-#[rustfmt::skip]
 fn what_cannot_be_read_is_never_healthy() {
     const UNKNOWN: &str = "unknown unreadable: maint explain ObservationFailed";
     check(&[
-        ("nodes", |c| { c.lock("worker1", 5); c.edit = |facts| facts.nodes = failed(FailureKind::Timeout); }, UNKNOWN),
-        ("runs", |c| { c.cordon("maint"); c.edit = |facts| facts.maintenances = failed(FailureKind::Timeout); }, UNKNOWN),
+        (
+            "nodes",
+            |c| {
+                c.lock("worker1", 5);
+                c.edit = |facts| facts.nodes = failed(FailureKind::Timeout);
+            },
+            UNKNOWN,
+        ),
+        (
+            "runs",
+            |c| {
+                c.cordon("maint");
+                c.edit = |facts| facts.maintenances = failed(FailureKind::Timeout);
+            },
+            UNKNOWN,
+        ),
         ("reports", |c| c.edit = |facts| facts.maintenance_reports = Observation::NotQueried, UNKNOWN),
         ("the lock", |c| c.edit = |facts| facts.daemon_sets = failed(FailureKind::Forbidden), UNKNOWN),
         ("the halt", |c| c.halt("yes"), UNKNOWN),
         ("a node", |c| c.nodes[0]["status"] = json!(7), UNKNOWN),
         ("replicas", |c| c.edit = |facts| facts.own_pods = failed(FailureKind::Server), UNKNOWN),
-        ("replicas, with an older role", |c| c.edit = |facts| facts.own_pods = failed(FailureKind::Forbidden), "warning replica-unhealthy: kubectl -n maint auth can-i list pods"),
-        ("worse comes first", |c| { c.halt("yes"); c.lease = None; }, "broken no-leader: kubectl -n maint get pods; unknown unreadable: maint explain ObservationFailed"),
+        (
+            "replicas, with an older role",
+            |c| c.edit = |facts| facts.own_pods = failed(FailureKind::Forbidden),
+            "warning replica-unhealthy: kubectl -n maint auth can-i list pods",
+        ),
+        (
+            "worse comes first",
+            |c| {
+                c.halt("yes");
+                c.lease = None;
+            },
+            "broken no-leader: kubectl -n maint get pods; unknown unreadable: maint explain ObservationFailed",
+        ),
     ]);
 }
 

@@ -5,10 +5,8 @@
 use jiff::Timestamp;
 
 use super::Input;
-use crate::api::{Phase, Reason, Trigger};
-use crate::config::Mode;
+use crate::api::Phase;
 use crate::facts::{Item, Maintenance, Node, TriState};
-use crate::gates::NO_NODE;
 use crate::scheduling::queue::Permission;
 
 /// The reason of every node condition that maint sets.

@@ -3,7 +3,7 @@
 use super::checks::checked_nodes;
 use super::cordons::maintenances;
 use super::{PassResult, PostCheckInput};
-use crate::api::{Evidence, Outcome, Phase, Reason, Status};
+use crate::api::{Evidence, Outcome, Phase, Reason};
 use crate::gates::{Draft, GateInput, Problem};
 use crate::text::quoted;
 

@@ -129,52 +129,309 @@ fn a_component_needs_evidence_that_a_tenant_cannot_create() {
     fn group(name: &str) -> Value {
         json!({"kind": "Group", "name": name})
     }
-    #[rustfmt::skip]
     let rows: &[(&str, fn(&mut World), bool)] = &[
-        ("kured may patch nodes", |w| { kured(w); grant(w, "nodes", "patch"); }, true),
-        ("by wildcards", |w| { kured(w); grant(w, "*", "*"); }, true),
-        ("by its namespace's group", |w| { kured(w); bind(w, group("system:serviceaccounts:infra"), rule("nodes", "patch")); }, true),
-        ("by its user name", |w| { kured(w); bind(w, json!({"kind": "User", "name": "system:serviceaccount:infra:a"}), rule("nodes", "patch")); }, true),
-        ("like all service accounts", |w| { kured(w); bind(w, group("system:serviceaccounts"), rule("nodes", "patch")); }, false),
-        ("only one node", |w| { kured(w); grant(w, "nodes", "patch"); w.of(ClusterRoles)[0]["rules"][0]["resourceNames"] = json!(["a"]); }, false),
-        ("it may only read", |w| { kured(w); grant(w, "*", "list"); running(w, "kured", "hostPID"); }, false),
-        ("it may write Events", |w| { kured(w); grant(w, "events", "create"); }, false),
+        (
+            "kured may patch nodes",
+            |w| {
+                kured(w);
+                grant(w, "nodes", "patch");
+            },
+            true,
+        ),
+        (
+            "by wildcards",
+            |w| {
+                kured(w);
+                grant(w, "*", "*");
+            },
+            true,
+        ),
+        (
+            "by its namespace's group",
+            |w| {
+                kured(w);
+                bind(w, group("system:serviceaccounts:infra"), rule("nodes", "patch"));
+            },
+            true,
+        ),
+        (
+            "by its user name",
+            |w| {
+                kured(w);
+                bind(w, json!({"kind": "User", "name": "system:serviceaccount:infra:a"}), rule("nodes", "patch"));
+            },
+            true,
+        ),
+        (
+            "like all service accounts",
+            |w| {
+                kured(w);
+                bind(w, group("system:serviceaccounts"), rule("nodes", "patch"));
+            },
+            false,
+        ),
+        (
+            "only one node",
+            |w| {
+                kured(w);
+                grant(w, "nodes", "patch");
+                w.of(ClusterRoles)[0]["rules"][0]["resourceNames"] = json!(["a"]);
+            },
+            false,
+        ),
+        (
+            "it may only read",
+            |w| {
+                kured(w);
+                grant(w, "*", "list");
+                running(w, "kured", "hostPID");
+            },
+            false,
+        ),
+        (
+            "it may write Events",
+            |w| {
+                kured(w);
+                grant(w, "events", "create");
+            },
+            false,
+        ),
         ("no RBAC and no pod", kured, false),
-        ("no RBAC, a pod on the host", |w| { kured(w); running(w, "kured", "hostPID"); }, true),
-        ("bindings without roles", |w| { kured(w); grant(w, "nodes", "patch"); w.of(ClusterRoles).clear(); running(w, "kured", "hostPID"); }, true),
-        ("only maint's binding", |w| { kured(w); only_binding(w, "maint", "maint"); running(w, "kured", "hostPID"); }, true),
-        ("only a binding to cluster-admin", |w| { kured(w); only_binding(w, "a", "cluster-admin"); running(w, "kured", "hostPID"); }, true),
-        ("all bindings, and none of its own", |w| { kured(w); only_binding(w, "cluster-admin", "cluster-admin"); running(w, "kured", "hostPID"); }, false),
-        ("only maint's role", |w| { kured(w); grant(w, "nodes", "patch"); w.set(ClusterRoles, &[json!({"metadata": {"name": "maint"}})]); running(w, "kured", "hostPID"); }, true),
-        ("its image cannot be pulled", |w| { kured(w); with_pod(w, "kured", "hostPID", json!({"phase": "Pending", "startTime": ago(60)})); }, true),
-        ("no kubelet has accepted it", |w| { kured(w); with_pod(w, "kured", "hostPID", json!({"phase": "Pending"})); }, false),
-        ("an ordinary pod", |w| { kured(w); running(w, "kured", "enableServiceLinks"); }, false),
-        ("a trimmed pod", |w| { kured(w); running(w, "kured", "enableServiceLinks"); w.of(TargetPods)[0]["spec"]["restartPolicy"].take(); }, true),
-        ("a pod that never restarts", |w| { kured(w); running(w, "kured", "enableServiceLinks"); w.of(TargetPods)[0]["spec"]["restartPolicy"] = json!("Never"); }, false),
-        ("another DaemonSet's pod", |w| { kured(w); running(w, "exporter", "hostPID"); }, false),
-        ("an agent may patch nodes", |w| { unready(w, "flannel"); grant(w, "nodes/status", "patch"); }, true),
-        ("an agent reads nodes on the host", |w| { unready(w, "kube-router"); grant(w, "nodes", "list"); running(w, "kube-router", "hostNetwork"); }, true),
-        ("an agent only reads nodes", |w| { unready(w, "kube-router"); grant(w, "nodes", "list"); }, false),
-        ("an agent cannot read nodes", |w| { unready(w, "flannel"); grant(w, "pods", "list"); running(w, "flannel", "hostNetwork"); }, false),
-        ("an agent without RBAC", |w| { unready(w, "flannel"); running(w, "flannel", "hostNetwork"); }, true),
+        (
+            "no RBAC, a pod on the host",
+            |w| {
+                kured(w);
+                running(w, "kured", "hostPID");
+            },
+            true,
+        ),
+        (
+            "bindings without roles",
+            |w| {
+                kured(w);
+                grant(w, "nodes", "patch");
+                w.of(ClusterRoles).clear();
+                running(w, "kured", "hostPID");
+            },
+            true,
+        ),
+        (
+            "only maint's binding",
+            |w| {
+                kured(w);
+                only_binding(w, "maint", "maint");
+                running(w, "kured", "hostPID");
+            },
+            true,
+        ),
+        (
+            "only a binding to cluster-admin",
+            |w| {
+                kured(w);
+                only_binding(w, "a", "cluster-admin");
+                running(w, "kured", "hostPID");
+            },
+            true,
+        ),
+        (
+            "all bindings, and none of its own",
+            |w| {
+                kured(w);
+                only_binding(w, "cluster-admin", "cluster-admin");
+                running(w, "kured", "hostPID");
+            },
+            false,
+        ),
+        (
+            "only maint's role",
+            |w| {
+                kured(w);
+                grant(w, "nodes", "patch");
+                w.set(ClusterRoles, &[json!({"metadata": {"name": "maint"}})]);
+                running(w, "kured", "hostPID");
+            },
+            true,
+        ),
+        (
+            "its image cannot be pulled",
+            |w| {
+                kured(w);
+                with_pod(w, "kured", "hostPID", json!({"phase": "Pending", "startTime": ago(60)}));
+            },
+            true,
+        ),
+        (
+            "no kubelet has accepted it",
+            |w| {
+                kured(w);
+                with_pod(w, "kured", "hostPID", json!({"phase": "Pending"}));
+            },
+            false,
+        ),
+        (
+            "an ordinary pod",
+            |w| {
+                kured(w);
+                running(w, "kured", "enableServiceLinks");
+            },
+            false,
+        ),
+        (
+            "a trimmed pod",
+            |w| {
+                kured(w);
+                running(w, "kured", "enableServiceLinks");
+                w.of(TargetPods)[0]["spec"]["restartPolicy"].take();
+            },
+            true,
+        ),
+        (
+            "a pod that never restarts",
+            |w| {
+                kured(w);
+                running(w, "kured", "enableServiceLinks");
+                w.of(TargetPods)[0]["spec"]["restartPolicy"] = json!("Never");
+            },
+            false,
+        ),
+        (
+            "another DaemonSet's pod",
+            |w| {
+                kured(w);
+                running(w, "exporter", "hostPID");
+            },
+            false,
+        ),
+        (
+            "an agent may patch nodes",
+            |w| {
+                unready(w, "flannel");
+                grant(w, "nodes/status", "patch");
+            },
+            true,
+        ),
+        (
+            "an agent reads nodes on the host",
+            |w| {
+                unready(w, "kube-router");
+                grant(w, "nodes", "list");
+                running(w, "kube-router", "hostNetwork");
+            },
+            true,
+        ),
+        (
+            "an agent only reads nodes",
+            |w| {
+                unready(w, "kube-router");
+                grant(w, "nodes", "list");
+            },
+            false,
+        ),
+        (
+            "an agent cannot read nodes",
+            |w| {
+                unready(w, "flannel");
+                grant(w, "pods", "list");
+                running(w, "flannel", "hostNetwork");
+            },
+            false,
+        ),
+        (
+            "an agent without RBAC",
+            |w| {
+                unready(w, "flannel");
+                running(w, "flannel", "hostNetwork");
+            },
+            true,
+        ),
         ("an agent without RBAC or pods", |w| unready(w, "flannel"), false),
-        ("a DNS cache on the host", |w| { unready(w, "node-local-dns"); grant(w, "pods", "list"); running(w, "node-local-dns", "hostNetwork"); }, true),
+        (
+            "a DNS cache on the host",
+            |w| {
+                unready(w, "node-local-dns");
+                grant(w, "pods", "list");
+                running(w, "node-local-dns", "hostNetwork");
+            },
+            true,
+        ),
         ("a name of a CSI plugin", |w| unready(w, "longhorn-csi-plugin"), false),
-        ("an upgrade Job with its Plan", |w| { upgrade_job(w); plan(w, json!({})); }, true),
+        (
+            "an upgrade Job with its Plan",
+            |w| {
+                upgrade_job(w);
+                plan(w, json!({}));
+            },
+            true,
+        ),
         ("an upgrade Job alone", upgrade_job, false),
-        ("an upgrade Job with an ordinary pod", |w| { upgrade_job(w); job_pod(w, "enableServiceLinks"); }, false),
-        ("a Plan without a controller", |w| { plan(w, json!({"applying": ["worker1"]})); grant(w, "pods", "list"); }, false),
-        ("a Helm Job that may do anything", |w| { job(w, "helm-install-a", json!({})); grant(w, "*", "*"); }, true),
+        (
+            "an upgrade Job with an ordinary pod",
+            |w| {
+                upgrade_job(w);
+                job_pod(w, "enableServiceLinks");
+            },
+            false,
+        ),
+        (
+            "a Plan without a controller",
+            |w| {
+                plan(w, json!({"applying": ["worker1"]}));
+                grant(w, "pods", "list");
+            },
+            false,
+        ),
+        (
+            "a Helm Job that may do anything",
+            |w| {
+                job(w, "helm-install-a", json!({}));
+                grant(w, "*", "*");
+            },
+            true,
+        ),
         ("the name of a Helm Job", |w| job(w, "helm-install-a", json!({})), false),
-        ("a Job that names a HelmChart as its owner", |w| {
-            job(w, "helm-install-a", json!({}));
-            w.of(Jobs)[0]["metadata"]["ownerReferences"] = json!([{"apiVersion": "helm.cattle.io/v1", "kind": "HelmChart", "name": "a"}]);
-        }, false),
-        ("an operator creates pods", |w| { operator(w, "cnpg-system"); operator(w, "infra"); grant(w, "pods", "create"); }, true),
-        ("an operator without power", |w| { operator(w, "infra"); grant(w, "pods", "list"); }, false),
+        (
+            "a Job that names a HelmChart as its owner",
+            |w| {
+                job(w, "helm-install-a", json!({}));
+                w.of(Jobs)[0]["metadata"]["ownerReferences"] =
+                    json!([{"apiVersion": "helm.cattle.io/v1", "kind": "HelmChart", "name": "a"}]);
+            },
+            false,
+        ),
+        (
+            "an operator creates pods",
+            |w| {
+                operator(w, "cnpg-system");
+                operator(w, "infra");
+                grant(w, "pods", "create");
+            },
+            true,
+        ),
+        (
+            "an operator without power",
+            |w| {
+                operator(w, "infra");
+                grant(w, "pods", "list");
+            },
+            false,
+        ),
         ("the only operator, without RBAC", |w| operator(w, "infra"), true),
-        ("a second operator, without RBAC", |w| { operator(w, "cnpg-system"); operator(w, "infra"); }, false),
-        ("an operator's pod without power", |w| { rook(w); grant(w, "pods", "list"); }, false),
+        (
+            "a second operator, without RBAC",
+            |w| {
+                operator(w, "cnpg-system");
+                operator(w, "infra");
+            },
+            false,
+        ),
+        (
+            "an operator's pod without power",
+            |w| {
+                rook(w);
+                grant(w, "pods", "list");
+            },
+            false,
+        ),
     ];
     for (row, change, counts) in rows {
         let Case { facts, settings, .. } = separated(change);

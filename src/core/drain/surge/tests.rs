@@ -330,39 +330,100 @@ fn no_pod_is_evicted_before_the_releases_or_while_it_may_be_able_to_surge() {
 #[test]
 fn released_pod_is_evicted_once_a_replacement_serves() {
     const EVICTED: &str = "a is being evicted";
-    #[rustfmt::skip]
     let rows: &[(&str, Change, &str)] = &[
         ("it serves", |_| {}, EVICTED),
-        ("the rule was removed", |w| { w.settings = settings(""); w.others = Some(Vec::new()); }, "does not exist yet"),
-        ("a quota", |w| {
-            w.others = Some(Vec::new());
-            w.cluster.replica_sets[0]["status"]["conditions"] = json!([{"type": "ReplicaFailure", "status": "True", "message": "exceeded quota"}]);
-        }, "cannot be created (exceeded quota)"),
+        (
+            "the rule was removed",
+            |w| {
+                w.settings = settings("");
+                w.others = Some(Vec::new());
+            },
+            "does not exist yet",
+        ),
+        (
+            "a quota",
+            |w| {
+                w.others = Some(Vec::new());
+                w.cluster.replica_sets[0]["status"]["conditions"] =
+                    json!([{"type": "ReplicaFailure", "status": "True", "message": "exceeded quota"}]);
+            },
+            "cannot be created (exceeded quota)",
+        ),
         ("not Ready", |w| w.other()["status"]["conditions"] = json!([]), "pod b is not Ready"),
-        ("terminating", |w| w.other()["metadata"]["deletionTimestamp"] = json!(now().to_string()), "does not exist yet"),
+        (
+            "terminating",
+            |w| w.other()["metadata"]["deletionTimestamp"] = json!(now().to_string()),
+            "does not exist yet",
+        ),
         ("on the same node", |w| w.other()["spec"]["nodeName"] = json!("n1"), "is on n1"),
         ("on another cordoned node", |w| w.other_node["spec"]["unschedulable"] = json!(true), "is on n2"),
-        ("released too", |w| w.other()["metadata"]["labels"] = json!({"app": "web", "maint.dev/pod-template-hash": "7d"}), "does not exist yet"),
+        (
+            "released too",
+            |w| w.other()["metadata"]["labels"] = json!({"app": "web", "maint.dev/pod-template-hash": "7d"}),
+            "does not exist yet",
+        ),
         ("minReadySeconds", |w| w.deployment(json!({"spec": {"minReadySeconds": 11}})), "has not been Ready for 11s"),
         ("minReadySeconds are over", |w| w.deployment(json!({"spec": {"minReadySeconds": 10}})), EVICTED),
         ("no endpoint", |w| w.slices = Some(Vec::new()), "endpoint of Service web"),
-        ("an unready endpoint", |w| w.slices.as_mut().expect("a list")[0]["endpoints"][0]["conditions"]["ready"] = json!(false), "endpoint of Service web"),
-        ("no Service", |w| { w.services = Some(Vec::new()); w.slices = None; }, EVICTED),
+        (
+            "an unready endpoint",
+            |w| w.slices.as_mut().expect("a list")[0]["endpoints"][0]["conditions"]["ready"] = json!(false),
+            "endpoint of Service web",
+        ),
+        (
+            "no Service",
+            |w| {
+                w.services = Some(Vec::new());
+                w.slices = None;
+            },
+            EVICTED,
+        ),
         ("unread slices", |w| w.slices = None, "cannot read EndpointSlices"),
         ("unread Services", |w| w.services = None, "cannot read Services"),
         ("unread pods", |w| w.others = None, "cannot read Pods"),
-        ("a rollout", |w| { w.cluster.replica_sets = vec![replica_set("7d", 0), replica_set("8e", 1)]; w.replace("8e"); }, EVICTED),
-        ("a rollout without a pod", |w| { w.cluster.replica_sets = vec![replica_set("8e", 1)]; w.others = Some(Vec::new()); }, "does not exist yet"),
+        (
+            "a rollout",
+            |w| {
+                w.cluster.replica_sets = vec![replica_set("7d", 0), replica_set("8e", 1)];
+                w.replace("8e");
+            },
+            EVICTED,
+        ),
+        (
+            "a rollout without a pod",
+            |w| {
+                w.cluster.replica_sets = vec![replica_set("8e", 1)];
+                w.others = Some(Vec::new());
+            },
+            "does not exist yet",
+        ),
         ("a stuck rollout, and the pod fails a probe", |w| w.fail_in_rollout(30), "does not exist yet"),
         ("a stuck rollout, and the pod keeps failing", |w| w.fail_in_rollout(600), EVICTED),
         ("scaled to zero", |w| w.cluster.replica_sets = vec![replica_set("7d", 0)], "is returned to its ReplicaSet"),
-        ("deleted", |w| { w.cluster.replica_sets.clear(); w.others = Some(Vec::new()); }, EVICTED),
+        (
+            "deleted",
+            |w| {
+                w.cluster.replica_sets.clear();
+                w.others = Some(Vec::new());
+            },
+            EVICTED,
+        ),
         ("minAvailable 1", |w| w.budget(json!({"minAvailable": 1}), 2), EVICTED),
         ("its budget lags", |w| w.budget(json!({"minAvailable": 1}), 1), "is blocked by budget"),
-        ("another pod of its budget", |w| { w.budget(json!({"maxUnavailable": 1}), 3); w.cluster.pods.push(pod_document("z", json!({}))); },
-            "a is being evicted; z waits for its turn in budget"),
+        (
+            "another pod of its budget",
+            |w| {
+                w.budget(json!({"maxUnavailable": 1}), 3);
+                w.cluster.pods.push(pod_document("z", json!({})));
+            },
+            "a is being evicted; z waits for its turn in budget",
+        ),
         ("a new budget forbids evictions", |w| w.budget(json!({"maxUnavailable": 0}), 2), "cannot surge any more"),
-        ("a new budget by hash", |w| w.budget(json!({"minAvailable": 1, "selector": {"matchLabels": {"pod-template-hash": "7d"}}}), 1), "cannot surge any more"),
+        (
+            "a new budget by hash",
+            |w| w.budget(json!({"minAvailable": 1, "selector": {"matchLabels": {"pod-template-hash": "7d"}}}), 1),
+            "cannot surge any more",
+        ),
     ];
     for (row, change, expected) in rows {
         let mut world = World::new(World::release);
@@ -391,26 +452,58 @@ fn pod_that_no_run_needs_is_restored_or_evicted() {
         |node: &str, status: Value| json!({"metadata": {"name": "r"}, "spec": {"nodeName": node}, "status": status});
     let surges = json!([{"name": "shop/a", "uid": "uid-a"}]);
     let gone: Change = |w| w.cluster.replica_sets = vec![replica_set("8e", 1)];
-    #[rustfmt::skip]
     let rows: Vec<(&str, Change, Option<Vec<Value>>, bool, &str)> = vec![
         ("no run", |_| {}, Some(vec![]), false, "restore"),
         ("scaled to zero", |w| w.cluster.replica_sets = vec![replica_set("7d", 0)], Some(vec![]), false, "restore"),
-        ("a finished rollout", |w| w.cluster.replica_sets = vec![replica_set("7d", 0), replica_set("8e", 1)], Some(vec![]), false, "restore"),
+        (
+            "a finished rollout",
+            |w| w.cluster.replica_sets = vec![replica_set("7d", 0), replica_set("8e", 1)],
+            Some(vec![]),
+            false,
+            "restore",
+        ),
         ("a stuck rollout", |w| w.stall_rollout(0), Some(vec![]), false, "keep"),
         ("its new pod is Ready for a moment", |w| w.stall_rollout(1), Some(vec![]), false, "keep"),
-        ("the old pod fails a probe", |w| { w.stall_rollout(0); w.pod(json!({"status": {"conditions": []}})); }, Some(vec![]), false, "keep"),
+        (
+            "the old pod fails a probe",
+            |w| {
+                w.stall_rollout(0);
+                w.pod(json!({"status": {"conditions": []}}));
+            },
+            Some(vec![]),
+            false,
+            "keep",
+        ),
         ("its ReplicaSet is gone", gone, Some(vec![]), false, "evict"),
-        ("its ReplicaSet is being deleted", |w| w.cluster.replica_sets[0]["metadata"]["deletionTimestamp"] = json!(now().to_string()), Some(vec![]), false, "evict"),
+        (
+            "its ReplicaSet is being deleted",
+            |w| w.cluster.replica_sets[0]["metadata"]["deletionTimestamp"] = json!(now().to_string()),
+            Some(vec![]),
+            false,
+            "evict",
+        ),
         ("a malformed ReplicaSet", |w| w.cluster.replica_sets[0]["spec"] = json!(1), Some(vec![]), false, "unknown"),
         ("finished", |w| w.pod(json!({"status": {"phase": "Failed"}})), Some(vec![]), false, "evict"),
-        ("terminating", |w| w.pod(json!({"metadata": {"deletionTimestamp": now().to_string()}})), Some(vec![]), false, ""),
+        (
+            "terminating",
+            |w| w.pod(json!({"metadata": {"deletionTimestamp": now().to_string()}})),
+            Some(vec![]),
+            false,
+            "",
+        ),
         ("a halt", |_| {}, Some(vec![]), true, "restore"),
         ("a halt, and its ReplicaSet is gone", gone, Some(vec![]), true, ""),
         ("unread runs", |_| {}, None, false, ""),
         ("a drain of its node", |_| {}, Some(vec![run("n1", json!({"phase": "Draining"}))]), false, ""),
         ("a drain of another node", |_| {}, Some(vec![run("n2", json!({"phase": "Draining"}))]), false, "restore"),
         ("a run names it", |_| {}, Some(vec![run("n1", json!({"phase": "BackingOut", "surges": surges}))]), false, ""),
-        ("a finished run names it", |_| {}, Some(vec![run("n1", json!({"phase": "Failed", "surges": surges}))]), false, "restore"),
+        (
+            "a finished run names it",
+            |_| {},
+            Some(vec![run("n1", json!({"phase": "Failed", "surges": surges}))]),
+            false,
+            "restore",
+        ),
     ];
     for (row, change, runs, is_halted, expected) in rows {
         let mut world = World::new(World::release);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Job, abandoned, add_block, optional};
-use crate::api::{Evidence, Moment, Reason, Remediation, SelfResolving, SourceId, Strategy};
+use crate::api::{Evidence, Moment, Reason, SourceId, Strategy};
 use crate::facts::backup::Progress;
 use crate::facts::longhorn::{AttachState, Volume};
 use crate::facts::{Facts, Metadata};

@@ -407,22 +407,52 @@ fn old_mover(world: &mut World, phase: &str) {
 
 const ABANDONED: Reason = BackupAbandoned;
 
-#[rustfmt::skip]
 const OLD: &[Row] = &[
-    ("cloudnative-pg#7905: overtaken", |w| two_backups(w, 13, 1, "pg"), start, Warn, ABANDONED, "a later backup has completed"),
-    ("overtaken, but recent", |w| two_backups(w, 12, 1, "pg"), start, Block, BackupRunning, "in progress"),
-    ("the success is earlier", |w| two_backups(w, 30, 31, "pg"), start, Block, BackupRunning, "in progress"),
-    ("the success is another cluster's", |w| two_backups(w, 30, 1, "other"), start, Block, BackupRunning, "in progress"),
-    ("Velero at the limit", |w| w.of(VeleroBackups).push(aged(velero("Backup", "InProgress"), 72)), start, Block, BackupRunning, "in progress"),
-    ("Velero backup", |w| w.of(VeleroBackups).push(aged(velero("Backup", "InProgress"), 73)), start, Warn, ABANDONED, "within 3d"),
-    ("Velero restore", |w| w.of(VeleroRestores).push(aged(velero("Restore", "New"), 73)), start, Warn, ABANDONED, "within 3d"),
-    ("system backup", |w| w.of(LonghornSystemBackups).push(aged(longhorn("SystemBackup", "Generating", ""), 73)), start, Warn, ABANDONED, "within 3d"),
-    ("system restore", |w| w.of(LonghornSystemRestores).push(aged(longhorn("SystemRestore", "Pending", ""), 73)), start, Warn, ABANDONED, "within 3d"),
-    ("Longhorn, overtaken", |w| w.of(LonghornBackups).extend([aged(longhorn("Backup", "Pending", "pvc-b"), 13), longhorn("Backup", "Completed", "pvc-b")]), handover, Warn, ABANDONED, "a later backup"),
-    ("the engine still works on it", |w| { w.of(LonghornBackups).push(aged(longhorn("Backup", "InProgress", "pvc-b"), 73)); engine(w, "pvc-b")["backupStatus"] = json!({"b-1": {"state": "in_progress"}}); }, start, Block, BackupRunning, "is creating backup"),
-    ("a new backup of an old snapshot", |w| { let mut backup = longhorn("Backup", "InProgress", "pvc-b"); backup["status"]["snapshotCreatedAt"] = json!(ago(900_000)); w.of(LonghornBackups).push(backup); }, start, Block, BackupRunning, "in progress"),
-    ("a mover that never started", |w| old_mover(w, "Pending"), start, Warn, ABANDONED, "still Pending"),
-    ("a mover that still runs", |w| old_mover(w, "Running"), start, Block, BackupPodOnTarget, "is moving data"),
+    when("cloudnative-pg#7905: overtaken")
+        .cluster(|w| two_backups(w, 13, 1, "pg"))
+        .warns(ABANDONED, "a later backup has completed"),
+    when("overtaken, but recent").cluster(|w| two_backups(w, 12, 1, "pg")).blocks(BackupRunning, "in progress"),
+    when("the success is earlier").cluster(|w| two_backups(w, 30, 31, "pg")).blocks(BackupRunning, "in progress"),
+    when("the success is another cluster's")
+        .cluster(|w| two_backups(w, 30, 1, "other"))
+        .blocks(BackupRunning, "in progress"),
+    when("Velero at the limit")
+        .cluster(|w| w.of(VeleroBackups).push(aged(velero("Backup", "InProgress"), 72)))
+        .blocks(BackupRunning, "in progress"),
+    when("Velero backup")
+        .cluster(|w| w.of(VeleroBackups).push(aged(velero("Backup", "InProgress"), 73)))
+        .warns(ABANDONED, "within 3d"),
+    when("Velero restore")
+        .cluster(|w| w.of(VeleroRestores).push(aged(velero("Restore", "New"), 73)))
+        .warns(ABANDONED, "within 3d"),
+    when("system backup")
+        .cluster(|w| w.of(LonghornSystemBackups).push(aged(longhorn("SystemBackup", "Generating", ""), 73)))
+        .warns(ABANDONED, "within 3d"),
+    when("system restore")
+        .cluster(|w| w.of(LonghornSystemRestores).push(aged(longhorn("SystemRestore", "Pending", ""), 73)))
+        .warns(ABANDONED, "within 3d"),
+    when("Longhorn, overtaken")
+        .cluster(|w| {
+            w.of(LonghornBackups)
+                .extend([aged(longhorn("Backup", "Pending", "pvc-b"), 13), longhorn("Backup", "Completed", "pvc-b")]);
+        })
+        .input(handover)
+        .warns(ABANDONED, "a later backup"),
+    when("the engine still works on it")
+        .cluster(|w| {
+            w.of(LonghornBackups).push(aged(longhorn("Backup", "InProgress", "pvc-b"), 73));
+            engine(w, "pvc-b")["backupStatus"] = json!({"b-1": {"state": "in_progress"}});
+        })
+        .blocks(BackupRunning, "is creating backup"),
+    when("a new backup of an old snapshot")
+        .cluster(|w| {
+            let mut backup = longhorn("Backup", "InProgress", "pvc-b");
+            backup["status"]["snapshotCreatedAt"] = json!(ago(900_000));
+            w.of(LonghornBackups).push(backup);
+        })
+        .blocks(BackupRunning, "in progress"),
+    when("a mover that never started").cluster(|w| old_mover(w, "Pending")).warns(ABANDONED, "still Pending"),
+    when("a mover that still runs").cluster(|w| old_mover(w, "Running")).blocks(BackupPodOnTarget, "is moving data"),
 ];
 
 #[test]
@@ -437,10 +467,11 @@ fn standby_volume_does_not_resolve_by_itself() {
     }
 }
 
-#[rustfmt::skip]
 const WITHOUT_TOOLS: &[Row] = &[
-    ("no backup tool", same, start, NotApplicable, NotInstalled, ""),
-    ("mover pods are detected without any CRD", |w| mover(w, "k8upjob", "true", "worker2"), start, Block, BackupPodOnTarget, ""),
+    when("no backup tool").does_not_apply(NotInstalled, ""),
+    when("mover pods are detected without any CRD")
+        .cluster(|w| mover(w, "k8upjob", "true", "worker2"))
+        .blocks(BackupPodOnTarget, ""),
 ];
 
 pub(in crate::gates) fn tables() -> Vec<Table> {

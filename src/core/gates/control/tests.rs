@@ -53,21 +53,67 @@ fn report(name: &str, kind: &str, seconds: i64, verdict: Option<&str>) -> Value 
 }
 
 fn halts() -> Table {
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("no ConfigMap", same, start, Pass, Passed, "not halted, and node worker2 is not on hold"),
-        ("a ConfigMap without the key", |w| w.set(ConfigMaps, &[config_map("maint", "maint-control", &json!({}))]), start, Pass, Passed, "not halted"),
-        ("halted", |w| w.set(ConfigMaps, &[halt(&halt_document().to_string())]), start, Block, Halted, "anna (name not verified) halted maint at 2026-11-29T23:00:00Z until `maint unhalt`: new switch; "),
-        ("halted until later", |w| { let text = json!({"by": "anna", "reason": "x", "since": ago(7_200), "until": ago(-1)}).to_string(); w.set(ConfigMaps, &[halt(&text)]); }, start, Block, Halted, "until 2026-11-30T01:00:01Z: x"),
-        ("expires this second", |w| { let text = json!({"by": "anna", "reason": "x", "since": ago(7_200), "until": ago(0)}).to_string(); w.set(ConfigMaps, &[halt(&text)]); }, start, Pass, Passed, "not halted"),
-        ("the ConfigMap of another namespace", |w| { let data = json!({"halt": halt_document().to_string()}); w.set(ConfigMaps, &[config_map("other", "maint-control", &data)]); }, start, Pass, Passed, "not halted"),
-        ("another maint ConfigMap", |w| { let data = json!({"halt": halt_document().to_string()}); w.set(ConfigMaps, &[config_map("maint", "maint-state", &data)]); }, start, Pass, Passed, "not halted"),
-        ("the configured namespace", |w| { let data = json!({"halt": halt_document().to_string()}); w.set(ConfigMaps, &[config_map("night", "maint-control", &data)]); }, |c| c.settings.namespace = "night".into(), Block, Halted, "anna (name not verified) halted maint"),
-        ("typed by hand", |w| w.set(ConfigMaps, &[halt("true")]), start, Unknown, ObservationMalformed, "ConfigMap maint/maint-control: data.halt is not a valid halt document: expected a JSON object"),
-        ("failed", same, |c| c.facts.config_maps = Observation::Failed { kind: FailureKind::Forbidden, detail: "403".into(), at: now() }, Unknown, ObservationFailed, "cannot read config-maps (forbidden): 403"),
-        ("not queried", same, |c| c.facts.config_maps = Observation::NotQueried, Unknown, NotAsked, "no data for config-maps: not queried"),
-        ("absent: built in", same, |c| c.facts.config_maps = Observation::Absent { at: now() }, Unknown, ObservationFailed, "built in"),
-        ("stale", same, |c| c.now = now() + jiff::SignedDuration::from_secs(31), Unknown, ObservationStale, "data for config-maps is stale: 31s old"),
+        when("no ConfigMap").passes("not halted, and node worker2 is not on hold"),
+        when("a ConfigMap without the key")
+            .cluster(|w| w.set(ConfigMaps, &[config_map("maint", "maint-control", &json!({}))]))
+            .passes("not halted"),
+        when("halted").cluster(|w| w.set(ConfigMaps, &[halt(&halt_document().to_string())])).blocks(
+            Halted,
+            "anna (name not verified) halted maint at 2026-11-29T23:00:00Z until `maint unhalt`: new \
+                 switch; ",
+        ),
+        when("halted until later")
+            .cluster(|w| {
+                let text = json!({"by": "anna", "reason": "x", "since": ago(7_200), "until": ago(-1)}).to_string();
+                w.set(ConfigMaps, &[halt(&text)]);
+            })
+            .blocks(Halted, "until 2026-11-30T01:00:01Z: x"),
+        when("expires this second")
+            .cluster(|w| {
+                let text = json!({"by": "anna", "reason": "x", "since": ago(7_200), "until": ago(0)}).to_string();
+                w.set(ConfigMaps, &[halt(&text)]);
+            })
+            .passes("not halted"),
+        when("the ConfigMap of another namespace")
+            .cluster(|w| {
+                let data = json!({"halt": halt_document().to_string()});
+                w.set(ConfigMaps, &[config_map("other", "maint-control", &data)]);
+            })
+            .passes("not halted"),
+        when("another maint ConfigMap")
+            .cluster(|w| {
+                let data = json!({"halt": halt_document().to_string()});
+                w.set(ConfigMaps, &[config_map("maint", "maint-state", &data)]);
+            })
+            .passes("not halted"),
+        when("the configured namespace")
+            .cluster(|w| {
+                let data = json!({"halt": halt_document().to_string()});
+                w.set(ConfigMaps, &[config_map("night", "maint-control", &data)]);
+            })
+            .input(|c| c.settings.namespace = "night".into())
+            .blocks(Halted, "anna (name not verified) halted maint"),
+        when("typed by hand").cluster(|w| w.set(ConfigMaps, &[halt("true")])).is_unknown(
+            ObservationMalformed,
+            "ConfigMap maint/maint-control: data.halt is not a valid halt document: expected a JSON \
+                 object",
+        ),
+        when("failed")
+            .input(|c| {
+                c.facts.config_maps =
+                    Observation::Failed { kind: FailureKind::Forbidden, detail: "403".into(), at: now() }
+            })
+            .is_unknown(ObservationFailed, "cannot read config-maps (forbidden): 403"),
+        when("not queried")
+            .input(|c| c.facts.config_maps = Observation::NotQueried)
+            .is_unknown(NotAsked, "no data for config-maps: not queried"),
+        when("absent: built in")
+            .input(|c| c.facts.config_maps = Observation::Absent { at: now() })
+            .is_unknown(ObservationFailed, "built in"),
+        when("stale")
+            .input(|c| c.now = now() + jiff::SignedDuration::from_secs(31))
+            .is_unknown(ObservationStale, "data for config-maps is stale: 31s old"),
     ];
     Table::new(world, rows).at(GATE.moments)
 }
@@ -88,33 +134,91 @@ fn halt_says_what_it_stops() {
 }
 
 fn holds() -> Table {
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("held", |w| hold(w, r#"{"by":"anna","reason":"disk swap"}"#), start, Block, NodeOnHold, "anna (name not verified) put node worker2 on hold until `maint release worker2`: disk swap"),
-        ("held until later", |w| hold(w, &json!({"by": "anna", "reason": "x", "until": ago(-60)}).to_string()), start, Block, NodeOnHold, "anna (name not verified) put node worker2 on hold until 2026-11-30T01:01:00Z: x"),
-        ("expired", |w| hold(w, &json!({"by": "anna", "reason": "x", "until": ago(1)}).to_string()), start, Pass, Passed, "not on hold"),
-        ("another node's hold", |w| { let other = with(verified_node("worker1"), "maint.dev/hold", r#"{"by":"anna","reason":"x"}"#); w.set(Nodes, &[other, verified_node("worker2"), verified_node("worker3")]); }, start, Pass, Passed, "not on hold"),
-        ("typed by hand", |w| hold(w, "yes"), start, Unknown, ObservationMalformed, "Node worker2: metadata.annotations[maint.dev/hold] is not a valid hold document"),
-        ("nodes failed", same, |c| c.facts.nodes = Observation::Failed { kind: FailureKind::Timeout, detail: "5 s".into(), at: now() }, Unknown, ObservationFailed, "cannot read nodes (timeout)"),
+        when("held").cluster(|w| hold(w, r#"{"by":"anna","reason":"disk swap"}"#)).blocks(
+            NodeOnHold,
+            "anna (name not verified) put node worker2 on hold until `maint release worker2`: disk swap",
+        ),
+        when("held until later")
+            .cluster(|w| hold(w, &json!({"by": "anna", "reason": "x", "until": ago(-60)}).to_string()))
+            .blocks(NodeOnHold, "anna (name not verified) put node worker2 on hold until 2026-11-30T01:01:00Z: x"),
+        when("expired")
+            .cluster(|w| hold(w, &json!({"by": "anna", "reason": "x", "until": ago(1)}).to_string()))
+            .passes("not on hold"),
+        when("another node's hold")
+            .cluster(|w| {
+                let other = with(verified_node("worker1"), "maint.dev/hold", r#"{"by":"anna","reason":"x"}"#);
+                w.set(Nodes, &[other, verified_node("worker2"), verified_node("worker3")]);
+            })
+            .passes("not on hold"),
+        when("typed by hand").cluster(|w| hold(w, "yes")).is_unknown(
+            ObservationMalformed,
+            "Node worker2: metadata.annotations[maint.dev/hold] is not a valid hold document",
+        ),
+        when("nodes failed")
+            .input(|c| {
+                c.facts.nodes = Observation::Failed { kind: FailureKind::Timeout, detail: "5 s".into(), at: now() }
+            })
+            .is_unknown(ObservationFailed, "cannot read nodes (timeout)"),
     ];
     Table::new(world, rows).at(GATE.moments)
 }
 
 fn post_checks() -> Table {
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("none yet", same, start, Pass, Passed, "no post-check is failing or running"),
-        ("no CRD", same, |c| c.facts.maintenance_reports = Observation::Absent { at: now() }, Pass, Passed, "no post-check"),
-        ("clear", |w| w.set(MaintenanceReports, &[report("p", "post-check", 60, Some("clear"))]), start, Pass, Passed, "no post-check"),
-        ("blocked", |w| w.set(MaintenanceReports, &[report("p", "post-check", 60, Some("blocked"))]), start, Block, PostCheckRed, "a post-check is blocked; run `maint report p` for details"),
-        ("an unknown verdict fails", |w| w.set(MaintenanceReports, &[report("p", "post-check", 60, Some("unknown"))]), start, Block, PostCheckRed, "is unknown"),
-        ("an unrecognized verdict fails", |w| w.set(MaintenanceReports, &[report("p", "post-check", 60, Some("Clear"))]), start, Block, PostCheckRed, "is Clear"),
-        ("running", |w| w.set(MaintenanceReports, &[report("p", "post-check", 60, None)]), start, Block, PostCheckRunning, "a post-check is running; run `maint report p` for details"),
-        ("a later clear post-check does not supersede others", |w| w.set(MaintenanceReports, &[report("new", "post-check", 60, Some("clear")), report("old", "post-check", 600, Some("blocked")), report("older", "post-check", 6_000, None)]), start, Block, PostCheckRed, "is blocked"),
-        ("the worse of two from the same second", |w| w.set(MaintenanceReports, &[report("a", "post-check", 60, Some("clear")), report("b", "post-check", 60, Some("blocked"))]), start, Block, PostCheckRed, "maint report b"),
-        ("window reports are ignored", |w| w.set(MaintenanceReports, &[report("w", "window", 60, Some("blocked"))]), start, Pass, Passed, "no post-check"),
-        ("failed", same, |c| c.facts.maintenance_reports = Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() }, Unknown, ObservationFailed, "cannot read maintenance-reports (server): 500"),
-        ("malformed", |w| w.set(MaintenanceReports, &[json!({"metadata": {"name": "p"}, "spec": {"kind": "post-check"}})]), start, Unknown, ObservationMalformed, "MaintenanceReport p: metadata.creationTimestamp is missing"),
+        when("none yet").passes("no post-check is failing or running"),
+        when("no CRD")
+            .input(|c| c.facts.maintenance_reports = Observation::Absent { at: now() })
+            .passes("no post-check"),
+        when("clear")
+            .cluster(|w| w.set(MaintenanceReports, &[report("p", "post-check", 60, Some("clear"))]))
+            .passes("no post-check"),
+        when("blocked")
+            .cluster(|w| w.set(MaintenanceReports, &[report("p", "post-check", 60, Some("blocked"))]))
+            .blocks(PostCheckRed, "a post-check is blocked; run `maint report p` for details"),
+        when("an unknown verdict fails")
+            .cluster(|w| w.set(MaintenanceReports, &[report("p", "post-check", 60, Some("unknown"))]))
+            .blocks(PostCheckRed, "is unknown"),
+        when("an unrecognized verdict fails")
+            .cluster(|w| w.set(MaintenanceReports, &[report("p", "post-check", 60, Some("Clear"))]))
+            .blocks(PostCheckRed, "is Clear"),
+        when("running")
+            .cluster(|w| w.set(MaintenanceReports, &[report("p", "post-check", 60, None)]))
+            .blocks(PostCheckRunning, "a post-check is running; run `maint report p` for details"),
+        when("a later clear post-check does not supersede others")
+            .cluster(|w| {
+                w.set(
+                    MaintenanceReports,
+                    &[
+                        report("new", "post-check", 60, Some("clear")),
+                        report("old", "post-check", 600, Some("blocked")),
+                        report("older", "post-check", 6_000, None),
+                    ],
+                );
+            })
+            .blocks(PostCheckRed, "is blocked"),
+        when("the worse of two from the same second")
+            .cluster(|w| {
+                w.set(
+                    MaintenanceReports,
+                    &[report("a", "post-check", 60, Some("clear")), report("b", "post-check", 60, Some("blocked"))],
+                );
+            })
+            .blocks(PostCheckRed, "maint report b"),
+        when("window reports are ignored")
+            .cluster(|w| w.set(MaintenanceReports, &[report("w", "window", 60, Some("blocked"))]))
+            .passes("no post-check"),
+        when("failed")
+            .input(|c| {
+                c.facts.maintenance_reports =
+                    Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() }
+            })
+            .is_unknown(ObservationFailed, "cannot read maintenance-reports (server): 500"),
+        when("malformed")
+            .cluster(|w| {
+                w.set(MaintenanceReports, &[json!({"metadata": {"name": "p"}, "spec": {"kind": "post-check"}})]);
+            })
+            .is_unknown(ObservationMalformed, "MaintenanceReport p: metadata.creationTimestamp is missing"),
     ];
     Table::new(world, rows)
 }
@@ -127,15 +231,28 @@ fn post_checks_block_only_the_start() {
 }
 
 fn unverified_nodes() -> Table {
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("another boot", |w| target(w, with(node("worker2"), "maint.dev/proven", &json!({"bootID": "old", "at": ago(99)}).to_string())), start, Warn, PostCheckMissing, "node worker2 has rebooted since it was last verified (2026-11-30T00:58:21Z)"),
-        ("never verified", |w| target(w, node("worker2")), start, Warn, PostCheckMissing, "Node worker2 has never been verified by a run or a post-check"),
-        ("no node was ever verified: one warning", |w| w.set(Nodes, &["worker1", "worker2", "worker3"].map(node)), start, Warn, PostCheckMissing, "3 nodes have never been verified by a run or a post-check"),
-        ("in flight", |w| { target(w, node("worker2")); w.set(Maintenances, &[json!({ "metadata": {"name": "r"}, "spec": {"nodeName": "worker2"}, "status": {"phase": "Verifying"} })]); }, start, Pass, Passed, "not halted"),
-        ("pending is not in flight", |w| { target(w, node("worker2")); w.set(Maintenances, &[json!({"metadata": {"name": "r"}, "spec": {"nodeName": "worker2"}})]); }, start, Warn, PostCheckMissing, "never been verified"),
-        ("typed by hand", |w| target(w, with(node("worker2"), "maint.dev/proven", "boot-worker2")), start, Unknown, ObservationMalformed, "Node worker2: metadata.annotations[maint.dev/proven] is not a valid proven document"),
-        ("reading Maintenances failed", same, |c| c.facts.maintenances = Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() }, Unknown, ObservationFailed, "cannot read maintenances (server): 500"),
+        when("another boot")
+            .cluster(|w| target(w, with(node("worker2"), "maint.dev/proven", &json!({"bootID": "old", "at": ago(99)}).to_string())))
+            .warns(PostCheckMissing, "node worker2 has rebooted since it was last verified (2026-11-30T00:58:21Z)"),
+        when("never verified")
+            .cluster(|w| target(w, node("worker2")))
+            .warns(PostCheckMissing, "Node worker2 has never been verified by a run or a post-check"),
+        when("no node was ever verified: one warning")
+            .cluster(|w| w.set(Nodes, &["worker1", "worker2", "worker3"].map(node)))
+            .warns(PostCheckMissing, "3 nodes have never been verified by a run or a post-check"),
+        when("in flight")
+            .cluster(|w| { target(w, node("worker2")); w.set(Maintenances, &[json!({ "metadata": {"name": "r"}, "spec": {"nodeName": "worker2"}, "status": {"phase": "Verifying"} })]); })
+            .passes("not halted"),
+        when("pending is not in flight")
+            .cluster(|w| { target(w, node("worker2")); w.set(Maintenances, &[json!({"metadata": {"name": "r"}, "spec": {"nodeName": "worker2"}})]); })
+            .warns(PostCheckMissing, "never been verified"),
+        when("typed by hand")
+            .cluster(|w| target(w, with(node("worker2"), "maint.dev/proven", "boot-worker2")))
+            .is_unknown(ObservationMalformed, "Node worker2: metadata.annotations[maint.dev/proven] is not a valid proven document"),
+        when("reading Maintenances failed")
+            .input(|c| c.facts.maintenances = Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() })
+            .is_unknown(ObservationFailed, "cannot read maintenances (server): 500"),
     ];
     Table::new(world, rows)
 }
@@ -159,21 +276,45 @@ fn request(world: &mut World, is_approved: bool) {
     world.set(Maintenances, &[json!({"metadata": {"name": "r"}, "spec": {"nodeName": "worker2"}, "status": status})]);
 }
 
-#[rustfmt::skip]
 const SERVICE: &[Row] = &[
-    ("the leader was not checked", same, |c| leader_on_target(c, None), Pass, Passed, ""),
-    ("the leader is elsewhere", same, |c| leader_on_target(c, Some(false)), Pass, Passed, ""),
-    ("the leader is on the target", same, |c| leader_on_target(c, Some(true)), Block, LeaderOnTarget, "the maint leader runs on node worker2, and no replica on another node is Ready or took over the released Lease"),
-    ("auto", same, |c| run_in(c, Mode::Auto), Pass, Passed, ""),
-    ("observe", same, |c| run_in(c, Mode::Observe), Block, ObserveMode, ""),
-    ("observe, without a run", same, |c| c.settings.mode = Mode::Observe, Warn, ObserveMode, ""),
-    ("observe, manual", same, |c| { run_in(c, Mode::Observe); c.trigger = Trigger::Manual; }, Pass, Passed, ""),
-    ("observe, while it runs", same, |c| { run_in(c, Mode::Observe); c.moment = Cordoned; }, Pass, Passed, ""),
-    ("observe, at hand-over", same, |c| { run_in(c, Mode::Observe); c.moment = Handover; }, Pass, Passed, ""),
-    ("only the stored request is approved", |w| request(w, true), |c| approve(c, Some(false)), Block, ApprovalRequired, ""),
-    ("only the run is approved", |w| request(w, false), |c| approve(c, Some(true)), Pass, Passed, ""),
-    ("no run and no approval", |w| request(w, false), |c| approve(c, None), Warn, ApprovalRequired, ""),
-    ("no run and an approved request", |w| request(w, true), |c| approve(c, None), Pass, Passed, ""),
+    when("the leader was not checked").input(|c| leader_on_target(c, None)).passes(""),
+    when("the leader is elsewhere").input(|c| leader_on_target(c, Some(false))).passes(""),
+    when("the leader is on the target").input(|c| leader_on_target(c, Some(true))).blocks(
+        LeaderOnTarget,
+        "the maint leader runs on node worker2, and no replica on another node is Ready or took over \
+             the released Lease",
+    ),
+    when("auto").input(|c| run_in(c, Mode::Auto)).passes(""),
+    when("observe").input(|c| run_in(c, Mode::Observe)).blocks(ObserveMode, ""),
+    when("observe, without a run").input(|c| c.settings.mode = Mode::Observe).warns(ObserveMode, ""),
+    when("observe, manual")
+        .input(|c| {
+            run_in(c, Mode::Observe);
+            c.trigger = Trigger::Manual;
+        })
+        .passes(""),
+    when("observe, while it runs")
+        .input(|c| {
+            run_in(c, Mode::Observe);
+            c.moment = Cordoned;
+        })
+        .passes(""),
+    when("observe, at hand-over")
+        .input(|c| {
+            run_in(c, Mode::Observe);
+            c.moment = Handover;
+        })
+        .passes(""),
+    when("only the stored request is approved")
+        .cluster(|w| request(w, true))
+        .input(|c| approve(c, Some(false)))
+        .blocks(ApprovalRequired, ""),
+    when("only the run is approved").cluster(|w| request(w, false)).input(|c| approve(c, Some(true))).passes(""),
+    when("no run and no approval")
+        .cluster(|w| request(w, false))
+        .input(|c| approve(c, None))
+        .warns(ApprovalRequired, ""),
+    when("no run and an approved request").cluster(|w| request(w, true)).input(|c| approve(c, None)).passes(""),
 ];
 
 pub(in crate::gates) fn tables() -> Vec<Table> {

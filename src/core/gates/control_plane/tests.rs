@@ -85,75 +85,277 @@ fn voter_since(world: &mut World, seconds: i64) {
     voter(world, "worker2")["lastHeartbeatTime"] = json!(ago(100));
 }
 
-#[rustfmt::skip]
 const SERVERS: &[Row] = &[
-    ("healthy", same, start, Pass, Passed, PASS_MESSAGE),
-    ("k3s#14629: a server without tunnels is still ready; the matrix detects it", same, |case| at(case, Handover), Pass, Passed, PASS_MESSAGE),
-    ("a server's etcd check fails", same, |case| set_readiness(case, 0, etcd_failed()), Block, SERVER, "API server worker1 (10.0.0.1:6443) is not ready: etcd failed"),
-    ("a server gives no reason", same, |case| set_readiness(case, 0, Readiness::NotReady { failing: vec![] }), Block, SERVER, "API server worker1 (10.0.0.1:6443) is not ready"),
-    ("a server does not answer", same, |case| set_readiness(case, 2, Readiness::Unreachable { detail: "connection refused".to_owned() }), Block, SERVER, "API server worker3 (10.0.0.3:6443) is not reachable: connection refused"),
-    ("an inconclusive response", same, |case| set_readiness(case, 2, Readiness::Unknown { detail: "401".to_owned() }), Unknown, SERVER, "API server worker3 (10.0.0.3:6443) is not known to be ready: 401"),
-    ("an unhealthy server on the target only warns", same, |case| set_readiness(case, 1, etcd_failed()), Warn, SERVER, "API server worker2 (10.0.0.2:6443) is not ready: etcd failed; this does not block, because it runs \
-         on the target"),
-    ("a dead server dropped out of the list", same, |case| case.facts.api_servers = api_servers(&[Readiness::Ready, Readiness::Ready]), Unknown, SERVER, "node worker3 has the control-plane label, but no API server on it was queried"),
-    ("a server known by its address only", same, |case| if let Observation::Known { value, .. } = &mut case.facts.api_servers { value[0].node = None; value[0].name = "10.0.0.1".to_owned(); }, Pass, Passed, "checked API servers 10.0.0.1, worker2, worker3; 2 of 3 etcd voters healthy without worker2, quorum \
-         is 2"),
-    ("labels and no server at all", kubeadm, |case| case.facts.api_servers = api_servers(&[]), Unknown, SERVER, "node worker1 has the control-plane label, but no API server on it was queried; and 2 more"),
-    ("a managed control plane", |world| workers(world, &NODES), |case| case.facts.api_servers = api_servers(&[]), NotApplicable, NotInstalled, "no node runs an API server or an etcd member"),
-    ("a dump: only etcd is checked", same, |case| case.facts.api_servers = Observation::NotQueried, Pass, Passed, "API servers were not queried for /readyz; 2 of 3 etcd voters healthy without worker2, quorum is 2"),
-    ("a run requires data", same, |case| { at(case, Handover); case.facts.api_servers = Observation::NotQueried; }, Unknown, NotAsked, "the API servers were not queried for /readyz"),
-    ("servers failed", same, |case| case.facts.api_servers = Observation::Failed { kind: FailureKind::Timeout, detail: "10 s".to_owned(), at: now() }, Unknown, ObservationFailed, "cannot read api-servers (timeout): 10 s"),
-    ("servers stale", same, |case| if let Observation::Known { at, .. } = &mut case.facts.api_servers { *at = now() - jiff::SignedDuration::from_secs(61) }, Unknown, ObservationStale, "data for api-servers is stale: 1m1s old (limit 1m)"),
-    ("kured#841: the last working control plane", |world| { kubeadm(world); ready(world, "worker1", "Unknown"); ready(world, "worker3", "False"); }, |case| case.facts.api_servers = Observation::NotQueried, Block, SERVER, "no control-plane node other than worker2 is Ready (2 checked)"),
-    ("the only control plane", |world| { kubeadm(world); workers(world, &["worker1", "worker3"]); }, |case| case.facts.api_servers = Observation::NotQueried, Warn, SERVER, "worker2 is the only control-plane node: the API is unavailable while it is down"),
-    ("external datastore: one of two servers may go", |world| { kubeadm(world); workers(world, &["worker3"]); }, |case| case.facts.api_servers = api_servers(&[Readiness::Ready, Readiness::Ready]), Pass, Passed, "checked API servers worker1, worker2; the datastore is declared external"),
-    ("external datastore: another server does not reach it", kubeadm, |case| set_readiness(case, 0, etcd_failed()), Block, SERVER, "API server worker1 (10.0.0.1:6443) is not ready: etcd failed"),
+    when("healthy").passes(PASS_MESSAGE),
+    when("k3s#14629: a server without tunnels is still ready; the matrix detects it")
+        .input(|case| at(case, Handover))
+        .passes(PASS_MESSAGE),
+    when("a server's etcd check fails")
+        .input(|case| set_readiness(case, 0, etcd_failed()))
+        .blocks(SERVER, "API server worker1 (10.0.0.1:6443) is not ready: etcd failed"),
+    when("a server gives no reason")
+        .input(|case| set_readiness(case, 0, Readiness::NotReady { failing: vec![] }))
+        .blocks(SERVER, "API server worker1 (10.0.0.1:6443) is not ready"),
+    when("a server does not answer")
+        .input(|case| set_readiness(case, 2, Readiness::Unreachable { detail: "connection refused".to_owned() }))
+        .blocks(SERVER, "API server worker3 (10.0.0.3:6443) is not reachable: connection refused"),
+    when("an inconclusive response")
+        .input(|case| set_readiness(case, 2, Readiness::Unknown { detail: "401".to_owned() }))
+        .is_unknown(SERVER, "API server worker3 (10.0.0.3:6443) is not known to be ready: 401"),
+    when("an unhealthy server on the target only warns").input(|case| set_readiness(case, 1, etcd_failed())).warns(
+        SERVER,
+        "API server worker2 (10.0.0.2:6443) is not ready: etcd failed; this does not block, because \
+             it runs on the target",
+    ),
+    when("a dead server dropped out of the list")
+        .input(|case| case.facts.api_servers = api_servers(&[Readiness::Ready, Readiness::Ready]))
+        .is_unknown(SERVER, "node worker3 has the control-plane label, but no API server on it was queried"),
+    when("a server known by its address only")
+        .input(|case| {
+            if let Observation::Known { value, .. } = &mut case.facts.api_servers {
+                value[0].node = None;
+                value[0].name = "10.0.0.1".to_owned();
+            }
+        })
+        .passes(
+            "checked API servers 10.0.0.1, worker2, worker3; 2 of 3 etcd voters healthy without worker2, \
+             quorum is 2",
+        ),
+    when("labels and no server at all")
+        .cluster(kubeadm)
+        .input(|case| case.facts.api_servers = api_servers(&[]))
+        .is_unknown(
+            SERVER,
+            "node worker1 has the control-plane label, but no API server on it was queried; and 2 more",
+        ),
+    when("a managed control plane")
+        .cluster(|world| workers(world, &NODES))
+        .input(|case| case.facts.api_servers = api_servers(&[]))
+        .does_not_apply(NotInstalled, "no node runs an API server or an etcd member"),
+    when("a dump: only etcd is checked").input(|case| case.facts.api_servers = Observation::NotQueried).passes(
+        "API servers were not queried for /readyz; 2 of 3 etcd voters healthy without worker2, \
+             quorum is 2",
+    ),
+    when("a run requires data")
+        .input(|case| {
+            at(case, Handover);
+            case.facts.api_servers = Observation::NotQueried;
+        })
+        .is_unknown(NotAsked, "the API servers were not queried for /readyz"),
+    when("servers failed")
+        .input(|case| {
+            case.facts.api_servers =
+                Observation::Failed { kind: FailureKind::Timeout, detail: "10 s".to_owned(), at: now() }
+        })
+        .is_unknown(ObservationFailed, "cannot read api-servers (timeout): 10 s"),
+    when("servers stale")
+        .input(|case| {
+            if let Observation::Known { at, .. } = &mut case.facts.api_servers {
+                *at = now() - jiff::SignedDuration::from_secs(61)
+            }
+        })
+        .is_unknown(ObservationStale, "data for api-servers is stale: 1m1s old (limit 1m)"),
+    when("kured#841: the last working control plane")
+        .cluster(|world| {
+            kubeadm(world);
+            ready(world, "worker1", "Unknown");
+            ready(world, "worker3", "False");
+        })
+        .input(|case| case.facts.api_servers = Observation::NotQueried)
+        .blocks(SERVER, "no control-plane node other than worker2 is Ready (2 checked)"),
+    when("the only control plane")
+        .cluster(|world| {
+            kubeadm(world);
+            workers(world, &["worker1", "worker3"]);
+        })
+        .input(|case| case.facts.api_servers = Observation::NotQueried)
+        .warns(SERVER, "worker2 is the only control-plane node: the API is unavailable while it is down"),
+    when("external datastore: one of two servers may go")
+        .cluster(|world| {
+            kubeadm(world);
+            workers(world, &["worker3"]);
+        })
+        .input(|case| case.facts.api_servers = api_servers(&[Readiness::Ready, Readiness::Ready]))
+        .passes("checked API servers worker1, worker2; the datastore is declared external"),
+    when("external datastore: another server does not reach it")
+        .cluster(kubeadm)
+        .input(|case| set_readiness(case, 0, etcd_failed()))
+        .blocks(SERVER, "API server worker1 (10.0.0.1:6443) is not ready: etcd failed"),
 ];
 
-#[rustfmt::skip]
 const ETCD: &[Row] = &[
-    ("k3s#10942: another member is not Ready", |world| ready(world, "worker1", "Unknown"), start, Block, QUORUM, "etcd member: node worker1 is not Ready: Unknown (KubeletReady); and 1 more"),
-    ("k3s#11349: it fails while the target is drained", |world| ready(world, "worker1", "Unknown"), |case| at(case, Cordoned), Block, QUORUM, "etcd member: node worker1 is not Ready: Unknown (KubeletReady); and 1 more"),
-    ("a member's Lease is old: its condition is stale", |world| world.of(Leases)[0] = node_lease("worker1", 41), start, Block, QUORUM, "etcd member worker1 is not renewing its Lease (last renewal: 41s ago); and 1 more"),
-    ("k3s#2281: one member at a time", |world| in_flight(world, "worker3"), start, Block, QUORUM, "etcd member worker3 is under maintenance by another run; and 1 more"),
-    ("k3s#8496: a learner that is stuck", |world| learner(world, "worker3"), start, Block, VOTER, "etcd member worker3 is not a voter: EtcdIsVoter is False (MemberIsLearner); and 1 more"),
-    ("k3s#8496: a worker waits for it too", |world| { workers(world, &["worker2"]); learner(world, "worker3"); }, start, Block, VOTER, "etcd member worker3 is not a voter: EtcdIsVoter is False (MemberIsLearner); and 1 more"),
-    ("the target itself is a learner", |world| learner(world, "worker2"), start, Warn, VOTER, "the target worker2 is not an etcd voter: EtcdIsVoter is False (MemberIsLearner)"),
-    ("Unknown", |world| voter(world, "worker3")["status"] = json!("Unknown"), start, Unknown, VOTER, "etcd member worker3 is not a voter: EtcdIsVoter is Unknown (MemberNotLearner)"),
-    ("no condition", |world| without_voter_condition(world, "worker3"), start, Unknown, VOTER, "etcd member worker3 has no EtcdIsVoter condition (k3s and RKE2 write it since 1.26.11, 1.27.8, 1.28.4)"),
-    ("the boundary: a heartbeat of 600 s", |world| voter(world, "worker3")["lastHeartbeatTime"] = json!(ago(600)), start, Pass, Passed, PASS_MESSAGE),
-    ("a heartbeat of 601 s", |world| voter(world, "worker3")["lastHeartbeatTime"] = json!(ago(601)), start, Block, STALE, "etcd member worker3 has no recent EtcdIsVoter heartbeat (last: 10m1s ago, limit 10m); and 1 more"),
-    ("no heartbeat", |world| voter(world, "worker3")["lastHeartbeatTime"] = Value::Null, start, Unknown, STALE, "etcd member worker3 has no recent EtcdIsVoter heartbeat (last: missing, limit 10m)"),
-    ("two voters", |world| workers(world, &["worker1"]), start, Block, QUORUM, "1 of 2 etcd voters healthy without worker2, quorum is 2; and 1 more"),
-    ("one voter", |world| workers(world, &["worker1", "worker3"]), start, Block, QUORUM, "0 of 1 etcd voter healthy without worker2, quorum is 1; and 1 more"),
-    ("one voter, loss allowed", |world| workers(world, &["worker1", "worker3"]), |case| case.settings.control_plane.allow_quorum_loss = true, Warn, SERVER, "worker2 is the only control-plane node: the API is unavailable while it is down; and 1 more"),
-    ("two voters, loss allowed", |world| workers(world, &["worker1"]), |case| case.settings.control_plane.allow_quorum_loss = true, Warn, EtcdVotersEven, "2 etcd voters tolerate no more failures than 1 would; and 1 more"),
-    ("allow_quorum_loss does not allow an unhealthy member", |world| learner(world, "worker3"), |case| case.settings.control_plane.allow_quorum_loss = true, Block, VOTER, "etcd member worker3 is not a voter: EtcdIsVoter is False (MemberIsLearner); and 1 more"),
-    ("two voters, the target is a worker", |world| workers(world, &["worker2"]), start, Warn, EtcdVotersEven, "2 etcd voters tolerate no more failures than 1 would"),
-    ("five voters, one more not Ready: quorum holds, and it blocks", |world| { five_voters(world); ready(world, "worker5", "False"); }, start, Block, QUORUM, "etcd member: node worker5 is not Ready: False (KubeletReady)"),
-    ("five voters", five_voters, start, Pass, Passed, "checked API servers worker1, worker2, worker3; 4 of 5 etcd voters healthy without worker2, quorum is 3"),
-    ("a lost label makes no member vanish", |world| { node(world, "worker3")["metadata"]["labels"] = json!({}); learner(world, "worker3"); }, start, Block, VOTER, "etcd member worker3 is not a voter: EtcdIsVoter is False (MemberIsLearner); and 1 more"),
-    ("a malformed node: how many vote is not known", |world| drop(node(world, "worker3")["status"].as_object_mut().and_then(|status| status.remove("nodeInfo"))), start, Unknown, ObservationMalformed, "Node worker3: status.nodeInfo is missing"),
+    when("k3s#10942: another member is not Ready")
+        .cluster(|world| ready(world, "worker1", "Unknown"))
+        .blocks(QUORUM, "etcd member: node worker1 is not Ready: Unknown (KubeletReady); and 1 more"),
+    when("k3s#11349: it fails while the target is drained")
+        .cluster(|world| ready(world, "worker1", "Unknown"))
+        .input(|case| at(case, Cordoned))
+        .blocks(QUORUM, "etcd member: node worker1 is not Ready: Unknown (KubeletReady); and 1 more"),
+    when("a member's Lease is old: its condition is stale")
+        .cluster(|world| world.of(Leases)[0] = node_lease("worker1", 41))
+        .blocks(QUORUM, "etcd member worker1 is not renewing its Lease (last renewal: 41s ago); and 1 more"),
+    when("k3s#2281: one member at a time")
+        .cluster(|world| in_flight(world, "worker3"))
+        .blocks(QUORUM, "etcd member worker3 is under maintenance by another run; and 1 more"),
+    when("k3s#8496: a learner that is stuck")
+        .cluster(|world| learner(world, "worker3"))
+        .blocks(VOTER, "etcd member worker3 is not a voter: EtcdIsVoter is False (MemberIsLearner); and 1 more"),
+    when("k3s#8496: a worker waits for it too")
+        .cluster(|world| {
+            workers(world, &["worker2"]);
+            learner(world, "worker3");
+        })
+        .blocks(VOTER, "etcd member worker3 is not a voter: EtcdIsVoter is False (MemberIsLearner); and 1 more"),
+    when("the target itself is a learner")
+        .cluster(|world| learner(world, "worker2"))
+        .warns(VOTER, "the target worker2 is not an etcd voter: EtcdIsVoter is False (MemberIsLearner)"),
+    when("Unknown")
+        .cluster(|world| voter(world, "worker3")["status"] = json!("Unknown"))
+        .is_unknown(VOTER, "etcd member worker3 is not a voter: EtcdIsVoter is Unknown (MemberNotLearner)"),
+    when("no condition").cluster(|world| without_voter_condition(world, "worker3")).is_unknown(
+        VOTER,
+        "etcd member worker3 has no EtcdIsVoter condition (k3s and RKE2 write it since 1.26.11, \
+             1.27.8, 1.28.4)",
+    ),
+    when("the boundary: a heartbeat of 600 s")
+        .cluster(|world| voter(world, "worker3")["lastHeartbeatTime"] = json!(ago(600)))
+        .passes(PASS_MESSAGE),
+    when("a heartbeat of 601 s")
+        .cluster(|world| voter(world, "worker3")["lastHeartbeatTime"] = json!(ago(601)))
+        .blocks(
+            STALE,
+            "etcd member worker3 has no recent EtcdIsVoter heartbeat (last: 10m1s ago, limit 10m); and 1 \
+             more",
+        ),
+    when("no heartbeat")
+        .cluster(|world| voter(world, "worker3")["lastHeartbeatTime"] = Value::Null)
+        .is_unknown(STALE, "etcd member worker3 has no recent EtcdIsVoter heartbeat (last: missing, limit 10m)"),
+    when("two voters")
+        .cluster(|world| workers(world, &["worker1"]))
+        .blocks(QUORUM, "1 of 2 etcd voters healthy without worker2, quorum is 2; and 1 more"),
+    when("one voter")
+        .cluster(|world| workers(world, &["worker1", "worker3"]))
+        .blocks(QUORUM, "0 of 1 etcd voter healthy without worker2, quorum is 1; and 1 more"),
+    when("one voter, loss allowed")
+        .cluster(|world| workers(world, &["worker1", "worker3"]))
+        .input(|case| case.settings.control_plane.allow_quorum_loss = true)
+        .warns(SERVER, "worker2 is the only control-plane node: the API is unavailable while it is down; and 1 more"),
+    when("two voters, loss allowed")
+        .cluster(|world| workers(world, &["worker1"]))
+        .input(|case| case.settings.control_plane.allow_quorum_loss = true)
+        .warns(EtcdVotersEven, "2 etcd voters tolerate no more failures than 1 would; and 1 more"),
+    when("allow_quorum_loss does not allow an unhealthy member")
+        .cluster(|world| learner(world, "worker3"))
+        .input(|case| case.settings.control_plane.allow_quorum_loss = true)
+        .blocks(VOTER, "etcd member worker3 is not a voter: EtcdIsVoter is False (MemberIsLearner); and 1 more"),
+    when("two voters, the target is a worker")
+        .cluster(|world| workers(world, &["worker2"]))
+        .warns(EtcdVotersEven, "2 etcd voters tolerate no more failures than 1 would"),
+    when("five voters, one more not Ready: quorum holds, and it blocks")
+        .cluster(|world| {
+            five_voters(world);
+            ready(world, "worker5", "False");
+        })
+        .blocks(QUORUM, "etcd member: node worker5 is not Ready: False (KubeletReady)"),
+    when("five voters").cluster(five_voters).passes(
+        "checked API servers worker1, worker2, worker3; 4 of 5 etcd voters healthy without worker2, \
+             quorum is 3",
+    ),
+    when("a lost label makes no member vanish")
+        .cluster(|world| {
+            node(world, "worker3")["metadata"]["labels"] = json!({});
+            learner(world, "worker3");
+        })
+        .blocks(VOTER, "etcd member worker3 is not a voter: EtcdIsVoter is False (MemberIsLearner); and 1 more"),
+    when("a malformed node: how many vote is not known")
+        .cluster(|world| {
+            drop(node(world, "worker3")["status"].as_object_mut().and_then(|status| status.remove("nodeInfo")));
+        })
+        .is_unknown(ObservationMalformed, "Node worker3: status.nodeInfo is missing"),
 ];
 
-#[rustfmt::skip]
 const AFTER: &[Row] = &[
-    ("verify: confirmed since the return", same, verify, Pass, Passed, "checked API servers worker1, worker2, worker3; etcd member worker2 is a voter again"),
-    ("verify: the heartbeat is from before", |world| voter(world, "worker2")["lastHeartbeatTime"] = json!(ago(90)), verify, Block, STALE, "etcd has not confirmed worker2 as a voter since it came back at 2026-11-30T00:58:30Z (this can \
-         take up to 6m)"),
-    ("verify: it rejoined before the node was Ready", |world| voter_since(world, 100), committed, Pass, Passed, "checked API servers worker1, worker2, worker3; etcd member worker2 is a voter again"),
-    ("verify: it has been a voter since before the commit", |world| voter_since(world, 200), committed, Block, STALE, "etcd has not confirmed worker2 as a voter since it came back at 2026-11-30T00:58:30Z (this can take up to 6m)"),
-    ("verify: it is a learner", |world| learner(world, "worker2"), verify, Block, VOTER, "etcd member worker2 is not a voter: EtcdIsVoter is False (MemberIsLearner)"),
-    ("verify: the return is not known", same, |case| { verify(case); case.run.as_mut().expect("a run").returned_at = None; }, Unknown, STALE, "cannot check the EtcdIsVoter heartbeat of worker2: the time of its return is unknown"),
-    ("verify: its server is not ready", same, |case| { verify(case); set_readiness(case, 1, etcd_failed()); }, Block, SERVER, "API server worker2 (10.0.0.2:6443) is not ready: etcd failed"),
-    ("verify: its server was not queried", same, |case| { verify(case); if let Observation::Known { value, .. } = &mut case.facts.api_servers { value.remove(1); } }, Unknown, SERVER, "node worker2 has the control-plane label, but no API server on it was queried"),
-    ("verify: a failure on another node does not keep it cordoned", |world| learner(world, "worker3"), |case| { verify(case); set_readiness(case, 0, etcd_failed()); }, Pass, Passed, "checked API servers worker1, worker2, worker3; etcd member worker2 is a voter again"),
-    ("verify: a worker has neither", |world| workers(world, &["worker2"]), verify, Pass, Passed, "checked API servers worker1, worker2, worker3; worker2 is not an etcd member"),
-    ("settle: healthy", same, settle, Pass, Passed, "checked API servers worker1, worker2, worker3; 3 etcd voters healthy"),
-    ("settle: its own Maintenance is ignored", |world| in_flight(world, "worker2"), settle, Pass, Passed, "checked API servers worker1, worker2, worker3; 3 etcd voters healthy"),
-    ("settle: its server", same, |case| { settle(case); set_readiness(case, 1, etcd_failed()); }, Block, SERVER, "API server worker2 (10.0.0.2:6443) is not ready: etcd failed"),
-    ("settle: its member", |world| learner(world, "worker2"), settle, Block, VOTER, "etcd member worker2 is not a voter: EtcdIsVoter is False (MemberIsLearner)"),
-    ("settle: another's server", same, |case| { settle(case); set_readiness(case, 0, etcd_failed()); }, Block, SERVER, "API server worker1 (10.0.0.1:6443) is not ready: etcd failed"),
+    when("verify: confirmed since the return")
+        .input(verify)
+        .passes("checked API servers worker1, worker2, worker3; etcd member worker2 is a voter again"),
+    when("verify: the heartbeat is from before")
+        .cluster(|world| voter(world, "worker2")["lastHeartbeatTime"] = json!(ago(90)))
+        .input(verify)
+        .blocks(
+            STALE,
+            "etcd has not confirmed worker2 as a voter since it came back at 2026-11-30T00:58:30Z (this \
+             can take up to 6m)",
+        ),
+    when("verify: it rejoined before the node was Ready")
+        .cluster(|world| voter_since(world, 100))
+        .input(committed)
+        .passes("checked API servers worker1, worker2, worker3; etcd member worker2 is a voter again"),
+    when("verify: it has been a voter since before the commit")
+        .cluster(|world| voter_since(world, 200))
+        .input(committed)
+        .blocks(
+            STALE,
+            "etcd has not confirmed worker2 as a voter since it came back at 2026-11-30T00:58:30Z (this \
+             can take up to 6m)",
+        ),
+    when("verify: it is a learner")
+        .cluster(|world| learner(world, "worker2"))
+        .input(verify)
+        .blocks(VOTER, "etcd member worker2 is not a voter: EtcdIsVoter is False (MemberIsLearner)"),
+    when("verify: the return is not known")
+        .input(|case| {
+            verify(case);
+            case.run.as_mut().expect("a run").returned_at = None;
+        })
+        .is_unknown(STALE, "cannot check the EtcdIsVoter heartbeat of worker2: the time of its return is unknown"),
+    when("verify: its server is not ready")
+        .input(|case| {
+            verify(case);
+            set_readiness(case, 1, etcd_failed());
+        })
+        .blocks(SERVER, "API server worker2 (10.0.0.2:6443) is not ready: etcd failed"),
+    when("verify: its server was not queried")
+        .input(|case| {
+            verify(case);
+            if let Observation::Known { value, .. } = &mut case.facts.api_servers {
+                value.remove(1);
+            }
+        })
+        .is_unknown(SERVER, "node worker2 has the control-plane label, but no API server on it was queried"),
+    when("verify: a failure on another node does not keep it cordoned")
+        .cluster(|world| learner(world, "worker3"))
+        .input(|case| {
+            verify(case);
+            set_readiness(case, 0, etcd_failed());
+        })
+        .passes("checked API servers worker1, worker2, worker3; etcd member worker2 is a voter again"),
+    when("verify: a worker has neither")
+        .cluster(|world| workers(world, &["worker2"]))
+        .input(verify)
+        .passes("checked API servers worker1, worker2, worker3; worker2 is not an etcd member"),
+    when("settle: healthy")
+        .input(settle)
+        .passes("checked API servers worker1, worker2, worker3; 3 etcd voters healthy"),
+    when("settle: its own Maintenance is ignored")
+        .cluster(|world| in_flight(world, "worker2"))
+        .input(settle)
+        .passes("checked API servers worker1, worker2, worker3; 3 etcd voters healthy"),
+    when("settle: its server")
+        .input(|case| {
+            settle(case);
+            set_readiness(case, 1, etcd_failed());
+        })
+        .blocks(SERVER, "API server worker2 (10.0.0.2:6443) is not ready: etcd failed"),
+    when("settle: its member")
+        .cluster(|world| learner(world, "worker2"))
+        .input(settle)
+        .blocks(VOTER, "etcd member worker2 is not a voter: EtcdIsVoter is False (MemberIsLearner)"),
+    when("settle: another's server")
+        .input(|case| {
+            settle(case);
+            set_readiness(case, 0, etcd_failed());
+        })
+        .blocks(SERVER, "API server worker1 (10.0.0.1:6443) is not ready: etcd failed"),
 ];
 
 #[test]

@@ -33,36 +33,145 @@ fn one_on_target(world: &mut World) {
     *world.of(DnsPods) = vec![dns_pod("coredns-a", "worker2")];
 }
 
-#[rustfmt::skip]
 const ROWS: &[Row] = &[
-    ("healthy, exactly two nodes", same, start, Pass, Passed, "ready DNS endpoints on 2 Ready nodes: coredns-a on worker1, coredns-b on worker3"),
-    ("one of the two is the target", |world| on(world, ["worker1", "worker2"]), start, Pass, Passed, "ready DNS endpoints on 2 Ready nodes: coredns-a on worker1, coredns-b on worker2"),
-    ("kops#16982: both on one node", |world| on(world, ["worker1", "worker1"]), start, Block, COLOCATED, "ready DNS endpoints on 1 Ready node (minimum 2): coredns-a on worker1, coredns-b on worker1"),
-    ("homelab#431: both on the target", |world| on(world, ["worker2", "worker2"]), start, Block, COLOCATED, "ready DNS endpoints on 1 Ready node (minimum 2): coredns-a on worker2, coredns-b on worker2; and 1 \
-         more"),
-    ("the second node is not Ready", |world| world.named(Nodes, "worker3")["status"]["conditions"][0]["status"] = json!("False"), start, Block, COLOCATED, "ready DNS endpoints on 1 Ready node (minimum 2): coredns-a on worker1, coredns-b not counted (node \
-         worker3 is not Ready: False (KubeletReady))"),
-    ("no nodeName: it cannot be placed", |world| endpoints(world)[1]["nodeName"] = Value::Null, start, Unknown, ObservationMalformed, "ready DNS endpoints on 1 Ready node (minimum 2), plus 1 undetermined: coredns-a on worker1, \
-         coredns-b not counted (its nodeName is missing or ambiguous)"),
-    ("the other node is in maintenance", |world| { on(world, ["worker2", "worker3"]); in_flight(world); }, start, Block, ONLY, "no ready DNS endpoint remains while worker2 is down: coredns-a on worker2, coredns-b on worker3"),
-    ("a finished Maintenance is ignored", |world| { on(world, ["worker2", "worker3"]); world.of(Maintenances).push(json!({"metadata": {"name": "a"}, "spec": {"nodeName": "worker3"}, "status": {"phase": "Succeeded"}})); }, start, Pass, Passed, "ready DNS endpoints on 2 Ready nodes: coredns-a on worker2, coredns-b on worker3"),
-    ("k3s#1606: one endpoint on the target, one node accepted", one_on_target, |case| case.settings.coredns.min_nodes = 1, Warn, ONLY, "no ready DNS endpoint remains while worker2 is down, so DNS fails until its pod has moved: \
-         coredns-a on worker2"),
-    ("k3s#1606: the same without a drain, nothing moves", one_on_target, |case| { case.settings.coredns.min_nodes = 1; case.strategy = Strategy::CordonOnly; }, Block, ONLY, "no ready DNS endpoint remains while worker2 is down: coredns-a on worker2"),
-    ("k8s-snap#2811: one node will do at hand-over", |world| on(world, ["worker1", "worker1"]), handover, Pass, Passed, "ready DNS endpoints on 1 Ready node: coredns-a on worker1, coredns-b on worker1"),
-    ("all still on the target at hand-over", |world| on(world, ["worker2", "worker2"]), handover, Block, ONLY, "no ready DNS endpoint remains while worker2 is down: coredns-a on worker2, coredns-b on worker2"),
-    ("all still on the target at hand-over, one node accepted", |world| on(world, ["worker2", "worker2"]), |case| { handover(case); case.settings.coredns.min_nodes = 1; }, Block, ONLY, "no ready DNS endpoint remains while worker2 is down: coredns-a on worker2, coredns-b on worker2"),
-    ("k3s#9274: one node after the return", |world| { endpoints(world)[1]["conditions"]["ready"] = json!(false); world.named(DnsPods, "coredns-b")["status"]["conditions"][0]["status"] = json!("False"); }, settle, Block, COLOCATED, "ready DNS endpoints on 1 Ready node (minimum 2): coredns-a on worker1, coredns-b not counted (not \
-         ready)"),
-    ("the drain left both on one node", |world| on(world, ["worker1", "worker1"]), settle, Warn, COLOCATED, "ready DNS endpoints on 1 Ready node (minimum 2): coredns-a on worker1, coredns-b on worker1"),
-    ("settled with one of them on the target", |world| { on(world, ["worker2", "worker3"]); in_flight(world); }, settle, Pass, Passed, "ready DNS endpoints on 2 Ready nodes: coredns-a on worker2, coredns-b on worker3"),
-    ("no endpoints", |world| { *endpoints(world) = Value::Null; world.of(DnsPods).clear(); }, start, Block, CoreDNSNotFound, "no DNS endpoints found behind Service kube-system/kube-dns"),
-    ("maint's kinds are absent", |world| drop(world.0.remove(&Maintenances)), start, Pass, Passed, "ready DNS endpoints on 2 Ready nodes: coredns-a on worker1, coredns-b on worker3"),
-    ("a dump without Maintenances", same, |case| case.facts.maintenances = Observation::NotQueried, Pass, Passed, "ready DNS endpoints on 2 Ready nodes: coredns-a on worker1, coredns-b on worker3"),
-    ("a run that did not query Maintenances", same, |case| { handover(case); case.facts.maintenances = Observation::NotQueried; }, Unknown, NotAsked, "no data for maintenances: not queried"),
-    ("Maintenances failed", same, |case| case.facts.maintenances = Observation::Failed { kind: FailureKind::Timeout, detail: "5 s".to_owned(), at: now() }, Unknown, ObservationFailed, "cannot read maintenances (timeout): 5 s"),
-    ("Maintenances stale", same, |case| if let Observation::Known { at, .. } = &mut case.facts.maintenances { *at = now() - jiff::SignedDuration::from_secs(31) }, Unknown, ObservationStale, "data for maintenances is stale: 31s old (limit 30s)"),
-    ("a malformed Maintenance", |world| world.of(Maintenances).push(json!({"metadata": {"name": "a"}, "spec": {}})), start, Unknown, ObservationMalformed, "Maintenance a: spec.nodeName is missing"),
+    when("healthy, exactly two nodes")
+        .passes("ready DNS endpoints on 2 Ready nodes: coredns-a on worker1, coredns-b on worker3"),
+    when("one of the two is the target")
+        .cluster(|world| on(world, ["worker1", "worker2"]))
+        .passes("ready DNS endpoints on 2 Ready nodes: coredns-a on worker1, coredns-b on worker2"),
+    when("kops#16982: both on one node").cluster(|world| on(world, ["worker1", "worker1"])).blocks(
+        COLOCATED,
+        "ready DNS endpoints on 1 Ready node (minimum 2): coredns-a on worker1, coredns-b on worker1",
+    ),
+    when("homelab#431: both on the target").cluster(|world| on(world, ["worker2", "worker2"])).blocks(
+        COLOCATED,
+        "ready DNS endpoints on 1 Ready node (minimum 2): coredns-a on worker2, coredns-b on \
+             worker2; and 1 more",
+    ),
+    when("the second node is not Ready")
+        .cluster(|world| world.named(Nodes, "worker3")["status"]["conditions"][0]["status"] = json!("False"))
+        .blocks(
+            COLOCATED,
+            "ready DNS endpoints on 1 Ready node (minimum 2): coredns-a on worker1, coredns-b not \
+             counted (node worker3 is not Ready: False (KubeletReady))",
+        ),
+    when("no nodeName: it cannot be placed").cluster(|world| endpoints(world)[1]["nodeName"] = Value::Null).is_unknown(
+        ObservationMalformed,
+        "ready DNS endpoints on 1 Ready node (minimum 2), plus 1 undetermined: coredns-a on worker1, \
+             coredns-b not counted (its nodeName is missing or ambiguous)",
+    ),
+    when("the other node is in maintenance")
+        .cluster(|world| {
+            on(world, ["worker2", "worker3"]);
+            in_flight(world);
+        })
+        .blocks(
+            ONLY,
+            "no ready DNS endpoint remains while worker2 is down: coredns-a on worker2, coredns-b on \
+             worker3",
+        ),
+    when("a finished Maintenance is ignored")
+        .cluster(|world| {
+            on(world, ["worker2", "worker3"]);
+            world.of(Maintenances).push(
+                json!({"metadata": {"name": "a"}, "spec": {"nodeName": "worker3"}, "status": {"phase": "Succeeded"}}),
+            );
+        })
+        .passes("ready DNS endpoints on 2 Ready nodes: coredns-a on worker2, coredns-b on worker3"),
+    when("k3s#1606: one endpoint on the target, one node accepted")
+        .cluster(one_on_target)
+        .input(|case| case.settings.coredns.min_nodes = 1)
+        .warns(
+            ONLY,
+            "no ready DNS endpoint remains while worker2 is down, so DNS fails until its pod has moved: \
+             coredns-a on worker2",
+        ),
+    when("k3s#1606: the same without a drain, nothing moves")
+        .cluster(one_on_target)
+        .input(|case| {
+            case.settings.coredns.min_nodes = 1;
+            case.strategy = Strategy::CordonOnly;
+        })
+        .blocks(ONLY, "no ready DNS endpoint remains while worker2 is down: coredns-a on worker2"),
+    when("k8s-snap#2811: one node will do at hand-over")
+        .cluster(|world| on(world, ["worker1", "worker1"]))
+        .input(handover)
+        .passes("ready DNS endpoints on 1 Ready node: coredns-a on worker1, coredns-b on worker1"),
+    when("all still on the target at hand-over")
+        .cluster(|world| on(world, ["worker2", "worker2"]))
+        .input(handover)
+        .blocks(
+            ONLY,
+            "no ready DNS endpoint remains while worker2 is down: coredns-a on worker2, coredns-b on \
+             worker2",
+        ),
+    when("all still on the target at hand-over, one node accepted")
+        .cluster(|world| on(world, ["worker2", "worker2"]))
+        .input(|case| {
+            handover(case);
+            case.settings.coredns.min_nodes = 1;
+        })
+        .blocks(
+            ONLY,
+            "no ready DNS endpoint remains while worker2 is down: coredns-a on worker2, coredns-b on \
+             worker2",
+        ),
+    when("k3s#9274: one node after the return")
+        .cluster(|world| {
+            endpoints(world)[1]["conditions"]["ready"] = json!(false);
+            world.named(DnsPods, "coredns-b")["status"]["conditions"][0]["status"] = json!("False");
+        })
+        .input(settle)
+        .blocks(
+            COLOCATED,
+            "ready DNS endpoints on 1 Ready node (minimum 2): coredns-a on worker1, coredns-b not \
+             counted (not ready)",
+        ),
+    when("the drain left both on one node").cluster(|world| on(world, ["worker1", "worker1"])).input(settle).warns(
+        COLOCATED,
+        "ready DNS endpoints on 1 Ready node (minimum 2): coredns-a on worker1, coredns-b on worker1",
+    ),
+    when("settled with one of them on the target")
+        .cluster(|world| {
+            on(world, ["worker2", "worker3"]);
+            in_flight(world);
+        })
+        .input(settle)
+        .passes("ready DNS endpoints on 2 Ready nodes: coredns-a on worker2, coredns-b on worker3"),
+    when("no endpoints")
+        .cluster(|world| {
+            *endpoints(world) = Value::Null;
+            world.of(DnsPods).clear();
+        })
+        .blocks(CoreDNSNotFound, "no DNS endpoints found behind Service kube-system/kube-dns"),
+    when("maint's kinds are absent")
+        .cluster(|world| drop(world.0.remove(&Maintenances)))
+        .passes("ready DNS endpoints on 2 Ready nodes: coredns-a on worker1, coredns-b on worker3"),
+    when("a dump without Maintenances")
+        .input(|case| case.facts.maintenances = Observation::NotQueried)
+        .passes("ready DNS endpoints on 2 Ready nodes: coredns-a on worker1, coredns-b on worker3"),
+    when("a run that did not query Maintenances")
+        .input(|case| {
+            handover(case);
+            case.facts.maintenances = Observation::NotQueried;
+        })
+        .is_unknown(NotAsked, "no data for maintenances: not queried"),
+    when("Maintenances failed")
+        .input(|case| {
+            case.facts.maintenances =
+                Observation::Failed { kind: FailureKind::Timeout, detail: "5 s".to_owned(), at: now() }
+        })
+        .is_unknown(ObservationFailed, "cannot read maintenances (timeout): 5 s"),
+    when("Maintenances stale")
+        .input(|case| {
+            if let Observation::Known { at, .. } = &mut case.facts.maintenances {
+                *at = now() - jiff::SignedDuration::from_secs(31)
+            }
+        })
+        .is_unknown(ObservationStale, "data for maintenances is stale: 31s old (limit 30s)"),
+    when("a malformed Maintenance")
+        .cluster(|world| world.of(Maintenances).push(json!({"metadata": {"name": "a"}, "spec": {}})))
+        .is_unknown(ObservationMalformed, "Maintenance a: spec.nodeName is missing"),
 ];
 
 fn single_node(world: &mut World) {
@@ -70,14 +179,53 @@ fn single_node(world: &mut World) {
     *world.of(Nodes) = vec![node("worker2")];
 }
 
-#[rustfmt::skip]
 fn dns_on_one_node() -> Table {
     const ROWS: &[Row] = &[
         ("a single node", single_node, start, Block, COLOCATED, "(minimum 2)"),
-        ("a single node, accepted", single_node, |case| case.settings.coredns.min_nodes = 1, Warn, ONLY, "it is the only node"),
-        ("a single node, drained", |world| { single_node(world); *endpoints(world) = json!([]); }, |case| { handover(case); case.settings.coredns.min_nodes = 1; }, NotApplicable, Passed, "the only node"),
-        ("three nodes, drained", |world| *endpoints(world) = json!([]), |case| { handover(case); case.settings.coredns.min_nodes = 1; }, Block, CoreDNSNotFound, "no DNS endpoints"),
-        ("the pod cannot move", |world| { one_on_target(world); world.named(DnsPods, "coredns-a")["spec"]["nodeSelector"] = json!({"dns": "yes"}); }, |case| case.settings.coredns.min_nodes = 1, Block, ONLY, "no other node accepts"),
+        (
+            "a single node, accepted",
+            single_node,
+            |case| case.settings.coredns.min_nodes = 1,
+            Warn,
+            ONLY,
+            "it is the only node",
+        ),
+        (
+            "a single node, drained",
+            |world| {
+                single_node(world);
+                *endpoints(world) = json!([]);
+            },
+            |case| {
+                handover(case);
+                case.settings.coredns.min_nodes = 1;
+            },
+            NotApplicable,
+            Passed,
+            "the only node",
+        ),
+        (
+            "three nodes, drained",
+            |world| *endpoints(world) = json!([]),
+            |case| {
+                handover(case);
+                case.settings.coredns.min_nodes = 1;
+            },
+            Block,
+            CoreDNSNotFound,
+            "no DNS endpoints",
+        ),
+        (
+            "the pod cannot move",
+            |world| {
+                one_on_target(world);
+                world.named(DnsPods, "coredns-a")["spec"]["nodeSelector"] = json!({"dns": "yes"});
+            },
+            |case| case.settings.coredns.min_nodes = 1,
+            Block,
+            ONLY,
+            "no other node accepts",
+        ),
     ];
     Table::new(World::healthy, ROWS)
 }

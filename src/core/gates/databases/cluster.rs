@@ -1,7 +1,7 @@
 //! Checks one CloudNativePG cluster at one moment.
 
 use crate::api::names::LABELS_FLUX;
-use crate::api::{Evidence, GateId, Moment, Reason, SelfResolving, Status, Strategy};
+use crate::api::{Evidence, GateId, Moment, Reason, Status, Strategy};
 use crate::drain::{DatabaseBaseline, has_successor, is_pinned};
 use crate::facts::cnpg::{self, Cluster, Database};
 use crate::facts::{Metadata, Pod, TriState};

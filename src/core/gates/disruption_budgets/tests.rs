@@ -199,44 +199,153 @@ fn strimzi(world: &mut World) {
 
 fn drains_that_cannot_finish() -> Table {
     use Reason::{DisruptionBudgetExhausted as Exhausted, DisruptionBudgetPermanent as Permanent};
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("two local volumes", pin, start, Block, Permanent, "allows 1 disruption, but 2 of its pods can run only on this node"),
-        ("one local volume", |w| local_volumes(w, ["worker2", "worker3"]), start, Pass, Passed, ""),
-        ("two local volumes and two disruptions", |w| { pin(w); w.of(PodDisruptionBudgets)[0] = budget("web", 1, 3, 3); }, start, Pass, Passed, ""),
-        ("unreadable volumes", pin, |case| case.facts.persistent_volumes = failed(FailureKind::Timeout), Unknown, ObservationFailed, "persistent-volumes"),
-        ("a label of no other node", |w| edit_pods(w, "/spec/nodeSelector", &json!({"gpu": "yes"})), start, Block, Permanent, "web-a, web-b"),
-        ("an affinity to no other node", |w| edit_pods(w, "/spec/affinity", &json!({"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution":
-            {"nodeSelectorTerms": [{"matchExpressions": [{"key": "gpu", "operator": "Exists"}]}]}}})), start, Block, Permanent, "web-a, web-b"),
-        ("all other nodes are tainted", |w| for node in ["worker1", "worker3"] { w.named(Nodes, node)["spec"]["taints"] = json!([{"key": "x", "effect": "NoSchedule"}]); }, start, Block, Permanent, "web-a, web-b"),
-        ("a pinned StatefulSet", |w| { pin(w); without_budget(w); }, start, Block, StatefulSetPinned, "StatefulSet web-1"),
-        ("a StatefulSet with one pinned pod", |w| { local_volumes(w, ["worker2", "worker3"]); without_budget(w); }, start, Pass, Passed, ""),
-        ("a StatefulSet on a single node", |w| { without_budget(w); *w.of(Nodes) = vec![w.named(Nodes, "worker2").clone()]; }, start, Pass, Passed, ""),
-
-        ("a finished pod here", |w| { w.named(TargetPods, "web-b")["status"] = json!({"phase": "Failed"}); w.of(PodDisruptionBudgets)[0] = budget("web", 1, 1, 2); }, start, Block, Permanent, "not counting 1 finished"),
-        ("a finished pod elsewhere", |w| { other(w, "old", "web", "Succeeded"); w.of(PodDisruptionBudgets)[0] = budget("web", 2, 2, 3); }, start, Block, Permanent, "not counting 1 finished"),
-        ("a finished pod and a spare one", |w| { other(w, "old", "web", "Failed"); w.of(PodDisruptionBudgets)[0] = budget("web", 1, 2, 3); }, start, Pass, Passed, ""),
-        ("a starting pod elsewhere", |w| { other(w, "new", "web", "Pending"); w.of(PodDisruptionBudgets)[0] = budget("web", 2, 2, 3); }, start, Warn, Exhausted, ""),
-        ("a failing pod elsewhere", |w| { other(w, "new", "web", "Pending"); w.named(OtherPods, "new")["metadata"]["creationTimestamp"] = json!(ago(600)); w.of(PodDisruptionBudgets)[0] = budget("web", 2, 2, 3); }, start, Block, Exhausted, "pod new is failing"),
-        ("unreadable pods elsewhere", |w| w.of(PodDisruptionBudgets)[0] = budget("web", 2, 2, 3), |case| case.facts.other_pods = failed(FailureKind::Timeout), Unknown, ObservationFailed, "other-pods"),
-
-        ("terminating", |w| terminating(w, 599, "Running"), start, Pass, Passed, ""),
-        ("stuck", |w| terminating(w, 600, "Running"), start, Block, PodStuckTerminating, "shop/web-a has been terminating for 10m (finalizers example.org/report)"),
-        ("stuck and finished", |w| terminating(w, 777_600, "Failed"), start, Warn, PodStuckTerminating, "shop/web-a"),
-        ("stuck and finished, with kured", |w| { terminating(w, 777_600, "Failed"); w.of(DaemonSets).push(kured_daemon_set()); }, start, Block, PodStuckTerminating, "kured's drain"),
-
-        ("Rook's blocking budget", |w| rook(w, budget("osd-host", 2, 2, 2)), start, Block, RookBlocksDrain, "shop/osd-host"),
-        ("an OSD is down elsewhere", |w| rook(w, budget("osd", 5, 5, 6)), start, Block, RookBlocksDrain, "shop/osd"),
-        ("two OSDs of a healthy Ceph", |w| { rook(w, budget("osd", 5, 6, 6)); other(w, "rook", "rook-ceph-operator", "Running"); }, start, Pass, Passed, ""),
-        ("two OSDs without Rook", |w| rook(w, budget("osd", 5, 6, 6)), start, Block, OperatorCannotMovePod, "rook-ceph-operator has no pod"),
-        ("a user's budget over a Rook pod", |w| single(w, ("rook_cluster", "shop"), budget("web", 1, 1, 1)), start, Block, Permanent, ""),
-        ("a Zalando leader", |w| zalando(w, "Running", "Running"), start, Warn, Exhausted, "switches over"),
-        ("without its operator", |w| zalando(w, "Pending", "Running"), start, Block, OperatorCannotMovePod, "operators/operator is not Ready"),
-        ("its operator has other labels", |w| { zalando(w, "Running", "Running"); relabel(w, "db-postgres-operator-5c"); }, start, Warn, Exhausted, "switches over"),
-        ("only its web interface runs", |w| { zalando(w, "Running", "Running"); relabel(w, "postgres-operator-ui-5c"); }, start, Block, OperatorCannotMovePod, "has no pod"),
-        ("without a standby", |w| zalando(w, "Running", "Pending"), start, Block, OperatorCannotMovePod, "no Ready standby"),
-        ("Strimzi", |w| { strimzi(w); other(w, "cleaner", "strimzi-drain-cleaner", "Running"); }, start, Warn, Exhausted, ""),
-        ("without Drain Cleaner", strimzi, start, Block, OperatorCannotMovePod, "strimzi-drain-cleaner has no pod"),
+        when("two local volumes")
+            .cluster(pin)
+            .blocks(Permanent, "allows 1 disruption, but 2 of its pods can run only on this node"),
+        when("one local volume").cluster(|w| local_volumes(w, ["worker2", "worker3"])).passes(""),
+        when("two local volumes and two disruptions")
+            .cluster(|w| {
+                pin(w);
+                w.of(PodDisruptionBudgets)[0] = budget("web", 1, 3, 3);
+            })
+            .passes(""),
+        when("unreadable volumes")
+            .cluster(pin)
+            .input(|case| case.facts.persistent_volumes = failed(FailureKind::Timeout))
+            .is_unknown(ObservationFailed, "persistent-volumes"),
+        when("a label of no other node")
+            .cluster(|w| edit_pods(w, "/spec/nodeSelector", &json!({"gpu": "yes"})))
+            .blocks(Permanent, "web-a, web-b"),
+        when("an affinity to no other node")
+            .cluster(|w| {
+                edit_pods(
+                    w,
+                    "/spec/affinity",
+                    &json!({"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution":
+            {"nodeSelectorTerms": [{"matchExpressions": [{"key": "gpu", "operator": "Exists"}]}]}}}),
+                )
+            })
+            .blocks(Permanent, "web-a, web-b"),
+        when("all other nodes are tainted")
+            .cluster(|w| {
+                for node in ["worker1", "worker3"] {
+                    w.named(Nodes, node)["spec"]["taints"] = json!([{"key": "x", "effect": "NoSchedule"}]);
+                }
+            })
+            .blocks(Permanent, "web-a, web-b"),
+        when("a pinned StatefulSet")
+            .cluster(|w| {
+                pin(w);
+                without_budget(w);
+            })
+            .blocks(StatefulSetPinned, "StatefulSet web-1"),
+        when("a StatefulSet with one pinned pod")
+            .cluster(|w| {
+                local_volumes(w, ["worker2", "worker3"]);
+                without_budget(w);
+            })
+            .passes(""),
+        when("a StatefulSet on a single node")
+            .cluster(|w| {
+                without_budget(w);
+                *w.of(Nodes) = vec![w.named(Nodes, "worker2").clone()];
+            })
+            .passes(""),
+        when("a finished pod here")
+            .cluster(|w| {
+                w.named(TargetPods, "web-b")["status"] = json!({"phase": "Failed"});
+                w.of(PodDisruptionBudgets)[0] = budget("web", 1, 1, 2);
+            })
+            .blocks(Permanent, "not counting 1 finished"),
+        when("a finished pod elsewhere")
+            .cluster(|w| {
+                other(w, "old", "web", "Succeeded");
+                w.of(PodDisruptionBudgets)[0] = budget("web", 2, 2, 3);
+            })
+            .blocks(Permanent, "not counting 1 finished"),
+        when("a finished pod and a spare one")
+            .cluster(|w| {
+                other(w, "old", "web", "Failed");
+                w.of(PodDisruptionBudgets)[0] = budget("web", 1, 2, 3);
+            })
+            .passes(""),
+        when("a starting pod elsewhere")
+            .cluster(|w| {
+                other(w, "new", "web", "Pending");
+                w.of(PodDisruptionBudgets)[0] = budget("web", 2, 2, 3);
+            })
+            .warns(Exhausted, ""),
+        when("a failing pod elsewhere")
+            .cluster(|w| {
+                other(w, "new", "web", "Pending");
+                w.named(OtherPods, "new")["metadata"]["creationTimestamp"] = json!(ago(600));
+                w.of(PodDisruptionBudgets)[0] = budget("web", 2, 2, 3);
+            })
+            .blocks(Exhausted, "pod new is failing"),
+        when("unreadable pods elsewhere")
+            .cluster(|w| w.of(PodDisruptionBudgets)[0] = budget("web", 2, 2, 3))
+            .input(|case| case.facts.other_pods = failed(FailureKind::Timeout))
+            .is_unknown(ObservationFailed, "other-pods"),
+        when("terminating").cluster(|w| terminating(w, 599, "Running")).passes(""),
+        when("stuck")
+            .cluster(|w| terminating(w, 600, "Running"))
+            .blocks(PodStuckTerminating, "shop/web-a has been terminating for 10m (finalizers example.org/report)"),
+        when("stuck and finished")
+            .cluster(|w| terminating(w, 777_600, "Failed"))
+            .warns(PodStuckTerminating, "shop/web-a"),
+        when("stuck and finished, with kured")
+            .cluster(|w| {
+                terminating(w, 777_600, "Failed");
+                w.of(DaemonSets).push(kured_daemon_set());
+            })
+            .blocks(PodStuckTerminating, "kured's drain"),
+        when("Rook's blocking budget")
+            .cluster(|w| rook(w, budget("osd-host", 2, 2, 2)))
+            .blocks(RookBlocksDrain, "shop/osd-host"),
+        when("an OSD is down elsewhere")
+            .cluster(|w| rook(w, budget("osd", 5, 5, 6)))
+            .blocks(RookBlocksDrain, "shop/osd"),
+        when("two OSDs of a healthy Ceph")
+            .cluster(|w| {
+                rook(w, budget("osd", 5, 6, 6));
+                other(w, "rook", "rook-ceph-operator", "Running");
+            })
+            .passes(""),
+        when("two OSDs without Rook")
+            .cluster(|w| rook(w, budget("osd", 5, 6, 6)))
+            .blocks(OperatorCannotMovePod, "rook-ceph-operator has no pod"),
+        when("a user's budget over a Rook pod")
+            .cluster(|w| single(w, ("rook_cluster", "shop"), budget("web", 1, 1, 1)))
+            .blocks(Permanent, ""),
+        when("a Zalando leader").cluster(|w| zalando(w, "Running", "Running")).warns(Exhausted, "switches over"),
+        when("without its operator")
+            .cluster(|w| zalando(w, "Pending", "Running"))
+            .blocks(OperatorCannotMovePod, "operators/operator is not Ready"),
+        when("its operator has other labels")
+            .cluster(|w| {
+                zalando(w, "Running", "Running");
+                relabel(w, "db-postgres-operator-5c");
+            })
+            .warns(Exhausted, "switches over"),
+        when("only its web interface runs")
+            .cluster(|w| {
+                zalando(w, "Running", "Running");
+                relabel(w, "postgres-operator-ui-5c");
+            })
+            .blocks(OperatorCannotMovePod, "has no pod"),
+        when("without a standby")
+            .cluster(|w| zalando(w, "Running", "Pending"))
+            .blocks(OperatorCannotMovePod, "no Ready standby"),
+        when("Strimzi")
+            .cluster(|w| {
+                strimzi(w);
+                other(w, "cleaner", "strimzi-drain-cleaner", "Running");
+            })
+            .warns(Exhausted, ""),
+        when("without Drain Cleaner")
+            .cluster(strimzi)
+            .blocks(OperatorCannotMovePod, "strimzi-drain-cleaner has no pod"),
     ];
     Table::new(world, rows)
 }

@@ -10,7 +10,7 @@ use crate::facts::Maintenance;
 use crate::gates::support::batch::nodes_that;
 use crate::gates::support::reading::{installed, required};
 use crate::gates::{Draft, GateInput};
-use crate::kured::{LockLocations, find_locks, hold};
+use crate::kured::{LockLocations, find_locks};
 use crate::scheduling::fleet::{self, Conflict, Fleet, Members, Quorums, Separation};
 use crate::text::count;
 

@@ -90,48 +90,153 @@ fn detail(case: &mut Case, server: &str, node: &str, text: &str) {
 }
 
 fn at_start() -> Table {
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("all reachable", same, start, Pass, Passed, "9 paths from 3 API servers to the kubelets reachable"),
-        ("one path, before the run starts", same, |c| sweep(c, &["..x", "...", "..."]), Block, KubeletUnreachable, "API server worker1 has no session to worker3's agent; all other paths work; try"),
-        ("names the likely cause", same, |c| sweep(c, &["..x", "...", "..."]), Block, KubeletUnreachable, "; all other paths work; try reconnecting worker3's agent (on k3s, restart k3s-agent, or k3s on a server); maint does not fix this automatically"),
-        ("long details are truncated for display only", same, |c| { sweep(c, &["..x", "...", "..."]); detail(c, "worker1", "worker3", &format!("no tunnel (HTTP 500: {} code 502: 502 Bad Gateway)", "x".repeat(200))); }, Block, KubeletUnreachable, "xxx code 502: 502 Bad Gateway))"),
-        ("a server that started late", same, |c| sweep(c, &[".xx", "...", "..."]), Block, KubeletUnreachable, "API server worker1 cannot open a connection to any other node's kubelet"),
-        ("flapping paths that fail in this sweep", same, |c| sweep(c, &[".x.", "..x", "..."]), Block, KubeletUnreachable, "API server worker1 has no session to worker2's agent"),
-        ("a partly broken column, on the supervisor port", same, |c| { sweep(c, &["..x", "..x", "..."]); detail(c, "worker1", "worker3", "proxy error from 127.0.0.1:9345 while dialing 10.0.0.3:10250, code 502: 502 Bad Gateway"); }, Block, KubeletUnreachable, "only the API server on worker3 can open a connection to its kubelet; all other paths work"),
-        ("the older error for a missing session", same, |c| { sweep(c, &["..x", "...", "..."]); detail(c, "worker1", "worker3", "failed to find Session for client worker3"); }, Block, KubeletUnreachable, "(broken: failed to find Session for client worker3)"),
-        ("another node's certificate is not reported as expired", same, |c| { sweep(c, &["..x", "...", "..."]); detail(c, "worker1", "worker3", "x509: certificate is valid for 127.0.0.1, 10.0.0.1, not 10.0.0.3"); }, Block, KubeletUnreachable, "a different kubelet responded (stale tunnel or changed address, not an expired certificate)"),
-        ("a dead kubelet", same, |c| sweep(c, &["..x", "..x", "..x"]), Block, KubeletUnreachable, "no API server can open a connection to the kubelet on worker3"),
-        ("everything", same, |c| sweep(c, &[".xx", "x.x", "xx."]), Block, KubeletUnreachable, "no single node is at fault, so check the network, TLS and permissions between the API servers and the kubelets"),
-        ("an API server that does not respond: one problem, not three", same, |c| sweep(c, &["ddd", "...", "..."]), Block, APIServerUnreachable, "API server worker1 does not respond, so no kubelet is reachable through it; restore the API server; maint does not fix this automatically (worker1:6443, server-down: connection refused)"),
-        ("an unhealthy kubelet", same, |c| sweep(c, &["..u", "..u", "..u"]), Block, KubeletUnhealthy, "the kubelet on worker3 is reachable through API server worker1, worker2, worker3 but does not report healthy; check the kubelet on worker3; maint does not fix this automatically (unhealthy: 500 [-]syncloop failed)"),
-        ("an inconclusive response", same, |c| sweep(c, &["...", ".?.", "..."]), Unknown, KubeletPathUnknown, "1 of 9 paths could not be checked: API server worker2 to node worker2 (unknown: 403)"),
-        ("the target's own cells count", same, |c| sweep(c, &[".x.", ".x.", ".x."]), Block, KubeletUnreachable, "no API server can open a connection to the kubelet on worker2"),
-        ("a block wins over an unknown, and both are counted", same, |c| sweep(c, &["..x", ".?.", "..."]), Block, KubeletUnreachable, "); and 1 more"),
+        when("all reachable").passes("9 paths from 3 API servers to the kubelets reachable"),
+        when("one path, before the run starts").input(|c| sweep(c, &["..x", "...", "..."])).blocks(
+            KubeletUnreachable,
+            "API server worker1 has no session to worker3's agent; all other paths work; try",
+        ),
+        when("names the likely cause").input(|c| sweep(c, &["..x", "...", "..."])).blocks(
+            KubeletUnreachable,
+            "; all other paths work; try reconnecting worker3's agent (on k3s, restart k3s-agent, or k3s \
+                 on a server); maint does not fix this automatically",
+        ),
+        when("long details are truncated for display only")
+            .input(|c| {
+                sweep(c, &["..x", "...", "..."]);
+                detail(
+                    c,
+                    "worker1",
+                    "worker3",
+                    &format!("no tunnel (HTTP 500: {} code 502: 502 Bad Gateway)", "x".repeat(200)),
+                );
+            })
+            .blocks(KubeletUnreachable, "xxx code 502: 502 Bad Gateway))"),
+        when("a server that started late")
+            .input(|c| sweep(c, &[".xx", "...", "..."]))
+            .blocks(KubeletUnreachable, "API server worker1 cannot open a connection to any other node's kubelet"),
+        when("flapping paths that fail in this sweep")
+            .input(|c| sweep(c, &[".x.", "..x", "..."]))
+            .blocks(KubeletUnreachable, "API server worker1 has no session to worker2's agent"),
+        when("a partly broken column, on the supervisor port")
+            .input(|c| {
+                sweep(c, &["..x", "..x", "..."]);
+                detail(
+                    c,
+                    "worker1",
+                    "worker3",
+                    "proxy error from 127.0.0.1:9345 while dialing 10.0.0.3:10250, code 502: 502 Bad Gateway",
+                );
+            })
+            .blocks(
+                KubeletUnreachable,
+                "only the API server on worker3 can open a connection to its kubelet; all other paths work",
+            ),
+        when("the older error for a missing session")
+            .input(|c| {
+                sweep(c, &["..x", "...", "..."]);
+                detail(c, "worker1", "worker3", "failed to find Session for client worker3");
+            })
+            .blocks(KubeletUnreachable, "(broken: failed to find Session for client worker3)"),
+        when("another node's certificate is not reported as expired")
+            .input(|c| {
+                sweep(c, &["..x", "...", "..."]);
+                detail(c, "worker1", "worker3", "x509: certificate is valid for 127.0.0.1, 10.0.0.1, not 10.0.0.3");
+            })
+            .blocks(
+                KubeletUnreachable,
+                "a different kubelet responded (stale tunnel or changed address, not an expired certificate)",
+            ),
+        when("a dead kubelet")
+            .input(|c| sweep(c, &["..x", "..x", "..x"]))
+            .blocks(KubeletUnreachable, "no API server can open a connection to the kubelet on worker3"),
+        when("everything").input(|c| sweep(c, &[".xx", "x.x", "xx."])).blocks(
+            KubeletUnreachable,
+            "no single node is at fault, so check the network, TLS and permissions between the API \
+                 servers and the kubelets",
+        ),
+        when("an API server that does not respond: one problem, not three")
+            .input(|c| sweep(c, &["ddd", "...", "..."]))
+            .blocks(
+                APIServerUnreachable,
+                "API server worker1 does not respond, so no kubelet is reachable through it; restore the API \
+                 server; maint does not fix this automatically (worker1:6443, server-down: connection \
+                 refused)",
+            ),
+        when("an unhealthy kubelet").input(|c| sweep(c, &["..u", "..u", "..u"])).blocks(
+            KubeletUnhealthy,
+            "the kubelet on worker3 is reachable through API server worker1, worker2, worker3 but does \
+                 not report healthy; check the kubelet on worker3; maint does not fix this automatically \
+                 (unhealthy: 500 [-]syncloop failed)",
+        ),
+        when("an inconclusive response").input(|c| sweep(c, &["...", ".?.", "..."])).is_unknown(
+            KubeletPathUnknown,
+            "1 of 9 paths could not be checked: API server worker2 to node worker2 (unknown: 403)",
+        ),
+        when("the target's own cells count")
+            .input(|c| sweep(c, &[".x.", ".x.", ".x."]))
+            .blocks(KubeletUnreachable, "no API server can open a connection to the kubelet on worker2"),
+        when("a block wins over an unknown, and both are counted")
+            .input(|c| sweep(c, &["..x", ".?.", "..."]))
+            .blocks(KubeletUnreachable, "); and 1 more"),
     ];
     table(&[Start], rows)
 }
 
 fn paths_missing_from_the_sweep() -> Table {
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("a cell", same, |c| sweep(c, &["...", ".. ", "..."]), Unknown, KubeletPathUnknown, "API server worker2 to node worker3 (not in the sweep)"),
-        ("a column", same, |c| sweep(c, &[".. ", ".. ", ".. "]), Unknown, KubeletPathUnknown, "3 of 9 paths could not be checked"),
-        ("a row", same, |c| sweep(c, &["...", "...", "   "]), Unknown, KubeletPathUnknown, "3 of 9 paths could not be checked"),
-        ("all of it", same, |c| sweep(c, &["", "", ""]), Unknown, KubeletPathUnknown, "9 of 9 paths could not be checked"),
-        ("a server that stopped is still expected, whatever the sweep has", same, |c| { sweep(c, &["...", "...", "   "]); let Observation::Known { value, .. } = &mut c.facts.matrix else { panic!("a matrix") }; value.servers.truncate(2); }, Unknown, KubeletPathUnknown, "API server worker3 to node worker1 (not in the sweep)"),
-        ("no API server is known", same, |c| c.facts.api_servers = Observation::Known { value: vec![], at: now() }, Unknown, KubeletPathUnknown, "no API server is known, so no path can be checked"),
-        ("the API servers were not queried", same, |c| c.facts.api_servers = Observation::NotQueried, Unknown, NotAsked, "no data for api-servers: not queried"),
-        ("the sweep failed", same, |c| c.facts.matrix = Observation::Failed { kind: FailureKind::Forbidden, detail: "nodes/proxy".into(), at: now() }, Unknown, ObservationFailed, "cannot read matrix (forbidden): nodes/proxy"),
+        when("a cell")
+            .input(|c| sweep(c, &["...", ".. ", "..."]))
+            .is_unknown(KubeletPathUnknown, "API server worker2 to node worker3 (not in the sweep)"),
+        when("a column")
+            .input(|c| sweep(c, &[".. ", ".. ", ".. "]))
+            .is_unknown(KubeletPathUnknown, "3 of 9 paths could not be checked"),
+        when("a row")
+            .input(|c| sweep(c, &["...", "...", "   "]))
+            .is_unknown(KubeletPathUnknown, "3 of 9 paths could not be checked"),
+        when("all of it")
+            .input(|c| sweep(c, &["", "", ""]))
+            .is_unknown(KubeletPathUnknown, "9 of 9 paths could not be checked"),
+        when("a server that stopped is still expected, whatever the sweep has")
+            .input(|c| {
+                sweep(c, &["...", "...", "   "]);
+                let Observation::Known { value, .. } = &mut c.facts.matrix else { panic!("a matrix") };
+                value.servers.truncate(2);
+            })
+            .is_unknown(KubeletPathUnknown, "API server worker3 to node worker1 (not in the sweep)"),
+        when("no API server is known")
+            .input(|c| c.facts.api_servers = Observation::Known { value: vec![], at: now() })
+            .is_unknown(KubeletPathUnknown, "no API server is known, so no path can be checked"),
+        when("the API servers were not queried")
+            .input(|c| c.facts.api_servers = Observation::NotQueried)
+            .is_unknown(NotAsked, "no data for api-servers: not queried"),
+        when("the sweep failed")
+            .input(|c| {
+                c.facts.matrix =
+                    Observation::Failed { kind: FailureKind::Forbidden, detail: "nodes/proxy".into(), at: now() }
+            })
+            .is_unknown(ObservationFailed, "cannot read matrix (forbidden): nodes/proxy"),
     ];
     table(&[Start, Settle], rows)
 }
 
-#[rustfmt::skip]
 const NOT_QUERIED: &[Row] = &[
-    ("a dump", same, |c| c.facts.matrix = Observation::NotQueried, NotApplicable, NotAsked, "requires a live cluster"),
-    ("a run requires data", same, |c| { verify(c); c.facts.matrix = Observation::NotQueried; }, Unknown, NotAsked, "no data for matrix: not queried"),
-    ("stale", same, |c| if let Observation::Known { at, .. } = &mut c.facts.matrix { *at -= jiff::SignedDuration::from_secs(61) }, Unknown, ObservationStale, "data for matrix is stale: 1m1s old (limit 1m)"),
+    when("a dump")
+        .input(|c| c.facts.matrix = Observation::NotQueried)
+        .does_not_apply(NotAsked, "requires a live cluster"),
+    when("a run requires data")
+        .input(|c| {
+            verify(c);
+            c.facts.matrix = Observation::NotQueried;
+        })
+        .is_unknown(NotAsked, "no data for matrix: not queried"),
+    when("stale")
+        .input(|c| {
+            if let Observation::Known { at, .. } = &mut c.facts.matrix {
+                *at -= jiff::SignedDuration::from_secs(61)
+            }
+        })
+        .is_unknown(ObservationStale, "data for matrix is stale: 1m1s old (limit 1m)"),
 ];
 
 #[test]
@@ -148,32 +253,82 @@ fn worse_of_two_results_for_a_path_counts() {
 }
 
 fn at_handover() -> Table {
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("all reachable", same, start, Pass, Passed, "4 paths from 3 API servers to the kubelets reachable (without worker2)"),
-        ("only the target's paths are broken", same, |c| sweep(c, &[".x.", "xxx", ".x."]), Pass, Passed, "4 paths from 3 API servers to the kubelets reachable"),
-        ("another path", same, |c| sweep(c, &["..x", "...", "..."]), Block, KubeletUnreachable, "API server worker1 has no session to worker3's agent"),
-        ("another path is unknown", same, |c| sweep(c, &["..?", "...", "..."]), Unknown, KubeletPathUnknown, "1 of 4 paths"),
+        when("all reachable").passes("4 paths from 3 API servers to the kubelets reachable (without worker2)"),
+        when("only the target's paths are broken")
+            .input(|c| sweep(c, &[".x.", "xxx", ".x."]))
+            .passes("4 paths from 3 API servers to the kubelets reachable"),
+        when("another path")
+            .input(|c| sweep(c, &["..x", "...", "..."]))
+            .blocks(KubeletUnreachable, "API server worker1 has no session to worker3's agent"),
+        when("another path is unknown")
+            .input(|c| sweep(c, &["..?", "...", "..."]))
+            .is_unknown(KubeletPathUnknown, "1 of 4 paths"),
     ];
     table(&[Handover], rows)
 }
 
 fn at_verify() -> Table {
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("all reachable", same, start, Pass, Passed, "9 paths from 3 API servers to the kubelets reachable"),
-        ("a path that was unknown before the run blocks when broken", same, |c| { sweep(c, &["..x", "...", "..."]); let mut old = overridden("worker1", "worker3"); old.evidence[0].value = "unknown: 403".into(); c.run = Some(RunContext { baseline: vec![old], ..RunContext::default() }); }, Block, KubeletUnreachable, "maint does not fix this automatically"),
-        ("the target started late", same, |c| sweep(c, &["...", "x.x", "..."]), Block, KubeletUnreachable, "all other paths work; worker2 probably started late and its peers never connected to it; try restarting k3s on worker2, then k3s or k3s-agent on its peers, one at a time"),
-        ("the target's tunnels", same, |c| sweep(c, &[".x.", "...", "..."]), Block, KubeletUnreachable, "API server worker1 has no session to worker2's agent"),
-        ("any other path while both its ends are Ready", same, |c| sweep(c, &["..x", "...", "..."]), Block, KubeletUnreachable, "API server worker1 has no session to worker3's agent"),
-        ("another node is not Ready: its column and its row are left out", |w| not_ready(w, "worker3"), |c| sweep(c, &["..x", "..x", "dd."]), Warn, APIServerUnreachable, "node worker3 is not Ready, which blocks other runs but does not keep worker2 cordoned"),
-        ("that exempts no other path", |w| not_ready(w, "worker3"), |c| sweep(c, &["..x", "x.x", "dd."]), Block, KubeletUnreachable, "API server worker2 cannot open a connection to any other node's kubelet"),
-        ("unprobed paths of a node that is not Ready", |w| not_ready(w, "worker3"), |c| sweep(c, &[".. ", ".. ", "   "]), Warn, KubeletPathUnknown, "5 of 9 paths could not be checked"),
-        ("the target's own paths are never exempt", |w| not_ready(w, "worker2"), |c| sweep(c, &[".x.", ".x.", ".x."]), Block, KubeletUnreachable, "no API server can open a connection to the kubelet on worker2"),
-        ("a path of the target is unknown", same, |c| sweep(c, &[".?.", "...", "..."]), Unknown, KubeletPathUnknown, "1 of 9 paths"),
-        ("the target's API server does not respond", same, |c| sweep(c, &["...", "ddd", "..."]), Block, APIServerUnreachable, "API server worker2 does not respond, so no kubelet is reachable through it; restore the API server"),
-        ("broken before the run and overridden", same, |c| { sweep(c, &["..x", "...", "..."]); c.run = Some(RunContext { baseline: vec![overridden("worker1", "worker3")], ..RunContext::default() }); }, Warn, KubeletUnreachable, "already failing before the run"),
-        ("another path was broken before the run", same, |c| { sweep(c, &["..x", "...", "..."]); c.run = Some(RunContext { baseline: vec![overridden("worker2", "worker3")], ..RunContext::default() }); }, Block, KubeletUnreachable, "maint does not fix this automatically"),
+        when("all reachable").passes("9 paths from 3 API servers to the kubelets reachable"),
+        when("a path that was unknown before the run blocks when broken")
+            .input(|c| {
+                sweep(c, &["..x", "...", "..."]);
+                let mut old = overridden("worker1", "worker3");
+                old.evidence[0].value = "unknown: 403".into();
+                c.run = Some(RunContext { baseline: vec![old], ..RunContext::default() });
+            })
+            .blocks(KubeletUnreachable, "maint does not fix this automatically"),
+        when("the target started late").input(|c| sweep(c, &["...", "x.x", "..."])).blocks(
+            KubeletUnreachable,
+            "all other paths work; worker2 probably started late and its peers never connected to it; \
+                 try restarting k3s on worker2, then k3s or k3s-agent on its peers, one at a time",
+        ),
+        when("the target's tunnels")
+            .input(|c| sweep(c, &[".x.", "...", "..."]))
+            .blocks(KubeletUnreachable, "API server worker1 has no session to worker2's agent"),
+        when("any other path while both its ends are Ready")
+            .input(|c| sweep(c, &["..x", "...", "..."]))
+            .blocks(KubeletUnreachable, "API server worker1 has no session to worker3's agent"),
+        when("another node is not Ready: its column and its row are left out")
+            .cluster(|w| not_ready(w, "worker3"))
+            .input(|c| sweep(c, &["..x", "..x", "dd."]))
+            .warns(
+                APIServerUnreachable,
+                "node worker3 is not Ready, which blocks other runs but does not keep worker2 cordoned",
+            ),
+        when("that exempts no other path")
+            .cluster(|w| not_ready(w, "worker3"))
+            .input(|c| sweep(c, &["..x", "x.x", "dd."]))
+            .blocks(KubeletUnreachable, "API server worker2 cannot open a connection to any other node's kubelet"),
+        when("unprobed paths of a node that is not Ready")
+            .cluster(|w| not_ready(w, "worker3"))
+            .input(|c| sweep(c, &[".. ", ".. ", "   "]))
+            .warns(KubeletPathUnknown, "5 of 9 paths could not be checked"),
+        when("the target's own paths are never exempt")
+            .cluster(|w| not_ready(w, "worker2"))
+            .input(|c| sweep(c, &[".x.", ".x.", ".x."]))
+            .blocks(KubeletUnreachable, "no API server can open a connection to the kubelet on worker2"),
+        when("a path of the target is unknown")
+            .input(|c| sweep(c, &[".?.", "...", "..."]))
+            .is_unknown(KubeletPathUnknown, "1 of 9 paths"),
+        when("the target's API server does not respond").input(|c| sweep(c, &["...", "ddd", "..."])).blocks(
+            APIServerUnreachable,
+            "API server worker2 does not respond, so no kubelet is reachable through it; restore the API \
+                 server",
+        ),
+        when("broken before the run and overridden")
+            .input(|c| {
+                sweep(c, &["..x", "...", "..."]);
+                c.run = Some(RunContext { baseline: vec![overridden("worker1", "worker3")], ..RunContext::default() });
+            })
+            .warns(KubeletUnreachable, "already failing before the run"),
+        when("another path was broken before the run")
+            .input(|c| {
+                sweep(c, &["..x", "...", "..."]);
+                c.run = Some(RunContext { baseline: vec![overridden("worker2", "worker3")], ..RunContext::default() });
+            })
+            .blocks(KubeletUnreachable, "maint does not fix this automatically"),
     ];
     table(&[Verify], rows)
 }
@@ -185,12 +340,19 @@ fn overridden(server: &str, node: &str) -> Finding {
 }
 
 fn at_settle() -> Table {
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("all reachable", same, start, Pass, Passed, "9 paths from 3 API servers to the kubelets reachable"),
-        ("a node that is not Ready is no longer exempt", |w| not_ready(w, "worker3"), |c| sweep(c, &["..x", "..x", "..x"]), Block, KubeletUnreachable, "no API server can open a connection to the kubelet on worker3"),
-        ("broken before the run", same, |c| { sweep(c, &["..x", "...", "..."]); c.run = Some(RunContext { baseline: vec![overridden("worker1", "worker3")], ..RunContext::default() }); }, Warn, KubeletUnreachable, "already failing before the run"),
-        ("the run does not end", same, |c| sweep(c, &["ddd", "...", "..."]), Block, APIServerUnreachable, ""),
+        when("all reachable").passes("9 paths from 3 API servers to the kubelets reachable"),
+        when("a node that is not Ready is no longer exempt")
+            .cluster(|w| not_ready(w, "worker3"))
+            .input(|c| sweep(c, &["..x", "..x", "..x"]))
+            .blocks(KubeletUnreachable, "no API server can open a connection to the kubelet on worker3"),
+        when("broken before the run")
+            .input(|c| {
+                sweep(c, &["..x", "...", "..."]);
+                c.run = Some(RunContext { baseline: vec![overridden("worker1", "worker3")], ..RunContext::default() });
+            })
+            .warns(KubeletUnreachable, "already failing before the run"),
+        when("the run does not end").input(|c| sweep(c, &["ddd", "...", "..."])).blocks(APIServerUnreachable, ""),
     ];
     table(&[Settle], rows)
 }
@@ -238,20 +400,60 @@ fn only_a_reachable_path_passes() {
     }
 }
 
-#[rustfmt::skip]
 fn failures_elsewhere() -> Table {
     fn starting(case: &mut Case) {
         if let Observation::Known { value, .. } = &mut case.facts.api_servers {
             value[0].readiness = Readiness::NotReady { failing: vec![] };
         }
     }
-    table(&[Verify], &[
-        ("another API server is down", same, |c| sweep(c, &["ddd", "...", "..."]), Warn, APIServerUnreachable, "API server worker1 has failed, which blocks other runs"),
-        ("another API server is not ready", same, |c| { sweep(c, &["???", "...", "..."]); starting(c); }, Warn, KubeletPathUnknown, "API server worker1 has failed"),
-        ("another kubelet is unhealthy", same, |c| sweep(c, &["..u", "..u", "..u"]), Warn, KubeletUnhealthy, "the kubelet of worker3 is unhealthy"),
-        ("the target's kubelet is unhealthy", same, |c| sweep(c, &[".u.", ".u.", ".u."]), Block, KubeletUnhealthy, ""),
-        ("no server has reached the target", same, |c| sweep(c, &["ddd", ".?.", "ddd"]), Block, APIServerUnreachable, ""),
-    ])
+    table(
+        &[Verify],
+        &[
+            (
+                "another API server is down",
+                same,
+                |c| sweep(c, &["ddd", "...", "..."]),
+                Warn,
+                APIServerUnreachable,
+                "API server worker1 has failed, which blocks other runs",
+            ),
+            (
+                "another API server is not ready",
+                same,
+                |c| {
+                    sweep(c, &["???", "...", "..."]);
+                    starting(c);
+                },
+                Warn,
+                KubeletPathUnknown,
+                "API server worker1 has failed",
+            ),
+            (
+                "another kubelet is unhealthy",
+                same,
+                |c| sweep(c, &["..u", "..u", "..u"]),
+                Warn,
+                KubeletUnhealthy,
+                "the kubelet of worker3 is unhealthy",
+            ),
+            (
+                "the target's kubelet is unhealthy",
+                same,
+                |c| sweep(c, &[".u.", ".u.", ".u."]),
+                Block,
+                KubeletUnhealthy,
+                "",
+            ),
+            (
+                "no server has reached the target",
+                same,
+                |c| sweep(c, &["ddd", ".?.", "ddd"]),
+                Block,
+                APIServerUnreachable,
+                "",
+            ),
+        ],
+    )
 }
 
 pub(in crate::gates) fn tables() -> Vec<Table> {

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::api::{Evidence, Moment, Reason, SourceId, Status};
+use crate::api::{Evidence, Moment, Reason, SourceId};
 use crate::facts::{Alert, Observation};
 use crate::gates::alerts::{is_ignored, is_of_other_run};
 use crate::gates::support::parallel::OtherRuns;
@@ -55,7 +55,7 @@ pub(super) fn check<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, flags: 
     if !names.is_empty() {
         let message = format!("[kured] prometheus has active alerts: {}", crate::text::list(&names, MAX_NAMES));
         let evidence = names.iter().map(|name| Evidence::new(format!("Alert {name}"), "state", "active", "inactive"));
-        draft.push(Problem::block(Reason::KuredAlertActive, message, evidence.collect()));
+        draft.push(Problem::block(Reason::KuredAlertActive, message, evidence.collect::<Vec<_>>()));
     }
     None
 }

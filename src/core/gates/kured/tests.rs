@@ -59,41 +59,112 @@ fn run(case: &mut Case, uid: &str, action: Action) {
 }
 
 fn pod_on_the_target() -> Table {
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("healthy", same, start, Pass, Passed, "kured 1.23.0 on worker2 queries maint every 1m"),
-        ("not installed", |w| w.of(DaemonSets).clear(), start, NotApplicable, NotInstalled, "no DaemonSet runs kured"),
-        ("no pod on the target", |w| w.of(KuredPods).retain(|pod| pod["spec"]["nodeName"] != "worker2"), start, Block, KuredPodNotReady, "no kured pod is running on worker2, so kured cannot reboot it"),
-        ("its pod is not Ready", |w| pod(w)["status"]["conditions"][0]["status"] = json!("False"), start, Block, KuredPodNotReady, "Pod kube-system/kured-worker2 (kured on worker2) is not Ready"),
-        ("its pod is terminating", |w| pod(w)["metadata"]["deletionTimestamp"] = json!(ago(5)), start, Block, KuredPodNotReady, "is being deleted"),
-        ("a second kured on the node", |w| { let mut second = kured_pod("worker2"); second["metadata"]["name"] = json!("left-over"); second["metadata"]["ownerReferences"] = json!([]); w.of(KuredPods).push(second); }, start, Block, KuredTwiceOnNode, "2 kured pods are running on worker2: kube-system/kured-worker2, kube-system/left-over"),
-        ("a rollout: not every pod is new", |w| w.named(DaemonSets, "kured")["status"]["updatedNumberScheduled"] = json!(2), start, Block, KuredRollingOut, "DaemonSet kube-system/kured is being rolled out (2 of 3 pods updated, generation 2 of 2)"),
-        ("a rollout that has not begun", |w| w.named(DaemonSets, "kured")["metadata"]["generation"] = json!(3), start, Block, KuredRollingOut, "generation 2 of 3"),
-        ("pods of two templates", |w| pod(w)["metadata"]["labels"]["controller-revision-hash"] = json!("7a7a"), start, Block, KuredRollingOut, "2 different templates (revisions 6f5d, 7a7a)"),
-        ("not gated", |w| args(w, &["--prometheus-url="]), start, Block, KuredNotGated, "kured on worker2 reboots without querying maint"),
-        ("another node's URL", |w| pod(w)["spec"]["containers"][0]["args"][3] = json!("--prometheus-url=http://maint.maint/kured/worker1"), start, Block, KuredNotGated, ""),
-        ("pods not queried", same, |c| c.facts.kured_pods = Observation::NotQueried, Unknown, NotAsked, "no data for kured-pods: not queried"),
-        ("pods absent", same, |c| c.facts.kured_pods = absent(), Unknown, ObservationFailed, "the API server reports that kured-pods do not exist"),
-        ("DaemonSets not queried", same, |c| c.facts.daemon_sets = Observation::NotQueried, Unknown, NotAsked, "no data for daemon-sets: not queried"),
-        ("the template is right and the process is older", |w| pod(w)["spec"]["containers"][0]["args"] = json!(["--period=1m"]), start, Block, KuredNotGated, "reboots without querying maint"),
-        ("the process is right, whatever the template says", |w| w.named(DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0]["args"] = json!([]), start, Pass, Passed, ""),
-        ("kured on another node is ignored", |w| w.named(KuredPods, "kured-worker1")["spec"]["containers"][0]["args"] = json!([]), start, Pass, Passed, ""),
-        ("a filter that the template has too", |w| { args(w, &["--alert-filter-regexp=RebootRequired"]); w.named(DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["--alert-filter-regexp=RebootRequired"]); }, start, Warn, KuredFilterHidesAnswer, "`RebootRequired`, which has no effect"),
-        ("an invalid filter that the template has too", |w| { args(w, &["--alert-filter-regexp=("]); w.named(DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["--alert-filter-regexp=("]); }, start, Warn, KuredFilterHidesAnswer, "cannot evaluate: --alert-filter-regexp `(`"),
-        ("a filter that only the pod has", |w| args(w, &["--alert-filter-regexp=maint"]), start, Block, KuredFilterHidesAnswer, "can ignore maint's denials"),
-        ("a version that locks before it queries", |w| pod(w)["spec"]["containers"][0]["image"] = json!("ghcr.io/kubereboot/kured:1.13.1"), start, Block, KuredVersionUnsupported, "kured on worker2 is version 1.13.1"),
-        ("too slow", |w| args(w, &["--period=1h"]), start, Block, KuredPeriodTooLong, "queries only every 1h"),
-        ("outside its own window", |w| args(w, &["--start-time=02:00"]), start, Block, KuredWindowTooNarrow, "which opens at 2026-11-30T02:00:00Z"),
-        ("a TTL", |w| args(w, &["--lock-ttl=30m"]), start, Warn, KuredSettingRisky, "lets its lock expire after 30m"),
-        ("a block and two warnings", |w| args(w, &["--lock-ttl=30m", "--force-reboot", "--prometheus-url="]), start, Block, KuredNotGated, "; and 2 more"),
-        ("a flag from elsewhere", |w| pod(w)["spec"]["containers"][0]["envFrom"] = json!([{"secretRef": {"name": "s"}}]), start, Unknown, KuredSettingUnreadable, "Secret s (envFrom)"),
-        ("another program in its pods", |w| pod(w)["spec"]["containers"][0]["command"] = json!(["/bin/sh", "-c", "kured"]), start, Unknown, KuredSettingUnreadable, "the container runs another program"),
-        ("a finished pod is ignored", |w| pod(w)["status"]["phase"] = json!("Failed"), start, Block, KuredPodNotReady, "no kured pod is running on worker2"),
+        when("healthy").passes("kured 1.23.0 on worker2 queries maint every 1m"),
+        when("not installed")
+            .cluster(|w| w.of(DaemonSets).clear())
+            .does_not_apply(NotInstalled, "no DaemonSet runs kured"),
+        when("no pod on the target")
+            .cluster(|w| w.of(KuredPods).retain(|pod| pod["spec"]["nodeName"] != "worker2"))
+            .blocks(KuredPodNotReady, "no kured pod is running on worker2, so kured cannot reboot it"),
+        when("its pod is not Ready")
+            .cluster(|w| pod(w)["status"]["conditions"][0]["status"] = json!("False"))
+            .blocks(KuredPodNotReady, "Pod kube-system/kured-worker2 (kured on worker2) is not Ready"),
+        when("its pod is terminating")
+            .cluster(|w| pod(w)["metadata"]["deletionTimestamp"] = json!(ago(5)))
+            .blocks(KuredPodNotReady, "is being deleted"),
+        when("a second kured on the node")
+            .cluster(|w| {
+                let mut second = kured_pod("worker2");
+                second["metadata"]["name"] = json!("left-over");
+                second["metadata"]["ownerReferences"] = json!([]);
+                w.of(KuredPods).push(second);
+            })
+            .blocks(
+                KuredTwiceOnNode,
+                "2 kured pods are running on worker2: kube-system/kured-worker2, kube-system/left-over",
+            ),
+        when("a rollout: not every pod is new")
+            .cluster(|w| w.named(DaemonSets, "kured")["status"]["updatedNumberScheduled"] = json!(2))
+            .blocks(
+                KuredRollingOut,
+                "DaemonSet kube-system/kured is being rolled out (2 of 3 pods updated, generation 2 of 2)",
+            ),
+        when("a rollout that has not begun")
+            .cluster(|w| w.named(DaemonSets, "kured")["metadata"]["generation"] = json!(3))
+            .blocks(KuredRollingOut, "generation 2 of 3"),
+        when("pods of two templates")
+            .cluster(|w| pod(w)["metadata"]["labels"]["controller-revision-hash"] = json!("7a7a"))
+            .blocks(KuredRollingOut, "2 different templates (revisions 6f5d, 7a7a)"),
+        when("not gated")
+            .cluster(|w| args(w, &["--prometheus-url="]))
+            .blocks(KuredNotGated, "kured on worker2 reboots without querying maint"),
+        when("another node's URL")
+            .cluster(|w| {
+                pod(w)["spec"]["containers"][0]["args"][3] = json!("--prometheus-url=http://maint.maint/kured/worker1");
+            })
+            .blocks(KuredNotGated, ""),
+        when("pods not queried")
+            .input(|c| c.facts.kured_pods = Observation::NotQueried)
+            .is_unknown(NotAsked, "no data for kured-pods: not queried"),
+        when("pods absent")
+            .input(|c| c.facts.kured_pods = absent())
+            .is_unknown(ObservationFailed, "the API server reports that kured-pods do not exist"),
+        when("DaemonSets not queried")
+            .input(|c| c.facts.daemon_sets = Observation::NotQueried)
+            .is_unknown(NotAsked, "no data for daemon-sets: not queried"),
+        when("the template is right and the process is older")
+            .cluster(|w| pod(w)["spec"]["containers"][0]["args"] = json!(["--period=1m"]))
+            .blocks(KuredNotGated, "reboots without querying maint"),
+        when("the process is right, whatever the template says")
+            .cluster(|w| w.named(DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0]["args"] = json!([]))
+            .passes(""),
+        when("kured on another node is ignored")
+            .cluster(|w| w.named(KuredPods, "kured-worker1")["spec"]["containers"][0]["args"] = json!([]))
+            .passes(""),
+        when("a filter that the template has too")
+            .cluster(|w| {
+                args(w, &["--alert-filter-regexp=RebootRequired"]);
+                w.named(DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0]["args"] =
+                    json!(["--alert-filter-regexp=RebootRequired"]);
+            })
+            .warns(KuredFilterHidesAnswer, "`RebootRequired`, which has no effect"),
+        when("an invalid filter that the template has too")
+            .cluster(|w| {
+                args(w, &["--alert-filter-regexp=("]);
+                w.named(DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0]["args"] =
+                    json!(["--alert-filter-regexp=("]);
+            })
+            .warns(KuredFilterHidesAnswer, "cannot evaluate: --alert-filter-regexp `(`"),
+        when("a filter that only the pod has")
+            .cluster(|w| args(w, &["--alert-filter-regexp=maint"]))
+            .blocks(KuredFilterHidesAnswer, "can ignore maint's denials"),
+        when("a version that locks before it queries")
+            .cluster(|w| pod(w)["spec"]["containers"][0]["image"] = json!("ghcr.io/kubereboot/kured:1.13.1"))
+            .blocks(KuredVersionUnsupported, "kured on worker2 is version 1.13.1"),
+        when("too slow").cluster(|w| args(w, &["--period=1h"])).blocks(KuredPeriodTooLong, "queries only every 1h"),
+        when("outside its own window")
+            .cluster(|w| args(w, &["--start-time=02:00"]))
+            .blocks(KuredWindowTooNarrow, "which opens at 2026-11-30T02:00:00Z"),
+        when("a TTL")
+            .cluster(|w| args(w, &["--lock-ttl=30m"]))
+            .warns(KuredSettingRisky, "lets its lock expire after 30m"),
+        when("a block and two warnings")
+            .cluster(|w| args(w, &["--lock-ttl=30m", "--force-reboot", "--prometheus-url="]))
+            .blocks(KuredNotGated, "; and 2 more"),
+        when("a flag from elsewhere")
+            .cluster(|w| pod(w)["spec"]["containers"][0]["envFrom"] = json!([{"secretRef": {"name": "s"}}]))
+            .is_unknown(KuredSettingUnreadable, "Secret s (envFrom)"),
+        when("another program in its pods")
+            .cluster(|w| pod(w)["spec"]["containers"][0]["command"] = json!(["/bin/sh", "-c", "kured"]))
+            .is_unknown(KuredSettingUnreadable, "the container runs another program"),
+        when("a finished pod is ignored")
+            .cluster(|w| pod(w)["status"]["phase"] = json!("Failed"))
+            .blocks(KuredPodNotReady, "no kured pod is running on worker2"),
     ];
     Table::new(world, rows)
 }
 
-#[rustfmt::skip]
 fn name_resolution() -> Table {
     fn spec(world: &mut World, fields: Value) {
         pod(world)["spec"].as_object_mut().expect("a spec").extend(fields.as_object().expect("fields").clone());
@@ -102,27 +173,116 @@ fn name_resolution() -> Table {
         args(world, &["--prometheus-url=http://maint/kured/$(KURED_NODE_ID)"]);
     }
     let rows: &[Row] = &[
-        ("host network", |w| spec(w, json!({"hostNetwork": true})), start, Block, KuredNotGated, "cannot resolve maint.maint: with hostNetwork and dnsPolicy ClusterFirst"),
-        ("the node's DNS", |w| spec(w, json!({"dnsPolicy": "Default"})), start, Block, KuredNotGated, "with dnsPolicy Default"),
-        ("host network, cluster DNS", |w| spec(w, json!({"hostNetwork": true, "dnsPolicy": "ClusterFirstWithHostNet"})), start, Pass, Passed, ""),
-        ("host network, an alias", |w| spec(w, json!({"hostNetwork": true, "hostAliases": [{"hostnames": ["maint.maint"]}]})), start, Pass, Passed, ""),
+        (
+            "host network",
+            |w| spec(w, json!({"hostNetwork": true})),
+            start,
+            Block,
+            KuredNotGated,
+            "cannot resolve maint.maint: with hostNetwork and dnsPolicy ClusterFirst",
+        ),
+        (
+            "the node's DNS",
+            |w| spec(w, json!({"dnsPolicy": "Default"})),
+            start,
+            Block,
+            KuredNotGated,
+            "with dnsPolicy Default",
+        ),
+        (
+            "host network, cluster DNS",
+            |w| spec(w, json!({"hostNetwork": true, "dnsPolicy": "ClusterFirstWithHostNet"})),
+            start,
+            Pass,
+            Passed,
+            "",
+        ),
+        (
+            "host network, an alias",
+            |w| spec(w, json!({"hostNetwork": true, "hostAliases": [{"hostnames": ["maint.maint"]}]})),
+            start,
+            Pass,
+            Passed,
+            "",
+        ),
         ("short name", short, start, Block, KuredNotGated, "its pod is in namespace kube-system"),
-        ("short name, same namespace", |w| { short(w); pod(w)["metadata"]["namespace"] = json!("maint"); }, start, Pass, Passed, ""),
-        ("short name, searched", |w| { short(w); spec(w, json!({"dnsConfig": {"searches": ["maint.svc.cluster.local"]}})); }, start, Pass, Passed, ""),
-        ("listed host", |w| spec(w, json!({"hostNetwork": true})), |c| c.settings.kured.hosts = vec!["maint.maint".into()], Pass, Passed, ""),
+        (
+            "short name, same namespace",
+            |w| {
+                short(w);
+                pod(w)["metadata"]["namespace"] = json!("maint");
+            },
+            start,
+            Pass,
+            Passed,
+            "",
+        ),
+        (
+            "short name, searched",
+            |w| {
+                short(w);
+                spec(w, json!({"dnsConfig": {"searches": ["maint.svc.cluster.local"]}}));
+            },
+            start,
+            Pass,
+            Passed,
+            "",
+        ),
+        (
+            "listed host",
+            |w| spec(w, json!({"hostNetwork": true})),
+            |c| c.settings.kured.hosts = vec!["maint.maint".into()],
+            Pass,
+            Passed,
+            "",
+        ),
     ];
     Table::new(world, rows)
 }
 
-#[rustfmt::skip]
 fn steps_after_the_lock() -> Table {
     let rows: &[Row] = &[
-        ("reboot delay", |w| args(w, &["--reboot-delay=30m"]), start, Warn, KuredSettingRisky, "waits 30m between its lock and the reboot (--reboot-delay)"),
+        (
+            "reboot delay",
+            |w| args(w, &["--reboot-delay=30m"]),
+            start,
+            Warn,
+            KuredSettingRisky,
+            "waits 30m between its lock and the reboot (--reboot-delay)",
+        ),
         ("drain delay", |w| args(w, &["--drain-delay=1m"]), start, Warn, KuredSettingRisky, "(--drain-delay)"),
-        ("labels", |w| args(w, &["--post-reboot-node-labels=a.io/lb=on,b="]), start, Pass, Passed, "; maint sets a.io/lb=on,b= when it uncordons the node (--post-reboot-node-labels)"),
-        ("labels and a warning", |w| args(w, &["--post-reboot-node-labels=lb=on", "--force-reboot"]), start, Warn, KuredSettingRisky, "; maint sets lb=on"),
-        ("a label without a value", |w| args(w, &["--pre-reboot-node-labels=lb"]), start, Unknown, KuredSettingUnreadable, "expected a label as key=value"),
-        ("an invalid label", |w| args(w, &["--post-reboot-node-labels=lb=on air"]), start, Unknown, KuredSettingUnreadable, "invalid value `lb=on air`"),
+        (
+            "labels",
+            |w| args(w, &["--post-reboot-node-labels=a.io/lb=on,b="]),
+            start,
+            Pass,
+            Passed,
+            "; maint sets a.io/lb=on,b= when it uncordons the node (--post-reboot-node-labels)",
+        ),
+        (
+            "labels and a warning",
+            |w| args(w, &["--post-reboot-node-labels=lb=on", "--force-reboot"]),
+            start,
+            Warn,
+            KuredSettingRisky,
+            "; maint sets lb=on",
+        ),
+        (
+            "a label without a value",
+            |w| args(w, &["--pre-reboot-node-labels=lb"]),
+            start,
+            Unknown,
+            KuredSettingUnreadable,
+            "expected a label as key=value",
+        ),
+        (
+            "an invalid label",
+            |w| args(w, &["--post-reboot-node-labels=lb=on air"]),
+            start,
+            Unknown,
+            KuredSettingUnreadable,
+            "invalid value `lb=on air`",
+        ),
         ("no delay", |w| args(w, &["--reboot-delay=0s"]), start, Pass, Passed, ""),
     ];
     Table::new(world, rows)
@@ -164,22 +324,52 @@ fn checks_the_alerts_of_the_upstream_prometheus() {
 }
 
 fn lock_at_handover() -> Table {
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("free, multi", |w| { concurrency(w, 2); lock(w, r#"{"maxOwners":2,"locks":[]}"#); }, start, Pass, Passed, ""),
-        ("multi under concurrency 1", |w| lock(w, r#"{"maxOwners":2,"locks":[]}"#), start, Block, KuredLockFormat, "has the wrong format for --concurrency 1: kured can never acquire it"),
-        ("single under concurrency 2", |w| { concurrency(w, 2); lock(w, r#"{"nodeID":"manual"}"#); }, start, Block, KuredLockFormat, "has the wrong format for --concurrency 2: kured will overwrite it"),
-        ("two pools block each other", |w| { let mut second = w.named(DaemonSets, "kured").clone(); second["metadata"]["name"] = json!("kured-gpu"); second["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["--concurrency=2"]); w.of(DaemonSets).push(second); }, start, Unknown, KuredSettingUnreadable, "use different --concurrency values: 1 and 2"),
-        ("the entry of another Maintenance", |w| { lock(w, &maint_entry("u-3")); *w.of(Maintenances) = vec![maintenance("u-3", "worker3", json!({}))]; }, start, Block, KuredLockHeldByMaint, "Maintenance worker3-1 (node worker3, BackingOut) holds kured's lock on DaemonSet kube-system/kured until it finishes and kured on worker3 has queried maint again"),
-        ("the entry of a deleted Maintenance", |w| lock(w, &maint_entry("u-9")), start, Block, KuredLockHeldByMaint, "release it with `maint lock release --holder maint:worker3`"),
-        ("this run's entry", |w| lock(w, &maint_entry("uid-run")), start, Pass, Passed, ""),
-        ("a foreign holder is reported by gate exclusive", |w| lock(w, r#"{"nodeID":"worker1"}"#), start, Pass, Passed, ""),
-        ("a deleted node in the only slot", |w| lock(w, r#"{"nodeID":"gone","TTL":0}"#), start, Block, KuredLockHeld, "kured on worker2 cannot acquire its lock on DaemonSet kube-system/kured: there is no free slot, and holder gone is not a node; release it with `maint lock release --holder gone`"),
-        ("a deleted node whose entry has expired", |w| lock(w, r#"{"nodeID":"gone","created":"2020-01-01T00:00:00Z","TTL":1000}"#), start, Pass, Passed, ""),
-        ("a deleted node beside a free slot", |w| { concurrency(w, 2); lock(w, r#"{"maxOwners":2,"locks":[{"nodeID":"gone","TTL":0}]}"#); }, start, Pass, Passed, ""),
-        ("a deleted node and a node in both slots", |w| { concurrency(w, 2); lock(w, r#"{"maxOwners":2,"locks":[{"nodeID":"worker1","TTL":0},{"nodeID":"gone","TTL":0}]}"#); }, start, Block, KuredLockHeld, "holder gone is not a node"),
-        ("garbage is reported by gate exclusive", |w| lock(w, "held by anna"), start, Pass, Passed, ""),
-        ("Flux strips what kubectl set", |w| { let kured = w.named(DaemonSets, "kured"); kured["metadata"]["labels"] = json!({"kustomize.toolkit.fluxcd.io/name": "apps"}); kured["metadata"]["managedFields"] = json!([{"manager": "kubectl-annotate", "fieldsV1": {"f:metadata": {"f:annotations": {format!("f:{LOCK}"): {}}}}}]); }, start, Warn, KuredLockStripped, "Flux will remove kured's lock from DaemonSet kube-system/kured at its next reconciliation: `kubectl-annotate` set it"),
+        when("free, multi")
+            .cluster(|w| { concurrency(w, 2); lock(w, r#"{"maxOwners":2,"locks":[]}"#); })
+            .passes(""),
+        when("multi under concurrency 1")
+            .cluster(|w| lock(w, r#"{"maxOwners":2,"locks":[]}"#))
+            .blocks(KuredLockFormat, "has the wrong format for --concurrency 1: kured can never acquire it"),
+        when("single under concurrency 2")
+            .cluster(|w| { concurrency(w, 2); lock(w, r#"{"nodeID":"manual"}"#); })
+            .blocks(KuredLockFormat, "has the wrong format for --concurrency 2: kured will overwrite it"),
+        when("two pools block each other")
+            .cluster(|w| { let mut second = w.named(DaemonSets, "kured").clone(); second["metadata"]["name"] = json!("kured-gpu"); second["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["--concurrency=2"]); w.of(DaemonSets).push(second); })
+            .is_unknown(KuredSettingUnreadable, "use different --concurrency values: 1 and 2"),
+        when("the entry of another Maintenance")
+            .cluster(|w| { lock(w, &maint_entry("u-3")); *w.of(Maintenances) = vec![maintenance("u-3", "worker3", json!({}))]; })
+            .blocks(KuredLockHeldByMaint, "Maintenance worker3-1 (node worker3, BackingOut) holds kured's lock on DaemonSet \
+                 kube-system/kured until it finishes and kured on worker3 has queried maint again"),
+        when("the entry of a deleted Maintenance")
+            .cluster(|w| lock(w, &maint_entry("u-9")))
+            .blocks(KuredLockHeldByMaint, "release it with `maint lock release --holder maint:worker3`"),
+        when("this run's entry")
+            .cluster(|w| lock(w, &maint_entry("uid-run")))
+            .passes(""),
+        when("a foreign holder is reported by gate exclusive")
+            .cluster(|w| lock(w, r#"{"nodeID":"worker1"}"#))
+            .passes(""),
+        when("a deleted node in the only slot")
+            .cluster(|w| lock(w, r#"{"nodeID":"gone","TTL":0}"#))
+            .blocks(KuredLockHeld, "kured on worker2 cannot acquire its lock on DaemonSet kube-system/kured: there is no free \
+                 slot, and holder gone is not a node; release it with `maint lock release --holder gone`"),
+        when("a deleted node whose entry has expired")
+            .cluster(|w| lock(w, r#"{"nodeID":"gone","created":"2020-01-01T00:00:00Z","TTL":1000}"#))
+            .passes(""),
+        when("a deleted node beside a free slot")
+            .cluster(|w| { concurrency(w, 2); lock(w, r#"{"maxOwners":2,"locks":[{"nodeID":"gone","TTL":0}]}"#); })
+            .passes(""),
+        when("a deleted node and a node in both slots")
+            .cluster(|w| { concurrency(w, 2); lock(w, r#"{"maxOwners":2,"locks":[{"nodeID":"worker1","TTL":0},{"nodeID":"gone","TTL":0}]}"#); })
+            .blocks(KuredLockHeld, "holder gone is not a node"),
+        when("garbage is reported by gate exclusive")
+            .cluster(|w| lock(w, "held by anna"))
+            .passes(""),
+        when("Flux strips what kubectl set")
+            .cluster(|w| { let kured = w.named(DaemonSets, "kured"); kured["metadata"]["labels"] = json!({"kustomize.toolkit.fluxcd.io/name": "apps"}); kured["metadata"]["managedFields"] = json!([{"manager": "kubectl-annotate", "fieldsV1": {"f:metadata": {"f:annotations": {format!("f:{LOCK}"): {}}}}}]); })
+            .warns(KuredLockStripped, "Flux will remove kured's lock from DaemonSet kube-system/kured at its next reconciliation: \
+                 `kubectl-annotate` set it"),
     ];
     Table::new(world, rows).at(&[Handover]).with(|case| run(case, "uid-run", Action::Kured))
 }
@@ -221,17 +411,37 @@ fn applies_only_when_kured_reboots_the_node() {
 }
 
 fn requests() -> Table {
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("no request", |w| *w.of(Maintenances) = vec![maintenance("u-2", "worker2", json!({}))], start, Block, KuredWishUnconfirmed, "cannot confirm that kured requested a reboot of worker2: no query from kured"),
-        ("no Maintenance", same, start, Block, KuredWishUnconfirmed, "no query from kured"),
-        ("its query", |w| *w.of(Maintenances) = vec![maintenance("u-2", "worker2", query_annotation("kured"))], start, Pass, Passed, ""),
-        ("a query from another source", |w| *w.of(Maintenances) = vec![maintenance("u-2", "worker2", query_annotation("elsewhere"))], start, Block, KuredWishUnconfirmed, "did not come from kured's pod or node"),
-        ("a stale annotation", |w| { w.named(Nodes, "worker2")["metadata"]["annotations"] = json!({"weave.works/kured-reboot-in-progress": ago(60)}); *w.of(Maintenances) = vec![maintenance("u-2", "worker2", query_annotation("elsewhere"))]; }, start, Block, KuredWishUnconfirmed, "kured's metric did not confirm it"),
-        ("its metric", |w| { let query = json!({"at": ago(60), "answer": "no", "source": "elsewhere", "rebootRequired": true}); *w.of(Maintenances) = vec![maintenance("u-2", "worker2", json!({"maint.dev/asked": query.to_string()}))]; }, start, Pass, Passed, ""),
-        ("an unreadable query", |w| *w.of(Maintenances) = vec![maintenance("u-2", "worker2", json!({"maint.dev/asked": "{}"}))], start, Block, KuredWishUnconfirmed, "; and 1 more"),
-        ("a manual run needs none", same, |c| c.trigger = Trigger::Manual, Pass, Passed, ""),
-        ("at hand-over the plan waits for a query", same, |c| c.moment = Handover, Pass, Passed, ""),
+        when("no request").cluster(|w| *w.of(Maintenances) = vec![maintenance("u-2", "worker2", json!({}))]).blocks(
+            KuredWishUnconfirmed,
+            "cannot confirm that kured requested a reboot of worker2: no query from kured",
+        ),
+        when("no Maintenance").blocks(KuredWishUnconfirmed, "no query from kured"),
+        when("its query")
+            .cluster(|w| *w.of(Maintenances) = vec![maintenance("u-2", "worker2", query_annotation("kured"))])
+            .passes(""),
+        when("a query from another source")
+            .cluster(|w| *w.of(Maintenances) = vec![maintenance("u-2", "worker2", query_annotation("elsewhere"))])
+            .blocks(KuredWishUnconfirmed, "did not come from kured's pod or node"),
+        when("a stale annotation")
+            .cluster(|w| {
+                w.named(Nodes, "worker2")["metadata"]["annotations"] =
+                    json!({"weave.works/kured-reboot-in-progress": ago(60)});
+                *w.of(Maintenances) = vec![maintenance("u-2", "worker2", query_annotation("elsewhere"))];
+            })
+            .blocks(KuredWishUnconfirmed, "kured's metric did not confirm it"),
+        when("its metric")
+            .cluster(|w| {
+                let query = json!({"at": ago(60), "answer": "no", "source": "elsewhere", "rebootRequired": true});
+                *w.of(Maintenances) =
+                    vec![maintenance("u-2", "worker2", json!({"maint.dev/asked": query.to_string()}))];
+            })
+            .passes(""),
+        when("an unreadable query")
+            .cluster(|w| *w.of(Maintenances) = vec![maintenance("u-2", "worker2", json!({"maint.dev/asked": "{}"}))])
+            .blocks(KuredWishUnconfirmed, "; and 1 more"),
+        when("a manual run needs none").input(|c| c.trigger = Trigger::Manual).passes(""),
+        when("at hand-over the plan waits for a query").input(|c| c.moment = Handover).passes(""),
     ];
     Table::new(world, rows).with(|case| run(case, "u-2", Action::Kured))
 }
@@ -243,21 +453,45 @@ fn lock_at_settle() -> Table {
         case.run.as_mut().expect("a run").baseline =
             vec![finding(GateId::Kured, Block, KuredLockHeldByMaint, vec![evidence])];
     }
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("the entry of an existing Maintenance", |w| { lock(w, &maint_entry("u-3")); *w.of(Maintenances) = vec![maintenance("u-3", "worker3", json!({}))]; }, start, Block, KuredLockHeldByMaint, "Maintenance worker3-1 (node worker3, BackingOut) holds"),
-        ("no lock at all", same, start, NotApplicable, NotInstalled, "no kured lock exists"),
-        ("released, multi", |w| lock(w, r#"{"maxOwners":2,"locks":[]}"#), start, Pass, Passed, "is not held by worker2"),
-        ("this run's entry", |w| lock(w, &maint_entry("uid-run")), start, Pass, Passed, ""),
-        ("another node's", |w| lock(w, r#"{"nodeID":"worker1"}"#), start, Pass, Passed, ""),
-        ("kured has not released it", |w| lock(w, &format!(r#"{{"nodeID":"worker2","created":"{}","TTL":0}}"#, ago(600))), start, Block, KuredLockNotReleased, "kured on worker2 has not released its lock on DaemonSet kube-system/kured"),
-        ("expired while the node was down", |w| lock(w, &format!(r#"{{"nodeID":"worker2","created":"{}","TTL":1000000000}}"#, ago(600))), start, Block, KuredLockNotReleased, "it has expired, so kured will not release it"),
-        ("another Maintenance's entry", |w| lock(w, &maint_entry("u-9")), start, Block, KuredLockHeldByMaint, "a deleted Maintenance"),
-        ("another run's entry without its owner", |w| lock(w, r#"{"nodeID":"maint:worker3"}"#), start, Block, KuredLockHeldByMaint, "another Maintenance holds kured's lock on DaemonSet kube-system/kured (maint:worker3)"),
-        ("this run's entry without its owner", |w| lock(w, r#"{"nodeID":"maint:worker2"}"#), start, Pass, Passed, ""),
-        ("garbage", |w| lock(w, "held by anna"), start, Unknown, KuredLockUnreadable, "is not valid JSON"),
-        ("under another key", |w| { concurrency(w, 1); let kured = w.named(DaemonSets, "kured"); kured["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["--lock-annotation=example.com/lock"]); kured["metadata"]["annotations"] = json!({"example.com/lock": r#"{"nodeID":"worker2"}"#}); }, start, Block, KuredLockNotReleased, "has not released its lock"),
-        ("already held at the start", |w| lock(w, &maint_entry("u-9")), held_before, Warn, KuredLockHeldByMaint, ""),
+        when("the entry of an existing Maintenance")
+            .cluster(|w| {
+                lock(w, &maint_entry("u-3"));
+                *w.of(Maintenances) = vec![maintenance("u-3", "worker3", json!({}))];
+            })
+            .blocks(KuredLockHeldByMaint, "Maintenance worker3-1 (node worker3, BackingOut) holds"),
+        when("no lock at all").does_not_apply(NotInstalled, "no kured lock exists"),
+        when("released, multi").cluster(|w| lock(w, r#"{"maxOwners":2,"locks":[]}"#)).passes("is not held by worker2"),
+        when("this run's entry").cluster(|w| lock(w, &maint_entry("uid-run"))).passes(""),
+        when("another node's").cluster(|w| lock(w, r#"{"nodeID":"worker1"}"#)).passes(""),
+        when("kured has not released it")
+            .cluster(|w| lock(w, &format!(r#"{{"nodeID":"worker2","created":"{}","TTL":0}}"#, ago(600))))
+            .blocks(KuredLockNotReleased, "kured on worker2 has not released its lock on DaemonSet kube-system/kured"),
+        when("expired while the node was down")
+            .cluster(|w| lock(w, &format!(r#"{{"nodeID":"worker2","created":"{}","TTL":1000000000}}"#, ago(600))))
+            .blocks(KuredLockNotReleased, "it has expired, so kured will not release it"),
+        when("another Maintenance's entry")
+            .cluster(|w| lock(w, &maint_entry("u-9")))
+            .blocks(KuredLockHeldByMaint, "a deleted Maintenance"),
+        when("another run's entry without its owner").cluster(|w| lock(w, r#"{"nodeID":"maint:worker3"}"#)).blocks(
+            KuredLockHeldByMaint,
+            "another Maintenance holds kured's lock on DaemonSet kube-system/kured (maint:worker3)",
+        ),
+        when("this run's entry without its owner").cluster(|w| lock(w, r#"{"nodeID":"maint:worker2"}"#)).passes(""),
+        when("garbage").cluster(|w| lock(w, "held by anna")).is_unknown(KuredLockUnreadable, "is not valid JSON"),
+        when("under another key")
+            .cluster(|w| {
+                concurrency(w, 1);
+                let kured = w.named(DaemonSets, "kured");
+                kured["spec"]["template"]["spec"]["containers"][0]["args"] =
+                    json!(["--lock-annotation=example.com/lock"]);
+                kured["metadata"]["annotations"] = json!({"example.com/lock": r#"{"nodeID":"worker2"}"#});
+            })
+            .blocks(KuredLockNotReleased, "has not released its lock"),
+        when("already held at the start")
+            .cluster(|w| lock(w, &maint_entry("u-9")))
+            .input(held_before)
+            .warns(KuredLockHeldByMaint, ""),
     ];
     Table::new(world, rows).at(&[Settle]).with(|case| run(case, "uid-run", Action::Pod))
 }

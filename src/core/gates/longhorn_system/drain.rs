@@ -5,7 +5,7 @@
 
 use super::scheduler::{Scheduler, locations_elsewhere};
 use super::system::{Selection, System};
-use crate::api::{Evidence, Moment, Reason, Status, Strategy};
+use crate::api::{Evidence, Moment, Reason, Strategy};
 use crate::facts::longhorn::{AttachState, ProcessState, Replica, Volume};
 use crate::gates::Problem;
 use crate::gates::support::longhorn_settings::{DrainPolicy, Setting};

@@ -4,7 +4,7 @@
 //! in longhorn-manager).
 
 use super::system::{Selection, System, label};
-use crate::api::{Evidence, Reason, Status};
+use crate::api::{Evidence, Reason};
 use crate::config::{Settings, Then};
 use crate::drain::Treatment;
 use crate::facts::Pod;

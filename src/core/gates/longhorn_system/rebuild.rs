@@ -46,7 +46,7 @@ fn check_volume<'a>(
     let problem = |cause: String, obstacles: Vec<Obstacle>| {
         let message = format!("volume {} would stay degraded after the run: {cause}", label(volume));
         let status = obstacles.iter().map(|obstacle| obstacle.status).min().unwrap_or(Status::Block);
-        let evidence: Vec<Evidence> = obstacles.into_iter().map(|obstacle| obstacle.evidence).collect();
+        let evidence: Vec<_> = obstacles.into_iter().map(|obstacle| obstacle.evidence).collect();
         Some(Problem::new(status, Reason::LonghornCannotRebuild, message, evidence))
     };
     if let Err(why) = scheduler.check_enabled(volume) {

@@ -1,7 +1,7 @@
 //! Checks shared (RWX) volumes. Their share manager is a pod that serves NFS and has no budget.
 
 use super::system::{Selection, System, label};
-use crate::api::{Evidence, Moment, Reason, Status};
+use crate::api::{Evidence, Moment, Reason};
 use crate::facts::longhorn::{AttachState, Volume};
 use crate::gates::Problem;
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use crate::api::{Evidence, Moment, Reason, SourceId, Status, Strategy};
+use crate::api::{Evidence, Moment, Reason, SourceId, Strategy};
 use crate::facts::longhorn::{Attachment, BackingImage, Engine, EngineImage, InstanceManager, Node, Replica, Volume};
 use crate::facts::{Condition, DaemonSet, Item, Listed, Pod, Source, TriState};
 use crate::gates::support::batch::nodes_that;

@@ -241,22 +241,37 @@ fn scales_to_five_thousand_volumes() {
     assert_eq!(finding.message, "5000 Longhorn volumes healthy (5000 attached)");
 }
 
-#[rustfmt::skip]
 const SOURCES: &[Row] = &[
-    ("not installed", |w| *w = World::healthy(), start, NotApplicable, NotInstalled, ""),
-    ("not requested", same, |c| c.facts.longhorn_volumes = Observation::NotQueried, NotApplicable, NotAsked, ""),
-    ("replicas without volumes", same, |c| c.facts.longhorn_volumes = absent(), Unknown, ObservationFailed, ""),
-    ("replicas absent", same, |c| c.facts.longhorn_replicas = absent(), Unknown, ObservationFailed, ""),
-    ("engines absent", same, |c| c.facts.longhorn_engines = absent(), Unknown, ObservationFailed, ""),
-    ("settings absent", same, |c| c.facts.longhorn_settings = absent(), Unknown, ObservationFailed, ""),
-    ("replicas not requested", same, |c| c.facts.longhorn_replicas = Observation::NotQueried, Unknown, ObservationFailed, ""),
-    ("no tickets before Longhorn 1.5", same, |c| c.facts.longhorn_attachments = absent(), Pass, Passed, ""),
-    ("attachments only supply a timestamp", same, |c| c.facts.volume_attachments = failed(FailureKind::Forbidden), Pass, Passed, ""),
-    ("too old", same, |c| c.now += jiff::SignedDuration::from_secs(31), Unknown, ObservationStale, ""),
-    ("degraded, without replicas", |w| w.fail("pvc-a", "worker3", 9), |c| c.facts.longhorn_replicas = failed(FailureKind::Forbidden), Block, LonghornVolumeDegraded, ""),
-    ("degraded, without nodes", |w| w.fail("pvc-a", "worker3", 9), |c| c.facts.nodes = failed(FailureKind::Forbidden), Block, LonghornVolumeDegraded, ""),
-    ("degraded, without settings", |w| w.fail("pvc-a", "worker3", 9), |c| c.facts.longhorn_settings = failed(FailureKind::Forbidden), Block, LonghornVolumeDegraded, ""),
-    ("the last replica, without engines", |w| w.attach("pvc-d", "worker1", &["worker2"]), |c| c.facts.longhorn_engines = failed(FailureKind::Forbidden), Block, LonghornLastReplicaOnTarget, ""),
+    when("not installed").cluster(|w| *w = World::healthy()).does_not_apply(NotInstalled, ""),
+    when("not requested").input(|c| c.facts.longhorn_volumes = Observation::NotQueried).does_not_apply(NotAsked, ""),
+    when("replicas without volumes").input(|c| c.facts.longhorn_volumes = absent()).is_unknown(ObservationFailed, ""),
+    when("replicas absent").input(|c| c.facts.longhorn_replicas = absent()).is_unknown(ObservationFailed, ""),
+    when("engines absent").input(|c| c.facts.longhorn_engines = absent()).is_unknown(ObservationFailed, ""),
+    when("settings absent").input(|c| c.facts.longhorn_settings = absent()).is_unknown(ObservationFailed, ""),
+    when("replicas not requested")
+        .input(|c| c.facts.longhorn_replicas = Observation::NotQueried)
+        .is_unknown(ObservationFailed, ""),
+    when("no tickets before Longhorn 1.5").input(|c| c.facts.longhorn_attachments = absent()).passes(""),
+    when("attachments only supply a timestamp")
+        .input(|c| c.facts.volume_attachments = failed(FailureKind::Forbidden))
+        .passes(""),
+    when("too old").input(|c| c.now += jiff::SignedDuration::from_secs(31)).is_unknown(ObservationStale, ""),
+    when("degraded, without replicas")
+        .cluster(|w| w.fail("pvc-a", "worker3", 9))
+        .input(|c| c.facts.longhorn_replicas = failed(FailureKind::Forbidden))
+        .blocks(LonghornVolumeDegraded, ""),
+    when("degraded, without nodes")
+        .cluster(|w| w.fail("pvc-a", "worker3", 9))
+        .input(|c| c.facts.nodes = failed(FailureKind::Forbidden))
+        .blocks(LonghornVolumeDegraded, ""),
+    when("degraded, without settings")
+        .cluster(|w| w.fail("pvc-a", "worker3", 9))
+        .input(|c| c.facts.longhorn_settings = failed(FailureKind::Forbidden))
+        .blocks(LonghornVolumeDegraded, ""),
+    when("the last replica, without engines")
+        .cluster(|w| w.attach("pvc-d", "worker1", &["worker2"]))
+        .input(|c| c.facts.longhorn_engines = failed(FailureKind::Forbidden))
+        .blocks(LonghornLastReplicaOnTarget, ""),
 ];
 
 pub(in crate::gates) fn tables() -> Vec<Table> {

@@ -2,10 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::Timestamp;
-
 use super::{List, NodeIndex};
-use crate::api::{Evidence, Moment, Reason, Remediation, SelfResolving, Status};
+use crate::api::{Evidence, Moment, Reason, Status};
 use crate::facts::VolumeAttachment;
 use crate::facts::longhorn::{AttachState, Attachment, Engine, Replica, Volume};
 use crate::gates::support::longhorn_settings::LonghornSettings;

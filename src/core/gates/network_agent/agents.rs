@@ -2,8 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::Timestamp;
-
 use crate::api::{Evidence, GateId, Moment, Reason, Status};
 use crate::facts::network::Plugin;
 use crate::facts::{CiliumNode, Condition, DaemonSet, Node, Pod};

@@ -40,20 +40,37 @@ fn lone_k3s_server(world: &mut World) {
 }
 
 fn control_loops() -> Table {
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("both run", |w| _ = scheduler(w, 2), start, Pass, Passed, ""),
-        ("no Leases: a managed control plane", |w| _ = w.of(Leases).pop(), start, Pass, Passed, ""),
-        ("a failover", |w| _ = scheduler(w, 45), start, Pass, Passed, ""),
-        ("a long Lease", |w| scheduler(w, 100)["spec"]["leaseDurationSeconds"] = json!(137), start, Pass, Passed, ""),
-        ("a leftover on k3s with SQLite", |w| { lone_k3s_server(w); scheduler(w, 18_000); }, start, Pass, Passed, ""),
-        ("no scheduler", |w| _ = scheduler(w, 46), start, Block, ControlLoopDown, "no kube-scheduler is running"),
-        ("released", |w| scheduler(w, 2)["spec"]["holderIdentity"] = json!(""), start, Block, ControlLoopDown, "released"),
-        ("no controller manager", |w| w.of(Leases)[3] = controller_manager_lease(99), start, Block, ControlLoopDown, "not recreated"),
-        ("during the drain", |w| _ = scheduler(w, 99), |c| c.moment = Cordoned, Block, ControlLoopDown, ""),
-        ("post-check", |w| _ = scheduler(w, 99), post_check, Block, ControlLoopDown, ""),
-        ("overridden at the start", |w| _ = scheduler(w, 99), settle, Warn, ControlLoopDown, "before the run"),
-        ("cordon-only", |w| _ = scheduler(w, 99), |c| c.strategy = Strategy::CordonOnly, NotApplicable, Passed, ""),
+        when("both run").cluster(|w| _ = scheduler(w, 2)).passes(""),
+        when("no Leases: a managed control plane").cluster(|w| _ = w.of(Leases).pop()).passes(""),
+        when("a failover").cluster(|w| _ = scheduler(w, 45)).passes(""),
+        when("a long Lease").cluster(|w| scheduler(w, 100)["spec"]["leaseDurationSeconds"] = json!(137)).passes(""),
+        when("a leftover on k3s with SQLite")
+            .cluster(|w| {
+                lone_k3s_server(w);
+                scheduler(w, 18_000);
+            })
+            .passes(""),
+        when("no scheduler").cluster(|w| _ = scheduler(w, 46)).blocks(ControlLoopDown, "no kube-scheduler is running"),
+        when("released")
+            .cluster(|w| scheduler(w, 2)["spec"]["holderIdentity"] = json!(""))
+            .blocks(ControlLoopDown, "released"),
+        when("no controller manager")
+            .cluster(|w| w.of(Leases)[3] = controller_manager_lease(99))
+            .blocks(ControlLoopDown, "not recreated"),
+        when("during the drain")
+            .cluster(|w| _ = scheduler(w, 99))
+            .input(|c| c.moment = Cordoned)
+            .blocks(ControlLoopDown, ""),
+        when("post-check").cluster(|w| _ = scheduler(w, 99)).input(post_check).blocks(ControlLoopDown, ""),
+        when("overridden at the start")
+            .cluster(|w| _ = scheduler(w, 99))
+            .input(settle)
+            .warns(ControlLoopDown, "before the run"),
+        when("cordon-only")
+            .cluster(|w| _ = scheduler(w, 99))
+            .input(|c| c.strategy = Strategy::CordonOnly)
+            .does_not_apply(Passed, ""),
     ];
     Table::new(world, rows)
 }
@@ -104,34 +121,67 @@ fn with_dead_webhook() -> World {
 }
 
 fn webhooks_without_a_backend() -> Table {
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("validating", same, start, Block, WebhookUnavailable, "pod shop/web-a could not be replaced"),
-        ("mutating", |w| *w.of(MutatingWebhooks) = w.of(ValidatingWebhooks).split_off(0), start, Block, WebhookUnavailable, ""),
-        ("its Service was deleted", |w| w.of(WebhookEndpoints).clear(), start, Block, WebhookUnavailable, ""),
-        ("wildcards", |w| hook(w)["rules"] = json!([{"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["*"], "resources": ["*/*"]}]), start, Block, WebhookUnavailable, ""),
-        ("bindings", |w| hook(w)["rules"][0]["resources"] = json!(["pods/binding"]), start, Block, WebhookUnavailable, ""),
-        ("deletions", |w| hook(w)["rules"][0]["operations"] = json!(["DELETE"]), start, Block, WebhookUnavailable, "shop/web-a"),
-        ("status updates", |w| on_update(w, "pods/status"), start, Block, WebhookUnavailable, "shop/web-a"),
-        ("the cordon", |w| on_update(w, "nodes"), start, Block, WebhookUnavailable, "worker2 could not be cordoned"),
-        ("the cordon, in a post-check", |w| on_update(w, "nodes"), post_check, Warn, WebhookUnavailable, ""),
-        ("an ExternalName Service", |w| service(w, "ExternalName"), start, Pass, Passed, ""),
-        ("a ClusterIP Service", |w| service(w, "ClusterIP"), start, Block, WebhookUnavailable, ""),
-        ("ready", |w| w.of(WebhookEndpoints)[0]["endpoints"][0]["conditions"]["ready"] = json!(true), start, Pass, Passed, ""),
-        ("fails open", |w| hook(w)["failurePolicy"] = json!("Ignore"), start, Pass, Passed, ""),
-        ("exec only", |w| hook(w)["rules"][0]["resources"] = json!(["pods/exec"]), start, Pass, Passed, ""),
-        ("updates only", |w| hook(w)["rules"][0]["operations"] = json!(["UPDATE"]), start, Pass, Passed, ""),
-        ("another group", |w| hook(w)["rules"][0]["apiGroups"] = json!(["metrics.k8s.io"]), start, Pass, Passed, ""),
-        ("cluster scope", |w| hook(w)["rules"][0]["scope"] = json!("Cluster"), start, Pass, Passed, ""),
-        ("other pods", |w| hook(w)["objectSelector"] = json!({"matchLabels": {"app": "db"}}), start, Warn, WebhookUnavailable, ""),
-        ("other namespaces", |w| hook(w)["namespaceSelector"] = except("shop"), start, Warn, WebhookUnavailable, ""),
-        ("a labeled namespace", |w| by_label(w, json!({"inject": "yes"})), start, Block, WebhookUnavailable, ""),
-        ("an unlabeled namespace", |w| by_label(w, json!({})), start, Warn, WebhookUnavailable, ""),
-        ("unreadable Namespaces", |w| by_label(w, json!({})), |c| c.facts.namespaces = failed(FailureKind::Forbidden), Unknown, ObservationFailed, ""),
-        ("a dump without Namespaces", |w| by_label(w, json!({})), |c| c.facts.namespaces = Observation::NotQueried, Warn, WebhookUnavailable, NotAsked.as_str()),
-        ("post-check", same, post_check, Block, WebhookUnavailable, "rejects new pods"),
-        ("post-check, no namespace opted in", |w| by_label(w, json!({})), post_check, Warn, WebhookUnavailable, ""),
-        ("already at the start", |w| hook(w)["namespaceSelector"] = except("shop"), settle, Warn, WebhookUnavailable, "before the run"),
+        when("validating").blocks(WebhookUnavailable, "pod shop/web-a could not be replaced"),
+        when("mutating")
+            .cluster(|w| *w.of(MutatingWebhooks) = w.of(ValidatingWebhooks).split_off(0))
+            .blocks(WebhookUnavailable, ""),
+        when("its Service was deleted").cluster(|w| w.of(WebhookEndpoints).clear()).blocks(WebhookUnavailable, ""),
+        when("wildcards")
+            .cluster(|w| {
+                hook(w)["rules"] =
+                    json!([{"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["*"], "resources": ["*/*"]}]);
+            })
+            .blocks(WebhookUnavailable, ""),
+        when("bindings")
+            .cluster(|w| hook(w)["rules"][0]["resources"] = json!(["pods/binding"]))
+            .blocks(WebhookUnavailable, ""),
+        when("deletions")
+            .cluster(|w| hook(w)["rules"][0]["operations"] = json!(["DELETE"]))
+            .blocks(WebhookUnavailable, "shop/web-a"),
+        when("status updates").cluster(|w| on_update(w, "pods/status")).blocks(WebhookUnavailable, "shop/web-a"),
+        when("the cordon")
+            .cluster(|w| on_update(w, "nodes"))
+            .blocks(WebhookUnavailable, "worker2 could not be cordoned"),
+        when("the cordon, in a post-check")
+            .cluster(|w| on_update(w, "nodes"))
+            .input(post_check)
+            .warns(WebhookUnavailable, ""),
+        when("an ExternalName Service").cluster(|w| service(w, "ExternalName")).passes(""),
+        when("a ClusterIP Service").cluster(|w| service(w, "ClusterIP")).blocks(WebhookUnavailable, ""),
+        when("ready")
+            .cluster(|w| w.of(WebhookEndpoints)[0]["endpoints"][0]["conditions"]["ready"] = json!(true))
+            .passes(""),
+        when("fails open").cluster(|w| hook(w)["failurePolicy"] = json!("Ignore")).passes(""),
+        when("exec only").cluster(|w| hook(w)["rules"][0]["resources"] = json!(["pods/exec"])).passes(""),
+        when("updates only").cluster(|w| hook(w)["rules"][0]["operations"] = json!(["UPDATE"])).passes(""),
+        when("another group").cluster(|w| hook(w)["rules"][0]["apiGroups"] = json!(["metrics.k8s.io"])).passes(""),
+        when("cluster scope").cluster(|w| hook(w)["rules"][0]["scope"] = json!("Cluster")).passes(""),
+        when("other pods")
+            .cluster(|w| hook(w)["objectSelector"] = json!({"matchLabels": {"app": "db"}}))
+            .warns(WebhookUnavailable, ""),
+        when("other namespaces")
+            .cluster(|w| hook(w)["namespaceSelector"] = except("shop"))
+            .warns(WebhookUnavailable, ""),
+        when("a labeled namespace").cluster(|w| by_label(w, json!({"inject": "yes"}))).blocks(WebhookUnavailable, ""),
+        when("an unlabeled namespace").cluster(|w| by_label(w, json!({}))).warns(WebhookUnavailable, ""),
+        when("unreadable Namespaces")
+            .cluster(|w| by_label(w, json!({})))
+            .input(|c| c.facts.namespaces = failed(FailureKind::Forbidden))
+            .is_unknown(ObservationFailed, ""),
+        when("a dump without Namespaces")
+            .cluster(|w| by_label(w, json!({})))
+            .input(|c| c.facts.namespaces = Observation::NotQueried)
+            .warns(WebhookUnavailable, NotAsked.as_str()),
+        when("post-check").input(post_check).blocks(WebhookUnavailable, "rejects new pods"),
+        when("post-check, no namespace opted in")
+            .cluster(|w| by_label(w, json!({})))
+            .input(post_check)
+            .warns(WebhookUnavailable, ""),
+        when("already at the start")
+            .cluster(|w| hook(w)["namespaceSelector"] = except("shop"))
+            .input(settle)
+            .warns(WebhookUnavailable, "before the run"),
     ];
     Table::new(with_dead_webhook, rows)
 }
@@ -176,24 +226,64 @@ fn webhooks_that_run_only_on_the_target() -> Table {
         budget["metadata"]["namespace"] = json!("guard");
         world.of(PodDisruptionBudgets).push(budget);
     }
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("it intercepts its own pod", same, start, Block, WebhookOnlyOnTarget, "pod guard/guard could not be replaced"),
-        ("Services only", |w| hook(w)["rules"][0]["resources"] = json!(["services"]), start, Pass, Passed, ""),
-        ("it excludes its namespace", excludes_itself, start, Pass, Passed, ""),
-        ("the same by a condition", |w| hook(w)["matchConditions"] = json!([{"expression": "request.namespace != 'guard'"}]), start, Pass, Passed, ""),
-        ("a second backend", |w| w.of(WebhookEndpoints)[0]["endpoints"] = json!([dns_endpoint("guard", "worker2"), dns_endpoint("b", "worker1")]), start, Pass, Passed, ""),
-        ("a budget keeps one backend", with_budget, start, Pass, Passed, ""),
-        ("the backend stays", |w| w.named(TargetPods, "guard")["metadata"]["labels"]["cluster.x-k8s.io/drain"] = json!("skip"), start, Pass, Passed, ""),
-        ("the backend is pinned", |w| { excludes_itself(w); w.named(TargetPods, "guard")["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": "worker2"}); }, start, Block, WebhookOnlyOnTarget, "shop/web-a"),
-        ("no other node admits the backend", |w| { excludes_itself(w); w.named(TargetPods, "guard")["spec"]["nodeSelector"] = json!({"gpu": "yes"}); }, start, Block, WebhookOnlyOnTarget, ""),
-        ("the only node without a taint", |w| { excludes_itself(w); for name in ["worker1", "worker3"] { w.named(Nodes, name)["spec"]["taints"] = json!([{"key": "dedicated", "effect": "NoSchedule"}]); } }, start, Pass, Passed, ""),
-        ("the only node", alone, start, Pass, Passed, ""),
-        ("the only node, with maint on it", with_maint, start, Block, WebhookOnlyOnTarget, "maint's pod could not be replaced"),
-        ("the only node, with an action pod", alone, by_pod, Block, WebhookOnlyOnTarget, "the action pod could not be created"),
-        ("the only node, and its cordon", |w| { alone(w); on_update(w, "nodes"); }, start, Block, WebhookOnlyOnTarget, "could not be uncordoned"),
-        ("two intercept each other", two_webhooks, start, Block, WebhookOnlyOnTarget, ""),
-        ("one waits for the other", |w| { two_webhooks(w); hook(w)["objectSelector"] = json!({"matchLabels": {"a": "b"}}); }, start, Pass, Passed, ""),
+        when("it intercepts its own pod").blocks(WebhookOnlyOnTarget, "pod guard/guard could not be replaced"),
+        when("Services only").cluster(|w| hook(w)["rules"][0]["resources"] = json!(["services"])).passes(""),
+        when("it excludes its namespace").cluster(excludes_itself).passes(""),
+        when("the same by a condition")
+            .cluster(|w| hook(w)["matchConditions"] = json!([{"expression": "request.namespace != 'guard'"}]))
+            .passes(""),
+        when("a second backend")
+            .cluster(|w| {
+                w.of(WebhookEndpoints)[0]["endpoints"] =
+                    json!([dns_endpoint("guard", "worker2"), dns_endpoint("b", "worker1")]);
+            })
+            .passes(""),
+        when("a budget keeps one backend").cluster(with_budget).passes(""),
+        when("the backend stays")
+            .cluster(|w| w.named(TargetPods, "guard")["metadata"]["labels"]["cluster.x-k8s.io/drain"] = json!("skip"))
+            .passes(""),
+        when("the backend is pinned")
+            .cluster(|w| {
+                excludes_itself(w);
+                w.named(TargetPods, "guard")["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": "worker2"});
+            })
+            .blocks(WebhookOnlyOnTarget, "shop/web-a"),
+        when("no other node admits the backend")
+            .cluster(|w| {
+                excludes_itself(w);
+                w.named(TargetPods, "guard")["spec"]["nodeSelector"] = json!({"gpu": "yes"});
+            })
+            .blocks(WebhookOnlyOnTarget, ""),
+        when("the only node without a taint")
+            .cluster(|w| {
+                excludes_itself(w);
+                for name in ["worker1", "worker3"] {
+                    w.named(Nodes, name)["spec"]["taints"] = json!([{"key": "dedicated", "effect": "NoSchedule"}]);
+                }
+            })
+            .passes(""),
+        when("the only node").cluster(alone).passes(""),
+        when("the only node, with maint on it")
+            .cluster(with_maint)
+            .blocks(WebhookOnlyOnTarget, "maint's pod could not be replaced"),
+        when("the only node, with an action pod")
+            .cluster(alone)
+            .input(by_pod)
+            .blocks(WebhookOnlyOnTarget, "the action pod could not be created"),
+        when("the only node, and its cordon")
+            .cluster(|w| {
+                alone(w);
+                on_update(w, "nodes");
+            })
+            .blocks(WebhookOnlyOnTarget, "could not be uncordoned"),
+        when("two intercept each other").cluster(two_webhooks).blocks(WebhookOnlyOnTarget, ""),
+        when("one waits for the other")
+            .cluster(|w| {
+                two_webhooks(w);
+                hook(w)["objectSelector"] = json!({"matchLabels": {"a": "b"}});
+            })
+            .passes(""),
     ];
     Table::new(on_target, rows)
 }
@@ -232,26 +322,51 @@ fn node_services() -> Table {
         world.of(DaemonSets).push(daemon_set(healthy));
         world.of(PersistentVolumes)[0]["spec"]["csi"]["driver"] = json!("rook-ceph.rbd.csi.ceph.com");
     }
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("the volume's plugin", broken_plugin, start, Block, NodeServiceNotReady, "longhorn-csi-plugin is not Ready on node worker3"),
-        ("found by its socket", by_socket, start, Block, NodeServiceNotReady, "pod shop/web-a"),
-        ("its pod is missing", |w| { broken_plugin(w); w.of(DaemonPods).pop(); }, start, Block, NodeServiceNotReady, "no pod"),
-        ("the volume's engine image", |w| engine_image(w, "agent:1"), start, Block, NodeServiceNotReady, "engine-image-ei-1 is not Ready on node worker3"),
-        ("another engine image", |w| engine_image(w, "agent:2"), start, Pass, Passed, ""),
-        ("the DNS cache", |w| broken(w, "node-local-dns", "worker1"), start, Block, NodeServiceNotReady, ""),
-        ("kube-proxy", |w| broken(w, "kube-proxy", "worker1"), start, Block, NodeServiceNotReady, ""),
-        ("an exporter", |w| broken(w, "disk-exporter", "worker3"), start, Pass, Passed, ""),
-        ("an iSCSI installer", |w| broken(w, "longhorn-iscsi-installation", "worker3"), start, Pass, Passed, ""),
-        ("an unused plugin", |w| broken(w, "csi-nfs-node", "worker3"), post_check, Pass, Passed, ""),
-        ("a similar plugin", |w| ceph(w, "csi-nfs-ceph", "ceph-csi-rbdplugin"), start, Pass, Passed, ""),
-        ("the closest plugin", |w| ceph(w, "ceph-csi-rbdplugin", "csi-nfs-ceph"), start, Block, NodeServiceNotReady, ""),
-        ("no volume moves", |w| { broken_plugin(w); w.of(TargetPods)[0] = pod("web-a"); }, start, Warn, NodeServiceNotReady, ""),
-        ("only on the target", |w| broken(w, "longhorn-csi-plugin", "worker2"), start, Warn, NodeServiceNotReady, ""),
-        ("the pod cannot go there", |w| { broken_plugin(w); w.of(Nodes)[2]["spec"]["taints"] = json!([{"key": "gpu", "effect": "NoSchedule"}]); }, start, Warn, NodeServiceNotReady, ""),
-        ("below max_unavailable", broken_plugin, |c| c.settings.limits.max_unavailable = 2, Warn, NodeServiceNotReady, ""),
-        ("post-check", broken_plugin, post_check, Block, NodeServiceNotReady, ""),
-        ("already at the start", broken_plugin, settle, Warn, NodeServiceNotReady, "before the run"),
+        when("the volume's plugin")
+            .cluster(broken_plugin)
+            .blocks(NodeServiceNotReady, "longhorn-csi-plugin is not Ready on node worker3"),
+        when("found by its socket").cluster(by_socket).blocks(NodeServiceNotReady, "pod shop/web-a"),
+        when("its pod is missing")
+            .cluster(|w| {
+                broken_plugin(w);
+                w.of(DaemonPods).pop();
+            })
+            .blocks(NodeServiceNotReady, "no pod"),
+        when("the volume's engine image")
+            .cluster(|w| engine_image(w, "agent:1"))
+            .blocks(NodeServiceNotReady, "engine-image-ei-1 is not Ready on node worker3"),
+        when("another engine image").cluster(|w| engine_image(w, "agent:2")).passes(""),
+        when("the DNS cache").cluster(|w| broken(w, "node-local-dns", "worker1")).blocks(NodeServiceNotReady, ""),
+        when("kube-proxy").cluster(|w| broken(w, "kube-proxy", "worker1")).blocks(NodeServiceNotReady, ""),
+        when("an exporter").cluster(|w| broken(w, "disk-exporter", "worker3")).passes(""),
+        when("an iSCSI installer").cluster(|w| broken(w, "longhorn-iscsi-installation", "worker3")).passes(""),
+        when("an unused plugin").cluster(|w| broken(w, "csi-nfs-node", "worker3")).input(post_check).passes(""),
+        when("a similar plugin").cluster(|w| ceph(w, "csi-nfs-ceph", "ceph-csi-rbdplugin")).passes(""),
+        when("the closest plugin")
+            .cluster(|w| ceph(w, "ceph-csi-rbdplugin", "csi-nfs-ceph"))
+            .blocks(NodeServiceNotReady, ""),
+        when("no volume moves")
+            .cluster(|w| {
+                broken_plugin(w);
+                w.of(TargetPods)[0] = pod("web-a");
+            })
+            .warns(NodeServiceNotReady, ""),
+        when("only on the target")
+            .cluster(|w| broken(w, "longhorn-csi-plugin", "worker2"))
+            .warns(NodeServiceNotReady, ""),
+        when("the pod cannot go there")
+            .cluster(|w| {
+                broken_plugin(w);
+                w.of(Nodes)[2]["spec"]["taints"] = json!([{"key": "gpu", "effect": "NoSchedule"}]);
+            })
+            .warns(NodeServiceNotReady, ""),
+        when("below max_unavailable")
+            .cluster(broken_plugin)
+            .input(|c| c.settings.limits.max_unavailable = 2)
+            .warns(NodeServiceNotReady, ""),
+        when("post-check").cluster(broken_plugin).input(post_check).blocks(NodeServiceNotReady, ""),
+        when("already at the start").cluster(broken_plugin).input(settle).warns(NodeServiceNotReady, "before the run"),
     ];
     Table::new(world, rows)
 }
@@ -271,16 +386,38 @@ fn controllers_of_single_pods() -> Table {
         pod["status"]["conditions"][0]["status"] = json!(ready);
         world.of(OtherPods).push(pod);
     }
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("Pod Security", |w| rejected(w, 2, "violates PodSecurity"), start, Block, PodCreationRejected, "violates PodSecurity"),
-        ("another ReplicaSet", |w| { rejected(w, 2, "forbidden"); w.of(ReplicaSets)[0]["metadata"]["name"] = json!("web-2"); }, start, Pass, Passed, ""),
-        ("a quota that the eviction frees", |w| rejected(w, 2, "exceeded quota: pods"), start, Pass, Passed, ""),
-        ("a quota and the last replica", |w| rejected(w, 1, "exceeded quota: pods"), start, Block, PodCreationRejected, ""),
-        ("unreadable ReplicaSets", same, |c| c.facts.replica_sets = failed(FailureKind::Timeout), Unknown, ObservationFailed, ""),
-        ("no attacher", |w| attacher(w, "False"), start, Block, ControlLoopDown, "the volume of pod shop/web-a could not move"),
-        ("one of two attachers", |w| { attacher(w, "False"); attacher(w, "True"); }, start, Pass, Passed, ""),
-        ("another driver", |w| { attacher(w, "False"); w.of(PersistentVolumes)[0]["spec"]["csi"]["driver"] = json!("nfs"); }, start, Pass, Passed, ""),
+        when("Pod Security")
+            .cluster(|w| rejected(w, 2, "violates PodSecurity"))
+            .blocks(PodCreationRejected, "violates PodSecurity"),
+        when("another ReplicaSet")
+            .cluster(|w| {
+                rejected(w, 2, "forbidden");
+                w.of(ReplicaSets)[0]["metadata"]["name"] = json!("web-2");
+            })
+            .passes(""),
+        when("a quota that the eviction frees").cluster(|w| rejected(w, 2, "exceeded quota: pods")).passes(""),
+        when("a quota and the last replica")
+            .cluster(|w| rejected(w, 1, "exceeded quota: pods"))
+            .blocks(PodCreationRejected, ""),
+        when("unreadable ReplicaSets")
+            .input(|c| c.facts.replica_sets = failed(FailureKind::Timeout))
+            .is_unknown(ObservationFailed, ""),
+        when("no attacher")
+            .cluster(|w| attacher(w, "False"))
+            .blocks(ControlLoopDown, "the volume of pod shop/web-a could not move"),
+        when("one of two attachers")
+            .cluster(|w| {
+                attacher(w, "False");
+                attacher(w, "True");
+            })
+            .passes(""),
+        when("another driver")
+            .cluster(|w| {
+                attacher(w, "False");
+                w.of(PersistentVolumes)[0]["spec"]["csi"]["driver"] = json!("nfs");
+            })
+            .passes(""),
     ];
     Table::new(world, rows)
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::listing::{Listing, not_queried, read_built_in};
 use crate::api::{Document, Evidence, Moment, Reason, SourceId, UnreadableDocument};
-use crate::facts::{FailureKind, Listed, Maintenance, MirrorPod, Node, Observation, Pod, Restriction};
+use crate::facts::{FailureKind, Listed, Maintenance, MirrorPod, Observation, Pod, Restriction};
 use crate::gates::{Draft, GateInput, Read};
 
 /// The objects of a kind that every cluster serves. See [`built_in`].

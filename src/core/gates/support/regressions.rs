@@ -60,7 +60,7 @@ fn is_new(before: Option<&Finding>, after: &Finding, part: &FindingPart, is_rece
 mod tests {
     use super::*;
     use crate::api::Evidence;
-    use crate::api::{Reason, Status};
+    use crate::api::Reason;
     use crate::gates::Draft;
     use crate::gates::Problem;
     use crate::gates::testing::{Case, now};

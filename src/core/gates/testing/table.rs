@@ -7,6 +7,51 @@ use crate::gates::GateSpec;
 /// A name, a change to the cluster, a change to the gate's input, and the expected status, reason and message.
 pub(crate) type Row = (&'static str, fn(&mut World), fn(&mut Case), Status, Reason, &'static str);
 
+/// A [`Row`] without its expectation.
+#[derive(Clone, Copy)]
+pub(crate) struct When(&'static str, fn(&mut World), fn(&mut Case));
+
+/// Starts a row that changes neither the cluster nor the gate's input.
+pub(crate) const fn when(name: &'static str) -> When {
+    When(name, same, start)
+}
+
+impl When {
+    /// Changes the cluster.
+    pub(crate) const fn cluster(self, change: fn(&mut World)) -> Self {
+        Self(self.0, change, self.2)
+    }
+
+    /// Changes the gate's input.
+    pub(crate) const fn input(self, change: fn(&mut Case)) -> Self {
+        Self(self.0, self.1, change)
+    }
+
+    pub(crate) const fn passes(self, message: &'static str) -> Row {
+        self.gives(Status::Pass, Reason::Passed, message)
+    }
+
+    pub(crate) const fn warns(self, reason: Reason, message: &'static str) -> Row {
+        self.gives(Status::Warn, reason, message)
+    }
+
+    pub(crate) const fn blocks(self, reason: Reason, message: &'static str) -> Row {
+        self.gives(Status::Block, reason, message)
+    }
+
+    pub(crate) const fn is_unknown(self, reason: Reason, message: &'static str) -> Row {
+        self.gives(Status::Unknown, reason, message)
+    }
+
+    pub(crate) const fn does_not_apply(self, reason: Reason, message: &'static str) -> Row {
+        self.gives(Status::NotApplicable, reason, message)
+    }
+
+    const fn gives(self, status: Status, reason: Reason, message: &'static str) -> Row {
+        (self.0, self.1, self.2, status, reason, message)
+    }
+}
+
 /// Rows, and the cluster that they start from.
 pub(crate) struct Table {
     world: fn() -> World,

@@ -313,12 +313,21 @@ fn reports_the_start_time() {
     assert_eq!(since("a chart is being installed"), Some(600), "from the Job's start time");
 }
 
-#[rustfmt::skip]
 const SOURCES: &[Row] = &[
-    ("a chart Job and unreadable Plans", |w| run(w, "helm-install-traefik"), |c| c.facts.upgrade_plans = failed(FailureKind::Forbidden), Block, HelmJobRunning, ""),
-    ("a dump without Plans", same, |c| c.facts.upgrade_plans = Observation::NotQueried, NotApplicable, NotAsked, ""),
-    ("a run requires Plans", same, |c| { handover(c); c.facts.upgrade_plans = Observation::NotQueried; }, Unknown, NotAsked, ""),
-    ("Jobs are built in", same, |c| c.facts.jobs = absent(), Unknown, ObservationFailed, ""),
+    when("a chart Job and unreadable Plans")
+        .cluster(|w| run(w, "helm-install-traefik"))
+        .input(|c| c.facts.upgrade_plans = failed(FailureKind::Forbidden))
+        .blocks(HelmJobRunning, ""),
+    when("a dump without Plans")
+        .input(|c| c.facts.upgrade_plans = Observation::NotQueried)
+        .does_not_apply(NotAsked, ""),
+    when("a run requires Plans")
+        .input(|c| {
+            handover(c);
+            c.facts.upgrade_plans = Observation::NotQueried;
+        })
+        .is_unknown(NotAsked, ""),
+    when("Jobs are built in").input(|c| c.facts.jobs = absent()).is_unknown(ObservationFailed, ""),
 ];
 
 pub(in crate::gates) fn tables() -> Vec<Table> {

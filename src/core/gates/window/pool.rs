@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use crate::api::{Evidence, Reason, SelfResolving, Status};
+use crate::api::{Evidence, Reason};
 use crate::config::Pool;
 use crate::gates::{Draft, GateInput, Problem};
 use crate::scheduling::fleet::{CanaryNode, Fleet};

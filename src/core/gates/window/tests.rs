@@ -84,66 +84,265 @@ fn blackout(case: &mut Case, dates: &str) {
 }
 
 pub(in crate::gates) fn tables() -> Vec<Table> {
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("open", same, start, Pass, Passed, "window nightly has been open since Sun 2026-11-29 23:30 CET (2026-11-29T22:30Z); latest start Mon 2026-11-30 03:00 CET (2026-11-30T02:00Z), hard stop Mon 2026-11-30 03:30 CET (2026-11-30T02:30Z)"),
-        ("always open", same, |c| windows(c, "{ name = 'a', cron = '@daily', duration = '24h', zone = 'UTC' }"), Pass, Passed, "window a has been open for more than a week; it does not close within a week"),
-        ("closed", same, |c| windows(c, OVER), Block, OutsideWindow, "no window is open since nightly closed Mon 2026-11-30 01:30 CET (2026-11-30T00:30Z); nightly opens Sun 2026-12-06 23:30 CET (2026-12-06T22:30Z)"),
-        ("in a blackout", same, |c| blackout(c, "from = '11-30'"), Block, OutsideWindow, "blackout freeze lasts until Tue 2026-12-01 00:00 CET (2026-11-30T23:00Z); nightly opens Sun 2026-12-06 23:30"),
-        ("a manual run in a blackout", same, |c| { blackout(c, "from = '11-30'"); manual(c); }, NotApplicable, Passed, "windows do not"),
-        ("a blackout skips the next window", same, |c| { windows(c, OVER); blackout(c, "from = '12-06', to = '12-07'"); }, Block, OutsideWindow, "no window is open since nightly closed Mon 2026-11-30 01:30 CET (2026-11-30T00:30Z); nightly opens Sun 2026-12-13 23:30 CET (2026-12-13T22:30Z), after blackout freeze"),
-        ("too close to a blackout", same, |c| blackout(c, "from = '11-30 02:29'"), Block, WindowTooShort, "window nightly closes Mon 2026-11-30 02:29 CET (2026-11-30T01:29Z) for blackout freeze, in 29m"),
-        ("a blackout that was added during a run", same, |c| { blackout(c, "from = '11-30'"); run(c, Some(600)); }, Block, OutsideWindow, "blackout freeze lasts until Tue 2026-12-01 00:00 CET (2026-11-30T23:00Z) and has closed window nightly-"),
-        ("the limit still applies after a short blackout", |w| runs(w, &[("worker1", CURRENT)]), |c| blackout(c, "from = '11-30 01:00', to = '11-30 01:30'"), Block, WindowFull, "1 node already started in window nightly-2026-11-29"),
-        ("each opening of a day has its own limit", |w| runs(w, &[("worker1", "twice-2026-11-30-0000")]), |c| windows(c, TWICE), Pass, Passed, "window twice has been open since Mon 2026-11-30 01:00 UTC"),
-        ("the second opening of a day is full", |w| runs(w, &[("worker1", "twice-2026-11-30-0100")]), |c| windows(c, TWICE), Block, WindowFull, "1 node already started in window twice-2026-11-30-0100"),
-        ("openings that touch share a limit", |w| runs(w, &[("worker1", "twice-2026-11-30-0000")]), |c| windows(c, &TWICE.replace("45m", "1h")), Block, WindowFull, "1 node already started in window twice-2026-11-30-0000"),
-        ("closed in observe", same, |c| { windows(c, OVER); observe(c); }, Block, OutsideWindow, "no window is open"),
-        ("closed, manual run", same, |c| { windows(c, OVER); manual(c); }, NotApplicable, Passed, "windows do not apply to manual runs"),
-        ("exactly enough time left", same, |c| windows(c, JUST), Pass, Passed, "window nightly has been open since Mon 2026-11-30 00:30 UTC; latest start Mon 2026-11-30 01:00 UTC"),
-        ("too short", same, |c| windows(c, SHORT), Block, WindowTooShort, "window nightly closes Mon 2026-11-30 01:29 UTC, in 29m, but a run is expected to take 30m; the latest start was Mon 2026-11-30 00:59 UTC"),
-        ("no window", same, |c| windows(c, NONE), Block, NoWindowConfigured, "no window is configured"),
-        ("no window in a run, observe", same, |c| { windows(c, NONE); at(c, Start); observe(c); }, Block, NoWindowConfigured, "no window is configured"),
-        ("no window, a check in observe", same, |c| { windows(c, NONE); observe(c); }, Warn, NoWindowConfigured, "no window is configured"),
-        ("no window, manual run", same, |c| { windows(c, NONE); manual(c); }, NotApplicable, Passed, "windows do not apply"),
+        when("open").passes(
+            "window nightly has been open since Sun 2026-11-29 23:30 CET (2026-11-29T22:30Z); latest \
+                 start Mon 2026-11-30 03:00 CET (2026-11-30T02:00Z), hard stop Mon 2026-11-30 03:30 CET \
+                 (2026-11-30T02:30Z)",
+        ),
+        when("always open")
+            .input(|c| windows(c, "{ name = 'a', cron = '@daily', duration = '24h', zone = 'UTC' }"))
+            .passes("window a has been open for more than a week; it does not close within a week"),
+        when("closed").input(|c| windows(c, OVER)).blocks(
+            OutsideWindow,
+            "no window is open since nightly closed Mon 2026-11-30 01:30 CET (2026-11-30T00:30Z); \
+                 nightly opens Sun 2026-12-06 23:30 CET (2026-12-06T22:30Z)",
+        ),
+        when("in a blackout").input(|c| blackout(c, "from = '11-30'")).blocks(
+            OutsideWindow,
+            "blackout freeze lasts until Tue 2026-12-01 00:00 CET (2026-11-30T23:00Z); nightly opens Sun \
+                 2026-12-06 23:30",
+        ),
+        when("a manual run in a blackout")
+            .input(|c| {
+                blackout(c, "from = '11-30'");
+                manual(c);
+            })
+            .does_not_apply(Passed, "windows do not"),
+        when("a blackout skips the next window")
+            .input(|c| {
+                windows(c, OVER);
+                blackout(c, "from = '12-06', to = '12-07'");
+            })
+            .blocks(
+                OutsideWindow,
+                "no window is open since nightly closed Mon 2026-11-30 01:30 CET (2026-11-30T00:30Z); \
+                 nightly opens Sun 2026-12-13 23:30 CET (2026-12-13T22:30Z), after blackout freeze",
+            ),
+        when("too close to a blackout").input(|c| blackout(c, "from = '11-30 02:29'")).blocks(
+            WindowTooShort,
+            "window nightly closes Mon 2026-11-30 02:29 CET (2026-11-30T01:29Z) for blackout freeze, in \
+                 29m",
+        ),
+        when("a blackout that was added during a run")
+            .input(|c| {
+                blackout(c, "from = '11-30'");
+                run(c, Some(600));
+            })
+            .blocks(
+                OutsideWindow,
+                "blackout freeze lasts until Tue 2026-12-01 00:00 CET (2026-11-30T23:00Z) and has closed \
+                 window nightly-",
+            ),
+        when("the limit still applies after a short blackout")
+            .cluster(|w| runs(w, &[("worker1", CURRENT)]))
+            .input(|c| blackout(c, "from = '11-30 01:00', to = '11-30 01:30'"))
+            .blocks(WindowFull, "1 node already started in window nightly-2026-11-29"),
+        when("each opening of a day has its own limit")
+            .cluster(|w| runs(w, &[("worker1", "twice-2026-11-30-0000")]))
+            .input(|c| windows(c, TWICE))
+            .passes("window twice has been open since Mon 2026-11-30 01:00 UTC"),
+        when("the second opening of a day is full")
+            .cluster(|w| runs(w, &[("worker1", "twice-2026-11-30-0100")]))
+            .input(|c| windows(c, TWICE))
+            .blocks(WindowFull, "1 node already started in window twice-2026-11-30-0100"),
+        when("openings that touch share a limit")
+            .cluster(|w| runs(w, &[("worker1", "twice-2026-11-30-0000")]))
+            .input(|c| windows(c, &TWICE.replace("45m", "1h")))
+            .blocks(WindowFull, "1 node already started in window twice-2026-11-30-0000"),
+        when("closed in observe")
+            .input(|c| {
+                windows(c, OVER);
+                observe(c);
+            })
+            .blocks(OutsideWindow, "no window is open"),
+        when("closed, manual run")
+            .input(|c| {
+                windows(c, OVER);
+                manual(c);
+            })
+            .does_not_apply(Passed, "windows do not apply to manual runs"),
+        when("exactly enough time left").input(|c| windows(c, JUST)).passes(
+            "window nightly has been open since Mon 2026-11-30 00:30 UTC; latest start Mon 2026-11-30 \
+                 01:00 UTC",
+        ),
+        when("too short").input(|c| windows(c, SHORT)).blocks(
+            WindowTooShort,
+            "window nightly closes Mon 2026-11-30 01:29 UTC, in 29m, but a run is expected to take 30m; \
+                 the latest start was Mon 2026-11-30 00:59 UTC",
+        ),
+        when("no window").input(|c| windows(c, NONE)).blocks(NoWindowConfigured, "no window is configured"),
+        when("no window in a run, observe")
+            .input(|c| {
+                windows(c, NONE);
+                at(c, Start);
+                observe(c);
+            })
+            .blocks(NoWindowConfigured, "no window is configured"),
+        when("no window, a check in observe")
+            .input(|c| {
+                windows(c, NONE);
+                observe(c);
+            })
+            .warns(NoWindowConfigured, "no window is configured"),
+        when("no window, manual run")
+            .input(|c| {
+                windows(c, NONE);
+                manual(c);
+            })
+            .does_not_apply(Passed, "windows do not apply"),
         // The node limit.
-        ("one node started", |w| runs(w, &[("worker1", CURRENT)]), start, Block, WindowFull, "1 node already started in window nightly-2026-11-29 (limit 1): worker1"),
-        ("in another occurrence", |w| runs(w, &[("worker1", "nightly-2026-11-22")]), start, Pass, Passed, "window nightly has been open"),
-        ("a limit of two", |w| runs(w, &[("worker1", CURRENT)]), |c| limit(c, 2), Pass, Passed, "window nightly has been open"),
-        ("one twice", |w| runs(w, &[("worker1", CURRENT), ("worker1", CURRENT)]), |c| limit(c, 2), Pass, Passed, "window"),
-        ("this node twice", |w| runs(w, &[("worker2", CURRENT); 2]), |c| limit(c, 2), Pass, Passed, "window"),
-        ("another node three times", |w| runs(w, &[("worker1", CURRENT); 3]), |c| limit(c, 2), Pass, Passed, "window"),
-        ("this node three times", |w| runs(w, &[("worker2", CURRENT); 3]), |c| limit(c, 2), Block, WindowTried, "worker2 was already maintained 3 times in window nightly-2026-11-29"),
-        ("two nodes started", |w| runs(w, &[("worker3", CURRENT), ("worker1", CURRENT)]), |c| limit(c, 2), Block, WindowFull, "2 nodes already started in window nightly-2026-11-29 (limit 2): worker1, worker3"),
+        when("one node started")
+            .cluster(|w| runs(w, &[("worker1", CURRENT)]))
+            .blocks(WindowFull, "1 node already started in window nightly-2026-11-29 (limit 1): worker1"),
+        when("in another occurrence")
+            .cluster(|w| runs(w, &[("worker1", "nightly-2026-11-22")]))
+            .passes("window nightly has been open"),
+        when("a limit of two")
+            .cluster(|w| runs(w, &[("worker1", CURRENT)]))
+            .input(|c| limit(c, 2))
+            .passes("window nightly has been open"),
+        when("one twice")
+            .cluster(|w| runs(w, &[("worker1", CURRENT), ("worker1", CURRENT)]))
+            .input(|c| limit(c, 2))
+            .passes("window"),
+        when("this node twice")
+            .cluster(|w| runs(w, &[("worker2", CURRENT); 2]))
+            .input(|c| limit(c, 2))
+            .passes("window"),
+        when("another node three times")
+            .cluster(|w| runs(w, &[("worker1", CURRENT); 3]))
+            .input(|c| limit(c, 2))
+            .passes("window"),
+        when("this node three times")
+            .cluster(|w| runs(w, &[("worker2", CURRENT); 3]))
+            .input(|c| limit(c, 2))
+            .blocks(WindowTried, "worker2 was already maintained 3 times in window nightly-2026-11-29"),
+        when("two nodes started")
+            .cluster(|w| runs(w, &[("worker3", CURRENT), ("worker1", CURRENT)]))
+            .input(|c| limit(c, 2))
+            .blocks(WindowFull, "2 nodes already started in window nightly-2026-11-29 (limit 2): worker1, worker3"),
         // Outcomes of earlier runs.
-        ("one failed", |w| run_status(w, "worker1", CURRENT, &json!({"phase": "Failed", "outcome": "DrainDeadline"})), |c| limit(c, 3), Block, WindowStopped, "Maintenance run-1 on worker1 was Failed (DrainDeadline) in window nightly-2026-11-29; no other run starts in this window"),
-        ("one is held", |w| run_status(w, "worker1", CURRENT, &json!({"phase": "Held", "outcome": "NodeNotBack", "heldAt": "2026-11-30T00:50:00Z"})), |c| limit(c, 3), Block, WindowStopped, "Maintenance run-1 on worker1 was Held (NodeNotBack) in window nightly-2026-11-29"),
-        ("one was Held and resumed by itself", |w| run_status(w, "worker1", CURRENT, &json!({"heldAt": "2026-11-30T00:50:00Z"})), |c| limit(c, 3), Block, WindowStopped, "Maintenance run-1 on worker1 was Held earlier in window nightly-2026-11-29"),
-        ("one failed in another window", |w| run_status(w, "worker1", "nightly-2026-11-22", &json!({"phase": "Failed"})), |c| limit(c, 3), Pass, Passed, "window nightly has been open"),
-        ("this node's run was cancelled", |w| run_status(w, "worker2", CURRENT, &json!({"phase": "Cancelled", "outcome": "Cancelled"})), |c| limit(c, 3), Block, WindowTried, "Maintenance run-1 was cancelled in window nightly-2026-11-29 (Cancelled); the next attempt is in the next window"),
-        ("another node's run was cancelled", |w| run_status(w, "worker1", CURRENT, &json!({"phase": "Cancelled", "outcome": "Cancelled"})), |c| limit(c, 3), Pass, Passed, "window nightly has been open"),
+        when("one failed")
+            .cluster(|w| run_status(w, "worker1", CURRENT, &json!({"phase": "Failed", "outcome": "DrainDeadline"})))
+            .input(|c| limit(c, 3))
+            .blocks(
+                WindowStopped,
+                "Maintenance run-1 on worker1 was Failed (DrainDeadline) in window nightly-2026-11-29; no \
+                 other run starts in this window",
+            ),
+        when("one is held")
+            .cluster(|w| {
+                run_status(
+                    w,
+                    "worker1",
+                    CURRENT,
+                    &json!({"phase": "Held", "outcome": "NodeNotBack", "heldAt": "2026-11-30T00:50:00Z"}),
+                );
+            })
+            .input(|c| limit(c, 3))
+            .blocks(WindowStopped, "Maintenance run-1 on worker1 was Held (NodeNotBack) in window nightly-2026-11-29"),
+        when("one was Held and resumed by itself")
+            .cluster(|w| run_status(w, "worker1", CURRENT, &json!({"heldAt": "2026-11-30T00:50:00Z"})))
+            .input(|c| limit(c, 3))
+            .blocks(WindowStopped, "Maintenance run-1 on worker1 was Held earlier in window nightly-2026-11-29"),
+        when("one failed in another window")
+            .cluster(|w| run_status(w, "worker1", "nightly-2026-11-22", &json!({"phase": "Failed"})))
+            .input(|c| limit(c, 3))
+            .passes("window nightly has been open"),
+        when("this node's run was cancelled")
+            .cluster(|w| run_status(w, "worker2", CURRENT, &json!({"phase": "Cancelled", "outcome": "Cancelled"})))
+            .input(|c| limit(c, 3))
+            .blocks(
+                WindowTried,
+                "Maintenance run-1 was cancelled in window nightly-2026-11-29 (Cancelled); the next attempt \
+                 is in the next window",
+            ),
+        when("another node's run was cancelled")
+            .cluster(|w| run_status(w, "worker1", CURRENT, &json!({"phase": "Cancelled", "outcome": "Cancelled"})))
+            .input(|c| limit(c, 3))
+            .passes("window nightly has been open"),
         // The hard stop.
-        ("before the hard stop", same, |c| run(c, Some(1)), Pass, Passed, "the hard stop of nightly-2026-11-29 is Mon 2026-11-30 02:00:01 CET"),
-        ("at the hard stop", same, |c| run(c, Some(0)), Block, OutsideWindow, "window nightly-2026-11-29 closed Mon 2026-11-30 02:00 CET (2026-11-30T01:00Z)"),
-        ("the recorded hard stop applies in a later occurrence", same, |c| run(c, Some(-86_400)), Block, OutsideWindow, "window nightly-2026-11-29 closed Sun"),
-        ("the recorded hard stop applies without configured windows", same, |c| { windows(c, NONE); run(c, Some(60)); }, Pass, Passed, "the hard stop of nightly-2026-11-29 is Mon 2026-11-30 01:01 UTC"),
-        ("time left and the node limit are not checked after the start", |w| runs(w, &[("worker1", "nightly-2026-11-30")]), |c| { windows(c, SHORT); run(c, Some(60)); }, Pass, Passed, "the hard stop"),
-        ("no recorded hard stop, open", same, |c| { windows(c, SHORT); run(c, None); }, Pass, Passed, "window nightly has been open"),
-        ("no recorded hard stop, closed", same, |c| { windows(c, OVER); run(c, None); }, Block, OutsideWindow, "no window is open"),
-        ("a manual run", same, |c| { windows(c, OVER); run(c, None); manual(c); }, NotApplicable, Passed, "windows do not apply"),
-        ("an unreadable hard stop", same, unreadable_stop, Block, OutsideWindow, "cannot read the end of window nightly-2026-11-29 from the Maintenance status"),
+        when("before the hard stop")
+            .input(|c| run(c, Some(1)))
+            .passes("the hard stop of nightly-2026-11-29 is Mon 2026-11-30 02:00:01 CET"),
+        when("at the hard stop")
+            .input(|c| run(c, Some(0)))
+            .blocks(OutsideWindow, "window nightly-2026-11-29 closed Mon 2026-11-30 02:00 CET (2026-11-30T01:00Z)"),
+        when("the recorded hard stop applies in a later occurrence")
+            .input(|c| run(c, Some(-86_400)))
+            .blocks(OutsideWindow, "window nightly-2026-11-29 closed Sun"),
+        when("the recorded hard stop applies without configured windows")
+            .input(|c| {
+                windows(c, NONE);
+                run(c, Some(60));
+            })
+            .passes("the hard stop of nightly-2026-11-29 is Mon 2026-11-30 01:01 UTC"),
+        when("time left and the node limit are not checked after the start")
+            .cluster(|w| runs(w, &[("worker1", "nightly-2026-11-30")]))
+            .input(|c| {
+                windows(c, SHORT);
+                run(c, Some(60));
+            })
+            .passes("the hard stop"),
+        when("no recorded hard stop, open")
+            .input(|c| {
+                windows(c, SHORT);
+                run(c, None);
+            })
+            .passes("window nightly has been open"),
+        when("no recorded hard stop, closed")
+            .input(|c| {
+                windows(c, OVER);
+                run(c, None);
+            })
+            .blocks(OutsideWindow, "no window is open"),
+        when("a manual run")
+            .input(|c| {
+                windows(c, OVER);
+                run(c, None);
+                manual(c);
+            })
+            .does_not_apply(Passed, "windows do not apply"),
+        when("an unreadable hard stop")
+            .input(unreadable_stop)
+            .blocks(OutsideWindow, "cannot read the end of window nightly-2026-11-29 from the Maintenance status"),
         // Clocks.
-        ("healthy Leases", |w| renewed(w, [0, 40, 100]), start, Pass, Passed, "window"),
-        ("some ahead, within a minute", |w| renewed(w, [-60, -60, -60]), start, Pass, Passed, "window"),
-        ("a single node ahead is ignored", |w| renewed(w, [-61, 0, 0]), start, Pass, Passed, "window"),
-        ("most ahead", |w| renewed(w, [-61, -300, 0]), start, Unknown, ClockSkew, "maint's clock is behind: the Lease of 2 of 3 Ready nodes was renewed up to 5m in the future"),
-        ("all old, and the nodes are Ready", |w| renewed(w, [101, 200, 300]), start, Unknown, ClockSkew, "maint's clock is ahead: the newest Lease of a Ready node is 1m41s old"),
-        ("one fresh clears it", |w| renewed(w, [100, 200, 300]), start, Pass, Passed, "window"),
-        ("a node that is down is ignored", |w| { renewed(w, [0, 400, 400]); not_ready(w, &["worker2", "worker3"]); }, start, Pass, Passed, "window"),
-        ("no node to compare with", |w| not_ready(w, &NODES), start, Unknown, ClockSkew, "cannot check maint's clock: no Ready node is renewing its Lease"),
-        ("a closed window takes precedence over clock skew", |w| renewed(w, [200, 200, 200]), |c| windows(c, OVER), Block, OutsideWindow, "no window is open"),
-        ("at hand-over too", |w| renewed(w, [200, 200, 200]), |c| { run(c, Some(60)); c.moment = Handover; }, Unknown, ClockSkew, "maint's clock is ahead"),
-        ("clock skew in a manual run", |w| renewed(w, [200, 200, 200]), manual, NotApplicable, Passed, "windows do not apply"),
+        when("healthy Leases").cluster(|w| renewed(w, [0, 40, 100])).passes("window"),
+        when("some ahead, within a minute").cluster(|w| renewed(w, [-60, -60, -60])).passes("window"),
+        when("a single node ahead is ignored").cluster(|w| renewed(w, [-61, 0, 0])).passes("window"),
+        when("most ahead").cluster(|w| renewed(w, [-61, -300, 0])).is_unknown(
+            ClockSkew,
+            "maint's clock is behind: the Lease of 2 of 3 Ready nodes was renewed up to 5m in the future",
+        ),
+        when("all old, and the nodes are Ready")
+            .cluster(|w| renewed(w, [101, 200, 300]))
+            .is_unknown(ClockSkew, "maint's clock is ahead: the newest Lease of a Ready node is 1m41s old"),
+        when("one fresh clears it").cluster(|w| renewed(w, [100, 200, 300])).passes("window"),
+        when("a node that is down is ignored")
+            .cluster(|w| {
+                renewed(w, [0, 400, 400]);
+                not_ready(w, &["worker2", "worker3"]);
+            })
+            .passes("window"),
+        when("no node to compare with")
+            .cluster(|w| not_ready(w, &NODES))
+            .is_unknown(ClockSkew, "cannot check maint's clock: no Ready node is renewing its Lease"),
+        when("a closed window takes precedence over clock skew")
+            .cluster(|w| renewed(w, [200, 200, 200]))
+            .input(|c| windows(c, OVER))
+            .blocks(OutsideWindow, "no window is open"),
+        when("at hand-over too")
+            .cluster(|w| renewed(w, [200, 200, 200]))
+            .input(|c| {
+                run(c, Some(60));
+                c.moment = Handover;
+            })
+            .is_unknown(ClockSkew, "maint's clock is ahead"),
+        when("clock skew in a manual run")
+            .cluster(|w| renewed(w, [200, 200, 200]))
+            .input(manual)
+            .does_not_apply(Passed, "windows do not apply"),
     ];
     let table = Table::new(World::healthy, rows).with(|case| windows(case, OPEN));
     vec![table.matching(|finding, message| finding.message.starts_with(message))]

@@ -1,6 +1,6 @@
 //! Keeps a run from starting while a finished run has left a workload down.
 
-use crate::api::{Evidence, Reason, Remediation, SourceId, Status, accept_command};
+use crate::api::{Evidence, Reason, SourceId, Status, accept_command};
 use crate::gates::support::reading::installed;
 use crate::gates::{Draft, GateInput, Problem};
 

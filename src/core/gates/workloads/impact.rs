@@ -6,7 +6,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::capacity;
-use crate::api::{Evidence, GateId, Reason, SourceId, Status};
+use crate::api::{Evidence, GateId, Reason, SourceId};
 use crate::config::Then;
 use crate::drain::{Destination, DrainView, LostWebhook, ReturnCause, lost_webhooks, webhooks_near};
 use crate::facts::{Listed, Node, Pod};

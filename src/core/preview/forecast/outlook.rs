@@ -5,9 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::blocker::{Blocker, heals, is_about_windows};
-use crate::api::{
-    Action, Evidence, Finding, GateId, Moment, Reason, Remediation, RequestCause, SelfResolving, Status, Trigger,
-};
+use crate::api::{Action, Evidence, Finding, GateId, Moment, Reason, RequestCause, SelfResolving, Status, Trigger};
 use crate::config::{Mode, Scope, Zone};
 use crate::facts::KuredPod;
 use crate::gates::{self, BatchEvaluation, Draft, GateInput, RunContext};

@@ -62,53 +62,247 @@ fn pods_return(sim: &mut Simulation) {
     sim.scene.world.of(SourceId::TargetPods).push(pod);
 }
 
-#[rustfmt::skip]
 const GATES: &[Row] = &[
-    Row { name: "a gate is unknown at hand-over: waits, then rolls back", spec: reboot, setup: healthy, events: &[(Draining, 0, no_dns)], end: "Failed HandoverTimeout", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "was not maintained: some data could not be read from the cluster\nAction needed\n- Cause: gates did not pass within 1m: coredns-replicas \
-         (ObservationFailed): cannot read endpoint-slices (timeout): 5 s" },
-    Row { name: "a gate passes again in time", spec: reboot, setup: healthy, events: &[(Draining, 0, no_dns), (Acting, 3, reads_recover)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: "started:info finished:info", text: " and verified" },
-    Row { name: "a foreign lock is not a node failure: waits", spec: reboot, setup: pods_stay, events: &[(Draining, 1, foreign_lock)], end: "Failed HandoverTimeout", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "exclusive (KuredLockHeld): node worker3 holds kured's lock" },
-    Row { name: "a foreign lock is released in time", spec: reboot, setup: healthy, events: &[(Cordoning, 2, foreign_lock), (Cordoning, 3, no_lock)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: "started:info finished:info", text: " and verified" },
-    Row { name: "another node fails while draining", spec: reboot, setup: pods_stay, events: &[(Draining, 1, other_down)], end: "Failed OtherNodeUnavailable", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "worker3" },
-    Row { name: "another node is cordoned while draining", spec: reboot, setup: pods_stay, events: &[(Draining, 1, other_cordoned)], end: "Failed OtherNodeUnavailable", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "worker3 is cordoned by kubectl" },
-    Row { name: "another node fails while cordoning", spec: reboot, setup: healthy, events: &[(Cordoning, 2, other_down)], end: "Failed OtherNodeUnavailable", effects: ROLLED_BACK_BEFORE_DRAIN, node: "schedulable", messages: BACKED_OUT, text: "worker3" },
-    Row { name: "another node fails at hand-over", spec: unclaimed, setup: healthy, events: &[(Acting, 1, other_down)], end: "Failed OtherNodeUnavailable", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "worker3" },
-    Row { name: "pods cannot be evicted", spec: reboot, setup: pods_stay, events: &[], end: "Failed DrainDeadline", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "timed out evicting pods: shop/web-0 was refused by its budget, since 2026-11-30T01:00:" },
-    Row { name: "pods that end slowly", spec: reboot, setup: |scene| scene.cluster.pods = Pods::GoAfter(500), events: &[], end: "Failed DrainDeadline", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "shop/web-0 is terminating, due " },
-    Row { name: "pods come back before hand-over", spec: unclaimed, setup: healthy, events: &[(Acting, 1, pods_return)], end: "Failed HandoverTimeout", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "workloads (PodsRemaining): pod shop/bare-7 is still on worker2" },
-    Row { name: "the command is not claimed", spec: unclaimed, setup: healthy, events: &[], end: "Failed ActionNotStarted", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "the command was not claimed within 1m" },
-    Row { name: "the cordon cannot be written", spec: reboot, setup: |scene| scene.cluster.writes_fail = true, events: &[(BackingOut, 0, writes)], end: "Failed HandoverTimeout", effects: "add-finalizer remove-finalizer", node: "schedulable", messages: BACKED_OUT, text: "timed out cordoning the node" },
-    Row { name: "the rollback is retried until it succeeds", spec: reboot, setup: pods_stay, events: &[(Draining, 1, no_writes), (Draining, 1, cancel), (BackingOut, 6, writes)], end: "Cancelled Cancelled", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "cancelled by anna" },
-    Row { name: "a foreign pod has the action pod's name", spec: reboot, setup: healthy, events: &[(Cordoning, 0, foreign_action_pod)], end: "Failed ActionNotStarted", effects: "add-finalizer cordon evict uncordon delete-action-pod remove-finalizer", node: "schedulable", messages: BACKED_OUT, text: "pod maint-actions/maint-worker2-1 already exists and was not created by this run" },
-    Row { name: "overridden gates do not block", spec: override_dns, setup: one_dns, events: &[], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: "started:info finished:warning", text: "gate coredns-replicas overridden by anna: no DNS here" },
-    Row { name: "overridden after the start", spec: reboot, setup: healthy, events: &[(Draining, 0, no_dns), (Acting, 2, |sim| sim.edit_spec(|spec| spec.overrides = override_dns().overrides)), (Returning, 1, reads_recover)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: "started:info finished:info", text: " and verified" },
-    Row { name: "one of two is overridden", spec: || MaintenanceSpec { overrides: override_dns().overrides.split_off(1), ..reboot() }, setup: healthy, events: &[(Draining, 0, no_dns)], end: "Failed HandoverTimeout", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "coredns-replicas (ObservationFailed)" },
-    Row { name: "an override of a custom gate lasts to the end", spec: || MaintenanceSpec { overrides: override_gate("custom-ups"), ..reboot() }, setup: |scene| custom(scene, "'start', 'handover', 'verify', 'settle'"), events: &[], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: "started:info finished:warning", text: "gate custom-ups overridden by anna" },
-    Row { name: "another custom gate is overridden", spec: || MaintenanceSpec { overrides: override_gate("custom-other"), ..reboot() }, setup: |scene| custom(scene, "'handover'"), events: &[], end: "Failed HandoverTimeout", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "custom-ups (CustomGateFalse)" },
-    Row { name: "exclusive cannot be overridden", spec: || MaintenanceSpec { overrides: override_gate("exclusive"), ..reboot() }, setup: pods_stay, events: &[(Draining, 1, other_cordoned)], end: "Failed OtherNodeUnavailable", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "worker3 is cordoned by kubectl" },
-    Row { name: "control cannot be overridden", spec: || MaintenanceSpec { overrides: override_gate("control"), ..reboot() }, setup: pods_stay, events: &[(Draining, 1, hold)], end: "Cancelled NodeOnHold", effects: CORDON_KEPT, node: "cordoned by maint", messages: BACKED_OUT, text: "anna put the node on hold" },
-    Row { name: "target not Ready can be overridden", spec: || MaintenanceSpec { overrides: override_gate("target"), ..manual() }, setup: |scene| scene.set_ready(TARGET, false), events: &[], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: "started:info finished:warning", text: "gate target overridden by anna" },
-    Row { name: "a foreign cordon cannot be overridden", spec: || MaintenanceSpec { overrides: override_gate("target"), ..reboot() }, setup: foreign_cordon, events: &[], end: "Pending ", effects: "", node: "cordoned by kubectl", messages: "", text: "waits: target (TargetCordonedByOther)" },
-    Row { name: "all is unreadable for a while", spec: reboot, setup: |scene| scene.cluster.pods = Pods::GoAfter(20), events: &[(Draining, 1, reads_fail), (Draining, 5, reads_recover)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: "started:info finished:info", text: " and verified" },
-    Row { name: "all is unreadable past the deadline: observed again, then rolled back", spec: reboot, setup: pods_stay, events: &[(Draining, 1, reads_fail), (Draining, 5, minutes), (Draining, 1, reads_recover)], end: "Failed DrainDeadline", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "timed out evicting pods" },
+    case("a gate is unknown at hand-over: waits, then rolls back")
+        .events(&[(Draining, 0, no_dns)])
+        .rolls_back("HandoverTimeout")
+        .says(
+            "was not maintained: some data could not be read from the cluster\nAction needed\n- Cause: gates \
+             did not pass within 1m: coredns-replicas (ObservationFailed): cannot read endpoint-slices \
+             (timeout): 5 s",
+        ),
+    case("a gate passes again in time")
+        .events(&[(Draining, 0, no_dns), (Acting, 3, reads_recover)])
+        .succeeds()
+        .says(" and verified"),
+    case("a foreign lock is not a node failure: waits")
+        .setup(pods_stay)
+        .events(&[(Draining, 1, foreign_lock)])
+        .rolls_back("HandoverTimeout")
+        .says("exclusive (KuredLockHeld): node worker3 holds kured's lock"),
+    case("a foreign lock is released in time")
+        .events(&[(Cordoning, 2, foreign_lock), (Cordoning, 3, no_lock)])
+        .succeeds()
+        .says(" and verified"),
+    case("another node fails while draining")
+        .setup(pods_stay)
+        .events(&[(Draining, 1, other_down)])
+        .rolls_back("OtherNodeUnavailable")
+        .says("worker3"),
+    case("another node is cordoned while draining")
+        .setup(pods_stay)
+        .events(&[(Draining, 1, other_cordoned)])
+        .rolls_back("OtherNodeUnavailable")
+        .says("worker3 is cordoned by kubectl"),
+    case("another node fails while cordoning")
+        .events(&[(Cordoning, 2, other_down)])
+        .rolls_back("OtherNodeUnavailable")
+        .effects(ROLLED_BACK_BEFORE_DRAIN)
+        .says("worker3"),
+    case("another node fails at hand-over")
+        .spec(unclaimed)
+        .events(&[(Acting, 1, other_down)])
+        .rolls_back("OtherNodeUnavailable")
+        .says("worker3"),
+    case("pods cannot be evicted")
+        .setup(pods_stay)
+        .rolls_back("DrainDeadline")
+        .says("timed out evicting pods: shop/web-0 was refused by its budget, since 2026-11-30T01:00:"),
+    case("pods that end slowly")
+        .setup(|scene| scene.cluster.pods = Pods::GoAfter(500))
+        .rolls_back("DrainDeadline")
+        .says("shop/web-0 is terminating, due "),
+    case("pods come back before hand-over")
+        .spec(unclaimed)
+        .events(&[(Acting, 1, pods_return)])
+        .rolls_back("HandoverTimeout")
+        .says("workloads (PodsRemaining): pod shop/bare-7 is still on worker2"),
+    case("the command is not claimed")
+        .spec(unclaimed)
+        .rolls_back("ActionNotStarted")
+        .says("the command was not claimed within 1m"),
+    case("the cordon cannot be written")
+        .setup(|scene| scene.cluster.writes_fail = true)
+        .events(&[(BackingOut, 0, writes)])
+        .rolls_back("HandoverTimeout")
+        .effects("add-finalizer remove-finalizer")
+        .says("timed out cordoning the node"),
+    case("the rollback is retried until it succeeds")
+        .setup(pods_stay)
+        .events(&[(Draining, 1, no_writes), (Draining, 1, cancel), (BackingOut, 6, writes)])
+        .is_cancelled("Cancelled")
+        .says("cancelled by anna"),
+    case("a foreign pod has the action pod's name")
+        .events(&[(Cordoning, 0, foreign_action_pod)])
+        .rolls_back("ActionNotStarted")
+        .effects("add-finalizer cordon evict uncordon delete-action-pod remove-finalizer")
+        .says("pod maint-actions/maint-worker2-1 already exists and was not created by this run"),
+    case("overridden gates do not block")
+        .spec(override_dns)
+        .setup(one_dns)
+        .succeeds()
+        .messages("started:info finished:warning")
+        .says("gate coredns-replicas overridden by anna: no DNS here"),
+    case("overridden after the start")
+        .events(&[
+            (Draining, 0, no_dns),
+            (Acting, 2, |sim| sim.edit_spec(|spec| spec.overrides = override_dns().overrides)),
+            (Returning, 1, reads_recover),
+        ])
+        .succeeds()
+        .says(" and verified"),
+    case("one of two is overridden")
+        .spec(|| MaintenanceSpec { overrides: override_dns().overrides.split_off(1), ..reboot() })
+        .events(&[(Draining, 0, no_dns)])
+        .rolls_back("HandoverTimeout")
+        .says("coredns-replicas (ObservationFailed)"),
+    case("an override of a custom gate lasts to the end")
+        .spec(|| MaintenanceSpec { overrides: override_gate("custom-ups"), ..reboot() })
+        .setup(|scene| custom(scene, "'start', 'handover', 'verify', 'settle'"))
+        .succeeds()
+        .messages("started:info finished:warning")
+        .says("gate custom-ups overridden by anna"),
+    case("another custom gate is overridden")
+        .spec(|| MaintenanceSpec { overrides: override_gate("custom-other"), ..reboot() })
+        .setup(|scene| custom(scene, "'handover'"))
+        .rolls_back("HandoverTimeout")
+        .says("custom-ups (CustomGateFalse)"),
+    case("exclusive cannot be overridden")
+        .spec(|| MaintenanceSpec { overrides: override_gate("exclusive"), ..reboot() })
+        .setup(pods_stay)
+        .events(&[(Draining, 1, other_cordoned)])
+        .rolls_back("OtherNodeUnavailable")
+        .says("worker3 is cordoned by kubectl"),
+    case("control cannot be overridden")
+        .spec(|| MaintenanceSpec { overrides: override_gate("control"), ..reboot() })
+        .setup(pods_stay)
+        .events(&[(Draining, 1, hold)])
+        .is_cancelled("NodeOnHold")
+        .effects(CORDON_KEPT)
+        .node("cordoned by maint")
+        .says("anna put the node on hold"),
+    case("target not Ready can be overridden")
+        .spec(|| MaintenanceSpec { overrides: override_gate("target"), ..manual() })
+        .setup(|scene| scene.set_ready(TARGET, false))
+        .succeeds()
+        .messages("started:info finished:warning")
+        .says("gate target overridden by anna"),
+    case("a foreign cordon cannot be overridden")
+        .spec(|| MaintenanceSpec { overrides: override_gate("target"), ..reboot() })
+        .setup(foreign_cordon)
+        .stays_pending()
+        .node("cordoned by kubectl")
+        .says("waits: target (TargetCordonedByOther)"),
+    case("all is unreadable for a while")
+        .setup(|scene| scene.cluster.pods = Pods::GoAfter(20))
+        .events(&[(Draining, 1, reads_fail), (Draining, 5, reads_recover)])
+        .succeeds()
+        .says(" and verified"),
+    case("all is unreadable past the deadline: observed again, then rolled back")
+        .setup(pods_stay)
+        .events(&[(Draining, 1, reads_fail), (Draining, 5, minutes), (Draining, 1, reads_recover)])
+        .rolls_back("DrainDeadline")
+        .says("timed out evicting pods"),
 ];
 
-#[rustfmt::skip]
 const NODE: &[Row] = &[
-    Row { name: "another client uncordons", spec: reboot, setup: pods_stay, events: &[(Draining, 1, uncordon)], end: "Failed CordonRemoved", effects: CORDON_KEPT, node: "schedulable", messages: BACKED_OUT, text: "another client uncordoned the node" },
-    Row { name: "another client uncordons while cordoning", spec: reboot, setup: healthy, events: &[(Cordoning, 2, uncordon)], end: "Failed CordonRemoved", effects: "add-finalizer cordon drop-owner remove-finalizer", node: "schedulable", messages: BACKED_OUT, text: "another client uncordoned the node" },
-    Row { name: "another client takes the cordon over", spec: reboot, setup: pods_stay, events: &[(Draining, 1, recordon)], end: "Failed CordonRemoved", effects: CORDON_KEPT, node: "cordoned by kubectl", messages: BACKED_OUT, text: "another client took over the cordon" },
-    Row { name: "another client takes over the cordon at hand-over", spec: unclaimed, setup: healthy, events: &[(Acting, 1, recordon)], end: "Failed CordonRemoved", effects: CORDON_KEPT, node: "cordoned by kubectl", messages: BACKED_OUT, text: "another client took over the cordon" },
-    Row { name: "another client takes over the cordon during the rollback", spec: reboot, setup: pods_stay, events: &[(Draining, 1, cancel), (BackingOut, 0, recordon)], end: "Cancelled Cancelled", effects: CORDON_KEPT, node: "cordoned by kubectl", messages: BACKED_OUT, text: "the node stays cordoned: maint does not own the cordon" },
-    Row { name: "another client cordons first", spec: reboot, setup: healthy, events: &[(Cordoning, 0, foreign_cordon_now)], end: "Failed TargetCordonedByOther", effects: "add-finalizer remove-finalizer", node: "cordoned by kubectl", messages: BACKED_OUT, text: "another client cordoned the node first" },
-    Row { name: "manual: the operator removes the existing cordon", spec: manual, setup: |scene| { foreign_cordon(scene); pods_stay(scene); }, events: &[(Draining, 1, uncordon)], end: "Failed CordonRemoved", effects: CORDON_KEPT, node: "schedulable", messages: BACKED_OUT, text: "another client uncordoned the node" },
-    Row { name: "manual: cancelled, the existing cordon stays", spec: manual, setup: |scene| { foreign_cordon(scene); pods_stay(scene); }, events: &[(Draining, 1, cancel)], end: "Cancelled Cancelled", effects: CORDON_KEPT, node: "cordoned by kubectl", messages: BACKED_OUT, text: "cancelled by anna" },
-    Row { name: "another Node object", spec: reboot, setup: pods_stay, events: &[(Draining, 1, replace_node)], end: "Failed NodeReplaced", effects: "add-finalizer cordon evict remove-finalizer", node: "schedulable", messages: BACKED_OUT, text: "the Node object was deleted or replaced" },
-    Row { name: "no Node object", spec: reboot, setup: pods_stay, events: &[(Draining, 1, remove_node)], end: "Failed NodeReplaced", effects: "add-finalizer cordon evict remove-finalizer", node: "gone", messages: BACKED_OUT, text: "the Node object was deleted or replaced" },
-    Row { name: "power loss while draining", spec: reboot, setup: pods_stay, events: &[(Draining, 1, power_loss)], end: "Succeeded RebootedElsewhere", effects: "add-finalizer cordon evict uncordon mark-proven remove-finalizer", node: "schedulable", messages: "started:info finished:warning", text: "the node rebooted before the action started (power loss or manual reboot)" },
-    Row { name: "power loss before the cordon", spec: reboot, setup: healthy, events: &[(Cordoning, 0, power_loss)], end: "Succeeded RebootedElsewhere", effects: "add-finalizer mark-proven remove-finalizer", node: "schedulable", messages: "started:info finished:warning", text: "the node rebooted before the action started" },
-    Row { name: "power loss at hand-over", spec: unclaimed, setup: healthy, events: &[(Acting, 1, power_loss)], end: "Succeeded RebootedElsewhere", effects: "add-finalizer cordon evict uncordon mark-proven remove-finalizer", node: "schedulable", messages: "started:info finished:warning", text: "the node rebooted before the action started" },
-    Row { name: "power loss during the rollback", spec: reboot, setup: pods_stay, events: &[(Draining, 1, cancel), (BackingOut, 0, power_loss)], end: "Cancelled Cancelled", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "the node rebooted during the rollback: run `maint post-check`" },
+    case("another client uncordons")
+        .setup(pods_stay)
+        .events(&[(Draining, 1, uncordon)])
+        .rolls_back("CordonRemoved")
+        .effects(CORDON_KEPT)
+        .says("another client uncordoned the node"),
+    case("another client uncordons while cordoning")
+        .events(&[(Cordoning, 2, uncordon)])
+        .rolls_back("CordonRemoved")
+        .effects("add-finalizer cordon drop-owner remove-finalizer")
+        .says("another client uncordoned the node"),
+    case("another client takes the cordon over")
+        .setup(pods_stay)
+        .events(&[(Draining, 1, recordon)])
+        .rolls_back("CordonRemoved")
+        .effects(CORDON_KEPT)
+        .node("cordoned by kubectl")
+        .says("another client took over the cordon"),
+    case("another client takes over the cordon at hand-over")
+        .spec(unclaimed)
+        .events(&[(Acting, 1, recordon)])
+        .rolls_back("CordonRemoved")
+        .effects(CORDON_KEPT)
+        .node("cordoned by kubectl")
+        .says("another client took over the cordon"),
+    case("another client takes over the cordon during the rollback")
+        .setup(pods_stay)
+        .events(&[(Draining, 1, cancel), (BackingOut, 0, recordon)])
+        .is_cancelled("Cancelled")
+        .effects(CORDON_KEPT)
+        .node("cordoned by kubectl")
+        .says("the node stays cordoned: maint does not own the cordon"),
+    case("another client cordons first")
+        .events(&[(Cordoning, 0, foreign_cordon_now)])
+        .rolls_back("TargetCordonedByOther")
+        .effects("add-finalizer remove-finalizer")
+        .node("cordoned by kubectl")
+        .says("another client cordoned the node first"),
+    case("manual: the operator removes the existing cordon")
+        .spec(manual)
+        .setup(|scene| {
+            foreign_cordon(scene);
+            pods_stay(scene);
+        })
+        .events(&[(Draining, 1, uncordon)])
+        .rolls_back("CordonRemoved")
+        .effects(CORDON_KEPT)
+        .says("another client uncordoned the node"),
+    case("manual: cancelled, the existing cordon stays")
+        .spec(manual)
+        .setup(|scene| {
+            foreign_cordon(scene);
+            pods_stay(scene);
+        })
+        .events(&[(Draining, 1, cancel)])
+        .is_cancelled("Cancelled")
+        .effects(CORDON_KEPT)
+        .node("cordoned by kubectl")
+        .says("cancelled by anna"),
+    case("another Node object")
+        .setup(pods_stay)
+        .events(&[(Draining, 1, replace_node)])
+        .rolls_back("NodeReplaced")
+        .effects("add-finalizer cordon evict remove-finalizer")
+        .says("the Node object was deleted or replaced"),
+    case("no Node object")
+        .setup(pods_stay)
+        .events(&[(Draining, 1, remove_node)])
+        .rolls_back("NodeReplaced")
+        .effects("add-finalizer cordon evict remove-finalizer")
+        .node("gone")
+        .says("the Node object was deleted or replaced"),
+    case("power loss while draining")
+        .setup(pods_stay)
+        .events(&[(Draining, 1, power_loss)])
+        .succeeds_as("RebootedElsewhere")
+        .effects("add-finalizer cordon evict uncordon mark-proven remove-finalizer")
+        .messages("started:info finished:warning")
+        .says("the node rebooted before the action started (power loss or manual reboot)"),
+    case("power loss before the cordon")
+        .events(&[(Cordoning, 0, power_loss)])
+        .succeeds_as("RebootedElsewhere")
+        .effects("add-finalizer mark-proven remove-finalizer")
+        .messages("started:info finished:warning")
+        .says("the node rebooted before the action started"),
+    case("power loss at hand-over")
+        .spec(unclaimed)
+        .events(&[(Acting, 1, power_loss)])
+        .succeeds_as("RebootedElsewhere")
+        .effects("add-finalizer cordon evict uncordon mark-proven remove-finalizer")
+        .messages("started:info finished:warning")
+        .says("the node rebooted before the action started"),
+    case("power loss during the rollback")
+        .setup(pods_stay)
+        .events(&[(Draining, 1, cancel), (BackingOut, 0, power_loss)])
+        .is_cancelled("Cancelled")
+        .says("the node rebooted during the rollback: run `maint post-check`"),
 ];
 
 fn foreign_cordon_now(sim: &mut Simulation) {
@@ -119,25 +313,117 @@ fn supersede(sim: &mut Simulation) {
     sim.edit_spec(|spec| spec.superseded_by = Some("worker2-2".into()));
 }
 
-#[rustfmt::skip]
 const PENDING: &[Row] = &[
-    Row { name: "manual: cannot start in time", spec: manual, setup: |scene| scene.set_ready("worker3", false), events: &[], end: "Cancelled StartTimeout", effects: "", node: "schedulable", messages: "backed-out:warning", text: "could not start within 1m: exclusive (TooManyUnavailable)" },
-    Row { name: "unattended: waits indefinitely", spec: reboot, setup: |scene| scene.set_ready("worker3", false), events: &[], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "waits: exclusive (TooManyUnavailable)" },
-    Row { name: "manual: unreadable", spec: manual, setup: |scene| scene.cluster.unreadable.extend([SourceId::Nodes]), events: &[], end: "Cancelled StartTimeout", effects: "", node: "schedulable", messages: "backed-out:warning", text: "cannot read the nodes" },
-    Row { name: "superseded", spec: reboot, setup: |scene| scene.set_ready("worker3", false), events: &[(Pending, 2, supersede)], end: "Cancelled Superseded", effects: "", node: "schedulable", messages: "", text: "superseded by worker2-2" },
-    Row { name: "cancelled", spec: reboot, setup: |scene| scene.set_ready("worker3", false), events: &[(Pending, 2, cancel)], end: "Cancelled Cancelled", effects: "", node: "schedulable", messages: "backed-out:warning", text: "cancelled by anna before it started" },
-    Row { name: "cancelled with the finalizer on", spec: reboot, setup: healthy, events: &[(Pending, 1, cancel)], end: "Cancelled Cancelled", effects: "add-finalizer remove-finalizer", node: "schedulable", messages: "backed-out:warning", text: "cancelled by anna before it started" },
-    Row { name: "deleted", spec: reboot, setup: healthy, events: &[(Pending, 1, delete)], end: "Cancelled deleted", effects: "add-finalizer remove-finalizer", node: "schedulable", messages: "", text: "" },
-    Row { name: "no such node", spec: || MaintenanceSpec { node_name: "worker9".into(), ..reboot() }, setup: healthy, events: &[], end: "Failed NodeReplaced", effects: "", node: "schedulable", messages: "backed-out:warning", text: "node worker9 not found" },
-    Row { name: "no such scope", spec: || MaintenanceSpec { scope: "rebot".into(), ..reboot() }, setup: healthy, events: &[], end: "Failed ActionNotStarted", effects: "", node: "schedulable", messages: "backed-out:warning", text: "rebot" },
-    Row { name: "no such action", spec: || MaintenanceSpec { action: "kured".into(), ..reboot() }, setup: healthy, events: &[], end: "Failed ActionNotStarted", effects: "", node: "schedulable", messages: "backed-out:warning", text: "kured" },
-    Row { name: "an unknown strategy does not fall back to the scope's", spec: || MaintenanceSpec { strategy: Some("drian".into()), ..restart() }, setup: healthy, events: &[], end: "Failed ActionNotStarted", effects: "", node: "schedulable", messages: "backed-out:warning", text: "drian" },
-    Row { name: "the action is not enabled", spec: reboot, setup: |scene| scene.settings.action.pod.enabled = false, events: &[], end: "Failed ActionNotStarted", effects: "", node: "schedulable", messages: "backed-out:warning", text: "action `pod` is not enabled" },
-    Row { name: "no boot ID, no reboot", spec: manual, setup: |scene| scene.find(TARGET).expect("a node")["status"]["nodeInfo"]["bootID"] = json!(""), events: &[], end: "Cancelled StartTimeout", effects: "", node: "schedulable", messages: "backed-out:warning", text: "the node reports no boot ID" },
-    Row { name: "unattended: already cordoned", spec: reboot, setup: foreign_cordon, events: &[], end: "Pending ", effects: "", node: "cordoned by kubectl", messages: "", text: "waits: target (TargetCordonedByOther)" },
-    Row { name: "claimed before it was offered", spec: || { let mut spec = unclaimed(); spec.claimed = super::simulation::operator_command(false); spec }, setup: healthy, events: &[], end: "Failed ActionNotStarted", effects: "", node: "schedulable", messages: "backed-out:warning", text: "anna claimed the command before maint allowed the action: check the node and create a new request" },
-    Row { name: "claimed while draining", spec: unclaimed, setup: pods_stay, events: &[(Draining, 1, claim)], end: "Failed ActionNotStarted", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "anna claimed the command before maint allowed the action" },
-    Row { name: "done before the go", spec: idle_operator, setup: pods_stay, events: &[(Draining, 1, report_done)], end: "Failed ActionNotStarted", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "anna reported done before maint allowed the action" },
+    case("manual: cannot start in time")
+        .spec(manual)
+        .setup(|scene| scene.set_ready("worker3", false))
+        .is_cancelled("StartTimeout")
+        .effects("")
+        .messages("backed-out:warning")
+        .says("could not start within 1m: exclusive (TooManyUnavailable)"),
+    case("unattended: waits indefinitely")
+        .setup(|scene| scene.set_ready("worker3", false))
+        .stays_pending()
+        .says("waits: exclusive (TooManyUnavailable)"),
+    case("manual: unreadable")
+        .spec(manual)
+        .setup(|scene| scene.cluster.unreadable.extend([SourceId::Nodes]))
+        .is_cancelled("StartTimeout")
+        .effects("")
+        .messages("backed-out:warning")
+        .says("cannot read the nodes"),
+    case("superseded")
+        .setup(|scene| scene.set_ready("worker3", false))
+        .events(&[(Pending, 2, supersede)])
+        .is_cancelled("Superseded")
+        .effects("")
+        .messages("")
+        .says("superseded by worker2-2"),
+    case("cancelled")
+        .setup(|scene| scene.set_ready("worker3", false))
+        .events(&[(Pending, 2, cancel)])
+        .is_cancelled("Cancelled")
+        .effects("")
+        .messages("backed-out:warning")
+        .says("cancelled by anna before it started"),
+    case("cancelled with the finalizer on")
+        .events(&[(Pending, 1, cancel)])
+        .is_cancelled("Cancelled")
+        .effects("add-finalizer remove-finalizer")
+        .messages("backed-out:warning")
+        .says("cancelled by anna before it started"),
+    case("deleted")
+        .events(&[(Pending, 1, delete)])
+        .is_cancelled("deleted")
+        .effects("add-finalizer remove-finalizer")
+        .messages(""),
+    case("no such node")
+        .spec(|| MaintenanceSpec { node_name: "worker9".into(), ..reboot() })
+        .rolls_back("NodeReplaced")
+        .effects("")
+        .messages("backed-out:warning")
+        .says("node worker9 not found"),
+    case("no such scope")
+        .spec(|| MaintenanceSpec { scope: "rebot".into(), ..reboot() })
+        .rolls_back("ActionNotStarted")
+        .effects("")
+        .messages("backed-out:warning")
+        .says("rebot"),
+    case("no such action")
+        .spec(|| MaintenanceSpec { action: "kured".into(), ..reboot() })
+        .rolls_back("ActionNotStarted")
+        .effects("")
+        .messages("backed-out:warning")
+        .says("kured"),
+    case("an unknown strategy does not fall back to the scope's")
+        .spec(|| MaintenanceSpec { strategy: Some("drian".into()), ..restart() })
+        .rolls_back("ActionNotStarted")
+        .effects("")
+        .messages("backed-out:warning")
+        .says("drian"),
+    case("the action is not enabled")
+        .setup(|scene| scene.settings.action.pod.enabled = false)
+        .rolls_back("ActionNotStarted")
+        .effects("")
+        .messages("backed-out:warning")
+        .says("action `pod` is not enabled"),
+    case("no boot ID, no reboot")
+        .spec(manual)
+        .setup(|scene| scene.find(TARGET).expect("a node")["status"]["nodeInfo"]["bootID"] = json!(""))
+        .is_cancelled("StartTimeout")
+        .effects("")
+        .messages("backed-out:warning")
+        .says("the node reports no boot ID"),
+    case("unattended: already cordoned")
+        .setup(foreign_cordon)
+        .stays_pending()
+        .node("cordoned by kubectl")
+        .says("waits: target (TargetCordonedByOther)"),
+    case("claimed before it was offered")
+        .spec(|| {
+            let mut spec = unclaimed();
+            spec.claimed = super::simulation::operator_command(false);
+            spec
+        })
+        .rolls_back("ActionNotStarted")
+        .effects("")
+        .messages("backed-out:warning")
+        .says(
+            "anna claimed the command before maint allowed the action: check the node and create a new \
+             request",
+        ),
+    case("claimed while draining")
+        .spec(unclaimed)
+        .setup(pods_stay)
+        .events(&[(Draining, 1, claim)])
+        .rolls_back("ActionNotStarted")
+        .says("anna claimed the command before maint allowed the action"),
+    case("done before the go")
+        .spec(idle_operator)
+        .setup(pods_stay)
+        .events(&[(Draining, 1, report_done)])
+        .rolls_back("ActionNotStarted")
+        .says("anna reported done before maint allowed the action"),
 ];
 
 #[test]

@@ -108,31 +108,157 @@ const OURS: &str = "cordoned by maint, owned";
 const HEALED: &str = "started:info held:critical finished:info";
 
 /// Also run with a crash at every step.
-#[rustfmt::skip]
-pub(super) const PASSES: &[Row] = &[
-    Row { name: "the canary passes", spec: program, setup: |scene| enable_canary(scene, CanaryBehavior::Counts("Succeeded", 198)), events: &[], end: "Succeeded Proven", effects: then!(" create-canary uncordon delete-canary mark-proven remove-finalizer"), node: "schedulable", messages: "started:info finished:info", text: ", canary passed: DNS at 10.43.0.10:53 answered UDP 198/200 and TCP 200/200" },
-];
+pub(super) const PASSES: &[Row] = &[case("the canary passes")
+    .spec(program)
+    .setup(|scene| enable_canary(scene, CanaryBehavior::Counts("Succeeded", 198)))
+    .succeeds()
+    .effects(then!(" create-canary uncordon delete-canary mark-proven remove-finalizer"))
+    .says(", canary passed: DNS at 10.43.0.10:53 answered UDP 198/200 and TCP 200/200")];
 
-#[rustfmt::skip]
 const ROWS: &[Row] = &[
-    Row { name: "lost queries hold the run although the gates pass", spec: program, setup: lossy, events: &[(Held, 1, repair)], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "canary failed: DNS at 10.43.0.10:53 answered UDP 150/200" },
-    Row { name: "success with one loss too many", spec: program, setup: |scene| enable_canary(scene, CanaryBehavior::Counts("Succeeded", 197)), events: &[], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "UDP 197/200" },
-    Row { name: "success without a result", spec: program, setup: |scene| enable_canary(scene, CanaryBehavior::Outputs("Succeeded", "{}")), events: &[], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "no result" },
-    Row { name: "it cannot run", spec: program, setup: |scene| enable_canary(scene, CanaryBehavior::Outputs("Failed", "exec format\n  error\n")), events: &[], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "its pod is Failed (exec format error)" },
-    Row { name: "it never ends", spec: program, setup: stuck, events: &[], end: "Held CanaryTimedOut", effects: ONCE, node: OURS, messages: HELD, text: "its pod is Pending (ImagePullBackOff: no route)" },
-    Row { name: "it may not be created", spec: program, setup: refused, events: &[], end: "Held CanaryTimedOut", effects: then!(""), node: OURS, messages: HELD, text: "check that deploy/canary is applied" },
-    Row { name: "it cannot be read", spec: program, setup: |scene| { passing(scene); scene.cluster.unreadable.insert(SourceId::CanaryPods); }, events: &[], end: "Held CanaryTimedOut", effects: then!(""), node: OURS, messages: HELD, text: "cannot read the pods" },
-    Row { name: "another pod with the same name does not count", spec: program, setup: lossy, events: &[(Verifying, 0, stale)], end: "Held CanaryFailed", effects: then!(" delete-canary create-canary delete-canary"), node: OURS, messages: HELD, text: "UDP 150/200" },
-    Row { name: "resume retries before the old pod is gone", spec: program, setup: lossy, events: &[(Held, 0, repair), (Held, 0, resume)], end: "Succeeded Proven", effects: SECOND_PASSES, node: "schedulable", messages: HEALED, text: "canary passed" },
-    Row { name: "resume, and it is stuck again", spec: program, setup: stuck, events: &[(Held, 1, resume)], end: "Held CanaryTimedOut", effects: then!(" create-canary delete-canary create-canary delete-canary"), node: OURS, messages: "started:info held:critical held:critical", text: "canary timed out" },
-    Row { name: "disabling the canary does not release the run", spec: program, setup: lossy, events: &[(Held, 0, |sim| sim.scene.settings.canary.enabled = false)], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "canary failed" },
-    Row { name: "a new boot gets a new attempt", spec: program, setup: lossy, events: &[(Held, 1, repair), (Held, 0, power_loss)], end: "Succeeded Proven", effects: SECOND_PASSES, node: "schedulable", messages: "started:info held:critical finished:warning", text: "canary passed" },
-    Row { name: "also while it settles", spec: program, setup: passing, events: &[(Settling, 0, |sim| lossy(&mut sim.scene)), (Settling, 0, power_loss)], end: "Held CanaryFailed", effects: then!(" create-canary uncordon delete-canary create-canary delete-canary"), node: "schedulable", messages: HELD, text: "not cordoned by maint" },
-    Row { name: "accepted while it is running", spec: program, setup: stuck, events: &[(Verifying, 8, resume_accept)], end: "Succeeded AcceptedUnproven", effects: then!(" create-canary uncordon delete-canary remove-finalizer"), node: "schedulable", messages: "started:info finished:warning", text: "canary aborted" },
-    Row { name: "the node is deleted", spec: program, setup: stuck, events: &[(Verifying, 8, remove_node)], end: "Failed NodeReplaced", effects: then!(" create-canary delete-canary remove-finalizer"), node: "gone", messages: "started:info backed-out:warning", text: "was deleted or replaced" },
-    Row { name: "its pod comes after the end", spec: program, setup: refused, events: &[(Held, 0, cancel_accept), (Held, 0, comes_late)], end: "Cancelled AcceptedUnproven", effects: then!(" uncordon delete-canary remove-finalizer"), node: "schedulable", messages: "started:info held:critical backed-out:warning", text: "without verification" },
-    Row { name: "none under a halt", spec: program, setup: passing, events: &[(Verifying, 0, halt)], end: "Verifying ", effects: then!(""), node: OURS, messages: "started:info", text: "halted by anna" },
-    Row { name: "none while a gate fails", spec: program, setup: passing, events: &[(Verifying, 0, break_path)], end: "Held KubeletUnreachable", effects: then!(""), node: OURS, messages: HELD, text: "worker1" },
+    case("lost queries hold the run although the gates pass")
+        .spec(program)
+        .setup(lossy)
+        .events(&[(Held, 1, repair)])
+        .is_held("CanaryFailed")
+        .effects(ONCE)
+        .node(OURS)
+        .says("canary failed: DNS at 10.43.0.10:53 answered UDP 150/200"),
+    case("success with one loss too many")
+        .spec(program)
+        .setup(|scene| enable_canary(scene, CanaryBehavior::Counts("Succeeded", 197)))
+        .is_held("CanaryFailed")
+        .effects(ONCE)
+        .node(OURS)
+        .says("UDP 197/200"),
+    case("success without a result")
+        .spec(program)
+        .setup(|scene| enable_canary(scene, CanaryBehavior::Outputs("Succeeded", "{}")))
+        .is_held("CanaryFailed")
+        .effects(ONCE)
+        .node(OURS)
+        .says("no result"),
+    case("it cannot run")
+        .spec(program)
+        .setup(|scene| enable_canary(scene, CanaryBehavior::Outputs("Failed", "exec format\n  error\n")))
+        .is_held("CanaryFailed")
+        .effects(ONCE)
+        .node(OURS)
+        .says("its pod is Failed (exec format error)"),
+    case("it never ends")
+        .spec(program)
+        .setup(stuck)
+        .is_held("CanaryTimedOut")
+        .effects(ONCE)
+        .node(OURS)
+        .says("its pod is Pending (ImagePullBackOff: no route)"),
+    case("it may not be created")
+        .spec(program)
+        .setup(refused)
+        .is_held("CanaryTimedOut")
+        .effects(then!(""))
+        .node(OURS)
+        .says("check that deploy/canary is applied"),
+    case("it cannot be read")
+        .spec(program)
+        .setup(|scene| {
+            passing(scene);
+            scene.cluster.unreadable.insert(SourceId::CanaryPods);
+        })
+        .is_held("CanaryTimedOut")
+        .effects(then!(""))
+        .node(OURS)
+        .says("cannot read the pods"),
+    case("another pod with the same name does not count")
+        .spec(program)
+        .setup(lossy)
+        .events(&[(Verifying, 0, stale)])
+        .is_held("CanaryFailed")
+        .effects(then!(" delete-canary create-canary delete-canary"))
+        .node(OURS)
+        .says("UDP 150/200"),
+    case("resume retries before the old pod is gone")
+        .spec(program)
+        .setup(lossy)
+        .events(&[(Held, 0, repair), (Held, 0, resume)])
+        .succeeds()
+        .effects(SECOND_PASSES)
+        .messages(HEALED)
+        .says("canary passed"),
+    case("resume, and it is stuck again")
+        .spec(program)
+        .setup(stuck)
+        .events(&[(Held, 1, resume)])
+        .is_held("CanaryTimedOut")
+        .effects(then!(" create-canary delete-canary create-canary delete-canary"))
+        .node(OURS)
+        .messages("started:info held:critical held:critical")
+        .says("canary timed out"),
+    case("disabling the canary does not release the run")
+        .spec(program)
+        .setup(lossy)
+        .events(&[(Held, 0, |sim| sim.scene.settings.canary.enabled = false)])
+        .is_held("CanaryFailed")
+        .effects(ONCE)
+        .node(OURS)
+        .says("canary failed"),
+    case("a new boot gets a new attempt")
+        .spec(program)
+        .setup(lossy)
+        .events(&[(Held, 1, repair), (Held, 0, power_loss)])
+        .succeeds()
+        .effects(SECOND_PASSES)
+        .messages("started:info held:critical finished:warning")
+        .says("canary passed"),
+    case("also while it settles")
+        .spec(program)
+        .setup(passing)
+        .events(&[(Settling, 0, |sim| lossy(&mut sim.scene)), (Settling, 0, power_loss)])
+        .is_held("CanaryFailed")
+        .effects(then!(" create-canary uncordon delete-canary create-canary delete-canary"))
+        .node("schedulable")
+        .says("not cordoned by maint"),
+    case("accepted while it is running")
+        .spec(program)
+        .setup(stuck)
+        .events(&[(Verifying, 8, resume_accept)])
+        .succeeds_as("AcceptedUnproven")
+        .effects(then!(" create-canary uncordon delete-canary remove-finalizer"))
+        .messages("started:info finished:warning")
+        .says("canary aborted"),
+    case("the node is deleted")
+        .spec(program)
+        .setup(stuck)
+        .events(&[(Verifying, 8, remove_node)])
+        .rolls_back("NodeReplaced")
+        .effects(then!(" create-canary delete-canary remove-finalizer"))
+        .node("gone")
+        .says("was deleted or replaced"),
+    case("its pod comes after the end")
+        .spec(program)
+        .setup(refused)
+        .events(&[(Held, 0, cancel_accept), (Held, 0, comes_late)])
+        .is_cancelled("AcceptedUnproven")
+        .effects(then!(" uncordon delete-canary remove-finalizer"))
+        .messages("started:info held:critical backed-out:warning")
+        .says("without verification"),
+    case("none under a halt")
+        .spec(program)
+        .setup(passing)
+        .events(&[(Verifying, 0, halt)])
+        .ends_in("Verifying", "")
+        .effects(then!(""))
+        .node(OURS)
+        .messages("started:info")
+        .says("halted by anna"),
+    case("none while a gate fails")
+        .spec(program)
+        .setup(passing)
+        .events(&[(Verifying, 0, break_path)])
+        .is_held("KubeletUnreachable")
+        .effects(then!(""))
+        .node(OURS)
+        .says("worker1"),
 ];
 
 #[test]

@@ -10,27 +10,120 @@ use crate::matrix::Probe;
 const EXTERNAL: &str = "add-finalizer cordon evict uncordon mark-proven remove-finalizer";
 const RESTART: &str = "add-finalizer cordon create-action-pod uncordon mark-proven delete-action-pod remove-finalizer";
 
-#[rustfmt::skip]
 pub(super) const ROWS: &[Row] = &[
-    Row { name: "drain, action pod", spec: reboot, setup: healthy, events: &[], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: "boot boot -> boot, matrix 9/9 -> 9/9, 2 pods evicted, DNS never seen below 2" },
-    Row { name: "drain that takes a while", spec: reboot, setup: |scene| scene.cluster.pods = Pods::GoAfter(30), events: &[], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: "2 pods evicted" },
-    Row { name: "drain, a program claims", spec: program, setup: healthy, events: &[], end: "Succeeded Proven", effects: EXTERNAL, node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "drain, an operator acts", spec: operator, setup: healthy, events: &[], end: "Succeeded Proven", effects: EXTERNAL, node: "schedulable", messages: "started:info go:info finished:info", text: "worker2 is ready: reboot it now" },
-    Row { name: "cordon-only, action pod, no reboot", spec: restart, setup: no_reboot_needed, events: &[], end: "Succeeded Proven", effects: RESTART, node: "schedulable", messages: FINISHED, text: "matrix 9/9 -> 9/9\n- DNS never seen below 2" },
-    Row { name: "cordon-only, a program claims, no reboot", spec: program_restart, setup: no_reboot_needed, events: &[], end: "Succeeded Proven", effects: "add-finalizer cordon uncordon mark-proven remove-finalizer", node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "power-off by an operator", spec: || { let mut spec = operator(); spec.scope = "power-off".into(); spec }, setup: healthy, events: &[], end: "Succeeded Proven", effects: EXTERNAL, node: "schedulable", messages: "started:info go:info finished:info", text: "boot boot -> boot" },
-    Row { name: "the operator upgrades the strategy", spec: || { let mut spec = restart(); spec.strategy = Some("drain".into()); spec }, setup: no_reboot_needed, events: &[], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: "2 pods evicted" },
-    Row { name: "the strategy cannot be downgraded", spec: || { let mut spec = reboot(); spec.strategy = Some("cordon-only".into()); spec }, setup: healthy, events: &[], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: "2 pods evicted" },
-    Row { name: "manual, on a node that was already cordoned", spec: manual, setup: foreign_cordon, events: &[], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod mark-proven drop-owner delete-action-pod remove-finalizer", node: "cordoned by kubectl", messages: "started:info finished:warning", text: "storage recovers only after it is uncordoned" },
-    Row { name: "manual, on a node that maint had left cordoned", spec: manual, setup: |scene| scene.cordon(super::world::TARGET, true, "maint"), events: &[], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod mark-proven drop-owner delete-action-pod remove-finalizer", node: "cordoned by maint", messages: "started:info finished:warning", text: "was cordoned before the run and stays cordoned" },
-    Row { name: "kured's own request", spec: by_kured, setup: with_kured, events: &[], end: "Succeeded Proven", effects: EXTERNAL, node: "schedulable", messages: FINISHED, text: "boot boot -> boot, matrix 9/9 -> 9/9, 2 pods evicted" },
-    Row { name: "manual reboot through kured", spec: manual_by_kured, setup: quiet_kured, events: &[], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-sentinel uncordon mark-proven delete-sentinel-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "action pod beside kured", spec: reboot, setup: with_kured, events: &[], end: "Succeeded Proven", effects: "add-finalizer take-kured-lock cordon evict create-action-pod uncordon mark-proven delete-action-pod release-kured-lock remove-finalizer", node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "a new leader in every phase", spec: reboot, setup: healthy, events: &[
-        (crate::api::Phase::Cordoning, 2, new_leader), (crate::api::Phase::Draining, 0, new_leader),
-        (crate::api::Phase::Acting, 0, new_leader), (crate::api::Phase::Returning, 0, new_leader),
-        (crate::api::Phase::Verifying, 0, new_leader), (crate::api::Phase::Settling, 0, new_leader),
-    ], end: "Succeeded Proven", effects: "add-finalizer cordon evict cordon create-action-pod cordon uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: " and verified" },
+    case("drain, action pod")
+        .succeeds()
+        .says("boot boot -> boot, matrix 9/9 -> 9/9, 2 pods evicted, DNS never seen below 2"),
+    case("drain that takes a while")
+        .setup(|scene| scene.cluster.pods = Pods::GoAfter(30))
+        .succeeds()
+        .says("2 pods evicted"),
+    case("drain, a program claims").spec(program).succeeds().effects(EXTERNAL).says(" and verified"),
+    case("drain, an operator acts")
+        .spec(operator)
+        .succeeds()
+        .effects(EXTERNAL)
+        .messages("started:info go:info finished:info")
+        .says("worker2 is ready: reboot it now"),
+    case("cordon-only, action pod, no reboot")
+        .spec(restart)
+        .setup(no_reboot_needed)
+        .succeeds()
+        .effects(RESTART)
+        .says("matrix 9/9 -> 9/9\n- DNS never seen below 2"),
+    case("cordon-only, a program claims, no reboot")
+        .spec(program_restart)
+        .setup(no_reboot_needed)
+        .succeeds()
+        .effects("add-finalizer cordon uncordon mark-proven remove-finalizer")
+        .says(" and verified"),
+    case("power-off by an operator")
+        .spec(|| {
+            let mut spec = operator();
+            spec.scope = "power-off".into();
+            spec
+        })
+        .succeeds()
+        .effects(EXTERNAL)
+        .messages("started:info go:info finished:info")
+        .says("boot boot -> boot"),
+    case("the operator upgrades the strategy")
+        .spec(|| {
+            let mut spec = restart();
+            spec.strategy = Some("drain".into());
+            spec
+        })
+        .setup(no_reboot_needed)
+        .succeeds()
+        .says("2 pods evicted"),
+    case("the strategy cannot be downgraded")
+        .spec(|| {
+            let mut spec = reboot();
+            spec.strategy = Some("cordon-only".into());
+            spec
+        })
+        .succeeds()
+        .says("2 pods evicted"),
+    case("manual, on a node that was already cordoned")
+        .spec(manual)
+        .setup(foreign_cordon)
+        .succeeds()
+        .effects(
+            "add-finalizer cordon evict create-action-pod mark-proven drop-owner delete-action-pod \
+             remove-finalizer",
+        )
+        .node("cordoned by kubectl")
+        .messages("started:info finished:warning")
+        .says("storage recovers only after it is uncordoned"),
+    case("manual, on a node that maint had left cordoned")
+        .spec(manual)
+        .setup(|scene| scene.cordon(super::world::TARGET, true, "maint"))
+        .succeeds()
+        .effects(
+            "add-finalizer cordon evict create-action-pod mark-proven drop-owner delete-action-pod \
+             remove-finalizer",
+        )
+        .node("cordoned by maint")
+        .messages("started:info finished:warning")
+        .says("was cordoned before the run and stays cordoned"),
+    case("kured's own request")
+        .spec(by_kured)
+        .setup(with_kured)
+        .succeeds()
+        .effects(EXTERNAL)
+        .says("boot boot -> boot, matrix 9/9 -> 9/9, 2 pods evicted"),
+    case("manual reboot through kured")
+        .spec(manual_by_kured)
+        .setup(quiet_kured)
+        .succeeds()
+        .effects(
+            "add-finalizer cordon evict create-sentinel uncordon mark-proven delete-sentinel-pod \
+             remove-finalizer",
+        )
+        .says(" and verified"),
+    case("action pod beside kured")
+        .setup(with_kured)
+        .succeeds()
+        .effects(
+            "add-finalizer take-kured-lock cordon evict create-action-pod uncordon mark-proven \
+             delete-action-pod release-kured-lock remove-finalizer",
+        )
+        .says(" and verified"),
+    case("a new leader in every phase")
+        .events(&[
+            (crate::api::Phase::Cordoning, 2, new_leader),
+            (crate::api::Phase::Draining, 0, new_leader),
+            (crate::api::Phase::Acting, 0, new_leader),
+            (crate::api::Phase::Returning, 0, new_leader),
+            (crate::api::Phase::Verifying, 0, new_leader),
+            (crate::api::Phase::Settling, 0, new_leader),
+        ])
+        .succeeds()
+        .effects(
+            "add-finalizer cordon evict cordon create-action-pod cordon uncordon mark-proven \
+             delete-action-pod remove-finalizer",
+        )
+        .says(" and verified"),
 ];
 
 #[test]

@@ -84,10 +84,25 @@ fn cancel_accept_again(sim: &mut Simulation) {
 }
 
 /// Also run with a crash at every step.
-#[rustfmt::skip]
 pub(super) const CRASHED: &[Row] = &[
-    Row { name: "hooks pass", spec: program, setup: passing, events: &[], end: "Succeeded Proven", effects: "add-finalizer cordon exclude-from-load-balancers create-hook-job call-hook evict uncordon include-in-load-balancers call-hook create-hook-job mark-proven remove-finalizer", node: "schedulable", messages: "started:info finished:info", text: "is rebooted and verified" },
-    Row { name: "a pre-hook times out", spec: program, setup: pre_hangs, events: &[], end: "Failed PreHookFailed", effects: "add-finalizer cordon exclude-from-load-balancers create-hook-job uncordon delete-hook-job include-in-load-balancers create-hook-job remove-finalizer", node: "schedulable", messages: "started:info backed-out:warning", text: "pre-hook a failed: timed out: its pod is still Running" },
+    case("hooks pass")
+        .spec(program)
+        .setup(passing)
+        .succeeds()
+        .effects(
+            "add-finalizer cordon exclude-from-load-balancers create-hook-job call-hook evict uncordon \
+             include-in-load-balancers call-hook create-hook-job mark-proven remove-finalizer",
+        )
+        .says("is rebooted and verified"),
+    case("a pre-hook times out")
+        .spec(program)
+        .setup(pre_hangs)
+        .rolls_back("PreHookFailed")
+        .effects(
+            "add-finalizer cordon exclude-from-load-balancers create-hook-job uncordon delete-hook-job \
+             include-in-load-balancers create-hook-job remove-finalizer",
+        )
+        .says("pre-hook a failed: timed out: its pod is still Running"),
 ];
 
 /// The name, the request, the setup, the events, the end, the attempts, and a part of a notification.
@@ -101,50 +116,317 @@ const ONLY_A: &str = "a-pre a-post:rolled-back";
 const A_TWICE: &str = "a-pre b-pre b-post:verified a-post:verified a-post:verified";
 const B_TWICE: &str = "a-pre b-pre b-post:rolled-back b-post:rolled-back a-post:rolled-back";
 
-#[rustfmt::skip]
 const WAYS_OUT: &[Case] = &[
-    ("with kured", by_kured, |scene| { passing(scene); with_kured(scene); }, &[], "Succeeded Proven", VERIFIED, ""),
-    ("cordon-only", restart, |scene| { passing(scene); no_reboot_needed(scene); }, &[], "Succeeded Proven", VERIFIED, ""),
-    ("an existing cordon", manual, |scene| { passing(scene); foreign_cordon(scene); }, &[], "Succeeded Proven", VERIFIED, ""),
-    ("only post steps", reboot, |scene| { passing(scene); scene.settings.hooks[0].pre = None; scene.settings.hooks[1].pre = None; }, &[], "Succeeded Proven", "b-post:verified a-post:verified", ""),
-    ("a Job fails", reboot, |scene| configure(scene, &[("a-pre", Fails)]), &[], "Failed PreHookFailed", ONLY_A, "pre-hook a failed: exit code 3, see `kubectl -n maint-hooks logs job/a-pre-1-"),
+    (
+        "with kured",
+        by_kured,
+        |scene| {
+            passing(scene);
+            with_kured(scene);
+        },
+        &[],
+        "Succeeded Proven",
+        VERIFIED,
+        "",
+    ),
+    (
+        "cordon-only",
+        restart,
+        |scene| {
+            passing(scene);
+            no_reboot_needed(scene);
+        },
+        &[],
+        "Succeeded Proven",
+        VERIFIED,
+        "",
+    ),
+    (
+        "an existing cordon",
+        manual,
+        |scene| {
+            passing(scene);
+            foreign_cordon(scene);
+        },
+        &[],
+        "Succeeded Proven",
+        VERIFIED,
+        "",
+    ),
+    (
+        "only post steps",
+        reboot,
+        |scene| {
+            passing(scene);
+            scene.settings.hooks[0].pre = None;
+            scene.settings.hooks[1].pre = None;
+        },
+        &[],
+        "Succeeded Proven",
+        "b-post:verified a-post:verified",
+        "",
+    ),
+    (
+        "a Job fails",
+        reboot,
+        |scene| configure(scene, &[("a-pre", Fails)]),
+        &[],
+        "Failed PreHookFailed",
+        ONLY_A,
+        "pre-hook a failed: exit code 3, see `kubectl -n maint-hooks logs job/a-pre-1-",
+    ),
     ("a call fails", reboot, pre_fails, &[], "Failed PreHookFailed", ROLLED_BACK, "pre-hook b failed: HTTP 500"),
-    ("a call hangs", reboot, |scene| configure(scene, &[("b-pre", Hangs)]), &[], "Failed PreHookFailed", ROLLED_BACK, "timed out without a response"),
-    ("the Job is deleted", reboot, pre_hangs, &[(Cordoning, 0, during_pre), (Cordoning, 0, |sim| { let id = sim.scene.hooks.attempts[0].id.clone(); sim.scene.delete_hook_job(&id); })], "Failed PreHookFailed", ONLY_A, "its Job was deleted"),
-    ("cancelled during a pre-hook", reboot, pre_hangs, &[(Cordoning, 0, during_pre), (Cordoning, 0, cancel)], "Cancelled Cancelled", ONLY_A, ""),
-    ("rebooted during a pre-hook", reboot, pre_hangs, &[(Cordoning, 0, during_pre), (Cordoning, 0, power_loss)], "Succeeded RebootedElsewhere", "a-pre a-post:verified", ""),
+    (
+        "a call hangs",
+        reboot,
+        |scene| configure(scene, &[("b-pre", Hangs)]),
+        &[],
+        "Failed PreHookFailed",
+        ROLLED_BACK,
+        "timed out without a response",
+    ),
+    (
+        "the Job is deleted",
+        reboot,
+        pre_hangs,
+        &[
+            (Cordoning, 0, during_pre),
+            (Cordoning, 0, |sim| {
+                let id = sim.scene.hooks.attempts[0].id.clone();
+                sim.scene.delete_hook_job(&id);
+            }),
+        ],
+        "Failed PreHookFailed",
+        ONLY_A,
+        "its Job was deleted",
+    ),
+    (
+        "cancelled during a pre-hook",
+        reboot,
+        pre_hangs,
+        &[(Cordoning, 0, during_pre), (Cordoning, 0, cancel)],
+        "Cancelled Cancelled",
+        ONLY_A,
+        "",
+    ),
+    (
+        "rebooted during a pre-hook",
+        reboot,
+        pre_hangs,
+        &[(Cordoning, 0, during_pre), (Cordoning, 0, power_loss)],
+        "Succeeded RebootedElsewhere",
+        "a-pre a-post:verified",
+        "",
+    ),
     ("cancelled before the hooks", reboot, passing, &[(Cordoning, 4, cancel)], "Cancelled Cancelled", "", ""),
     ("the drain times out", reboot, stuck_drain, &[], "Failed DrainDeadline", ROLLED_BACK, ""),
     ("deleted", reboot, stuck_drain, &[(Draining, 1, delete)], "Cancelled ", ROLLED_BACK, ""),
     ("put on hold", reboot, stuck_drain, &[(Draining, 1, hold)], "Cancelled NodeOnHold", ROLLED_BACK, ""),
-    ("replaced before commit", reboot, stuck_drain, &[(Draining, 1, replace_node)], "Failed NodeReplaced", ROLLED_BACK, ""),
+    (
+        "replaced before commit",
+        reboot,
+        stuck_drain,
+        &[(Draining, 1, replace_node)],
+        "Failed NodeReplaced",
+        ROLLED_BACK,
+        "",
+    ),
     ("removed after commit", reboot, passing, &[(Returning, 1, remove_node)], "Failed NodeReplaced", UNVERIFIED, ""),
-    ("held", reboot, |scene| { passing(scene); stays_down(scene); }, &[], "Held NodeNotBack", "a-pre b-pre", "These post-hooks run only when the run continues: a, b"),
-    ("cancel --accept", reboot, |scene| { passing(scene); stays_down(scene); }, &[(Held, 1, cancel_accept)], "Cancelled AcceptedUnproven", UNVERIFIED, ""),
-    ("resume --accept", reboot, passing, &[(Returning, 0, break_path), (Held, 1, resume_accept), (Settling, 0, repair_path)], "Succeeded AcceptedUnproven", UNVERIFIED, ""),
+    (
+        "held",
+        reboot,
+        |scene| {
+            passing(scene);
+            stays_down(scene);
+        },
+        &[],
+        "Held NodeNotBack",
+        "a-pre b-pre",
+        "These post-hooks run only when the run continues: a, b",
+    ),
+    (
+        "cancel --accept",
+        reboot,
+        |scene| {
+            passing(scene);
+            stays_down(scene);
+        },
+        &[(Held, 1, cancel_accept)],
+        "Cancelled AcceptedUnproven",
+        UNVERIFIED,
+        "",
+    ),
+    (
+        "resume --accept",
+        reboot,
+        passing,
+        &[(Returning, 0, break_path), (Held, 1, resume_accept), (Settling, 0, repair_path)],
+        "Succeeded AcceptedUnproven",
+        UNVERIFIED,
+        "",
+    ),
     ("a halt pauses post-hooks", reboot, passing, &[(Settling, 0, halt)], "Settling ", "a-pre b-pre", ""),
     ("a halt pauses pre-hooks", reboot, passing, &[(Cordoning, 4, halt)], "Cordoning ", "", ""),
-    ("cancelled under a halt", reboot, stuck_drain, &[(Draining, 1, halt), (Draining, 1, cancel)], "Cancelled Cancelled", ROLLED_BACK, ""),
+    (
+        "cancelled under a halt",
+        reboot,
+        stuck_drain,
+        &[(Draining, 1, halt), (Draining, 1, cancel)],
+        "Cancelled Cancelled",
+        ROLLED_BACK,
+        "",
+    ),
 ];
 
-#[rustfmt::skip]
 const FAILED_POST_HOOKS: &[Case] = &[
-    ("a retry passes", reboot, |scene| configure(scene, &[("a-post", FailsOnce)]), &[], "Succeeded Proven", A_TWICE, ""),
-    ("every attempt fails", reboot, post_fails, &[], "Held PostHookFailed", A_TWICE, "worker2 is held, because a post-hook failed"),
-    ("every attempt hangs", reboot, |scene| configure(scene, &[("a-post", Hangs)]), &[], "Held PostHookFailed", A_TWICE, "timed out"),
-    ("resumed", reboot, post_fails, &[(Held, 1, heal), (Held, 0, resume)], "Succeeded Proven", "a-pre b-pre b-post:verified a-post:verified a-post:verified a-post:verified", ""),
-    ("accepted", reboot, post_fails, &[(Held, 1, resume_accept)], "Succeeded Proven", A_TWICE, "warning: post-hook a failed, and anna accepted that"),
-    ("cancelled", reboot, post_fails, &[(Held, 1, cancel_accept)], "Cancelled AcceptedUnproven", A_TWICE, "anna accepted that"),
+    (
+        "a retry passes",
+        reboot,
+        |scene| configure(scene, &[("a-post", FailsOnce)]),
+        &[],
+        "Succeeded Proven",
+        A_TWICE,
+        "",
+    ),
+    (
+        "every attempt fails",
+        reboot,
+        post_fails,
+        &[],
+        "Held PostHookFailed",
+        A_TWICE,
+        "worker2 is held, because a post-hook failed",
+    ),
+    (
+        "every attempt hangs",
+        reboot,
+        |scene| configure(scene, &[("a-post", Hangs)]),
+        &[],
+        "Held PostHookFailed",
+        A_TWICE,
+        "timed out",
+    ),
+    (
+        "resumed",
+        reboot,
+        post_fails,
+        &[(Held, 1, heal), (Held, 0, resume)],
+        "Succeeded Proven",
+        "a-pre b-pre b-post:verified a-post:verified a-post:verified a-post:verified",
+        "",
+    ),
+    (
+        "accepted",
+        reboot,
+        post_fails,
+        &[(Held, 1, resume_accept)],
+        "Succeeded Proven",
+        A_TWICE,
+        "warning: post-hook a failed, and anna accepted that",
+    ),
+    (
+        "cancelled",
+        reboot,
+        post_fails,
+        &[(Held, 1, cancel_accept)],
+        "Cancelled AcceptedUnproven",
+        A_TWICE,
+        "anna accepted that",
+    ),
     ("deleted", reboot, post_fails, &[(Held, 1, delete)], "Held PostHookFailed", A_TWICE, ""),
-    ("on an existing cordon", manual, |scene| { post_fails(scene); foreign_cordon(scene); }, &[(Held, 1, resume_accept)], "Succeeded Proven", A_TWICE, "worker2 stays cordoned"),
-    ("in a rollback", reboot, both_fail, &[], "Held PostHookFailed", B_TWICE, "worker2 is not cordoned by maint. No other node reboots"),
-    ("the rollback keeps its outcome", reboot, both_fail, &[(Held, 1, resume_accept)], "Failed PreHookFailed", B_TWICE, "the run was ending with PreHookFailed"),
-    ("an earlier --accept does not count", reboot, |scene| { configure(scene, &[("b-post", Fails)]); stays_down(scene); }, &[(Held, 1, cancel_accept), (BackingOut, 0, until_held)], "Held PostHookFailed", "a-pre b-pre b-post:unverified b-post:unverified a-post:unverified", ""),
-    ("a later one does", reboot, |scene| { configure(scene, &[("b-post", Fails)]); stays_down(scene); }, &[(Held, 1, cancel_accept), (BackingOut, 0, until_held), (Held, 0, cancel_accept_again)], "Cancelled AcceptedUnproven", "a-pre b-pre b-post:unverified b-post:unverified a-post:unverified", "anna (as zoe) accepted that"),
-    ("no longer configured", reboot, passing, &[(Verifying, 0, |sim| sim.scene.settings.hooks[1].post = None)], "Held PostHookFailed", "a-pre b-pre a-post:verified", "post-hook b failed: it is no longer configured"),
-    ("Jobs are rejected", program, |scene| { passing(scene); scene.cluster.rejects_pods = true; }, &[], "Held PostHookFailed", "", "its Job was rejected (see `maint doctor`): violates PodSecurity"),
-    ("the pre-hook does not stop", reboot, |scene| configure(scene, &[("a-pre", NeverStops)]), &[(BackingOut, 0, until_held), (Held, 0, resume), (BackingOut, 0, until_held)], "Held PostHookFailed", "a-pre", "it did not start, because Job maint-hooks/a-pre-1-"),
-    ("it stops later", reboot, |scene| configure(scene, &[("a-pre", NeverStops)]), &[(BackingOut, 0, until_held), (Held, 0, heal), (Held, 0, resume)], "Failed PreHookFailed", ONLY_A, ""),
+    (
+        "on an existing cordon",
+        manual,
+        |scene| {
+            post_fails(scene);
+            foreign_cordon(scene);
+        },
+        &[(Held, 1, resume_accept)],
+        "Succeeded Proven",
+        A_TWICE,
+        "worker2 stays cordoned",
+    ),
+    (
+        "in a rollback",
+        reboot,
+        both_fail,
+        &[],
+        "Held PostHookFailed",
+        B_TWICE,
+        "worker2 is not cordoned by maint. No other node reboots",
+    ),
+    (
+        "the rollback keeps its outcome",
+        reboot,
+        both_fail,
+        &[(Held, 1, resume_accept)],
+        "Failed PreHookFailed",
+        B_TWICE,
+        "the run was ending with PreHookFailed",
+    ),
+    (
+        "an earlier --accept does not count",
+        reboot,
+        |scene| {
+            configure(scene, &[("b-post", Fails)]);
+            stays_down(scene);
+        },
+        &[(Held, 1, cancel_accept), (BackingOut, 0, until_held)],
+        "Held PostHookFailed",
+        "a-pre b-pre b-post:unverified b-post:unverified a-post:unverified",
+        "",
+    ),
+    (
+        "a later one does",
+        reboot,
+        |scene| {
+            configure(scene, &[("b-post", Fails)]);
+            stays_down(scene);
+        },
+        &[(Held, 1, cancel_accept), (BackingOut, 0, until_held), (Held, 0, cancel_accept_again)],
+        "Cancelled AcceptedUnproven",
+        "a-pre b-pre b-post:unverified b-post:unverified a-post:unverified",
+        "anna (as zoe) accepted that",
+    ),
+    (
+        "no longer configured",
+        reboot,
+        passing,
+        &[(Verifying, 0, |sim| sim.scene.settings.hooks[1].post = None)],
+        "Held PostHookFailed",
+        "a-pre b-pre a-post:verified",
+        "post-hook b failed: it is no longer configured",
+    ),
+    (
+        "Jobs are rejected",
+        program,
+        |scene| {
+            passing(scene);
+            scene.cluster.rejects_pods = true;
+        },
+        &[],
+        "Held PostHookFailed",
+        "",
+        "its Job was rejected (see `maint doctor`): violates PodSecurity",
+    ),
+    (
+        "the pre-hook does not stop",
+        reboot,
+        |scene| configure(scene, &[("a-pre", NeverStops)]),
+        &[(BackingOut, 0, until_held), (Held, 0, resume), (BackingOut, 0, until_held)],
+        "Held PostHookFailed",
+        "a-pre",
+        "it did not start, because Job maint-hooks/a-pre-1-",
+    ),
+    (
+        "it stops later",
+        reboot,
+        |scene| configure(scene, &[("a-pre", NeverStops)]),
+        &[(BackingOut, 0, until_held), (Held, 0, heal), (Held, 0, resume)],
+        "Failed PreHookFailed",
+        ONLY_A,
+        "",
+    ),
 ];
 
 fn check_cases(cases: &[Case]) {

@@ -48,7 +48,6 @@ fn lose_the_reason(sim: &mut Simulation) {
     status.outcome = Outcome::NotVerified.to_string();
 }
 
-#[rustfmt::skip]
 const fn cases(outcome: Outcome) -> &'static [Case] {
     match outcome {
         Outcome::Proven => &[(reboot, healthy, &[], nothing), (manual, foreign_cordon, &[], nothing)],
@@ -61,19 +60,39 @@ const fn cases(outcome: Outcome) -> &'static [Case] {
         Outcome::WindowClosed => &[(reboot, closes_and_pods_stay, &[], repair)],
         Outcome::StartTimeout => &[(manual, other_is_down, &[], repair)],
         Outcome::RollStopped => &[(super::roll::second, healthy, &[], nothing)],
-        Outcome::NodeOnHold => &[(reboot, pods_stay, &[(Draining, 1, hold)], nothing), (reboot, healthy, &[(Returning, 1, hold)], nothing)],
+        Outcome::NodeOnHold => {
+            &[(reboot, pods_stay, &[(Draining, 1, hold)], nothing), (reboot, healthy, &[(Returning, 1, hold)], nothing)]
+        }
         Outcome::OtherNodeUnavailable => &[(operator, pods_stay, &[(Draining, 1, other_down)], repair)],
         Outcome::Cancelled => &[(reboot, pods_stay, &[(Draining, 1, cancel)], nothing)],
         Outcome::Superseded => &[(reboot, other_is_down, &[(Pending, 2, supersede)], nothing)],
-        Outcome::WishWithdrawn => &[(|| MaintenanceSpec { boot_id: Some("boot-old".into()), ..by_kured() }, with_kured, &[], nothing)],
+        Outcome::WishWithdrawn => {
+            &[(|| MaintenanceSpec { boot_id: Some("boot-old".into()), ..by_kured() }, with_kured, &[], nothing)]
+        }
         Outcome::RecordDeleted => &[(reboot, pods_stay, &[(Draining, 1, delete)], nothing)],
-        Outcome::KuredDrainFailed => &[(by_kured, |scene| { quiet_kured(scene); (scene.kured().needs_reboot, scene.kured().drains_fail) = (true, 1); }, &[], repair_kured)],
+        Outcome::KuredDrainFailed => &[(
+            by_kured,
+            |scene| {
+                quiet_kured(scene);
+                (scene.kured().needs_reboot, scene.kured().drains_fail) = (true, 1);
+            },
+            &[],
+            repair_kured,
+        )],
         Outcome::ActionNotStarted => &[(reboot, |scene| scene.cluster.rejects_pods = true, &[], repair)],
         Outcome::ActionFailed => &[
             (reboot, fails, &[], repair),
             (program, fails, &[], power_loss),
             (program_restart, fails, &[], nothing),
-            (by_kured, |scene| { quiet_kured(scene); (scene.kured().needs_reboot, scene.kured().commands_fail) = (true, 9); }, &[], repair_kured),
+            (
+                by_kured,
+                |scene| {
+                    quiet_kured(scene);
+                    (scene.kured().needs_reboot, scene.kured().commands_fail) = (true, 9);
+                },
+                &[],
+                repair_kured,
+            ),
         ],
         Outcome::NodeNotBack => &[(reboot, stays_down, &[], power_loss)],
         Outcome::NodeDidNotReboot => &[
@@ -81,7 +100,9 @@ const fn cases(outcome: Outcome) -> &'static [Case] {
             (idle_operator, healthy, &[], power_loss),
             (by_kured, |scene| scene.install(|kured| kured.commands_do_nothing = 1), &[], kured_restarts),
         ],
-        Outcome::NotVerified => &[(reboot, healthy, &[(Returning, 0, break_path), (Held, 0, lose_the_reason)], nothing)],
+        Outcome::NotVerified => {
+            &[(reboot, healthy, &[(Returning, 0, break_path), (Held, 0, lose_the_reason)], nothing)]
+        }
         Outcome::NotSettled => &[(reboot, healthy, &[(Settling, 0, other_down)], repair)],
         Outcome::PreHookFailed => &[(reboot, super::hooks::pre_fails, &[], super::hooks::repair)],
         Outcome::PostHookFailed => &[(reboot, super::hooks::post_fails, &[], super::hooks::repair)],

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::simulation::{Simulation, spec};
-use super::table::{BACKED_OUT, FINISHED, POD, ROLLED_BACK, Row, check, halt, healthy, new_leader, pods_stay, reboot};
+use super::table::{Row, case, check, halt, new_leader, pods_stay, reboot};
 use super::world::{Pods, Scene, TARGET, later};
 use crate::api::Phase::{Acting, Cordoning, Draining, Returning, Verifying};
 use crate::api::v1alpha1::{Maintenance, MaintenanceStatus};
@@ -244,14 +244,43 @@ fn a_new_leader_on_the_target_closes_the_grant_while_it_waits() {
     assert!(step.status.kured.is_some_and(|kured| kured.closing.is_some()));
 }
 
-#[rustfmt::skip]
 const ROWS: &[Row] = &[
-    Row { name: "handed over: the other one continues", spec: reboot, setup: on_the_target, events: &[(crate::api::Phase::Pending, 3, leader_moves)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "took over while draining, and no other replica comes", spec: reboot, setup: pods_stay, events: &[(Draining, 1, takes_over_alone)], end: "Failed LeaderOnTarget", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "no other replica has taken over" },
-    Row { name: "at the hand-over of the node", spec: super::table::unclaimed, setup: healthy, events: &[(Acting, 1, takes_over_alone)], end: "Failed LeaderOnTarget", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "no other replica has taken over" },
-    Row { name: "after commit it continues", spec: reboot, setup: healthy, events: &[(Returning, 1, takes_over)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod cordon uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "and verifies the node", spec: reboot, setup: healthy, events: &[(Verifying, 1, takes_over)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod cordon uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "alone and allowed: it continues elsewhere", spec: reboot, setup: alone, events: &[(Draining, 0, leader_moves)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: " and verified" },
+    case("handed over: the other one continues")
+        .setup(on_the_target)
+        .events(&[(crate::api::Phase::Pending, 3, leader_moves)])
+        .succeeds()
+        .says(" and verified"),
+    case("took over while draining, and no other replica comes")
+        .setup(pods_stay)
+        .events(&[(Draining, 1, takes_over_alone)])
+        .rolls_back("LeaderOnTarget")
+        .says("no other replica has taken over"),
+    case("at the hand-over of the node")
+        .spec(super::table::unclaimed)
+        .events(&[(Acting, 1, takes_over_alone)])
+        .rolls_back("LeaderOnTarget")
+        .says("no other replica has taken over"),
+    case("after commit it continues")
+        .events(&[(Returning, 1, takes_over)])
+        .succeeds()
+        .effects(
+            "add-finalizer cordon evict create-action-pod cordon uncordon mark-proven delete-action-pod \
+             remove-finalizer",
+        )
+        .says(" and verified"),
+    case("and verifies the node")
+        .events(&[(Verifying, 1, takes_over)])
+        .succeeds()
+        .effects(
+            "add-finalizer cordon evict create-action-pod cordon uncordon mark-proven delete-action-pod \
+             remove-finalizer",
+        )
+        .says(" and verified"),
+    case("alone and allowed: it continues elsewhere")
+        .setup(alone)
+        .events(&[(Draining, 0, leader_moves)])
+        .succeeds()
+        .says(" and verified"),
 ];
 
 #[test]

@@ -58,19 +58,64 @@ fn queried_long_ago(scene: &mut Scene) {
 
 const WITH_SENTINEL: &str =
     "add-finalizer cordon evict create-sentinel uncordon mark-proven delete-sentinel-pod remove-finalizer";
-const WITHDRAWN: &str = "Cancelled WishWithdrawn";
 
-#[rustfmt::skip]
 const ROWS: &[Row] = &[
-    Row { name: "the node has no sentinel", spec: tonight, setup: quiet_kured, events: &[], end: "Succeeded Proven", effects: WITH_SENTINEL, node: "schedulable", messages: FINISHED, text: "requested by anna: kernel" },
-    Row { name: "kured's silence withdraws nothing, and an old query is no sentinel", spec: tonight, setup: queried_long_ago, events: &[], end: "Succeeded Proven", effects: WITH_SENTINEL, node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "kured requests the same reboot", spec: tonight, setup: |scene| scene.install(|_| {}), events: &[], end: "Succeeded Proven", effects: "add-finalizer cordon evict uncordon mark-proven remove-finalizer", node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "maint cannot create a sentinel: nothing is drained", spec: tonight, setup: |scene| scene.install(|kured| kured.needs_reboot = false), events: &[], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "set [kured.sentinel] enabled = true" },
-    Row { name: "a label", spec: by_label, setup: labeled, events: &[], end: "Succeeded Proven", effects: WITH_SENTINEL, node: "schedulable", messages: FINISHED, text: "requested by label reboot=true" },
-    Row { name: "the label is withdrawn", spec: by_label, setup: labeled_and_blocked, events: &[(Pending, 2, unlabel)], end: WITHDRAWN, effects: "", node: "schedulable", messages: "backed-out:info", text: "its trigger no longer applies (label reboot=true)" },
-    Row { name: "the label is withdrawn after the start", spec: by_label, setup: labeled, events: &[(Phase::Draining, 0, unlabel)], end: "Succeeded Proven", effects: WITH_SENTINEL, node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "rebooted otherwise", spec: by_label, setup: labeled_and_blocked, events: &[(Pending, 2, |sim| sim.scene.boot())], end: WITHDRAWN, effects: "", node: "schedulable", messages: "backed-out:info", text: "the node rebooted after the request" },
-    Row { name: "the annotation was removed", spec: by_annotation, setup: |_| {}, events: &[], end: WITHDRAWN, effects: "", node: "schedulable", messages: "backed-out:info", text: "its trigger no longer applies (annotation)" },
+    case("the node has no sentinel")
+        .spec(tonight)
+        .setup(quiet_kured)
+        .succeeds()
+        .effects(WITH_SENTINEL)
+        .says("requested by anna: kernel"),
+    case("kured's silence withdraws nothing, and an old query is no sentinel")
+        .spec(tonight)
+        .setup(queried_long_ago)
+        .succeeds()
+        .effects(WITH_SENTINEL)
+        .says(" and verified"),
+    case("kured requests the same reboot")
+        .spec(tonight)
+        .setup(|scene| scene.install(|_| {}))
+        .succeeds()
+        .effects("add-finalizer cordon evict uncordon mark-proven remove-finalizer")
+        .says(" and verified"),
+    case("maint cannot create a sentinel: nothing is drained")
+        .spec(tonight)
+        .setup(|scene| scene.install(|kured| kured.needs_reboot = false))
+        .stays_pending()
+        .says("set [kured.sentinel] enabled = true"),
+    case("a label")
+        .spec(by_label)
+        .setup(labeled)
+        .succeeds()
+        .effects(WITH_SENTINEL)
+        .says("requested by label reboot=true"),
+    case("the label is withdrawn")
+        .spec(by_label)
+        .setup(labeled_and_blocked)
+        .events(&[(Pending, 2, unlabel)])
+        .ends_in("Cancelled", "WishWithdrawn")
+        .messages("backed-out:info")
+        .says("its trigger no longer applies (label reboot=true)"),
+    case("the label is withdrawn after the start")
+        .spec(by_label)
+        .setup(labeled)
+        .events(&[(Phase::Draining, 0, unlabel)])
+        .succeeds()
+        .effects(WITH_SENTINEL)
+        .says(" and verified"),
+    case("rebooted otherwise")
+        .spec(by_label)
+        .setup(labeled_and_blocked)
+        .events(&[(Pending, 2, |sim| sim.scene.boot())])
+        .ends_in("Cancelled", "WishWithdrawn")
+        .messages("backed-out:info")
+        .says("the node rebooted after the request"),
+    case("the annotation was removed")
+        .spec(by_annotation)
+        .setup(|_| {})
+        .ends_in("Cancelled", "WishWithdrawn")
+        .messages("backed-out:info")
+        .says("its trigger no longer applies (annotation)"),
 ];
 
 #[test]

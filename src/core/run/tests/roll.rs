@@ -44,22 +44,87 @@ fn hours(sim: &mut Simulation) {
     sim.scene.now = later(sim.scene.now, 7_200);
 }
 
-const STOPPED: &str = "Cancelled RollStopped";
 const ENDED: &str = "backed-out:warning";
 
-#[rustfmt::skip]
 const ROWS: &[Row] = &[
-    Row { name: "it waits without a timeout", spec: second, setup: waiting, events: &[(Pending, 1, hours)], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "waits: 2 of 3 in a rolling reboot, after worker1" },
-    Row { name: "it starts in its turn, with a new leader", spec: second, setup: waiting, events: &[(Pending, 1, hours), (Pending, 1, new_leader), (Pending, 1, first_succeeds)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "the first is cancelled", spec: second, setup: waiting, events: &[(Pending, 1, |sim| first_is(sim, "Cancelled", "Cancelled"))], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "the first fails", spec: second, setup: waiting, events: &[(Pending, 1, |sim| first_is(sim, "Failed", "DrainDeadline"))], end: STOPPED, effects: "", node: "schedulable", messages: ENDED, text: "maint reboot worker2 worker3" },
-    Row { name: "the first is held", spec: second, setup: waiting, events: &[(Pending, 1, |sim| first_is(sim, "Held", "NodeNotBack"))], end: STOPPED, effects: "", node: "schedulable", messages: ENDED, text: "the rolling reboot stopped: the run on worker1 was held (worker1-1)" },
-    Row { name: "an earlier request has reported the stop", spec: second, setup: waiting, events: &[(Pending, 1, |sim| first_is(sim, "Cancelled", "RollStopped"))], end: STOPPED, effects: "", node: "schedulable", messages: "", text: "it ended at worker1" },
-    Row { name: "the others are unreadable", spec: second, setup: |scene| scene.cluster.unreadable.extend([SourceId::Maintenances]), events: &[], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "cannot read the other requests" },
-    Row { name: "a halt in its turn", spec: second, setup: waiting, events: &[(Pending, 1, halt), (Pending, 1, first_succeeds)], end: "Cancelled StartTimeout", effects: "", node: "schedulable", messages: ENDED, text: "control (Halted)" },
-    Row { name: "its turn passed without a leader", spec: second, setup: waiting, events: &[(Pending, 1, |sim| { first_succeeds(sim); hours(sim); })], end: "Cancelled StartTimeout", effects: "", node: "schedulable", messages: ENDED, text: "no leader could start it when its turn came" },
-    Row { name: "the node reboots meanwhile", spec: second, setup: waiting, events: &[(Pending, 1, |sim| sim.scene.boot())], end: "Cancelled WishWithdrawn", effects: "", node: "schedulable", messages: "backed-out:info", text: "the node rebooted after the request" },
-    Row { name: "it is cancelled", spec: second, setup: waiting, events: &[(Pending, 1, cancel)], end: "Cancelled Cancelled", effects: "", node: "schedulable", messages: ENDED, text: "the rolling reboot continues with worker1, worker3" },
+    case("it waits without a timeout")
+        .spec(second)
+        .setup(waiting)
+        .events(&[(Pending, 1, hours)])
+        .stays_pending()
+        .says("waits: 2 of 3 in a rolling reboot, after worker1"),
+    case("it starts in its turn, with a new leader")
+        .spec(second)
+        .setup(waiting)
+        .events(&[(Pending, 1, hours), (Pending, 1, new_leader), (Pending, 1, first_succeeds)])
+        .succeeds()
+        .says(" and verified"),
+    case("the first is cancelled")
+        .spec(second)
+        .setup(waiting)
+        .events(&[(Pending, 1, |sim| first_is(sim, "Cancelled", "Cancelled"))])
+        .succeeds()
+        .says(" and verified"),
+    case("the first fails")
+        .spec(second)
+        .setup(waiting)
+        .events(&[(Pending, 1, |sim| first_is(sim, "Failed", "DrainDeadline"))])
+        .ends_in("Cancelled", "RollStopped")
+        .messages(ENDED)
+        .says("maint reboot worker2 worker3"),
+    case("the first is held")
+        .spec(second)
+        .setup(waiting)
+        .events(&[(Pending, 1, |sim| first_is(sim, "Held", "NodeNotBack"))])
+        .ends_in("Cancelled", "RollStopped")
+        .messages(ENDED)
+        .says("the rolling reboot stopped: the run on worker1 was held (worker1-1)"),
+    case("an earlier request has reported the stop")
+        .spec(second)
+        .setup(waiting)
+        .events(&[(Pending, 1, |sim| first_is(sim, "Cancelled", "RollStopped"))])
+        .ends_in("Cancelled", "RollStopped")
+        .says("it ended at worker1"),
+    case("the others are unreadable")
+        .spec(second)
+        .setup(|scene| scene.cluster.unreadable.extend([SourceId::Maintenances]))
+        .stays_pending()
+        .says("cannot read the other requests"),
+    case("a halt in its turn")
+        .spec(second)
+        .setup(waiting)
+        .events(&[(Pending, 1, halt), (Pending, 1, first_succeeds)])
+        .is_cancelled("StartTimeout")
+        .effects("")
+        .messages(ENDED)
+        .says("control (Halted)"),
+    case("its turn passed without a leader")
+        .spec(second)
+        .setup(waiting)
+        .events(&[(Pending, 1, |sim| {
+            first_succeeds(sim);
+            hours(sim);
+        })])
+        .is_cancelled("StartTimeout")
+        .effects("")
+        .messages(ENDED)
+        .says("no leader could start it when its turn came"),
+    case("the node reboots meanwhile")
+        .spec(second)
+        .setup(waiting)
+        .events(&[(Pending, 1, |sim| sim.scene.boot())])
+        .is_cancelled("WishWithdrawn")
+        .effects("")
+        .messages("backed-out:info")
+        .says("the node rebooted after the request"),
+    case("it is cancelled")
+        .spec(second)
+        .setup(waiting)
+        .events(&[(Pending, 1, cancel)])
+        .is_cancelled("Cancelled")
+        .effects("")
+        .messages(ENDED)
+        .says("the rolling reboot continues with worker1, worker3"),
 ];
 
 #[test]

@@ -27,7 +27,8 @@ const SKIPPED: Row = Row {
     spec: reboot,
     setup: pods_stay,
     events: &[(Draining, 1, skip)],
-    end: "Cancelled NodeOnHold",
+    phase: "Cancelled",
+    outcome: "NodeOnHold",
     effects: ROLLED_BACK,
     node: "schedulable",
     messages: BACKED_OUT,
@@ -73,7 +74,8 @@ fn a_stop_before_the_commit_ends_the_run() {
 fn a_run_succeeds_after_a_stop_that_has_no_cordon_to_keep() {
     let late = Row {
         setup: healthy,
-        end: "Succeeded Proven",
+        phase: "Succeeded",
+        outcome: "Proven",
         effects: POD,
         messages: FINISHED,
         text: " and verified",
@@ -90,7 +92,8 @@ fn a_run_succeeds_after_a_stop_that_has_no_cordon_to_keep() {
 fn a_stop_drops_the_retry_of_a_held_run() {
     let held = Row {
         setup: does_not_reboot,
-        end: "Held NodeDidNotReboot",
+        phase: "Held",
+        outcome: "NodeDidNotReboot",
         effects: UP_TO_ACTION,
         node: "cordoned by maint, owned",
         messages: HELD,

@@ -21,20 +21,110 @@ pub(super) const BACKED_OUT: &str = "started:info backed-out:warning";
 /// An event that fires after this many steps in this phase.
 pub(super) type Event = (Phase, usize, fn(&mut Simulation));
 
-/// One row.
+/// One row. [`case`] builds it.
+#[derive(Clone, Copy)]
 pub(super) struct Row {
     pub name: &'static str,
     pub spec: fn() -> MaintenanceSpec,
     pub setup: fn(&mut Scene),
     pub events: &'static [Event],
-    /// Phase and outcome.
-    pub end: &'static str,
+    pub phase: &'static str,
+    /// The outcome, or `deleted` if the Maintenance is gone.
+    pub outcome: &'static str,
     /// The effects in order, with repeats collapsed.
     pub effects: &'static str,
     pub node: &'static str,
     pub messages: &'static str,
     /// Text that a notification, a warning or the status message must contain.
     pub text: &'static str,
+}
+
+/// A reboot by action `pod` on a healthy cluster, without events. The row must name its ending.
+pub(super) const fn case(name: &'static str) -> Row {
+    Row {
+        name,
+        spec: reboot,
+        setup: healthy,
+        events: &[],
+        phase: "",
+        outcome: "",
+        effects: "",
+        node: "schedulable",
+        messages: "",
+        text: "",
+    }
+}
+
+impl Row {
+    /// The request.
+    pub const fn spec(self, spec: fn() -> MaintenanceSpec) -> Self {
+        Self { spec, ..self }
+    }
+
+    /// Changes the cluster before the run.
+    pub const fn setup(self, setup: fn(&mut Scene)) -> Self {
+        Self { setup, ..self }
+    }
+
+    /// What happens during the run.
+    pub const fn events(self, events: &'static [Event]) -> Self {
+        Self { events, ..self }
+    }
+
+    /// The node is drained, rebooted, verified and uncordoned.
+    pub const fn succeeds(self) -> Self {
+        self.succeeds_as("Proven")
+    }
+
+    /// The same with another outcome.
+    pub const fn succeeds_as(self, outcome: &'static str) -> Self {
+        Self { phase: "Succeeded", outcome, effects: POD, messages: FINISHED, ..self }
+    }
+
+    /// The run fails after its evictions, uncordons the node and warns.
+    pub const fn rolls_back(self, outcome: &'static str) -> Self {
+        Self { phase: "Failed", outcome, effects: ROLLED_BACK, messages: BACKED_OUT, ..self }
+    }
+
+    /// The same, in phase Cancelled.
+    pub const fn is_cancelled(self, outcome: &'static str) -> Self {
+        Self { phase: "Cancelled", ..self.rolls_back(outcome) }
+    }
+
+    /// The run is held after its action, keeps the cordon and notifies.
+    pub const fn is_held(self, outcome: &'static str) -> Self {
+        Self { phase: "Held", outcome, effects: UP_TO_ACTION, node: "cordoned by maint, owned", messages: HELD, ..self }
+    }
+
+    /// The request changes nothing and sends nothing.
+    pub const fn stays_pending(self) -> Self {
+        Self { phase: "Pending", ..self }
+    }
+
+    /// Any other phase and outcome.
+    pub const fn ends_in(self, phase: &'static str, outcome: &'static str) -> Self {
+        Self { phase, outcome, ..self }
+    }
+
+    /// Replaces the effects of the ending.
+    pub const fn effects(self, effects: &'static str) -> Self {
+        Self { effects, ..self }
+    }
+
+    /// Replaces the node of the ending.
+    pub const fn node(self, node: &'static str) -> Self {
+        Self { node, ..self }
+    }
+
+    /// Replaces the messages of the ending.
+    pub const fn messages(self, messages: &'static str) -> Self {
+        Self { messages, ..self }
+    }
+
+    /// See [`Row::text`].
+    pub const fn says(self, text: &'static str) -> Self {
+        Self { text, ..self }
+    }
 }
 
 pub(super) fn check(rows: &[Row]) {
@@ -53,8 +143,13 @@ pub(super) fn check(rows: &[Row]) {
             format!("{} {}", status.phase, status.outcome)
         };
         let name = row.name;
-        let actual = (end.as_str(), sim.effect_line(), sim.scene.node_line(), sim.messages());
-        let expected = (row.end, row.effects.to_owned(), row.node.to_owned(), row.messages.to_owned());
+        let actual = (end, sim.effect_line(), sim.scene.node_line(), sim.messages());
+        let expected = (
+            format!("{} {}", row.phase, row.outcome),
+            row.effects.to_owned(),
+            row.node.to_owned(),
+            row.messages.to_owned(),
+        );
         assert_eq!(actual, expected, "{name}\n{}", sim.describe());
         let texts: Vec<String> = status
             .outbox

@@ -55,30 +55,123 @@ fn window_overridden() -> MaintenanceSpec {
     MaintenanceSpec { overrides: vec![gate_override], ..reboot() }
 }
 
-#[rustfmt::skip]
 const WINDOWS: &[Row] = &[
-    Row { name: "the hard stop while pods are evicted", spec: reboot, setup: closes_and_pods_stay, events: &[], end: "Failed WindowClosed", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "worker2 was not maintained: the window closed\n- Cause: window night-2026-11-30 closed Mon 2026-11-30 \
-         01:01 UTC.\n- Effect: worker2 is schedulable" },
-    Row { name: "the hard stop while a program is waited for", spec: unclaimed, setup: closes, events: &[], end: "Failed WindowClosed", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "window night-2026-11-30 closed" },
-    Row { name: "the hard stop while the cordon cannot be written", spec: reboot, setup: |scene| { closes(scene); scene.cluster.writes_fail = true; }, events: &[], end: "Failed WindowClosed", effects: "add-finalizer remove-finalizer", node: "schedulable", messages: BACKED_OUT, text: "window night-2026-11-30 closed" },
-    Row { name: "a halt does not move it", spec: reboot, setup: closes_and_pods_stay, events: &[(Draining, 1, halt), (Draining, 8, unhalt)], end: "Failed WindowClosed", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "window night-2026-11-30 closed" },
-    Row { name: "the next night is another one", spec: reboot, setup: closes_and_pods_stay, events: &[(Draining, 1, a_day)], end: "Failed WindowClosed", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "window night-2026-11-30 closed" },
-    Row { name: "after commit it continues", spec: reboot, setup: |scene| { closes(scene); scene.cluster.away_for = Some(70); }, events: &[], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "a manual run ignores the window", spec: manual, setup: |scene| { closes(scene); scene.cluster.pods = Pods::GoAfter(70); }, events: &[], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "a manual run needs no window", spec: manual, setup: |scene| { scene.settings.windows.clear(); scene.settings.mode = Mode::Observe; }, events: &[], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "outside it waits", spec: reboot, setup: |scene| window(scene, "22:00", "00:30"), events: &[], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "waits: window (OutsideWindow): no window is open since night closed Mon 2026-11-30 00:30 UTC" },
-    Row { name: "it opens", spec: reboot, setup: |scene| window(scene, "01:02", "02:00"), events: &[], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "a blackout is a hard stop", spec: reboot, setup: |scene| { blackout(scene, "01:01", "02:00"); pods_stay(scene); }, events: &[], end: "Failed WindowClosed", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "blackout freeze lasts until Mon 2026-11-30 02:00 UTC and has closed window night-2026-11-30" },
-    Row { name: "in a blackout it waits", spec: reboot, setup: |scene| blackout(scene, "00:00", "23:00"), events: &[], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "waits: window (OutsideWindow): blackout freeze lasts until" },
-    Row { name: "the blackout ends", spec: reboot, setup: |scene| blackout(scene, "00:00", "01:02"), events: &[], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "no room left", spec: reboot, setup: |scene| { closes(scene); scene.settings.expected_duration_seconds = 61; }, events: &[(Pending, 3, |_| {})], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "waits: window (OutsideWindow)" },
-    Row { name: "no window", spec: reboot, setup: |scene| scene.settings.windows.clear(), events: &[], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "waits: window (NoWindowConfigured)" },
-    Row { name: "observe", spec: reboot, setup: |scene| scene.settings.mode = Mode::Observe, events: &[], end: "Pending ", effects: "", node: "schedulable", messages: "", text: "waits: control (ObserveMode): mode is observe" },
-    Row { name: "an operator overrides the window", spec: window_overridden, setup: |scene| window(scene, "22:00", "00:30"), events: &[], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: "started:info finished:warning", text: "gate window overridden by anna: agreed by phone" },
-    Row { name: "the hard stop is frozen", spec: reboot, setup: |scene| scene.cluster.pods = Pods::GoAfter(20), events: &[(Draining, 1, no_windows)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "the mode is checked only at the start", spec: reboot, setup: healthy, events: &[(Cordoning, 2, observes)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: " and verified" },
-    Row { name: "an operator command takes precedence", spec: unclaimed, setup: closes, events: &[(Acting, 1, |sim| { a_minute(sim); cancel(sim); })], end: "Cancelled Cancelled", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "cancelled by anna" },
-    Row { name: "what was claimed in time counts", spec: unclaimed, setup: closes, events: &[(Acting, 2, |sim| { claim(sim); report_done(sim); sim.scene.start_action(); a_minute(sim); })], end: "Succeeded Proven", effects: "add-finalizer cordon evict uncordon mark-proven remove-finalizer", node: "schedulable", messages: FINISHED, text: " and verified" },
+    case("the hard stop while pods are evicted").setup(closes_and_pods_stay).rolls_back("WindowClosed").says(
+        "worker2 was not maintained: the window closed\n- Cause: window night-2026-11-30 closed Mon \
+             2026-11-30 01:01 UTC.\n- Effect: worker2 is schedulable",
+    ),
+    case("the hard stop while a program is waited for")
+        .spec(unclaimed)
+        .setup(closes)
+        .rolls_back("WindowClosed")
+        .says("window night-2026-11-30 closed"),
+    case("the hard stop while the cordon cannot be written")
+        .setup(|scene| {
+            closes(scene);
+            scene.cluster.writes_fail = true;
+        })
+        .rolls_back("WindowClosed")
+        .effects("add-finalizer remove-finalizer")
+        .says("window night-2026-11-30 closed"),
+    case("a halt does not move it")
+        .setup(closes_and_pods_stay)
+        .events(&[(Draining, 1, halt), (Draining, 8, unhalt)])
+        .rolls_back("WindowClosed")
+        .says("window night-2026-11-30 closed"),
+    case("the next night is another one")
+        .setup(closes_and_pods_stay)
+        .events(&[(Draining, 1, a_day)])
+        .rolls_back("WindowClosed")
+        .says("window night-2026-11-30 closed"),
+    case("after commit it continues")
+        .setup(|scene| {
+            closes(scene);
+            scene.cluster.away_for = Some(70);
+        })
+        .succeeds()
+        .says(" and verified"),
+    case("a manual run ignores the window")
+        .spec(manual)
+        .setup(|scene| {
+            closes(scene);
+            scene.cluster.pods = Pods::GoAfter(70);
+        })
+        .succeeds()
+        .says(" and verified"),
+    case("a manual run needs no window")
+        .spec(manual)
+        .setup(|scene| {
+            scene.settings.windows.clear();
+            scene.settings.mode = Mode::Observe;
+        })
+        .succeeds()
+        .says(" and verified"),
+    case("outside it waits")
+        .setup(|scene| window(scene, "22:00", "00:30"))
+        .stays_pending()
+        .says("waits: window (OutsideWindow): no window is open since night closed Mon 2026-11-30 00:30 UTC"),
+    case("it opens").setup(|scene| window(scene, "01:02", "02:00")).succeeds().says(" and verified"),
+    case("a blackout is a hard stop")
+        .setup(|scene| {
+            blackout(scene, "01:01", "02:00");
+            pods_stay(scene);
+        })
+        .rolls_back("WindowClosed")
+        .says("blackout freeze lasts until Mon 2026-11-30 02:00 UTC and has closed window night-2026-11-30"),
+    case("in a blackout it waits")
+        .setup(|scene| blackout(scene, "00:00", "23:00"))
+        .stays_pending()
+        .says("waits: window (OutsideWindow): blackout freeze lasts until"),
+    case("the blackout ends").setup(|scene| blackout(scene, "00:00", "01:02")).succeeds().says(" and verified"),
+    case("no room left")
+        .setup(|scene| {
+            closes(scene);
+            scene.settings.expected_duration_seconds = 61;
+        })
+        .events(&[(Pending, 3, |_| {})])
+        .stays_pending()
+        .says("waits: window (OutsideWindow)"),
+    case("no window")
+        .setup(|scene| scene.settings.windows.clear())
+        .stays_pending()
+        .says("waits: window (NoWindowConfigured)"),
+    case("observe")
+        .setup(|scene| scene.settings.mode = Mode::Observe)
+        .stays_pending()
+        .says("waits: control (ObserveMode): mode is observe"),
+    case("an operator overrides the window")
+        .spec(window_overridden)
+        .setup(|scene| window(scene, "22:00", "00:30"))
+        .succeeds()
+        .messages("started:info finished:warning")
+        .says("gate window overridden by anna: agreed by phone"),
+    case("the hard stop is frozen")
+        .setup(|scene| scene.cluster.pods = Pods::GoAfter(20))
+        .events(&[(Draining, 1, no_windows)])
+        .succeeds()
+        .says(" and verified"),
+    case("the mode is checked only at the start").events(&[(Cordoning, 2, observes)]).succeeds().says(" and verified"),
+    case("an operator command takes precedence")
+        .spec(unclaimed)
+        .setup(closes)
+        .events(&[(Acting, 1, |sim| {
+            a_minute(sim);
+            cancel(sim);
+        })])
+        .is_cancelled("Cancelled")
+        .says("cancelled by anna"),
+    case("what was claimed in time counts")
+        .spec(unclaimed)
+        .setup(closes)
+        .events(&[(Acting, 2, |sim| {
+            claim(sim);
+            report_done(sim);
+            sim.scene.start_action();
+            a_minute(sim);
+        })])
+        .succeeds()
+        .effects("add-finalizer cordon evict uncordon mark-proven remove-finalizer")
+        .says(" and verified"),
 ];
 
 #[test]

@@ -6,7 +6,7 @@ use super::{CheckResult, Family, FamilyId, Input, KuredObjects, maintenances};
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::facts::{DaemonSet, Maintenance};
 use crate::health::holder_level;
-use crate::kured::lock::{Lock, MANUAL};
+use crate::kured::lock::MANUAL;
 use crate::kured::{
     Flag, Holder, LockLocation, LockLocations, find_locks_in, inspect_lock, installations, kured_container,
 };

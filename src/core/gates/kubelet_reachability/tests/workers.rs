@@ -12,19 +12,82 @@ fn sweep_workers(case: &mut Case, rows: &[&str]) {
 }
 
 pub(super) fn failed_workers() -> Table {
-    #[rustfmt::skip]
     let rows: &[Row] = &[
-        ("all reachable", add_workers, |c| sweep_workers(c, &[".....", ".....", "....."]), Pass, Passed, "15 paths from 3 API servers to the kubelets reachable"),
-        ("one worker and a limit of 1", add_workers, |c| sweep_workers(c, &["...x.", "...x.", "...x."]), Block, KubeletUnreachable, "no API server can open a connection to the kubelet on a4"),
-        ("one worker of two", add_workers, |c| { c.settings.limits.max_unavailable = 2; sweep_workers(c, &["...x.", "...x.", "...x."]); }, Warn, KubeletUnreachable, "tolerated while fewer than 2 workers fail (max_unavailable)"),
-        ("two workers of two", add_workers, |c| { c.settings.limits.max_unavailable = 2; sweep_workers(c, &["...x.", "...x.", "....?"]); }, Block, KubeletUnreachable, "); and 2 more"),
-        ("a control-plane node, strictly", add_workers, |c| { c.settings.limits.max_unavailable = 9; sweep_workers(c, &["..x..", ".....", "....."]); }, Block, KubeletUnreachable, "API server worker1 has no session to worker3's agent"),
-        ("an API server that does not respond, strictly", add_workers, |c| { c.settings.limits.max_unavailable = 9; sweep_workers(c, &["ddddd", ".....", "....."]); }, Block, APIServerUnreachable, "API server worker1 does not respond, so no kubelet is reachable through it; restore the API server"),
-        ("the target is a worker, strictly", add_workers, |c| { c.settings.limits.max_unavailable = 9; c.target = "a4".into(); sweep_workers(c, &["...x.", ".....", "....."]); }, Block, KubeletUnreachable, "API server worker1 has no session to a4's agent"),
-        ("an ignored worker is not checked", add_workers, |c| { c.settings.limits.ignore_nodes = vec!["a4".into(), "worker3".into()]; sweep_workers(c, &["...x.", "...x.", "...  "]); }, Unknown, KubeletPathUnknown, "1 of 12 paths could not be checked: API server worker3 to node a5 (not in the sweep)"),
-        ("too large for a full sweep: the column of the target", add_workers, |c| { sweep_workers(c, &["...  ", ".....", "...  "]); only_around(c, "worker2"); }, Pass, Passed, "7 paths involving worker2 reachable; the full matrix of 15 is too large to probe"),
-        ("too large, and one of the target's paths is broken", same, |c| { sweep(c, &[".x.", "...", "..."]); only_around(c, "worker2"); }, Block, KubeletUnreachable, "API server worker1 has no session to worker2's agent"),
-        ("around another node", same, |c| only_around(c, "worker3"), Unknown, KubeletPathUnknown, "4 of 9 paths could not be checked: API server worker1 to node worker1 (not in the sweep)"),
+        when("all reachable")
+            .cluster(add_workers)
+            .input(|c| sweep_workers(c, &[".....", ".....", "....."]))
+            .passes("15 paths from 3 API servers to the kubelets reachable"),
+        when("one worker and a limit of 1")
+            .cluster(add_workers)
+            .input(|c| sweep_workers(c, &["...x.", "...x.", "...x."]))
+            .blocks(KubeletUnreachable, "no API server can open a connection to the kubelet on a4"),
+        when("one worker of two")
+            .cluster(add_workers)
+            .input(|c| {
+                c.settings.limits.max_unavailable = 2;
+                sweep_workers(c, &["...x.", "...x.", "...x."]);
+            })
+            .warns(KubeletUnreachable, "tolerated while fewer than 2 workers fail (max_unavailable)"),
+        when("two workers of two")
+            .cluster(add_workers)
+            .input(|c| {
+                c.settings.limits.max_unavailable = 2;
+                sweep_workers(c, &["...x.", "...x.", "....?"]);
+            })
+            .blocks(KubeletUnreachable, "); and 2 more"),
+        when("a control-plane node, strictly")
+            .cluster(add_workers)
+            .input(|c| {
+                c.settings.limits.max_unavailable = 9;
+                sweep_workers(c, &["..x..", ".....", "....."]);
+            })
+            .blocks(KubeletUnreachable, "API server worker1 has no session to worker3's agent"),
+        when("an API server that does not respond, strictly")
+            .cluster(add_workers)
+            .input(|c| {
+                c.settings.limits.max_unavailable = 9;
+                sweep_workers(c, &["ddddd", ".....", "....."]);
+            })
+            .blocks(
+                APIServerUnreachable,
+                "API server worker1 does not respond, so no kubelet is reachable through it; restore the API \
+                 server",
+            ),
+        when("the target is a worker, strictly")
+            .cluster(add_workers)
+            .input(|c| {
+                c.settings.limits.max_unavailable = 9;
+                c.target = "a4".into();
+                sweep_workers(c, &["...x.", ".....", "....."]);
+            })
+            .blocks(KubeletUnreachable, "API server worker1 has no session to a4's agent"),
+        when("an ignored worker is not checked")
+            .cluster(add_workers)
+            .input(|c| {
+                c.settings.limits.ignore_nodes = vec!["a4".into(), "worker3".into()];
+                sweep_workers(c, &["...x.", "...x.", "...  "]);
+            })
+            .is_unknown(
+                KubeletPathUnknown,
+                "1 of 12 paths could not be checked: API server worker3 to node a5 (not in the sweep)",
+            ),
+        when("too large for a full sweep: the column of the target")
+            .cluster(add_workers)
+            .input(|c| {
+                sweep_workers(c, &["...  ", ".....", "...  "]);
+                only_around(c, "worker2");
+            })
+            .passes("7 paths involving worker2 reachable; the full matrix of 15 is too large to probe"),
+        when("too large, and one of the target's paths is broken")
+            .input(|c| {
+                sweep(c, &[".x.", "...", "..."]);
+                only_around(c, "worker2");
+            })
+            .blocks(KubeletUnreachable, "API server worker1 has no session to worker2's agent"),
+        when("around another node").input(|c| only_around(c, "worker3")).is_unknown(
+            KubeletPathUnknown,
+            "4 of 9 paths could not be checked: API server worker1 to node worker1 (not in the sweep)",
+        ),
     ];
     table(&[Start], rows)
 }

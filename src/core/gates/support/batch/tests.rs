@@ -85,7 +85,6 @@ fn w1(world: &mut World, source: SourceId) -> &mut Value {
     world.named(source, "w1")
 }
 
-#[rustfmt::skip]
 const ROWS: &[(&str, fn(&mut World))] = &[
     ("not Ready", |w| w1(w, Nodes)["status"]["conditions"][0]["status"] = json!("False")),
     ("under pressure", |w| w1(w, Nodes)["status"]["conditions"][1]["status"] = json!("True")),
@@ -96,16 +95,26 @@ const ROWS: &[(&str, fn(&mut World))] = &[
     ("an old Lease", |w| *w1(w, Leases) = node_lease("w1", 900)),
     ("in flight", |w| w.of(Maintenances).push(maintenance("Draining"))),
     ("tried", |w| w.of(Maintenances).push(maintenance("Cancelled"))),
-    ("maintained too often", |w| w.of(Maintenances).extend(["a", "b", "c"].map(|name| {
-        let mut run = maintenance("Succeeded");
-        run["metadata"]["name"] = json!(name);
-        run
-    }))),
-    ("has the lock", |w| w.named(DaemonSets, "kured")["metadata"]["annotations"] = json!({"weave.works/kured-node-lock": r#"{"nodeID":"w1"}"#})),
-    ("another kured", |w| w.named(KuredPods, "kured-w1")["metadata"]["labels"]["controller-revision-hash"] = json!("x")),
+    ("maintained too often", |w| {
+        w.of(Maintenances).extend(["a", "b", "c"].map(|name| {
+            let mut run = maintenance("Succeeded");
+            run["metadata"]["name"] = json!(name);
+            run
+        }))
+    }),
+    ("has the lock", |w| {
+        w.named(DaemonSets, "kured")["metadata"]["annotations"] =
+            json!({"weave.works/kured-node-lock": r#"{"nodeID":"w1"}"#})
+    }),
+    ("another kured", |w| {
+        w.named(KuredPods, "kured-w1")["metadata"]["labels"]["controller-revision-hash"] = json!("x")
+    }),
     ("has all DNS", |w| *w.of(EndpointSlices) = vec![dns_slice(&[dns_endpoint("a", "w1"), dns_endpoint("b", "w1")])]),
     ("an unhealthy agent", |w| w1(w, NetworkAgentPods)["status"]["conditions"][0]["status"] = json!("False")),
-    ("agents need it", |w| w.named(DaemonSets, "cilium")["spec"]["template"]["spec"]["containers"][0]["env"] = json!([{"name": "KUBERNETES_SERVICE_HOST", "value": "10.0.1.1"}])),
+    ("agents need it", |w| {
+        w.named(DaemonSets, "cilium")["spec"]["template"]["spec"]["containers"][0]["env"] =
+            json!([{"name": "KUBERNETES_SERVICE_HOST", "value": "10.0.1.1"}])
+    }),
     ("a bare pod", |w| w1(w, TargetPods)["metadata"]["ownerReferences"] = json!([])),
     ("a malformed pod", |w| w1(w, TargetPods)["spec"] = json!(1)),
     ("a mover", |w| {
@@ -114,7 +123,8 @@ const ROWS: &[(&str, fn(&mut World))] = &[
     }),
     ("an instance manager under its budget", |w| {
         w1(w, TargetPods)["metadata"]["namespace"] = json!("longhorn-system");
-        w1(w, TargetPods)["metadata"]["labels"] = json!({"longhorn.io/component": "instance-manager", "longhorn.io/node": "w1"});
+        w1(w, TargetPods)["metadata"]["labels"] =
+            json!({"longhorn.io/component": "instance-manager", "longhorn.io/node": "w1"});
         // Its budget is routine and changes no finding. The grace period shows that the pod is counted.
         w1(w, TargetPods)["spec"]["terminationGracePeriodSeconds"] = json!(60);
     }),
@@ -125,7 +135,8 @@ const ROWS: &[(&str, fn(&mut World))] = &[
     }),
     ("two members with a strict-local volume", |w| {
         w1(w, TargetPods)["metadata"]["ownerReferences"][0]["kind"] = json!("StatefulSet");
-        w1(w, TargetPods)["spec"]["volumes"] = json!([{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]);
+        w1(w, TargetPods)["spec"]["volumes"] =
+            json!([{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]);
         w.named(LonghornVolumes, "v")["spec"]["dataLocality"] = json!("strict-local");
         w.named(LonghornVolumes, "v")["status"]["kubernetesStatus"] = json!({"namespace": "shop", "pvcName": "data"});
         let mut second = w1(w, TargetPods).clone();
@@ -138,7 +149,8 @@ const ROWS: &[(&str, fn(&mut World))] = &[
         client["spec"]["volumes"] = json!([{"persistentVolumeClaim": {"claimName": "data"}}]);
         w.of(OtherPods).push(client);
         w.of(PersistentVolumes).push(json!({"metadata": {"name": "pv"}, "spec": {"nfs": {"server": "nfs"}, "claimRef": {"namespace": "shop", "name": "data"}}}));
-        w.of(VolumeServices).push(json!({"metadata": {"name": "nfs", "namespace": "shop"}, "spec": {"selector": {"app": "web"}}}));
+        w.of(VolumeServices)
+            .push(json!({"metadata": {"name": "nfs", "namespace": "shop"}, "spec": {"selector": {"app": "web"}}}));
     }),
     ("a database", |w| {
         w.of(CnpgClusters).push(json!({"metadata": {"name": "db", "namespace": "shop"}, "spec": {"instances": 1}, "status": {"currentPrimary": "db-1"}}));
@@ -151,8 +163,12 @@ const ROWS: &[(&str, fn(&mut World))] = &[
     ("purging", |w| w.named(LonghornEngines, "v-e-0")["status"]["purgeStatus"] = json!({"a": {"isPurging": true}})),
     ("by hand", |w| w.of(LonghornAttachments).push(longhorn_attachment("v", "longhorn-api", "w1"))),
     ("a snapshot", |w| w.of(LonghornAttachments).push(longhorn_attachment("v", "snapshot-controller", "w1"))),
-    ("an unhealthy manager", |w| w.named(LonghornInstanceManagers, "instance-manager-w1")["status"]["currentState"] = json!("error")),
-    ("a foreign engine", |w| *w.named(LonghornInstanceManagers, "instance-manager-w1") = instance_manager("w1", &["v-e-0"])),
+    ("an unhealthy manager", |w| {
+        w.named(LonghornInstanceManagers, "instance-manager-w1")["status"]["currentState"] = json!("error")
+    }),
+    ("a foreign engine", |w| {
+        *w.named(LonghornInstanceManagers, "instance-manager-w1") = instance_manager("w1", &["v-e-0"])
+    }),
     ("evicting", |w| w1(w, LonghornNodes)["spec"]["evictionRequested"] = json!(true)),
     ("not a Longhorn node", |w| w1(w, LonghornNodes)["metadata"]["name"] = json!("other")),
 ];

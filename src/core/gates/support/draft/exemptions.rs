@@ -199,7 +199,7 @@ mod tests {
         let input = case.input();
         for (gate, reason, status, objects, expected) in rows {
             let mut draft = Draft::new(*gate, &input);
-            let evidence = objects.iter().map(|object| Evidence::new(*object, "f", "v", "w")).collect();
+            let evidence: Vec<_> = objects.iter().map(|object| Evidence::new(*object, "f", "v", "w")).collect();
             draft.push(Problem::new(*status, *reason, String::new(), evidence));
             assert_eq!(draft.finish("fine").status, *expected, "{gate} {objects:?}");
         }

@@ -77,21 +77,70 @@ fn exceed_quota(world: &mut World) {
 
 #[test]
 fn requires_the_previous_or_desired_ready_count() {
-    #[rustfmt::skip]
     let rows: [(&str, fn(&mut World), fn(&mut World), Option<&str>); 14] = [
         ("recovered", unchanged, unchanged, None),
-        ("a replacement fails", unchanged, break_one, Some("Deployment shop/web has not recovered (2/3 Ready): pod a: ErrImagePull (not found)")),
+        (
+            "a replacement fails",
+            unchanged,
+            break_one,
+            Some("Deployment shop/web has not recovered (2/3 Ready): pod a: ErrImagePull (not found)"),
+        ),
         ("no room", unchanged, leave_one_unscheduled, Some("pod a: Unschedulable (no memory)")),
         ("no pod can be created", unchanged, exceed_quota, Some("its pods cannot be created (quota)")),
         ("broken before", break_one, unchanged, None),
         ("broken before and worse now", break_one, lose_one, Some("(1/2 Ready)")),
-        ("scaled down", unchanged, |world| { lose_one(world); *world.of(ReplicaSets) = vec![replica_set("web-1", 2)]; }, None),
-        ("deleted", unchanged, |world| { world.of(WorkloadPods).clear(); world.of(ReplicaSets).clear(); }, None),
-        ("being deleted", unchanged, |world| { lose_one(world); world.of(ReplicaSets)[0]["metadata"]["deletionTimestamp"] = json!(ago(5)); }, None),
+        (
+            "scaled down",
+            unchanged,
+            |world| {
+                lose_one(world);
+                *world.of(ReplicaSets) = vec![replica_set("web-1", 2)];
+            },
+            None,
+        ),
+        (
+            "deleted",
+            unchanged,
+            |world| {
+                world.of(WorkloadPods).clear();
+                world.of(ReplicaSets).clear();
+            },
+            None,
+        ),
+        (
+            "being deleted",
+            unchanged,
+            |world| {
+                lose_one(world);
+                world.of(ReplicaSets)[0]["metadata"]["deletionTimestamp"] = json!(ago(5));
+            },
+            None,
+        ),
         ("rolled out", unchanged, roll_out, None),
-        ("rolled out and failing", unchanged, |world| { roll_out(world); break_one(world); }, Some("(2/3 Ready)")),
-        ("a StatefulSet", |world| { own_by(world, "StatefulSet", "db", "Always"); world.of(StatefulSets).push(replica_set("db", 3)); }, lose_one, Some("StatefulSet shop/db")),
-        ("an operator's pods", |world| own_by(world, "StrimziPodSet", "kafka", "Always"), lose_one, Some("has created no replacement")),
+        (
+            "rolled out and failing",
+            unchanged,
+            |world| {
+                roll_out(world);
+                break_one(world);
+            },
+            Some("(2/3 Ready)"),
+        ),
+        (
+            "a StatefulSet",
+            |world| {
+                own_by(world, "StatefulSet", "db", "Always");
+                world.of(StatefulSets).push(replica_set("db", 3));
+            },
+            lose_one,
+            Some("StatefulSet shop/db"),
+        ),
+        (
+            "an operator's pods",
+            |world| own_by(world, "StrimziPodSet", "kafka", "Always"),
+            lose_one,
+            Some("has created no replacement"),
+        ),
         ("a Job ends", |world| own_by(world, "Job", "import", "Never"), lose_one, None),
     ];
     for (row, before, after, problem) in rows {

@@ -154,35 +154,122 @@ fn time_is_counted_as_ready_down_or_unknown() {
     let started = |pod| with_time(pod, "status", "startTime", 2);
     let created = |pod| with_time(pod, "metadata", "creationTimestamp", 50);
     let malformed = json!({"metadata": {"name": "x", "namespace": "shop"}, "spec": 1});
-    #[rustfmt::skip]
     let rows: Vec<(&str, Vec<Event>, &str)> = vec![
         ("from the deletion to the Ready condition", vec![start(), gone(), back()], "shop/web 12s"),
         ("the evicted pod is never seen terminating", vec![start(), Evicted(2, "a"), back()], "shop/web 12s"),
         ("the pod vanishes", vec![start(), back()], "shop/web unknown (at most 13s)"),
-        ("the pod fails before its eviction", vec![start(), Read(9, vec![deleted(pod("a", false, 3), 8)]), back()], "shop/web 11s"),
-        ("another replica stays Ready", vec![Read(1, vec![old("a"), old("c")]), Evicted(2, "a"), Read(900, vec![ready("b", 14), old("c")])], NONE),
-        ("the other replica was Ready again only later", vec![Read(1, vec![old("a"), old("c")]), Evicted(2, "a"), Read(900, vec![ready("b", 14), ready("c", 50)])], "shop/web unknown (at most 12s)"),
-        ("a surge", vec![start(), Read(20, vec![released(old("a")), pod("b", false, 2)]), Read(50, vec![released(old("a"))]), Evicted(51, "a"), Read(100, vec![ready("b", 51)])], NONE),
-        ("a replacement that is Ready within its first second", vec![start(), Evicted(2, "a"), Read(9, vec![with_time(ready("b", 2), "metadata", "creationTimestamp", 2)])], "shop/web 1s"),
+        (
+            "the pod fails before its eviction",
+            vec![start(), Read(9, vec![deleted(pod("a", false, 3), 8)]), back()],
+            "shop/web 11s",
+        ),
+        (
+            "another replica stays Ready",
+            vec![Read(1, vec![old("a"), old("c")]), Evicted(2, "a"), Read(900, vec![ready("b", 14), old("c")])],
+            NONE,
+        ),
+        (
+            "the other replica was Ready again only later",
+            vec![Read(1, vec![old("a"), old("c")]), Evicted(2, "a"), Read(900, vec![ready("b", 14), ready("c", 50)])],
+            "shop/web unknown (at most 12s)",
+        ),
+        (
+            "a surge",
+            vec![
+                start(),
+                Read(20, vec![released(old("a")), pod("b", false, 2)]),
+                Read(50, vec![released(old("a"))]),
+                Evicted(51, "a"),
+                Read(100, vec![ready("b", 51)]),
+            ],
+            NONE,
+        ),
+        (
+            "a replacement that is Ready within its first second",
+            vec![start(), Evicted(2, "a"), Read(9, vec![with_time(ready("b", 2), "metadata", "creationTimestamp", 2)])],
+            "shop/web 1s",
+        ),
         ("a kubelet whose clock is behind", vec![start(), gone(), Read(9, vec![ready("b", -60)])], "shop/web 2s"),
-        ("a kubelet whose clock is ahead", vec![start(), gone(), Read(9, vec![ready("b", 60)]), Read(12, vec![ready("b", 60)])], "shop/web 7s"),
-        ("two outages", vec![start(), gone(), Read(20, vec![ready("b", 14)]), Read(30, vec![pod("b", false, 25)]), Read(40, vec![ready("b", 33)])], "shop/web 20s"),
-        ("still down at the end", vec![start(), gone(), Read(30, vec![pod("b", false, 2)])], "shop/web 28s and still down when last observed"),
+        (
+            "a kubelet whose clock is ahead",
+            vec![start(), gone(), Read(9, vec![ready("b", 60)]), Read(12, vec![ready("b", 60)])],
+            "shop/web 7s",
+        ),
+        (
+            "two outages",
+            vec![
+                start(),
+                gone(),
+                Read(20, vec![ready("b", 14)]),
+                Read(30, vec![pod("b", false, 25)]),
+                Read(40, vec![ready("b", 33)]),
+            ],
+            "shop/web 20s",
+        ),
+        (
+            "still down at the end",
+            vec![start(), gone(), Read(30, vec![pod("b", false, 2)])],
+            "shop/web 28s and still down when last observed",
+        ),
         ("a new leader during the outage", vec![start(), gone(), NewLeader, back()], "shop/web 12s"),
-        ("a new leader after the outage", vec![start(), gone(), back(), NewLeader, Read(200, vec![ready("b", 14)])], "shop/web 12s"),
-        ("a new leader that missed the eviction", vec![start(), Evicted(2, "a"), NewLeader, back()], "shop/web unknown (at most 13s)"),
-        ("a new leader while a replica stays Ready", vec![Read(1, vec![old("a"), old("c")]), NewLeader, Read(90, vec![old("c")])], NONE),
-        ("a started pod is not observed for long", vec![start(), gone(), Read(200, vec![with_time(ready("b", 150), "status", "startTime", 10)])], "shop/web 8s to 2m28s"),
-        ("a started pod may have been Ready before", vec![start(), gone(), Read(80, vec![started(ready("b", 31))])], "shop/web 2s to 29s"),
-        ("a started pod was never Ready", vec![start(), gone(), Read(24, vec![started(pod("b", false, 2))])], "shop/web 22s and still down when last observed"),
+        (
+            "a new leader after the outage",
+            vec![start(), gone(), back(), NewLeader, Read(200, vec![ready("b", 14)])],
+            "shop/web 12s",
+        ),
+        (
+            "a new leader that missed the eviction",
+            vec![start(), Evicted(2, "a"), NewLeader, back()],
+            "shop/web unknown (at most 13s)",
+        ),
+        (
+            "a new leader while a replica stays Ready",
+            vec![Read(1, vec![old("a"), old("c")]), NewLeader, Read(90, vec![old("c")])],
+            NONE,
+        ),
+        (
+            "a started pod is not observed for long",
+            vec![start(), gone(), Read(200, vec![with_time(ready("b", 150), "status", "startTime", 10)])],
+            "shop/web 8s to 2m28s",
+        ),
+        (
+            "a started pod may have been Ready before",
+            vec![start(), gone(), Read(80, vec![started(ready("b", 31))])],
+            "shop/web 2s to 29s",
+        ),
+        (
+            "a started pod was never Ready",
+            vec![start(), gone(), Read(24, vec![started(pod("b", false, 2))])],
+            "shop/web 22s and still down when last observed",
+        ),
         ("a slow response to the eviction", vec![start(), Evicted(5, "a"), back()], "shop/web 9s to 13s"),
-        ("a pod may have come and gone", vec![start(), gone(), NewLeader, Read(99, vec![created(ready("c", 52))])], "shop/web 4s to 50s"),
+        (
+            "a pod may have come and gone",
+            vec![start(), gone(), NewLeader, Read(99, vec![created(ready("c", 52))])],
+            "shop/web 4s to 50s",
+        ),
         ("a starting pod has gone", vec![start(), gone(), Read(14, vec![ready("c", 12)])], "shop/web 2s to 10s"),
-        ("the pods are unreadable at the end", vec![start(), Evicted(2, "a"), Unreadable(4)], "shop/web unknown (at most 2s)"),
-        ("a malformed pod at the end", vec![start(), Evicted(2, "a"), Read(6, vec![malformed])], "shop/web unknown (at most 4s)"),
+        (
+            "the pods are unreadable at the end",
+            vec![start(), Evicted(2, "a"), Unreadable(4)],
+            "shop/web unknown (at most 2s)",
+        ),
+        (
+            "a malformed pod at the end",
+            vec![start(), Evicted(2, "a"), Read(6, vec![malformed])],
+            "shop/web unknown (at most 4s)",
+        ),
         ("the pods are unreadable in between", vec![start(), Unreadable(50), Read(99, vec![old("a")])], NONE),
-        ("a pod stays Ready through the reboot", vec![start(), Commit, Read(20, vec![old("a")]), Return(41), Read(50, vec![old("a")])], "shop/web unknown (at most 40s)"),
-        ("a pod goes down with the node", vec![start(), Commit, Read(51, vec![pod("a", false, 45)]), Return(70), Read(80, vec![ready("a", 76)])], "shop/web 25s to 1m15s"),
+        (
+            "a pod stays Ready through the reboot",
+            vec![start(), Commit, Read(20, vec![old("a")]), Return(41), Read(50, vec![old("a")])],
+            "shop/web unknown (at most 40s)",
+        ),
+        (
+            "a pod goes down with the node",
+            vec![start(), Commit, Read(51, vec![pod("a", false, 45)]), Return(70), Read(80, vec![ready("a", 76)])],
+            "shop/web 25s to 1m15s",
+        ),
     ];
     for (row, events, expected) in rows {
         let mut measurement = Measurement::new(&["web"], &Facts::default());

@@ -45,42 +45,196 @@ fn kured(world: &mut World, concurrency: usize, lock: &[&str]) {
 }
 
 #[test]
-#[rustfmt::skip]
 fn limits_and_zones() {
-    check(GateId::Exclusive, Moment::Start, &[
-        ("below the limit", POOLS, |w| runs(w, &["a2", "a3"]), PASSED, "(limit 3 (50% of 7) in pool workers)"),
-        ("at the limit", POOLS, |w| runs(w, &["a2", "a3", "a4"]), TOO_MANY, "limit of 3 (50% of 7) in pool workers"),
-        ("a failed node takes a slot", POOLS, |w| { runs(w, &["a2", "a3"]); power_off(w, "c1"); }, TOO_MANY, "c1 is NotReady"),
-        ("another pool has its own slots", POOLS, |w| runs(w, &["a2", "a3", "g1"]), PASSED, "2 other nodes"),
-        ("a failed server counts for every pool", POOLS, |w| { runs(w, &["a2", "a3"]); power_off(w, "worker1"); }, TOO_MANY, "worker1"),
-        ("another zone", POOLS, |w| runs(w, &["b1"]), CONFLICT, "it is in zone b, a1 is in zone a"),
-        ("a Held run reserves no zone", POOLS, |w| add_run(w, "b1", "Held"), PASSED, "1 other node"),
-        ("unless it waits to retry", POOLS, |w| { add_run(w, "b1", "Held"); w.of(Maintenances)[0]["status"]["blockedSince"] = json!(now()); }, CONFLICT, "it is in zone b"),
-        ("zones turned off", "pools = [{ name = 'a', max_unavailable = 2, zone_label = '' }]", |w| runs(w, &["b1"]), PASSED, ""),
-        ("zones need a pool", NO_POOLS, |w| runs(w, &["b1"]), PASSED, "(limit 3)"),
-        ("beside a server", NO_POOLS, |w| runs(w, &["worker1"]), CONFLICT, "a control-plane node is maintained alone"),
-        ("on an etcd member", "limits.max_unavailable = 3\ncontrol_plane.etcd_members = ['a1']", |w| runs(w, &["a2"]), CONFLICT, "alone"),
-        ("beside a node without a pool", POOLS, |w| { w.named(Nodes, "a2")["metadata"]["labels"] = json!({}); runs(w, &["a2"]); }, CONFLICT, "nodes in a pool"),
-    ]);
-    check(GateId::Exclusive, Moment::Cordoned, &[
-        ("the pool has shrunk", POOLS, |w| runs(w, &["a2", "a3", "a4"]), PASSED, ""),
-        ("a node has failed", POOLS, |w| { runs(w, &["a2", "a3"]); power_off(w, "c1"); }, TOO_MANY, "c1 is NotReady"),
-    ]);
+    check(
+        GateId::Exclusive,
+        Moment::Start,
+        &[
+            ("below the limit", POOLS, |w| runs(w, &["a2", "a3"]), PASSED, "(limit 3 (50% of 7) in pool workers)"),
+            (
+                "at the limit",
+                POOLS,
+                |w| runs(w, &["a2", "a3", "a4"]),
+                TOO_MANY,
+                "limit of 3 (50% of 7) in pool workers",
+            ),
+            (
+                "a failed node takes a slot",
+                POOLS,
+                |w| {
+                    runs(w, &["a2", "a3"]);
+                    power_off(w, "c1");
+                },
+                TOO_MANY,
+                "c1 is NotReady",
+            ),
+            ("another pool has its own slots", POOLS, |w| runs(w, &["a2", "a3", "g1"]), PASSED, "2 other nodes"),
+            (
+                "a failed server counts for every pool",
+                POOLS,
+                |w| {
+                    runs(w, &["a2", "a3"]);
+                    power_off(w, "worker1");
+                },
+                TOO_MANY,
+                "worker1",
+            ),
+            ("another zone", POOLS, |w| runs(w, &["b1"]), CONFLICT, "it is in zone b, a1 is in zone a"),
+            ("a Held run reserves no zone", POOLS, |w| add_run(w, "b1", "Held"), PASSED, "1 other node"),
+            (
+                "unless it waits to retry",
+                POOLS,
+                |w| {
+                    add_run(w, "b1", "Held");
+                    w.of(Maintenances)[0]["status"]["blockedSince"] = json!(now());
+                },
+                CONFLICT,
+                "it is in zone b",
+            ),
+            (
+                "zones turned off",
+                "pools = [{ name = 'a', max_unavailable = 2, zone_label = '' }]",
+                |w| runs(w, &["b1"]),
+                PASSED,
+                "",
+            ),
+            ("zones need a pool", NO_POOLS, |w| runs(w, &["b1"]), PASSED, "(limit 3)"),
+            (
+                "beside a server",
+                NO_POOLS,
+                |w| runs(w, &["worker1"]),
+                CONFLICT,
+                "a control-plane node is maintained alone",
+            ),
+            (
+                "on an etcd member",
+                "limits.max_unavailable = 3\ncontrol_plane.etcd_members = ['a1']",
+                |w| runs(w, &["a2"]),
+                CONFLICT,
+                "alone",
+            ),
+            (
+                "beside a node without a pool",
+                POOLS,
+                |w| {
+                    w.named(Nodes, "a2")["metadata"]["labels"] = json!({});
+                    runs(w, &["a2"]);
+                },
+                CONFLICT,
+                "nodes in a pool",
+            ),
+        ],
+    );
+    check(
+        GateId::Exclusive,
+        Moment::Cordoned,
+        &[
+            ("the pool has shrunk", POOLS, |w| runs(w, &["a2", "a3", "a4"]), PASSED, ""),
+            (
+                "a node has failed",
+                POOLS,
+                |w| {
+                    runs(w, &["a2", "a3"]);
+                    power_off(w, "c1");
+                },
+                TOO_MANY,
+                "c1 is NotReady",
+            ),
+        ],
+    );
 }
 
 #[test]
-#[rustfmt::skip]
 fn kureds_concurrency_is_a_second_limit() {
-    check(GateId::Exclusive, Moment::Start, &[
-        ("a slot is left", POOLS, |w| { kured(w, 2, &["a2"]); runs(w, &["a2"]); }, PASSED, ""),
-        ("its slots are needed", POOLS, |w| { kured(w, 2, &[]); runs(w, &["a2", "g1"]); }, TOO_MANY, "limit of 2 is reached (kured's --concurrency)"),
-        ("its default", NO_POOLS, |w| { kured(w, 1, &[]); runs(w, &["a2"]); }, TOO_MANY, "limit of 1 is reached"),
-        ("maint's limit is lower", POOLS, |w| { kured(w, 9, &[]); runs(w, &["a2", "a3", "a4"]); }, TOO_MANY, "max_unavailable"),
-        ("a Held run in the lock", POOLS, |w| { kured(w, 2, &["a3"]); runs(w, &["a2"]); add_run(w, "a3", "Held"); }, TOO_MANY, "--concurrency"),
-        ("a Held run outside it", POOLS, |w| { kured(w, 2, &[]); runs(w, &["a2"]); add_run(w, "a3", "Held"); }, PASSED, ""),
-        ("maint's entry, rewritten by kured", POOLS, |w| { kured(w, 2, &["maint:a2:0"]); runs(w, &["a2"]); }, PASSED, ""),
-        ("a run that holds the lock throughout", POOLS, |w| { kured(w, 3, &[]); runs(w, &["a2"]); w.of(Maintenances)[0]["spec"]["action"] = json!("pod"); }, CONFLICT, "only one of the runs uses kured"),
-    ]);
+    check(
+        GateId::Exclusive,
+        Moment::Start,
+        &[
+            (
+                "a slot is left",
+                POOLS,
+                |w| {
+                    kured(w, 2, &["a2"]);
+                    runs(w, &["a2"]);
+                },
+                PASSED,
+                "",
+            ),
+            (
+                "its slots are needed",
+                POOLS,
+                |w| {
+                    kured(w, 2, &[]);
+                    runs(w, &["a2", "g1"]);
+                },
+                TOO_MANY,
+                "limit of 2 is reached (kured's --concurrency)",
+            ),
+            (
+                "its default",
+                NO_POOLS,
+                |w| {
+                    kured(w, 1, &[]);
+                    runs(w, &["a2"]);
+                },
+                TOO_MANY,
+                "limit of 1 is reached",
+            ),
+            (
+                "maint's limit is lower",
+                POOLS,
+                |w| {
+                    kured(w, 9, &[]);
+                    runs(w, &["a2", "a3", "a4"]);
+                },
+                TOO_MANY,
+                "max_unavailable",
+            ),
+            (
+                "a Held run in the lock",
+                POOLS,
+                |w| {
+                    kured(w, 2, &["a3"]);
+                    runs(w, &["a2"]);
+                    add_run(w, "a3", "Held");
+                },
+                TOO_MANY,
+                "--concurrency",
+            ),
+            (
+                "a Held run outside it",
+                POOLS,
+                |w| {
+                    kured(w, 2, &[]);
+                    runs(w, &["a2"]);
+                    add_run(w, "a3", "Held");
+                },
+                PASSED,
+                "",
+            ),
+            (
+                "maint's entry, rewritten by kured",
+                POOLS,
+                |w| {
+                    kured(w, 2, &["maint:a2:0"]);
+                    runs(w, &["a2"]);
+                },
+                PASSED,
+                "",
+            ),
+            (
+                "a run that holds the lock throughout",
+                POOLS,
+                |w| {
+                    kured(w, 3, &[]);
+                    runs(w, &["a2"]);
+                    w.of(Maintenances)[0]["spec"]["action"] = json!("pod");
+                },
+                CONFLICT,
+                "only one of the runs uses kured",
+            ),
+        ],
+    );
 }
 
 /// Puts a pod on the target, and one member of the group on `a2`, which is under maintenance.
@@ -123,31 +277,100 @@ fn volume(world: &mut World, nodes: [&str; 2], phase: &str) {
 }
 
 #[test]
-#[rustfmt::skip]
 fn runs_share_no_quorum_and_no_volume() {
-    const DATABASE: &str = "limits.max_unavailable = 3\ndatabases = [{ namespace = 'shop', pods = 'app=web', instances = 5 }]";
-    check(GateId::Exclusive, Moment::Start, &[
-        ("two of three members", NO_POOLS, |w| stateful_set(w, 3, 3), CONFLICT, "a2 is under maintenance, and StatefulSet shop/db cannot also lose a1"),
-        ("two of five", NO_POOLS, |w| stateful_set(w, 5, 5), PASSED, ""),
-        ("two of five, and a third is down", NO_POOLS, |w| stateful_set(w, 5, 4), CONFLICT, "shop/db"),
-        ("three of five", NO_POOLS, |w| { stateful_set(w, 5, 5); runs(w, &["a3"]); set_members(w, "a3", &json!({"StatefulSet shop/db": 1})); }, CONFLICT, "shop/db"),
-        ("its budget allows two of three", NO_POOLS, |w| { stateful_set(w, 3, 3); w.of(PodDisruptionBudgets).push(budget("db", 1, 3, 3)); }, PASSED, ""),
-        ("a budget that spares one", POOLS, |w| budgeted(w, 5), CONFLICT, "PodDisruptionBudget shop/web"),
-        ("a budget that spares two", POOLS, |w| budgeted(w, 4), PASSED, ""),
-        ("both replicas", POOLS, |w| replicated(w, 2), CONFLICT, "ReplicaSet shop/web-1"),
-        ("two of three replicas", POOLS, |w| replicated(w, 3), PASSED, ""),
-        ("PostgreSQL", POOLS, |w| labeled(w, "PostgreSQL cluster shop/pg", "shop", json!({"cnpg.io/cluster": "pg"})), CONFLICT, "shop/pg"),
-        ("another PostgreSQL cluster", POOLS, |w| labeled(w, "PostgreSQL cluster shop/pg", "shop", json!({"cnpg.io/cluster": "x"})), PASSED, ""),
-        ("a configured database", DATABASE, |w| share(w, "database app=web in shop", |_| {}), CONFLICT, "database app=web"),
-        ("DNS", POOLS, |w| labeled(w, DNS, "kube-system", json!({"k8s-app": "kube-dns"})), CONFLICT, "cluster DNS"),
-        ("maint", POOLS, |w| labeled(w, "maint's replicas", "maint", json!({"app.kubernetes.io/name": "maint"})), CONFLICT, "maint's replicas"),
-        ("a volume", NO_POOLS, |w| volume(w, ["a1", "a2"], "Settling"), CONFLICT, "Longhorn volume data cannot also lose a1"),
-        ("a volume on other nodes", NO_POOLS, |w| volume(w, ["a3", "a2"], "Draining"), PASSED, ""),
-    ]);
-    check(GateId::Exclusive, Moment::Handover, &[
-        ("a new replica, and the other run is committed", POOLS, |w| volume(w, ["a1", "a2"], "Returning"), CONFLICT, "volume data"),
-        ("neither is committed, and this one is first", POOLS, |w| volume(w, ["a1", "a2"], "Acting"), PASSED, ""),
-    ]);
+    const DATABASE: &str = "limits.max_unavailable = 3\ndatabases = [{ namespace = 'shop', pods = 'app=web', instances = 5 \
+         }]";
+    check(
+        GateId::Exclusive,
+        Moment::Start,
+        &[
+            (
+                "two of three members",
+                NO_POOLS,
+                |w| stateful_set(w, 3, 3),
+                CONFLICT,
+                "a2 is under maintenance, and StatefulSet shop/db cannot also lose a1",
+            ),
+            ("two of five", NO_POOLS, |w| stateful_set(w, 5, 5), PASSED, ""),
+            ("two of five, and a third is down", NO_POOLS, |w| stateful_set(w, 5, 4), CONFLICT, "shop/db"),
+            (
+                "three of five",
+                NO_POOLS,
+                |w| {
+                    stateful_set(w, 5, 5);
+                    runs(w, &["a3"]);
+                    set_members(w, "a3", &json!({"StatefulSet shop/db": 1}));
+                },
+                CONFLICT,
+                "shop/db",
+            ),
+            (
+                "its budget allows two of three",
+                NO_POOLS,
+                |w| {
+                    stateful_set(w, 3, 3);
+                    w.of(PodDisruptionBudgets).push(budget("db", 1, 3, 3));
+                },
+                PASSED,
+                "",
+            ),
+            ("a budget that spares one", POOLS, |w| budgeted(w, 5), CONFLICT, "PodDisruptionBudget shop/web"),
+            ("a budget that spares two", POOLS, |w| budgeted(w, 4), PASSED, ""),
+            ("both replicas", POOLS, |w| replicated(w, 2), CONFLICT, "ReplicaSet shop/web-1"),
+            ("two of three replicas", POOLS, |w| replicated(w, 3), PASSED, ""),
+            (
+                "PostgreSQL",
+                POOLS,
+                |w| labeled(w, "PostgreSQL cluster shop/pg", "shop", json!({"cnpg.io/cluster": "pg"})),
+                CONFLICT,
+                "shop/pg",
+            ),
+            (
+                "another PostgreSQL cluster",
+                POOLS,
+                |w| labeled(w, "PostgreSQL cluster shop/pg", "shop", json!({"cnpg.io/cluster": "x"})),
+                PASSED,
+                "",
+            ),
+            (
+                "a configured database",
+                DATABASE,
+                |w| share(w, "database app=web in shop", |_| {}),
+                CONFLICT,
+                "database app=web",
+            ),
+            ("DNS", POOLS, |w| labeled(w, DNS, "kube-system", json!({"k8s-app": "kube-dns"})), CONFLICT, "cluster DNS"),
+            (
+                "maint",
+                POOLS,
+                |w| labeled(w, "maint's replicas", "maint", json!({"app.kubernetes.io/name": "maint"})),
+                CONFLICT,
+                "maint's replicas",
+            ),
+            (
+                "a volume",
+                NO_POOLS,
+                |w| volume(w, ["a1", "a2"], "Settling"),
+                CONFLICT,
+                "Longhorn volume data cannot also lose a1",
+            ),
+            ("a volume on other nodes", NO_POOLS, |w| volume(w, ["a3", "a2"], "Draining"), PASSED, ""),
+        ],
+    );
+    check(
+        GateId::Exclusive,
+        Moment::Handover,
+        &[
+            (
+                "a new replica, and the other run is committed",
+                POOLS,
+                |w| volume(w, ["a1", "a2"], "Returning"),
+                CONFLICT,
+                "volume data",
+            ),
+            ("neither is committed, and this one is first", POOLS, |w| volume(w, ["a1", "a2"], "Acting"), PASSED, ""),
+        ],
+    );
 }
 
 #[test]
@@ -211,25 +434,75 @@ fn succeeded(world: &mut World, nodes: &[&str], seconds: i64) {
 }
 
 #[test]
-#[rustfmt::skip]
 fn the_canary_is_first_and_every_node_soaks() {
-    const PACED: &str = "pools = [{ name = 'workers', selector = 'role=worker', max_unavailable = 2, soak_seconds = 600 }]";
+    const PACED: &str = "pools = [{ name = 'workers', selector = 'role=worker', max_unavailable = 2, soak_seconds = 600 \
+         }]";
     const QUOTA: &str = "pools = [{ name = 'workers', selector = 'role=worker', max_nodes_per_window = 2 }]";
     const CANARY: Reason = Reason::PoolCanaryPending;
-    check(GateId::Window, Moment::Start, &[
-        ("the first", PACED, |_| {}, PASSED, ""),
-        ("beside the canary", PACED, |w| runs(w, &["a2"]), CANARY, "a2, the canary node of pool workers, has not been verified yet"),
-        ("it soaks", PACED, |w| succeeded(w, &["a2"], 599), CANARY, "is soaking until 2026-11-30T01:00:01Z"),
-        ("it has soaked", PACED, |w| succeeded(w, &["a2"], 600), PASSED, ""),
-        ("it failed while it soaked", PACED, |w| { succeeded(w, &["a2"], 600); power_off(w, "a2"); }, CANARY, "is no longer Ready"),
-        ("its run failed", PACED, |w| add_run(w, "a2", "Failed"), Reason::WindowStopped, "a2"),
-        ("its run was cancelled", PACED, |w| add_run(w, "a2", "Cancelled"), PASSED, ""),
-        ("no canary", POOLS, |w| runs(w, &["a2"]), PASSED, ""),
-        ("one slot soaks", PACED, |w| { succeeded(w, &["a2"], 900); succeeded(w, &["a3"], 60); }, PASSED, ""),
-        ("and the other is in flight", PACED, |w| { succeeded(w, &["a2"], 900); succeeded(w, &["a3"], 60); runs(w, &["a4"]); }, Reason::PoolSoaking, "soaks 1 node (a3)"),
-        ("max_nodes_per_window is not the pool's", POOLS, |w| succeeded(w, &["a2", "a3", "a4"], 60), PASSED, ""),
-        ("the pool's own", QUOTA, |w| succeeded(w, &["a2", "a3"], 60), Reason::WindowFull, "2 nodes of pool workers already started"),
-        ("other nodes do not use it up", QUOTA, |w| succeeded(w, &["a2", "g1"], 60), PASSED, ""),
-        ("nor does a pool use up theirs", "pools = [{ name = 'gpu', selector = 'gpu' }]", |w| succeeded(w, &["g1"], 60), PASSED, ""),
-    ]);
+    check(
+        GateId::Window,
+        Moment::Start,
+        &[
+            ("the first", PACED, |_| {}, PASSED, ""),
+            (
+                "beside the canary",
+                PACED,
+                |w| runs(w, &["a2"]),
+                CANARY,
+                "a2, the canary node of pool workers, has not been verified yet",
+            ),
+            ("it soaks", PACED, |w| succeeded(w, &["a2"], 599), CANARY, "is soaking until 2026-11-30T01:00:01Z"),
+            ("it has soaked", PACED, |w| succeeded(w, &["a2"], 600), PASSED, ""),
+            (
+                "it failed while it soaked",
+                PACED,
+                |w| {
+                    succeeded(w, &["a2"], 600);
+                    power_off(w, "a2");
+                },
+                CANARY,
+                "is no longer Ready",
+            ),
+            ("its run failed", PACED, |w| add_run(w, "a2", "Failed"), Reason::WindowStopped, "a2"),
+            ("its run was cancelled", PACED, |w| add_run(w, "a2", "Cancelled"), PASSED, ""),
+            ("no canary", POOLS, |w| runs(w, &["a2"]), PASSED, ""),
+            (
+                "one slot soaks",
+                PACED,
+                |w| {
+                    succeeded(w, &["a2"], 900);
+                    succeeded(w, &["a3"], 60);
+                },
+                PASSED,
+                "",
+            ),
+            (
+                "and the other is in flight",
+                PACED,
+                |w| {
+                    succeeded(w, &["a2"], 900);
+                    succeeded(w, &["a3"], 60);
+                    runs(w, &["a4"]);
+                },
+                Reason::PoolSoaking,
+                "soaks 1 node (a3)",
+            ),
+            ("max_nodes_per_window is not the pool's", POOLS, |w| succeeded(w, &["a2", "a3", "a4"], 60), PASSED, ""),
+            (
+                "the pool's own",
+                QUOTA,
+                |w| succeeded(w, &["a2", "a3"], 60),
+                Reason::WindowFull,
+                "2 nodes of pool workers already started",
+            ),
+            ("other nodes do not use it up", QUOTA, |w| succeeded(w, &["a2", "g1"], 60), PASSED, ""),
+            (
+                "nor does a pool use up theirs",
+                "pools = [{ name = 'gpu', selector = 'gpu' }]",
+                |w| succeeded(w, &["g1"], 60),
+                PASSED,
+                "",
+            ),
+        ],
+    );
 }

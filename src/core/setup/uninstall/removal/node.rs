@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::api::names::{ANNOTATION_EXCLUDED, ANNOTATION_OWNER, FIELD_MANAGER, LABEL_EXCLUDED};
+use crate::api::names::{ANNOTATION_EXCLUDED, ANNOTATION_OWNER, LABEL_EXCLUDED};
 use crate::api::v1alpha1::Maintenance;
 use crate::facts::Node;
 use crate::monitor::{CONDITION_REASON, NodeCondition};

@@ -131,21 +131,69 @@ fn a_service_that_is_down_or_unreadable_is_not_removed() {
 }
 
 #[test]
-#[rustfmt::skip]
 fn nothing_is_released_while_a_reboot_may_be_under_way() {
-    const OFFERED: &str = "worker2 may be rebooting, so leave its cordon and kured's lock: run run has allowed its action";
+    const OFFERED: &str =
+        "worker2 may be rebooting, so leave its cordon and kured's lock: run run has allowed its action";
     const UNKNOWN: &str = "a node may be rebooting";
     check(&[
-        ("an intent", |c| { c.enter("Acting"); c.run()["status"]["intent"] = json!({"bootId": "b", "at": ago(5), "validUntil": ago(1)}); }, &[UNTAINT], OFFERED),
-        ("a withdrawn offer", |c| { c.enter("Cancelled"); c.run()["status"]["offeredAt"] = json!(ago(5)); }, &[UNTAINT], OFFERED),
+        (
+            "an intent",
+            |c| {
+                c.enter("Acting");
+                c.run()["status"]["intent"] = json!({"bootId": "b", "at": ago(5), "validUntil": ago(1)});
+            },
+            &[UNTAINT],
+            OFFERED,
+        ),
+        (
+            "a withdrawn offer",
+            |c| {
+                c.enter("Cancelled");
+                c.run()["status"]["offeredAt"] = json!(ago(5));
+            },
+            &[UNTAINT],
+            OFFERED,
+        ),
         ("committed", |c| c.enter("Returning"), &[UNTAINT], OFFERED),
         ("held on the same boot", |c| c.enter("Held"), &[UNTAINT], OFFERED),
         ("a phase of a later release", |c| c.enter("Flashing"), &[UNTAINT], OFFERED),
-        ("no boot ID", |c| { c.reboot(); c.run()["status"]["node"] = json!({}); }, &[UNTAINT], OFFERED),
-        ("down", |c| { c.reboot(); c.switch_off(); }, &[UNTAINT], "it is not Ready"),
-        ("down without a record", |c| { c.run = None; c.switch_off(); }, &[UNTAINT], "it is not Ready"),
+        (
+            "no boot ID",
+            |c| {
+                c.reboot();
+                c.run()["status"]["node"] = json!({});
+            },
+            &[UNTAINT],
+            OFFERED,
+        ),
+        (
+            "down",
+            |c| {
+                c.reboot();
+                c.switch_off();
+            },
+            &[UNTAINT],
+            "it is not Ready",
+        ),
+        (
+            "down without a record",
+            |c| {
+                c.run = None;
+                c.switch_off();
+            },
+            &[UNTAINT],
+            "it is not Ready",
+        ),
         ("kured has the lock", |c| c.lock("worker2"), &[UNTAINT], "kured holds its lock for it"),
-        ("and there is no record", |c| { c.run = None; c.lock("worker2"); }, &[UNTAINT], "kured holds its lock for it"),
+        (
+            "and there is no record",
+            |c| {
+                c.run = None;
+                c.lock("worker2");
+            },
+            &[UNTAINT],
+            "kured holds its lock for it",
+        ),
         ("an invalid lock", |c| c.set_lock("x"), &[UNTAINT], UNKNOWN),
         ("no DaemonSets", |c| c.edit = |facts| facts.daemon_sets = failed(FailureKind::Timeout), &[UNTAINT], UNKNOWN),
         ("no runs", |c| c.edit = |facts| facts.maintenances = failed(FailureKind::Timeout), &[UNTAINT], UNKNOWN),
@@ -154,7 +202,6 @@ fn nothing_is_released_while_a_reboot_may_be_under_way() {
 }
 
 #[test]
-#[rustfmt::skip]
 fn the_commands_remove_only_what_is_maints() {
     const DELETE: &str = "kubectl delete maintenance run --ignore-not-found";
     const KEEP: &str = r#"kubectl patch maintenance run --type=merge -p '{"metadata":{"finalizers":["a/b"]}}'"#;
@@ -165,17 +212,72 @@ fn the_commands_remove_only_what_is_maints() {
     check(&[
         ("in the drain", |_| {}, ALL, "run run of worker2 stopped in phase Draining"),
         ("back", Cluster::reboot, ALL, "worker2 has rebooted and is not verified"),
-        ("back from kured", |c| { c.reboot(); c.lock("worker2"); }, &[UNTAINT, UNCORDON, DISOWN, FINALIZE], "is cordoned by maint"),
-        ("back from a restart", |c| { c.enter("Verifying"); c.run()["status"]["reboots"] = json!(false); c.run()["status"]["returnedAt"] = json!(ago(5)); }, ALL, "phase Verifying"),
+        (
+            "back from kured",
+            |c| {
+                c.reboot();
+                c.lock("worker2");
+            },
+            &[UNTAINT, UNCORDON, DISOWN, FINALIZE],
+            "is cordoned by maint",
+        ),
+        (
+            "back from a restart",
+            |c| {
+                c.enter("Verifying");
+                c.run()["status"]["reboots"] = json!(false);
+                c.run()["status"]["returnedAt"] = json!(ago(5));
+            },
+            ALL,
+            "phase Verifying",
+        ),
         ("no CRD", |c| c.run = None, &[UNTAINT, UNCORDON, DISOWN, UNLOCK], "maint:worker2 holds kured's lock"),
-        ("the CRD stays", |c| c.run()["metadata"]["deletionTimestamp"] = Value::Null, &[UNTAINT, UNCORDON, DISOWN, FINALIZE, DELETE, UNLOCK], ""),
-        ("another finalizer", |c| c.run()["metadata"]["finalizers"] = json!(["a/b", FINALIZER]), &[UNTAINT, UNCORDON, DISOWN, KEEP, UNLOCK], ""),
-        ("a user's cordon", |c| c.target["metadata"]["managedFields"][0]["manager"] = json!("kubectl"), &[UNTAINT, DISOWN, FINALIZE, UNLOCK], "and stays"),
-        ("on hold", |c| c.target["metadata"]["annotations"]["maint.dev/hold"] = json!("yes"), &[UNTAINT, DISOWN, FINALIZE, UNLOCK], "and stays"),
+        (
+            "the CRD stays",
+            |c| c.run()["metadata"]["deletionTimestamp"] = Value::Null,
+            &[UNTAINT, UNCORDON, DISOWN, FINALIZE, DELETE, UNLOCK],
+            "",
+        ),
+        (
+            "another finalizer",
+            |c| c.run()["metadata"]["finalizers"] = json!(["a/b", FINALIZER]),
+            &[UNTAINT, UNCORDON, DISOWN, KEEP, UNLOCK],
+            "",
+        ),
+        (
+            "a user's cordon",
+            |c| c.target["metadata"]["managedFields"][0]["manager"] = json!("kubectl"),
+            &[UNTAINT, DISOWN, FINALIZE, UNLOCK],
+            "and stays",
+        ),
+        (
+            "on hold",
+            |c| c.target["metadata"]["annotations"]["maint.dev/hold"] = json!("yes"),
+            &[UNTAINT, DISOWN, FINALIZE, UNLOCK],
+            "and stays",
+        ),
         ("a user's lock", |c| c.lock("manual"), &[UNTAINT, UNCORDON, DISOWN, FINALIZE], ""),
-        ("excluded", |c| { c.target["metadata"]["annotations"]["maint.dev/excluded-from-load-balancers"] = json!("true"); c.target["metadata"]["labels"]["node.kubernetes.io/exclude-from-external-load-balancers"] = json!("true"); },
-            &[UNTAINT, INCLUDE[0], INCLUDE[1], UNCORDON, DISOWN, FINALIZE, UNLOCK], "excluded from external load balancers"),
-        ("a hook", |c| c.run()["status"]["hooks"] = json!([{"name": "ceph", "started": true, "post": {"state": "Waiting"}}]), ALL, "the post step of hook ceph has not passed"),
-        ("a sentinel", |c| c.run()["status"]["kured"] = json!({"sentinel": {"path": "/run/reboot-required", "askedAt": ago(5)}}), ALL, "may have the file /run/reboot-required"),
+        (
+            "excluded",
+            |c| {
+                c.target["metadata"]["annotations"]["maint.dev/excluded-from-load-balancers"] = json!("true");
+                c.target["metadata"]["labels"]["node.kubernetes.io/exclude-from-external-load-balancers"] =
+                    json!("true");
+            },
+            &[UNTAINT, INCLUDE[0], INCLUDE[1], UNCORDON, DISOWN, FINALIZE, UNLOCK],
+            "excluded from external load balancers",
+        ),
+        (
+            "a hook",
+            |c| c.run()["status"]["hooks"] = json!([{"name": "ceph", "started": true, "post": {"state": "Waiting"}}]),
+            ALL,
+            "the post step of hook ceph has not passed",
+        ),
+        (
+            "a sentinel",
+            |c| c.run()["status"]["kured"] = json!({"sentinel": {"path": "/run/reboot-required", "askedAt": ago(5)}}),
+            ALL,
+            "may have the file /run/reboot-required",
+        ),
     ]);
 }
