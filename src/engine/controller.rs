@@ -7,6 +7,7 @@
 
 mod cached_facts;
 mod dns;
+mod drain;
 mod evictions;
 mod forecasts;
 mod heartbeat;

@@ -229,7 +229,7 @@ impl Faults {
         }
     }
 
-    fn maintenance(&mut self, client: &str, fault: Fault) -> Fault {
+    fn record(&mut self, client: &str, fault: Fault) -> Fault {
         self.count_response(client, FaultKind::of_request(fault));
         self.hit(fault)
     }
@@ -267,7 +267,7 @@ impl Faults {
     /// What happens to the next request of a client.
     pub fn next(&mut self, client: &str, mutating: bool) -> Option<Fault> {
         if let Some(fault) = self.upcoming.remove(client) {
-            return Some(self.maintenance(client, fault));
+            return Some(self.record(client, fault));
         }
         if mutating {
             let count = self.writes.entry(client.to_owned()).or_insert(0);
@@ -277,7 +277,7 @@ impl Faults {
                 if fault == Fault::StopAnswered {
                     self.on_next(client, Fault::StopBefore);
                 }
-                return Some(self.maintenance(client, fault));
+                return Some(self.record(client, fault));
             }
         }
         if !self.clients.contains(client) {
@@ -285,7 +285,7 @@ impl Faults {
         }
         let slow = self.read_delay.filter(|_| !mutating && client.starts_with(SERVICE)).map(Fault::Delay);
         let drawn = self.draw(mutating).or(slow)?;
-        Some(self.maintenance(client, drawn))
+        Some(self.record(client, drawn))
     }
 
     fn draw(&mut self, mutating: bool) -> Option<Fault> {

@@ -12,6 +12,7 @@ use tokio::task::JoinHandle;
 use tracing::Instrument as _;
 
 use super::dns::DnsWatch;
+use super::drain::Drain;
 use super::evictions::Evictions;
 use super::hook_calls::HookCalls;
 use super::maintenances::CurrentRuns;
@@ -21,7 +22,6 @@ use super::recorder::{Recorder, Sinks};
 use super::review::{Leftovers, Review, Uncounted};
 use super::run_reads::RunReads;
 use super::run_state::SharedRunState;
-use super::triggers::RequeueTriggers;
 use super::watch::{WatchEvent, WatchTarget, Watches, watch};
 use super::{Ports, Reconciler, ReconcilerEnd};
 use crate::execute::WriteError;
@@ -215,18 +215,15 @@ impl Controller {
                 outbox: Outbox::new(Arc::clone(&self.dispatcher), name.clone(), Arc::clone(&wake)),
                 placement: self.placement.clone(),
                 recorder: Recorder::new(self.sinks.clone()),
-                evictions: evictions.clone(),
-                pods: PodWatch::new(self.watches.clone(), maintenance.spec.node_name.clone()),
+                drain: Drain::new(
+                    evictions.clone(),
+                    PodWatch::new(self.watches.clone(), maintenance.spec.node_name.clone()),
+                    Arc::clone(&self.sinks.steering),
+                ),
                 dns: DnsWatch::new(self.watches.clone(), self.settings.coredns.namespace.clone()),
                 downtime: maint_core::run::DowntimeTracker::default(),
-                triggers: RequeueTriggers::default(),
-                cached: None,
-                awaits: None,
                 rejection: None,
                 target: None,
-                steering: Arc::clone(&self.sinks.steering),
-                is_steered: false,
-                steering_ticket: None,
                 hook_calls: HookCalls::new(Arc::clone(&wake)),
             };
             let (run_state, finished_signal) = (Arc::clone(run_state), Arc::clone(finished_signal));

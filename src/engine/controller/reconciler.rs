@@ -8,7 +8,7 @@ use jiff::SignedDuration;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use maint_core::api::{Phase, SourceId};
 use maint_core::config::Settings;
-use maint_core::drain::{DrainTriggers, Eviction, EvictionQueue};
+use maint_core::drain::{Eviction, EvictionQueue};
 use maint_core::facts::{Facts, Node};
 use maint_core::monitor::can_forecast;
 use maint_core::mutant;
@@ -19,18 +19,17 @@ use tokio::sync::Notify;
 
 use super::cached_facts::CachedFacts;
 use super::dns::DnsWatch;
-use super::evictions::{Evictions, MAX_GATE_AGE, SendContext};
+use super::drain::Drain;
+use super::evictions::{MAX_GATE_AGE, SendContext};
 use super::forecasts;
 use super::heartbeat::version_for_retry;
 use super::hook_calls::HookCalls;
 use super::maintenances::MaintenanceStore;
 use super::outbox::Outbox;
-use super::pods::PodWatch;
 use super::recorder::Recorder;
 use super::run_reads::RunReads;
 use super::run_state::{Changes, SharedRunState};
-use super::steering::Steering;
-use super::triggers::{Refresh, RequeueTriggers};
+use super::triggers::Refresh;
 use super::waiting::{Check, Permit, Waiting};
 use super::write_pace::WritePace;
 use crate::execute::{Fenced, WriteError};
@@ -112,30 +111,16 @@ pub struct Reconciler {
     pub placement: Option<LeaderPlacement>,
     /// Records Events and observations.
     pub(super) recorder: Recorder,
-    /// Pending and in-flight evictions.
-    pub(super) evictions: Evictions,
-    /// The watch on the node's pods.
-    pub(super) pods: PodWatch,
+    /// The evictions, and what the drain waits for.
+    pub(super) drain: Drain,
     /// The watch on the DNS endpoints.
     pub(super) dns: DnsWatch,
     /// The time that the run's workloads have no Ready pod.
     pub(super) downtime: DowntimeTracker,
-    /// The requeue triggers of a drain.
-    pub(super) triggers: RequeueTriggers,
-    /// The last full refresh of a drain whose gates passed.
-    pub(super) cached: Option<CachedFacts>,
-    /// What the drain was waiting for at the last step.
-    pub(super) awaits: Option<DrainTriggers>,
     /// The run's node as the last step saw it.
     pub(super) target: Option<Node>,
     /// The pod that the API server keeps rejecting.
     pub(super) rejection: Option<Rejection>,
-    /// Wakes the task that taints the waiting nodes.
-    pub(super) steering: Arc<Steering>,
-    /// Whether the drain has waited for those taints since it began or was last halted.
-    pub(super) is_steered: bool,
-    /// The drain's request for the taints.
-    pub(super) steering_ticket: Option<u64>,
     /// The HTTP calls of hooks.
     pub(super) hook_calls: HookCalls,
 }
@@ -200,7 +185,8 @@ impl Reconciler {
     pub async fn run(mut self) -> ReconcilerEnd {
         let lost = self.guard.child_token();
         let (ports, guard, clock) = (Arc::clone(&self.ports), self.guard.clone(), self.clock.clone());
-        let (evictions, pods, triggers) = (self.evictions.clone(), self.pods.clone(), self.triggers.clone());
+        let (evictions, pods, triggers) =
+            (self.drain.evictions.clone(), self.drain.pods.clone(), self.drain.triggers.clone());
         let (dns, hook_calls) = (self.dns.clone(), self.hook_calls.clone());
         let max_parallel = self.settings.run.parallel_evictions;
         let context = SendContext {
@@ -238,7 +224,7 @@ impl Reconciler {
                     Duration::try_from(wait).unwrap_or(Duration::ZERO)
                 }
                 Requeue::Retry | Requeue::Failed => {
-                    self.cached = None;
+                    self.drain.cached = None;
                     self.reads.forget();
                     retry.next().unwrap_or(RETRY.1)
                 }
@@ -246,7 +232,7 @@ impl Reconciler {
             let refreshed_at = self.clock.instant();
             let triggered = async {
                 self.clock.sleep_until(refreshed_at + MIN_REFRESH_INTERVAL).await;
-                self.triggers.triggered().await
+                self.drain.triggers.triggered().await
             };
             refresh = tokio::select! {
                 biased;
@@ -259,7 +245,7 @@ impl Reconciler {
     }
 
     async fn reconcile(&mut self, refresh: Refresh, pace: &mut WritePace) -> Requeue {
-        self.triggers.start_reconcile();
+        self.drain.triggers.start_reconcile();
         self.seen = self.run_state.changes();
         let mut permit = self.permit.take();
         if let Some(waiting) = self.waiting.take().filter(|_| refresh == Refresh::Partial) {
@@ -270,7 +256,7 @@ impl Reconciler {
                 Check::Evaluate(granted) => permit = granted,
             }
         }
-        self.evictions.start_refresh();
+        self.drain.evictions.start_refresh();
         let maintenance = match self.ports.maintenances.get(&self.name).await {
             Ok(Some(maintenance)) => maintenance,
             Ok(None) => {
@@ -302,10 +288,10 @@ impl Reconciler {
             permit = Some(self.admit_retry().await);
         }
         let may_start = permit.as_ref().is_some_and(|permit| permit.may_start);
-        if !self.cached.as_ref().is_some_and(|cached| cached.matches_generation(&maintenance)) {
+        if !self.drain.cached.as_ref().is_some_and(|cached| cached.matches_generation(&maintenance)) {
             // The Maintenance changed since the gates were evaluated, or they did not pass. Cancel the unsent
             // evictions.
-            self.evictions.submit(&[], self.clock.instant(), &self.clock);
+            self.drain.cancel_unsent(&self.clock);
         }
         let step = Box::pin(self.decide(refresh, &maintenance)).await;
         if self.reads.is_outdated(self.clock.now()) {
@@ -317,17 +303,15 @@ impl Reconciler {
         }
         if step.awaits.is_none() {
             // Cancel them now, because the status write comes first and takes time.
-            self.evictions.submit(&[], self.clock.instant(), &self.clock);
+            self.drain.cancel_unsent(&self.clock);
         }
         if step.status.phase.get().is_ok_and(Phase::is_committed) {
             // The node can reboot during the drain. No eviction may take effect after the status says so.
-            self.evictions.wait_until_idle().await;
+            self.drain.evictions.wait_until_idle().await;
         }
         let steers =
             self.settings.drain.steer && step.status.phase == Phase::Draining && step.status.halted_since.is_none();
-        self.is_steered &= steers;
-        self.steering_ticket = self.steering_ticket.filter(|_| steers);
-        let awaits_taints = steers && !self.is_steered;
+        let awaits_taints = self.drain.awaits_taints(steers);
         let progress_only = !awaits_taints && is_progress_only(&maintenance, &step);
         if progress_only {
             self.apply_effects(&maintenance, &step).await;
@@ -345,9 +329,8 @@ impl Reconciler {
             return Requeue::End(ReconcilerEnd::HandOver);
         }
         if awaits_taints {
-            // The taints follow the stored phase. They take time, so the effects are decided again.
-            self.is_steered = self.steering.before_drain(&self.clock, &mut self.steering_ticket).await;
-            self.cached = None;
+            // The taints follow the stored phase.
+            self.drain.wait_for_taints(&self.clock).await;
             return Requeue::WaitUntil(self.clock.now());
         }
         if !progress_only && let Some(requeue) = self.apply_effects(&maintenance, &step).await {
@@ -393,18 +376,18 @@ impl Reconciler {
     /// flight.
     async fn apply_effects(&mut self, maintenance: &Maintenance, step: &Step) -> Option<Requeue> {
         let drains = matches!(maintenance.phase(), Phase::Cordoning | Phase::Draining | Phase::Acting);
-        self.pods.set_enabled(drains);
+        self.drain.pods.set_enabled(drains);
         self.dns.set_enabled(maintenance.phase().is_in_flight());
         if !drains {
-            self.evictions.forget();
+            self.drain.evictions.forget();
         }
         let evictions = step.effects.iter().find_map(|effect| match effect {
             Effect::Evict(evictions) => Some(evictions.as_slice()),
             _ => None,
         });
-        let until = self.cached.as_ref().map_or_else(|| self.clock.instant(), |cached| cached.at + MAX_GATE_AGE);
-        self.evictions.submit(evictions.unwrap_or_default(), until, &self.clock);
-        self.triggers.wait_for(step.awaits.as_ref());
+        let until = self.drain.cached.as_ref().map_or_else(|| self.clock.instant(), |cached| cached.at + MAX_GATE_AGE);
+        self.drain.evictions.submit(evictions.unwrap_or_default(), until, &self.clock);
+        self.drain.triggers.wait_for(step.awaits.as_ref());
         let mut has_failed = false;
         for effect in &step.effects {
             if *effect == Effect::RemoveFinalizer && self.would_lose_notifications(maintenance) {
@@ -414,7 +397,7 @@ impl Reconciler {
             if matches!(effect, Effect::Evict(_)) {
                 continue;
             }
-            self.evictions.wait_until_idle().await;
+            self.drain.evictions.wait_until_idle().await;
             if let Effect::CallHook(attempt) = effect {
                 self.hook_calls.submit(&self.settings, maintenance, attempt);
                 continue;
@@ -425,7 +408,7 @@ impl Reconciler {
                 return Some(Requeue::Retry);
             }
             if let Effect::CreatePreflightPod { name, .. } = effect {
-                self.triggers.wait_for_pod(name);
+                self.drain.triggers.wait_for_pod(name);
             }
             let result = self.perform(maintenance, effect).await;
             self.reads.on_effect(effect, &self.run_state);
@@ -497,7 +480,7 @@ impl Reconciler {
                 return step;
             }
         }
-        let mut required = run::required_facts(maintenance, &self.settings, self.awaits.as_ref());
+        let mut required = run::required_facts(maintenance, &self.settings, self.drain.awaits.as_ref());
         required.sources.extend(self.downtime.sources(maintenance));
         if self.placement.as_ref().is_none_or(|placement| placement.node != required.node) {
             // Only a leader on the target looks for another replica.
@@ -512,7 +495,7 @@ impl Reconciler {
             step = Box::pin(self.ask_with_forecast(maintenance, &facts, now)).await;
         }
         self.recorder.record_observation(&facts, &step, &self.settings, clock.now());
-        self.cached = CachedFacts::of(facts, sharing.oldest_read(), maintenance, &step, &clock);
+        self.drain.cached = CachedFacts::of(facts, sharing.oldest_read(), maintenance, &step, &clock);
         step
     }
 
@@ -530,7 +513,8 @@ impl Reconciler {
     /// Selects the next pods from a partial refresh, shortly after a full refresh whose gates passed. If the step would
     /// do more than that, it cancels the unsent evictions and returns `None` to request a full refresh.
     async fn decide_from_cache(&mut self, maintenance: &Maintenance) -> Option<Step> {
-        let mut cached = self.cached.take().filter(|cached| cached.is_usable(maintenance, self.clock.instant()))?;
+        let mut cached =
+            self.drain.cached.take().filter(|cached| cached.is_usable(maintenance, self.clock.instant()))?;
         let wanted = wanted(run::required_drain_facts(maintenance, &self.settings, &cached.awaits));
         cached.facts.overlay(self.ports.observe.observe_around(&wanted).await, &maintenance.spec.node_name);
         let mut step = self.step(maintenance, &cached.facts);
@@ -541,11 +525,11 @@ impl Reconciler {
             {
                 step.wake_at = step.wake_at.min(cached.refresh_at);
                 cached.awaits = awaits.clone();
-                self.cached = Some(cached);
+                self.drain.cached = Some(cached);
                 Some(step)
             }
             _ => {
-                self.evictions.submit(&[], self.clock.instant(), &self.clock);
+                self.drain.cancel_unsent(&self.clock);
                 None
             }
         }
@@ -553,22 +537,22 @@ impl Reconciler {
 
     fn step(&mut self, maintenance: &Maintenance, facts: &Facts) -> Step {
         let (term, now) = (self.guard.term().0, self.clock.now());
-        self.downtime.observe((maintenance, term), facts, &self.settings, &self.evictions.responses(), now);
+        self.downtime.observe((maintenance, term), facts, &self.settings, &self.drain.evictions.responses(), now);
         let mut step = self.with_input(maintenance, facts, run::step);
         self.outbox.mark(&mut step.status.outbox);
-        self.awaits.clone_from(&step.awaits);
+        self.drain.awaits.clone_from(&step.awaits);
         self.target = facts.nodes.named(&maintenance.spec.node_name).cloned();
         step
     }
 
-    /// Calls a function of the plan with this run's input.
+    /// Calls a function of the state machine with this run's input.
     pub(super) fn with_input<T>(
         &self,
         maintenance: &Maintenance,
         facts: &Facts,
         call: impl FnOnce(&StepInput<'_>) -> T,
     ) -> T {
-        let responses = self.evictions.responses();
+        let responses = self.drain.evictions.responses();
         let dns = self.dns.tally().record();
         call(&StepInput {
             maintenance,
@@ -577,7 +561,7 @@ impl Reconciler {
             term: self.guard.term().0,
             responses: &responses,
             placement: self.placement.as_ref(),
-            watched: self.pods.is_watching(),
+            watched: self.drain.pods.is_watching(),
             dns: dns.as_ref(),
             downtime: Some(&self.downtime),
             outage: self.guard.availability().outage,
