@@ -17,10 +17,10 @@ pub struct Progress {
 
 impl Progress {
     fn of(root: &Fields<'_>, phase: &str, started: &str) -> Result<Self, Malformed> {
-        let status = root.optional_object("status")?;
+        let status = root.object_or_empty("status")?;
         let created = root.object("metadata")?.optional_time("creationTimestamp")?;
-        let started = status.as_ref().map_or(Ok(None), |status| status.optional_time(started))?;
-        let phase = status.as_ref().map_or(Ok(None), |status| status.optional_str(phase))?;
+        let started = status.optional_time(started)?;
+        let phase = status.optional_str(phase)?;
         Ok(Self { phase: phase.unwrap_or_default().to_owned(), since: started.or(created) })
     }
 }
@@ -92,8 +92,8 @@ const fn nothing(_: &Fields<'_>, _: &Metadata) -> Result<String, Malformed> {
 
 /// Reads `status.volumeName`. Before the backup runs, only the `backup-volume` label names the volume.
 fn volume(root: &Fields<'_>, metadata: &Metadata) -> Result<String, Malformed> {
-    let status = root.optional_object("status")?;
-    let reported = status.as_ref().map_or(Ok(None), |status| status.optional_str("volumeName"))?.unwrap_or_default();
+    let status = root.object_or_empty("status")?;
+    let reported = status.optional_str("volumeName")?.unwrap_or_default();
     let label = metadata.labels.get("backup-volume").map_or("", String::as_str);
     Ok(if reported.is_empty() { label } else { reported }.to_owned())
 }

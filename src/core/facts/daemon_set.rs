@@ -190,7 +190,7 @@ fn annotation_managers(metadata: &Fields<'_>) -> Result<BTreeMap<String, String>
         let Some(fields) = entry.optional_object("fieldsV1")? else { continue };
         let Some(owned) = fields.optional_object("f:metadata")? else { continue };
         let manager = entry.optional_str("manager")?.unwrap_or_default();
-        for (key, _) in owned.optional_object("f:annotations")?.map_or(Ok(Vec::new()), |all| all.all_members())? {
+        for (key, _) in owned.object_or_empty("f:annotations")?.all_members()? {
             if let Some(key) = key.strip_prefix("f:") {
                 managers.insert(key.to_owned(), manager.to_owned());
             }

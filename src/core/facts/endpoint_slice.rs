@@ -85,12 +85,11 @@ impl Source for EndpointSlice {
 }
 
 fn endpoint(entry: &Fields<'_>) -> Result<Endpoint, Malformed> {
-    let conditions = entry.optional_object("conditions")?;
-    let condition = |key: &str| conditions.as_ref().map_or(Ok(None), |conditions| conditions.optional_bool(key));
-    let target = entry.optional_object("targetRef")?;
-    let target_part = |key: &str| -> Result<Option<String>, Malformed> {
-        Ok(target.as_ref().map_or(Ok(None), |target| target.optional_str(key))?.map(str::to_owned))
-    };
+    let conditions = entry.object_or_empty("conditions")?;
+    let condition = |key: &str| conditions.optional_bool(key);
+    let target = entry.object_or_empty("targetRef")?;
+    let target_part =
+        |key: &str| -> Result<Option<String>, Malformed> { Ok(target.optional_str(key)?.map(str::to_owned)) };
     let ready = condition("ready")?.unwrap_or(true);
     Ok(Endpoint {
         addresses: entry.strings("addresses")?,

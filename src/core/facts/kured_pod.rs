@@ -55,7 +55,7 @@ impl Resolver {
         Ok(Self {
             host_network: spec.optional_bool("hostNetwork")?.unwrap_or(false),
             policy: spec.optional_str("dnsPolicy")?.unwrap_or("ClusterFirst").to_owned(),
-            searches: spec.optional_object("dnsConfig")?.map_or(Ok(Vec::new()), |config| config.strings("searches"))?,
+            searches: spec.object_or_empty("dnsConfig")?.strings("searches")?,
             aliases,
         })
     }

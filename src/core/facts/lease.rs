@@ -79,16 +79,15 @@ impl Source for Lease {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let spec = root.optional_object("spec")?;
-        let spec = spec.as_ref();
+        let spec = root.object_or_empty("spec")?;
         // It only explains a stale Lease, so an invalid entry does not make the Lease unreadable.
         let writes = root.object("metadata")?.objects("managedFields").unwrap_or_default();
         Ok(Self {
             written: writes.iter().filter_map(|write| write.optional_time("time").ok().flatten()).max(),
             metadata: Metadata::of(root)?,
-            holder: spec.map_or(Ok(None), |spec| spec.optional_str("holderIdentity"))?.unwrap_or_default().to_owned(),
-            renew_time: spec.map_or(Ok(None), |spec| spec.optional_time("renewTime"))?,
-            duration_seconds: spec.map_or(Ok(None), |spec| spec.optional_i64("leaseDurationSeconds"))?,
+            holder: spec.optional_str("holderIdentity")?.unwrap_or_default().to_owned(),
+            renew_time: spec.optional_time("renewTime")?,
+            duration_seconds: spec.optional_i64("leaseDurationSeconds")?,
         })
     }
 }

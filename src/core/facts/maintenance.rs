@@ -97,7 +97,7 @@ fn blocker(finding: &Fields<'_>) -> Option<String> {
 
 /// Reads `node.members` of a status.
 fn members(status: &Fields<'_>) -> Result<BTreeMap<String, i64>, Malformed> {
-    status.optional_object("node")?.map_or(Ok(BTreeMap::new()), |node| node.integer_map("members"))
+    status.object_or_empty("node")?.integer_map("members")
 }
 
 /// Reads `unrecovered` of a status.
@@ -167,43 +167,39 @@ impl Source for Maintenance {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let status = root.optional_object("status")?;
-        let phase = status.as_ref().map_or(Ok(None), |status| status.optional_str("phase"))?;
-        let window = status.as_ref().map_or(Ok(None), |status| status.optional_object("window"))?;
-        let occurrence = window.as_ref().map_or(Ok(None), |window| window.optional_str("opening"))?;
+        let status = root.object_or_empty("status")?;
+        let phase = status.optional_str("phase")?;
+        let occurrence = status.object_or_empty("window")?.optional_str("opening")?;
         let spec = root.object("spec")?;
-        let text = |key: &str| status.as_ref().map_or(Ok(None), |status| status.optional_str(key));
-        let object = |key: &str| status.as_ref().map_or(Ok(None), |status| status.optional_object(key));
-        let time = |key: &str| status.as_ref().map_or(Ok(None), |status| status.optional_time(key));
-        let waiting = status.as_ref().filter(|_| phase == Some("Pending"));
-        let unfinished = status.as_ref().filter(|_| !matches!(phase, Some("Succeeded" | "Failed" | "Cancelled")));
+        let waiting = Some(&status).filter(|_| phase == Some("Pending"));
+        let unfinished = Some(&status).filter(|_| !matches!(phase, Some("Succeeded" | "Failed" | "Cancelled")));
         let findings = waiting.and_then(|status| status.objects("findings").ok()).unwrap_or_default();
-        let workloads = status.as_ref().map_or(Ok(Vec::new()), |status| status.objects("workloads"))?;
+        let workloads = status.objects("workloads")?;
         // No gate reads the conditions, so invalid ones do not make the run unreadable.
-        let conditions = status.as_ref().and_then(|status| Condition::list(status).ok()).unwrap_or_default();
+        let conditions = Condition::list(&status).unwrap_or_default();
         let drained = conditions.iter().find(|condition| condition.kind == "Drained");
         Ok(Self {
             metadata: Metadata::of(root)?,
             node_name: spec.str("nodeName")?.to_owned(),
             created: root.object("metadata")?.optional_time("creationTimestamp")?,
             trigger: spec.optional_str("trigger")?.unwrap_or_default().into(),
-            request: Request::of(&spec, status.as_ref())?,
-            reboot: status.as_ref().map(Reboot::of).transpose()?.unwrap_or_default(),
+            request: Request::of(&spec, &status)?,
+            reboot: Reboot::of(&status)?,
             scope: spec.optional_str("scope")?.unwrap_or_default().to_owned(),
             action: spec.optional_str("action")?.unwrap_or_default().into(),
             strategy: spec.optional_str("strategy")?.map(Lenient::from),
-            blocked: time("blockedSince")?.is_some(),
+            blocked: status.optional_time("blockedSince")?.is_some(),
             blockers: findings.iter().filter_map(blocker).collect(),
             // These only affect the order, so an invalid one does not make the run unreadable.
             pods_with_outage: waiting.and_then(|status| status.optional_i64("podsWithOutage").ok()?),
             primaries: waiting.and_then(|status| status.optional_i64("primaries").ok()?).unwrap_or(0),
             members: unfinished.map_or(Ok(BTreeMap::new()), members)?,
-            outcome: text("outcome")?.unwrap_or_default().to_owned(),
-            step_started: time("stepStartedAt")?,
-            held_at: time("heldAt")?,
-            started: object("node")?.is_some(),
-            started_at: status.as_ref().and_then(start_time),
-            approved: object("approval")?.map_or(Ok(None), |approval| approval.optional_bool("valid"))? == Some(true),
+            outcome: status.optional_str("outcome")?.unwrap_or_default().to_owned(),
+            step_started: status.optional_time("stepStartedAt")?,
+            held_at: status.optional_time("heldAt")?,
+            started: status.optional_object("node")?.is_some(),
+            started_at: start_time(&status),
+            approved: status.object_or_empty("approval")?.optional_bool("valid")? == Some(true),
             drained: drained.map_or(TriState::Unknown, |condition| condition.status),
             waits_since: findings.iter().filter_map(finding_start).collect(),
             replicated: workloads.iter().filter(|_| phase == Some("Draining")).filter_map(replicated).collect(),
@@ -211,9 +207,9 @@ impl Source for Maintenance {
                 .iter()
                 .map(|workload| workload.str("namespace").map(str::to_owned))
                 .collect::<Result<_, _>>()?,
-            unrecovered: status.as_ref().map_or(Ok(Vec::new()), unrecovered)?,
+            unrecovered: unrecovered(&status)?,
             surges: unfinished.and_then(|status| status.objects("surges").ok()).map_or(0, |pods| pods.len()),
-            failed_surges: status.as_ref().and_then(failed_surges).unwrap_or_default(),
+            failed_surges: failed_surges(&status).unwrap_or_default(),
             phase: phase.unwrap_or("Pending").into(),
             occurrence: occurrence.map(str::to_owned),
         })
@@ -273,18 +269,17 @@ impl Source for MaintenanceReport {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let status = root.optional_object("status")?;
-        let text = |key: &str| status.as_ref().map_or(Ok(None), |status| status.optional_str(key));
+        let status = root.object_or_empty("status")?;
         let spec = root.object("spec")?;
-        let check = status.as_ref().map_or(Ok(None), |status| status.optional_object("check"))?;
+        let check = status.optional_object("check")?;
         let metadata = root.object("metadata")?;
         let created = metadata.optional_time("creationTimestamp")?;
         Ok(Self {
             metadata: Metadata::of(root)?,
             created: created.ok_or_else(|| metadata.malformed("creationTimestamp", "is missing"))?,
             kind: spec.str("kind")?.to_owned(),
-            verdict: text("verdict")?.map(str::to_owned),
-            message: text("message")?.unwrap_or_default().to_owned(),
+            verdict: status.optional_str("verdict")?.map(str::to_owned),
+            message: status.optional_str("message")?.unwrap_or_default().to_owned(),
             accepted_by: accepted_by(&spec, check.as_ref())?,
             routine: check.as_ref().map_or(Ok(None), |check| check.optional_bool("routine"))? == Some(true),
         })

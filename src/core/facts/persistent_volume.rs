@@ -76,7 +76,7 @@ impl Source for PersistentVolume {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let spec = root.object("spec")?;
         // A released volume still names its old claim, and a new claim can have the same name.
-        let phase = root.optional_object("status")?.map_or(Ok(None), |status| status.optional_str("phase"))?;
+        let phase = root.object_or_empty("status")?.optional_str("phase")?;
         let claim = match spec.optional_object("claimRef")?.filter(|_| !matches!(phase, Some("Released" | "Failed"))) {
             Some(claim) => Some((claim.str("namespace")?.to_owned(), claim.str("name")?.to_owned())),
             None => None,
@@ -86,8 +86,7 @@ impl Source for PersistentVolume {
             None => Vec::new(),
         };
         let nodes = terms.iter().map(LabelSelector::of_node_term).collect::<Result<_, _>>()?;
-        let csi_driver =
-            spec.optional_object("csi")?.map_or(Ok(None), |csi| csi.optional_str("driver"))?.map(str::to_owned);
+        let csi_driver = spec.object_or_empty("csi")?.optional_str("driver")?.map(str::to_owned);
         let longhorn = spec.optional_object("csi")?.filter(|_| csi_driver.as_deref() == Some(Self::LONGHORN_DRIVER));
         // The options of other drivers can hold a password, which a snapshot must not save.
         let is_mounted_read_only = longhorn.is_some() && spec.strings("mountOptions")?.iter().any(|name| name == "ro");

@@ -34,7 +34,7 @@ impl Source for PersistentVolumeClaim {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let metadata = root.object("metadata")?;
-        let modes = root.optional_object("spec")?.map_or(Ok(Vec::new()), |spec| spec.strings("accessModes"))?;
+        let modes = root.object_or_empty("spec")?.strings("accessModes")?;
         Ok(Self {
             namespace: metadata.str("namespace")?.to_owned(),
             name: metadata.str("name")?.to_owned(),

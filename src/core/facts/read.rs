@@ -4,6 +4,7 @@
 //! return `None` for both. A wrong type is always an error. Defaults for unset fields belong in each kind's decoder.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 use jiff::Timestamp;
 use serde::Deserialize;
@@ -157,6 +158,19 @@ impl<'a> Fields<'a> {
     /// Reads an optional object.
     pub fn optional_object(&self, key: &str) -> Result<Option<Fields<'a>>, Malformed> {
         self.get(key).map(|value| self.child(self.path_of(key), value)).transpose()
+    }
+
+    /// Reads an optional object, in which nothing is set if it is missing.
+    pub fn object_or_empty(&self, key: &str) -> Result<Fields<'a>, Malformed> {
+        static EMPTY: LazyLock<Map<String, Value>> = LazyLock::new(Map::new);
+        let Self { kind, document, trace, .. } = *self;
+        Ok(self.optional_object(key)?.unwrap_or_else(|| Self {
+            kind,
+            document,
+            path: self.path_of(key),
+            map: &EMPTY,
+            trace,
+        }))
     }
 
     /// Whether one of these objects is set.

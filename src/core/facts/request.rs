@@ -26,7 +26,7 @@ fn roll(fields: &Fields<'_>) -> Result<Roll, Malformed> {
 }
 
 impl Request {
-    pub(super) fn of(spec: &Fields<'_>, status: Option<&Fields<'_>>) -> Result<Self, Malformed> {
+    pub(super) fn of(spec: &Fields<'_>, status: &Fields<'_>) -> Result<Self, Malformed> {
         let text = |key: &str| spec.optional_str(key).map(Option::unwrap_or_default);
         let (mut cause, mut description) = (None, None);
         // A snapshot keeps what is read, and does not need the users and reasons of manual runs.
@@ -44,7 +44,7 @@ impl Request {
             boot_id: text("bootID")?.to_owned(),
             roll: spec.optional_object("roll")?.as_ref().map(roll).transpose()?,
             is_cancelled: spec.optional_object("cancel")?.is_some(),
-            has_started: status.map_or(Ok(None), |status| status.optional_object("node"))?.is_some(),
+            has_started: status.optional_object("node")?.is_some(),
         })
     }
 }

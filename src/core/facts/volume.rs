@@ -56,8 +56,8 @@ impl Storage {
         let has_any = |words: &[&str]| driver.split(['.', '-']).any(|word| words.contains(&word));
         if driver == PersistentVolume::LONGHORN_DRIVER {
             // Longhorn serves a volume to several nodes by NFS, unless it is the disk of a virtual machine.
-            let attributes = csi.optional_object("volumeAttributes")?;
-            let migratable = attributes.map_or(Ok(None), |all| all.optional_str("migratable"))?;
+            let attributes = csi.object_or_empty("volumeAttributes")?;
+            let migratable = attributes.optional_str("migratable")?;
             Ok(if matches!(migratable, None | Some("false")) { Self::Files } else { Self::Block })
         } else if has_any(&BLOCK_DRIVERS) {
             Ok(Self::Block)

@@ -38,7 +38,7 @@ impl Source for VolumeAttachment {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let spec = root.object("spec")?;
-        let status = root.optional_object("status")?;
+        let status = root.object_or_empty("status")?;
         let source = spec.object("source")?;
         let persistent_volume = source.optional_str("persistentVolumeName")?.map(str::to_owned);
         // The API requires exactly one of the two. Accepting neither could hide a second attachment of a volume.
@@ -50,7 +50,7 @@ impl Source for VolumeAttachment {
             attacher: spec.str("attacher")?.into(),
             node_name: spec.str("nodeName")?.into(),
             persistent_volume,
-            attached: status.map_or(Ok(None), |status| status.optional_bool("attached"))?,
+            attached: status.optional_bool("attached")?,
             created: root.object("metadata")?.optional_time("creationTimestamp")?,
         })
     }

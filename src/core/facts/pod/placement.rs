@@ -157,8 +157,8 @@ impl Placement {
 fn required_terms<'a>(spec: &Fields<'a>) -> Result<Vec<Fields<'a>>, Malformed> {
     let Some(affinity) = spec.optional_object("affinity")? else { return Ok(Vec::new()) };
     let Some(node) = affinity.optional_object("nodeAffinity")? else { return Ok(Vec::new()) };
-    let required = node.optional_object("requiredDuringSchedulingIgnoredDuringExecution")?;
-    required.map_or(Ok(Vec::new()), |required| required.objects("nodeSelectorTerms"))
+    let required = node.object_or_empty("requiredDuringSchedulingIgnoredDuringExecution")?;
+    required.objects("nodeSelectorTerms")
 }
 
 /// The selectors of the required terms of a pod affinity or anti-affinity. `None` for one that is not on the host name.

@@ -74,7 +74,7 @@ impl Violations {
     /// Checks a pod's `metadata` and `spec`.
     /// Fails if a field has the wrong type.
     pub(super) fn of(metadata: &Fields<'_>, spec: &Fields<'_>) -> Result<Self, Malformed> {
-        let os = spec.optional_object("os")?.map_or(Ok(None), |os| os.optional_str("name"))?;
+        let os = spec.object_or_empty("os")?.optional_str("name")?;
         let mut checker = Checker {
             found: BTreeSet::new(),
             linux_until: if os == Some("windows") { 25 } else { NEVER },
@@ -174,7 +174,7 @@ impl Checker {
 
     /// Checks the fields that the security contexts of pods and containers share.
     fn context(&mut self, context: &Fields<'_>) -> Result<Hardening, Malformed> {
-        let profile = |key: &str| context.optional_object(key)?.map_or(Ok(None), |found| found.optional_str("type"));
+        let profile = |key: &str| context.object_or_empty(key)?.optional_str("type");
         let is_unconfined = |kind: &str| !matches!(kind, "RuntimeDefault" | "Localhost");
         if profile("appArmorProfile")?.is_some_and(is_unconfined) {
             self.baseline("appArmorProfile", 0, NEVER);

@@ -64,5 +64,5 @@ impl SpreadTerm {
 
 fn affinity_terms<'a>(spec: &Fields<'a>, kind: &str, list: &str) -> Result<Vec<Fields<'a>>, Malformed> {
     let Some(affinity) = spec.optional_object("affinity")? else { return Ok(Vec::new()) };
-    affinity.optional_object(kind)?.map_or(Ok(Vec::new()), |terms| terms.objects(list))
+    affinity.object_or_empty(kind)?.objects(list)
 }
