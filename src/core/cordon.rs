@@ -5,7 +5,7 @@ use std::fmt;
 use jiff::Timestamp;
 
 use crate::api::names::ANNOTATION_OWNER;
-use crate::facts::{Facts, Item, Maintenance, Node, Observation};
+use crate::facts::{Facts, Item, MaintenanceSummary, Node, Observation};
 use crate::kured::{NodeLock, NodeLocks};
 use crate::text::quoted;
 
@@ -13,9 +13,9 @@ use crate::text::quoted;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CordonOwner<'a> {
     /// A run in flight.
-    Run(&'a Maintenance),
+    Run(&'a MaintenanceSummary),
     /// A run that has ended.
-    EndedRun(&'a Maintenance),
+    EndedRun(&'a MaintenanceSummary),
     /// A run whose Maintenance no longer exists, by its UID.
     DeletedRun(String),
     /// A run that cannot be identified, because the annotation or the Maintenances cannot be read.
@@ -34,7 +34,7 @@ pub enum CordonOwner<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CordonRemedy<'a> {
     /// This run is at work on the node.
-    FollowRun(&'a Maintenance),
+    FollowRun(&'a MaintenanceSummary),
     /// A run may be at work on the node.
     CheckRuns,
     /// kured is rebooting the node.

@@ -72,7 +72,7 @@ pub use image::{ImageName, LocalImages};
 pub use job::Job;
 pub use kured_pod::{KuredPod, Resolver};
 pub use lease::{Leadership, Lease};
-pub use maintenance::{Maintenance, MaintenanceReport};
+pub use maintenance::{MaintenanceReport, MaintenanceSummary};
 pub use mirror_pod::MirrorPod;
 pub use mount::Mount;
 pub use namespace::Namespace;

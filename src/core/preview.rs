@@ -27,7 +27,7 @@ use crate::api::v1alpha1::MaintenanceSpec;
 use crate::api::{Action, Finding, GateId, Moment, Phase, SourceId, Status, Strategy, Trigger, UnknownName, Verdict};
 use crate::config::{Scope, Settings};
 use crate::drain::{self, DrainPlan, DrainView, ExpectedDowntime};
-use crate::facts::{Facts, Item, Listed, Maintenance, Observation, Source};
+use crate::facts::{Facts, Item, Listed, MaintenanceSummary, Observation, Source};
 use crate::gates::{self, BatchEvaluation, GateInput, RunContext, evaluate, is_action_pod, sources_of};
 use crate::scheduling::queue::Queue;
 use crate::scheduling::requests::{HeldBack, held_back, trigger_action, triggers_of, unattended_action};
@@ -174,7 +174,11 @@ pub fn node(input: &Input<'_>, name: &str) -> Result<Preview, UnknownName> {
 }
 
 /// The run that a node would get, given its active Maintenances.
-fn intended(input: &Input<'_>, name: &str, maintenances: &[&Maintenance]) -> Result<Intended<'static>, UnknownName> {
+fn intended(
+    input: &Input<'_>,
+    name: &str,
+    maintenances: &[&MaintenanceSummary],
+) -> Result<Intended<'static>, UnknownName> {
     // A node should have only one active Maintenance. If it has two, the one in flight takes precedence.
     let waiting = maintenances.iter().find(|maintenance| maintenance.phase == Phase::Pending).copied();
     let named = input.scope.or(waiting.map(|maintenance| maintenance.scope.as_str())).filter(|scope| !scope.is_empty());
@@ -258,7 +262,7 @@ fn finish(
     name: &str,
     intended: Intended<'_>,
     mut findings: Vec<Finding>,
-    active: &[&Maintenance],
+    active: &[&MaintenanceSummary],
     since: &FindingTimes,
     held_back: Option<HeldBack>,
 ) -> Preview {
@@ -309,7 +313,7 @@ fn finish(
 }
 
 /// The node's active Maintenances. The gates report unreadable ones as unknown.
-fn active_maintenances<'a>(input: &Input<'a>, node: &str) -> Vec<&'a Maintenance> {
+fn active_maintenances<'a>(input: &Input<'a>, node: &str) -> Vec<&'a MaintenanceSummary> {
     input
         .facts
         .maintenances
@@ -318,7 +322,7 @@ fn active_maintenances<'a>(input: &Input<'a>, node: &str) -> Vec<&'a Maintenance
         .collect()
 }
 
-fn is_active(maintenance: &Maintenance) -> bool {
+fn is_active(maintenance: &MaintenanceSummary) -> bool {
     maintenance.in_flight() || maintenance.phase == Phase::Pending
 }
 
@@ -330,7 +334,7 @@ fn strategy_of(scope: &Scope, wants_drain: bool) -> (Strategy, String) {
     (scope.strategy, scope.strategy_reason().to_owned())
 }
 
-fn choose_action(input: &Input<'_>, node: &str, scope: &Scope, request: Option<&Maintenance>) -> ActionChoice {
+fn choose_action(input: &Input<'_>, node: &str, scope: &Scope, request: Option<&MaintenanceSummary>) -> ActionChoice {
     if let Some(maintenance) = request
         && let Ok(action) = maintenance.action.get()
     {
@@ -419,11 +423,11 @@ fn failed<T>(listed: &Listed<T>) -> Option<&str> {
 }
 
 /// The Maintenances, or why they are unknown. Without the CRD, the list is empty.
-fn maintenances(listed: &Listed<Maintenance>, now: Timestamp) -> Result<&[Item<Maintenance>], String> {
+fn maintenances(listed: &Listed<MaintenanceSummary>, now: Timestamp) -> Result<&[Item<MaintenanceSummary>], String> {
     match listed {
         Observation::Known { value, at } => {
             let age = now.duration_since(*at).as_secs();
-            if age <= Maintenance::SPEC.max_age_seconds {
+            if age <= MaintenanceSummary::SPEC.max_age_seconds {
                 Ok(value)
             } else {
                 Err(format!("the list of Maintenances is stale (read {} ago)", crate::text::duration(age)))

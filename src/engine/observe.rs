@@ -31,7 +31,7 @@ use maint_core::config::Settings;
 use maint_core::facts::log_pod::{LogPod, Logs};
 use maint_core::facts::network;
 use maint_core::facts::{
-    Facts, KuredPod, LiveRead, Maintenance, MaintenanceReport, Namespaces, Node, Observation, Pod, Source as _,
+    Facts, KuredPod, LiveRead, MaintenanceReport, MaintenanceSummary, Namespaces, Node, Observation, Pod, Source as _,
 };
 use maint_core::gates::follow_up;
 use maint_core::kured;
@@ -155,7 +155,7 @@ impl Observer {
 
     /// Reads the Maintenances. With `may_omit`, only the unfinished ones while a long history has not been scanned.
     async fn runs(&self, sharing: Option<&Sharing<'_>>, may_omit: bool) -> AnyList {
-        let (reader, Self { clock, history, .. }, spec) = (&*self.reader, self, &Maintenance::SPEC);
+        let (reader, Self { clock, history, .. }, spec) = (&*self.reader, self, &MaintenanceSummary::SPEC);
         let omits = || may_omit && history.is_missing();
         if !omits() {
             let read = Box::pin(history.runs(reader, clock).map(erased));
@@ -166,7 +166,7 @@ impl Observer {
         }
         // The selection keeps this result from the steps that need the finished runs.
         let selection = vec![(String::new(), UNFINISHED.to_owned())];
-        let read = Box::pin(list::read_by_fields::<Maintenance>(reader, clock, UNFINISHED).map(erased));
+        let read = Box::pin(list::read_by_fields::<MaintenanceSummary>(reader, clock, UNFINISHED).map(erased));
         shared::list(sharing, reader, spec, selection, read).await
     }
 

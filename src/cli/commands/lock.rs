@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use clap::{Args, Subcommand};
 use maint_core::api::SourceId;
-use maint_core::facts::{Facts, Item, Maintenance, Observation};
+use maint_core::facts::{Facts, Item, MaintenanceSummary, Observation};
 use maint_core::kured::release::{Change, ReleaseError, ReleaseRequest, release};
 use maint_core::kured::{LockLocation, LockLocations, find_locks, inspect_lock};
 use maint_core::run::{LockChange, SetLock};
@@ -207,7 +207,7 @@ fn nodes(facts: &Facts) -> anyhow::Result<BTreeSet<&str>> {
 }
 
 /// The Maintenances, or none if the CRD is missing. A malformed one is an error, because it may be in progress.
-fn maintenances(facts: &Facts) -> anyhow::Result<Vec<&Maintenance>> {
+fn maintenances(facts: &Facts) -> anyhow::Result<Vec<&MaintenanceSummary>> {
     match &facts.maintenances {
         Observation::Known { value, .. } => value
             .iter()

@@ -160,7 +160,7 @@ macro_rules! source_table {
         /// The ConfigMap `cilium-config`. Read only if Cilium is installed.
         CiliumConfig = "cilium-config", cilium_config: CiliumConfig, SPEC, FollowUp, Optional;
         /// Maintenances.
-        Maintenances = "maintenances", maintenances: Maintenance, SPEC, Direct, Required;
+        Maintenances = "maintenances", maintenances: MaintenanceSummary, SPEC, Direct, Required;
         /// MaintenanceReports, including post-checks.
         MaintenanceReports = "maintenance-reports", maintenance_reports: MaintenanceReport, SPEC, Direct, Required;
     } };

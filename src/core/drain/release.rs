@@ -10,7 +10,7 @@ use super::eviction::{Eviction, EvictionQueue};
 use crate::api::names::{LABEL_RELEASED, LABEL_TEMPLATE_HASH};
 use crate::api::{Phase, SourceId};
 use crate::config::Settings;
-use crate::facts::{Facts, Item, Listed, Maintenance, Pod, ReplicaSet};
+use crate::facts::{Facts, Item, Listed, MaintenanceSummary, Pod, ReplicaSet};
 
 /// The sources of [`leftovers`]. Read them after the pods, so that they show the run that released each.
 pub const LEFTOVER_READS: [SourceId; 3] = [SourceId::Maintenances, SourceId::ReplicaSets, SourceId::ConfigMaps];
@@ -151,7 +151,7 @@ pub fn leftovers<'p>(
         return Vec::new();
     }
     // A drain also takes over the pods that an earlier run has left on its node.
-    let surges = |run: &&Maintenance| run.in_flight() && (run.surges > 0 || run.phase == Phase::Draining);
+    let surges = |run: &&MaintenanceSummary| run.in_flight() && (run.surges > 0 || run.phase == Phase::Draining);
     let nodes: Vec<&String> = runs.valid().filter(surges).map(|run| &run.node_name).collect();
     let may_evict = facts.halt(settings, now).is_ok_and(|halt| !halt.is_set());
     let left = pods.valid().filter(|pod| pod.node_name.as_ref().is_none_or(|node| !nodes.contains(&node)));

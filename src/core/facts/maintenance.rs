@@ -11,9 +11,9 @@ use crate::api::{
     Action, Author, Lenient, Outcome, Phase, ReportKind, SourceId, Status, Strategy, Trigger, Verdict, Verified, names,
 };
 
-/// A Maintenance.
+/// The fields of a Maintenance that the gates and the queue read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Maintenance {
+pub struct MaintenanceSummary {
     /// Name and uid.
     pub metadata: Metadata,
     /// `spec.nodeName`
@@ -125,7 +125,7 @@ fn start_time(status: &Fields<'_>) -> Option<Timestamp> {
     first.optional_time("at").ok()?
 }
 
-impl Maintenance {
+impl MaintenanceSummary {
     /// Whether the run makes its node count as unavailable. Every phase except Pending and the terminal ones does,
     /// including phases unknown to this version.
     pub fn in_flight(&self) -> bool {
@@ -153,7 +153,7 @@ impl Maintenance {
     }
 }
 
-impl Source for Maintenance {
+impl Source for MaintenanceSummary {
     const SPEC: SourceSpec = SourceSpec {
         id: SourceId::Maintenances,
         group: names::GROUP,

@@ -23,7 +23,7 @@ use crate::api::{
     VerifiedBoot,
 };
 use crate::config::Mode;
-use crate::facts::{Maintenance, MaintenanceReport, Node};
+use crate::facts::{MaintenanceReport, MaintenanceSummary, Node};
 use crate::mutant;
 use crate::scheduling::breaker::Breaker;
 use crate::stop::Stop;
@@ -222,7 +222,7 @@ fn check_post_checks(input: &GateInput<'_>, draft: &mut Draft<'_>, reports: &[&M
 
 /// Warns about nodes that rebooted since they were last verified. Skips nodes under maintenance, which are about to be
 /// verified.
-fn check_verified(draft: &mut Draft<'_>, nodes: &[&Node], maintenances: &[&Maintenance]) {
+fn check_verified(draft: &mut Draft<'_>, nodes: &[&Node], maintenances: &[&MaintenanceSummary]) {
     let in_flight = in_flight(maintenances);
     let field = format!("metadata.annotations[{ANNOTATION_PROVEN}]");
     let mut never = Vec::new();

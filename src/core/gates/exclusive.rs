@@ -25,7 +25,7 @@ use super::support::nodes;
 use super::support::reading::{in_flight, installed, node_exists, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Outcome, Policy, Reason, SourceId};
-use crate::facts::{DaemonSet, Maintenance, Node};
+use crate::facts::{DaemonSet, MaintenanceSummary, Node};
 use crate::kured::hold::{belongs_to_run, is_maint_entry, owner_of};
 use crate::kured::lock::{Entry, Format, Lock, MANUAL};
 use crate::kured::lock_annotations;
@@ -119,7 +119,7 @@ fn limit_of(input: &GateInput<'_>, fleet: &Fleet<'_>, unavailable: &BTreeMap<&st
 }
 
 /// Blocks a new run until the cluster has recovered from other runs, regardless of the limit.
-fn wait_for_unsettled_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, runs: &BTreeMap<&str, &Maintenance>) {
+fn wait_for_unsettled_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, runs: &BTreeMap<&str, &MaintenanceSummary>) {
     if input.moment != Moment::Start || draft.is_blocking() {
         return;
     }
@@ -154,7 +154,7 @@ struct Unavailable {
 fn unavailable<'a>(
     input: &GateInput<'_>,
     all: &[&'a Node],
-    runs: &BTreeMap<&'a str, &'a Maintenance>,
+    runs: &BTreeMap<&'a str, &'a MaintenanceSummary>,
 ) -> BTreeMap<&'a str, Unavailable> {
     let mut found = BTreeMap::new();
     for node in nodes::others(input, all) {
@@ -255,7 +255,7 @@ fn check_lock(
     draft: &mut Draft<'_>,
     daemon_set: &DaemonSet,
     key: &str,
-    runs: &BTreeMap<&str, &Maintenance>,
+    runs: &BTreeMap<&str, &MaintenanceSummary>,
 ) {
     let Some(text) = daemon_set.metadata.annotations.get(key) else { return };
     let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
@@ -278,13 +278,14 @@ fn check_lock(
             continue;
         }
         // A multi-owner lock has room for the entries of a concurrent run, whose node is already counted above.
-        let is_of =
-            |run: &&Maintenance| run.node_name == *holder || belongs_to_run(entry, &run.node_name, &run.metadata.uid);
+        let is_of = |run: &&MaintenanceSummary| {
+            run.node_name == *holder || belongs_to_run(entry, &run.node_name, &run.metadata.uid)
+        };
         if lock.format == Format::Multi && runs.values().any(is_of) {
             continue;
         }
         if let Some(uid) = owner_of(entry) {
-            let maintenances: Vec<&Maintenance> = input.facts.maintenances.valid().collect();
+            let maintenances: Vec<&MaintenanceSummary> = input.facts.maintenances.valid().collect();
             let message = super::kured::describe_other_maintenance(&object, entry, uid, &maintenances);
             let evidence = Evidence::new(&object, &field, holder, "free, or held by this run");
             draft.push(Problem::block(Reason::KuredLockHeldByMaint, message, evidence).since(entry.created));

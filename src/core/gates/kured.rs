@@ -20,7 +20,7 @@ use super::support::reading::{document, installed, node_exists, required};
 use super::{Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::names::ANNOTATION_LAST_QUERY;
 use crate::api::{Action, Evidence, Finding, GateId, LastQuery, Moment, Policy, Reason, SourceId, Status, Trigger};
-use crate::facts::{DaemonSet, KuredPod, Maintenance, Observation};
+use crate::facts::{DaemonSet, KuredPod, MaintenanceSummary, Observation};
 use crate::kured::hold::{belongs_to_run, is_maint_entry, owner_of};
 use crate::kured::lock::{Entry, Lock, MANUAL};
 use crate::kured::{
@@ -213,7 +213,7 @@ fn check_locks(
     input: &GateInput<'_>,
     draft: &mut Draft<'_>,
     daemon_sets: &[&DaemonSet],
-    maintenances: Option<&[&Maintenance]>,
+    maintenances: Option<&[&MaintenanceSummary]>,
 ) {
     let locations = match find_locks_in(daemon_sets) {
         LockLocations::Found(locations) => locations,
@@ -300,12 +300,12 @@ fn is_own(input: &GateInput<'_>, uid: &str) -> bool {
 }
 
 /// Whether runs may overlap and the Maintenance with this UID is in the given state.
-fn is_other_run(input: &GateInput<'_>, uid: &str, state: fn(&Maintenance) -> bool) -> bool {
+fn is_other_run(input: &GateInput<'_>, uid: &str, state: fn(&MaintenanceSummary) -> bool) -> bool {
     input.settings.is_parallel() && input.facts.maintenances.valid().any(|run| run.metadata.uid == uid && state(run))
 }
 
 /// Like [`describe_other_maintenance`], but does not call a Maintenance deleted if the list could not be read.
-fn describe_holder(object: &str, entry: &Entry, uid: &str, maintenances: Option<&[&Maintenance]>) -> String {
+fn describe_holder(object: &str, entry: &Entry, uid: &str, maintenances: Option<&[&MaintenanceSummary]>) -> String {
     maintenances.map_or_else(
         || describe_unknown_holder(object, entry),
         |maintenances| describe_other_maintenance(object, entry, uid, maintenances),
@@ -321,7 +321,7 @@ pub(super) fn describe_other_maintenance(
     object: &str,
     entry: &Entry,
     uid: &str,
-    maintenances: &[&Maintenance],
+    maintenances: &[&MaintenanceSummary],
 ) -> String {
     match maintenances.iter().find(|maintenance| maintenance.metadata.uid == uid) {
         Some(maintenance) => format!(
@@ -338,7 +338,7 @@ pub(super) fn describe_other_maintenance(
 }
 
 /// Checks that kured requested the reboot, by a recorded query that its address or kured's metric confirmed.
-fn check_reboot_request(input: &GateInput<'_>, draft: &mut Draft<'_>, maintenances: Option<&[&Maintenance]>) {
+fn check_reboot_request(input: &GateInput<'_>, draft: &mut Draft<'_>, maintenances: Option<&[&MaintenanceSummary]>) {
     let maintenance =
         maintenances.unwrap_or_default().iter().find(|maintenance| is_own(input, &maintenance.metadata.uid));
     if maintenance.is_some_and(|maintenance| maintenance.request.cause.is_some()) {
@@ -400,7 +400,7 @@ fn settle<'a>(input: &'a GateInput<'a>, mut draft: Draft<'a>, daemon_sets: &[&'a
 fn check_leftover_entry<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, object: &str, field: &str, entry: &Entry) {
     let evidence = Evidence::new(object, field, &entry.node_id, "free, or held by this run");
     let (reason, message) = match owner_of(entry) {
-        Some(uid) if is_own(input, uid) || is_other_run(input, uid, Maintenance::in_flight) => return,
+        Some(uid) if is_own(input, uid) || is_other_run(input, uid, MaintenanceSummary::in_flight) => return,
         Some(uid) => {
             let maintenances = installed(input, draft, SourceId::Maintenances, &input.facts.maintenances);
             (Reason::KuredLockHeldByMaint, describe_holder(object, entry, uid, maintenances.as_deref()))
@@ -409,7 +409,7 @@ fn check_leftover_entry<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, obj
         None if is_maint_entry(entry) => {
             let is_own = input.run.is_some_and(|run| belongs_to_run(entry, input.target, &run.maintenance_uid));
             let is_owner =
-                |run: &Maintenance| run.in_flight() && belongs_to_run(entry, &run.node_name, &run.metadata.uid);
+                |run: &MaintenanceSummary| run.in_flight() && belongs_to_run(entry, &run.node_name, &run.metadata.uid);
             if is_own || (input.settings.is_parallel() && input.facts.maintenances.valid().any(is_owner)) {
                 return;
             }

@@ -19,7 +19,7 @@ use super::support::reading::installed;
 use super::{Batch, Draft, GateInput, GateSpec, HardStop, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Phase, Policy, Reason, SourceId, Status, Trigger};
 use crate::config::{Mode, Zone};
-use crate::facts::Maintenance;
+use crate::facts::MaintenanceSummary;
 use crate::mutant;
 use crate::scheduling::failures;
 use crate::scheduling::fleet::{self, Fleet};
@@ -203,7 +203,7 @@ fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, open: &O
     let Some(maintenances) = installed(input, draft, SourceId::Maintenances, &input.facts.maintenances) else { return };
     let id = open.occurrence.id();
     check_failed_runs(input, draft, open, &maintenances);
-    let runs: Vec<&Maintenance> =
+    let runs: Vec<&MaintenanceSummary> =
         maintenances.into_iter().filter(|maintenance| maintenance.occurrence.as_deref() == Some(id.as_str())).collect();
     check_repeated_runs(input, draft, &id, &runs);
     let fleet = Fleet::of(input.facts, input.settings);
@@ -228,7 +228,7 @@ fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, open: &O
 
 /// A failed or Held run blocks the rest of the window, even if it has resumed by itself. The same cause could affect
 /// the next node, so the user should investigate first. A node whose run was cancelled waits for the next window.
-fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open, runs: &[&Maintenance]) {
+fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open, runs: &[&MaintenanceSummary]) {
     let id = open.occurrence.id();
     for maintenance in runs {
         let is_of_occurrence = maintenance.occurrence.as_deref() == Some(id.as_str());
@@ -262,7 +262,7 @@ fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open, 
     }
 }
 
-fn check_repeated_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, runs: &[&Maintenance]) {
+fn check_repeated_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, runs: &[&MaintenanceSummary]) {
     let node = input.target;
     let count = runs.iter().filter(|run| run.node_name == node && run.phase == Phase::Succeeded).count();
     if count >= MAX_RUNS_PER_NODE {

@@ -6,15 +6,15 @@ use jiff::Timestamp;
 
 use super::{DAY, HOUR, HealthInput, Level, Problem, ProblemKind};
 use crate::api::NextStep;
-use crate::facts::Maintenance;
+use crate::facts::MaintenanceSummary;
 use crate::kured::lock::MANUAL;
 use crate::kured::{Holder, LockLocations, find_locks, inspect_lock};
 use crate::text::quoted;
 
 /// How serious it is that this holder has kured's lock.
-pub fn holder_level(holder: &Holder, maintenances: &[&Maintenance], now: Timestamp) -> Level {
+pub fn holder_level(holder: &Holder, maintenances: &[&MaintenanceSummary], now: Timestamp) -> Level {
     let age = holder.created.map(|created| now.duration_since(created).as_secs());
-    let is_in_a_run = |run: &&Maintenance| run.in_flight() && (holder.is_maint || run.node_name == holder.name);
+    let is_in_a_run = |run: &&MaintenanceSummary| run.in_flight() && (holder.is_maint || run.node_name == holder.name);
     match age {
         _ if holder.is_maint && holder.maintenance.is_none() => Level::Broken,
         _ if holder.is_orphaned() && holder.ttl_seconds == 0 => Level::Broken,
@@ -35,7 +35,7 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
         return Vec::new();
     };
     let names: BTreeSet<&str> = facts.nodes.names().collect();
-    let maintenances: Vec<&Maintenance> = facts.maintenances.valid().collect();
+    let maintenances: Vec<&MaintenanceSummary> = facts.maintenances.valid().collect();
     let mut problems = Vec::new();
     for location in &locations {
         let observed = inspect_lock(location, &names, &maintenances, input.now);

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use super::{Selection, newest, oldest};
 use crate::api::{Outcome, Phase, RequestCause, Trigger, after};
 use crate::config::{BreakerSettings, Settings};
-use crate::facts::{Facts, Maintenance};
+use crate::facts::{Facts, MaintenanceSummary};
 use crate::gates::MAX_RUNS_PER_NODE;
 use crate::kured::backoff::{Attempt, MAX_ATTEMPTS};
 use crate::preview::ESTIMATE_RUNS;
@@ -65,7 +65,7 @@ enum Series<'a> {
 /// The finished runs that decisions depend on.
 #[derive(Debug, Clone)]
 pub struct FinishedRuns {
-    runs: BTreeMap<String, Maintenance>,
+    runs: BTreeMap<String, MaintenanceSummary>,
     /// The existing nodes, if known. Other nodes have their own series only for recent runs.
     nodes: Option<BTreeSet<String>>,
     recent_from: Timestamp,
@@ -81,7 +81,7 @@ impl FinishedRuns {
     }
 
     /// Adds or replaces a finished run.
-    pub fn insert(&mut self, run: Maintenance) {
+    pub fn insert(&mut self, run: MaintenanceSummary) {
         self.runs.insert(run.metadata.name.clone(), run);
     }
 
@@ -91,12 +91,12 @@ impl FinishedRuns {
     }
 
     /// The run of this name, if it is kept.
-    pub fn get(&self, name: &str) -> Option<&Maintenance> {
+    pub fn get(&self, name: &str) -> Option<&MaintenanceSummary> {
         self.runs.get(name)
     }
 
     /// The runs that are kept, by name.
-    pub fn runs(&self) -> impl ExactSizeIterator<Item = &Maintenance> {
+    pub fn runs(&self) -> impl ExactSizeIterator<Item = &MaintenanceSummary> {
         self.runs.values()
     }
 
@@ -108,8 +108,8 @@ impl FinishedRuns {
     /// The latest runs of the last day that did not simply succeed. They block, so a user may delete them, and kured's
     /// queries are recorded in them. Also the runs that wait for a workload.
     pub fn may_change(&self, now: Timestamp) -> impl Iterator<Item = &str> {
-        let blocks = |run: &&Maintenance| run.phase != Phase::Succeeded || run.held_at.is_some();
-        let mut runs: Vec<&Maintenance> =
+        let blocks = |run: &&MaintenanceSummary| run.phase != Phase::Succeeded || run.held_at.is_some();
+        let mut runs: Vec<&MaintenanceSummary> =
             self.runs().filter(blocks).filter(|run| run.ended() > Some(after(now, -DAY))).collect();
         runs.sort_by_key(|run| run.ended());
         runs.extend(self.runs().filter(|run| !run.unrecovered.is_empty()));
@@ -118,7 +118,7 @@ impl FinishedRuns {
 
     /// Drops the runs that no series keeps.
     pub fn thin(&mut self) {
-        let mut latest: BTreeMap<&str, &Maintenance> = BTreeMap::new();
+        let mut latest: BTreeMap<&str, &MaintenanceSummary> = BTreeMap::new();
         for run in self.runs().filter(|run| !run.request.boot_id.is_empty()) {
             let known = latest.entry(&run.node_name).or_insert(run);
             if (run.created, run.ended()) > (known.created, known.ended()) {
@@ -144,7 +144,7 @@ impl FinishedRuns {
         self.left_out += before - self.runs.len();
     }
 
-    fn of_cluster<'a>(&self, run: &'a Maintenance) -> Vec<Member<'a>> {
+    fn of_cluster<'a>(&self, run: &'a MaintenanceSummary) -> Vec<Member<'a>> {
         let (ended, failed_at) = (newest(run.ended()), breaker::failed_at(run));
         let nodes = self.nodes.as_ref().map_or(0, BTreeSet::len);
         let many = OF_CLUSTER + nodes;
@@ -168,7 +168,7 @@ impl FinishedRuns {
 /// A series of a run, the size of the series, and the run's rank in it.
 type Member<'a> = (Series<'a>, usize, Option<i64>);
 
-fn of_node(run: &Maintenance, is_recent: bool, is_latest_boot: bool) -> impl Iterator<Item = Member<'_>> {
+fn of_node(run: &MaintenanceSummary, is_recent: bool, is_latest_boot: bool) -> impl Iterator<Item = Member<'_>> {
     let (node, created, ended) = (run.node_name.as_str(), newest(run.created), newest(run.ended()));
     let of_window = Series::Window(node, run.occurrence.as_deref(), run.phase.as_str(), run.held_at.is_some());
     let members = [
@@ -186,7 +186,7 @@ fn of_node(run: &Maintenance, is_recent: bool, is_latest_boot: bool) -> impl Ite
     members.into_iter().filter_map(|(applies, member)| applies.then_some(member))
 }
 
-fn ended_series<'a>(node: &'a str, run: &'a Maintenance) -> Series<'a> {
+fn ended_series<'a>(node: &'a str, run: &'a MaintenanceSummary) -> Series<'a> {
     let is_accepted = run.outcome == Outcome::AcceptedUnproven.as_str();
     Series::Ended(node, run.phase.as_str(), run.trigger == Trigger::Manual, is_accepted)
 }
@@ -194,12 +194,12 @@ fn ended_series<'a>(node: &'a str, run: &'a Maintenance) -> Series<'a> {
 /// The finished runs of a long history that the health verdict and the status page read in full: the new ones, a
 /// node's last failure, and the first request for a boot that still waits.
 pub fn shown_runs(facts: &Facts, now: Timestamp) -> BTreeSet<&str> {
-    let (mut finished, unfinished): (Vec<&Maintenance>, Vec<&Maintenance>) =
+    let (mut finished, unfinished): (Vec<&MaintenanceSummary>, Vec<&MaintenanceSummary>) =
         facts.maintenances.valid().partition(|run| run.is_finished());
     finished.sort_by_key(|run| (std::cmp::Reverse(run.created), &run.metadata.name));
     let waiting: BTreeSet<_> = unfinished.iter().map(|run| (&run.node_name, &run.request.boot_id)).collect();
     let (mut shown, mut first_requests) = (Vec::new(), BTreeMap::new());
-    let mut latest: BTreeMap<&str, &Maintenance> = BTreeMap::new();
+    let mut latest: BTreeMap<&str, &MaintenanceSummary> = BTreeMap::new();
     for (position, run) in finished.into_iter().enumerate() {
         if position < NEWEST || !run.unrecovered.is_empty() || run.ended() > Some(after(now, -SHOWN_SECONDS)) {
             shown.push(run);

@@ -8,7 +8,7 @@ use super::*;
 use crate::api::v1alpha1::MaintenanceReport;
 use crate::api::{GateId, Moment, Trigger};
 use crate::config::Settings;
-use crate::facts::{Facts, Item, Maintenance, Observation, Source as _};
+use crate::facts::{Facts, Item, MaintenanceSummary, Observation, Source as _};
 use crate::gates::spec_of;
 use crate::gates::testing::{Case, NODES, unattended};
 use crate::monitor::retention;
@@ -22,7 +22,7 @@ const HOUR: i64 = 3_600;
 const WINDOW: &str = "windows = [{ name = 'night', days = ['mon'], start = '00:00', duration = '4h', zone = 'UTC' }]";
 
 /// The run that ended `age` runs ago. Up to three are in the open window. The seed also sets how many runs fail.
-fn run(seed: u64, age: i64) -> Maintenance {
+fn run(seed: u64, age: i64) -> MaintenanceSummary {
     let pick = |what: &str, among: u64| (hash(&format!("{what} {seed} {age} {what}")) >> 16) % among;
     let node = ["worker1", "worker2", "worker3", "deleted"][usize::try_from(pick("node", 4)).expect("small")];
     let is_tonight = age < i64::try_from(seed % 4).expect("small");
@@ -44,7 +44,7 @@ fn run(seed: u64, age: i64) -> Maintenance {
             "timeline": [{"phase": "Cordoning", "at": started}],
             "window": {"opening": if is_tonight { "night-2026-11-30".to_owned() } else { format!("night-{}", age / 8) }}},
     });
-    match Maintenance::item(&document) {
+    match MaintenanceSummary::item(&document) {
         Item::Valid(run) => run,
         Item::Malformed(malformed) => panic!("{malformed}"),
     }
@@ -59,7 +59,7 @@ fn case() -> Case {
 }
 
 /// Adds the runs page by page, in the order of their names.
-fn thinned(runs: &[Maintenance], settings: &Settings) -> FinishedRuns {
+fn thinned(runs: &[MaintenanceSummary], settings: &Settings) -> FinishedRuns {
     let mut finished = FinishedRuns::new(Some(NODES.map(str::to_owned).into()), settings, now());
     for page in runs.chunks(200) {
         for run in page {
@@ -70,13 +70,13 @@ fn thinned(runs: &[Maintenance], settings: &Settings) -> FinishedRuns {
     finished
 }
 
-fn history(seed: u64, count: i64) -> Vec<Maintenance> {
-    let mut runs: Vec<Maintenance> = (0..count).map(|age| run(seed, age)).collect();
+fn history(seed: u64, count: i64) -> Vec<MaintenanceSummary> {
+    let mut runs: Vec<MaintenanceSummary> = (0..count).map(|age| run(seed, age)).collect();
     runs.sort_by(|one, other| one.metadata.name.cmp(&other.metadata.name));
     runs
 }
 
-fn set_runs<'a>(case: &mut Case, runs: impl IntoIterator<Item = &'a Maintenance>) {
+fn set_runs<'a>(case: &mut Case, runs: impl IntoIterator<Item = &'a MaintenanceSummary>) {
     case.facts.maintenances =
         Observation::Known { value: runs.into_iter().cloned().map(Item::Valid).collect(), at: now() };
 }

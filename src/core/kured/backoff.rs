@@ -52,8 +52,8 @@ impl<'a> From<&'a Maintenance> for Attempt<'a> {
     }
 }
 
-impl<'a> From<&'a facts::Maintenance> for Attempt<'a> {
-    fn from(run: &'a facts::Maintenance) -> Self {
+impl<'a> From<&'a facts::MaintenanceSummary> for Attempt<'a> {
+    fn from(run: &'a facts::MaintenanceSummary) -> Self {
         Self {
             name: &run.metadata.name,
             boot_id: [run.request.boot_id.as_str(), run.reboot.boot_id_before.as_str()]

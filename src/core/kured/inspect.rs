@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use super::LockLocation;
 use super::hold::{is_maint_entry, node_of, owner_of};
 use super::lock::{Entry, Format, Lock, LockError, MANUAL};
-use crate::facts::Maintenance;
+use crate::facts::MaintenanceSummary;
 
 /// The observed state of a lock.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,8 +49,8 @@ impl Holder {
         !self.node_exists && !self.is_maint && self.name != MANUAL
     }
 
-    fn of(entry: &Entry, nodes: &BTreeSet<&str>, maintenances: &[&Maintenance], now: Timestamp) -> Self {
-        let is_owner = |maintenance: &&&Maintenance| match owner_of(entry) {
+    fn of(entry: &Entry, nodes: &BTreeSet<&str>, maintenances: &[&MaintenanceSummary], now: Timestamp) -> Self {
+        let is_owner = |maintenance: &&&MaintenanceSummary| match owner_of(entry) {
             Some(owner) => maintenance.metadata.uid == owner,
             None => maintenance.in_flight() && node_of(entry) == Some(maintenance.node_name.as_str()),
         };
@@ -73,7 +73,7 @@ impl Holder {
 pub fn inspect_lock(
     location: &LockLocation,
     nodes: &BTreeSet<&str>,
-    maintenances: &[&Maintenance],
+    maintenances: &[&MaintenanceSummary],
     now: Timestamp,
 ) -> ObservedLock {
     let lock = match location.lock() {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::LockLocation;
 use super::hold::{belongs_to_run, is_maint_entry};
 use super::lock::{Format, Lock, MANUAL};
-use crate::facts::Maintenance;
+use crate::facts::MaintenanceSummary;
 
 /// What the user wants to remove from the lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,7 +57,7 @@ pub fn release(
     location: &LockLocation,
     request: ReleaseRequest<'_>,
     nodes: &BTreeSet<&str>,
-    maintenances: &[&Maintenance],
+    maintenances: &[&MaintenanceSummary],
 ) -> Result<Change, ReleaseError> {
     let Some(before) = location.text.clone() else { return Err(ReleaseError::Free) };
     let lock = match (Lock::parse(&before), request) {
@@ -71,7 +71,7 @@ pub fn release(
         ReleaseRequest::Garbage => true,
     };
     for entry in lock.entries.iter().filter(|entry| is_removed(&entry.node_id)) {
-        let needs = |maintenance: &&&Maintenance| {
+        let needs = |maintenance: &&&MaintenanceSummary| {
             let is_owner = belongs_to_run(entry, &maintenance.node_name, &maintenance.metadata.uid);
             // Removing kured's entry for a node with a run in flight would let another kured take the lock.
             maintenance.in_flight() && (is_owner || maintenance.node_name == entry.node_id)
@@ -112,9 +112,9 @@ mod tests {
     use crate::facts::{Item, Source as _};
     use crate::kured::location::testing::lock_location;
 
-    fn maintenance(phase: &str) -> Maintenance {
+    fn maintenance(phase: &str) -> MaintenanceSummary {
         let document = json!({"metadata": {"name": "worker2-1", "uid": "u-2"}, "spec": {"nodeName": "worker2"}, "status": {"phase": phase}});
-        let Item::Valid(maintenance) = Maintenance::item(&document) else { panic!("a record") };
+        let Item::Valid(maintenance) = MaintenanceSummary::item(&document) else { panic!("a record") };
         maintenance
     }
 
@@ -159,7 +159,7 @@ mod tests {
     fn refuses_unsafe_or_invalid_requests() {
         let nodes = BTreeSet::from(["worker1", "worker2"]);
         let (draining, done) = (maintenance("Draining"), maintenance("Succeeded"));
-        let rows: [(&str, Option<&str>, ReleaseRequest<'_>, &Maintenance, &str); 8] = [
+        let rows: [(&str, Option<&str>, ReleaseRequest<'_>, &MaintenanceSummary, &str); 8] = [
             ("free", None, ReleaseRequest::Holder("a"), &done, "the lock is free"),
             ("an empty list", Some(r#"{"locks":[]}"#), ReleaseRequest::Holder("a"), &done, "the lock is free"),
             ("not in it", Some(ORPHANED), ReleaseRequest::Holder("a"), &done, "a does not hold the lock; holders: old"),

@@ -10,7 +10,7 @@ use super::reboots::{self, KuredLocks, Reboot};
 use super::{Input, reports};
 use crate::api::names::ANNOTATION_PROVEN;
 use crate::api::{CheckStatus, Phase, ReportKind, after};
-use crate::facts::{Maintenance, Node};
+use crate::facts::{MaintenanceSummary, Node};
 use crate::matrix::Readiness;
 use crate::post_check::SHOWN;
 use crate::run::is_verified;
@@ -110,7 +110,7 @@ pub(super) fn find<'a>(input: &Input<'a>, outages: &mut Outages, locks: &KuredLo
             servers.push(server.name.as_str());
         }
     }
-    let mut runs: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
+    let mut runs: BTreeMap<&str, Vec<&MaintenanceSummary>> = BTreeMap::new();
     for run in input.facts.maintenances.valid() {
         runs.entry(&run.node_name).or_default().push(run);
     }

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use super::Input;
 use crate::api::Phase;
-use crate::facts::{Item, Maintenance, Node, TriState};
+use crate::facts::{Item, MaintenanceSummary, Node, TriState};
 use crate::scheduling::queue::Permission;
 
 /// The reason of every node condition that maint sets.
@@ -48,12 +48,12 @@ pub(super) fn changes(input: &Input<'_>) -> Vec<ConditionChange> {
         return Vec::new();
     }
     let permission = Permission::of(input.facts, input.settings, input.now);
-    let is_expected = |run: &&Maintenance| {
+    let is_expected = |run: &&MaintenanceSummary| {
         input.settings.monitor.node_conditions
             && input.settings.monitor.is_enabled()
             && (run.in_flight() || (run.phase == Phase::Pending && permission.allows(run)))
     };
-    let runs: Vec<&Maintenance> = input.facts.maintenances.valid().filter(is_expected).collect();
+    let runs: Vec<&MaintenanceSummary> = input.facts.maintenances.valid().filter(is_expected).collect();
     let change = |node: &Node| {
         let (mut set, mut remove) = (Vec::new(), Vec::new());
         for kind in NodeCondition::ALL.iter().copied() {
@@ -76,7 +76,7 @@ pub(super) fn changes(input: &Input<'_>) -> Vec<ConditionChange> {
     input.facts.nodes.valid().filter_map(change).collect()
 }
 
-fn applies(kind: NodeCondition, run: &Maintenance, node: &Node) -> bool {
+fn applies(kind: NodeCondition, run: &MaintenanceSummary, node: &Node) -> bool {
     match kind {
         NodeCondition::MaintenancePlanned => !run.in_flight(),
         NodeCondition::MaintenanceInProgress => run.in_flight(),

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use super::Input;
 use crate::api::names::ANNOTATION_PROVEN;
 use crate::api::{CheckStatus, Document as _, VerifiedBoot};
-use crate::facts::{Maintenance, Node};
+use crate::facts::{MaintenanceSummary, Node};
 use crate::kured::NodeLocks;
 use crate::post_check::SHOWN;
 use crate::text::list;
@@ -52,9 +52,13 @@ fn verified(node: &Node) -> Option<VerifiedBoot> {
 }
 
 /// Describes the node's current boot, unless a run may have caused it and then ended without verifying it.
-pub(super) fn outside_maint<'a>(node: &'a Node, runs: &[&Maintenance], locks: &KuredLocks) -> Option<Reboot<'a>> {
+pub(super) fn outside_maint<'a>(
+    node: &'a Node,
+    runs: &[&MaintenanceSummary],
+    locks: &KuredLocks,
+) -> Option<Reboot<'a>> {
     let last_verified = verified(node);
-    let may_be_cause = |run: &&Maintenance| {
+    let may_be_cause = |run: &&MaintenanceSummary| {
         let reboot = &run.reboot;
         let is_next_boot = last_verified.as_ref().is_none_or(|boot| boot.boot_id == reboot.boot_id_before);
         reboot.is_committed

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use crate::api::v1alpha1::MaintenanceReport;
 use crate::api::{Phase, after};
 use crate::config::Settings;
-use crate::facts::{Facts, Item, Maintenance};
+use crate::facts::{Facts, Item, MaintenanceSummary};
 use crate::scheduling::repeats::Repeats;
 
 /// Maximum number of objects of each kind that one poll deletes.
@@ -20,7 +20,7 @@ fn is_expired(at: Option<Timestamp>, settings: &Settings, now: Timestamp) -> boo
 
 /// The Maintenances to delete. An existing node keeps its last successful run and all later ones, because they show
 /// when it was last maintained and how long it has waited. It also keeps the runs that show that it repeats.
-pub fn expired_runs<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -> Vec<&'a Maintenance> {
+pub fn expired_runs<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -> Vec<&'a MaintenanceSummary> {
     if facts.nodes.known().is_none_or(|nodes| nodes.iter().any(|node| matches!(node, Item::Malformed(_)))) {
         return Vec::new();
     }
@@ -31,7 +31,7 @@ pub fn expired_runs<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -
         *last = (*last).max(run.step_started);
     }
     let repeats = Repeats::of(facts, now);
-    let is_needed = |run: &Maintenance| {
+    let is_needed = |run: &MaintenanceSummary| {
         let node = run.node_name.as_str();
         nodes.contains(node)
             && (run.step_started >= last_success.get(node).copied().flatten() || repeats.depends_on(run))

@@ -8,7 +8,7 @@ use super::{PassResult, PostCheckInput};
 use crate::api::names::{ANNOTATION_HOLD, ANNOTATION_OWNER};
 use crate::api::{Evidence, Owner, Phase, Reason, SourceId};
 use crate::cordon::{Cordon, CordonOwner};
-use crate::facts::{Maintenance, Node, Observation};
+use crate::facts::{MaintenanceSummary, Node, Observation};
 use crate::gates::reading::{active, document};
 use crate::gates::{Draft, GateInput, Read};
 use crate::kured::NodeLocks;
@@ -31,7 +31,10 @@ pub(super) fn cordons<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, i
 }
 
 /// The Maintenances, if they were read. Without the CRD, the list is empty.
-pub(super) fn maintenances<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>) -> Option<Vec<&'a Maintenance>> {
+pub(super) fn maintenances<'a>(
+    draft: &mut Draft<'a>,
+    request: &PostCheckInput<'a>,
+) -> Option<Vec<&'a MaintenanceSummary>> {
     if request.is_dump && matches!(request.facts.maintenances, Observation::NotQueried) {
         return None;
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{PassResult, PostCheckInput, SHOWN, checks, onset};
 use crate::api::{Evidence, Reason, SourceId};
-use crate::facts::{Constraints, Maintenance, Node, Pod, PodPhase, Taints};
+use crate::facts::{Constraints, MaintenanceSummary, Node, Pod, PodPhase, Taints};
 use crate::gates::reading::require_readable;
 use crate::gates::recovery::{check_devices, device_evidence};
 use crate::gates::{Draft, GateInput};
@@ -82,8 +82,9 @@ fn check_unscheduled<'a>(draft: &mut Draft<'_>, input: &GateInput<'_>, pod: &'a 
 }
 
 /// The latest committed run of each node.
-fn last_runs<'a>(input: &GateInput<'a>) -> BTreeMap<&'a str, &'a Maintenance> {
-    let mut runs: Vec<&Maintenance> = input.facts.maintenances.valid().filter(|run| run.reboot.is_committed).collect();
+fn last_runs<'a>(input: &GateInput<'a>) -> BTreeMap<&'a str, &'a MaintenanceSummary> {
+    let mut runs: Vec<&MaintenanceSummary> =
+        input.facts.maintenances.valid().filter(|run| run.reboot.is_committed).collect();
     runs.sort_by_key(|run| run.metadata.created);
     runs.into_iter().map(|run| (run.node_name.as_str(), run)).collect()
 }

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use super::{Input, Intended, Preview, clock, finish, intended, is_active};
 use crate::api::{Moment, Trigger, UnknownName};
 use crate::config::{Scope, Settings};
-use crate::facts::{Facts, Maintenance};
+use crate::facts::{Facts, MaintenanceSummary};
 use crate::gates::BatchEvaluation;
 use crate::scheduling::requests::held_back;
 use crate::state::FindingTimes;
@@ -55,9 +55,9 @@ pub(super) fn nodes<T>(
     names: &[String],
     mut convert: impl FnMut(&Input<'_>, Preview) -> T,
 ) -> Result<Vec<T>, UnknownName> {
-    let active: Vec<Maintenance> =
+    let active: Vec<MaintenanceSummary> =
         facts.maintenances.valid().filter(|maintenance| is_active(maintenance)).cloned().collect();
-    let mut by_node: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
+    let mut by_node: BTreeMap<&str, Vec<&MaintenanceSummary>> = BTreeMap::new();
     for maintenance in &active {
         by_node.entry(&maintenance.node_name).or_default().push(maintenance);
     }

@@ -25,7 +25,7 @@ use crate::api::names::ANNOTATION_SURGE;
 use crate::api::v1alpha1::{Maintenance as Stored, MaintenanceSpec};
 use crate::api::{Lenient, Phase, Reason, SourceId, Status, UnknownName, after};
 use crate::config::{Settings, Zone};
-use crate::facts::{Facts, Fields, Item, Maintenance, Observation, Source};
+use crate::facts::{Facts, Fields, Item, MaintenanceSummary, Observation, Source};
 use crate::text::{list, quoted};
 use crate::windows::{local, local_and_utc};
 use outlook::Outlook;
@@ -257,7 +257,8 @@ pub fn assume_request(facts: &mut Facts, spec: &MaintenanceSpec, created: Timest
     items.retain(
         |item| !matches!(item, Item::Valid(run) if run.node_name == spec.node_name && run.phase == Phase::Pending),
     );
-    let decoded = Fields::root(Maintenance::SPEC.kind, &document).and_then(|root| Maintenance::decode(&root));
+    let decoded =
+        Fields::root(MaintenanceSummary::SPEC.kind, &document).and_then(|root| MaintenanceSummary::decode(&root));
     items.push(decoded.map_or_else(Item::Malformed, Item::Valid));
 }
 

@@ -10,7 +10,7 @@ use super::{Input, NightWindow};
 use crate::api::names::ANNOTATION_KURED_IN_PROGRESS;
 use crate::api::{Phase, RequestCause, Trigger, after};
 use crate::config::{Pool, Scope};
-use crate::facts::{Maintenance, Node};
+use crate::facts::{MaintenanceSummary, Node};
 use crate::kured::backoff::Backoff;
 use crate::kured::request::REQUESTED_BY;
 use crate::kured::{LockLocations, Window, find_locks, installations};
@@ -44,7 +44,7 @@ impl Requester {
         }
     }
 
-    fn of(run: &Maintenance) -> Self {
+    fn of(run: &MaintenanceSummary) -> Self {
         if run.trigger == Trigger::Manual { Self::Manual } else { run.request.cause.map_or(Self::Kured, Self::Other) }
     }
 }
@@ -86,7 +86,7 @@ impl Need {
     }
 
     /// The need behind an active Maintenance.
-    pub(super) fn of(run: &Maintenance) -> Self {
+    pub(super) fn of(run: &MaintenanceSummary) -> Self {
         let by = run.request.description.as_ref().map(|by| format!(", by {by}")).unwrap_or_default();
         let roll = run.request.roll.as_ref().map(|roll| format!(", {roll}")).unwrap_or_default();
         Self {
@@ -121,7 +121,7 @@ impl Need {
 /// The needs of the nodes without a run in flight, by name.
 pub(super) fn needs<'a>(input: &Input<'a>) -> BTreeMap<&'a str, Need> {
     let Input { facts, settings, now, .. } = *input;
-    let mut by_node: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
+    let mut by_node: BTreeMap<&str, Vec<&MaintenanceSummary>> = BTreeMap::new();
     for run in facts.maintenances.valid() {
         by_node.entry(&run.node_name).or_default().push(run);
     }
@@ -149,8 +149,8 @@ pub(super) fn needs<'a>(input: &Input<'a>) -> BTreeMap<&'a str, Need> {
             continue;
         }
         let node = facts.nodes.named(name);
-        let is_of_boot = |run: &Maintenance| node.is_some_and(|node| node.boot_id == run.request.boot_id);
-        let stands = |run: &&Maintenance| {
+        let is_of_boot = |run: &MaintenanceSummary| node.is_some_and(|node| node.boot_id == run.request.boot_id);
+        let stands = |run: &&MaintenanceSummary| {
             let is_served = node.is_some() && !run.request.boot_id.is_empty() && !is_of_boot(run);
             run.phase == Phase::Pending && !run.request.is_cancelled && !is_served
         };
@@ -200,7 +200,7 @@ fn kured_silence(input: &Input<'_>) -> Option<i64> {
 }
 
 /// Whether kured requested a reboot of the current boot, did not get it, and has not fallen silent since.
-fn kured_asks_again(node: &Node, runs: &[&Maintenance], silence: i64, now: Timestamp) -> bool {
+fn kured_asks_again(node: &Node, runs: &[&MaintenanceSummary], silence: i64, now: Timestamp) -> bool {
     let backoff = Backoff::of(node, runs.iter().copied(), Timestamp::MIN);
     // Only one query is recorded during a backoff.
     let queried = backoff.and_then(|backoff| Some(backoff.requested_at()?.max(backoff.until)));

@@ -9,7 +9,7 @@ use super::need::{Need, needs};
 use super::{Input, maintenances};
 use crate::api::{Lenient, Phase};
 use crate::drain::{pods_with_outage, primaries};
-use crate::facts::{Item, Maintenance};
+use crate::facts::{Item, MaintenanceSummary};
 use crate::scheduling::queue::Request;
 
 /// The most nodes whose pods are counted for the order. Each count reads the pods of all nodes.
@@ -38,7 +38,7 @@ pub struct InFlight {
 }
 
 impl InFlight {
-    pub(super) fn of(maintenance: &Maintenance) -> Self {
+    pub(super) fn of(maintenance: &MaintenanceSummary) -> Self {
         Self {
             node: maintenance.node_name.clone(),
             maintenance: maintenance.metadata.name.clone(),

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::{ActionChoice, Input, Reboot};
 use crate::api::{Action, Trigger};
-use crate::facts::Maintenance;
+use crate::facts::MaintenanceSummary;
 use crate::kured::{LockLocations, find_locks};
 use crate::run::{PodImage, Preflight};
 use crate::scheduling::requests::triggers_of;
@@ -43,7 +43,7 @@ impl Readiness {
         node: &str,
         acts: &ActionChoice,
         trigger: Trigger,
-        active: &[&Maintenance],
+        active: &[&MaintenanceSummary],
     ) -> Self {
         let Input { facts, settings, now, .. } = *input;
         let target = facts.nodes.named(node);

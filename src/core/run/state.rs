@@ -17,7 +17,7 @@ use crate::api::v1alpha1::{FindingStatus, MaintenanceStatus, Roll, StoppedBy};
 use crate::api::{Action, Finding, Moment, Outcome, Phase, Strategy, Trigger, after};
 use crate::config::{RunSettings, Scope};
 use crate::drain::DrainTriggers;
-use crate::facts::{Item, Listed, Maintenance, Node, Observation, Pod, Source as _};
+use crate::facts::{Item, Listed, MaintenanceSummary, Node, Observation, Pod, Source as _};
 use crate::mutant;
 use crate::scheduling::queue::Wait;
 
@@ -259,9 +259,9 @@ impl<'a> Run<'a> {
 }
 
 /// This request in a current list of all Maintenances. Fails if its place among them is unknown.
-pub fn listed<'a>(run: &Run<'a>) -> Result<&'a Maintenance, Wait> {
+pub fn listed<'a>(run: &Run<'a>) -> Result<&'a MaintenanceSummary, Wait> {
     let maintenances = &run.input.facts.maintenances;
-    let Some(items) = run.current(maintenances, Maintenance::SPEC.max_age_seconds) else {
+    let Some(items) = run.current(maintenances, MaintenanceSummary::SPEC.max_age_seconds) else {
         return Err(Wait::short("cannot read the other requests"));
     };
     if let Some(Item::Malformed(malformed)) = items.iter().find(|item| matches!(item, Item::Malformed(_))) {

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use super::failures::counts_as_unattended;
 use crate::api::{Author, Document, NextStep, Outcome, Phase, after, names};
 use crate::config::{BreakerSettings, Settings};
-use crate::facts::{Facts, Item, Listed, Maintenance};
+use crate::facts::{Facts, Item, Listed, MaintenanceSummary};
 use crate::mutant;
 use crate::text::{count, hash, list};
 
@@ -234,12 +234,12 @@ pub(crate) fn update(breaker: &Breaker, facts: &Facts, settings: &Settings, now:
 }
 
 /// When an unattended run failed or was held, if it did.
-pub(crate) fn failed_at(run: &Maintenance) -> Option<Timestamp> {
+pub(crate) fn failed_at(run: &MaintenanceSummary) -> Option<Timestamp> {
     run.held_at.or_else(|| run.ended().filter(|_| run.phase == Phase::Failed)).filter(|_| counts_as_unattended(run))
 }
 
 /// Whether an unattended run was verified and never held.
-pub(crate) fn is_success(run: &Maintenance) -> bool {
+pub(crate) fn is_success(run: &MaintenanceSummary) -> bool {
     counts_as_unattended(run) && run.outcome == Outcome::Proven.as_str() && run.held_at.is_none()
 }
 
@@ -254,7 +254,7 @@ fn failed_runs(facts: &Facts, now: Timestamp) -> impl Iterator<Item = FailedRun>
 
 /// The successes whose start is known, in the order in which they ended.
 fn successes(facts: &Facts, now: Timestamp) -> Vec<Success> {
-    let times = |run: &Maintenance| Some(Success { started: run.started_at?, ended: run.ended()? });
+    let times = |run: &MaintenanceSummary| Some(Success { started: run.started_at?, ended: run.ended()? });
     let mut found: Vec<Success> = facts.maintenances.valid().filter(|run| is_success(run)).filter_map(times).collect();
     found.retain(|run| run.started <= run.ended && is_plausible(Some(run.ended), now));
     found.sort_by_key(|run| (run.ended, run.started));

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use crate::api::{Phase, after};
 use crate::config::Settings;
-use crate::facts::Maintenance;
+use crate::facts::MaintenanceSummary;
 use crate::mutant;
 use crate::windows::{Open, WindowState};
 
@@ -16,13 +16,18 @@ const MAX_STOP_SECONDS: i64 = 86_400;
 
 /// Whether the result of a run counts for the window and the breaker. A roll starts like a manual run, but it continues
 /// without its user, who may not see it fail.
-pub(super) fn counts_as_unattended(run: &Maintenance) -> bool {
+pub(super) fn counts_as_unattended(run: &MaintenanceSummary) -> bool {
     mutant!(IgnoresFailedRoll => return run.is_unattended_run());
     run.is_unattended_run() || (run.started && run.request.roll.is_some())
 }
 
 /// Until when a run stops the window that is open at `now`, if it does.
-pub(crate) fn stops_until(run: &Maintenance, open: &Open, settings: &Settings, now: Timestamp) -> Option<Timestamp> {
+pub(crate) fn stops_until(
+    run: &MaintenanceSummary,
+    open: &Open,
+    settings: &Settings,
+    now: Timestamp,
+) -> Option<Timestamp> {
     let is_failing = run.phase == Phase::Failed || run.phase == Phase::Held;
     let is_unattended = run.occurrence.is_some() || counts_as_unattended(run);
     if !is_unattended || (!is_failing && run.held_at.is_none()) {

@@ -28,7 +28,7 @@ use jiff::Timestamp;
 
 use crate::api::{Phase, SourceId, after};
 use crate::config::{Hook, NodeLimit, Pool, Settings};
-use crate::facts::{Facts, Maintenance, Node};
+use crate::facts::{Facts, MaintenanceSummary, Node};
 use crate::kured::{LockLocations, find_locks};
 use crate::mutant;
 use crate::windows::Schedule;
@@ -95,13 +95,13 @@ pub fn kured_concurrency(facts: &Facts) -> Option<usize> {
 }
 
 /// Whether the run is in flight and not Held. A phase that this version does not know counts as Held.
-pub fn is_active(run: &Maintenance) -> bool {
+pub fn is_active(run: &MaintenanceSummary) -> bool {
     run.phase.get().is_ok_and(|phase| phase.is_in_flight() && phase != Phase::Held)
 }
 
 /// Whether a new run must fit beside this one: it is active, or it is Held and waits to retry its action. A retry waits
 /// only for active runs, so two retries never wait for each other, and new runs cannot keep one waiting.
-pub fn has_priority(run: &Maintenance) -> bool {
+pub fn has_priority(run: &MaintenanceSummary) -> bool {
     is_active(run) || (run.phase == Phase::Held && run.blocked)
 }
 
@@ -242,7 +242,7 @@ impl<'a> Fleet<'a> {
     }
 
     /// The active runs of existing nodes.
-    pub fn active(&self) -> impl Iterator<Item = &'a Maintenance> {
+    pub fn active(&self) -> impl Iterator<Item = &'a MaintenanceSummary> {
         self.facts.maintenances.valid().filter(|run| is_active(run) && self.has(&run.node_name))
     }
 
@@ -258,7 +258,7 @@ impl<'a> Fleet<'a> {
     }
 
     /// The runs of a pool's nodes, in any phase.
-    pub fn runs_of(&self, pool: Option<&Pool>) -> impl Iterator<Item = &'a Maintenance> {
+    pub fn runs_of(&self, pool: Option<&Pool>) -> impl Iterator<Item = &'a MaintenanceSummary> {
         let name = pool.map(|pool| pool.name.as_str());
         self.facts.maintenances.valid().filter(move |run| self.topology(&run.node_name).pool_name() == name)
     }
@@ -306,8 +306,8 @@ impl<'a> Fleet<'a> {
     pub fn canary(&self, pool: &Pool, occurrence: &str, now: Timestamp) -> CanaryNode<'a> {
         mutant!(SkipsCanaryNode => return CanaryNode::Passed);
         let counts =
-            |run: &&Maintenance| run.occurrence.as_deref() == Some(occurrence) && run.phase != Phase::Cancelled;
-        let runs: Vec<&Maintenance> = self.runs_of(Some(pool)).filter(counts).collect();
+            |run: &&MaintenanceSummary| run.occurrence.as_deref() == Some(occurrence) && run.phase != Phase::Cancelled;
+        let runs: Vec<&MaintenanceSummary> = self.runs_of(Some(pool)).filter(counts).collect();
         let succeeded = runs.iter().copied().filter(|run| run.phase == Phase::Succeeded);
         let Some(first) = succeeded.min_by_key(|run| run.step_started).filter(|_| pool.canary) else {
             return match runs.first().copied() {

@@ -23,7 +23,7 @@ use jiff::Timestamp;
 
 use crate::api::{GateId, Phase, Reason, Trigger, after};
 use crate::config::Settings;
-use crate::facts::{Facts, Maintenance};
+use crate::facts::{Facts, MaintenanceSummary};
 use crate::scheduling::fleet::{CanaryNode, Fleet, Order, kured_concurrency};
 use crate::scheduling::repeats::{Rank, Repeats};
 use crate::windows::WindowState;
@@ -50,9 +50,9 @@ pub struct Request<'a> {
     pub has_primary: bool,
 }
 
-impl<'a> From<&'a Maintenance> for Request<'a> {
-    fn from(maintenance: &'a Maintenance) -> Self {
-        let Maintenance { node_name, metadata, created, trigger, pods_with_outage, .. } = maintenance;
+impl<'a> From<&'a MaintenanceSummary> for Request<'a> {
+    fn from(maintenance: &'a MaintenanceSummary) -> Self {
+        let MaintenanceSummary { node_name, metadata, created, trigger, pods_with_outage, .. } = maintenance;
         let (name, is_manual) = (&metadata.name, *trigger == Trigger::Manual);
         let has_primary = maintenance.primaries > 0;
         Self { node: node_name, name, created: *created, is_manual, pods_with_outage: *pods_with_outage, has_primary }
@@ -63,7 +63,7 @@ impl Request<'_> {
     /// Whether a run may have moved pods since the request was created. It then keeps the count that it has, so that
     /// the order does not change during the night.
     pub fn is_count_final(&self, facts: &Facts) -> bool {
-        let is_later = |run: &Maintenance| run.in_flight() || (run.started && run.ended() > self.created);
+        let is_later = |run: &MaintenanceSummary| run.in_flight() || (run.started && run.ended() > self.created);
         self.pods_with_outage.is_some() && facts.maintenances.valid().any(is_later)
     }
 }
@@ -91,7 +91,7 @@ impl Wait {
         Self { why: why.into(), is_long: false }
     }
 
-    fn behind(first: &Maintenance) -> Self {
+    fn behind(first: &MaintenanceSummary) -> Self {
         Self::short(format!("{} is ahead in the queue ({})", first.node_name, first.metadata.name))
     }
 }
@@ -129,7 +129,7 @@ impl<'a> Queue<'a> {
         let (fleet, concurrency) = (Fleet::of(facts, settings), kured_concurrency(facts));
         let ends = settings.drain.steer.then(|| {
             let started = facts.maintenances.valid().filter(|run| run.started);
-            let mut ends: Vec<Timestamp> = started.filter_map(Maintenance::ended).collect();
+            let mut ends: Vec<Timestamp> = started.filter_map(MaintenanceSummary::ended).collect();
             ends.sort_unstable();
             ends
         });
@@ -139,7 +139,7 @@ impl<'a> Queue<'a> {
     /// Puts requests in the order in which they start. Manual ones are first.
     pub fn order<'r, T>(&self, requests: impl IntoIterator<Item = (Request<'r>, T)>) -> Vec<T> {
         let stages = Order::of(&self.fleet, self.now);
-        let place = |run: &'a Maintenance| {
+        let place = |run: &'a MaintenanceSummary| {
             run.request.roll.as_ref().map(|roll| (run.metadata.name.as_str(), (roll.id.as_str(), roll.position)))
         };
         let rolls: BTreeMap<_, _> = self.facts.maintenances.valid().filter_map(place).collect();
@@ -174,20 +174,20 @@ impl<'a> Queue<'a> {
     }
 
     /// The unattended requests that are not blocked, or whose status still shows a run that has just ended, in order.
-    pub fn queued(&self) -> Vec<&'a Maintenance> {
-        let mut ended = self.facts.maintenances.valid().filter_map(Maintenance::ended);
+    pub fn queued(&self) -> Vec<&'a MaintenanceSummary> {
+        let mut ended = self.facts.maintenances.valid().filter_map(MaintenanceSummary::ended);
         let just_ended = ended.any(|at| self.now < after(at, STALE_BLOCK_SECONDS));
         let queued = self.unattended().filter(|request| !request.blocked || (just_ended && waited_for_run(request)));
         self.order(queued.map(|request| (Request::from(request), request)))
     }
 
-    fn unattended(&self) -> impl Iterator<Item = &'a Maintenance> {
+    fn unattended(&self) -> impl Iterator<Item = &'a MaintenanceSummary> {
         let pending = self.facts.maintenances.valid().filter(|request| request.phase == Phase::Pending);
         pending.filter(|request| request.trigger == Trigger::Unattended)
     }
 
     /// Why an unattended request must wait, if so. Its gates have passed since `passing_since`.
-    pub fn wait(&self, own: &Maintenance, passing_since: Option<Timestamp>) -> Option<Wait> {
+    pub fn wait(&self, own: &MaintenanceSummary, passing_since: Option<Timestamp>) -> Option<Wait> {
         if self.settings.is_parallel() {
             return parallel::wait(self, own, passing_since);
         }
@@ -200,7 +200,7 @@ impl<'a> Queue<'a> {
 
     /// A request that has not been evaluated since the window opened, and is ahead of one that goes last. An early
     /// hand-over would put another node last, and an early switchover would need a second one.
-    fn unevaluated_before_last(&self, own: &Maintenance) -> Option<&'a Maintenance> {
+    fn unevaluated_before_last(&self, own: &MaintenanceSummary) -> Option<&'a MaintenanceSummary> {
         if self.leader != Some(own.node_name.as_str()) && own.primaries == 0 {
             return None;
         }
@@ -210,7 +210,7 @@ impl<'a> Queue<'a> {
     }
 
     /// Whether a request is ahead of another of the same stage.
-    fn is_ahead(&self, request: &Maintenance, other: &Maintenance) -> bool {
+    fn is_ahead(&self, request: &MaintenanceSummary, other: &MaintenanceSummary) -> bool {
         self.key(request.into()) < self.key(other.into())
     }
 
@@ -233,7 +233,7 @@ impl<'a> Queue<'a> {
     }
 }
 
-fn waited_for_run(request: &Maintenance) -> bool {
+fn waited_for_run(request: &MaintenanceSummary) -> bool {
     request.waits_since.iter().any(|((gate, reason, _), _)| {
         gate == GateId::Exclusive.as_str() || reason == Reason::KuredLockHeldByMaint.as_str()
     })

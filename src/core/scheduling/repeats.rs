@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use crate::api::{NextStep, Phase, Trigger, after};
-use crate::facts::{Facts, Maintenance};
+use crate::facts::{Facts, MaintenanceSummary};
 
 /// A run was in vain if its node has another request within this many seconds.
 const SOON_SECONDS: i64 = 86_400;
@@ -29,7 +29,7 @@ pub struct Rank(Option<Timestamp>);
 #[derive(Debug, Clone, Default)]
 pub struct Repeats<'a> {
     /// The consecutive ones up to now, newest first.
-    in_vain: BTreeMap<&'a str, Vec<&'a Maintenance>>,
+    in_vain: BTreeMap<&'a str, Vec<&'a MaintenanceSummary>>,
     /// When each finished unattended run ended, in order.
     starts: Vec<Timestamp>,
     nodes: usize,
@@ -38,30 +38,30 @@ pub struct Repeats<'a> {
 impl<'a> Repeats<'a> {
     /// Derives them from the Maintenances and the nodes.
     pub fn of(facts: &'a Facts, now: Timestamp) -> Self {
-        let mut by_node: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
+        let mut by_node: BTreeMap<&str, Vec<&MaintenanceSummary>> = BTreeMap::new();
         for maintenance in facts.maintenances.valid() {
             by_node.entry(&maintenance.node_name).or_default().push(maintenance);
         }
         let attempts = facts.maintenances.valid().filter(|maintenance| maintenance.is_unattended_run());
-        let mut starts: Vec<Timestamp> = attempts.filter_map(Maintenance::ended).collect();
+        let mut starts: Vec<Timestamp> = attempts.filter_map(MaintenanceSummary::ended).collect();
         starts.sort_unstable();
         let in_vain = by_node.into_iter().map(|(node, maintenances)| (node, in_vain(maintenances, now))).collect();
         Self { in_vain, starts, nodes: facts.nodes.valid().count() }
     }
 
-    fn runs(&self, node: &str) -> &[&'a Maintenance] {
+    fn runs(&self, node: &str) -> &[&'a MaintenanceSummary] {
         self.in_vain.get(node).map_or(&[], Vec::as_slice)
     }
 
     /// The node's latest run, if the node repeats.
-    fn latest(&self, node: &str) -> Option<&'a Maintenance> {
+    fn latest(&self, node: &str) -> Option<&'a MaintenanceSummary> {
         let runs = self.runs(node);
         runs.first().copied().filter(|_| runs.len() >= MIN_RUNS)
     }
 
     /// The rank of the node's request.
     pub fn rank(&self, node: &str) -> Rank {
-        Rank(self.latest(node).and_then(Maintenance::ended).filter(|at| !self.have_all_had_a_turn_since(*at)))
+        Rank(self.latest(node).and_then(MaintenanceSummary::ended).filter(|at| !self.have_all_had_a_turn_since(*at)))
     }
 
     /// Whether as many unattended runs have ended since then as there are nodes. A request goes last only until then.
@@ -86,13 +86,13 @@ impl<'a> Repeats<'a> {
     }
 
     /// Whether this run is needed to recognize that its node repeats.
-    pub(crate) fn depends_on(&self, run: &Maintenance) -> bool {
+    pub(crate) fn depends_on(&self, run: &MaintenanceSummary) -> bool {
         self.runs(&run.node_name).iter().take(MIN_RUNS).any(|other| other.metadata.name == run.metadata.name)
     }
 }
 
 /// Follows a node's records back in time for as long as each is soon followed by the next.
-fn in_vain(mut maintenances: Vec<&Maintenance>, now: Timestamp) -> Vec<&Maintenance> {
+fn in_vain(mut maintenances: Vec<&MaintenanceSummary>, now: Timestamp) -> Vec<&MaintenanceSummary> {
     maintenances.sort_by_key(|maintenance| std::cmp::Reverse(maintenance.created));
     let (mut found, mut next) = (Vec::new(), now);
     for maintenance in maintenances {

@@ -60,7 +60,7 @@ pub fn due<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -> Vec<Due
     if facts.maintenances.known().is_none_or(|runs| runs.iter().any(|run| matches!(run, Item::Malformed(_)))) {
         return Vec::new();
     }
-    let mut by_node: BTreeMap<&str, Vec<&facts::Maintenance>> = BTreeMap::new();
+    let mut by_node: BTreeMap<&str, Vec<&facts::MaintenanceSummary>> = BTreeMap::new();
     for run in facts.maintenances.valid() {
         by_node.entry(&run.node_name).or_default().push(run);
     }
@@ -77,9 +77,9 @@ pub fn due<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -> Vec<Due
 
 /// The user's latest request for the current boot, if it still stands. A cancel or an acceptance of it or of a later
 /// reboot ends it. So does a failure before the start, which would only repeat.
-fn unserved<'a>(node: &Node, runs: &[&'a facts::Maintenance]) -> Option<&'a str> {
+fn unserved<'a>(node: &Node, runs: &[&'a facts::MaintenanceSummary]) -> Option<&'a str> {
     let of_user = runs.iter().filter(|run| run.request.cause == Some(RequestCause::User));
-    let latest: &'a facts::Maintenance =
+    let latest: &'a facts::MaintenanceSummary =
         of_user.filter(|run| run.request.boot_id == node.boot_id).max_by_key(|run| run.created).copied()?;
     let is_closed = runs
         .iter()

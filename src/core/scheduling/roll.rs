@@ -12,7 +12,7 @@ use jiff::Timestamp;
 
 use crate::api::v1alpha1::Roll;
 use crate::api::{Outcome, Phase, after};
-use crate::facts::{Facts, Maintenance};
+use crate::facts::{Facts, MaintenanceSummary};
 
 /// How long after the creation of one request the next must exist.
 const CREATION_SECONDS: i64 = 60;
@@ -23,7 +23,7 @@ pub enum Turn<'a> {
     /// It may. Holds the time at which the last earlier request ended, if there is one.
     Now(Option<Timestamp>),
     /// It waits for this earlier request.
-    After(&'a Maintenance),
+    After(&'a MaintenanceSummary),
     /// It waits until the remaining requests have been created.
     Incomplete,
     /// It must never start, for this reason.
@@ -37,9 +37,9 @@ pub fn is_left_out(outcome: &str) -> bool {
 }
 
 /// The requests of a roll, by position.
-fn members<'a>(facts: &'a Facts, roll: &Roll) -> BTreeMap<i64, &'a Maintenance> {
+fn members<'a>(facts: &'a Facts, roll: &Roll) -> BTreeMap<i64, &'a MaintenanceSummary> {
     let position =
-        |run: &Maintenance| run.request.roll.as_ref().filter(|its| its.id == roll.id).map(|its| its.position);
+        |run: &MaintenanceSummary| run.request.roll.as_ref().filter(|its| its.id == roll.id).map(|its| its.position);
     facts.maintenances.valid().filter_map(|run| Some((position(run)?, run))).collect()
 }
 
@@ -78,7 +78,7 @@ pub fn turn<'a>(facts: &'a Facts, roll: &Roll, now: Timestamp) -> Turn<'a> {
 }
 
 /// How a run stops its roll, if it does. One that was held does so even after it has recovered.
-fn failure(run: &Maintenance) -> Option<String> {
+fn failure(run: &MaintenanceSummary) -> Option<String> {
     let (node, name, outcome) = (&run.node_name, &run.metadata.name, &run.outcome);
     if run.phase.effective() == Phase::Held || run.held_at.is_some() {
         return Some(format!("the run on {node} was held ({name})"));
@@ -92,16 +92,16 @@ fn failure(run: &Maintenance) -> Option<String> {
 }
 
 /// The requests of the roll that have not had their turn and that no user has cancelled, in order.
-fn remaining<'a>(facts: &'a Facts, roll: &Roll) -> Vec<&'a Maintenance> {
-    let remains = |run: &&Maintenance| {
+fn remaining<'a>(facts: &'a Facts, roll: &Roll) -> Vec<&'a MaintenanceSummary> {
+    let remains = |run: &&MaintenanceSummary| {
         (run.phase == Phase::Pending && !run.request.is_cancelled) || run.outcome == Outcome::RollStopped.as_str()
     };
     members(facts, roll).into_values().filter(remains).collect()
 }
 
 /// The requests that end because the roll has stopped, in order. Those before the cause of the stop still start.
-pub fn stopped<'a>(facts: &'a Facts, roll: &Roll, now: Timestamp) -> Vec<&'a Maintenance> {
-    let is_stopped = |run: &Maintenance| {
+pub fn stopped<'a>(facts: &'a Facts, roll: &Roll, now: Timestamp) -> Vec<&'a MaintenanceSummary> {
+    let is_stopped = |run: &MaintenanceSummary| {
         run.is_finished()
             || run.request.roll.as_ref().is_some_and(|place| matches!(turn(facts, place, now), Turn::Stopped(_)))
     };
@@ -110,6 +110,6 @@ pub fn stopped<'a>(facts: &'a Facts, roll: &Roll, now: Timestamp) -> Vec<&'a Mai
 
 /// The nodes that the roll will still reboot after the request `name` has left it, in order.
 pub fn continues_with<'a>(facts: &'a Facts, roll: &Roll, name: &str) -> Vec<&'a str> {
-    let waits = |run: &&Maintenance| run.phase == Phase::Pending && run.metadata.name != name;
+    let waits = |run: &&MaintenanceSummary| run.phase == Phase::Pending && run.metadata.name != name;
     remaining(facts, roll).into_iter().filter(waits).map(|run| run.node_name.as_str()).collect()
 }

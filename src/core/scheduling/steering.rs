@@ -21,7 +21,7 @@ use super::roll::{Turn, turn};
 use crate::api::names::TAINT_REBOOT_PENDING;
 use crate::api::{Extent, Lenient, Phase, Reason, Remediation, SelfResolving, SourceId, Strategy, Trigger, after};
 use crate::config::{Mode, Pool, Scope, Settings};
-use crate::facts::{Facts, Maintenance, Node, Observation, Taint, TaintEffect};
+use crate::facts::{Facts, MaintenanceSummary, Node, Observation, Taint, TaintEffect};
 use crate::windows::WindowState;
 use replicas::Replicas;
 
@@ -98,7 +98,7 @@ pub fn needs_pods(facts: &Facts, settings: &Settings) -> bool {
 }
 
 /// A replacement can be scheduled after its predecessor is gone, which ends the drain.
-fn moves_pods(run: &Maintenance) -> bool {
+fn moves_pods(run: &MaintenanceSummary) -> bool {
     run.phase == Phase::Draining || run.phase == Phase::Acting
 }
 
@@ -118,7 +118,7 @@ fn decide(facts: &Facts, settings: &Settings, now: Timestamp, can_add: bool) -> 
     if is_on && matches!(facts.maintenances, Observation::Failed { .. }) {
         return None;
     }
-    let continues = |run: &Maintenance| {
+    let continues = |run: &MaintenanceSummary| {
         let has_just_succeeded =
             run.phase == Phase::Succeeded && run.ended().is_some_and(|at| now < after(at, PAUSE_SECONDS));
         has_just_succeeded || (is_active(run) && run.phase != Phase::BackingOut)
@@ -172,7 +172,7 @@ fn waiting_nodes<'a>(facts: &'a Facts, settings: &'a Settings, now: Timestamp) -
         .filter(|pool| has_room(facts, settings, &fleet, *pool, now))
         .map(|pool| pool.map(|pool| pool.name.as_str()))
         .collect();
-    let may_start = |request: &Maintenance| {
+    let may_start = |request: &MaintenanceSummary| {
         if request.trigger == Trigger::Manual {
             let turn = request.request.roll.as_ref().map(|roll| turn(facts, roll, now));
             return !matches!(turn, Some(Turn::Stopped(_)));
@@ -182,14 +182,14 @@ fn waiting_nodes<'a>(facts: &'a Facts, settings: &'a Settings, now: Timestamp) -
             && !request.blockers.iter().any(|reason| reason == Reason::WindowTried.as_str());
         settings.mode != Mode::Observe && (pods_move || follows)
     };
-    let stands = |request: &Maintenance| {
+    let stands = |request: &MaintenanceSummary| {
         let boot = &request.request.boot_id;
         let is_due = |node: &Node| (boot.is_empty() || *boot == node.boot_id) && !node.hold(now).is_set();
         !request.request.is_cancelled
             && facts.nodes.named(&request.node_name).is_some_and(is_due)
             && !request.blockers.iter().filter_map(|reason| reason.parse().ok()).any(needs_user)
     };
-    let drains = |request: &Maintenance| {
+    let drains = |request: &MaintenanceSummary| {
         request.strategy.as_ref().is_some_and(|strategy| *strategy == Strategy::Drain)
             || Scope::find(settings, &request.scope).is_ok_and(|scope| scope.strategy == Strategy::Drain)
     };

@@ -25,7 +25,7 @@ use jiff::Timestamp;
 
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::config::Settings;
-use crate::facts::{DaemonSet, Facts, Item, KuredPod, Listed, Maintenance, Node, Observation};
+use crate::facts::{DaemonSet, Facts, Item, KuredPod, Listed, MaintenanceSummary, Node, Observation};
 use crate::health::Health;
 use crate::run::Preflight;
 
@@ -249,7 +249,7 @@ impl<'a> KuredObjects<'a> {
 }
 
 /// Returns the Maintenances, or an empty list if the CRD is not installed.
-fn maintenances<'a>(input: &Input<'a>, results: &mut Vec<CheckResult>) -> Vec<&'a Maintenance> {
+fn maintenances<'a>(input: &Input<'a>, results: &mut Vec<CheckResult>) -> Vec<&'a MaintenanceSummary> {
     match &input.facts.maintenances {
         Observation::Absent { .. } => Vec::new(),
         listed => read(SourceId::Maintenances, listed, results).unwrap_or_default(),

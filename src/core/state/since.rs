@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use super::{ObservedState, SinceEntry};
 use crate::api::{Extent, Finding, GateId, names};
 use crate::config::Settings;
-use crate::facts::{Facts, Maintenance};
+use crate::facts::{Facts, MaintenanceSummary};
 
 /// Maximum number of entries. The oldest are retained, because the entries exist to report age.
 const MAX_ENTRIES: usize = 100;
@@ -74,7 +74,7 @@ impl FindingTimes {
 }
 
 /// Sets `since` on findings from the target node's pending Maintenance, which stores the node-specific times.
-pub fn fill_since_from_request(request: &Maintenance, findings: &mut [Finding]) {
+pub fn fill_since_from_request(request: &MaintenanceSummary, findings: &mut [Finding]) {
     for finding in findings.iter_mut().filter(|finding| finding.since.is_none()) {
         let Some(first) = finding.evidence.first() else { continue };
         let key = (finding.gate.as_str().to_owned(), finding.reason.as_str().to_owned(), first.object.clone());

@@ -7,7 +7,7 @@ use maint_core::api::SourceId;
 use maint_core::api::v1alpha1::MaintenanceReport;
 use maint_core::config::Settings;
 use maint_core::drain::{EvictionResponse, LEFTOVER_READS, Leftover, leftovers};
-use maint_core::facts::{Maintenance, Pod};
+use maint_core::facts::{MaintenanceSummary, Pod};
 use maint_core::monitor::ConditionChange;
 
 use super::heartbeat::NodePatches;
@@ -103,7 +103,7 @@ impl Housekeeping {
     pub(super) async fn delete(
         &mut self,
         context: &ReportContext,
-        runs: &[&Maintenance],
+        runs: &[&MaintenanceSummary],
         reports: &[&MaintenanceReport],
     ) {
         let (ReportContext { reports: api, guard, clock, .. }, until) = (context, context.clock.instant() + TIME_LIMIT);

@@ -10,7 +10,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use maint_core::config::Settings;
-use maint_core::facts::{FailureKind, Item, Listed, Maintenance, MaintenanceReport, Node, Observation, Source as _};
+use maint_core::facts::{
+    FailureKind, Item, Listed, MaintenanceReport, MaintenanceSummary, Node, Observation, Source as _,
+};
 use maint_core::history::FinishedRuns;
 
 use super::list;
@@ -41,7 +43,7 @@ struct State {
     has_many_reports: bool,
     scanned: Option<Scanned>,
     /// Why the last scan failed.
-    failure: Option<Listed<Maintenance>>,
+    failure: Option<Listed<MaintenanceSummary>>,
     /// The runs to read by name once they are not among the unfinished.
     tracked: BTreeSet<String>,
     /// The runs that were read by name since the last scan started, which may not contain them.
@@ -52,7 +54,7 @@ struct State {
 struct Scanned {
     finished: FinishedRuns,
     /// An object that is unreadable and has no name.
-    nameless: Option<Item<Maintenance>>,
+    nameless: Option<Item<MaintenanceSummary>>,
     at: Instant,
     rechecked_at: Instant,
 }
@@ -67,7 +69,7 @@ struct Scan {
     kept: usize,
 }
 
-fn name_of(item: &Item<Maintenance>) -> Option<&str> {
+fn name_of(item: &Item<MaintenanceSummary>) -> Option<&str> {
     match item {
         Item::Valid(run) => Some(&run.metadata.name),
         Item::Malformed(malformed) => malformed.object.name.as_deref(),
@@ -79,7 +81,7 @@ fn failed<T>(detail: &str, clock: &Clock) -> Observation<T> {
 }
 
 impl Scan {
-    fn add(&mut self, items: Vec<Item<Maintenance>>) {
+    fn add(&mut self, items: Vec<Item<MaintenanceSummary>>) {
         for item in items {
             match (name_of(&item).map(str::to_owned), item) {
                 (_, Item::Valid(run)) if run.is_finished() => self.result.finished.insert(run),
@@ -163,7 +165,7 @@ impl History {
         let mut failure = failed("listing maintenances: the list does not end", clock);
         for _ in 0..MAX_HISTORY_PAGES {
             let Some(scan) = progress.as_mut() else { return };
-            let page = match list::page::<Maintenance>(reader, clock, scan.token.as_deref()).await {
+            let page = match list::page::<MaintenanceSummary>(reader, clock, scan.token.as_deref()).await {
                 Observation::Known { value, .. } => value,
                 other => {
                     failure = other.map(|_| Vec::new());
@@ -205,9 +207,9 @@ impl History {
     }
 
     /// Reads the unfinished runs, and the finished ones that decisions depend on. It fails while the scan is missing.
-    pub(super) async fn runs(&self, reader: &dyn Reader, clock: &Clock) -> Listed<Maintenance> {
+    pub(super) async fn runs(&self, reader: &dyn Reader, clock: &Clock) -> Listed<MaintenanceSummary> {
         if !self.is_long() {
-            match list::page::<Maintenance>(reader, clock, None).await {
+            match list::page::<MaintenanceSummary>(reader, clock, None).await {
                 Observation::Known { value, at } if value.continue_token.is_none() => {
                     return Observation::Known { value: value.items, at };
                 }
@@ -218,15 +220,15 @@ impl History {
         if self.is_missing() {
             return self.missing(clock);
         }
-        let (unfinished, at) = match list::read_by_fields::<Maintenance>(reader, clock, UNFINISHED).await {
+        let (unfinished, at) = match list::read_by_fields::<MaintenanceSummary>(reader, clock, UNFINISHED).await {
             Observation::Known { value, at } => (value, at),
             other => return other,
         };
-        let mut current: BTreeMap<Option<String>, Item<Maintenance>> =
+        let mut current: BTreeMap<Option<String>, Item<MaintenanceSummary>> =
             unfinished.into_iter().map(|item| (name_of(&item).map(str::to_owned), item)).collect();
         for name in self.departed(&current, clock) {
             let selector = format!("metadata.name={name}");
-            let found = match list::read_by_fields::<Maintenance>(reader, clock, &selector).await {
+            let found = match list::read_by_fields::<MaintenanceSummary>(reader, clock, &selector).await {
                 Observation::Known { value, .. } => {
                     value.into_iter().find(|item| name_of(item).is_none_or(|found| found == name))
                 }
@@ -249,12 +251,12 @@ impl History {
         Observation::Known { value: current.into_values().chain(scanned.nameless.clone()).collect(), at }
     }
 
-    fn missing(&self, clock: &Clock) -> Listed<Maintenance> {
+    fn missing(&self, clock: &Clock) -> Listed<MaintenanceSummary> {
         self.state().failure.clone().unwrap_or_else(|| failed("the finished runs have not been read yet", clock))
     }
 
     /// Tracks the unfinished runs, and returns the tracked runs that are not among them.
-    fn departed(&self, unfinished: &BTreeMap<Option<String>, Item<Maintenance>>, clock: &Clock) -> Vec<String> {
+    fn departed(&self, unfinished: &BTreeMap<Option<String>, Item<MaintenanceSummary>>, clock: &Clock) -> Vec<String> {
         let State { scanned, tracked, .. } = &mut *self.state();
         if let Some(scanned) = scanned
             && clock.instant().duration_since(scanned.rechecked_at) >= RECHECK_INTERVAL
@@ -267,7 +269,7 @@ impl History {
     }
 
     /// Records that a run has finished, or that it was deleted.
-    fn settle(&self, name: String, run: Option<Maintenance>) {
+    fn settle(&self, name: String, run: Option<MaintenanceSummary>) {
         let mut state = self.state();
         let Some(scanned) = &mut state.scanned else { return };
         match run {

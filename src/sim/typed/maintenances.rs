@@ -47,7 +47,7 @@ impl MaintenanceStore for TypedMaintenances {
 
     async fn page(&self, selector: Option<&str>, _: Option<String>) -> Result<ObjectPage<Maintenance>, WriteError> {
         let list = List {
-            spec: &facts::Maintenance::SPEC,
+            spec: &facts::MaintenanceSummary::SPEC,
             namespace: "",
             label_selector: "",
             field_selector: selector.unwrap_or_default(),

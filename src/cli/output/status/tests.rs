@@ -57,7 +57,7 @@ struct World {
     nodes: Listed<Node>,
     config_maps: Listed<ConfigMap>,
     daemon_sets: Listed<DaemonSet>,
-    maintenances: Listed<maint_core::facts::Maintenance>,
+    maintenances: Listed<maint_core::facts::MaintenanceSummary>,
     own_pods: Listed<Pod>,
     settings: Option<&'static str>,
     lease: Observation<Lease>,
@@ -357,7 +357,7 @@ fn shows_the_holder_of_the_kured_lock() {
             Some("× STUCK: kured's lock is invalid\n  kured cannot parse the lock, so no node can take it"),
         ),
     ];
-    let lean = maint_core::facts::Maintenance::item(&json!({
+    let lean = maint_core::facts::MaintenanceSummary::item(&json!({
         "metadata": {"name": "worker2-x7k2m", "uid": "u-1"}, "spec": {"nodeName": "worker2"}, "status": {"phase": "Draining"},
     }));
     for (row, daemon_sets, expected) in rows {

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::api::{Action, Evidence, GateId, Moment, Phase, Reason, SourceId};
-use crate::facts::Maintenance;
+use crate::facts::MaintenanceSummary;
 use crate::gates::support::batch::nodes_that;
 use crate::gates::support::reading::{installed, required};
 use crate::gates::{Draft, GateInput};
@@ -23,7 +23,7 @@ pub(super) fn check<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, fleet: &Fl
     }
     check_overlap(input, draft, fleet, &other_runs(input, fleet, fleet::has_priority), &Members::new());
     // The pre-hooks of a Held run stay in effect.
-    check_hooks(input, draft, fleet, &other_runs(input, fleet, Maintenance::in_flight));
+    check_hooks(input, draft, fleet, &other_runs(input, fleet, MaintenanceSummary::in_flight));
     if !draft.is_blocking() {
         check_concurrency(input, draft);
     }
@@ -43,7 +43,11 @@ pub(crate) fn retry_obstacle(input: &GateInput<'_>, members: &Members) -> Option
 }
 
 /// The runs of the other existing nodes that are in a state.
-fn other_runs<'a>(input: &GateInput<'a>, fleet: &Fleet<'_>, state: fn(&Maintenance) -> bool) -> Vec<&'a Maintenance> {
+fn other_runs<'a>(
+    input: &GateInput<'a>,
+    fleet: &Fleet<'_>,
+    state: fn(&MaintenanceSummary) -> bool,
+) -> Vec<&'a MaintenanceSummary> {
     let runs = input.facts.maintenances.valid();
     runs.filter(|run| state(run) && run.node_name != input.target && fleet.has(&run.node_name)).collect()
 }
@@ -53,7 +57,7 @@ fn check_overlap<'a>(
     input: &GateInput<'a>,
     draft: &mut Draft<'a>,
     fleet: &Fleet<'a>,
-    others: &[&'a Maintenance],
+    others: &[&'a MaintenanceSummary],
     evicted: &Members,
 ) {
     let conflict = others.iter().find_map(|run| Some((run.node_name.as_str(), separation(input, fleet, run)?)));
@@ -62,9 +66,9 @@ fn check_overlap<'a>(
     }
 }
 
-fn check_hooks(input: &GateInput<'_>, draft: &mut Draft<'_>, fleet: &Fleet<'_>, others: &[&Maintenance]) {
+fn check_hooks(input: &GateInput<'_>, draft: &mut Draft<'_>, fleet: &Fleet<'_>, others: &[&MaintenanceSummary]) {
     let own = (input.target, input.scope.name.as_str());
-    let hook_of = |run: &Maintenance| fleet.shared_hook([own, (&run.node_name, &run.scope)]);
+    let hook_of = |run: &MaintenanceSummary| fleet.shared_hook([own, (&run.node_name, &run.scope)]);
     let shared = others.iter().find_map(|run| Some((&run.node_name, hook_of(run)?)));
     if let Some((node, hook)) = shared.filter(|_| !draft.is_blocking()) {
         report(draft, node, &format!("both runs use hook {}, which does not set `parallel = true`", hook.name));
@@ -73,7 +77,7 @@ fn check_hooks(input: &GateInput<'_>, draft: &mut Draft<'_>, fleet: &Fleet<'_>, 
 
 /// The nodes that a hook selects by their labels and keeps from overlapping, if a run is in flight.
 pub(super) fn selected_by_hooks<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
-    if !input.settings.is_parallel() || !input.facts.maintenances.valid().any(Maintenance::in_flight) {
+    if !input.settings.is_parallel() || !input.facts.maintenances.valid().any(MaintenanceSummary::in_flight) {
         return BTreeSet::new();
     }
     let hooks = input.settings.hooks.iter().filter(|hook| !hook.parallel && !hook.selector.is_empty());
@@ -82,7 +86,8 @@ pub(super) fn selected_by_hooks<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> 
 
 /// The nodes that share a quorum or a volume with the runs that have priority.
 pub(super) fn conflicting<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
-    let runs: Vec<&Maintenance> = input.facts.maintenances.valid().filter(|run| fleet::has_priority(run)).collect();
+    let runs: Vec<&MaintenanceSummary> =
+        input.facts.maintenances.valid().filter(|run| fleet::has_priority(run)).collect();
     if !input.settings.is_parallel() || runs.is_empty() {
         return BTreeSet::new();
     }
@@ -91,7 +96,7 @@ pub(super) fn conflicting<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
     nodes.filter(|node| quorums.conflict(node, &others).is_some()).collect()
 }
 
-fn members_of<'a>(runs: &[&'a Maintenance]) -> Vec<(&'a str, &'a Members)> {
+fn members_of<'a>(runs: &[&'a MaintenanceSummary]) -> Vec<(&'a str, &'a Members)> {
     runs.iter().map(|run| (run.node_name.as_str(), &run.members)).collect()
 }
 
@@ -105,7 +110,7 @@ fn zone_name(zone: &str) -> String {
 }
 
 /// Why the target may not overlap with this run, whatever it hosts.
-fn separation(input: &GateInput<'_>, fleet: &Fleet<'_>, run: &Maintenance) -> Option<String> {
+fn separation(input: &GateInput<'_>, fleet: &Fleet<'_>, run: &MaintenanceSummary) -> Option<String> {
     let (own, other) = (fleet.topology(input.target), fleet.topology(&run.node_name));
     match own.separation(&other) {
         Some(Separation::Server) => Some("a control-plane node is maintained alone".to_owned()),
@@ -128,7 +133,7 @@ fn separation(input: &GateInput<'_>, fleet: &Fleet<'_>, run: &Maintenance) -> Op
 fn shared_quorum<'a>(
     input: &GateInput<'a>,
     draft: &mut Draft<'a>,
-    others: &[&'a Maintenance],
+    others: &[&'a MaintenanceSummary],
     evicted: &Members,
 ) -> Option<(&'a str, String)> {
     if others.is_empty() {
@@ -148,8 +153,8 @@ fn shared_quorum<'a>(
 
 /// Longhorn may have placed a replica between the start and the cordon. Of two such runs, the first by name goes ahead
 /// unless the other is committed.
-fn check_new_replicas(input: &GateInput<'_>, draft: &mut Draft<'_>, others: &[&Maintenance]) {
-    let goes_first = |run: &&&Maintenance| {
+fn check_new_replicas(input: &GateInput<'_>, draft: &mut Draft<'_>, others: &[&MaintenanceSummary]) {
+    let goes_first = |run: &&&MaintenanceSummary| {
         run.phase != Phase::Settling
             && (run.phase.get().is_ok_and(Phase::is_committed) || run.node_name.as_str() < input.target)
     };
@@ -171,7 +176,7 @@ fn check_concurrency(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     let Some(lowest) = locations.iter().min_by_key(|location| location.concurrency) else { return };
     let locks = locations.iter().filter_map(|topology| topology.lock().ok().flatten());
     let holders: BTreeSet<String> = locks.flat_map(|lock| lock.entries).map(|entry| entry.node_id).collect();
-    let takes_slot = |run: &&Maintenance| {
+    let takes_slot = |run: &&MaintenanceSummary| {
         run.node_name != input.target
             && (fleet::is_active(run) || (run.in_flight() && holders.contains(&run.node_name)))
     };

@@ -5,12 +5,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::facts::Maintenance;
+use crate::facts::MaintenanceSummary;
 use crate::gates::GateInput;
 use crate::scheduling::fleet::{self, Fleet};
 
 /// The active runs of workers, which may include the target's. Empty if runs never overlap.
-fn worker_runs<'a>(input: &GateInput<'a>) -> Vec<&'a Maintenance> {
+fn worker_runs<'a>(input: &GateInput<'a>) -> Vec<&'a MaintenanceSummary> {
     if !input.settings.is_parallel() || !input.facts.maintenances.valid().any(fleet::is_active) {
         return Vec::new();
     }
@@ -25,7 +25,7 @@ pub(crate) fn busy_nodes<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
 
 /// The active runs of the other workers.
 #[derive(Debug, Clone)]
-pub(crate) struct OtherRuns<'a>(Vec<&'a Maintenance>);
+pub(crate) struct OtherRuns<'a>(Vec<&'a MaintenanceSummary>);
 
 impl<'a> OtherRuns<'a> {
     pub(crate) fn of(input: &GateInput<'a>) -> Self {

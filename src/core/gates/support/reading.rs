@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::listing::{Listing, not_queried, read_built_in};
 use crate::api::{Document, Evidence, Moment, Reason, SourceId, UnreadableDocument};
-use crate::facts::{FailureKind, Listed, Maintenance, MirrorPod, Observation, Pod, Restriction};
+use crate::facts::{FailureKind, Listed, MaintenanceSummary, MirrorPod, Observation, Pod, Restriction};
 use crate::gates::{Draft, GateInput, Read};
 
 /// The objects of a kind that every cluster serves. See [`built_in`].
@@ -93,6 +93,6 @@ pub(crate) fn node_exists(input: &GateInput<'_>, name: &str) -> bool {
 }
 
 /// The runs that have cordoned their node and not yet finished, by node name.
-pub(crate) fn in_flight<'a>(maintenances: &[&'a Maintenance]) -> BTreeMap<&'a str, &'a Maintenance> {
+pub(crate) fn in_flight<'a>(maintenances: &[&'a MaintenanceSummary]) -> BTreeMap<&'a str, &'a MaintenanceSummary> {
     maintenances.iter().filter(|run| run.in_flight()).map(|run| (run.node_name.as_str(), *run)).collect()
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::facts::Maintenance;
+use crate::facts::MaintenanceSummary;
 use crate::preview::Input;
 use crate::scheduling::fleet::Fleet;
 
@@ -56,7 +56,8 @@ fn keys<'a>(fleet: &Fleet<'a>, node: &'a str, scope: &'a str) -> impl Iterator<I
 impl<'a> Durations<'a> {
     /// Collects the typical runs.
     pub(super) fn of(input: &Input<'a>, fleet: &Fleet<'a>) -> Self {
-        let mut runs: Vec<&Maintenance> = input.facts.maintenances.valid().filter(|run| run.is_typical()).collect();
+        let mut runs: Vec<&MaintenanceSummary> =
+            input.facts.maintenances.valid().filter(|run| run.is_typical()).collect();
         runs.sort_by_key(|run| Reverse(run.ended()));
         let mut seconds: BTreeMap<Key<'a>, Vec<i64>> = BTreeMap::new();
         for run in runs {

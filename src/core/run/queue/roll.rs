@@ -2,7 +2,7 @@
 
 use crate::api::{MessageKind, NextStep, Outcome};
 use crate::config::Severity;
-use crate::facts::Maintenance;
+use crate::facts::MaintenanceSummary;
 use crate::notification::Notification;
 use crate::run::state::{self, Run};
 use crate::scheduling::queue::Wait;
@@ -47,7 +47,7 @@ impl<'a> Run<'a> {
         }
         let nodes: Vec<String> = remaining.iter().map(|run| quoted(&run.node_name)).collect();
         let headline = format!("the rolling reboot stopped before {}", list(&nodes, MAX_NODES));
-        let after_end = |run: &&Maintenance| self.after_end(&run.metadata.name, false);
+        let after_end = |run: &&MaintenanceSummary| self.after_end(&run.metadata.name, false);
         let step = if nodes.len() > MAX_NODES {
             NextStep::required("To see the nodes that are left", "maint history")
         } else {

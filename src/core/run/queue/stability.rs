@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use crate::api::v1alpha1::StorageWait;
 use crate::api::{Finding, GateId, Outcome, Phase, Status, Time, after};
-use crate::facts::Maintenance;
+use crate::facts::MaintenanceSummary;
 use crate::run::state::Run;
 
 const GATES: [GateId; 2] = [GateId::LonghornVolumes, GateId::LonghornSystem];
@@ -30,10 +30,10 @@ pub fn observe(run: &mut Run<'_>, findings: &[Finding]) {
 }
 
 fn has_settled_since(run: &Run<'_>, blocked_at: &Time) -> bool {
-    let is_settled = |maintenance: &&Maintenance| {
+    let is_settled = |maintenance: &&MaintenanceSummary| {
         maintenance.phase == Phase::Succeeded && maintenance.outcome != Outcome::AcceptedUnproven.as_str()
     };
-    let mut ends = run.input.facts.maintenances.valid().filter(is_settled).filter_map(Maintenance::ended);
+    let mut ends = run.input.facts.maintenances.valid().filter(is_settled).filter_map(MaintenanceSummary::ended);
     blocked_at.instant().is_some_and(|blocked_at| ends.any(|end| end > blocked_at))
 }
 

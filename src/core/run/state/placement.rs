@@ -7,7 +7,7 @@
 use super::Run;
 use crate::api::Phase;
 use crate::api::v1alpha1::Maintenance;
-use crate::facts::{Item, Maintenance as Summary, Pod, Source as _};
+use crate::facts::{Item, MaintenanceSummary, Pod, Source as _};
 use crate::mutant;
 
 /// The position of the leader's pod relative to a run's target.
@@ -55,7 +55,7 @@ impl Run<'_> {
 
     /// Whether a replica on `node` is known to take a released Lease.
     fn would_lead(&self, node: &str) -> bool {
-        let maintenances = self.current(&self.input.facts.maintenances, Summary::SPEC.max_age_seconds);
+        let maintenances = self.current(&self.input.facts.maintenances, MaintenanceSummary::SPEC.max_age_seconds);
         // A phase that this version does not know counts as in flight.
         let runs = self.input.facts.maintenances.valid().map(|run| RunState {
             node: &run.node_name,
@@ -73,7 +73,7 @@ pub const fn needs_leader_elsewhere(phase: Phase) -> bool {
 
 /// Whether another run is in flight, or may be. A Held run does not count, because it can stay for days.
 pub fn others_in_flight(run: &Run<'_>) -> bool {
-    let maintenances = run.current(&run.input.facts.maintenances, Summary::SPEC.max_age_seconds);
+    let maintenances = run.current(&run.input.facts.maintenances, MaintenanceSummary::SPEC.max_age_seconds);
     maintenances.is_none_or(|maintenances| {
         maintenances.iter().any(|item| match item {
             Item::Valid(maintenance) => {

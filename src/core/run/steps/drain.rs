@@ -16,7 +16,7 @@ use crate::drain::{
     DatabaseWait, DeadEnd, DrainInput, DrainPlan, DrainStep, DrainTriggers, DrainView, Eviction, PodEntry, Refusal,
     WaitReason, WaitingPod, Warning, WarningKind, cutoff, next_step,
 };
-use crate::facts::{Maintenance as Summary, Pod};
+use crate::facts::{MaintenanceSummary, Pod};
 use crate::gates::{databases, is_action_pod};
 use crate::mutant;
 use crate::run::effect::Effect;
@@ -58,7 +58,7 @@ fn view<'a>(run: &Run<'a>) -> Result<DrainView<'a>, String> {
 }
 
 /// Whether another run may stop the pods on its node without waiting for the drain that began at `started`.
-fn may_stop_pods_first(other: &Summary, started: Option<Timestamp>, uid: &str, now: Timestamp) -> bool {
+fn may_stop_pods_first(other: &MaintenanceSummary, started: Option<Timestamp>, uid: &str, now: Timestamp) -> bool {
     mutant!(OverlooksOtherDrain if other.phase == Phase::Cordoning => return false);
     // The status with an earlier start of its drain may be on its way to the API server.
     other.phase == Phase::Cordoning
@@ -73,7 +73,7 @@ fn may_stop_pods_first(other: &Summary, started: Option<Timestamp>, uid: &str, n
 fn earliest_drain<'r>(
     started: Option<Timestamp>,
     uid: &str,
-    maintenances: impl Iterator<Item = &'r Summary>,
+    maintenances: impl Iterator<Item = &'r MaintenanceSummary>,
     now: Timestamp,
 ) -> Option<String> {
     let started = started.unwrap_or(now);
@@ -324,7 +324,7 @@ mod tests {
         let maintenance = |uid: &str, node: &str, phase: &str, started: Option<i64>| {
             let document = serde_json::json!({"metadata": {"name": uid, "uid": uid}, "spec": {"nodeName": node},
                 "status": {"phase": phase, "stepStartedAt": started.map(|second| at(second).to_string())}});
-            match <Summary as crate::facts::Source>::item(&document) {
+            match <MaintenanceSummary as crate::facts::Source>::item(&document) {
                 crate::facts::Item::Valid(found) => found,
                 crate::facts::Item::Malformed(malformed) => panic!("{malformed}"),
             }

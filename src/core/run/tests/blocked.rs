@@ -46,7 +46,7 @@ fn check(sim: &mut Simulation, maintenance: &Maintenance) -> FindingReport {
     let scope = Scope::find(settings, "reboot").expect("built in");
     let survey = BatchEvaluation { settings, scope: &scope, moment, trigger, now };
     let mut findings = survey.findings(&mut facts, &[TARGET.to_owned()]).remove(0);
-    let Item::Valid(request) = facts::Maintenance::item(&json!(maintenance)) else { panic!("no record") };
+    let Item::Valid(request) = facts::MaintenanceSummary::item(&json!(maintenance)) else { panic!("no record") };
     fill_since_from_request(&request, &mut findings);
     findings.into_iter().find(|finding| finding.reason == Reason::NodeOnHold).expect("on hold").into()
 }

@@ -59,7 +59,7 @@ fn request(node: &str) -> Maintenance {
 
 fn publish(facts: &mut Facts, index: usize, maintenance: &Maintenance) {
     if let Observation::Known { value, .. } = &mut facts.maintenances {
-        value[index] = crate::facts::Maintenance::item(&json!(maintenance));
+        value[index] = crate::facts::MaintenanceSummary::item(&json!(maintenance));
     }
 }
 

@@ -9,7 +9,7 @@ use crate::api::Phase::{Acting, Cordoning, Draining, Returning, Verifying};
 use crate::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use crate::api::{Reason, SourceId, Trigger};
 use crate::drain::EvictionHistory;
-use crate::facts::{Facts, Maintenance as Summary, Observation, Source as _};
+use crate::facts::{Facts, MaintenanceSummary, Observation, Source as _};
 use crate::run::{Effect, LeaderPlacement, Step, declines_lease};
 
 /// One of maint's own pods.
@@ -126,7 +126,7 @@ fn start_depends_on_leader_placement() {
 
 /// The scene's facts with a second Maintenance.
 fn facts_with_other(sim: &mut Simulation, own: &Maintenance, other: &Maintenance) -> Facts {
-    let item = |maintenance: &Maintenance| Summary::item(&serde_json::to_value(maintenance).expect("JSON"));
+    let item = |maintenance: &Maintenance| MaintenanceSummary::item(&serde_json::to_value(maintenance).expect("JSON"));
     let maintenances = Observation::Known { value: vec![item(own), item(other)], at: sim.scene.now };
     Facts { maintenances, ..sim.scene.facts() }
 }

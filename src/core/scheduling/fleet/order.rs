@@ -12,7 +12,7 @@ use jiff::Timestamp;
 
 use super::{Fleet, Topology, is_active};
 use crate::api::Phase;
-use crate::facts::Maintenance;
+use crate::facts::MaintenanceSummary;
 use crate::scheduling::repeats::{Rank, Repeats};
 
 /// The kinds of nodes, in order.
@@ -77,11 +77,11 @@ impl<'f, 'a> Order<'f, 'a> {
     pub fn of(fleet: &'f Fleet<'a>, now: Timestamp) -> Self {
         let mut progress = BTreeMap::new();
         for pool in &fleet.settings.pools {
-            let counts = |run: &&Maintenance| {
+            let counts = |run: &&MaintenanceSummary| {
                 let has_run = is_active(run) || (run.phase == Phase::Succeeded && run.occurrence.is_some());
                 has_run && !fleet.topology(&run.node_name).is_server
             };
-            let mut runs: Vec<&Maintenance> = fleet.runs_of(Some(pool)).filter(counts).collect();
+            let mut runs: Vec<&MaintenanceSummary> = fleet.runs_of(Some(pool)).filter(counts).collect();
             runs.sort_by_key(|run| Reverse((is_active(run), run.step_started)));
             let Some(zone) = runs.first().map(|latest| fleet.topology(&latest.node_name).zone) else { continue };
             let nodes = runs.into_iter().map(|run| run.node_name.as_str());

@@ -10,7 +10,7 @@ use jiff::Timestamp;
 
 use super::{Queue, Usage, Wait};
 use crate::api::{Phase, Reason, after};
-use crate::facts::Maintenance;
+use crate::facts::MaintenanceSummary;
 use crate::scheduling::fleet::{CanaryNode, Order, Topology};
 use crate::windows::{Open, WindowState};
 
@@ -50,7 +50,7 @@ struct Group {
 /// The queue as one request sees it.
 struct View<'q, 'a> {
     queue: &'q Queue<'a>,
-    own: &'q Maintenance,
+    own: &'q MaintenanceSummary,
     topology: Topology<'a>,
     passing_since: Option<Timestamp>,
     groups: BTreeMap<Option<&'a str>, Group>,
@@ -59,7 +59,7 @@ struct View<'q, 'a> {
 }
 
 /// Why `own` must wait, if so.
-pub(super) fn wait(queue: &Queue<'_>, own: &Maintenance, passing_since: Option<Timestamp>) -> Option<Wait> {
+pub(super) fn wait(queue: &Queue<'_>, own: &MaintenanceSummary, passing_since: Option<Timestamp>) -> Option<Wait> {
     let (view, order) = (View::new(queue, own, passing_since), Order::of(&queue.fleet, queue.now));
     let stage = order.stage(&own.node_name);
     let mut ahead = Vec::new();
@@ -97,12 +97,12 @@ impl Queue<'_> {
     }
 }
 
-pub(super) fn waits_in_queue(request: &Maintenance) -> bool {
+pub(super) fn waits_in_queue(request: &MaintenanceSummary) -> bool {
     request.blockers.iter().all(|reason| reason.parse().is_ok_and(|reason: Reason| QUEUE_REASONS.contains(&reason)))
 }
 
 impl<'q, 'a> View<'q, 'a> {
-    fn new(queue: &'q Queue<'a>, own: &'q Maintenance, passing_since: Option<Timestamp>) -> Self {
+    fn new(queue: &'q Queue<'a>, own: &'q MaintenanceSummary, passing_since: Option<Timestamp>) -> Self {
         let (fleet, settings, now) = (&queue.fleet, queue.settings, queue.now);
         let mut groups = BTreeMap::new();
         for pool in settings.pools_and_rest() {
@@ -124,7 +124,7 @@ impl<'q, 'a> View<'q, 'a> {
     }
 
     /// Whether a request of an earlier stage is still expected to start.
-    fn holds_stage(&self, request: &Maintenance, group: &Group) -> bool {
+    fn holds_stage(&self, request: &MaintenanceSummary, group: &Group) -> bool {
         let fleet = &self.queue.fleet;
         let mut busy_pools = fleet.active().map(|run| fleet.topology(&run.node_name).pool_name());
         if waits_in_queue(request) {
@@ -136,7 +136,7 @@ impl<'q, 'a> View<'q, 'a> {
     }
 
     /// Whether a request that is ahead in the same stage is expected to take a slot.
-    fn holds_slot(&self, request: &Maintenance, group: &Group) -> bool {
+    fn holds_slot(&self, request: &MaintenanceSummary, group: &Group) -> bool {
         let is_on_leader = self.queue.leader == Some(self.own.node_name.as_str());
         let is_senior = is_on_leader || request.created.map(|at| after(at, SENIORITY_SECONDS)) < self.own.created;
         let has_conflict = request.blockers.iter().any(|reason| reason == Reason::ParallelRunConflict.as_str());

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use crate::api::Trigger;
 use crate::config::{Mode, Settings};
-use crate::facts::{Facts, Maintenance};
+use crate::facts::{Facts, MaintenanceSummary};
 use crate::scheduling::breaker::Breaker;
 
 /// What applies to all requests. A halt or a breaker that cannot be read allows none.
@@ -26,7 +26,7 @@ impl Permission {
     }
 
     /// Whether the request may start when its window and its other gates allow that.
-    pub fn allows(self, request: &Maintenance) -> bool {
+    pub fn allows(self, request: &MaintenanceSummary) -> bool {
         let mode_allows = match self.mode {
             Mode::Observe => false,
             Mode::Approve => request.approved,

@@ -6,7 +6,7 @@ use super::{triggers_of, unserved};
 use crate::api::names::ANNOTATION_LAST_QUERY;
 use crate::api::{Action, Document as _, LastQuery, Outcome, Phase, Trigger};
 use crate::config::Settings;
-use crate::facts::{Facts, Maintenance, Node};
+use crate::facts::{Facts, MaintenanceSummary, Node};
 use crate::kured::backoff::{Attempt, Backoff};
 use crate::notification::local_time;
 use crate::text::quoted;
@@ -89,14 +89,14 @@ pub fn returning_request<'a>(facts: &'a Facts, node: &str) -> Option<&'a str> {
     unserved(node, &runs).filter(|_| runs.iter().all(|run| run.is_finished()))
 }
 
-fn runs_of<'a>(facts: &'a Facts, node: &Node) -> Vec<&'a Maintenance> {
+fn runs_of<'a>(facts: &'a Facts, node: &Node) -> Vec<&'a MaintenanceSummary> {
     facts.maintenances.valid().filter(|run| run.node_name == node.metadata.name).collect()
 }
 
 /// Whether kured has asked to end this boot, and has not fallen silent since. After the start of a run, its queries may
 /// be caused by maint's own sentinel.
-pub(crate) fn is_requested_by_kured(node: &Node, runs: &[&Maintenance]) -> bool {
-    let shows_request = |run: &&&Maintenance| {
+pub(crate) fn is_requested_by_kured(node: &Node, runs: &[&MaintenanceSummary]) -> bool {
+    let shows_request = |run: &&&MaintenanceSummary| {
         let is_its_own = run.trigger == Trigger::Unattended && run.request.cause.is_none();
         let query = run.metadata.annotations.get(ANNOTATION_LAST_QUERY).filter(|_| !run.started);
         let has_asked = query.is_some_and(|text| LastQuery::parse(text).is_ok_and(|query| query.is_confirmed()));

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::{Need, due};
 use crate::api::{Phase, Time};
 use crate::config::Settings;
-use crate::facts::{Facts, Maintenance};
+use crate::facts::{Facts, MaintenanceSummary};
 use crate::kured::backoff::Backoff;
 use crate::kured::request::REQUESTED_BY;
 
@@ -40,12 +40,12 @@ impl HeldBack {
 
 /// The nodes without an active Maintenance that are in a backoff, by name.
 pub fn held_back(facts: &Facts, settings: &Settings, now: Timestamp) -> BTreeMap<String, HeldBack> {
-    let mut by_node: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
+    let mut by_node: BTreeMap<&str, Vec<&MaintenanceSummary>> = BTreeMap::new();
     for run in facts.maintenances.valid() {
         by_node.entry(&run.node_name).or_default().push(run);
     }
     by_node.retain(|_, runs| !runs.iter().any(|run| run.in_flight() || run.phase == Phase::Pending));
-    let of_node = |(name, runs): (&str, Vec<&Maintenance>)| {
+    let of_node = |(name, runs): (&str, Vec<&MaintenanceSummary>)| {
         let backoff = Backoff::of(facts.nodes.named(name)?, runs, now)?;
         let requested_by = backoff.requested_at().map(|_| REQUESTED_BY.to_owned());
         Some((name.to_owned(), HeldBack { until: backoff.until, last_run: backoff.last.name.to_owned(), requested_by }))

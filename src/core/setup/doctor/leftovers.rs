@@ -11,7 +11,7 @@ use crate::api::names::{ANNOTATION_KURED_IN_PROGRESS, FIELD_MANAGER, KURED_FIELD
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::cordon::{Cordon, CordonOwner, CordonRemedy};
 use crate::drain::Leftover;
-use crate::facts::{KuredPod, Maintenance, Node, Observation, TaintEffect};
+use crate::facts::{KuredPod, MaintenanceSummary, Node, Observation, TaintEffect};
 use crate::kured::{Flag, NodeLock, NodeLocks, Window};
 use crate::scheduling::steering;
 use crate::setup::uninstall::Cleanup;
@@ -67,7 +67,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
 }
 
 /// The leader removes these by itself, unless it does not run or has lost the permission.
-fn check_own(input: &Input<'_>, runs: &[&Maintenance], results: &mut Vec<CheckResult>) {
+fn check_own(input: &Input<'_>, runs: &[&MaintenanceSummary], results: &mut Vec<CheckResult>) {
     let facts = input.facts;
     let taints = steering::plan(facts, input.settings, input.now).unwrap_or_default().remove;
     let mut found: Vec<_> = taints.into_iter().map(|change| Ok(Cleanup::Untaint(change))).collect();

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{CheckResult, Family, FamilyId, Input, KuredObjects, maintenances};
 use crate::api::{Evidence, Reason, SourceId, Status};
-use crate::facts::{DaemonSet, Maintenance};
+use crate::facts::{DaemonSet, MaintenanceSummary};
 use crate::health::holder_level;
 use crate::kured::lock::MANUAL;
 use crate::kured::{
@@ -101,7 +101,7 @@ fn check_lock(
     location: &LockLocation,
     lock_flag: &str,
     nodes: &BTreeSet<&str>,
-    maintenances: &[&Maintenance],
+    maintenances: &[&MaintenanceSummary],
     results: &mut Vec<CheckResult>,
 ) {
     let field = format!("metadata.annotations[{}]", location.key);

@@ -11,8 +11,8 @@ use maint_core::api::names::CONTROL_CONFIG_MAP;
 use maint_core::api::v1alpha1::Maintenance as Resource;
 use maint_core::config::Settings;
 use maint_core::facts::{
-    ConfigMap, DaemonSet, Facts, FailureKind, Fields, Item, Listed, Maintenance, Malformed, Node, Observation, Pod,
-    Source, SourceSpec,
+    ConfigMap, DaemonSet, Facts, FailureKind, Fields, Item, Listed, MaintenanceSummary, Malformed, Node, Observation,
+    Pod, Source, SourceSpec,
 };
 use maint_core::kured::request::affects_requests;
 use maint_core::trust::{self, Stage};
@@ -236,7 +236,7 @@ fn early_retry<T>(result: &Result<T, ReadError>) -> Option<Duration> {
 struct FullMaintenance(Box<Resource>);
 
 impl Source for FullMaintenance {
-    const SPEC: SourceSpec = Maintenance::SPEC;
+    const SPEC: SourceSpec = MaintenanceSummary::SPEC;
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         root.deserialize().map(Self)

@@ -33,7 +33,7 @@ pub(super) fn long_history(inner: &mut Inner, now: Timestamp) {
 }
 
 fn names(facts: &Facts) -> Vec<String> {
-    let finished = |run: &maint_core::facts::Maintenance| if run.is_finished() { "" } else { " (open)" };
+    let finished = |run: &maint_core::facts::MaintenanceSummary| if run.is_finished() { "" } else { " (open)" };
     let runs = facts.maintenances.valid().filter(|run| !run.metadata.name.starts_with("old-"));
     runs.map(|run| format!("{}{}", run.metadata.name, finished(run))).collect()
 }
