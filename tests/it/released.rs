@@ -1,26 +1,29 @@
-//! Checks compatibility with release 0.1.0: its stored data loads without loss, and its JSON fields are still printed.
+//! Checks compatibility with the releases: their stored data loads without loss, and their JSON fields are still printed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport};
 use maint_core::api::{Document, Halt, Hold, LastQuery, Owner, VerifiedBoot};
 use maint_core::config::Settings;
 use maint_core::facts::SOURCES;
-use maint_core::state::{HealthyMatrix, SinceEntry, parse_api_servers};
+use maint_core::state::receivers::ReceiverState;
+use maint_core::state::{Grid, HealthyMatrix, Published, SinceEntry, parse_api_servers, windows_since};
 use serde_json::{Value, json};
 
 use crate::api::Api;
 use crate::support::{DUMP, Run, folder, maint, root};
 use crate::tidy::{assert_none, files, read_text};
 
+const ALL_RELEASES: &str = "tests/fixtures/released";
+/// The release whose output and dump are recorded too.
 const RELEASE: &str = "tests/fixtures/released/0.1.0";
 /// The state that `maint demo --scenario smooth --serve` ends in.
 const SERVED: &str = "smooth-done";
 
 fn released(name: &str) -> Vec<PathBuf> {
-    let found = files(RELEASE, name);
-    assert!(!found.is_empty(), "{RELEASE} has no {name}");
+    let found = files(ALL_RELEASES, name);
+    assert!(!found.is_empty(), "{ALL_RELEASES} has no {name}");
     found
 }
 
@@ -64,6 +67,14 @@ fn records_are_written_back_without_loss() {
     }
 }
 
+fn data(config_map: &Value) -> BTreeMap<String, String> {
+    serde_json::from_value(config_map["data"].clone()).expect("strings")
+}
+
+fn published(config_map: &Value) -> Published {
+    Published::read(&data(config_map)).expect("a valid document").expect("settings")
+}
+
 #[test]
 fn annotations_and_config_maps_are_written_back_without_loss() {
     for object in ["nodes.jsonl", "configmaps.jsonl", "maintenances.jsonl"].into_iter().flat_map(all_objects) {
@@ -80,6 +91,16 @@ fn annotations_and_config_maps_are_written_back_without_loss() {
                 "halt" => json!(Halt::parse(text).unwrap()),
                 "last-green-matrix" => json!(HealthyMatrix::parse(text).unwrap()),
                 "since" => json!(SinceEntry::parse_list(text).unwrap()),
+                "latest-sweep" => json!(Grid::read(&data(&object)).expect("a sweep")),
+                "receivers" => json!(serde_json::from_str::<Vec<ReceiverState>>(text).unwrap()),
+                "settings" => {
+                    assert_eq!(published(&object).ignored, [""; 0]);
+                    continue;
+                }
+                "windows" => {
+                    assert!(windows_since(&data(&object), &published(&object).settings).is_some(), "{text}");
+                    continue;
+                }
                 // A plain number.
                 "term" => continue,
                 other => panic!("{other} is not tested"),

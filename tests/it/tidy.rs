@@ -128,6 +128,15 @@ fn uses(below: &str, pattern: &str, allowed: &[&str]) -> Vec<String> {
     found
 }
 
+#[test]
+fn only_the_dispatch_calls_a_phase() {
+    let phases = "pending|cordoning|draining|acting|returning|verifying|uncordoning|settling|held|backing_out|finished";
+    let calls = format!(r"\bphases::|\bsuper::(super::)?\{{?({phases})\b");
+    assert_none("move what two phases share to `steps`", &uses("src/core/run", &calls, &[]));
+    let assigns = r"\bstatus\.phase = ";
+    assert_none("return a transition", &uses("src/core/run", assigns, &["/apply.rs", "/pending.rs"]));
+}
+
 /// Clippy forbids the print macros.
 #[test]
 fn all_output_is_sanitized_in_one_place() {
