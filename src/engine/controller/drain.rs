@@ -1,6 +1,7 @@
 //! What a reconciler keeps between the steps of a drain.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use maint_core::drain::DrainTriggers;
 
@@ -10,6 +11,9 @@ use super::pods::PodWatch;
 use super::steering::Steering;
 use super::triggers::RequeueTriggers;
 use crate::runtime::Clock;
+
+/// The cordon alone starts the switchover of a database, and only the reads of steps show when its clients lose it.
+const DATABASE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What a reconciler keeps between the steps of a drain.
 pub(super) struct Drain {
@@ -60,7 +64,28 @@ impl Drain {
 
     /// Waits for the taints. They take time, so the next step reads all facts again.
     pub(super) async fn wait_for_taints(&mut self, clock: &Clock) {
-        self.is_steered = self.steering.before_drain(clock, &mut self.steering_ticket).await;
+        let has_database = self.awaits.as_ref().is_some_and(|awaits| awaits.databases);
+        let taints = self.steering.before_drain(clock, &mut self.steering_ticket);
+        self.is_steered =
+            if has_database { clock.timeout(DATABASE_INTERVAL, taints).await.unwrap_or(false) } else { taints.await };
         self.cached = None;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_database_is_read_again_while_the_taints_are_written() {
+        for (databases, seconds) in [(false, 10), (true, 1)] {
+            let (env, _owner) = crate::testing::env();
+            let mut drain = Drain::new(Evictions::default(), PodWatch::new(None, "n1".to_owned()), Arc::default());
+            drain.awaits = Some(DrainTriggers { databases, ..DrainTriggers::default() });
+            let started = env.clock.instant();
+            drain.wait_for_taints(&env.clock).await;
+            assert_eq!(env.clock.instant().duration_since(started).as_secs(), seconds);
+            assert!(drain.awaits_taints(true), "no pod may move yet");
+        }
     }
 }
