@@ -154,7 +154,10 @@ impl CordonRemedy<'_> {
             }
             Self::CheckLock => format!("kured may be rebooting it, because its lock cannot be read (see {command})"),
             Self::KeepHold => format!("it is on hold; when it may be used again, run {command}"),
-            Self::Uncordon => format!("run {command}, or maint hold {} to keep it cordoned", quoted(node)),
+            Self::Uncordon => format!(
+                "it accepts no pods and its storage cannot recover; run {command}, or maint hold {} to keep it cordoned",
+                quoted(node)
+            ),
         }
     }
 }

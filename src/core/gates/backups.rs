@@ -200,7 +200,7 @@ fn check_cnpg<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
     let Some(pods) = required(draft, SourceId::CnpgPods, &facts.cnpg_pods) else { return true };
     for backup in running {
         let here = |pod: &&Pod| {
-            let of = pod.metadata.labels.get("cnpg.io/cluster").is_none_or(|name| *name == backup.subject);
+            let of = crate::facts::cnpg::cluster_of(pod).is_none_or(|name| name == backup.subject);
             let namespace = [backup.metadata.namespace.as_str(), ""].contains(&pod.metadata.namespace.as_str());
             let location = pod.node_name.as_deref().map_or(!pod.is_unscheduled(), |node| node == input.target);
             of && namespace && location && !pod.is_finished()

@@ -40,8 +40,7 @@ fn standbys_can_leave(database: &Database<'_>, node: &str, facts: &Facts, settin
             && !pod.placement.has_anti_affinity()
             && pod.placement.companions.is_empty()
             && Treatment::of(pod, &settings.drain).then == Then::Evict
-            && facts.volumes_of(pod).filter(|volume| !volume.is_host_path()).count()
-                == pod.placement.lasting_claims().count()
+            && facts.knows_volumes_of(pod)
             && !is_pinned(pod, node, facts)
     };
     let leaving: Option<Vec<_>> =

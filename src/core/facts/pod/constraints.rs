@@ -56,6 +56,11 @@ impl Facts {
         })
     }
 
+    /// Whether each claim of the pod has a known volume that is not a host path, so that its constraints are complete.
+    pub fn knows_volumes_of(&self, pod: &Pod) -> bool {
+        self.volumes_of(pod).filter(|volume| !volume.is_host_path()).count() == pod.placement.lasting_claims().count()
+    }
+
     /// The volumes that the pod uses now, including ephemeral ones.
     pub fn volumes_in_use<'a>(&'a self, pod: &'a Pod) -> impl Iterator<Item = &'a PersistentVolume> {
         let all = (!pod.placement.claims.is_empty()).then(|| self.persistent_volumes.valid());

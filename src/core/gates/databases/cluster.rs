@@ -297,7 +297,7 @@ impl<'a> ClusterCheck<'a> {
 fn creates_instance(pod: &Pod, cluster: &Cluster) -> bool {
     let labels = &pod.metadata.labels;
     let here = [cluster.metadata.namespace.as_str(), ""].contains(&pod.metadata.namespace.as_str());
-    let of = labels.get("cnpg.io/cluster").is_none_or(|name| *name == cluster.metadata.name);
+    let of = cnpg::cluster_of(pod).is_none_or(|name| name == cluster.metadata.name);
     here && of && (labels.contains_key("cnpg.io/jobRole") || pod.is_controlled_by("Job")) && !pod.is_finished()
 }
 

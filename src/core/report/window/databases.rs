@@ -36,7 +36,6 @@ fn would_spread(pod: &Pod, database: &Database<'_>, facts: &Facts) -> bool {
         !has_instance && node.is_ready() && !node.is_cordoned() && constraints.allow(node, Taints::Lasting)
     };
     pod.spreading.terms.iter().any(|term| term.selector.matches(&pod.metadata.labels))
-        && facts.volumes_of(pod).filter(|volume| !volume.is_host_path()).count()
-            == pod.placement.lasting_claims().count()
+        && facts.knows_volumes_of(pod)
         && facts.nodes.valid().any(is_free)
 }

@@ -280,15 +280,20 @@ fn a_held_run_names_the_fault_that_is_left() {
 
 #[test]
 fn a_run_that_is_held_by_another_gate_names_the_host_after_that() {
-    let mut sim = examining(reboot());
-    sim.run_until(Verifying, 0);
-    report(&mut sim).mounts.pop();
-    sim.run_until(Held, 0);
-    let stored = sim.scene.maintenance.as_mut().and_then(|maintenance| maintenance.status.as_mut());
-    stored.expect("a status").outcome = "NodeClockBehind".into();
-    sim.run_until(Verifying, 0);
-    sim.run_until(Held, 0);
-    assert_eq!(sim.status().outcome, "HostMountMissing");
+    let clock = crate::api::v1alpha1::StoppedBy { gate: "target".to_owned(), reason: "NodeClockBehind".to_owned() };
+    // An older CRD drops the field.
+    for stopped_by in [Some(clock), None] {
+        let mut sim = examining(reboot());
+        sim.run_until(Verifying, 0);
+        report(&mut sim).mounts.pop();
+        sim.run_until(Held, 0);
+        let stored = sim.scene.maintenance.as_mut().and_then(|maintenance| maintenance.status.as_mut());
+        let stored = stored.expect("a status");
+        (stored.outcome, stored.stopped_by) = ("NodeClockBehind".into(), stopped_by);
+        sim.run_until(Verifying, 0);
+        sim.run_until(Held, 0);
+        assert_eq!(sim.status().outcome, "HostMountMissing");
+    }
 }
 
 #[test]

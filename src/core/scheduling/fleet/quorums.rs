@@ -129,7 +129,7 @@ fn unshared_groups(pod: &Pod, settings: &Settings) -> Vec<String> {
     let mut groups = Vec::new();
     groups.extend(is_dns.then(|| DNS.to_owned()));
     groups.extend(pod.is_own(&settings.namespace).then(|| MAINT.to_owned()));
-    let cluster = labels.get("cnpg.io/cluster").filter(|_| !labels.contains_key("cnpg.io/poolerName"));
+    let cluster = crate::facts::cnpg::cluster_of(pod).filter(|_| !labels.contains_key("cnpg.io/poolerName"));
     groups.extend(cluster.map(|cluster| cnpg_group(namespace, cluster)));
     let is_instance = |database: &&Database| {
         database.namespace == *namespace && database.pods.selector().matches(labels) && !pod.is_controlled_by("Job")

@@ -58,6 +58,16 @@ fn outcome(mut world: World, settings: &Settings) -> [String; 2] {
     [numbers(false), numbers(true)]
 }
 
+#[test]
+fn nothing_is_decided_while_the_halt_cannot_be_read() {
+    let (mut facts, settings) =
+        (world("Draining", 5).case().facts, Settings::parse(ON, "maint.toml").expect("settings"));
+    assert!(plan(&facts, &settings, now()).is_some());
+    facts.config_maps =
+        Observation::Failed { kind: crate::facts::FailureKind::Timeout, detail: String::new(), at: now() };
+    assert_eq!(plan(&facts, &settings, now()), None);
+}
+
 fn second(world: &mut World) -> &mut Value {
     world.named(Maintenances, "worker2-1")
 }

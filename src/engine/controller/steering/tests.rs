@@ -70,7 +70,8 @@ impl Cluster {
             json!({"metadata": {"name": name, "namespace": "shop", "ownerReferences": [owner]},
                 "spec": {"nodeName": name}, "status": {"phase": "Running"}})
         });
-        Facts { nodes, maintenances, workload_pods, ..Facts::default() }
+        let config_maps = maint_core::facts::Observation::Known { value: Vec::new(), at: self.1.now() };
+        Facts { nodes, config_maps, maintenances, workload_pods, ..Facts::default() }
     }
 
     fn patch(&self, path: &str, patch: &Value) -> testing::Reply {
