@@ -23,7 +23,8 @@ with_hook 120 true
 expect 0 "run pre-hook flag.*run post-hook flag" maint reboot worker2 --action pod --dry-run
 before=$(boot_id worker2)
 maint reboot worker2 --action pod --yes --detach
-wait_for_phase worker2 Returning
+# The phase can be shorter than the interval of the checks.
+wait_until 420 run_has worker2 'any(.timeline[]; .phase == "Returning")'
 wait_until 60 is_excluded
 wait_for_phase worker2 Succeeded
 has_rebooted worker2 "$before"
