@@ -5,8 +5,9 @@ use std::fmt;
 use jiff::Timestamp;
 
 use crate::api::names::ANNOTATION_OWNER;
-use crate::facts::{Facts, Item, MaintenanceSummary, Node, Observation};
+use crate::facts::{Facts, MaintenanceSummary, Node};
 use crate::kured::{NodeLock, NodeLocks};
+use crate::stop::Stop;
 use crate::text::quoted;
 
 /// Who set a cordon. A run owns it only if the owner annotation names the run *and* maint's field manager owns the field.
@@ -63,10 +64,10 @@ impl<'a> Cordon<'a> {
         let active = facts.maintenances.valid().find(|run| run.in_flight() && run.node_name == *name);
         let remedy = match (&owner, active, locks.of_node(name)) {
             (&CordonOwner::Run(run), ..) | (_, Some(run), _) => CordonRemedy::FollowRun(run),
-            (CordonOwner::UnknownRun, ..) => CordonRemedy::CheckRuns,
+            (CordonOwner::UnknownRun, ..) if !facts.maintenances.is_complete_or_absent() => CordonRemedy::CheckRuns,
             (.., NodeLock::Held(_)) => CordonRemedy::WaitForKured,
             (.., NodeLock::Unreadable) => CordonRemedy::CheckLock,
-            _ if node.hold(now).is_set() => CordonRemedy::KeepHold,
+            _ if Stop::hold_of_cordon(node, now).is_set() => CordonRemedy::KeepHold,
             (.., NodeLock::Expired | NodeLock::Free) => CordonRemedy::Uncordon,
         };
         Some(Self { owner, remedy })
@@ -93,15 +94,10 @@ impl<'a> CordonOwner<'a> {
     }
 
     fn of_run(uid: String, facts: &'a Facts) -> Self {
-        let is_complete = match &facts.maintenances {
-            Observation::Known { value, .. } => value.iter().all(|item| matches!(item, Item::Valid(_))),
-            Observation::Absent { .. } => true,
-            Observation::NotQueried | Observation::Failed { .. } => false,
-        };
         match facts.maintenances.valid().find(|run| run.metadata.uid == uid) {
             Some(run) if run.in_flight() => Self::Run(run),
             Some(run) => Self::EndedRun(run),
-            None if is_complete => Self::DeletedRun(uid),
+            None if facts.maintenances.is_complete_or_absent() => Self::DeletedRun(uid),
             None => Self::UnknownRun,
         }
     }
@@ -155,7 +151,8 @@ impl CordonRemedy<'_> {
             Self::CheckLock => format!("kured may be rebooting it, because its lock cannot be read (see {command})"),
             Self::KeepHold => format!("it is on hold; when it may be used again, run {command}"),
             Self::Uncordon => format!(
-                "it accepts no pods and its storage cannot recover; run {command}, or maint hold {} to keep it cordoned",
+                "it accepts no pods and its storage cannot recover; run {command}, or maint hold {} --reason TEXT to \
+                 keep it cordoned",
                 quoted(node)
             ),
         }

@@ -8,10 +8,12 @@ mod tests;
 
 use std::borrow::{Borrow, BorrowMut};
 
+use jiff::Timestamp;
+
 use crate::api::names::ANNOTATION_STOPPED;
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{Action, Author, Document as _, Hold, Phase};
-use crate::facts::Restriction;
+use crate::facts::{Node, Restriction};
 use crate::mutant;
 
 /// The `--request-timeout` of kube-apiserver in seconds. A create request has succeeded or failed by then.
@@ -69,6 +71,14 @@ impl Stop {
     pub fn rolls_back(self) -> bool {
         mutant!(SkipKeepsCordon if self == Self::Skip => return false);
         matches!(self, Self::Skip | Self::Cancel)
+    }
+
+    /// The hold that leaves the node's cordon to the user. A skip does not.
+    pub fn hold_of_cordon(node: &Node, now: Timestamp) -> Restriction<Hold> {
+        match node.hold(now) {
+            Restriction::Active(hold) if Self::of(&hold).rolls_back() => Restriction::None,
+            hold => hold,
+        }
     }
 
     /// The effect on a run in the state that it had when the stop was written, or later.

@@ -224,10 +224,11 @@ fn status_output_and_exit_codes() {
     let forbidden = |api: Api| api.refuse(&format!("GET {LEASE}"), 403, "no");
     let halt = json!({"halt": r#"{"by":"ben","reason":"storm","since":"2026-11-30T01:00:00Z"}"#});
     let halt = config_map("maint", "maint-control", halt);
-    let installed = Api::new().with_objects([crate::installation::binding("maint")]);
+    let installed = || Api::new().with_objects([crate::installation::binding("maint")]);
     let rows: Vec<(&str, Api, i32, &str)> = vec![
-        ("no leader", Api::new(), 3, "× NO LEADER: no run starts or continues\n"),
-        ("held", installed.with_run(&maintenance("Held")), 5, "× HELD worker2: it is held\n"),
+        ("not installed", Api::new(), 3, "× NOT INSTALLED: no run starts or continues\n"),
+        ("no leader", installed(), 3, "× NO LEADER: no run starts or continues\n"),
+        ("held", installed().with_run(&maintenance("Held")), 5, "× HELD worker2: it is held\n"),
         ("held and unreadable", forbidden(Api::new().with_run(&maintenance("Held"))), 5, "× HELD worker2: "),
         ("unreadable", forbidden(Api::new()), 4, "? UNKNOWN: some data could not be read\n"),
         (

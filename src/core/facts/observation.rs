@@ -79,6 +79,16 @@ impl<T> Observation<Vec<Item<T>>> {
         })
     }
 
+    /// Whether the list is known and has no malformed item.
+    pub fn is_complete(&self) -> bool {
+        self.known().is_some_and(|items| items.iter().all(|item| matches!(item, Item::Valid(_))))
+    }
+
+    /// Whether every object of the kind was read. A kind without its CRD has none.
+    pub fn is_complete_or_absent(&self) -> bool {
+        self.is_complete() || matches!(self, Self::Absent { .. })
+    }
+
     /// Finds a valid object of a cluster-scoped kind. The API lists those by name, which makes this fast.
     pub(super) fn find_by_name(&self, name: &str, name_of: fn(&T) -> &str) -> Option<&T> {
         let items = self.known()?;

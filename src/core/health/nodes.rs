@@ -8,6 +8,7 @@ use crate::cordon::{Cordon, CordonOwner, CordonRemedy};
 use crate::facts::Node;
 use crate::kured::lock::Entry;
 use crate::kured::{NodeLock, NodeLocks};
+use crate::stop::Stop;
 use crate::text::{list, quoted};
 
 /// How long after kured took its lock a node that is not Ready counts as rebooting.
@@ -93,7 +94,7 @@ fn classify(input: &HealthInput<'_>, node: &Node, locks: &NodeLocks) -> Option<(
         CordonRemedy::Uncordon => NextStep::required("When it may be used again", command),
     };
     let state = match owner {
-        _ if node.hold(input.now).is_set() => State::OnHold,
+        _ if Stop::hold_of_cordon(node, input.now).is_set() => State::OnHold,
         _ if owner.is_left_by_run() => State::LeftByRun,
         CordonOwner::Kured => State::CordonedByKured,
         CordonOwner::Run(_) | CordonOwner::UnknownRun => State::CordonedByMaint,

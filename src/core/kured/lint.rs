@@ -182,11 +182,19 @@ pub fn validate_url(url: &str, node: &str, settings: &Settings) -> Result<(), St
 
 /// Whether every kured DaemonSet template queries maint. Returns false if kured is not installed or cannot be read.
 pub fn is_gated(facts: &Facts, settings: &Settings) -> bool {
+    all_urls(facts, |url, node| validate_url(url, node, settings).is_ok())
+}
+
+/// Like [`is_gated`], for maint at any address. After a removal, nothing says which namespace it had.
+pub fn queries_any_installation(facts: &Facts) -> bool {
+    all_urls(facts, |url, node| url.trim_end_matches('/').ends_with(&format!("/kured/{node}")))
+}
+
+fn all_urls(facts: &Facts, is_maint: impl Fn(&str, &str) -> bool) -> bool {
     // A placeholder for the node name that the kubelet would substitute.
     const NODE: &str = "a-node";
     let queries_maint = |container: &Container| {
-        let url = Flags::of(container, Some(NODE)).text(Flag::PrometheusUrl);
-        url.is_ok_and(|url| validate_url(&url, NODE, settings).is_ok())
+        Flags::of(container, Some(NODE)).text(Flag::PrometheusUrl).is_ok_and(|url| is_maint(&url, NODE))
     };
     matches!(find_locks(facts), LockLocations::Found(_))
         && facts.daemon_sets.valid().filter_map(kured_container).all(queries_maint)

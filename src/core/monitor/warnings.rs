@@ -12,7 +12,7 @@ use super::reports::{self, Update};
 use crate::api::v1alpha1::{FindingStatus, MaintenanceReport};
 use crate::api::{Attention, Explanation, Extent, Finding, MessageKind, NextStep, Reason, ReportKind, Verdict, after};
 use crate::config::{Mode, Severity};
-use crate::facts::{Facts, Item, Listed};
+use crate::facts::Facts;
 use crate::notification::Notification;
 use crate::preview::{Expectation, Forecast, Need, NodeForecast, needs_gates};
 use crate::text::{list, quoted};
@@ -76,8 +76,8 @@ impl Warnings {
     pub(super) fn step(&mut self, input: &Input<'_>) -> (bool, Option<Update>) {
         let Input { facts, settings, now, .. } = *input;
         // During a run, many gates block for that reason alone. A held run has its own notification.
-        let is_idle = is_complete(&facts.maintenances) && input.in_flight().is_empty();
-        let is_known = is_idle && is_complete(&facts.nodes) && facts.daemon_sets.known().is_some();
+        let is_idle = facts.maintenances.is_complete() && input.in_flight().is_empty();
+        let is_known = is_idle && facts.nodes.is_complete() && facts.daemon_sets.known().is_some();
         let has_need = is_known && needs_gates(facts, settings, now);
         let mut pools = settings.pools_and_rest();
         // An open warning is resolved as soon as its cause is fixed, also far from a window.
@@ -128,10 +128,6 @@ impl Warnings {
                 .all(|entry| forecast.node(node_of(entry)).is_some_and(is_free) && !has_returned(input, entry));
         (self.was_clear && was_clear).then(|| closed(input, &forecast.headline)).flatten()
     }
-}
-
-fn is_complete<T>(listed: &Listed<T>) -> bool {
-    listed.known().is_some_and(|items| items.iter().all(|item| matches!(item, Item::Valid(_))))
 }
 
 /// Whether a window is near. Someone who is asleep is told only if the window opens before the day starts.

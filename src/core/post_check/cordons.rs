@@ -12,6 +12,7 @@ use crate::facts::{MaintenanceSummary, Node, Observation};
 use crate::gates::reading::{active, document};
 use crate::gates::{Draft, GateInput, Read};
 use crate::kured::NodeLocks;
+use crate::stop::Stop;
 
 /// Checks all cordons.
 pub(super) fn cordons<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
@@ -54,7 +55,7 @@ fn check_node(draft: &mut Draft<'_>, request: &PostCheckInput<'_>, node: &Node, 
         document::<Owner>(draft, &evidence.object, &format!("metadata.annotations[{ANNOTATION_OWNER}]"), text);
     }
     let field = format!("metadata.annotations[{ANNOTATION_HOLD}]");
-    if let Some(hold) = active(draft, &evidence.object, &field, node.hold(request.now)) {
+    if let Some(hold) = active(draft, &evidence.object, &field, Stop::hold_of_cordon(node, request.now)) {
         let message = format!("node {name} is {by}, and {} put it on hold: {}", hold.author(), hold.reason);
         return draft.warn(Reason::NodeOnHold, message, evidence);
     }

@@ -243,7 +243,7 @@ fn each_fault_is_reported_by_its_check() {
             "cordons",
             Block,
             Reason::TargetCordonedByOther,
-            "node worker2 is cordoned by kured, and kured holds its lock to reboot it: wait until kured is done",
+            "node worker2 is cordoned by kured: kured holds its lock to reboot it, so wait until kured is done",
         ),
         (
             "cordoned without a field manager",

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use super::failures::counts_as_unattended;
 use crate::api::{Author, Document, NextStep, Outcome, Phase, after, names};
 use crate::config::{BreakerSettings, Settings};
-use crate::facts::{Facts, Item, Listed, MaintenanceSummary};
+use crate::facts::{Facts, MaintenanceSummary};
 use crate::mutant;
 use crate::text::{count, hash, list};
 
@@ -202,10 +202,7 @@ impl Reset {
 
 /// Whether the facts are complete enough to determine the breaker.
 pub fn is_known(facts: &Facts) -> bool {
-    fn is_complete<T>(listed: &Listed<T>) -> bool {
-        listed.known().is_some_and(|items| items.iter().all(|item| matches!(item, Item::Valid(_))))
-    }
-    is_complete(&facts.config_maps) && is_complete(&facts.maintenances)
+    facts.config_maps.is_complete() && facts.maintenances.is_complete()
 }
 
 /// What a user does about an open breaker.

@@ -15,7 +15,7 @@ use crate::facts::Restriction;
 use crate::run::FINALIZER;
 
 pub use cleanup::{CLEANUP_SOURCES, Cleanup, cleanups};
-pub use removal::after_removal;
+pub use removal::{after_removal, exclusion};
 
 /// The author of the cancellations and of the halt.
 pub const AUTHOR: &str = "helm uninstall";

@@ -231,7 +231,7 @@ impl Controller {
             let span = tracing::info_span!(parent: None, "run", maintenance = name, node, term);
             let (ports, ended) = (Arc::clone(&self.ports), name.clone());
             let handle = self.env.tasks.spawn(async move {
-                let end = reconciler.run().instrument(span).await;
+                let end = Box::pin(reconciler.run().instrument(span)).await;
                 ports.observe.track_run(&ended);
                 run_state.on_end();
                 // Wake the manager, so that it removes this task or restarts it.

@@ -78,12 +78,15 @@ impl Monitor {
             (&self.context.clock, MonitorState::default(), ReportOutboxes::default());
         let (mut housekeeping, mut run_delay) = (Housekeeping::default(), MIN_POLL_INTERVAL);
         loop {
-            let wait = self.poll(&mut memory, &mut outboxes, &mut housekeeping).await.unwrap_or_else(|error| {
-                tracing::warn!(category = error.category(), %error, "failed to run post-checks and sweeps");
-                let no_response =
-                    matches!(error, WriteError::Transport(_) | WriteError::NotRead(_) | WriteError::TimedOut { .. });
-                memory.record_failed_poll(no_response.then(|| clock.now()))
-            });
+            let wait =
+                Box::pin(self.poll(&mut memory, &mut outboxes, &mut housekeeping)).await.unwrap_or_else(|error| {
+                    tracing::warn!(category = error.category(), %error, "failed to run post-checks and sweeps");
+                    let no_response = matches!(
+                        error,
+                        WriteError::Transport(_) | WriteError::NotRead(_) | WriteError::TimedOut { .. }
+                    );
+                    memory.record_failed_poll(no_response.then(|| clock.now()))
+                });
             Box::pin(housekeeping.restore_pods(&self.ports, &self.context, &self.settings)).await;
             let (soonest, mut next) = (clock.instant() + MIN_POLL_INTERVAL, clock.instant() + wait);
             let (after_run, mut is_busy) = (clock.instant() + run_delay, false);

@@ -214,7 +214,7 @@ impl Reconciler {
         let mut refresh = Refresh::Full;
         loop {
             let started = self.clock.instant();
-            let requeue = self.reconcile(refresh, &mut pace).await;
+            let requeue = Box::pin(self.reconcile(refresh, &mut pace)).await;
             self.recorder.record_reconcile(requeue.result(), self.clock.instant().duration_since(started));
             let wait = match requeue {
                 Requeue::End(end) => return end,

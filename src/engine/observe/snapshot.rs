@@ -53,7 +53,7 @@ impl Reader for Reducing<'_> {
         for item in page.items {
             match item {
                 Item::Valid(json) => {
-                    items.push_object(&reduced(request.spec, &serde_json::from_str(&json.0).unwrap_or_default()))
+                    items.push_object(&reduced(request.spec, &serde_json::from_str(&json.0).unwrap_or_default()));
                 }
                 Item::Malformed(malformed) => items.push_malformed(malformed),
             }

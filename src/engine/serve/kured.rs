@@ -199,7 +199,7 @@ impl QueryHandler {
             let _permit = permit;
             let view = this.with_finished(&node, view).await;
             let written = this.write(&node, address.as_deref(), &response, view);
-            match clock.timeout(WRITE_TIMEOUT, written).await {
+            match Box::pin(clock.timeout(WRITE_TIMEOUT, written)).await {
                 Ok(Ok(())) => {}
                 Ok(Err(why)) => tracing::info!(node, why, "cannot record kured's query"),
                 Err(late) => tracing::info!(node, why = %late, "cannot record kured's query"),

@@ -126,7 +126,7 @@ impl Replica {
                     let reacquired = handed_over_in.map(Term::next) == Some(guard.term());
                     unclaimed = if reacquired { unclaimed.saturating_add(1) } else { 0 };
                     let placement = node.clone().map(|node| own_placement(node, unclaimed, env.clock.now()));
-                    return Ok(match leader.lead(&guard, placement).instrument(span).await {
+                    return Ok(match Box::pin(leader.lead(&guard, placement).instrument(span)).await {
                         ControllerEnd::HandOver => {
                             handed_over_in = Some(guard.term());
                             abstaining = hand_over(&env, &candidacy).await;

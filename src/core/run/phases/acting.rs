@@ -1,6 +1,6 @@
 //! The Acting phase: checks the gates a last time and hands the node over to the action.
 
-use std::ops::ControlFlow::Continue;
+use std::ops::ControlFlow::{Break, Continue};
 
 use crate::api::{Action, Moment, Outcome, Phase};
 use crate::run::actions::kured::{closing, commit, grant};
@@ -26,7 +26,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
     cordon::update_owner_term(run, node)?;
     let allowed = match preconditions::allow_hand_over(run, &findings) {
         Continue(()) => host::require_result(run),
-        refused => refused,
+        refused @ Break(_) => refused,
     };
     if stays(&allowed) {
         // Withdraw an unclaimed intent. The same write makes a concurrent claim fail.

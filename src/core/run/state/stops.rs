@@ -54,10 +54,7 @@ impl Run<'_> {
     /// The state of a hold that leaves the node's cordon to the user. A skip does not.
     pub fn hold_on(&self, node: &Node) -> Restriction {
         mutant!(IgnoresHold => return Restriction::Free);
-        match node.hold(self.input.now) {
-            Stored::Active(hold) if Stop::of(&hold).rolls_back() => Restriction::Free,
-            hold => Restriction::of(hold, Hold::author),
-        }
+        Restriction::of(Stop::hold_of_cordon(node, self.input.now), Hold::author)
     }
 
     /// Before commit: backs out if a stop ends the run. Without the node, only a cancel does.

@@ -14,7 +14,7 @@ use crate::drain::Leftover;
 use crate::facts::{KuredPod, MaintenanceSummary, Node, Observation, TaintEffect};
 use crate::kured::{Flag, NodeLock, NodeLocks, Window};
 use crate::scheduling::steering;
-use crate::setup::uninstall::Cleanup;
+use crate::setup::uninstall::{Cleanup, exclusion};
 
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Leftovers,
@@ -49,6 +49,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
         check_cordon(input, node, &locks, &mut results);
         if matches!(locks.of_node(name), NodeLock::Free | NodeLock::Expired) && !in_flight {
             check_annotation(node, &mut results);
+            check_exclusion(input, node, &mut results);
         }
         check_taint(input, node, kured, &mut results);
     }
@@ -104,7 +105,9 @@ fn check_cordon(input: &Input<'_>, node: &Node, locks: &NodeLocks, results: &mut
             format!("node {name} is {owner}, which holds no lock for it and will not uncordon it"),
             KURED_FIELD_MANAGER,
         ),
-        _ if owner.is_left_by_run() => (format!("node {name} is {owner}"), FIELD_MANAGER),
+        _ if owner.is_left_by_run() || owner == CordonOwner::UnknownRun => {
+            (format!("node {name} is {owner}"), FIELD_MANAGER)
+        }
         _ => return,
     };
     let value = format!("true, set by {manager}");
@@ -113,6 +116,12 @@ fn check_cordon(input: &Input<'_>, node: &Node, locks: &NodeLocks, results: &mut
             .with(Evidence::new(format!("Node {name}"), "spec.unschedulable", value, "not cordoned"))
             .help(format!("{}   # first check the cause: kubectl describe node {name}", remedy.command(name))),
     );
+}
+
+fn check_exclusion(input: &Input<'_>, node: &Node, results: &mut Vec<CheckResult>) {
+    if let Some((message, commands)) = exclusion(node).filter(|_| input.facts.maintenances.is_complete_or_absent()) {
+        results.push(CheckResult::new(Status::Warn, None, message).help(commands.join(" && ")));
+    }
 }
 
 fn check_annotation(node: &Node, results: &mut Vec<CheckResult>) {

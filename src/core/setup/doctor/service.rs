@@ -8,7 +8,7 @@ use super::{CheckResult, Family, FamilyId, Input, Live, read};
 use crate::api::{Reason, SourceId, Status, crds, names};
 use crate::facts::{FailureKind, Observation, Pod};
 use crate::health::ProblemKind;
-use crate::kured::is_gated;
+use crate::kured::queries_any_installation;
 use crate::state::VERSION;
 use crate::text::{count, list, quoted};
 
@@ -71,7 +71,7 @@ fn check_dump(input: &Input<'_>, results: &mut Vec<CheckResult>) {
 
 fn not_installed(input: &Input<'_>) -> CheckResult {
     let consequence =
-        if is_gated(input.facts, input.settings) { ", but kured queries it, so no node can reboot" } else { "" };
+        if queries_any_installation(input.facts) { ", but kured queries it, so no node can reboot" } else { "" };
     CheckResult::new(Status::Block, None, format!("maint is not installed{consequence}"))
         .help("install it (deploy/README.md); `maint doctor --pre` checks the cluster before that")
 }

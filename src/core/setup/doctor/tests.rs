@@ -77,7 +77,7 @@ fn reports_each_problem_with_a_remedy() {
     fn node(world: &mut World) -> &mut serde_json::Value {
         world.named(SourceId::Nodes, "worker2")
     }
-    let rows: [Row; 18] = [
+    let rows: [Row; 20] = [
         (
             "a node without kured",
             Installation,
@@ -165,6 +165,25 @@ fn reports_each_problem_with_a_remedy() {
             },
             Status::Pass,
             "no leftovers on 3 nodes",
+        ),
+        (
+            "an exclusion from load balancers without a run",
+            Leftovers,
+            |w| node(w)["metadata"]["annotations"] = json!({"maint.dev/excluded-from-load-balancers": "true"}),
+            Status::Warn,
+            "worker2 is excluded from external load balancers",
+        ),
+        (
+            "maint's cordon with an invalid annotation",
+            Leftovers,
+            |w| {
+                node(w)["spec"]["unschedulable"] = json!(true);
+                node(w)["metadata"]["annotations"] = json!({"maint.dev/owner": "{"});
+                node(w)["metadata"]["managedFields"] =
+                    json!([{"manager": "maint", "fieldsV1": {"f:spec": {"f:unschedulable": {}}}}]);
+            },
+            Status::Warn,
+            "worker2 is cordoned by maint for an unknown run",
         ),
         (
             "a stale annotation",

@@ -13,13 +13,15 @@ use serde_json::json;
 use super::{cleanups, is_unfinished};
 use crate::api::NextStep;
 use crate::api::v1alpha1::{HookState, HookStatus, Maintenance};
-use crate::facts::{Item, Listed, Observation};
+use crate::facts::Observation;
 use crate::health::{self, Health, HealthInput, Level, Problem, ProblemKind};
 use crate::kured::lock::Entry;
-use crate::kured::{Gating, LockLocation, LockLocations, find_locks, gating, hold};
+use crate::kured::{LockLocation, LockLocations, find_locks, hold, queries_any_installation};
 use crate::run::FINALIZER;
 use crate::state::installation::Presence;
 use crate::text::quoted;
+
+pub use node::exclusion;
 
 const GUIDE: &str = "maint explain removed-during-a-run";
 
@@ -41,16 +43,18 @@ impl Findings {
     }
 }
 
-/// The verdict, if maint is certainly not installed and has left something. It replaces that of [`health::assess`], whose
-/// advice needs the service. The facts also need the [`super::CLEANUP_SOURCES`].
+/// The verdict, if maint is certainly not installed. It replaces that of [`health::assess`], whose advice needs the
+/// service. The facts also need the [`super::CLEANUP_SOURCES`].
 pub fn after_removal(input: &HealthInput<'_>, presence: &Presence) -> Option<Health> {
     let has_no_pods = input.facts.own_pods.known().is_some_and(Vec::is_empty);
     if *presence != Presence::Absent || !matches!(input.lease, Observation::Absent { .. }) || !has_no_pods {
         return None;
     }
     let Findings { obstacles, leftovers, commands } = find(input);
+    let kured = queries_any_installation(input.facts)
+        .then(|| "kured still queries maint, and starts no reboot until you remove its flags".to_owned());
     if leftovers.is_empty() {
-        return None;
+        return Some(not_installed(input, kured));
     }
     let next = match (commands.is_empty(), obstacles.is_empty()) {
         (true, _) => NextStep::required("Nothing can be cleaned up yet. Run `maint status` again later, or see", GUIDE),
@@ -60,9 +64,6 @@ pub fn after_removal(input: &HealthInput<'_>, presence: &Presence) -> Option<Hea
             commands.join(" && "),
         ),
     };
-    let is_gated = gating(input.facts, input.settings, input.now).0 == Gating::Gated;
-    let kured =
-        is_gated.then(|| "kured still queries maint, and starts no reboot until you remove its flags".to_owned());
     let summary = "REMOVED: maint is not installed, and has not cleaned up";
     let removed = Problem {
         details: obstacles.into_iter().chain(leftovers).chain(kured).collect(),
@@ -73,12 +74,25 @@ pub fn after_removal(input: &HealthInput<'_>, presence: &Presence) -> Option<Hea
     Some(Health { level: removed.level, problems: std::iter::once(removed).chain(unreadable).collect() })
 }
 
+/// Without an installation, there are no replicas to check, and maint's address is unknown.
+fn not_installed(input: &HealthInput<'_>, kured: Option<String>) -> Health {
+    let mut health = health::assess(input);
+    health.problems.retain(|problem| !matches!(problem.kind, ProblemKind::NoLeader | ProblemKind::KuredNotGated));
+    let next = NextStep::required("To check the cluster before you install maint", "maint doctor --pre");
+    let problem = Problem::new(ProblemKind::NoLeader, Level::Broken, "NOT INSTALLED: no run starts or continues", next);
+    let position = health.problems.partition_point(|other| other.level > problem.level);
+    health.problems.insert(position, Problem { details: Vec::from_iter(kured), ..problem });
+    Health { level: health.level.max(Level::Broken), ..health }
+}
+
 fn find(input: &HealthInput<'_>) -> Findings {
     let (facts, mut found) = (input.facts, Findings::default());
     let runs: Vec<&Maintenance> = input.maintenances.iter().filter(|run| is_unfinished(run)).collect();
     let locks = locks(input);
-    let is_known =
-        locks.is_some() && input.errors.is_empty() && is_complete(&facts.nodes) && is_complete(&facts.maintenances);
+    let is_known = locks.is_some()
+        && input.errors.is_empty()
+        && facts.nodes.is_complete_or_absent()
+        && facts.maintenances.is_complete_or_absent();
     if !is_known {
         found.obstacles.push("a node may be rebooting: the nodes, the runs or kured's lock cannot be read".to_owned());
     }
@@ -130,15 +144,6 @@ fn find(input: &HealthInput<'_>) -> Findings {
         }
     }
     found
-}
-
-/// Whether every object of a kind was read. A kind without its CRD has none.
-fn is_complete<T>(listed: &Listed<T>) -> bool {
-    match listed {
-        Observation::Known { value, .. } => value.iter().all(|item| matches!(item, Item::Valid(_))),
-        Observation::Absent { .. } => true,
-        Observation::Failed { .. } | Observation::NotQueried => false,
-    }
 }
 
 /// kured's locks with their entries. `None` if one cannot be read.

@@ -8,6 +8,7 @@ use crate::api::v1alpha1::Maintenance;
 use crate::facts::Node;
 use crate::monitor::{CONDITION_REASON, NodeCondition};
 use crate::run::is_verified;
+use crate::stop::Stop;
 use crate::text::quoted;
 
 /// Why a reboot may be under way, given the node's unfinished runs.
@@ -36,23 +37,25 @@ fn has_rebooted(run: &Maintenance, node: &Node) -> bool {
     !before.is_empty() && !node.boot_id.is_empty() && before != node.boot_id
 }
 
+/// maint's exclusion of the node from load balancers, with the commands that remove it.
+pub fn exclusion(node: &Node) -> Option<(String, Vec<String>)> {
+    node.metadata.annotations.get(ANNOTATION_EXCLUDED)?;
+    let (name, (key, value)) = (quoted(&node.metadata.name), LABEL_EXCLUDED);
+    // Another value is another client's.
+    let is_own = node.metadata.labels.get(key).is_some_and(|label| label == value);
+    let label = is_own.then(|| format!("kubectl label node {name} {key}-"));
+    let commands = label.into_iter().chain([format!("kubectl annotate node {name} {ANNOTATION_EXCLUDED}-")]);
+    Some((format!("{name} is excluded from external load balancers"), commands.collect()))
+}
+
 /// Each leftover on the node, with the commands that remove it.
 pub(super) fn leftovers(node: &Node, now: Timestamp) -> Vec<(String, Vec<String>)> {
-    let (name, mut found) = (quoted(&node.metadata.name), Vec::new());
-    let has_annotation = |key: &str| node.metadata.annotations.contains_key(key);
-    let remove_annotation = |key: &str| format!("kubectl annotate node {name} {key}-");
-    if has_annotation(ANNOTATION_EXCLUDED) {
-        let (key, value) = LABEL_EXCLUDED;
-        // Another value is another client's.
-        let is_own = node.metadata.labels.get(key).is_some_and(|label| label == value);
-        let label = is_own.then(|| format!("kubectl label node {name} {key}-"));
-        let commands = label.into_iter().chain([remove_annotation(ANNOTATION_EXCLUDED)]).collect();
-        found.push((format!("{name} is excluded from external load balancers"), commands));
-    }
-    let owner = has_annotation(ANNOTATION_OWNER).then(|| remove_annotation(ANNOTATION_OWNER));
+    let (name, mut found) = (quoted(&node.metadata.name), Vec::from_iter(exclusion(node)));
+    let has_owner = node.metadata.annotations.contains_key(ANNOTATION_OWNER);
+    let owner = has_owner.then(|| format!("kubectl annotate node {name} {ANNOTATION_OWNER}-"));
     // As in a rollback, the cordon of a hold stays, and so does one that maint has handed over to a hold.
     match owner {
-        Some(owner) if node.is_cordoned_by_maint() && !node.hold(now).is_set() => {
+        Some(owner) if node.is_cordoned_by_maint() && !Stop::hold_of_cordon(node, now).is_set() => {
             found.push((format!("{name} is cordoned by maint"), vec![format!("kubectl uncordon {name}"), owner]));
         }
         Some(owner) => {
@@ -78,7 +81,7 @@ pub(super) fn notes(run: &Maintenance, node: Option<&Node>) -> Vec<String> {
     let Some(node) = node else { return Vec::new() };
     let name = &node.metadata.name;
     if has_rebooted(run, node) {
-        let note = format!("{name} has rebooted and is not verified: first run `maint post-check`");
+        let note = format!("{name} has rebooted and is not verified: run `maint post-check` after you have cleaned up");
         return if is_verified(node) { Vec::new() } else { vec![note] };
     }
     let sentinel = run.status.as_ref().and_then(|status| status.kured.as_ref()?.sentinel.as_ref());

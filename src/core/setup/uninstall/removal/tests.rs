@@ -123,10 +123,22 @@ fn a_service_that_is_down_or_unreadable_is_not_removed() {
         ("the Lease is unreadable", |c| c.lease = failed(FailureKind::Timeout)),
         ("a replica still runs", |c| c.edit = |facts| facts.own_pods = known(&[pod("maint-0")])),
         ("the replicas are unreadable", |c| c.edit = |facts| facts.own_pods = failed(FailureKind::Forbidden)),
-        ("nothing is left", |c| { (c.other, c.target, c.run) = (node("worker1"), node("worker2"), None); c.lock("worker1"); }),
     ];
     for (name, change) in rows {
         assert_eq!(problem_after(*change), None, "{name}");
+    }
+}
+
+#[test]
+fn a_complete_removal_is_not_a_missing_leader() {
+    let mut cluster = Cluster::removed();
+    (cluster.other, cluster.target, cluster.run) = (node("worker1"), node("worker2"), None);
+    cluster.lock("worker1");
+    for (url, is_queried) in [("http://maint.ops/kured/$(KURED_NODE_ID)", true), ("http://prometheus", false)] {
+        cluster.kured["spec"]["template"]["spec"]["containers"][0]["args"] = json!([format!("--prometheus-url={url}")]);
+        let problem = cluster.problem().expect("a problem");
+        assert!(problem.kind == ProblemKind::NoLeader && problem.summary.starts_with("NOT INSTALLED"), "{problem:?}");
+        assert_eq!(problem.details.join("\n").contains("kured still queries maint"), is_queried, "{url}");
     }
 }
 
@@ -255,6 +267,14 @@ fn the_commands_remove_only_what_is_maints() {
             |c| c.target["metadata"]["annotations"]["maint.dev/hold"] = json!("yes"),
             &[UNTAINT, DISOWN, FINALIZE, UNLOCK],
             "and stays",
+        ),
+        (
+            "skipped",
+            |c| {
+                c.target["metadata"]["annotations"]["maint.dev/hold"] = json!(r#"{"by":"ops","reason":"","skip":true}"#)
+            },
+            ALL,
+            "is cordoned by maint",
         ),
         ("a user's lock", |c| c.lock("manual"), &[UNTAINT, UNCORDON, DISOWN, FINALIZE], ""),
         (
