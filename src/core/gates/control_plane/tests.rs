@@ -151,7 +151,7 @@ const SERVERS: &[Row] = &[
     when("servers stale")
         .input(|case| {
             if let Observation::Known { at, .. } = &mut case.facts.api_servers {
-                *at = now() - jiff::SignedDuration::from_secs(61)
+                *at = now() - jiff::SignedDuration::from_secs(61);
             }
         })
         .is_unknown(ObservationStale, "data for api-servers is stale: 1m1s old (limit 1m)"),

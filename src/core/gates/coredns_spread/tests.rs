@@ -165,7 +165,7 @@ const ROWS: &[Row] = &[
     when("Maintenances stale")
         .input(|case| {
             if let Observation::Known { at, .. } = &mut case.facts.maintenances {
-                *at = now() - jiff::SignedDuration::from_secs(31)
+                *at = now() - jiff::SignedDuration::from_secs(31);
             }
         })
         .is_unknown(ObservationStale, "data for maintenances is stale: 31s old (limit 30s)"),

@@ -224,7 +224,7 @@ fn drains_that_cannot_finish() -> Table {
                     "/spec/affinity",
                     &json!({"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution":
             {"nodeSelectorTerms": [{"matchExpressions": [{"key": "gpu", "operator": "Exists"}]}]}}}),
-                )
+                );
             })
             .blocks(Permanent, "web-a, web-b"),
         when("all other nodes are tainted")

@@ -233,7 +233,7 @@ const NOT_QUERIED: &[Row] = &[
     when("stale")
         .input(|c| {
             if let Observation::Known { at, .. } = &mut c.facts.matrix {
-                *at -= jiff::SignedDuration::from_secs(61)
+                *at -= jiff::SignedDuration::from_secs(61);
             }
         })
         .is_unknown(ObservationStale, "data for matrix is stale: 1m1s old (limit 1m)"),

@@ -94,7 +94,7 @@ const RETURN: &[Row] = &[
     case("an empty boot ID is not a reboot")
         .setup(does_not_reboot)
         .events(&[(Returning, 1, |sim| {
-            sim.scene.find(super::world::TARGET).expect("a node")["status"]["nodeInfo"]["bootID"] = json!("")
+            sim.scene.find(super::world::TARGET).expect("a node")["status"]["nodeInfo"]["bootID"] = json!("");
         })])
         .is_held("NodeDidNotReboot")
         .says("the node is Ready, but its boot ID is unchanged after 1m40s"),

@@ -365,8 +365,8 @@ const RESUME: &[Row] = &[
             (Held, 1, |sim| {
                 sim.edit_spec(|spec| {
                     spec.resume = super::simulation::operator_command(true)
-                        .map(|command| crate::api::v1alpha1::OperatorCommand { by: "bert".into(), ..command })
-                })
+                        .map(|command| crate::api::v1alpha1::OperatorCommand { by: "bert".into(), ..command });
+                });
             }),
         ])
         .succeeds_as("AcceptedUnproven")

@@ -100,20 +100,20 @@ const ROWS: &[(&str, fn(&mut World))] = &[
             let mut run = maintenance("Succeeded");
             run["metadata"]["name"] = json!(name);
             run
-        }))
+        }));
     }),
     ("has the lock", |w| {
         w.named(DaemonSets, "kured")["metadata"]["annotations"] =
-            json!({"weave.works/kured-node-lock": r#"{"nodeID":"w1"}"#})
+            json!({"weave.works/kured-node-lock": r#"{"nodeID":"w1"}"#});
     }),
     ("another kured", |w| {
-        w.named(KuredPods, "kured-w1")["metadata"]["labels"]["controller-revision-hash"] = json!("x")
+        w.named(KuredPods, "kured-w1")["metadata"]["labels"]["controller-revision-hash"] = json!("x");
     }),
     ("has all DNS", |w| *w.of(EndpointSlices) = vec![dns_slice(&[dns_endpoint("a", "w1"), dns_endpoint("b", "w1")])]),
     ("an unhealthy agent", |w| w1(w, NetworkAgentPods)["status"]["conditions"][0]["status"] = json!("False")),
     ("agents need it", |w| {
         w.named(DaemonSets, "cilium")["spec"]["template"]["spec"]["containers"][0]["env"] =
-            json!([{"name": "KUBERNETES_SERVICE_HOST", "value": "10.0.1.1"}])
+            json!([{"name": "KUBERNETES_SERVICE_HOST", "value": "10.0.1.1"}]);
     }),
     ("a bare pod", |w| w1(w, TargetPods)["metadata"]["ownerReferences"] = json!([])),
     ("a malformed pod", |w| w1(w, TargetPods)["spec"] = json!(1)),
@@ -164,10 +164,10 @@ const ROWS: &[(&str, fn(&mut World))] = &[
     ("by hand", |w| w.of(LonghornAttachments).push(longhorn_attachment("v", "longhorn-api", "w1"))),
     ("a snapshot", |w| w.of(LonghornAttachments).push(longhorn_attachment("v", "snapshot-controller", "w1"))),
     ("an unhealthy manager", |w| {
-        w.named(LonghornInstanceManagers, "instance-manager-w1")["status"]["currentState"] = json!("error")
+        w.named(LonghornInstanceManagers, "instance-manager-w1")["status"]["currentState"] = json!("error");
     }),
     ("a foreign engine", |w| {
-        *w.named(LonghornInstanceManagers, "instance-manager-w1") = instance_manager("w1", &["v-e-0"])
+        *w.named(LonghornInstanceManagers, "instance-manager-w1") = instance_manager("w1", &["v-e-0"]);
     }),
     ("evicting", |w| w1(w, LonghornNodes)["spec"]["evictionRequested"] = json!(true)),
     ("not a Longhorn node", |w| w1(w, LonghornNodes)["metadata"]["name"] = json!("other")),

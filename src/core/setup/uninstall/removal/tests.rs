@@ -271,7 +271,8 @@ fn the_commands_remove_only_what_is_maints() {
         (
             "skipped",
             |c| {
-                c.target["metadata"]["annotations"]["maint.dev/hold"] = json!(r#"{"by":"ops","reason":"","skip":true}"#)
+                c.target["metadata"]["annotations"]["maint.dev/hold"] =
+                    json!(r#"{"by":"ops","reason":"","skip":true}"#);
             },
             ALL,
             "is cordoned by maint",
