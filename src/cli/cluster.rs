@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use kube::api::GetParams;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport};
-use maint_core::api::{SourceId, UnknownName, names};
+use maint_core::api::{CRD_REMEDY, SourceId, UnknownName, names};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, FailureKind, Fields, Item, Lease, Node, Observation, Source as _};
 use maint_core::jiff::Timestamp;
@@ -381,7 +381,7 @@ pub fn name_and_phase(maintenance: &Maintenance) -> String {
 pub fn explain(error: WriteError, permission: Permission) -> anyhow::Error {
     match error {
         WriteError::NotFound(_) => {
-            anyhow!("maint's CRDs are not installed in this cluster\n  hint: maint crds | kubectl apply -f -")
+            anyhow!("maint's CRDs are not installed in this cluster\n  hint: {CRD_REMEDY}")
         }
         WriteError::Unauthorized(detail) => unauthorized(&detail),
         WriteError::Forbidden(detail) => forbidden(permission, &detail),
@@ -476,7 +476,7 @@ mod tests {
             ("expired", WriteError::Unauthorized("u".into()), None, "rejected your credentials: u\n"),
             ("an odd name", WriteError::Forbidden("user Unauthorized".into()), None, "do not have permission"),
             ("malformed", WriteError::Malformed { name: "a".into(), problem: "p".into() }, None, "p\n  hint: inspect"),
-            ("no CRD", WriteError::NotFound("n".into()), None, "maint crds | kubectl apply -f -"),
+            ("no CRD", WriteError::NotFound("n".into()), None, CRD_REMEDY),
             ("forbidden", WriteError::Forbidden("d".into()), None, "permission to create maintenances.maint.dev: d\n"),
             ("conflict", WriteError::Conflict("c".into()), Some(Exit::Conflict), "conflict with another write: c\n"),
             ("late", WriteError::TimedOut { limit }, None, "no response within 8s; the write may have been applied\n"),

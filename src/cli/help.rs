@@ -49,7 +49,7 @@ const EXAMPLES: &[&str] = &[
     "maint release worker2  allow maintenance of the node again",
     "maint breaker reset  allow unattended runs again after failures",
     "maint notify test  send a test notification to every receiver",
-    "maint crds | kubectl apply -f -  install or upgrade the CRDs",
+    "maint crds | kubectl apply -f -  install the CRDs for a trial without Helm",
     "maint completion bash > ~/.local/share/bash-completion/completions/maint  install for bash",
     "maint completion zsh > ~/.zfunc/_maint  install for zsh, with ~/.zfunc in fpath",
     "maint completion fish > ~/.config/fish/completions/maint.fish  install for fish",

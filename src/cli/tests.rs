@@ -117,7 +117,7 @@ async fn reports_obstacles_without_writing() {
             Exit::Conflict,
             "a run on worker2 is in progress: odd (Held)",
         ),
-        ("no CRDs", Cluster::without_crds(), Exit::Error, "maint crds | kubectl apply -f -"),
+        ("no CRDs", Cluster::without_crds(), Exit::Error, "install or upgrade maint with its chart"),
         (
             "forbidden",
             Cluster::new().fault("POST", Refuse(403)),

@@ -23,7 +23,7 @@ mod verdict;
 pub use author::{Author, Verified};
 pub(crate) use catalog::gate_table;
 pub use catalog::{Extent, GateId, Protection, Reason};
-pub use crds::crds;
+pub use crds::{CRD_REMEDY, crds};
 pub use custom::{CustomId, InternedName};
 pub(crate) use explain::{Circumstances, explain_run};
 pub use finding::{Evidence, Finding, FindingPart, Status};

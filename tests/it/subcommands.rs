@@ -148,7 +148,8 @@ fn missing_crds_and_permissions_print_a_remedy() {
     let missing = || Api::new().with_response(&format!("GET {MAINTENANCES}"), 404, json!("404 page not found"));
     let refused =
         |request: &str| Api::new().with_run(&maintenance("Held")).refuse(request, 403, "User \"anna\" cannot");
-    let crds = "error: maint's CRDs are not installed in this cluster\n  hint: maint crds | kubectl apply -f -\n";
+    let crds = "error: maint's CRDs are not installed in this cluster\n  hint: install or upgrade maint with its chart \
+        or manifests, which include the CRDs (deploy/README.md)\n";
     let reboot = &["reboot", "worker1", "--action", "pod", "--yes"][..];
     let rows: Vec<(&str, Api, &[&str], &str)> = vec![
         ("status", missing(), &["status"], crds),

@@ -6,6 +6,10 @@ use serde_json::{Value, json};
 use super::v1alpha1::{Maintenance, MaintenanceReport};
 use super::{Action, Strategy, Trigger};
 
+/// What to do about missing or outdated CRDs. Applying them with kubectl would make the next Helm command fail.
+pub const CRD_REMEDY: &str =
+    "install or upgrade maint with its chart or manifests, which include the CRDs (deploy/README.md)";
+
 /// Returns both CRDs, ready to apply.
 /// Fails if a generated schema cannot be serialized as JSON.
 pub fn crds() -> Result<Vec<Value>, serde_json::Error> {

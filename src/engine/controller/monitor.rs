@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use maint_core::api::v1alpha1::{MaintenanceReport, MaintenanceReportStatus};
-use maint_core::api::{Moment, names};
+use maint_core::api::{CRD_REMEDY, Moment, names};
 use maint_core::config::Settings;
 use maint_core::monitor::retention;
 use maint_core::monitor::{self, Input, MonitorState, VerifiedBoot};
@@ -207,9 +207,8 @@ impl Monitor {
         };
         let written = reports.write_status(guard, &stored, status).await?;
         if written.status.as_ref().is_none_or(|status| status.check.is_none()) {
-            let remedy = "the API server dropped status.check because the CRD is outdated; update it: maint crds | \
-                 kubectl apply -f -";
-            return Err(WriteError::Invalid(remedy.to_owned()));
+            let why = format!("the API server dropped status.check because the CRD is outdated; {CRD_REMEDY}");
+            return Err(WriteError::Invalid(why));
         }
         tracing::info!(
             report = written.metadata.name,

@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use maint_core::api::SourceId;
 use maint_core::api::v1alpha1::Maintenance;
+use maint_core::api::{CRD_REMEDY, SourceId};
 use maint_core::config::Settings;
 use maint_core::election::{InvalidTiming, LeaseTiming};
 
@@ -73,7 +73,7 @@ pub enum ServeError {
         why: String,
     },
     /// The CRDs are not installed.
-    #[error("the resource {} is not installed\n  hint: maint crds | kubectl apply -f -", api::all::<Maintenance>().url_path)]
+    #[error("the resource {} is not installed\n  hint: {CRD_REMEDY}", api::all::<Maintenance>().url_path)]
     NoCrds,
 }
 

@@ -4,7 +4,7 @@
 //! process requests each run after the previous one has succeeded.
 
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, Roll};
-use maint_core::api::{Outcome, Phase};
+use maint_core::api::{CRD_REMEDY, Outcome, Phase};
 use maint_core::scheduling::roll::is_left_out;
 use maint_core::text::{count, quoted, sanitize};
 
@@ -46,9 +46,9 @@ impl Mode {
             if stored.map_err(|error| explain(error, Permission::CREATE))?.spec.roll.is_some() {
                 return Ok(if detach { Self::Detached } else { Self::Watched });
             }
-            "the CRD is outdated (maint crds | kubectl apply -f -)"
+            format!("the CRD is outdated ({CRD_REMEDY})")
         } else {
-            "the leader is of an earlier release, or its version is unknown"
+            "the leader is of an earlier release, or its version is unknown".to_owned()
         };
         let why = format!("the rolling reboot cannot be stored in the cluster, because {why}");
         if detach {

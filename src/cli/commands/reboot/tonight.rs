@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
-use maint_core::api::{RequestCause, SourceId, Trigger};
+use maint_core::api::{CRD_REMEDY, RequestCause, SourceId, Trigger};
 use maint_core::config::{Mode, Scope};
 use maint_core::facts::Facts;
 use maint_core::jiff::SignedDuration;
@@ -110,8 +110,7 @@ pub(super) async fn queue(session: &Session, common: &Common, targets: &[Target]
         };
         if maintenance.spec.cause.is_none() {
             terminal::stderr(&format!(
-                "warning: the CRD is outdated and dropped spec.cause, so {} may never start\n  hint: maint crds | \
-                 kubectl apply -f -\n",
+                "warning: the CRD is outdated and dropped spec.cause, so {} may never start\n  hint: {CRD_REMEDY}\n",
                 sanitize(maintenance.name())
             ))?;
         }

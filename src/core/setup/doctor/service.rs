@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{CheckResult, Family, FamilyId, Input, Live, read};
-use crate::api::{Reason, SourceId, Status, crds, names};
+use crate::api::{CRD_REMEDY, Reason, SourceId, Status, crds, names};
 use crate::facts::{FailureKind, Observation, Pod};
 use crate::health::ProblemKind;
 use crate::kured::queries_any_installation;
@@ -19,7 +19,6 @@ pub(super) const FAMILY: Family = Family {
     check,
 };
 
-const APPLY_CRDS: &str = "maint crds | kubectl apply --server-side --force-conflicts -f -";
 const MAX_LISTED: usize = 5;
 /// From this many Maintenances and reports on, a history without retention gets a warning.
 const LONG_HISTORY: usize = 2_000;
@@ -120,7 +119,7 @@ fn check_crds(input: &Input<'_>, live: &Live, severity: Status) -> CheckResult {
     if matches!(facts.maintenances, Observation::Absent { .. })
         || matches!(facts.maintenance_reports, Observation::Absent { .. })
     {
-        return CheckResult::new(Status::Block, None, "maint's CRDs are not installed").help(APPLY_CRDS);
+        return CheckResult::new(Status::Block, None, "maint's CRDs are not installed").help(CRD_REMEDY);
     }
     let Some(installed) = live.crds.known() else {
         return CheckResult::not_applicable("the CRDs were not compared, because their definitions cannot be read");
@@ -136,7 +135,7 @@ fn check_crds(input: &Input<'_>, live: &Live, severity: Status) -> CheckResult {
         return CheckResult::pass("the CRDs have every field of this version");
     }
     let message = format!("the CRDs are outdated, so the API server drops {}", list(missing, MAX_LISTED));
-    CheckResult::new(severity, None, message).help(APPLY_CRDS)
+    CheckResult::new(severity, None, message).help(CRD_REMEDY)
 }
 
 fn check_access(input: &Input<'_>, live: &Live, severity: Status) -> CheckResult {

@@ -4,7 +4,7 @@
 use super::progress::DrainState;
 use crate::api::names::{ANNOTATION_SURGE, LABEL_RELEASED};
 use crate::api::v1alpha1::{SurgeStatus, TimelineEntry};
-use crate::api::{Outcome, Phase, Time, after};
+use crate::api::{CRD_REMEDY, Outcome, Phase, Time, after};
 use crate::drain::{DrainStep, DrainView, LabelMove, Leftover, SurgeWait, WaitReason, WaitingPod, surge_timeout};
 use crate::facts::Pod;
 use crate::run::actions::failure;
@@ -80,9 +80,8 @@ fn announce(run: &mut Run<'_>, pods: &[&Pod]) -> DrainState {
     let is_announcement =
         |entry: &TimelineEntry| entry.message.starts_with(ANNOUNCEMENT) && entry.at.instant() >= started;
     if run.status.surges.is_empty() && run.status.timeline.iter().any(is_announcement) {
-        let why = "no pod can surge: the API server dropped status.surges because the CRD is outdated; update it: \
-             maint crds | kubectl apply -f -";
-        return DrainState::Impossible(Outcome::EvictionsRefused, why.to_owned());
+        let why = "no pod can surge: the API server dropped status.surges because the CRD is outdated";
+        return DrainState::Impossible(Outcome::EvictionsRefused, format!("{why}; {CRD_REMEDY}"));
     }
     let since = Some(Time::from(run.input.now));
     run.status.surges.extend(pods.iter().map(|pod| SurgeStatus {
