@@ -56,6 +56,7 @@ pub(crate) use static_pods::ready_static_pods;
 pub use support::batch::BatchEvaluation;
 pub use support::batch::replace_node_name;
 pub(crate) use support::dns::READS as DNS_READS;
+pub(crate) use support::dns::outdated_endpoint as outdated_dns_endpoint;
 pub(crate) use support::dns::snapshot::DnsSnapshot;
 pub use support::draft::{Draft, Read};
 pub(crate) use support::drain::is_action_pod;

@@ -14,7 +14,7 @@ use super::listing::{Listing, read_built_in};
 use super::nodes;
 use crate::api::names::{LABEL_DNS, LABEL_SERVICE_NAME};
 use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status};
-use crate::facts::{Deployment, EndpointSlice, Lease, Metadata, Node, Pod, Service, TriState};
+use crate::facts::{Deployment, EndpointSlice, Facts, Lease, Metadata, Node, Pod, Service, TriState};
 use crate::gates::{Draft, GateInput, Problem};
 use crate::meta::selector::Labels;
 use crate::mutant;
@@ -128,6 +128,21 @@ fn ready_dns_endpoints(input: &GateInput<'_>) -> Option<usize> {
         None => 0,
     };
     (draft.finish(String::new()).status != Status::Unknown).then_some(counted)
+}
+
+/// A DNS pod that still gets queries although it is not Ready, or gets them at an address that it no longer has. That
+/// lasts while no controller manager leads, as after an outage of the API.
+pub(crate) fn outdated_endpoint(facts: &Facts) -> Option<&Pod> {
+    let mut pods = facts.dns_pods.valid().filter(|pod| is_dns(&pod.metadata.labels));
+    pods.find(|pod| {
+        let slices = facts.endpoint_slices.valid().filter(|slice| slice.metadata.namespace == pod.metadata.namespace);
+        let endpoints = slices.filter(|slice| is_dns(&slice.metadata.labels)).flat_map(|slice| &slice.endpoints);
+        let mut own = endpoints.filter(|endpoint| endpoint.target_uid.as_ref() == Some(&pod.metadata.uid));
+        let is_old = |address: &String| !pod.ips.is_empty() && !pod.ips.contains(address);
+        own.any(|endpoint| {
+            endpoint.serving && endpoint.ready && (!pod.is_ready() || endpoint.addresses.iter().any(is_old))
+        })
+    })
 }
 
 /// The DNS Services. There are often several: NodeLocal DNSCache adds `kube-dns-upstream` for the same pods.

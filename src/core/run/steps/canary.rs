@@ -66,11 +66,13 @@ pub fn require_pass(run: &mut Run<'_>, node: &Node) -> Flow {
     let enabled = run.input.settings.canary.enabled;
     match current_attempt(run, node).cloned() {
         None if !enabled => return Continue(()),
-        None if waits_for_dns(run) => {
-            "all gates passed; the canary waits for DNS to start".clone_into(&mut run.status.message);
-            return run.wait(FAST_POLL_SECONDS);
+        None => {
+            if let Some(what) = awaited_dns(run).filter(|_| !run.is_past_deadline()) {
+                run.status.message = format!("all gates passed; the canary waits for {what}");
+                return run.wait(FAST_POLL_SECONDS);
+            }
+            start_attempt(run, node);
         }
-        None => start_attempt(run, node),
         Some(canary) if canary.ended_at.is_none() => {}
         Some(canary) if canary.reason == Reason::Passed.as_str() => return Continue(()),
         Some(canary) => return hold(canary.reason, Severity::Critical, canary.message),
@@ -82,10 +84,15 @@ pub fn require_pass(run: &mut Run<'_>, node: &Node) -> Flow {
     run.wait(FAST_POLL_SECONDS)
 }
 
-/// On the only node, DNS starts after the reboot too. The canary waits for it until the phase's deadline.
-fn waits_for_dns(run: &Run<'_>) -> bool {
+/// What DNS lacks, if that is no fault of the node's network. The canary waits for it until the phase's deadline.
+fn awaited_dns(run: &Run<'_>) -> Option<String> {
     let facts = run.input.facts;
-    crate::drain::is_only_node(facts) && !facts.dns_pods.valid().any(Pod::is_ready) && !run.is_past_deadline()
+    // On the only node, DNS starts after the reboot too.
+    if crate::drain::is_only_node(facts) && !facts.dns_pods.valid().any(Pod::is_ready) {
+        return Some("DNS to start".to_owned());
+    }
+    let pod = crate::gates::outdated_dns_endpoint(facts)?;
+    Some(format!("the controller manager to update the endpoint of DNS pod {}", pod.metadata.full_name()))
 }
 
 fn start_attempt(run: &mut Run<'_>, node: &Node) {

@@ -268,6 +268,28 @@ fn run_continues_only_after_the_canary_passes() {
 }
 
 #[test]
+fn canary_waits_while_dns_has_an_outdated_endpoint() {
+    let not_ready = json!({"phase": "Running", "conditions": [{"type": "Ready", "status": "False"}]});
+    let moved = json!({"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}], "podIP": "10.42.9.9"});
+    for (status, is_updated) in [(&not_ready, true), (&moved, true), (&moved, false)] {
+        let mut sim = Simulation::new(program());
+        passing(&mut sim.scene);
+        sim.run_until(Verifying, 0);
+        let pod = &mut sim.scene.world.of(SourceId::DnsPods)[0];
+        let current = std::mem::replace(&mut pod["status"], status.clone());
+        sim.run_until(Verifying, 20);
+        assert_eq!(sim.status().canary, None, "{}", sim.describe());
+        assert!(sim.status().message.ends_with("the endpoint of DNS pod kube-system/coredns-a"), "{}", sim.describe());
+        if is_updated {
+            sim.scene.world.of(SourceId::DnsPods)[0]["status"] = current;
+        }
+        // After the deadline, the canary decides.
+        sim.run();
+        assert!(sim.status().canary.is_some_and(|canary| canary.reason == "Passed"), "{}", sim.describe());
+    }
+}
+
+#[test]
 fn canary_pods_are_read_only_when_one_may_exist() {
     for (enabled, phase, read) in [(false, Verifying, false), (true, Verifying, true), (true, Settling, true)] {
         let mut sim = Simulation::new(program());
