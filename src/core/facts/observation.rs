@@ -165,6 +165,23 @@ impl ObjectName {
         Self::new(kind, part("namespace"), part("name"))
     }
 
+    /// Reads the displayed form, as evidence and the configuration have it.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (kind, full_name) = text.split_once(' ')?;
+        Some(match full_name.split_once('/') {
+            Some((namespace, name)) => Self::new(kind, Some(namespace), Some(name)),
+            None => Self::new(kind, None, Some(full_name)),
+        })
+    }
+
+    /// `namespace/name`, or the name if there is no namespace.
+    pub fn full_name(&self) -> String {
+        match &self.namespace {
+            Some(namespace) => format!("{namespace}/{}", self.short()),
+            None => self.short().to_owned(),
+        }
+    }
+
     /// Whether the object has this name.
     pub fn is_named(&self, name: &str) -> bool {
         self.name.as_deref() == Some(name)
@@ -183,10 +200,7 @@ impl ObjectName {
 
 impl fmt::Display for ObjectName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.namespace {
-            Some(namespace) => write!(f, "{} {namespace}/{}", self.kind, self.short()),
-            None => write!(f, "{} {}", self.kind, self.short()),
-        }
+        write!(f, "{} {}", self.kind, self.full_name())
     }
 }
 

@@ -1,14 +1,55 @@
 //! Compares evidence with the run's baseline. A problem that existed at the start, because a user or a policy overrode
 //! it, only has to be no worse afterwards.
 //!
-//! Baselines store evidence as text, and only this module parses it.
-
-use std::str::FromStr;
+//! Baselines store evidence as text. [`Observed::of`] is its only reader, and all comparisons use the result.
 
 use crate::api::{Evidence, GateId, Moment};
 use crate::gates::GateInput;
 
 const MISSING: &str = " replicas missing";
+
+/// What a piece of evidence shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Observed<'a> {
+    /// A number, with the expected one if that is a number too.
+    Count { found: i64, expected: Option<i64> },
+    /// A state such as `degraded`. `kind` is its first word, so a change from unknown to broken is another state, but a
+    /// different age or error text is not. `missing` is 1 unless [`add_missing`] has set it.
+    State { text: &'a str, kind: Option<&'a str>, missing: usize },
+}
+
+impl<'a> Observed<'a> {
+    fn of(evidence: &'a Evidence) -> Self {
+        if let Ok(found) = evidence.value.parse() {
+            return Self::Count { found, expected: evidence.wanted.trim_start_matches(">= ").parse().ok() };
+        }
+        let parts = evidence.value.strip_suffix(MISSING).and_then(|rest| rest.rsplit_once(", "));
+        let counted = parts.and_then(|(text, missing)| Some((text, missing.parse().ok()?)));
+        let (text, missing) = counted.unwrap_or((&evidence.value, 1));
+        let kind = text.split([' ', ':']).find(|word| word.starts_with(char::is_alphabetic));
+        Self::State { text, kind, missing }
+    }
+
+    const fn kind(self) -> Option<&'a str> {
+        match self {
+            Self::Count { .. } => None,
+            Self::State { kind, .. } => kind,
+        }
+    }
+
+    const fn missing(self) -> usize {
+        match self {
+            Self::Count { .. } => 1,
+            Self::State { missing, .. } => missing,
+        }
+    }
+
+    /// How far a count is from the expected one.
+    fn distance(self) -> Option<u64> {
+        let Self::Count { found, expected } = self else { return None };
+        Some(expected?.abs_diff(found))
+    }
+}
 
 /// The evidence of a gate at the start of the run. Empty outside a run.
 pub(crate) fn evidence_of<'a>(input: &GateInput<'a>, gate: GateId) -> impl Iterator<Item = &'a Evidence> + use<'a> {
@@ -23,9 +64,11 @@ pub(crate) fn was_failing(input: &GateInput<'_>, gate: GateId, evidence: &Eviden
 
 /// Whether this is the settle moment and the baseline has identical evidence, or the same with more missing replicas.
 pub(crate) fn is_in_baseline(input: &GateInput<'_>, gate: GateId, evidence: &Evidence) -> bool {
-    let has_improved = |then: &Evidence| {
-        let ((old_state, old_missing), (state, missing)) = (split_missing(then), split_missing(evidence));
-        is_same_field(then, evidence) && old_state == state && missing < old_missing
+    let has_improved = |then: &Evidence| match (Observed::of(then), Observed::of(evidence)) {
+        (Observed::State { text: old_text, missing: old_missing, .. }, Observed::State { text, missing, .. }) => {
+            is_same_field(then, evidence) && old_text == text && missing < old_missing
+        }
+        _ => false,
     };
     input.moment == Moment::Settle && evidence_of(input, gate).any(|then| then == evidence || has_improved(then))
 }
@@ -36,12 +79,6 @@ pub(crate) fn add_missing(evidence: &mut Evidence, missing: usize) {
     if missing > 1 {
         evidence.value = format!("{}, {missing}{MISSING}", evidence.value);
     }
-}
-
-/// The state and the number of [`add_missing`].
-fn split_missing(evidence: &Evidence) -> (&str, usize) {
-    let parts = evidence.value.strip_suffix(MISSING).and_then(|rest| rest.rsplit_once(", "));
-    parts.and_then(|(state, missing)| Some((state, missing.parse().ok()?))).unwrap_or((&evidence.value, 1))
 }
 
 /// Whether both are about the same field of the same object.
@@ -57,26 +94,40 @@ pub(crate) fn is_no_lower(then: &Evidence, now: &Evidence) -> bool {
 
 /// Whether more replicas are missing, a count is further from the expected one, or a value shows another failure.
 pub(super) fn is_worse(then: &Evidence, now: &Evidence) -> bool {
-    split_missing(now).1 > split_missing(then).1
-        || shortfall(then).zip(shortfall(now)).map_or(!is_same_failure(then, now), |(then, now)| now > then)
+    let (old, new) = (Observed::of(then), Observed::of(now));
+    new.missing() > old.missing()
+        || old.distance().zip(new.distance()).map_or(!is_same_failure(then, now), |(old, new)| new > old)
 }
 
 /// The value, if it is a count.
-pub(crate) fn count<T: FromStr>(evidence: &Evidence) -> Option<T> {
-    evidence.value.parse().ok()
+pub(crate) fn count<T: TryFrom<i64>>(evidence: &Evidence) -> Option<T> {
+    let Observed::Count { found, .. } = Observed::of(evidence) else { return None };
+    found.try_into().ok()
 }
 
-fn shortfall(evidence: &Evidence) -> Option<u64> {
-    let wanted: i64 = evidence.wanted.trim_start_matches(">= ").parse().ok()?;
-    Some(wanted.abs_diff(count(evidence)?))
-}
-
-/// Values are compared by their first word, so a change from unknown to broken counts as new, but a different age or
-/// error text does not.
 fn is_same_failure(then: &Evidence, now: &Evidence) -> bool {
-    is_same_field(then, now) && first_word(split_missing(then).0) == first_word(split_missing(now).0)
+    is_same_field(then, now) && Observed::of(then).kind() == Observed::of(now).kind()
 }
 
-fn first_word(value: &str) -> Option<&str> {
-    value.split([' ', ':']).find(|word| word.starts_with(|first: char| first.is_alphabetic()))
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stored_evidence_is_read_as_a_count_or_a_state() {
+        let state = |text, kind, missing| Observed::State { text, kind, missing };
+        let rows = [
+            ("1", ">= 2", Observed::Count { found: 1, expected: Some(2) }),
+            ("2", "0", Observed::Count { found: 2, expected: Some(0) }),
+            ("0", "any", Observed::Count { found: 0, expected: None }),
+            ("degraded", "healthy", state("degraded", Some("degraded"), 1)),
+            ("degraded, 2 replicas missing", "healthy", state("degraded", Some("degraded"), 2)),
+            ("broken: 502", "ok", state("broken: 502", Some("broken"), 1)),
+            ("3m old", "<= 40s", state("3m old", Some("old"), 1)),
+            ("1/2", "2/2", state("1/2", None, 1)),
+        ];
+        for (value, wanted, expected) in rows {
+            assert_eq!(Observed::of(&Evidence::new("Node a", "f", value, wanted)), expected);
+        }
+    }
 }

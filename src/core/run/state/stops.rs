@@ -77,10 +77,19 @@ impl Run<'_> {
         mutant!(UncordonsUnderHalt => return false);
         match self.halt() {
             Restriction::Free => return false,
-            Restriction::SetBy(by) => self.status.message = format!("{what}; halted by {by}: paused until unhalt"),
-            Restriction::Unreadable(why) => self.status.message = format!("{what}; paused: {why}"),
+            Restriction::SetBy(by) => {
+                self.status.message = paused(what, &format!("halted by {by}: paused until unhalt"))
+            }
+            Restriction::Unreadable(why) => self.status.message = paused(what, &format!("paused: {why}")),
         }
         true
+    }
+
+    /// Replaces a message that [`Self::waits_for_unhalt`] has left, once the halt has ended.
+    pub fn restore_message(&mut self, what: &str, message: String) {
+        if self.status.message.starts_with(&paused(what, "")) {
+            self.status.message = message;
+        }
     }
 
     /// A `resume` that is not acknowledged yet.
@@ -122,4 +131,8 @@ impl Run<'_> {
     pub fn was_claimed(&self) -> bool {
         stop::is_claimed(self.input.maintenance)
     }
+}
+
+fn paused(what: &str, why: &str) -> String {
+    format!("{what}; {why}")
 }

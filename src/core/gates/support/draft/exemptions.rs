@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::api::names::ANNOTATION_EXEMPT;
 use crate::api::{Evidence, GateId, Protection, Reason};
 use crate::config::Exemption;
-use crate::facts::{Facts, Listed, Metadata, MinimalMetadata};
+use crate::facts::{Facts, Listed, Metadata, MinimalMetadata, ObjectName};
 use crate::gates::GateInput;
 use crate::text;
 
@@ -34,7 +34,7 @@ const PROTECTED_REASONS: &[Reason] = &[
 ];
 
 /// Evidence about the parts of a Longhorn volume belongs to that volume.
-const VOLUME_PARTS: [&str; 2] = ["Replica ", "Engine "];
+const VOLUME_PARTS: [&str; 2] = ["Replica", "Engine"];
 
 /// Reasons by `namespace/name`.
 type Annotations<'a> = BTreeMap<String, &'a str>;
@@ -54,8 +54,8 @@ impl<'a> Exemptions<'a> {
     /// Whether a blocking problem concerns only exempt objects. Records the result for [`Self::suffix`].
     pub(super) fn cover(&mut self, input: &GateInput<'a>, gate: GateId, reason: Reason, evidence: &[Evidence]) -> bool {
         let objects = evidence.iter().map(|evidence| evidence.object.as_str());
-        let objects: Vec<&str> =
-            objects.filter(|object| !VOLUME_PARTS.iter().any(|part| object.starts_with(part))).collect();
+        let is_part = |object: ObjectName| VOLUME_PARTS.contains(&object.kind.as_str());
+        let objects: Vec<&str> = objects.filter(|object| !ObjectName::parse(object).is_some_and(is_part)).collect();
         let found: Vec<(&str, &'a str)> =
             objects.iter().filter_map(|object| Some((*object, self.reason_of(input, object)?))).collect();
         let is_protected = gate.protection() != Protection::None || PROTECTED_REASONS.contains(&reason);
@@ -88,7 +88,7 @@ impl<'a> Exemptions<'a> {
             return Some(&configured.reason);
         }
         let annotations = self.annotations.entry(kind).or_insert_with(|| annotations(input.facts, kind));
-        annotations.get(object.split_once(' ')?.1).copied()
+        annotations.get(&ObjectName::parse(object)?.full_name()).copied()
     }
 }
 
