@@ -80,7 +80,8 @@ impl<'a> Cordon<'a> {
 }
 
 impl<'a> CordonOwner<'a> {
-    fn of(node: &'a Node, facts: &'a Facts) -> Option<Self> {
+    /// The owner of the node's cordon. `None` if it has none.
+    pub fn of(node: &'a Node, facts: &'a Facts) -> Option<Self> {
         if !node.unschedulable {
             return node.is_cordoned().then_some(Self::Taint);
         }

@@ -9,7 +9,8 @@ mod tonight;
 use jiff::Timestamp;
 use maint_core::api::v1alpha1::{Maintenance, Roll};
 use maint_core::api::{Document, Halt, Lenient, NextStep, Phase, Status, Time, VerifiedBoot, names};
-use maint_core::facts::{Leadership, Node, Restriction};
+use maint_core::cordon::CordonOwner;
+use maint_core::facts::{Facts, Leadership, Node, Restriction};
 use maint_core::health::{self, Health, HealthInput, Level, ProblemKind};
 use maint_core::kured::{Gating, gating};
 use maint_core::preview::{Expectation, Forecast};
@@ -211,7 +212,7 @@ impl StatusReport {
             kured: gating(facts, settings, now).0,
             locks: context::locks(facts, now),
             reports: open_reports::rows(&facts.maintenance_reports),
-            nodes: facts.nodes.valid().map(|node| node_row(node, &maintenances, &boots, now)).collect(),
+            nodes: facts.nodes.valid().map(|node| node_row(node, facts, &boots, now)).collect(),
             runs: runs.into_iter().map(|(_, run)| run).collect(),
             unread: health.find(ProblemKind::Unreadable).map(|problem| problem.details.clone()).unwrap_or_default(),
             health,
@@ -219,11 +220,11 @@ impl StatusReport {
     }
 }
 
-fn node_row(node: &Node, maintenances: &[Maintenance], boots: &Boots<'_>, now: Timestamp) -> NodeRow {
+fn node_row(node: &Node, facts: &Facts, boots: &Boots<'_>, now: Timestamp) -> NodeRow {
     NodeRow {
         name: node.metadata.name.clone(),
         ready: node.condition("Ready").map(|ready| ready.status.as_str().to_owned()).unwrap_or_default(),
-        cordoned_by: cordoned_by(node, maintenances),
+        cordoned_by: cordoned_by(node, facts),
         hold: hold(node, now),
         proven: verification_state(node),
         kernel: node.kernel_version.clone(),
@@ -231,18 +232,16 @@ fn node_row(node: &Node, maintenances: &[Maintenance], boots: &Boots<'_>, now: T
     }
 }
 
-fn cordoned_by(node: &Node, maintenances: &[Maintenance]) -> Option<String> {
-    if !node.is_cordoned() {
-        return None;
-    }
-    let manager = node.unschedulable_manager.as_deref();
-    let own = node.owner().filter(|_| node.is_cordoned_by_maint());
-    let Some(owner) = own else { return Some(manager.unwrap_or("unknown").to_owned()) };
-    let maintenance =
-        maintenances.iter().find(|maintenance| maintenance.metadata.uid.as_deref() == Some(owner.maintenance.as_str()));
-    Some(match maintenance.and_then(|maintenance| maintenance.metadata.name.as_ref()) {
-        Some(name) => name.clone(),
-        None => format!("maint, for a finished run ({})", owner.maintenance),
+fn cordoned_by(node: &Node, facts: &Facts) -> Option<String> {
+    Some(match CordonOwner::of(node, facts)? {
+        CordonOwner::Run(run) => run.metadata.name.clone(),
+        CordonOwner::EndedRun(run) => format!("maint, for a finished run ({})", run.metadata.uid),
+        CordonOwner::DeletedRun(uid) => format!("maint, for a finished run ({uid})"),
+        CordonOwner::UnknownRun
+        | CordonOwner::Maint
+        | CordonOwner::Kured
+        | CordonOwner::Other(_)
+        | CordonOwner::Taint => node.unschedulable_manager.as_deref().unwrap_or("unknown").to_owned(),
     })
 }
 

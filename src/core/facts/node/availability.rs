@@ -17,6 +17,12 @@ impl Node {
         !self.is_ready() || self.is_cordoned() || self.departure().is_some()
     }
 
+    /// Whether the label that excludes the node from load balancers has maint's value. Another value is another client's.
+    pub fn has_own_exclusion_label(&self) -> bool {
+        let (key, value) = crate::api::names::LABEL_EXCLUDED;
+        self.metadata.labels.get(key).is_some_and(|found| found == value)
+    }
+
     /// Whether maint's field manager owns `spec.unschedulable`. A client that uncordons and cordons again takes it over.
     pub fn is_cordoned_by_maint(&self) -> bool {
         self.unschedulable && self.unschedulable_manager.as_deref() == Some(FIELD_MANAGER)

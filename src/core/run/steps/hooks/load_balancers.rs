@@ -52,12 +52,10 @@ pub fn exclude(run: &mut Run<'_>, node: &Node) -> Flow {
 }
 
 pub fn include(run: &mut Run<'_>, node: &Node) {
-    let (key, value) = LABEL_EXCLUDED;
     run.emit(Effect::IncludeInLoadBalancers {
         node: node.metadata.name.clone(),
         resource_version: node.metadata.resource_version.clone(),
-        // Another value is another client's.
-        removes_label: node.metadata.labels.get(key).is_some_and(|found| found == value),
+        removes_label: node.has_own_exclusion_label(),
     });
     run.requeue_in(FAST_POLL_SECONDS);
 }

@@ -40,10 +40,8 @@ fn has_rebooted(run: &Maintenance, node: &Node) -> bool {
 /// maint's exclusion of the node from load balancers, with the commands that remove it.
 pub fn exclusion(node: &Node) -> Option<(String, Vec<String>)> {
     node.metadata.annotations.get(ANNOTATION_EXCLUDED)?;
-    let (name, (key, value)) = (quoted(&node.metadata.name), LABEL_EXCLUDED);
-    // Another value is another client's.
-    let is_own = node.metadata.labels.get(key).is_some_and(|label| label == value);
-    let label = is_own.then(|| format!("kubectl label node {name} {key}-"));
+    let (name, (key, _)) = (quoted(&node.metadata.name), LABEL_EXCLUDED);
+    let label = node.has_own_exclusion_label().then(|| format!("kubectl label node {name} {key}-"));
     let commands = label.into_iter().chain([format!("kubectl annotate node {name} {ANNOTATION_EXCLUDED}-")]);
     Some((format!("{name} is excluded from external load balancers"), commands.collect()))
 }
