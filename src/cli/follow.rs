@@ -286,7 +286,7 @@ fn print_result(session: &Session, common: &Common, maintenance: &Maintenance) -
 }
 
 fn held_hints(maintenance: &Maintenance, name: &str) -> String {
-    let on_hold = maintenance.status.as_ref().is_some_and(|status| status.outcome == Outcome::NodeOnHold.as_str());
+    let on_hold = maintenance.status.as_ref().is_some_and(|status| status.outcome == Outcome::NodeOnHold);
     if on_hold {
         return format!("see: maint show {name}; continue: maint release {}\n", maintenance.spec.node_name);
     }

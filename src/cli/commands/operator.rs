@@ -197,8 +197,7 @@ fn is_held_by_hook(maintenance: &Maintenance) -> bool {
 
 /// Describes the effect of `resume`, or why it is rejected.
 fn resume_effect(maintenance: &Maintenance, accept: bool) -> Result<&'static str, String> {
-    let did_not_reboot =
-        maintenance.status.as_ref().is_some_and(|status| status.outcome == Outcome::NodeDidNotReboot.as_str());
+    let did_not_reboot = maintenance.status.as_ref().is_some_and(|status| status.outcome == Outcome::NodeDidNotReboot);
     match maintenance.phase() {
         Phase::Held if is_held_by_hook(maintenance) && accept => {
             Ok("accepted; the run continues without the failed post-hook, and this is recorded")

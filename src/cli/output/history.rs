@@ -84,7 +84,7 @@ impl HistoryEntry {
             scope: maintenance.spec.scope.clone(),
             created: maintenance.created(),
             phase: phase.into(),
-            outcome: status.map(|status| status.outcome.clone()).unwrap_or_default(),
+            outcome: status.map(|status| status.outcome.to_string()).unwrap_or_default(),
             seconds,
             requested_by: maintenance.spec.requested_by.clone(),
             requested_by_username: maintenance.spec.requested_by_username.clone(),

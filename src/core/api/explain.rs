@@ -117,7 +117,7 @@ pub(crate) fn explain_run(
     status: &MaintenanceStatus,
     circumstances: &Circumstances,
 ) -> Option<Explanation> {
-    let (node, outcome) = (spec.node_name.as_str(), status.outcome.parse::<Outcome>().ok());
+    let (node, outcome) = (spec.node_name.as_str(), status.outcome.known());
     let is_held = match status.phase.get() {
         Ok(Phase::Held) => true,
         Ok(Phase::Failed) => false,
@@ -141,7 +141,7 @@ pub(crate) fn explain_run(
             _ => finding.as_ref().map(|finding| finding.remedy.clone()).filter(|remedy| !remedy.is_empty()),
         };
         // A canary is repeated only on request, which its remedy says.
-        let is_canary = matches!(status.outcome.parse(), Ok(Reason::CanaryFailed | Reason::CanaryTimedOut));
+        let is_canary = matches!(status.outcome.reason(), Some(Reason::CanaryFailed | Reason::CanaryTimedOut));
         let resume = format!("`maint resume {}`", quoted(name));
         fix.map(|fix| match (is_canary, circumstances.continues) {
             (true, _) => fix.replace("`maint resume`", &resume),
@@ -169,7 +169,7 @@ fn cause_of(status: &MaintenanceStatus, outcome: Option<Outcome>) -> Option<Expl
     let mut blocking = status.findings.iter().filter(|finding| finding.blocks());
     let named = match (&status.stopped_by, outcome) {
         (Some(by), _) => blocking.find(|finding| (&finding.gate, &finding.reason) == (&by.gate, &by.reason)),
-        (None, None) => blocking.find(|finding| finding.reason == status.outcome),
+        (None, None) => blocking.find(|finding| finding.reason == status.outcome.as_str()),
         // An earlier release or its CRD has stored no field. The message names the finding.
         (
             None,
@@ -183,7 +183,7 @@ fn cause_of(status: &MaintenanceStatus, outcome: Option<Outcome>) -> Option<Expl
         (None, Some(_)) => return None,
     };
     let of_catalog = |reason| general(Status::Block, Some(reason), "", None, &[]);
-    named.map(FindingStatus::explain).or_else(|| status.outcome.parse().ok().map(of_catalog))
+    named.map(FindingStatus::explain).or_else(|| status.outcome.reason().map(of_catalog))
 }
 
 /// What the run has achieved when a gate holds it.

@@ -7,7 +7,7 @@ use std::str::FromStr;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::Phase;
+use super::{Outcome, Phase, Reason};
 
 /// A stored value of the enum `T`. An unknown value equals no known one and is written back unchanged.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,6 +55,20 @@ impl Lenient<Phase> {
     /// The phase that maint acts on: Pending if none is set, and Held if it is unknown.
     pub fn effective(&self) -> Phase {
         if self.is_empty() { Phase::Pending } else { self.get().unwrap_or(Phase::Held) }
+    }
+}
+
+/// A run's outcome can also be the reason of a gate. Some names are both.
+impl Lenient<Outcome> {
+    /// The reason with this name, if there is one.
+    pub fn reason(&self) -> Option<Reason> {
+        self.as_str().parse().ok()
+    }
+}
+
+impl From<Reason> for Lenient<Outcome> {
+    fn from(reason: Reason) -> Self {
+        reason.as_str().into()
     }
 }
 

@@ -74,7 +74,7 @@ pub fn next_steps(name: &str, spec: &MaintenanceSpec, status: &MaintenanceStatus
             steps.extend(status.regressions.first().map(Regression::next_step));
             if !status.unrecovered.is_empty() {
                 // A retry would be blocked, but an uncordon may be all that the pods need.
-                let is_on_hold = status.outcome == Outcome::NodeOnHold.as_str() && status.cordon_off_at.is_none();
+                let is_on_hold = status.outcome == Outcome::NodeOnHold && status.cordon_off_at.is_none();
                 if is_on_hold && let Some(uncordon) = steps.first_mut() {
                     uncordon.required = true;
                 }
@@ -120,7 +120,7 @@ impl Subject<'_> {
     /// The gate reason that is the outcome, or else that of the first blocking finding.
     fn cause(&self) -> Option<Reason> {
         let blocking = || self.status.findings.iter().find(|finding| finding.blocks())?.reason.parse().ok();
-        self.status.outcome.parse().ok().or_else(blocking)
+        self.status.outcome.reason().or_else(blocking)
     }
 
     fn was_cordoned(&self) -> bool {
@@ -150,7 +150,7 @@ impl Subject<'_> {
                 NextStep::required("If nobody has acted, uncordon the node and end the run", abort),
                 NextStep::optional("If you have acted", done),
             ],
-            _ if by_user && status.outcome == Outcome::NodeDidNotReboot.as_str() => {
+            _ if by_user && status.outcome == Outcome::NodeDidNotReboot => {
                 vec![NextStep::required(format!("Reboot {node}, or else uncordon it and end the run"), abort)]
             }
             _ if spec.action == Action::External
@@ -166,7 +166,7 @@ impl Subject<'_> {
         let Self { name, node, spec, status } = self;
         let resume = format!("maint resume {name}");
         let if_still_held = NextStep::optional("If the run is still held after that", &resume);
-        let mut steps = match status.outcome.parse() {
+        let mut steps = match status.outcome.get() {
             Ok(Outcome::NodeOnHold) => {
                 return vec![NextStep::required("When the node may be used again", format!("maint release {node}"))];
             }
@@ -218,7 +218,7 @@ impl Subject<'_> {
         let node = &self.node;
         let retry = |first: &str| NextStep::required(format!("{first}, then retry"), self.request());
         let post_check = format!("maint post-check --nodes {node}");
-        let step = match self.status.outcome.parse() {
+        let step = match self.status.outcome.get() {
             _ if self.status.phase == Phase::Succeeded && self.was_cordoned() => NextStep::required(
                 "The node was cordoned before the run. To use it",
                 format!("kubectl uncordon {node}"),

@@ -22,7 +22,7 @@ mod report;
 mod roll;
 mod stability;
 
-use crate::api::{Action, Lenient, Phase, Strategy, Time, Trigger};
+use crate::api::{Action, Lenient, Outcome, Phase, Strategy, Time, Trigger};
 use kube_derive::CustomResource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -180,8 +180,8 @@ pub struct MaintenanceStatus {
     /// Term of the leader that wrote this status.
     pub term: i64,
     /// Why the run ended or is waiting: an outcome or a gate's reason.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub outcome: String,
+    #[serde(skip_serializing_if = "Lenient::is_empty")]
+    pub outcome: Lenient<Outcome>,
     /// A human-readable summary.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub message: String,

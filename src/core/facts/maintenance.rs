@@ -47,7 +47,7 @@ pub struct MaintenanceSummary {
     /// `status.node.members` of a run in flight: the number of its node's pods in each group.
     pub members: BTreeMap<String, i64>,
     /// `status.outcome`: why the run ended or is waiting. Empty if unset.
-    pub outcome: String,
+    pub outcome: Lenient<Outcome>,
     /// `status.stepStartedAt`: when the current phase started.
     pub step_started: Option<Timestamp>,
     /// `status.heldAt`: when it was last held.
@@ -194,7 +194,7 @@ impl Source for MaintenanceSummary {
             pods_with_outage: waiting.and_then(|status| status.optional_i64("podsWithOutage").ok()?),
             primaries: waiting.and_then(|status| status.optional_i64("primaries").ok()?).unwrap_or(0),
             members: unfinished.map_or(Ok(BTreeMap::new()), members)?,
-            outcome: status.optional_str("outcome")?.unwrap_or_default().to_owned(),
+            outcome: status.optional_str("outcome")?.unwrap_or_default().into(),
             step_started: status.optional_time("stepStartedAt")?,
             held_at: status.optional_time("heldAt")?,
             started: status.optional_object("node")?.is_some(),

@@ -187,7 +187,7 @@ fn of_node(run: &MaintenanceSummary, is_recent: bool, is_latest_boot: bool) -> i
 }
 
 fn ended_series<'a>(node: &'a str, run: &'a MaintenanceSummary) -> Series<'a> {
-    let is_accepted = run.outcome == Outcome::AcceptedUnproven.as_str();
+    let is_accepted = run.outcome == Outcome::AcceptedUnproven;
     Series::Ended(node, run.phase.as_str(), run.trigger == Trigger::Manual, is_accepted)
 }
 

@@ -61,7 +61,7 @@ impl<'a> From<&'a facts::MaintenanceSummary> for Attempt<'a> {
                 .find(|id| !id.is_empty()),
             scope: &run.scope,
             reboots: run.reboot.is_required,
-            outcome: &run.outcome,
+            outcome: run.outcome.as_str(),
             created: run.created,
             ended: run.step_started,
             last_query: run.metadata.annotations.get(ANNOTATION_LAST_QUERY),

@@ -219,7 +219,7 @@ fn run(input: &WindowInput<'_>, maintenance: &Maintenance) -> ReportedRun {
         phase: phase.into(),
         seconds: started_at(&status).map_or(0, |started| until.duration_since(started).as_secs().max(0)),
         was_held: phase != Phase::Held && crate::notification::earlier_hold(&status).is_some(),
-        outcome: status.outcome,
+        outcome: status.outcome.to_string(),
         message: status.message,
         dns: status.dns,
     }

@@ -32,7 +32,7 @@ impl Run<'_> {
             Transition::HoldForHook { why } => {
                 let from = HeldFrom { phase: self.status.phase.clone(), outcome: self.status.outcome.clone() };
                 let accepted_by = self.status.accepted_by.clone();
-                self.hold(Outcome::PostHookFailed.to_string(), Severity::Critical, why);
+                self.hold(Outcome::PostHookFailed.into(), Severity::Critical, why);
                 (self.status.accepted_by, self.status.held_from) = (accepted_by, Some(from));
             }
             Transition::ResumeAfterHook { phase, why } => self.enter_with_findings(phase, why),
@@ -60,10 +60,10 @@ impl Run<'_> {
         }
         self.status.progress_mark.clear();
         if matches!(phase, Phase::Returning | Phase::Verifying | Phase::Uncordoning | Phase::Settling)
-            && self.status.outcome != Outcome::RebootedElsewhere.as_str()
+            && self.status.outcome != Outcome::RebootedElsewhere
         {
             // The timeline still shows why the run was Held.
-            self.status.outcome.clear();
+            self.status.outcome = Lenient::default();
         }
         self.status.healthy_since = None;
         self.status.healthy_sweeps = 0;
@@ -84,14 +84,14 @@ impl Run<'_> {
 
     fn commit(&mut self, why: String) {
         // Clear the result of a rollback that the commit interrupts.
-        self.status.outcome.clear();
+        self.status.outcome = Lenient::default();
         self.status.ends_as = Lenient::default();
         self.status.ends_because.clear();
         self.status.committed_at = Some(Time::from(self.input.now));
         self.enter(Phase::Returning, why);
     }
 
-    fn back_out(&mut self, outcome: String, ends_as: Phase, why: String) {
+    fn back_out(&mut self, outcome: Lenient<Outcome>, ends_as: Phase, why: String) {
         self.status.outcome = outcome;
         self.status.ends_as = ends_as.into();
         self.status.ends_because.clone_from(&why);
@@ -101,7 +101,7 @@ impl Run<'_> {
         self.status.stopped_by = self.blocker.take();
     }
 
-    fn hold(&mut self, outcome: String, severity: Severity, why: String) {
+    fn hold(&mut self, outcome: Lenient<Outcome>, severity: Severity, why: String) {
         mutant!(ForgetsHeldNodes => return self.end(Phase::Failed, outcome, why));
         self.status.outcome = outcome;
         self.status.accepted_by.clear();
@@ -112,7 +112,7 @@ impl Run<'_> {
         self.notify_held(severity);
     }
 
-    fn end(&mut self, phase: Phase, outcome: String, why: String) {
+    fn end(&mut self, phase: Phase, outcome: Lenient<Outcome>, why: String) {
         self.end_downtime();
         let unrecovered = workloads::conclude(self);
         let new_problems = regressions::record(self);

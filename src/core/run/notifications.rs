@@ -24,8 +24,8 @@ impl Run<'_> {
 
     /// The gate reason that is the outcome, or else that of the worst blocking finding.
     fn cause(&self) -> String {
-        if self.status.outcome.parse::<Reason>().is_ok() {
-            return self.status.outcome.clone();
+        if self.status.outcome.reason().is_some() {
+            return self.status.outcome.to_string();
         }
         self.status
             .findings
@@ -139,7 +139,7 @@ impl Run<'_> {
         let is_path = [Reason::KubeletUnreachable, Reason::KubeletUnhealthy, Reason::APIServerUnreachable]
             .iter()
             .chain(&[Reason::KubeletPathUnknown])
-            .any(|reason| self.status.outcome == reason.as_str());
+            .any(|reason| self.status.outcome.reason() == Some(*reason));
         let rebuilds = if is_path { blocked_rebuilds(self) } else { None };
         let hooks = hooks::outstanding(&self.status).join(", ");
         let hooks = (!hooks.is_empty()).then(|| format!("These post-hooks run only when the run continues: {hooks}"));
@@ -155,7 +155,7 @@ impl Run<'_> {
     pub fn notify_ended(&mut self, phase: Phase, why: &str) {
         let explanation = self.store_explanation(Vec::new());
         let is_explained = explanation.is_some();
-        let mut ended = match (phase, self.status.outcome.parse(), explanation) {
+        let mut ended = match (phase, self.status.outcome.get(), explanation) {
             // The newer request sends its own notifications.
             (_, Ok(Outcome::Superseded), _) => return,
             (_, Ok(Outcome::RollStopped), _) => return self.notify_roll_stopped(why),
@@ -169,7 +169,7 @@ impl Run<'_> {
         ended = ended.lines(self.status.warnings.iter().map(|warning| format!("warning: {warning}")));
         // A cordon that is left keeps workloads and storage off the node.
         let is_left_cordoned = self.status.node.as_ref().is_some_and(|node| !node.was_unschedulable)
-            && self.status.outcome != Outcome::NodeOnHold.as_str()
+            && self.status.outcome != Outcome::NodeOnHold
             && matches!(self.target(), Target::Found(node) if node.unschedulable);
         ended.content.needs_action |= is_left_cordoned;
         ended = match self.next_step() {
@@ -184,8 +184,8 @@ impl Run<'_> {
 
     fn succeeded(&self) -> Notification {
         let (node, status) = (self.node_name(), &self.status);
-        let is_accepted = status.outcome == Outcome::AcceptedUnproven.as_str();
-        let verdict = match status.outcome.parse() {
+        let is_accepted = status.outcome == Outcome::AcceptedUnproven;
+        let verdict = match status.outcome.get() {
             Ok(Outcome::AcceptedUnproven) => "was accepted without verification",
             Ok(Outcome::RebootedElsewhere) => "rebooted outside maint and is verified",
             _ if status.reboots => "is rebooted and verified",

@@ -1,10 +1,9 @@
 //! What a phase returns. Only [`super::apply`] changes the phase of a run.
 
 use std::convert::Infallible;
-use std::fmt::Display;
 use std::ops::ControlFlow::{self, Break};
 
-use crate::api::Phase;
+use crate::api::{Lenient, Outcome, Phase};
 use crate::config::Severity;
 
 /// How a step ends. `why` is the cause, for the status and its timeline.
@@ -19,15 +18,15 @@ pub enum Transition {
     /// The action may have started, so the run enters Returning. With `notifies_go`, the user is told to perform it.
     Commit { why: String, notifies_go: bool },
     /// The rollback starts. `ends_as` is the final phase.
-    BackOut { outcome: String, ends_as: Phase, why: String },
+    BackOut { outcome: Lenient<Outcome>, ends_as: Phase, why: String },
     /// The run enters Held, which keeps the cordon, and the user is notified.
-    Hold { outcome: String, severity: Severity, why: String },
+    Hold { outcome: Lenient<Outcome>, severity: Severity, why: String },
     /// The same because of a post-hook. The run remembers where it continues.
     HoldForHook { why: String },
     /// The run returns to the phase in which a post-hook failed.
     ResumeAfterHook { phase: Phase, why: String },
     /// The run ends, and the user is notified.
-    End { phase: Phase, outcome: String, why: String },
+    End { phase: Phase, outcome: Lenient<Outcome>, why: String },
 }
 
 /// The result of a part of a phase: the phase continues with a `T`, or `?` ends the step with a transition.
@@ -79,16 +78,16 @@ pub fn commit<T>(why: &str) -> Flow<T> {
 }
 
 /// See [`Transition::BackOut`].
-pub fn back_out<T>(outcome: impl Display, ends_as: Phase, why: impl Into<String>) -> Flow<T> {
-    Break(Transition::BackOut { outcome: outcome.to_string(), ends_as, why: why.into() })
+pub fn back_out<T>(outcome: impl Into<Lenient<Outcome>>, ends_as: Phase, why: impl Into<String>) -> Flow<T> {
+    Break(Transition::BackOut { outcome: outcome.into(), ends_as, why: why.into() })
 }
 
 /// See [`Transition::Hold`].
-pub fn hold<T>(outcome: impl Display, severity: Severity, why: impl Into<String>) -> Flow<T> {
-    Break(Transition::Hold { outcome: outcome.to_string(), severity, why: why.into() })
+pub fn hold<T>(outcome: impl Into<Lenient<Outcome>>, severity: Severity, why: impl Into<String>) -> Flow<T> {
+    Break(Transition::Hold { outcome: outcome.into(), severity, why: why.into() })
 }
 
 /// See [`Transition::End`].
-pub fn end<T>(phase: Phase, outcome: impl Display, why: impl Into<String>) -> Flow<T> {
-    Break(Transition::End { phase, outcome: outcome.to_string(), why: why.into() })
+pub fn end<T>(phase: Phase, outcome: impl Into<Lenient<Outcome>>, why: impl Into<String>) -> Flow<T> {
+    Break(Transition::End { phase, outcome: outcome.into(), why: why.into() })
 }

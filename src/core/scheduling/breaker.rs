@@ -237,13 +237,13 @@ pub(crate) fn failed_at(run: &MaintenanceSummary) -> Option<Timestamp> {
 
 /// Whether an unattended run was verified and never held.
 pub(crate) fn is_success(run: &MaintenanceSummary) -> bool {
-    counts_as_unattended(run) && run.outcome == Outcome::Proven.as_str() && run.held_at.is_none()
+    counts_as_unattended(run) && run.outcome == Outcome::Proven && run.held_at.is_none()
 }
 
 fn failed_runs(facts: &Facts, now: Timestamp) -> impl Iterator<Item = FailedRun> {
     facts.maintenances.valid().filter_map(move |run| {
         let at = failed_at(run)?;
-        let outcome = if run.held_at.is_some() { Phase::Held.to_string() } else { run.outcome.clone() };
+        let outcome = if run.held_at.is_some() { Phase::Held.to_string() } else { run.outcome.to_string() };
         let (maintenance, uid, node) = (run.metadata.name.clone(), run.metadata.uid.clone(), run.node_name.clone());
         is_plausible(Some(at), now).then_some(FailedRun { at, maintenance, uid, node, outcome })
     })

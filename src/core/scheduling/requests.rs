@@ -85,7 +85,7 @@ fn unserved<'a>(node: &Node, runs: &[&'a facts::MaintenanceSummary]) -> Option<&
         .iter()
         .filter(|run| run.created >= latest.created && run.scope == latest.scope)
         .any(|run| run.request.is_cancelled || run.phase == Phase::Succeeded);
-    let may_repeat = latest.request.has_started || latest.outcome == Outcome::Superseded.as_str();
+    let may_repeat = latest.request.has_started || latest.outcome == Outcome::Superseded;
     (may_repeat && !is_closed && latest.metadata.deletion_timestamp.is_none()).then_some(latest.metadata.name.as_str())
 }
 

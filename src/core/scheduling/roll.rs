@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use crate::api::v1alpha1::Roll;
-use crate::api::{Outcome, Phase, after};
+use crate::api::{Lenient, Outcome, Phase, after};
 use crate::facts::{Facts, MaintenanceSummary};
 
 /// How long after the creation of one request the next must exist.
@@ -32,8 +32,8 @@ pub enum Turn<'a> {
 
 /// Whether a run that was cancelled with this outcome leaves its roll, which continues without it. A replaced
 /// request does not: the roll would not wait for its replacement, or stop if that fails.
-pub fn is_left_out(outcome: &str) -> bool {
-    matches!(outcome.parse(), Ok(Outcome::Cancelled | Outcome::WishWithdrawn))
+pub fn is_left_out(outcome: &Lenient<Outcome>) -> bool {
+    matches!(outcome.known(), Some(Outcome::Cancelled | Outcome::WishWithdrawn))
 }
 
 /// The requests of a roll, by position.
@@ -54,7 +54,7 @@ pub fn turn<'a>(facts: &'a Facts, roll: &Roll, now: Timestamp) -> Turn<'a> {
         if let Some(why) = failure(run) {
             return Turn::Stopped(why);
         }
-        if run.outcome == Outcome::RollStopped.as_str() {
+        if run.outcome == Outcome::RollStopped {
             stopped = Some(run);
         } else if !run.is_finished() {
             ahead = ahead.or(Some(run));
@@ -83,18 +83,18 @@ fn failure(run: &MaintenanceSummary) -> Option<String> {
     if run.phase.effective() == Phase::Held || run.held_at.is_some() {
         return Some(format!("the run on {node} was held ({name})"));
     }
-    if run.phase == Phase::Cancelled && run.outcome == Outcome::Superseded.as_str() {
+    if run.phase == Phase::Cancelled && run.outcome == Outcome::Superseded {
         return Some(format!("another request replaced the one for {node} ({name})"));
     }
     let is_harmless = run.phase == Phase::Succeeded
-        || (run.phase == Phase::Cancelled && (is_left_out(outcome) || outcome == Outcome::RollStopped.as_str()));
+        || (run.phase == Phase::Cancelled && (is_left_out(outcome) || *outcome == Outcome::RollStopped));
     (run.is_finished() && !is_harmless).then(|| format!("the run on {node} ended with {outcome} ({name})"))
 }
 
 /// The requests of the roll that have not had their turn and that no user has cancelled, in order.
 fn remaining<'a>(facts: &'a Facts, roll: &Roll) -> Vec<&'a MaintenanceSummary> {
     let remains = |run: &&MaintenanceSummary| {
-        (run.phase == Phase::Pending && !run.request.is_cancelled) || run.outcome == Outcome::RollStopped.as_str()
+        (run.phase == Phase::Pending && !run.request.is_cancelled) || run.outcome == Outcome::RollStopped
     };
     members(facts, roll).into_values().filter(remains).collect()
 }

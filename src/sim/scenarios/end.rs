@@ -60,7 +60,7 @@ impl FinalState {
         let others = inner.store.all("", "nodes").filter(|node| object::name(node) != TARGET);
         Self {
             phase: status.phase.to_string(),
-            outcome: status.outcome.clone(),
+            outcome: status.outcome.to_string(),
             findings: status
                 .findings
                 .iter()

@@ -258,7 +258,7 @@ impl Progress<'_> {
         match ended {
             WatchEnd::Finished(run) => {
                 *row = finished(target, run);
-                let has_left = run.phase() == Phase::Cancelled && is_left_out(outcome(run));
+                let has_left = run.phase() == Phase::Cancelled && is_left_out(&outcome(run).into());
                 return run.phase() == Phase::Succeeded || (has_left && !self.stored.is_empty());
             }
             WatchEnd::Deleted => *row = target.row(RebootResult::Stopped, Some(name), "the Maintenance was deleted"),

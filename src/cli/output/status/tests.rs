@@ -270,8 +270,8 @@ fn node_rows_show_cordon_hold_and_verification() {
         ("malformed", node("n", json!({}), json!({"maint.dev/proven": "b1"}), None), ["-", "-", "unreadable"]),
     ];
     for (row, node, expected) in rows {
-        let maintenances = known(vec![maintenance("Draining", |_| {})]);
-        let report = World { nodes: known(vec![node]), runs: maintenances, ..World::healthy() }.report();
+        let with_run = World::with_runs(vec![maintenance("Draining", |_| {})]);
+        let report = World { nodes: known(vec![node]), ..with_run }.report();
         let seen = &report.nodes[0];
         let shown = [seen.cordoned_by.as_deref().unwrap_or("-"), seen.hold.as_deref().unwrap_or("-"), seen.proven];
         assert_eq!(shown, expected, "{row}");

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::api::{Lenient, Phase, Time, names};
+use crate::api::{Lenient, Outcome, Phase, Time, names};
 
 names! {
     /// One of the two steps of a hook.
@@ -83,7 +83,7 @@ pub struct HeldFrom {
     /// The phase that ran the hook.
     pub phase: Lenient<Phase>,
     /// The outcome in that phase.
-    pub outcome: String,
+    pub outcome: Lenient<Outcome>,
 }
 
 impl HookStatus {

@@ -32,7 +32,7 @@ pub fn abort(run: &mut Run<'_>) -> Flow {
     let why = format!("{} stopped the wait for the action", cancel.author());
     if run.halt().is_free() {
         // The next step ends the run and notifies, so nobody needs to act.
-        outcome.as_str().clone_into(&mut run.status.outcome);
+        run.status.outcome = outcome.into();
         return enter(Phase::Held, why);
     }
     hold(outcome, Severity::Warning, format!("{why}; the run ends after `maint unhalt`"))

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow::Continue;
 
 use super::{failure, intent};
-use crate::api::{Outcome, Phase, Time};
+use crate::api::{Lenient, Outcome, Phase, Time};
 use crate::facts::{Node, Pod, PodPhase};
 use crate::mutant;
 use crate::run::effect::Effect;
@@ -62,7 +62,7 @@ pub fn void_commit(run: &mut Run<'_>) -> Flow {
         ActionPod::Missing => {
             let status = &mut run.status;
             (status.committed_at, status.offered_at, status.intent, status.action_failure) = (None, None, None, None);
-            status.outcome.clear();
+            status.outcome = Lenient::default();
             return Continue(());
         }
     }

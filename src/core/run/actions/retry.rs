@@ -17,8 +17,8 @@ pub fn can_abort(maintenance: &Maintenance) -> bool {
 pub fn can_retry(maintenance: &Maintenance) -> bool {
     matches!(maintenance.spec.action.get(), Ok(Action::Pod | Action::Kured))
         && maintenance.status.as_ref().is_some_and(|status| {
-            let has_failed = status.action_failure.is_some() && status.outcome == Outcome::ActionFailed.as_str();
-            status.reboots && (has_failed || status.outcome == Outcome::NodeDidNotReboot.as_str())
+            let has_failed = status.action_failure.is_some() && status.outcome == Outcome::ActionFailed;
+            status.reboots && (has_failed || status.outcome == Outcome::NodeDidNotReboot)
         })
 }
 

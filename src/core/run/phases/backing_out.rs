@@ -28,7 +28,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
         Target::Gone => None,
         Target::Unknown => return run.wait(FAST_POLL_SECONDS),
     };
-    if run.status.outcome == Outcome::AcceptedUnproven.as_str() {
+    if run.status.outcome == Outcome::AcceptedUnproven {
         // `cancel --accept` has released the node after the action, and only hooks and workloads are left.
         if run.status.returned_at.is_none() && node.is_some_and(|node| run.has_new_boot(node)) {
             run.warn("the node has rebooted and is not verified: run `maint post-check`");

@@ -29,7 +29,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
         let name = format!("{}-again", run.action_pod_name());
         run.emit(Effect::CreateActionPod { name, node: node.metadata.name.clone(), boot_id: node.boot_id.clone() });
     });
-    let unsettled = run.status.outcome == Outcome::NotSettled.as_str();
+    let unsettled = run.status.outcome == Outcome::NotSettled;
     let findings = run.findings(if unsettled { Moment::Settle } else { Moment::Verify });
     run.store_findings(&findings);
     verification::note_matrix(run);
@@ -54,7 +54,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
     if on_hold {
         return run.wait(POLL_SECONDS);
     }
-    if run.status.outcome == Outcome::NodeOnHold.as_str() {
+    if run.status.outcome == Outcome::NodeOnHold {
         return enter(Phase::Verifying, "the hold was released: verifying again");
     }
     if run.settings().when_healed == WhenHealed::Finish {
@@ -81,12 +81,12 @@ fn has_another_cause(run: &Run<'_>, findings: &[Finding]) -> bool {
     let is_cause = |finding: &Finding| match &run.status.stopped_by {
         Some(by) => finding.gate.as_str() == by.gate,
         // An earlier release or its CRD has stored only the reason, if the outcome is one.
-        None => match run.status.outcome.parse::<Reason>() {
-            Ok(reason) => gates::spec_of(finding.gate).is_some_and(|gate| gate.reasons.contains(&reason)),
-            Err(_) => finding.gate != GateId::Host,
+        None => match run.status.outcome.reason() {
+            Some(reason) => gates::spec_of(finding.gate).is_some_and(|gate| gate.reasons.contains(&reason)),
+            None => finding.gate != GateId::Host,
         },
     };
-    let cause = run.status.stopped_by.as_ref().map_or(&run.status.outcome, |by| &by.reason).parse::<Reason>().ok();
+    let cause = run.status.stopped_by.as_ref().map_or(run.status.outcome.reason(), |by| by.reason.parse().ok());
     // An unknown does not show that the fault has ended. Nor does its repair in progress, such as a rebuild.
     let has_replaced = |finding: &Finding| {
         let heals = finding.outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::Yes);

@@ -3,7 +3,7 @@
 mod failed_action;
 mod repeat_grant;
 
-use crate::api::{Action, Outcome, Phase};
+use crate::api::{Action, Lenient, Outcome, Phase};
 use crate::config::Severity;
 use crate::facts::Node;
 use crate::run::actions::external;
@@ -48,11 +48,11 @@ fn note_missing_reboot(run: &mut Run<'_>, node: &Node) {
     let done = spec.action_done.as_ref().filter(|done| !done.failed && !spec.command_waits && run.status.reboots);
     let Some(done) = done else { return };
     let (outcome, state) = if node.is_ready() {
-        (Outcome::NodeDidNotReboot.as_str(), "but the node has not rebooted yet")
+        (Outcome::NodeDidNotReboot.into(), "but the node has not rebooted yet")
     } else {
-        ("", "and the node is not back yet")
+        (Lenient::default(), "and the node is not back yet")
     };
-    outcome.clone_into(&mut run.status.outcome);
+    run.status.outcome = outcome;
     run.status.message = format!("{} reported the action as done, {state}", done.author());
 }
 

@@ -64,7 +64,7 @@ impl<'a> Run<'a> {
     /// For a run that ends without a reboot: which requests end with it, continue or return.
     pub fn other_requests(&self) -> Vec<String> {
         let (outcome, is_cancelled) = (&self.status.outcome, self.input.maintenance.spec.cancel.is_some());
-        let is_withdrawn = outcome == Outcome::WishWithdrawn.as_str();
+        let is_withdrawn = *outcome == Outcome::WishWithdrawn;
         let mut lines = if is_withdrawn { Vec::new() } else { self.after_end(self.name(), is_cancelled) };
         if let Some(place) = self.roll().filter(|_| roll::is_left_out(outcome) && self.status.held_at.is_none()) {
             let nodes = roll::continues_with(self.input.facts, place, self.name());

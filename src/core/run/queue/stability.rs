@@ -31,7 +31,7 @@ pub fn observe(run: &mut Run<'_>, findings: &[Finding]) {
 
 fn has_settled_since(run: &Run<'_>, blocked_at: &Time) -> bool {
     let is_settled = |maintenance: &&MaintenanceSummary| {
-        maintenance.phase == Phase::Succeeded && maintenance.outcome != Outcome::AcceptedUnproven.as_str()
+        maintenance.phase == Phase::Succeeded && maintenance.outcome != Outcome::AcceptedUnproven
     };
     let mut ends = run.input.facts.maintenances.valid().filter(is_settled).filter_map(MaintenanceSummary::ended);
     blocked_at.instant().is_some_and(|blocked_at| ends.any(|end| end > blocked_at))

@@ -171,7 +171,7 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
         // Shows whether kured was restarted, which invalidates its grant.
         sources.insert(SourceId::TargetPods);
     }
-    let unsettled = maintenance.status.as_ref().is_some_and(|status| status.outcome == Outcome::NotSettled.as_str());
+    let unsettled = maintenance.status.as_ref().is_some_and(|status| status.outcome == Outcome::NotSettled);
     if phase == Phase::Held && unsettled {
         sources.extend(gates::sources_of(Moment::Settle, settings));
     }

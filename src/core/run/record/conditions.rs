@@ -21,7 +21,7 @@ pub fn update(status: &mut MaintenanceStatus, now: Timestamp) {
         ("KubeletReachable", reachable(phase, status)),
         ("Settled", condition_status(phase == Phase::Succeeded)),
     ];
-    let reason = if status.outcome.is_empty() { status.phase.to_string() } else { status.outcome.clone() };
+    let reason = if status.outcome.is_empty() { status.phase.to_string() } else { status.outcome.to_string() };
     for (kind, value) in rows {
         let known = status.conditions.iter_mut().find(|condition| condition.kind == kind);
         match known {
@@ -66,7 +66,7 @@ fn gates_passed(phase: Phase, status: &MaintenanceStatus) -> &'static str {
     let before = matches!(phase, Phase::BackingOut | Phase::Failed | Phase::Cancelled) && status.committed_at.is_none();
     let by_gates =
         [Outcome::HandoverTimeout, Outcome::StartTimeout, Outcome::OtherNodeUnavailable, Outcome::WindowClosed];
-    if phase == Phase::Pending || by_gates.iter().any(|outcome| before && outcome.as_str() == status.outcome) {
+    if phase == Phase::Pending || by_gates.iter().any(|outcome| before && status.outcome == *outcome) {
         "False"
     } else if before {
         "Unknown"

@@ -11,7 +11,7 @@ impl Run<'_> {
     pub fn notify(&mut self, mut notification: Notification) {
         mutant!(SkipsOutbox => return);
         mutant!(SkipsHeldNotification if notification.kind == MessageKind::Held => return);
-        notification.content.outcome.clone_from(&self.status.outcome);
+        notification.content.outcome = self.status.outcome.to_string();
         self.node_name().clone_into(&mut notification.content.node);
         let uid = self.uid().to_owned();
         notification.queue(&mut self.status.outbox, &uid, self.input.now);

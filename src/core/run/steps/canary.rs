@@ -75,7 +75,7 @@ pub fn require_pass(run: &mut Run<'_>, node: &Node) -> Flow {
         }
         Some(canary) if canary.ended_at.is_none() => {}
         Some(canary) if canary.reason == Reason::Passed.as_str() => return Continue(()),
-        Some(canary) => return hold(canary.reason, Severity::Critical, canary.message),
+        Some(canary) => return hold(canary.reason.as_str(), Severity::Critical, canary.message),
     }
     run.status.message = format!("all gates passed; waiting for canary pod {}/{}", names::CANARY, pod_name(run));
     if enabled && matches!(find(run), CanaryPodState::Missing) {
@@ -150,7 +150,8 @@ fn timeout_cause(found: CanaryPodState<'_>) -> String {
 
 /// Whether the run is Held because of its canary. Passing gates do not resolve that.
 pub fn is_holding_run(run: &Run<'_>, node: &Node) -> bool {
-    current_attempt(run, node).is_some_and(|canary| canary.ended_at.is_some() && canary.reason == run.status.outcome)
+    current_attempt(run, node)
+        .is_some_and(|canary| canary.ended_at.is_some() && canary.reason == run.status.outcome.as_str())
 }
 
 /// Handles `maint resume`: a failed attempt is retried.

@@ -106,7 +106,7 @@ fn needs_result(run: &Run<'_>) -> bool {
         Phase::Cordoning | Phase::Verifying => true,
         Phase::Acting => status.reboots,
         Phase::Returning => status.reboots && status.action_failure.is_some() && run.action() == Ok(Action::Pod),
-        Phase::Held => status.returned_at.is_some() && status.outcome != Outcome::NotSettled.as_str(),
+        Phase::Held => status.returned_at.is_some() && status.outcome != Outcome::NotSettled,
         _ => false,
     }
 }

@@ -104,7 +104,7 @@ fn rebooted_elsewhere<T>(run: &mut Run<'_>, node: &Node) -> Flow<T> {
     if !run.owns_node(node) {
         run.status.cordon_off_at = Some(Time::from(run.input.now));
     }
-    Outcome::RebootedElsewhere.as_str().clone_into(&mut run.status.outcome);
+    run.status.outcome = Outcome::RebootedElsewhere.into();
     enter(Phase::Verifying, "rebooted outside maint; verifying the node")
 }
 

@@ -448,6 +448,6 @@ fn interrupted_drain_continues() {
     sim.run_until(Draining, 3);
     quick_pods(&mut sim);
     sim.run();
-    assert_eq!(sim.status().outcome, "Proven", "{}", sim.describe());
+    assert_eq!(sim.status().outcome.as_str(), "Proven", "{}", sim.describe());
     assert_eq!(sim.status().drain.map(|drain| (drain.planned, drain.evicted, drain.left)), Some((2, 2, 0)));
 }

@@ -10,7 +10,7 @@ use super::simulation::{Crash, Simulation};
 fn end_of(sim: &mut Simulation) -> (String, String, Vec<String>, String) {
     let status = sim.status();
     let kinds = status.outbox.iter().map(|entry| entry.kind.clone()).collect();
-    (status.phase.to_string(), status.outcome, kinds, sim.scene.node_line())
+    (status.phase.to_string(), status.outcome.to_string(), kinds, sim.scene.node_line())
 }
 
 /// The crash points of a step with this many effects.

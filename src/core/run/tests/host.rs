@@ -143,7 +143,7 @@ fn an_examination_without_a_report_never_passes() {
         sim.run_until(Returning, 0);
         sim.scene.cluster.host.status = Some(status);
         sim.run_until(Held, 0);
-        assert_eq!(sim.status().outcome, "HostNotExamined");
+        assert_eq!(sim.status().outcome.as_str(), "HostNotExamined");
         sim.scene.cluster.host.status = None;
         assert_ends(&mut sim, "Succeeded Proven");
     }
@@ -261,7 +261,7 @@ fn a_held_run_names_the_fault_that_is_left() {
     let host = report(&mut sim);
     (host.mounts, host.failed) = (vec!["/".into()], std::mem::take(&mut host.active));
     sim.run_until(Held, 0);
-    assert_eq!(sim.status().outcome, "HostMountMissing");
+    assert_eq!(sim.status().outcome.as_str(), "HostMountMissing");
 
     sim.scene.cluster.host.status = Some(ended("Failed", 1, ""));
     until_blocked(&mut sim, "HostNotExamined");
@@ -292,7 +292,7 @@ fn a_run_that_is_held_by_another_gate_names_the_host_after_that() {
         (stored.outcome, stored.stopped_by) = ("NodeClockBehind".into(), stopped_by);
         sim.run_until(Verifying, 0);
         sim.run_until(Held, 0);
-        assert_eq!(sim.status().outcome, "HostMountMissing");
+        assert_eq!(sim.status().outcome.as_str(), "HostMountMissing");
     }
 }
 
@@ -335,7 +335,7 @@ fn a_second_reboot_is_examined_too() {
     sim.scene.boot();
     sim.run_until(Verifying, 0);
     sim.run_until(Held, 0);
-    assert_eq!(sim.status().outcome, "HostMountMissing");
+    assert_eq!(sim.status().outcome.as_str(), "HostMountMissing");
 }
 
 #[test]

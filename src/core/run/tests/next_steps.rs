@@ -45,7 +45,7 @@ fn lose_the_reason(sim: &mut Simulation) {
     repair_path(sim);
     sim.scene.settings.run.when_healed = crate::config::WhenHealed::Wait;
     let status = sim.scene.maintenance.as_mut().and_then(|maintenance| maintenance.status.as_mut()).expect("a status");
-    status.outcome = Outcome::NotVerified.to_string();
+    status.outcome = Outcome::NotVerified.into();
 }
 
 const fn cases(outcome: Outcome) -> &'static [Case] {

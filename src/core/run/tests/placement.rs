@@ -229,7 +229,7 @@ fn a_new_leader_on_the_target_waits_for_another_replica_and_hands_over() {
         sim.advance();
         leader_moves(&mut sim);
         sim.run();
-        assert_eq!(sim.status().outcome, "Proven", "{}", sim.describe());
+        assert_eq!(sim.status().outcome.as_str(), "Proven", "{}", sim.describe());
     }
 }
 

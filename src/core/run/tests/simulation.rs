@@ -300,7 +300,10 @@ impl Simulation {
             assert!(may.contains(&is.outcome.as_str()), "after commit it ended {ends} {}", is.outcome);
         }
         if ends == Phase::Held && before != Phase::Held {
-            assert!(before.is_committed() || is.outcome == "PostHookFailed", "held before commit, from {before}");
+            assert!(
+                before.is_committed() || is.outcome.as_str() == "PostHookFailed",
+                "held before commit, from {before}"
+            );
         }
         if ends.is_terminal() && !before.is_terminal() {
             let through =

@@ -141,5 +141,5 @@ fn a_repeated_request_ends_if_the_original_was_cancelled_meanwhile() {
     sim.scene.world.of(SourceId::Maintenances).push(earlier);
     facts.maintenances = sim.scene.world.case().facts.maintenances;
     let (run, now) = (sim.scene.maintenance.clone().expect("a Maintenance"), sim.scene.now);
-    assert_eq!(sim.decide_at(&run, &facts, now).status.outcome, "Cancelled");
+    assert_eq!(sim.decide_at(&run, &facts, now).status.outcome.as_str(), "Cancelled");
 }

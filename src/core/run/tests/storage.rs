@@ -51,7 +51,7 @@ fn replica_that_fails_elsewhere_keeps_the_instance_manager() {
     sim.advance();
     assert_eq!(finding(&sim), Some(first));
     assert!((0..200).any(|_| !sim.advance()), "{}", sim.describe());
-    assert_eq!(sim.status().outcome, Outcome::HandoverTimeout.as_str());
+    assert_eq!(sim.status().outcome, Outcome::HandoverTimeout);
     assert!(sim.scene.world.of(SourceId::TargetPods).iter().any(|pod| pod["metadata"]["name"] == "web-0"));
 }
 
@@ -79,7 +79,7 @@ fn drain_that_longhorn_holds_shows_the_rebuild() {
 
     // A rebuild may take longer than the hand-over timeout.
     assert!((0..2000).any(|_| !sim.advance()), "{}", sim.describe());
-    assert_eq!(sim.status().outcome, Outcome::DrainDeadline.as_str());
+    assert_eq!(sim.status().outcome, Outcome::DrainDeadline);
 }
 
 #[test]

@@ -103,5 +103,5 @@ pub(crate) fn is_requested_by_kured(node: &Node, runs: &[&MaintenanceSummary]) -
         run.action == Action::Kured && run.request.boot_id == node.boot_id && (is_its_own || has_asked)
     };
     let latest = runs.iter().filter(shows_request).max_by_key(|run| run.created);
-    latest.is_some_and(|run| run.phase != Phase::Succeeded && run.outcome != Outcome::WishWithdrawn.as_str())
+    latest.is_some_and(|run| run.phase != Phase::Succeeded && run.outcome != Outcome::WishWithdrawn)
 }

@@ -71,7 +71,7 @@ impl Run {
         Self {
             node: maintenance.spec.node_name.clone(),
             phase: maintenance.phase().as_str().to_owned(),
-            outcome: status.outcome,
+            outcome: status.outcome.to_string(),
             message: status.message,
             grants: status.kured.map_or(0, |kured| kured.grants),
         }

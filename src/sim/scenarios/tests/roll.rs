@@ -31,7 +31,7 @@ fn get(sim: &Simulation, name: &str) -> Maintenance {
 }
 
 fn outcome(sim: &Simulation, name: &str) -> String {
-    get(sim, name).status.unwrap_or_default().outcome
+    get(sim, name).status.unwrap_or_default().outcome.to_string()
 }
 
 /// Runs a scenario in which the target ends with this outcome. Returns the texts of the notifications.

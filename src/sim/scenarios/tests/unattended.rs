@@ -123,7 +123,7 @@ fn a_node_that_keeps_failing_goes_after_a_newer_request() {
         request(sim, MAINTENANCE, TARGET).await;
         request(sim, "n3-newer", "n3").await;
         sim.until(|sim| sim.phase() != "Pending").await;
-        assert_eq!(status(sim, "n3-newer").outcome, "Proven");
+        assert_eq!(status(sim, "n3-newer").outcome.as_str(), "Proven");
     }
     let configure = |settings: &mut Settings| three_windows(settings, Mode::Auto);
     let scenario =

@@ -27,7 +27,7 @@ pub fn announce(run: &mut Run<'_>, node: &Node) {
 /// Uncordons the node of a run that was and stays Held. The run keeps its request, and the node stays unverified.
 pub fn uncordon(run: &mut Run<'_>, phase: Phase) {
     let Target::Found(node) = run.target() else { return };
-    let has_failed = matches!(run.status.outcome.parse(), Ok(Outcome::NodeDidNotReboot | Outcome::ActionFailed));
+    let has_failed = matches!(run.status.outcome.known(), Some(Outcome::NodeDidNotReboot | Outcome::ActionFailed));
     let stays_held = phase == Phase::Held && run.status.phase == Phase::Held && run.effects.is_empty();
     if !stays_held || !has_failed || !may_uncordon(run, node) {
         return;

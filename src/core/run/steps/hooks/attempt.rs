@@ -231,7 +231,7 @@ pub fn advance(run: &mut Run<'_>, index: usize, stage: HookStage) {
 
 fn result_of(run: &Run<'_>) -> &'static str {
     let status = &run.status;
-    let has_acted = status.committed_at.is_some() || status.outcome == Outcome::AcceptedUnproven.as_str();
+    let has_acted = status.committed_at.is_some() || status.outcome == Outcome::AcceptedUnproven;
     match status.phase.effective() {
         Phase::BackingOut if !has_acted => "rolled-back",
         Phase::BackingOut => "unverified",
