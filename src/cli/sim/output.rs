@@ -143,7 +143,10 @@ pub fn document(batch: &Batch, results: &BatchResults) -> Value {
         })).collect::<Vec<_>>(),
         "violations": tally.violations(),
         "bad": tally.failed.values().map(|outcome| failure_json(batch, results, outcome)).collect::<Vec<_>>(),
-        "stories": results.timelines.iter().map(|outcome| json!({"seed": outcome.case.seed, "story": outcome.details.lines().collect::<Vec<_>>()})).collect::<Vec<_>>(),
+        "stories": results.timelines.iter().map(|outcome| json!({
+            "seed": outcome.case.seed,
+            "story": outcome.details.lines().collect::<Vec<_>>(),
+        })).collect::<Vec<_>>(),
         "simulatedSeconds": tally.seconds,
         "steps": tally.steps,
         "nightsPerSecondAndCore": results.rate(),

@@ -80,7 +80,13 @@ impl Cluster {
     }
 
     fn request_blocked_by(&mut self, reason: &str, heals: &str, age: i64) {
-        self.run("Pending", "", age)["findings"] = json!([{"gate": "g", "status": "block", "reason": reason, "message": "", "outlook": {"needs": "", "heals": heals}}]);
+        self.run("Pending", "", age)["findings"] = json!([{
+            "gate": "g",
+            "status": "block",
+            "reason": reason,
+            "message": "",
+            "outlook": {"needs": "", "heals": heals},
+        }]);
     }
 
     /// Adds a finished run with a notification for which `ops` failed `age` seconds ago, unless it accepted it.

@@ -51,7 +51,15 @@ fn resources(kinds: &Kinds, group: &str, version: &str) -> ServerResponse {
     const VERBS: &[&str] = &["create", "delete", "get", "list", "patch", "update", "watch"];
     let mut list = Vec::new();
     for kind in kinds.iter().filter(|kind| kind.group == group && kind.version == version) {
-        let entry = |name: String, verbs: &[&str]| json!({"name": name, "singularName": kind.kind.to_lowercase(), "namespaced": kind.namespaced, "kind": kind.kind, "verbs": verbs});
+        let entry = |name: String, verbs: &[&str]| {
+            json!({
+                "name": name,
+                "singularName": kind.kind.to_lowercase(),
+                "namespaced": kind.namespaced,
+                "kind": kind.kind,
+                "verbs": verbs,
+            })
+        };
         list.push(entry(kind.resource.clone(), VERBS));
         if let (Some(entry), Some(short)) = (list.last_mut(), short_name(kind)) {
             entry["shortNames"] = json!([short]);

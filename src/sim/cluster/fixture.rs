@@ -17,7 +17,15 @@ pub fn node(name: &str, address: &str, server: bool, boot_id: &str, now: Timesta
         labels.insert("node-role.kubernetes.io/etcd".to_owned(), json!("true"));
     }
     let since = crate::apiserver::object::seconds(now);
-    let condition = |kind: &str, status: &str, reason: &str| json!({"type": kind, "status": status, "reason": reason, "lastHeartbeatTime": since, "lastTransitionTime": since});
+    let condition = |kind: &str, status: &str, reason: &str| {
+        json!({
+            "type": kind,
+            "status": status,
+            "reason": reason,
+            "lastHeartbeatTime": since,
+            "lastTransitionTime": since,
+        })
+    };
     json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "labels": labels, "annotations": {}},
         "spec": {}, "status": {
             "addresses": [{"type": "InternalIP", "address": address}, {"type": "Hostname", "address": name}],

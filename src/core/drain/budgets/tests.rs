@@ -31,7 +31,16 @@ fn checks_budgets_in_the_api_servers_order() {
     let none = || status(0, 2, 2, 3);
     let policy = |word: &str| json!({"spec": {"unhealthyPodEvictionPolicy": word}});
     let stale = json!({"metadata": {"generation": 2}});
-    let sync = json!({"status": {"conditions": [{"type": "DisruptionAllowed", "status": "False", "reason": "SyncFailed", "message": "foos.example.com does not implement the scale subresource."}]}});
+    let sync = json!({
+        "status": {
+            "conditions": [{
+                "type": "DisruptionAllowed",
+                "status": "False",
+                "reason": "SyncFailed",
+                "message": "foos.example.com does not implement the scale subresource.",
+            }],
+        },
+    });
     let many: serde_json::Map<String, Value> =
         (0..2001).map(|n| (format!("p{n}"), json!("2026-11-30T00:00:00Z"))).collect();
     let two = || {
@@ -217,7 +226,17 @@ fn each_budget_has_a_verdict_and_a_remedy() {
     let cnpg = || labelled(json!({"cnpg.io/cluster": "db", "cnpg.io/instanceRole": "primary"}));
     let longhorn = || labelled(json!({"longhorn.io/component": "instance-manager"}));
     let selects = |labels: Value, over: Value| one(with(over, json!({"spec": {"selector": {"matchLabels": labels}}})));
-    let sync = json!({"status": {"disruptionsAllowed": 0, "conditions": [{"type": "DisruptionAllowed", "status": "False", "reason": "SyncFailed", "message": "no scale"}]}});
+    let sync = json!({
+        "status": {
+            "disruptionsAllowed": 0,
+            "conditions": [{
+                "type": "DisruptionAllowed",
+                "status": "False",
+                "reason": "SyncFailed",
+                "message": "no scale",
+            }],
+        },
+    });
     let rows: Vec<(&str, Vec<Value>, Vec<Value>, &str)> = vec![
         ("one at a time", web(3), one(json!({})), "waves (3): 3 pods on this node, 1 at a time | "),
         ("two at a time", web(3), one(status(2, 5, 3, 5)), "waves (2): 3 pods on this node, 2 at a time | "),

@@ -233,7 +233,12 @@ fn post_checks_block_only_the_start() {
 fn unverified_nodes() -> Table {
     let rows: &[Row] = &[
         when("another boot")
-            .cluster(|w| target(w, with(node("worker2"), "maint.dev/proven", &json!({"bootID": "old", "at": ago(99)}).to_string())))
+            .cluster(|w| {
+                target(
+                    w,
+                    with(node("worker2"), "maint.dev/proven", &json!({"bootID": "old", "at": ago(99)}).to_string()),
+                )
+            })
             .warns(PostCheckMissing, "node worker2 has rebooted since it was last verified (2026-11-30T00:58:21Z)"),
         when("never verified")
             .cluster(|w| target(w, node("worker2")))
@@ -242,16 +247,35 @@ fn unverified_nodes() -> Table {
             .cluster(|w| w.set(Nodes, &["worker1", "worker2", "worker3"].map(node)))
             .warns(PostCheckMissing, "3 nodes have never been verified by a run or a post-check"),
         when("in flight")
-            .cluster(|w| { target(w, node("worker2")); w.set(Maintenances, &[json!({ "metadata": {"name": "r"}, "spec": {"nodeName": "worker2"}, "status": {"phase": "Verifying"} })]); })
+            .cluster(|w| {
+                target(w, node("worker2"));
+                w.set(
+                    Maintenances,
+                    &[json!({
+                        "metadata": {"name": "r"},
+                        "spec": {"nodeName": "worker2"},
+                        "status": {"phase": "Verifying"},
+                    })],
+                );
+            })
             .passes("not halted"),
         when("pending is not in flight")
-            .cluster(|w| { target(w, node("worker2")); w.set(Maintenances, &[json!({"metadata": {"name": "r"}, "spec": {"nodeName": "worker2"}})]); })
+            .cluster(|w| {
+                target(w, node("worker2"));
+                w.set(Maintenances, &[json!({"metadata": {"name": "r"}, "spec": {"nodeName": "worker2"}})]);
+            })
             .warns(PostCheckMissing, "never been verified"),
         when("typed by hand")
             .cluster(|w| target(w, with(node("worker2"), "maint.dev/proven", "boot-worker2")))
-            .is_unknown(ObservationMalformed, "Node worker2: metadata.annotations[maint.dev/proven] is not a valid proven document"),
+            .is_unknown(
+                ObservationMalformed,
+                "Node worker2: metadata.annotations[maint.dev/proven] is not a valid proven document",
+            ),
         when("reading Maintenances failed")
-            .input(|c| c.facts.maintenances = Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() })
+            .input(|c| {
+                c.facts.maintenances =
+                    Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() }
+            })
             .is_unknown(ObservationFailed, "cannot read maintenances (server): 500"),
     ];
     Table::new(world, rows)

@@ -46,7 +46,12 @@ fn budgets() -> Table {
             |w| {
                 let candidate = &mut w.of(PodDisruptionBudgets)[0];
                 candidate["status"]["disruptionsAllowed"] = json!(0);
-                candidate["status"]["conditions"] = json!([{"type": "DisruptionAllowed", "status": "False", "reason": "SyncFailed", "message": "foos.example.com does not implement the scale subresource"}]);
+                candidate["status"]["conditions"] = json!([{
+                    "type": "DisruptionAllowed",
+                    "status": "False",
+                    "reason": "SyncFailed",
+                    "message": "foos.example.com does not implement the scale subresource",
+                }]);
             },
             start,
             Block,

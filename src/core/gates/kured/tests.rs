@@ -326,50 +326,80 @@ fn checks_the_alerts_of_the_upstream_prometheus() {
 fn lock_at_handover() -> Table {
     let rows: &[Row] = &[
         when("free, multi")
-            .cluster(|w| { concurrency(w, 2); lock(w, r#"{"maxOwners":2,"locks":[]}"#); })
+            .cluster(|w| {
+                concurrency(w, 2);
+                lock(w, r#"{"maxOwners":2,"locks":[]}"#);
+            })
             .passes(""),
         when("multi under concurrency 1")
             .cluster(|w| lock(w, r#"{"maxOwners":2,"locks":[]}"#))
             .blocks(KuredLockFormat, "has the wrong format for --concurrency 1: kured can never acquire it"),
         when("single under concurrency 2")
-            .cluster(|w| { concurrency(w, 2); lock(w, r#"{"nodeID":"manual"}"#); })
+            .cluster(|w| {
+                concurrency(w, 2);
+                lock(w, r#"{"nodeID":"manual"}"#);
+            })
             .blocks(KuredLockFormat, "has the wrong format for --concurrency 2: kured will overwrite it"),
         when("two pools block each other")
-            .cluster(|w| { let mut second = w.named(DaemonSets, "kured").clone(); second["metadata"]["name"] = json!("kured-gpu"); second["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["--concurrency=2"]); w.of(DaemonSets).push(second); })
+            .cluster(|w| {
+                let mut second = w.named(DaemonSets, "kured").clone();
+                second["metadata"]["name"] = json!("kured-gpu");
+                second["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["--concurrency=2"]);
+                w.of(DaemonSets).push(second);
+            })
             .is_unknown(KuredSettingUnreadable, "use different --concurrency values: 1 and 2"),
         when("the entry of another Maintenance")
-            .cluster(|w| { lock(w, &maint_entry("u-3")); *w.of(Maintenances) = vec![maintenance("u-3", "worker3", json!({}))]; })
-            .blocks(KuredLockHeldByMaint, "Maintenance worker3-1 (node worker3, BackingOut) holds kured's lock on DaemonSet \
-                 kube-system/kured until it finishes and kured on worker3 has queried maint again"),
+            .cluster(|w| {
+                lock(w, &maint_entry("u-3"));
+                *w.of(Maintenances) = vec![maintenance("u-3", "worker3", json!({}))];
+            })
+            .blocks(
+                KuredLockHeldByMaint,
+                "Maintenance worker3-1 (node worker3, BackingOut) holds kured's lock on DaemonSet \
+                 kube-system/kured until it finishes and kured on worker3 has queried maint again",
+            ),
         when("the entry of a deleted Maintenance")
             .cluster(|w| lock(w, &maint_entry("u-9")))
             .blocks(KuredLockHeldByMaint, "release it with `maint lock release --holder maint:worker3`"),
-        when("this run's entry")
-            .cluster(|w| lock(w, &maint_entry("uid-run")))
-            .passes(""),
+        when("this run's entry").cluster(|w| lock(w, &maint_entry("uid-run"))).passes(""),
         when("a foreign holder is reported by gate exclusive")
             .cluster(|w| lock(w, r#"{"nodeID":"worker1"}"#))
             .passes(""),
-        when("a deleted node in the only slot")
-            .cluster(|w| lock(w, r#"{"nodeID":"gone","TTL":0}"#))
-            .blocks(KuredLockHeld, "kured on worker2 cannot acquire its lock on DaemonSet kube-system/kured: there is no free \
-                 slot, and holder gone is not a node; release it with `maint lock release --holder gone`"),
+        when("a deleted node in the only slot").cluster(|w| lock(w, r#"{"nodeID":"gone","TTL":0}"#)).blocks(
+            KuredLockHeld,
+            "kured on worker2 cannot acquire its lock on DaemonSet kube-system/kured: there is no free \
+                 slot, and holder gone is not a node; release it with `maint lock release --holder gone`",
+        ),
         when("a deleted node whose entry has expired")
             .cluster(|w| lock(w, r#"{"nodeID":"gone","created":"2020-01-01T00:00:00Z","TTL":1000}"#))
             .passes(""),
         when("a deleted node beside a free slot")
-            .cluster(|w| { concurrency(w, 2); lock(w, r#"{"maxOwners":2,"locks":[{"nodeID":"gone","TTL":0}]}"#); })
+            .cluster(|w| {
+                concurrency(w, 2);
+                lock(w, r#"{"maxOwners":2,"locks":[{"nodeID":"gone","TTL":0}]}"#);
+            })
             .passes(""),
         when("a deleted node and a node in both slots")
-            .cluster(|w| { concurrency(w, 2); lock(w, r#"{"maxOwners":2,"locks":[{"nodeID":"worker1","TTL":0},{"nodeID":"gone","TTL":0}]}"#); })
+            .cluster(|w| {
+                concurrency(w, 2);
+                lock(w, r#"{"maxOwners":2,"locks":[{"nodeID":"worker1","TTL":0},{"nodeID":"gone","TTL":0}]}"#);
+            })
             .blocks(KuredLockHeld, "holder gone is not a node"),
-        when("garbage is reported by gate exclusive")
-            .cluster(|w| lock(w, "held by anna"))
-            .passes(""),
+        when("garbage is reported by gate exclusive").cluster(|w| lock(w, "held by anna")).passes(""),
         when("Flux strips what kubectl set")
-            .cluster(|w| { let kured = w.named(DaemonSets, "kured"); kured["metadata"]["labels"] = json!({"kustomize.toolkit.fluxcd.io/name": "apps"}); kured["metadata"]["managedFields"] = json!([{"manager": "kubectl-annotate", "fieldsV1": {"f:metadata": {"f:annotations": {format!("f:{LOCK}"): {}}}}}]); })
-            .warns(KuredLockStripped, "Flux will remove kured's lock from DaemonSet kube-system/kured at its next reconciliation: \
-                 `kubectl-annotate` set it"),
+            .cluster(|w| {
+                let kured = w.named(DaemonSets, "kured");
+                kured["metadata"]["labels"] = json!({"kustomize.toolkit.fluxcd.io/name": "apps"});
+                kured["metadata"]["managedFields"] = json!([{
+                    "manager": "kubectl-annotate",
+                    "fieldsV1": {"f:metadata": {"f:annotations": {format!("f:{LOCK}"): {}}}},
+                }]);
+            })
+            .warns(
+                KuredLockStripped,
+                "Flux will remove kured's lock from DaemonSet kube-system/kured at its next reconciliation: \
+                 `kubectl-annotate` set it",
+            ),
     ];
     Table::new(world, rows).at(&[Handover]).with(|case| run(case, "uid-run", Action::Kured))
 }

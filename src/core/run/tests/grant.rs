@@ -17,7 +17,8 @@ use crate::api::v1alpha1::MaintenanceSpec;
 
 const SUCCEEDED: &str = "add-finalizer cordon evict uncordon mark-proven remove-finalizer";
 const CLOSED: &str = "add-finalizer cordon evict take-kured-lock uncordon release-kured-lock remove-finalizer";
-const WITH_LOCK: &str = "add-finalizer take-kured-lock cordon evict create-action-pod uncordon mark-proven delete-action-pod release-kured-lock remove-finalizer";
+const WITH_LOCK: &str = "add-finalizer take-kured-lock cordon evict create-action-pod uncordon mark-proven \
+                         delete-action-pod release-kured-lock remove-finalizer";
 
 // --- clusters ---
 

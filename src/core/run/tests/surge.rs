@@ -259,7 +259,13 @@ fn sources_of_a_surge_are_read_only_for_one() {
 #[test]
 fn adoption_during_the_surge_fails_the_drain() {
     let mut sim = released();
-    sim.scene.world.named(SourceId::TargetPods, "blog-7d-old")["metadata"]["ownerReferences"] = json!([{"apiVersion": "apps/v1", "kind": "DaemonSet", "name": "agent", "uid": "uid-agent", "controller": true}]);
+    sim.scene.world.named(SourceId::TargetPods, "blog-7d-old")["metadata"]["ownerReferences"] = json!([{
+        "apiVersion": "apps/v1",
+        "kind": "DaemonSet",
+        "name": "agent",
+        "uid": "uid-agent",
+        "controller": true,
+    }]);
     sim.run_until(Phase::Failed, 0);
     assert!(
         sim.status().ends_because.contains("DaemonSet agent has adopted pod shop/blog-7d-old"),

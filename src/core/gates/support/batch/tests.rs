@@ -131,7 +131,11 @@ const ROWS: &[(&str, fn(&mut World))] = &[
     ("a budget", |w| w.of(PodDisruptionBudgets).push(budget("web", 6, 6, 6))),
     ("a degraded StatefulSet", |w| {
         w1(w, TargetPods)["metadata"]["ownerReferences"][0]["kind"] = json!("StatefulSet");
-        w.of(StatefulSets).push(json!({"metadata": {"name": "web-1", "namespace": "shop", "uid": "uid-web-1"}, "spec": {"replicas": 3}, "status": {"readyReplicas": 2}}));
+        w.of(StatefulSets).push(json!({
+            "metadata": {"name": "web-1", "namespace": "shop", "uid": "uid-web-1"},
+            "spec": {"replicas": 3},
+            "status": {"readyReplicas": 2},
+        }));
     }),
     ("two members with a strict-local volume", |w| {
         w1(w, TargetPods)["metadata"]["ownerReferences"][0]["kind"] = json!("StatefulSet");
@@ -148,7 +152,10 @@ const ROWS: &[(&str, fn(&mut World))] = &[
         let mut client = on("w2", pod("client"));
         client["spec"]["volumes"] = json!([{"persistentVolumeClaim": {"claimName": "data"}}]);
         w.of(OtherPods).push(client);
-        w.of(PersistentVolumes).push(json!({"metadata": {"name": "pv"}, "spec": {"nfs": {"server": "nfs"}, "claimRef": {"namespace": "shop", "name": "data"}}}));
+        w.of(PersistentVolumes).push(json!({
+            "metadata": {"name": "pv"},
+            "spec": {"nfs": {"server": "nfs"}, "claimRef": {"namespace": "shop", "name": "data"}},
+        }));
         w.of(VolumeServices)
             .push(json!({"metadata": {"name": "nfs", "namespace": "shop"}, "spec": {"selector": {"app": "web"}}}));
     }),
