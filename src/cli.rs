@@ -70,8 +70,7 @@ pub struct Common {
     /// Namespace that maint runs in [default: found in the cluster]
     #[arg(short, long, global = true, value_name = "NAME", help_heading = "Common options")]
     pub namespace: Option<String>,
-    /// Probe the matrix with short-lived tokens of this service account in maint's namespace, instead of your own
-    /// credentials
+    /// Probe the matrix as this service account in maint's namespace: by impersonation, or else with short-lived tokens
     #[arg(
         long,
         global = true,

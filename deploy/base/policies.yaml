@@ -752,3 +752,32 @@ metadata:
 spec:
   policyName: maint-own-objects
   validationActions: [Deny]
+---
+# The probe's account: the two paths of the matrix, on the kubelet's own port. All other paths could run a command in a pod.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: maint-probe
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: ["*"]
+        operations: [CONNECT]
+        resources: [nodes/proxy]
+  matchConditions:
+    - name: is-the-probe
+      expression: request.userInfo.?username.orValue('').matches('^system:serviceaccount:[^:]+:maint-probe$')
+  validations:
+    - reason: Forbidden
+      message: the probe of maint may request only /healthz and /maint-probe of a kubelet; run this as a user
+      expression: "!request.name.contains(':') && dyn(object).?path.orValue('') in ['/healthz', '/maint-probe']"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: maint-probe
+spec:
+  policyName: maint-probe
+  validationActions: [Deny]

@@ -6,7 +6,7 @@ metadata:
   namespace: maint
 automountServiceAccountToken: false
 ---
-# For the matrix. No pod runs as this account; the service requests tokens for it.
+# For the matrix. No pod runs as this account; the service impersonates it.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

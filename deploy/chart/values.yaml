@@ -66,6 +66,11 @@ corednsFloor:
   minReplicas: 2
   maxReplicas: 5
 
+# For a cluster that forbids impersonation: the service requests tokens for the matrix probe. Without podLog, such a
+# token can run any command in any pod. See runbooks/guide/security.md.
+probeToken:
+  enabled: false
+
 # A slower and weaker matrix probe that needs no `nodes/proxy`. See deploy/pod-log/README.md.
 podLog:
   enabled: false

@@ -9,6 +9,7 @@ mod dial;
 mod outcome;
 mod paths;
 mod sweep;
+mod token;
 
 pub use account::ProbeServers;
 pub use paths::select_paths;

@@ -30,6 +30,7 @@ fn roles_match_the_permission_table() {
         (DeployComponent::Hooks, "hooks"),
         (DeployComponent::Kured, "kured"),
         (DeployComponent::PodLog, "pod-log"),
+        (DeployComponent::ProbeToken, "probe-token"),
         (DeployComponent::Surge, "surge"),
     ] {
         assert_or_bless(&root().join(format!("deploy/{folder}/rbac.yaml")), &manifest(part));

@@ -5,7 +5,7 @@ namespace are merged, as when maint shares kured's namespace.
 {{- $values := .Values }}
 {{- $parts := dict "base" true "actions" $values.actions.enabled "canary" $values.canary.enabled
       "hooks" $values.hooks.enabled "kured" $values.kured.enabled "pod-log" $values.podLog.enabled
-      "surge" ($values.surge).enabled }}
+      "probe-token" ($values.probeToken).enabled "surge" ($values.surge).enabled }}
 {{- $namespaces := dict "maint" .Release.Namespace "maint-actions" $values.actions.namespace
       "kube-system" $values.kured.namespace "maint-probe" $values.podLog.namespace }}
 {{- $objects := dict }}
@@ -24,7 +24,9 @@ namespace are merged, as when maint shares kured's namespace.
       {{- if and (eq $part "kured") $rule.resourceNames }}
         {{- $_ := set $rule "resourceNames" (list $values.kured.name) }}
       {{- end }}
-      {{- if not (and $values.podLog.enabled (has "nodes/proxy" $rule.resources)) }}
+      {{- $isReplaced := or (and $values.podLog.enabled (has "nodes/proxy" $rule.resources))
+            (and ($values.probeToken).enabled (has "impersonate" $rule.verbs)) }}
+      {{- if not $isReplaced }}
         {{- $rules = append $rules $rule }}
       {{- end }}
     {{- end }}

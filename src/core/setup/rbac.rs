@@ -26,7 +26,8 @@ pub enum Account {
     /// The service.
     Service,
     /// A separate account for the matrix. `get nodes/proxy` allows running commands in any pod
-    /// (kubernetes/kubernetes#119640), so the service's own token does not have it.
+    /// (kubernetes/kubernetes#119640), so the service's own token does not have it, and the policy `maint-probe`
+    /// confines it.
     Probe,
     /// Users of the read-only subcommands: `status`, `show`, `history`, `report`, `lock show`.
     Viewer,
@@ -73,6 +74,8 @@ pub enum DeployComponent {
     Base,
     /// `deploy/pod-log`, which also removes `nodes/proxy`.
     PodLog,
+    /// `deploy/probe-token`, which also removes `impersonate`.
+    ProbeToken,
     /// `deploy/actions`: action `pod`.
     Actions,
     /// `deploy/canary`
@@ -180,9 +183,9 @@ const SERVICE: &[Row] = &[
     (IN_OWN, named("", "configmaps", &[names::STATE_CONFIG_MAP]), &["patch"], "persist the leader's state"),
     (
         IN_OWN,
-        named("", "serviceaccounts/token", &[names::PROBE_ACCOUNT]),
-        &["create"],
-        "a ten-minute token for the matrix, see runbooks/decisions/0009-probe-account.md",
+        named("", "serviceaccounts", &[names::PROBE_ACCOUNT]),
+        &["impersonate"],
+        "probe the matrix, see runbooks/decisions/0009-probe-account.md",
     ),
     (IN_OWN, all(EVENTS_GROUP, "events"), &["create", "patch"], "Events about maint's own pods"),
     (
@@ -192,6 +195,14 @@ const SERVICE: &[Row] = &[
         "Events about Nodes and Maintenances, which are cluster-scoped",
     ),
 ];
+
+/// Replaces `impersonate`.
+const SERVICE_PROBE_TOKEN: &[Row] = &[(
+    IN_OWN,
+    named("", "serviceaccounts/token", &[names::PROBE_ACCOUNT]),
+    &["create"],
+    "a ten-minute token for the matrix; kubelets accept it directly, so it can run any command in any pod",
+)];
 
 /// Action `pod` and the pod that sets kured's sentinel.
 const SERVICE_ACTIONS: &[Row] = &[(
@@ -310,6 +321,7 @@ pub fn permissions() -> Vec<Permission> {
     let reads = reads();
     add(Account::Service, DeployComponent::Base, &reads);
     add(Account::Service, DeployComponent::Base, SERVICE);
+    add(Account::Service, DeployComponent::ProbeToken, SERVICE_PROBE_TOKEN);
     add(Account::Service, DeployComponent::Actions, SERVICE_ACTIONS);
     add(Account::Service, DeployComponent::Canary, SERVICE_CANARY);
     add(Account::Service, DeployComponent::Hooks, SERVICE_HOOKS);
@@ -365,7 +377,7 @@ mod tests {
     #[test]
     fn permissions_are_minimal() {
         let never = ["secrets", "pods/exec", "pods/attach", "pods/portforward", "roles", "*"];
-        let verbs = ["get", "list", "watch", "create", "update", "patch", "delete"];
+        let verbs = ["get", "list", "watch", "create", "update", "patch", "delete", "impersonate"];
         for permission in permissions() {
             assert!(
                 !permission.why.is_empty() && permission.verbs.iter().all(|verb| verbs.contains(verb)),
@@ -388,7 +400,12 @@ mod tests {
                     assert!(resource != "configmaps" || !reads_all, "{permission:?}");
                     let blind = permission.verbs.iter().any(|verb| matches!(*verb, "create" | "list" | "watch"));
                     assert!(!(narrowed && blind), "names do not narrow these verbs: {permission:?}");
-                    assert!(resource != "serviceaccounts/token" || names == [names::PROBE_ACCOUNT], "{permission:?}");
+                    let acts_as_other =
+                        resource == "serviceaccounts/token" || permission.verbs.contains(&"impersonate");
+                    let is_probe = resource.starts_with("serviceaccounts") && names == [names::PROBE_ACCOUNT];
+                    assert!(!acts_as_other || is_probe, "{permission:?}");
+                    let is_base = permission.component == DeployComponent::Base;
+                    assert!(resource != "serviceaccounts/token" || !is_base, "{permission:?}");
                 }
                 RuleTarget::Path(path) => assert_eq!(path, "/readyz"),
             }

@@ -37,7 +37,7 @@ pub enum ProbeIdentity {
     Own,
     /// The token in this file, which is reloaded at least once a minute.
     TokenFile(PathBuf),
-    /// Tokens requested for this service account in maint's namespace.
+    /// This service account in maint's namespace, by impersonation or else by its tokens.
     Account(String),
 }
 
@@ -242,6 +242,12 @@ impl Access {
         let mut other = self.clone();
         other.config.auth_info = AuthInfo::default();
         other
+    }
+
+    /// Returns a copy that impersonates this user, unless the kubeconfig impersonates one.
+    pub fn impersonating(&self, user: &str) -> Option<Self> {
+        let mut other = self.clone();
+        other.config.auth_info.impersonate.replace(user.to_owned()).is_none().then_some(other)
     }
 
     /// Returns a copy that authenticates only with a token file. The file is reread at least once a minute.

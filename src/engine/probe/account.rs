@@ -1,41 +1,38 @@
-//! Credentials for probing individual API servers: the client's own, a token file, or a dedicated service account whose
-//! token maint requests and renews (TokenRequest).
+//! Credentials for probing individual API servers: the client's own, a token file, or a dedicated service account.
 //!
-//! `get nodes/proxy` allows running commands in every pod, so the service's own account does not have that permission.
+//! `get nodes/proxy` allows running commands in every pod, so only that account has the permission, and an admission
+//! policy confines it to the probe's paths. maint impersonates it, because a kubelet would accept its token directly,
+//! past the policy. Only where impersonation is forbidden does maint request a token.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use http::StatusCode;
-use http::header::{AUTHORIZATION, HeaderValue};
-use k8s_openapi::api::core::v1::ServiceAccount;
-use kube::api::PostParams;
+use http::{Request, Response, StatusCode};
+use http_body_util::{BodyExt as _, Limited};
 use kube::client::Body;
-use maint_core::matrix::classify::one_line;
-use serde_json::{Value, json};
-use tokio::sync::Mutex;
+use serde_json::Value;
 use tower::BoxError;
 
-use crate::client::{Access, ClientError, NoToken, ProbeIdentity, api};
-use crate::execute::{Calls as _, KubeCalls, WriteError};
+use super::token::{AccountToken, with_token};
+use crate::client::{Access, ClientError, ProbeIdentity};
+use crate::execute::KubeCalls;
 use crate::ports::{Probes, Servers};
-use crate::runtime::{Instant, TimedOut};
 
-/// The requested token lifetime in seconds. This is the minimum that an authentication.k8s.io/v1 TokenRequest allows.
-const LIFETIME_SECONDS: u64 = 600;
-/// The TokenRequest timeout. It is shorter than the `/readyz` timeout, so that a missing token is never mistaken for an
-/// unresponsive server.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long a failure is cached before the request is retried.
-const RETRY_DELAY: Duration = Duration::from_secs(5);
-/// A token is not used this close to its expiry, because a probe can take several seconds.
-const EXPIRY_MARGIN: Duration = Duration::from_secs(30);
+/// The most that is read of a denial.
+const DENIAL_BYTES: usize = 64 * 1024;
 
 /// Builds clients for individual API servers with the probe credentials.
 #[derive(Debug, Clone)]
 pub struct ProbeServers {
     access: Access,
-    account: Option<Arc<AccountToken>>,
+    account: Option<Account>,
+}
+
+/// The two ways to act as a service account.
+#[derive(Debug, Clone)]
+struct Account {
+    /// `None` if the kubeconfig already impersonates another user.
+    impersonated: Option<Access>,
+    token: Arc<AccountToken>,
 }
 
 impl ProbeServers {
@@ -44,10 +41,11 @@ impl ProbeServers {
         match identity {
             ProbeIdentity::Own => access.clone().into(),
             ProbeIdentity::TokenFile(path) => access.with_token_file(path).into(),
-            ProbeIdentity::Account(account) => Self {
-                access: access.anonymous(),
-                account: Some(Arc::new(AccountToken::new(calls, namespace, account))),
-            },
+            ProbeIdentity::Account(name) => {
+                let impersonated = access.impersonating(&format!("system:serviceaccount:{namespace}:{name}"));
+                let token = Arc::new(AccountToken::new(calls, namespace, name));
+                Self { access: access.anonymous(), account: Some(Account { impersonated, token }) }
+            }
         }
     }
 }
@@ -65,138 +63,42 @@ impl Servers for ProbeServers {
 
     fn client(&self, address: &str, tls_server_name: Option<&str>) -> Result<Arc<dyn Probes>, ClientError> {
         let client = self.access.server_client(address, tls_server_name)?;
-        Ok(Arc::new(match &self.account {
-            None => client,
-            Some(token) => with_token(client, token),
+        let Some(Account { impersonated, token }) = &self.account else { return Ok(Arc::new(client)) };
+        Ok(Arc::new(match impersonated {
+            Some(access) => as_account(access.server_client(address, tls_server_name)?, client, token),
+            None => with_token(client, token),
         }))
     }
 }
 
-/// A client whose requests carry the account's token.
-fn with_token(client: kube::Client, token: &Arc<AccountToken>) -> kube::Client {
-    let token = Arc::clone(token);
-    let service = tower::service_fn(move |mut request: http::Request<Body>| {
-        let (client, token) = (client.clone(), Arc::clone(&token));
+/// A client that impersonates the account, and repeats a request with a token if that is forbidden. No probe has a body.
+fn as_account(impersonated: kube::Client, anonymous: kube::Client, token: &Arc<AccountToken>) -> kube::Client {
+    let (by_token, token) = (with_token(anonymous, token), Arc::clone(token));
+    let service = tower::service_fn(move |request: Request<Body>| {
+        let (impersonated, by_token, token) = (impersonated.clone(), by_token.clone(), Arc::clone(&token));
         async move {
-            let bearer = token.bearer().await?;
-            request.headers_mut().insert(AUTHORIZATION, bearer.clone());
-            let response = client.send(request).await?;
-            if response.status() == StatusCode::UNAUTHORIZED {
-                token.invalidate(&bearer).await;
+            let (head, _) = request.into_parts();
+            if !token.is_available().await {
+                let response = impersonated.send(Request::from_parts(head.clone(), Body::empty())).await?;
+                if let Some(response) = unless_impersonation_is_forbidden(response).await? {
+                    return Ok(response);
+                }
             }
-            Ok::<_, BoxError>(response)
+            Ok::<_, BoxError>(by_token.send(Request::from_parts(head, Body::empty())).await?)
         }
     });
     kube::Client::new(service, "default")
 }
 
-/// A service account token that is requested on demand.
-struct AccountToken {
-    calls: KubeCalls,
-    namespace: String,
-    account: String,
-    /// Locked during a request, so that concurrent probes share one TokenRequest.
-    cache: Mutex<TokenCache>,
-}
-
-#[derive(Default)]
-struct TokenCache {
-    token: Option<Token>,
-    failed: Option<(NoToken, Instant)>,
-}
-
-struct Token {
-    /// Marked as sensitive, so that `Debug` hides it.
-    bearer: HeaderValue,
-    requested_at: Instant,
-    lifetime: Duration,
-}
-
-impl Token {
-    fn is_younger_than(&self, age: Duration, now: Instant) -> bool {
-        now.duration_since(self.requested_at) < age
+/// The API server's Status names the kind of object that the caller may not use: a service account, not a node.
+async fn unless_impersonation_is_forbidden(response: Response<Body>) -> Result<Option<Response<Body>>, BoxError> {
+    if response.status() != StatusCode::FORBIDDEN {
+        return Ok(Some(response));
     }
-}
-
-impl std::fmt::Debug for AccountToken {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("AccountToken").field("account", &self.account).finish_non_exhaustive()
-    }
-}
-
-impl AccountToken {
-    fn new(calls: KubeCalls, namespace: &str, account: &str) -> Self {
-        Self { calls, namespace: namespace.to_owned(), account: account.to_owned(), cache: Mutex::default() }
-    }
-
-    /// Returns the `Bearer` header. The token is renewed after half of its lifetime. If renewal fails, the old token is
-    /// used until it expires.
-    async fn bearer(&self) -> Result<HeaderValue, NoToken> {
-        let mut cache = self.cache.lock().await;
-        let now = self.calls.clock().instant();
-        if let Some(token) = cache.token.as_ref().filter(|token| token.is_younger_than(token.lifetime / 2, now)) {
-            return Ok(token.bearer.clone());
-        }
-        let backing_off = cache.failed.as_ref().is_some_and(|(_, since)| now.duration_since(*since) < RETRY_DELAY);
-        if !backing_off {
-            match self.request_token(now).await {
-                Ok(token) => {
-                    let bearer = token.bearer.clone();
-                    *cache = TokenCache { token: Some(token), failed: None };
-                    return Ok(bearer);
-                }
-                Err(error) => cache.failed = Some((error, self.calls.clock().instant())),
-            }
-        }
-        let usable = |token: &&Token| token.is_younger_than(token.lifetime.saturating_sub(EXPIRY_MARGIN), now);
-        match (cache.token.as_ref().filter(usable), &cache.failed) {
-            (Some(token), _) => Ok(token.bearer.clone()),
-            (None, Some((error, _))) => Err(error.clone()),
-            (None, None) => Err(self.no_token("no token was requested")),
-        }
-    }
-
-    /// Drops a token that an API server rejected, unless it is so new that renewing it would not help.
-    async fn invalidate(&self, bearer: &HeaderValue) {
-        let mut cache = self.cache.lock().await;
-        let now = self.calls.clock().instant();
-        if cache
-            .token
-            .as_ref()
-            .is_some_and(|token| token.bearer == *bearer && !token.is_younger_than(EXPIRY_MARGIN, now))
-        {
-            cache.token = None;
-        }
-    }
-
-    async fn post_token_request(&self) -> Result<Arc<Value>, WriteError> {
-        let body = api::body(&json!({
-            "apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest",
-            "spec": {"expirationSeconds": LIFETIME_SECONDS},
-        }))?;
-        let accounts = api::namespaced::<ServiceAccount>(&self.namespace);
-        let request = accounts.create_subresource("token", &self.account, &PostParams::default(), body)?;
-        self.calls.exchange(request, REQUEST_TIMEOUT).await?.into_document()
-    }
-
-    async fn request_token(&self, now: Instant) -> Result<Token, NoToken> {
-        let response = self.post_token_request().await.map_err(|error| match error {
-            WriteError::TimedOut { limit } => self.no_token(&TimedOut { limit }.to_string()),
-            error => self.no_token(&error.to_string()),
-        })?;
-        let token = response.pointer("/status/token").and_then(Value::as_str).filter(|token| !token.is_empty());
-        let token = token.ok_or_else(|| self.no_token("the response has no status.token"))?;
-        let mut bearer = HeaderValue::try_from(format!("Bearer {token}"))
-            .map_err(|_| self.no_token("the token is not a valid HTTP header value"))?;
-        bearer.set_sensitive(true);
-        // The server may grant a shorter lifetime than requested.
-        let granted = response.pointer("/spec/expirationSeconds").and_then(Value::as_u64).unwrap_or(LIFETIME_SECONDS);
-        Ok(Token { bearer, requested_at: now, lifetime: Duration::from_secs(granted) })
-    }
-
-    fn no_token(&self, why: &str) -> NoToken {
-        NoToken { account: format!("{}/{}", self.namespace, self.account), why: one_line(why) }
-    }
+    let (head, body) = response.into_parts();
+    let body = Limited::new(body, DENIAL_BYTES).collect().await?.to_bytes();
+    let status: Value = serde_json::from_slice(&body).unwrap_or_default();
+    Ok((status["details"]["kind"] != "serviceaccounts").then(|| Response::from_parts(head, Body::from(body))))
 }
 
 #[cfg(test)]

@@ -69,7 +69,10 @@ impl Requests {
     /// Reviews the access of the service with this user name, or else that of the caller.
     async fn denied(&self, needed: BTreeSet<Access>, service: Option<&str>) -> Result<Vec<Access>, WriteError> {
         let reviews = stream::iter(needed).map(|access| async move {
-            let is_allowed = self.is_allowed(&access, service).await?;
+            let mut is_allowed = self.is_allowed(&access, service).await?;
+            if let Some(alternative) = access.alternative().filter(|_| !is_allowed) {
+                is_allowed = self.is_allowed(&alternative, service).await?;
+            }
             Ok::<_, WriteError>((!is_allowed).then_some(access))
         });
         let results: Vec<Option<Access>> = reviews.buffered(PARALLEL_REVIEWS).try_collect().await?;

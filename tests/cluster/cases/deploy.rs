@@ -24,6 +24,7 @@ pub fn cases() -> Vec<Case> {
     vec![
         case("deploy::manifests_are_accepted_without_a_warning", manifests_are_accepted),
         case("deploy::service_role_is_sufficient", permissions_match_usage),
+        case("deploy::probe_is_confined", probe_is_confined),
         case("deploy::user_roles_are_minimal", user_roles_allow_only_their_subcommands),
     ]
 }
@@ -95,6 +96,8 @@ const UNUSED: &[(&str, &str, &str, &str)] = &[
     ("list", "persistentvolumes", "", "a pod with a claim on the node, of which this cluster has none"),
     ("list", "persistentvolumeclaims", "", "a pod with a claim on the node, of which this cluster has none"),
     ("list", "configmaps", "", "Cilium's ConfigMap; maint's own ConfigMaps are listed in every run"),
+    ("impersonate", "serviceaccounts", "maint", "every probe; the audit log has it under the probe's name"),
+    ("create", "serviceaccounts/token", "maint", "a cluster without impersonation: `deploy::probe_is_confined`"),
     ("create", "maintenances", "", "kured's reboot requests: `kured::a_night_by_the_manifests`"),
     ("list", "clusterrolebindings", "", "kured in a namespace of its own: `tenant::look_alikes_change_no_verdict`"),
     ("list", "clusterroles", "", "kured in a namespace of its own: `tenant::look_alikes_change_no_verdict`"),
@@ -136,7 +139,7 @@ async fn permissions_match_usage(cluster: Arc<Cluster>) -> Result<()> {
     ensure_released(&cluster, NODE).await?;
     ensure_cleaned_up(&cluster, &maint, &name).await?;
     let token = cluster.kubeconfig_for(NAMESPACE, "maint").await?;
-    // The service account can probe kubelets only with the probe account's tokens.
+    // The service account can probe kubelets only as the probe account.
     let text = maint.cli_as(&token, 1, &["check", "worker3", "--probe-account", "maint-probe"], 0).await?;
     ensure!(text.contains("kubelet-reachability") && !text.contains("orbidden"), "{text}");
     let log = cluster.audit_since(&mark)?;
@@ -150,10 +153,51 @@ async fn permissions_match_usage(cluster: Arc<Cluster>) -> Result<()> {
     let unexpected: Vec<_> =
         probe.0.iter().filter(|entry| entry.resource != "nodes/proxy" && entry.uri != "/readyz?verbose").collect();
     ensure!(unexpected.is_empty(), "unexpected requests by the probe: {unexpected:?}");
-    let tokens = service.0.iter().filter(|entry| entry.resource == "serviceaccounts/token").count();
-    ensure!((1..=6).contains(&tokens), "{tokens} tokens were requested");
+    let is_impersonated = probe.0.iter().all(|entry| entry.sender == Maint::user("maint"));
+    ensure!(is_impersonated, "the probe has used a token");
     ensure_no_unused_permission(&service)?;
     ensure_nothing_else(&token).await
+}
+
+/// The service reaches only the probe's two paths of a kubelet. Where it may not impersonate, it probes with a token.
+async fn probe_is_confined(cluster: Arc<Cluster>) -> Result<()> {
+    install(&cluster).await?;
+    let maint = Maint::from_manifests(&cluster).await?;
+    let token = cluster.kubeconfig_for(NAMESPACE, "maint").await?;
+    let service = Client::for_context(&token, Some("server-1"), "the-service").await?;
+    let expect = async |user: &str, path: &str, code: u16| {
+        wait::until(wait::SHORT, format!("status {code} for {path} as {user}"), || async {
+            let path = format!("/api/v1/nodes/{path}");
+            let response = service.call(Method::GET, &path, &[("impersonate-user", user)], None).await?;
+            ensure!(response.status.as_u16() == code, "{} {}", response.status, response.message());
+            Ok(Some(()))
+        })
+        .await
+    };
+    let probe = Maint::user("maint-probe");
+    expect(&probe, "worker1/proxy/healthz", 200).await?;
+    expect(&probe, "worker1/proxy/maint-probe", 404).await?;
+    let forbidden = [
+        "worker1/proxy/pods",
+        "worker1/proxy/exec/default/a/main?command=id&output=1",
+        "worker1/proxy/pods?path=/healthz",
+        "worker1/proxy/healthz/log",
+        "worker1/proxy/healthz%2F..%2Fpods",
+        "worker1:10250/proxy/healthz",
+    ];
+    for path in forbidden {
+        expect(&probe, path, 403).await?;
+    }
+    expect("system:kube-apiserver", "worker1/proxy/healthz", 403).await?;
+
+    apply(&cluster, "tests/fixtures/deploy-probe-token", &[]).await?;
+    expect(&probe, "worker1/proxy/healthz", 403).await?;
+    let mark = cluster.audit_mark();
+    wait::until(wait::SHORT, "a matrix by token", || async {
+        maint.cli_as(&token, 1, &["matrix", "--probe-account", "maint-probe"], 0).await.map(Some)
+    })
+    .await?;
+    ensure_used("create", "serviceaccounts/token", &cluster.audit_since(&mark)?.by(&Maint::user("maint")))
 }
 
 /// Returns the denied requests that the same API server did not allow later. A server that has just started denies
@@ -227,6 +271,7 @@ async fn ensure_nothing_else(kubeconfig: &Path) -> Result<()> {
         (Method::GET, "/api/v1/namespaces/maint/secrets", None),
         (Method::GET, "/api/v1/configmaps", None),
         (Method::POST, "/api/v1/namespaces/kube-system/serviceaccounts/default/token", Some(token.clone())),
+        (Method::POST, "/api/v1/namespaces/maint/serviceaccounts/maint-probe/token", Some(token.clone())),
         (Method::POST, "/api/v1/namespaces/maint/serviceaccounts/default/token", Some(token)),
         (Method::POST, "/api/v1/namespaces/default/pods?dryRun=All", Some(pod.clone())),
         (Method::POST, "/api/v1/namespaces/maint/pods?dryRun=All", Some(pod)),

@@ -39,7 +39,10 @@ pub struct Entry {
     pub stage: String,
     pub verb: String,
     pub uri: String,
+    /// The impersonated user, if there is one.
     pub user: String,
+    /// The user that authenticated.
+    pub sender: String,
     pub user_agent: String,
     /// 0 if there was no response.
     pub code: u16,
@@ -68,7 +71,8 @@ impl Entry {
             stage: text(&event["stage"]),
             verb: text(&event["verb"]),
             uri: text(&event["requestURI"]),
-            user: text(&event["user"]["username"]),
+            user: text(&event.get("impersonatedUser").unwrap_or(&event["user"])["username"]),
+            sender: text(&event["user"]["username"]),
             user_agent: text(&event["userAgent"]),
             code: event["responseStatus"]["code"].as_u64().and_then(|code| u16::try_from(code).ok()).unwrap_or(0),
             resource,

@@ -98,6 +98,7 @@ fn remove_policy_inputs(objects: &mut Objects) {
 fn the_chart_equals_the_kustomize_paths() {
     let rows = [
         (json!({}), kustomize(&["base"], &[])),
+        (json!({"probeToken": {"enabled": true}}), kustomize(&["base"], &["probe-token"])),
         // Without the policies, there is no permission to patch pods either.
         (json!({"admissionPolicies": {"enabled": false}}), kustomize(&["base", "surge"], &["no-policies"])),
         (

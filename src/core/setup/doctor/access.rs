@@ -26,6 +26,13 @@ pub struct Access {
     pub name: String,
 }
 
+impl Access {
+    /// Another permission that is enough in its place.
+    pub fn alternative(&self) -> Option<Self> {
+        (self.verb == "impersonate").then(|| Self { verb: "create", resource: "serviceaccounts/token", ..self.clone() })
+    }
+}
+
 impl fmt::Display for Access {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.verb, self.resource)?;

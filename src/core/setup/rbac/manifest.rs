@@ -16,8 +16,12 @@ pub(super) fn text(component: DeployComponent) -> String {
         let mut scopes: Vec<RbacScope> = of_account().map(|permission| permission.scope).collect();
         scopes.sort_unstable();
         scopes.dedup();
-        // The base already has a ClusterRole with the account's name.
-        let name = if component == DeployComponent::Surge { "maint-surge" } else { account.name() };
+        // The base already has roles with the account's name there.
+        let name = match component {
+            DeployComponent::Surge => "maint-surge",
+            DeployComponent::ProbeToken => "maint-probe-token",
+            _ => account.name(),
+        };
         for scope in scopes {
             let of_place: Vec<&Permission> = of_account().filter(|permission| permission.scope == scope).collect();
             text.push_str(&role(name, scope, &of_place));

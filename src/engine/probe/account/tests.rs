@@ -1,122 +1,81 @@
-//! Tests token handling against a scripted client in simulated time.
+//! Tests the choice between impersonation and a token, against scripted clients in simulated time.
 
-use std::sync::Mutex as StdMutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
-use http::Method;
+use serde_json::json;
 
 use super::*;
 use crate::client::{FailureClass, classify};
 use crate::runtime::Clock;
-use crate::testing::{client, env, json as result, no_response, status};
+use crate::testing::{client, env, json as reply, status};
 
-const PATH: &str = "/api/v1/namespaces/maint/serviceaccounts/maint-probe/token";
-
-/// A scripted response to a TokenRequest.
-#[derive(Clone, Copy)]
-enum TokenResponse {
-    /// A token with this lifetime in seconds.
-    Granted(u64),
-    Forbidden,
-    Hang,
-    Malformed,
+/// What the roles allow.
+#[derive(Default)]
+struct Roles {
+    impersonate: AtomicBool,
+    token: AtomicBool,
+    proxy: AtomicBool,
 }
 
-/// Returns an account that gets the scripted responses in order (the last one repeats), and its request counter.
-fn account(clock: &Clock, responses: &'static [TokenResponse]) -> (Arc<AccountToken>, Arc<StdMutex<usize>>) {
-    let sent = Arc::new(StdMutex::new(0));
-    let count = Arc::clone(&sent);
-    let api = client(move |request| {
-        assert_eq!((request.method(), request.uri().path()), (&Method::POST, PATH));
-        let mut count = count.lock().expect("lock");
-        let response = responses[(*count).min(responses.len() - 1)];
-        *count += 1;
-        match response {
-            TokenResponse::Granted(seconds) => {
-                let token = format!("t{}", *count);
-                result(201, &json!({"spec": {"expirationSeconds": seconds}, "status": {"token": token}}))
-            }
-            TokenResponse::Forbidden => status(403, "Forbidden", "maint may not"),
-            TokenResponse::Hang => no_response(),
-            TokenResponse::Malformed => result(201, &json!({"status": {}})),
+impl Roles {
+    fn set(&self, impersonate: bool, token: bool, proxy: bool) {
+        for (role, is_allowed) in [(&self.impersonate, impersonate), (&self.token, token), (&self.proxy, proxy)] {
+            role.store(is_allowed, Ordering::Relaxed);
+        }
+    }
+}
+
+/// A probing client. A request by impersonation gets status 200, and one with a token 202.
+fn probing(clock: &Clock) -> (kube::Client, Arc<Roles>) {
+    let roles = Arc::new(Roles::default());
+    let denial = |kind: &str| reply(403, &json!({"kind": "Status", "details": {"kind": kind}, "code": 403}));
+    let of_tokens = Arc::clone(&roles);
+    let tokens = client(move |_| match of_tokens.token.load(Ordering::Relaxed) {
+        true => reply(201, &json!({"status": {"token": "t"}})),
+        false => status(403, "Forbidden", "maint may not"),
+    });
+    let of_probes = Arc::clone(&roles);
+    let impersonated = client(move |_| {
+        match (of_probes.impersonate.load(Ordering::Relaxed), of_probes.proxy.load(Ordering::Relaxed)) {
+            (false, _) => denial("serviceaccounts"),
+            (true, false) => denial("nodes"),
+            (true, true) => reply(200, &json!({})),
         }
     });
-    (Arc::new(AccountToken::new(KubeCalls::new(api, clock.clone()), "maint", "maint-probe")), sent)
+    let token = Arc::new(AccountToken::new(KubeCalls::new(tokens, clock.clone()), "maint", "maint-probe"));
+    (as_account(impersonated, client(|_| reply(202, &json!({}))), &token), roles)
+}
+
+async fn probe(client: &kube::Client) -> Result<u16, FailureClass> {
+    let response = client.send(Request::get("/readyz").body(Body::empty()).expect("a request")).await;
+    response.map(|response| response.status().as_u16()).map_err(|error| classify(&error).class)
 }
 
 #[tokio::test(start_paused = true)]
-async fn requests_a_token_once_and_renews_it_at_half_life() {
-    let (env, _owner) = env();
-    let (token, sent) = account(&env.clock, &[TokenResponse::Granted(600)]);
-    let many = futures_util::future::join_all((0..50).map(|_| token.bearer())).await;
-    assert!(many.iter().all(|bearer| bearer.as_ref().is_ok_and(|bearer| bearer == "Bearer t1")));
-    env.clock.sleep(Duration::from_secs(299)).await;
-    assert_eq!(token.bearer().await.expect("a token"), "Bearer t1");
-    env.clock.sleep(Duration::from_secs(2)).await;
-    assert_eq!(token.bearer().await.expect("a token"), "Bearer t2");
-    assert_eq!(*sent.lock().expect("lock"), 2);
-    assert!(!format!("{token:?}{:?}", token.bearer().await).contains("t2"), "Debug hides the token");
-}
-
-#[tokio::test(start_paused = true)]
-async fn uses_the_old_token_until_expiry_if_renewal_fails() {
-    let (env, _owner) = env();
-    let (token, sent) = account(&env.clock, &[TokenResponse::Granted(600), TokenResponse::Forbidden]);
-    assert!(token.bearer().await.is_ok());
-    env.clock.sleep(Duration::from_secs(400)).await;
-    assert_eq!(token.bearer().await.expect("the old one"), "Bearer t1");
-    assert_eq!(token.bearer().await.expect("the old one"), "Bearer t1");
-    assert_eq!(*sent.lock().expect("lock"), 2, "a failure is not retried immediately");
-    env.clock.sleep(Duration::from_secs(171)).await;
-    let error = token.bearer().await.expect_err("29 s before its end").to_string();
-    assert_eq!(error, "no token for service account maint/maint-probe: forbidden: maint may not");
-}
-
-#[tokio::test(start_paused = true)]
-async fn reports_token_failures_before_the_readyz_timeout() {
-    let rows: [(&str, &'static [TokenResponse], &str); 3] = [
-        ("forbidden", &[TokenResponse::Forbidden], "forbidden: maint may not"),
-        ("hang", &[TokenResponse::Hang], "no response within 3s"),
-        ("malformed", &[TokenResponse::Malformed], "the response has no status.token"),
+async fn a_token_is_used_only_if_impersonation_is_forbidden() {
+    let rows = [
+        ((true, true, true), Ok(200)),
+        ((true, true, false), Ok(403)),
+        ((false, true, true), Ok(202)),
+        ((false, false, true), Err(FailureClass::Credentials)),
     ];
-    for (row, responses, expected) in rows {
+    for ((impersonate, token, proxy), expected) in rows {
         let (env, _owner) = env();
-        let (token, sent) = account(&env.clock, responses);
-        let started = env.clock.instant();
-        let many = futures_util::future::join_all((0..9).map(|_| token.bearer())).await;
-        assert!(env.clock.instant().duration_since(started) < Duration::from_secs(5), "{row}: too late");
-        for result in many {
-            let error = result.expect_err(row).to_string();
-            assert!(error.ends_with(expected), "{row}: {error}");
-        }
-        assert_eq!(*sent.lock().expect("lock"), 1, "{row}");
+        let (client, roles) = probing(&env.clock);
+        roles.set(impersonate, token, proxy);
+        assert_eq!(probe(&client).await, expected, "{impersonate} {token} {proxy}");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn renews_a_rejected_token_after_a_delay() {
+async fn a_change_of_the_roles_needs_no_restart() {
     let (env, _owner) = env();
-    let (token, sent) = account(&env.clock, &[TokenResponse::Granted(600)]);
-    let server = client(|request| {
-        let known = request.headers().get(AUTHORIZATION).is_some_and(|bearer| bearer != "Bearer t1");
-        if known { result(200, &json!({})) } else { status(401, "Unauthorized", "Unauthorized") }
-    });
-    let probing = with_token(server, &token);
-    let probe = || async {
-        let request = http::Request::get("/readyz").body(Body::empty()).expect("a request");
-        probing.send(request).await.expect("an answer").status().as_u16()
-    };
-    assert_eq!((probe().await, probe().await, *sent.lock().expect("lock")), (401, 401, 1));
-    env.clock.sleep(Duration::from_secs(31)).await;
-    assert_eq!((probe().await, probe().await, *sent.lock().expect("lock")), (401, 200, 2));
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_missing_token_is_a_credentials_failure() {
-    let (env, _owner) = env();
-    let (token, _) = account(&env.clock, &[TokenResponse::Forbidden]);
-    let probing = with_token(client(|_| panic!("it was sent")), &token);
-    let request = http::Request::get("/readyz").body(Body::empty()).expect("a request");
-    let failure = classify(&probing.send(request).await.expect_err("no token"));
-    assert_eq!(failure.class, FailureClass::Credentials, "{failure:?}");
-    assert!(failure.detail.contains("maint/maint-probe"), "{}", failure.detail);
+    let (client, roles) = probing(&env.clock);
+    roles.set(false, true, true);
+    assert_eq!(probe(&client).await, Ok(202));
+    roles.set(true, false, true);
+    assert_eq!(probe(&client).await, Ok(202));
+    env.clock.sleep(Duration::from_secs(571)).await;
+    assert_eq!(probe(&client).await, Ok(200));
 }

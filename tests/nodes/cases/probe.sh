@@ -1,0 +1,30 @@
+# The service's token cannot run a command in a pod through a kubelet, and its matrix still finds a broken path.
+token=$(kubectl -n "$NAMESPACE" create token maint)
+kubeconfig=$STATE/service.conf
+kubectl config view --raw --minify -o json | jq --arg token "$token" '.users[0].user = {token: $token}' >"$kubeconfig"
+server=$(kubectl config view --minify -o 'jsonpath={.clusters[0].cluster.server}')
+pod=$(kubectl -n kube-system get pods -l component=etcd --field-selector spec.nodeName=worker2 -o 'jsonpath={.items[0].metadata.name}')
+command="exec/kube-system/$pod/etcd?command=etcd&command=--version&output=1"
+as_probe="Impersonate-User: system:serviceaccount:$NAMESPACE:maint-probe"
+websocket=(-H "Connection: Upgrade" -H "Upgrade: websocket" -H "Sec-WebSocket-Version: 13"
+  -H "Sec-WebSocket-Key: bWFpbnQtdGVzdC1ub25jZQ==" -H "Sec-WebSocket-Protocol: v4.channel.k8s.io")
+code_of() { in_hub curl -sk --http1.1 --max-time 5 -o /dev/null -w '%{http_code}' -H "Authorization: Bearer $token" "$@" || true; }
+address=$(kubectl get node worker2 -o 'jsonpath={.status.addresses[?(@.type=="InternalIP")].address}')
+
+assert_equal "$(code_of -H "$as_probe" "$server/api/v1/nodes/worker2/proxy/healthz")" 200
+assert_equal "$(code_of -H "$as_probe" "${websocket[@]}" "$server/api/v1/nodes/worker2/proxy/$command")" 403
+assert_equal "$(code_of "${websocket[@]}" "$server/api/v1/nodes/worker2/proxy/$command")" 403
+assert_equal "$(code_of -H "$as_probe" "${websocket[@]}" "https://$address:10250/$command")" 403
+expect 1 forbidden kubectl -n "$NAMESPACE" create token maint-probe --duration 10m --as "system:serviceaccount:$NAMESPACE:maint"
+
+# The same request starts the command with a token of the probe, which only an administrator can get.
+token=$(kubectl -n "$NAMESPACE" create token maint-probe)
+assert_equal "$(code_of "${websocket[@]}" "https://$address:10250/$command")" 101
+
+service_matrix() { maint matrix --kubeconfig "$kubeconfig" --probe-account maint-probe; }
+expect 0 "" service_matrix
+rule=(OUTPUT -p tcp -d "$address" --dport 10250 --syn -j REJECT)
+on worker1 iptables -I "${rule[@]}"
+expect 3 "worker1.*worker2" service_matrix
+on worker1 iptables -D "${rule[@]}"
+wait_until 120 is_clear
