@@ -14,6 +14,22 @@ finds nothing in `helm template`.
 {{- $images | uniq | sortAlpha | toJson }}
 {{- end }}
 
+{{/*
+`true` if the own images are exact: Helm can read the cluster, and no webhook has rewritten the image of a replica, which
+it would do again for the new release.
+*/}}
+{{- define "maint.isPinned" -}}
+{{- $declared := list (include "maint.image" .) }}
+{{- range (lookup "apps/v1" "ReplicaSet" .Release.Namespace "").items }}
+  {{- range .spec.template.spec.containers }}{{ $declared = append $declared .image }}{{ end }}
+{{- end }}
+{{- $isPinned := not (empty (lookup "rbac.authorization.k8s.io/v1" "ClusterRole" "" "cluster-admin")) }}
+{{- range include "maint.ownImages" . | fromJsonArray }}
+  {{- $isPinned = and $isPinned (has . $declared) }}
+{{- end }}
+{{- $isPinned }}
+{{- end }}
+
 {{/* The variable `allowed` of the policy maint-configured, from the configuration: a group for each pod and Job. */}}
 {{- define "maint.allowedSettings" -}}
 {{- $config := . }}

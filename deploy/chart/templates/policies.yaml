@@ -9,6 +9,7 @@ configuration, so it needs no parameter. JSON lists of strings are valid CEL.
 {{- $variables := omit $values "enabled" }}
 {{- $_ := set $variables "hasRareEscapes" false }}
 {{- $_ := set $variables "ownImages" (include "maint.ownImages" . | fromJsonArray) }}
+{{- $_ := set $variables "isPinned" (include "maint.isPinned" . | eq "true") }}
 {{- $_ := set $variables "allowed" (include "maint.allowedSettings" $config | fromJsonArray) }}
 {{- $_ := set $variables "steering" (dig "drain" "steer" false $config) }}
 {{- $isService := printf "request.userInfo.?username.orValue('') == 'system:serviceaccount:%s:maint'" .Release.Namespace }}

@@ -42,6 +42,7 @@ struct Writes {
     policy: String,
     admitted: Vec<Value>,
     admitted_by_chart: Vec<Value>,
+    admitted_by_kustomize: Vec<Value>,
     denied: Vec<Value>,
     denied_by_chart: Vec<Value>,
 }
@@ -73,8 +74,9 @@ async fn apply(cluster: &Cluster, arguments: &[&str]) -> Result<()> {
 /// Applies the chart over the objects of kustomize, as in the move to Helm.
 async fn apply_chart(cluster: &Cluster, variant: &str) -> Result<()> {
     let (chart, config) = (format!("{ROOT}/deploy/chart"), format!("--set-file=configToml={variant}/maint.toml"));
-    let arguments =
-        ["template", &chart, "--kube-version=1.31.0", "--no-hooks", "-n", NAMESPACE, "--values=values.yaml", &config];
+    // As in an installation, the chart can read the cluster.
+    let on_server = ["template", &chart, "--dry-run=server", "--take-ownership", "--no-hooks", "-n", NAMESPACE];
+    let arguments = [&on_server[..], &["--values=values.yaml", &config]].concat();
     let file = cluster.folder().join("chart.yaml");
     std::fs::write(&file, run(cluster, Command::new(Binaries::helm()?), &arguments).await?)?;
     apply(cluster, &["--field-manager=helm", "-f", &file.display().to_string()]).await
@@ -126,7 +128,7 @@ fn changed(mut object: Value, changes: &Value) -> Result<Value> {
 fn attempts(variant: &str, is_chart: bool, maintenance: &Maintenance) -> Result<Vec<Attempt>> {
     let text = fixture(&format!("{variant}/maint.toml"))?;
     let mut settings = Settings::parse(&text, variant).map_err(|errors| anyhow!("{}", errors.render(false)))?;
-    settings.image = Some("registry.example:5000/maint:0.2.0".to_owned());
+    settings.image = Some(format!("registry.example:5000/maint:{}", env!("CARGO_PKG_VERSION")));
     let mut created = Vec::new();
     for effect in effects(maintenance.metadata.uid.as_deref().context("no UID")?) {
         let (objects, object) = creation(&settings, maintenance, &effect)?;
@@ -146,7 +148,8 @@ fn attempts(variant: &str, is_chart: bool, maintenance: &Maintenance) -> Result<
         };
         let denied = writes.denied.iter().chain(writes.denied_by_chart.iter().filter(|_| is_chart));
         let denied = denied.map(|body| (body, Some(writes.policy.clone())));
-        let admitted = writes.admitted.iter().chain(writes.admitted_by_chart.iter().filter(|_| is_chart));
+        let only_here = if is_chart { &writes.admitted_by_chart } else { &writes.admitted_by_kustomize };
+        let admitted = writes.admitted.iter().chain(only_here);
         for (body, denied_by) in admitted.map(|body| (body, None)).chain(denied) {
             let body = base.clone().map_or_else(|| Ok(body.clone()), |base| changed(base, body))?;
             all.push(Attempt { request: request.clone(), body, denied_by });
