@@ -25,8 +25,13 @@ fn every_reason_has_a_runbook_with_its_headings() {
             failures.push(format!("runbooks/reasons/{reason}.md does not begin with `# {reason}`"));
         }
         let found: Vec<&str> = text.lines().filter(|line| line.starts_with("## ")).collect();
-        if found != HEADINGS {
+        // The last two are optional, because `maint explain` can derive them.
+        let expected = HEADINGS.iter().enumerate().filter(|(index, heading)| *index < 4 || found.contains(heading));
+        if expected.map(|(_, heading)| *heading).ne(found.iter().copied()) {
             failures.push(format!("runbooks/reasons/{reason}.md has the headings {found:?}"));
+        }
+        if !found.contains(&"## Override") && !text.contains("This is only a warning.") {
+            failures.push(format!("runbooks/reasons/{reason}.md says neither that it only warns nor how to override"));
         }
     }
     for name in ["lost-lock", "stuck-drain", "broken-pair", "faulted-volumes-after-address-change", "inert-hpa", "halt"]
@@ -39,6 +44,51 @@ fn every_reason_has_a_runbook_with_its_headings() {
     assert_none("runbooks", &failures);
     println!("figure gates.count {} gates", GATES.len());
     println!("figure reasons.count {} reasons", Reason::ALL.len());
+}
+
+#[test]
+fn explain_says_what_happens_meanwhile_and_how_to_override() {
+    let of_gates: BTreeSet<Reason> =
+        GATES.iter().flat_map(|gate| gate.reasons).chain(COMMON_REASONS).copied().collect();
+    for reason in of_gates {
+        let run = maint(&["explain", reason.as_str()]);
+        let headings: Vec<&str> = run.stdout.lines().filter(|line| line.starts_with("## ")).collect();
+        assert_eq!(headings, HEADINGS, "{run}");
+        let (meanwhile, how) = (section_of(&run.stdout, HEADINGS[4]), section_of(&run.stdout, HEADINGS[5]));
+        assert!(!meanwhile.is_empty() && !how.is_empty(), "{run}");
+
+        let page = read_text(&root().join(format!("runbooks/reasons/{reason}.md")));
+        if let Some((gate, _)) = page.split_once("Risk of [overriding `").and_then(|(_, rest)| rest.split_once('`')) {
+            let command = format!("For one run: `maint reboot NODE --override {gate}=WHY`.\nRisk: ");
+            assert!(how.starts_with(&command), "{run}");
+        }
+        for gate in GATES.iter().filter(|gate| !gate.id.can_override(reason)) {
+            assert!(!how.contains(&format!("--override {}=", gate.id)), "{run}");
+        }
+    }
+}
+
+#[test]
+fn explain_names_only_the_moments_of_the_gate() {
+    let rows = [
+        ("RookBlocksDrain", [true, false, false]),
+        ("BackupRunning", [true, true, false]),
+        ("LonghornVolumeDegraded", [true, true, true]),
+        ("GraceTooLong", [false, false, false]),
+    ];
+    for (reason, expected) in rows {
+        let run = maint(&["explain", reason]);
+        let meanwhile = section_of(&run.stdout, HEADINGS[4]);
+        let parts = ["At the start", "handover_timeout_seconds", "settle_timeout_seconds"];
+        assert_eq!(parts.map(|part| meanwhile.contains(part)), expected, "{run}");
+    }
+}
+
+/// The text below a heading in the output of `maint explain`.
+fn section_of<'a>(output: &'a str, heading: &str) -> &'a str {
+    let rest = output.split_once(heading).map_or("", |(_, rest)| rest);
+    let end = rest.find("\n## ").or_else(|| rest.find("\nReported by: ")).unwrap_or(rest.len());
+    rest[..end].trim()
 }
 
 #[test]
@@ -64,7 +114,7 @@ fn the_runbook_index_is_up_to_date() {
         text.push_str(&format!("\n## {title}\n\n"));
         for reason in reasons {
             listed.insert(*reason);
-            text.push_str(&format!("- [{reason}]({reason}.md): {}\n", meaning(*reason)));
+            text.push_str(&format!("- [{reason}]({reason}.md)\n"));
         }
     };
     section("Any gate", COMMON_REASONS);
@@ -77,7 +127,7 @@ fn the_runbook_index_is_up_to_date() {
     if !rest.is_empty() {
         text.push_str("\n## Runs\n\n");
         for reason in rest {
-            text.push_str(&format!("- [{reason}]({reason}.md): {}\n", meaning(reason)));
+            text.push_str(&format!("- [{reason}]({reason}.md)\n"));
         }
     }
     assert_or_bless(&root().join("runbooks/reasons/README.md"), &text);
@@ -105,15 +155,6 @@ fn pages_in(folder: &str) -> Vec<(String, String)> {
         (name, read_text(path).lines().next().and_then(|line| line.strip_prefix("# ")).unwrap_or_default().to_owned())
     });
     pages.collect()
-}
-
-/// The first sentence of a runbook's Meaning.
-fn meaning(reason: Reason) -> String {
-    let text = fs::read_to_string(root().join(format!("runbooks/reasons/{reason}.md"))).unwrap_or_default();
-    let body = text.split_once("## Meaning\n").map_or("", |(_, rest)| rest);
-    let paragraph =
-        body.trim_start().split("\n\n").next().unwrap_or_default().split_whitespace().collect::<Vec<_>>().join(" ");
-    paragraph.split_once(". ").map_or(paragraph.trim_end_matches('.'), |(sentence, _)| sentence).to_owned()
 }
 
 #[test]
