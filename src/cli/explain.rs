@@ -48,9 +48,9 @@ impl Explain {
                 Subject::Gate(gate) => (format_gate(gate), json!({"kind": "Gate", "gate": describe(gate)})),
                 Subject::Reason(reason) => {
                     let gates = gates_of(reason);
-                    let document =
-                        json!({"kind": "Runbook", "reason": reason, "gates": gates, "runbook": runbooks::of(reason)});
-                    (terminal::refill(&format_reason(reason)), document)
+                    let runbook = runbooks::of(reason, &gates);
+                    let text = terminal::refill(&format_reason(reason, &runbook));
+                    (text, json!({"kind": "Runbook", "reason": reason, "gates": gates, "runbook": runbook}))
                 }
                 Subject::Topic(topics::Topic { group, name, text }) => {
                     let document = json!({"kind": "Topic", "group": group, "name": name, "runbook": text});
@@ -140,7 +140,7 @@ fn format_gate(gate: &GateSpec) -> String {
     text
 }
 
-fn format_reason(reason: Reason) -> String {
+fn format_reason(reason: Reason, runbook: &str) -> String {
     let gates: Vec<&str> = gates_of(reason).iter().map(|gate| gate.as_str()).collect();
     let reported_by = if COMMON_REASONS.contains(&reason) {
         "any gate".to_owned()
@@ -155,6 +155,5 @@ fn format_reason(reason: Reason) -> String {
     } else {
         gates.join(", ")
     };
-    let runbook = runbooks::of(reason);
     format!("{runbook}\nReported by: {reported_by}\n")
 }
