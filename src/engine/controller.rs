@@ -2,8 +2,8 @@
 //!
 //! A reconciler reads its Maintenance and the facts, decides ([`maint_core::run::step`]), writes the status, applies
 //! the effects and waits. It keeps no essential state, so a new leader continues with the same result. The manager only
-//! starts and wakes reconcilers. During a drain, partial refreshes select the next pods between full refreshes
-//! (decision 0016). The reconcilers share their reads, and a waiting run skips its steps (decision 0013).
+//! starts and wakes reconcilers. During a drain, partial refreshes select the next pods between full refreshes.
+//! The reconcilers share their reads, and a waiting run skips its steps (decision 0013).
 
 mod cached_facts;
 mod dns;

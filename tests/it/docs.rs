@@ -220,7 +220,7 @@ fn the_tests_that_the_threat_model_names_exist() {
 }
 
 /// Comments cite decisions by number, so the others keep theirs.
-const REMOVED_DECISIONS: [u32; 2] = [25, 26];
+const REMOVED_DECISIONS: [u32; 5] = [16, 20, 21, 25, 26];
 
 #[test]
 fn decisions_are_numbered_consecutively() {
