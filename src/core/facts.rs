@@ -77,7 +77,7 @@ pub use mirror_pod::MirrorPod;
 pub use mount::Mount;
 pub use namespace::Namespace;
 pub use network_identity::NetworkIdentity;
-pub use node::{Distribution, Node, NodeReadiness, Taint, TaintEffect};
+pub use node::{DataDirectory, Distribution, Node, NodeReadiness, Taint, TaintEffect};
 pub use observation::{FailureKind, Item, Listed, Malformed, ObjectName, Observation};
 pub use persistent_volume::PersistentVolume;
 pub use persistent_volume_claim::PersistentVolumeClaim;

@@ -1,6 +1,8 @@
 //! Nodes.
 
 mod availability;
+mod data_directory;
+mod load_image;
 
 use std::collections::BTreeMap;
 
@@ -9,6 +11,8 @@ use super::{Condition, Devices, Fields, Item, Listed, LocalImages, Malformed, Me
 use crate::api::{Document, Lenient, Owner, SourceId, names};
 use crate::config::Settings;
 use crate::meta::selector::LabelSelector;
+
+pub use data_directory::DataDirectory;
 
 /// The annotations in which k3s and RKE2 name a node's etcd member.
 const ETCD_NAME_ANNOTATIONS: [&str; 2] = ["etcd.k3s.cattle.io/node-name", "etcd.rke2.cattle.io/node-name"];
@@ -36,6 +40,8 @@ pub struct Node {
     pub csi_drivers: Shared<Vec<String>>,
     /// The distribution, derived from `status.nodeInfo`.
     pub distribution: Distribution,
+    /// The data directory of k3s or RKE2, unless it is the default.
+    pub data_directory: Option<Box<DataDirectory>>,
     /// `status.addresses` of type InternalIP.
     pub internal_ips: Vec<String>,
     /// `status.addresses` of type ExternalIP.
@@ -251,16 +257,19 @@ impl Source for Node {
         let spec = root.object("spec")?;
         let status = root.object("status")?;
         let info = status.object("nodeInfo")?;
+        let metadata = Metadata::of(root)?;
+        let annotations = root.object("metadata")?.string_map("annotations")?;
         Ok(Self {
-            metadata: Metadata::of(root)?,
+            metadata,
             unschedulable: spec.optional_bool("unschedulable")?.unwrap_or(false),
             taints: spec.objects("taints")?.iter().map(taint).collect::<Result<_, _>>()?,
             conditions: Condition::list(&status)?,
             boot_id: info.str("bootID")?.to_owned(),
             kernel_version: info.optional_str("kernelVersion")?.unwrap_or_default().to_owned(),
             minor_version: info.optional_str("kubeletVersion")?.and_then(minor_version),
-            csi_drivers: csi_drivers(&root.object("metadata")?)?.into(),
+            csi_drivers: csi_drivers(&annotations).into(),
             distribution: distribution(&info)?,
+            data_directory: DataDirectory::of(&annotations).map(Box::new),
             internal_ips: addresses(&status, "InternalIP")?,
             external_ips: addresses(&status, "ExternalIP")?,
             pod_cidrs: spec.strings("podCIDRs")?,
@@ -278,10 +287,10 @@ pub(super) fn minor_version(version: &str) -> Option<u16> {
 }
 
 /// The kubelet registers no driver while it cannot parse the annotation.
-fn csi_drivers(metadata: &Fields<'_>) -> Result<Vec<String>, Malformed> {
-    let text = metadata.string_map("annotations")?.remove(Node::CSI_ANNOTATION);
-    let ids: Option<BTreeMap<String, String>> = text.and_then(|text| serde_json::from_str(&text).ok());
-    Ok(ids.unwrap_or_default().into_keys().collect())
+fn csi_drivers(annotations: &BTreeMap<String, String>) -> Vec<String> {
+    let text = annotations.get(Node::CSI_ANNOTATION);
+    let ids: Option<BTreeMap<String, String>> = text.and_then(|text| serde_json::from_str(text).ok());
+    ids.unwrap_or_default().into_keys().collect()
 }
 
 fn distribution(info: &Fields<'_>) -> Result<Distribution, Malformed> {

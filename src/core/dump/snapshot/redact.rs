@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use crate::api::names;
 use crate::facts::rbac::ClusterRoleBinding;
 use crate::facts::{
-    CiliumConfig, ConfigMap, Container, DaemonSet, Fields, ImageName, Item, Metadata, NetworkIdentity, Node, Pod,
-    Source, SourceSpec, Violations, cnpg, fields_read,
+    CiliumConfig, ConfigMap, Container, DaemonSet, DataDirectory, Fields, ImageName, Item, Metadata, NetworkIdentity,
+    Node, Pod, Source, SourceSpec, Violations, cnpg, fields_read,
 };
 use crate::kured;
 use crate::text::{REDACTED, redact_urls};
@@ -120,11 +120,14 @@ pub(super) fn urls(value: &mut Value) {
 
 fn annotations(object: &mut Value, also: &BTreeSet<String>) {
     let Some(all) = object.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut) else { return };
+    let texts = all.iter().filter_map(|(key, value)| Some((key.clone(), value.as_str()?.to_owned())));
+    let directory = DataDirectory::of(&texts.collect()).as_ref().map(DataDirectory::annotation);
     all.retain(|key, _| {
         let is_retained =
             Metadata::RETAINED_ANNOTATIONS.iter().chain(&Violations::ANNOTATIONS).any(|prefix| key.starts_with(prefix));
         is_retained || ANNOTATIONS.contains(&key.as_str()) || NetworkIdentity::reads(key) || also.contains(key)
     });
+    all.extend(directory.map(|(key, value)| (key, json!(value))));
 }
 
 /// Replaces the command, arguments and variables of each container. `other` returns those of a container that does not

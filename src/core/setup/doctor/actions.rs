@@ -110,7 +110,7 @@ fn check_image(input: &Input<'_>, image: &PodImage<'_>) -> Option<CheckResult> {
     let names = list(nodes.iter().map(|node| &node.metadata.name), MAX_NAMES);
     let message = format!("image {} cannot be pulled, and seems to be missing on {names}", image.name);
     let mut result = CheckResult::new(Status::Warn, None, message);
-    result.remedy.extend(nodes.iter().take(MAX_NAMES).map(|node| image.remedy(node.distribution, &node.metadata.name)));
+    result.remedy.extend(nodes.iter().take(MAX_NAMES).map(|node| image.remedy(node)));
     result.remedy.dedup();
     (!nodes.is_empty()).then_some(result)
 }

@@ -1,5 +1,6 @@
 //! The name of maint's image, in the parts that the chart takes.
 
+use std::fmt;
 use std::str::FromStr;
 
 use crate::facts::{Facts, ImageName};
@@ -48,6 +49,14 @@ impl FromStr for Image {
         } else {
             Ok(image)
         }
+    }
+}
+
+impl fmt::Display for Image {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.repository)?;
+        self.tag.iter().try_for_each(|tag| write!(f, ":{tag}"))?;
+        self.digest.iter().try_for_each(|digest| write!(f, "@{digest}"))
     }
 }
 

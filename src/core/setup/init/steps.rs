@@ -65,9 +65,12 @@ pub(super) fn steps(input: &ValuesInput<'_>, settings: &Settings, has_action: bo
              this command again with --image NAME.",
             &[],
         )),
-        Some(_) => steps.push(Step::new("Load the image on every node, as deploy/image/archive has printed.", &[])),
+        Some(image) => {
+            let commands: Vec<String> = facts.nodes.valid().filter_map(|node| node.load_command(&image.to_string())).collect();
+            steps.push(Step::new("Load the image on every node. These commands use its name as its SSH host.", &commands));
+        }
         None => steps.push(Step::new(
-            "Build the image, load it on every node, and run this command again with --image NAME.",
+            "Build the image, and run this command again with --image NAME.",
             &["deploy/image/archive".to_owned()],
         )),
     }

@@ -1,9 +1,8 @@
 //! The image of a pod that a run needs on its node: whether the node can get it, and what to do if not.
 
 use crate::config::Settings;
-use crate::facts::{Distribution, ImageName, Node};
+use crate::facts::{ImageName, Node};
 use crate::run::effect::Preflight;
-use crate::text::quoted;
 
 /// The image of one of maint's pods.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,9 +49,9 @@ impl<'a> PodImage<'a> {
     }
 
     /// What to do if a node cannot get the image.
-    pub fn remedy(&self, distribution: Distribution, node: &str) -> String {
+    pub fn remedy(&self, node: &Node) -> String {
         let check = format!("check the name, the registry and the pull secret of image {}", self.name);
-        match (ImageName::of(self.name).is_local(), self.stop_pulling, self.load_command(distribution, node)) {
+        match (ImageName::of(self.name).is_local(), self.stop_pulling, node.load_command(self.name)) {
             (true, Some(remedy), _) => format!("no registry can have image {}, so {remedy}", self.name),
             (true, None, Some(command)) => format!("load the image's archive: {command}"),
             (true, None, None) => "Talos cannot load an archive, so push the image to a registry".to_owned(),
@@ -60,35 +59,19 @@ impl<'a> PodImage<'a> {
             (false, ..) => check,
         }
     }
-
-    /// The commands that `deploy/image/archive` prints for its default output.
-    fn load_command(&self, distribution: Distribution, node: &str) -> Option<String> {
-        let ImageName { repository, tag, .. } = ImageName::of(self.name);
-        // The remote shell parses the words again.
-        let word = |text: &str| quoted(&quoted(text));
-        let copy = format!("{}-{}.tar", repository.rsplit('/').next().unwrap_or(repository), tag.unwrap_or("image"));
-        let (file, ssh) = (word(&copy), format!("ssh -t {} sudo", quoted(node)));
-        let install = |directory: &str| format!("{ssh} install -Dm644 {file} {}", word(&format!("{directory}/{copy}")));
-        let load = match distribution {
-            Distribution::K3s => install("/var/lib/rancher/k3s/agent/images"),
-            Distribution::Rke2 => install("/var/lib/rancher/rke2/agent/images"),
-            Distribution::K0s => install("/var/lib/k0s/images"),
-            Distribution::Other => format!(
-                "{ssh} ctr -n k8s.io images import {file} && {ssh} ctr -n k8s.io images label {} \
-                 io.cri-containerd.pinned=pinned",
-                word(self.name)
-            ),
-            Distribution::Talos => return None,
-        };
-        Some(format!("scp target/maint-image.tar {} && {load}", quoted(&format!("{node}:{copy}"))))
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use Distribution::{K0s, K3s, Other, Rke2, Talos};
+    use crate::facts::Distribution::{self, K0s, K3s, Other, Rke2, Talos};
+    use crate::text::quoted;
     use Preflight::{ActionPod, Canary};
+
+    fn node(distribution: Distribution) -> Node {
+        let nodes = crate::testing::valid::<Node>(&[crate::testing::node("n1")]);
+        Node { distribution, ..nodes.named("n1").expect("a node").clone() }
+    }
 
     #[test]
     fn the_remedy_fits_the_image_and_the_node() {
@@ -113,12 +96,12 @@ mod tests {
             let settings = Settings { image: Some(name.to_owned()), ..Settings::default() };
             let image = PodImage::of(&pod, &settings).expect("an image");
             assert_eq!(image.obstacle().is_some(), never_starts, "{pod:?} {name}");
-            let remedy = image.remedy(distribution, "n1");
+            let remedy = image.remedy(&node(distribution));
             assert!(remedy.ends_with(end), "{remedy}");
         }
         let mut settings = Settings::default();
         "busybox:1".clone_into(&mut settings.action.pod.image);
-        let remedy = PodImage::of(&ActionPod, &settings).expect("an image").remedy(K3s, "n1");
+        let remedy = PodImage::of(&ActionPod, &settings).expect("an image").remedy(&node(K3s));
         assert!(remedy.ends_with("pull secret of image busybox:1"), "{remedy}");
         assert_eq!(PodImage::of(&Canary, &Settings::default()), None);
     }

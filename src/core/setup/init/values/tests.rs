@@ -183,7 +183,7 @@ fn commands_reach_the_same_cluster_and_keep_text_as_text() {
     let mut world = with_kured(json!({"chart": "kured-1;id", "release": "a'\n$(id)"}), json!([]));
     let values =
         values_with(&mut world, Some(IMAGE), ClusterOptions { kubeconfig: Some("/a b"), context: Some("`id`") });
-    let lines: Vec<&String> = values.steps.iter().flat_map(|step| &step.lines).collect();
+    let lines: Vec<&String> = values.steps.iter().skip(1).flat_map(|step| &step.lines).collect();
     let [install, reboot, kured, _] = lines.as_slice() else { panic!("{lines:#?}") };
     assert!(
         install.ends_with("-n ops --create-namespace -f values.yaml --wait --kubeconfig '/a b' --kube-context '`id`'")
@@ -206,4 +206,21 @@ fn the_first_step_and_a_warning_follow_from_the_image() {
             "{image:?}"
         );
     }
+}
+
+#[test]
+fn each_node_loads_the_image_in_its_own_data_directory() {
+    let mut world = World::healthy();
+    for (node, arguments) in world.of(Nodes).iter_mut().zip(["[]", r#"["-d","/data/k3s"]"#, r#"["-d","/a b;id"]"#]) {
+        node["status"]["nodeInfo"]["kubeletVersion"] = json!("v1.34.1+k3s1");
+        node["metadata"]["annotations"] = json!({"k3s.io/node-args": arguments});
+    }
+    let lines = values_of(&mut world).steps.remove(0).lines;
+    let copy = "maint-amd64-3f9c.tar";
+    let expected = [("worker1", "/var/lib/rancher/k3s"), ("worker2", "/data/k3s"), ("worker3", "/a b;id")];
+    let expected = expected.map(|(node, directory)| {
+        let path = crate::text::quoted(&crate::text::quoted(&format!("{directory}/agent/images/{copy}")));
+        format!("scp target/maint-image.tar {node}:{copy} && ssh -t {node} sudo install -Dm644 {copy} {path}")
+    });
+    assert_eq!(lines, expected);
 }
