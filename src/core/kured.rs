@@ -2,6 +2,7 @@
 //! lock, and how maint responds to kured's queries.
 
 pub mod backoff;
+mod chart;
 mod command_line;
 mod duration;
 pub mod filter;

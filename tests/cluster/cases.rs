@@ -11,6 +11,7 @@ mod drain_names;
 mod drain_recovery;
 mod drain_run;
 mod drain_waits;
+mod helm;
 mod installation;
 mod kured_faults;
 mod kured_night;
@@ -79,6 +80,7 @@ pub const PER_COMMIT: &[&str] = &[
     "run::skip_while_draining",
     "drain::webhook_refusal_delays_only_its_pod",
     "deploy::manifests_are_accepted_without_a_warning",
+    "deploy::probe_is_confined",
     "deploy::user_roles_are_minimal",
     "policies::bound_the_service",
     "surge::under_a_budget",
@@ -102,6 +104,7 @@ pub fn all() -> Vec<Case> {
         run::cases(),
         drain::cases(),
         deploy::cases(),
+        helm::cases(),
         policies::cases(),
         surge::cases(),
         authors::cases(),

@@ -3,7 +3,7 @@
 //! An unknown value never falls back to the default. A value that does not parse, comes from a Secret or depends on an
 //! unknown version is a [`FlagProblem`].
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::command_line::CommandLine;
 use super::duration;
@@ -58,6 +58,8 @@ pub struct Flags {
     pub general_problems: Vec<FlagProblem>,
     /// What `--time-zone=Local` stands for.
     pub(super) local_zone: LocalZone,
+    /// The flags that may be from the `extraArgs` of kured's chart, if that has rendered the arguments.
+    extra_args: Option<BTreeSet<Flag>>,
     /// The flags that are set.
     values: BTreeMap<Flag, (Result<Value, FlagProblem>, Origin)>,
 }
@@ -95,7 +97,9 @@ impl Flags {
         let values = named
             .filter_map(|flag| Some((flag, value_of(flag, line.get(&flag), &command, version.as_ref().ok().copied())?)))
             .collect();
-        Self { version, general_problems: problems, local_zone: LocalZone::of(&command, &container.mounts), values }
+        let (local_zone, extra_args) =
+            (LocalZone::of(&command, &container.mounts), super::chart::extra_args(&container.args));
+        Self { version, general_problems: problems, local_zone, extra_args, values }
     }
 
     /// The value of a boolean flag.
@@ -149,6 +153,17 @@ impl Flags {
     /// Where the flag's value comes from.
     pub fn origin(&self, flag: Flag) -> Origin {
         self.values.get(&flag).map_or(Origin::Default, |(_, origin)| *origin)
+    }
+
+    /// Whether a change in kured's chart must go into `extraArgs`. `configuration` loses against those, and does not
+    /// render `false`, which a variable then overrides.
+    pub fn needs_extra_args(&self, flag: Flag) -> bool {
+        self.extra_args.as_ref().is_some_and(|extra| extra.contains(&flag) || self.origin(flag) == Origin::Environment)
+    }
+
+    /// Like [`Flag::describe`], with the chart value that takes effect in this kured.
+    pub fn describe(&self, flag: Flag) -> String {
+        if self.needs_extra_args(flag) { format!("--{flag} (chart: extraArgs.{flag})") } else { flag.describe() }
     }
 
     /// All problems: the general ones, then those of each flag in order.

@@ -38,6 +38,31 @@ impl ConfigIssue {
             None => "image".to_owned(),
         }
     }
+
+    /// What to change in the kured that has these flags.
+    pub fn remedy(&self, flags: &Flags) -> String {
+        let expected = self.expected.as_str();
+        match self.flag {
+            Some(_) if self.reason == Reason::KuredWindowTooNarrow => {
+                let [days, start, end] =
+                    [Flag::RebootDays, Flag::StartTime, Flag::EndTime].map(|flag| flags.describe(flag));
+                format!("remove {days}, {start} and {end}, or make kured's window wider than maint's")
+            }
+            Some(flag @ (Flag::BlockingPodSelector | Flag::AlertFilterRegexp)) => {
+                format!("remove {}", flags.describe(flag))
+            }
+            Some(flag) if self.reason == Reason::KuredPeriodTooLong => format!("set {}: 10s", flags.describe(flag)),
+            // In `extraArgs`, the chart would render YAML's own 0 and false as a flag without a value.
+            Some(flag) if flags.needs_extra_args(flag) && ["0", "false"].contains(&expected) => {
+                format!("set {}: \"{expected}\"", flags.describe(flag))
+            }
+            Some(flag) => format!("set {}: {expected}", flags.describe(flag)),
+            None if self.reason == Reason::KuredNotGated => {
+                format!("set {} in the pod template: {expected}", self.field())
+            }
+            None => format!("set the image (chart: image.tag): {expected}"),
+        }
+    }
 }
 
 /// The oldest supported version.

@@ -78,7 +78,7 @@ async fn apply_chart(cluster: &Cluster, variant: &str) -> Result<()> {
     let on_server = ["template", &chart, "--dry-run=server", "--take-ownership", "--no-hooks", "-n", NAMESPACE];
     let arguments = [&on_server[..], &["--values=values.yaml", &config]].concat();
     let file = cluster.folder().join("chart.yaml");
-    std::fs::write(&file, run(cluster, Command::new(Binaries::helm()?), &arguments).await?)?;
+    std::fs::write(&file, run(cluster, Command::new(Binaries::tool("helm")?), &arguments).await?)?;
     apply(cluster, &["--field-manager=helm", "-f", &file.display().to_string()]).await
 }
 

@@ -27,9 +27,9 @@ impl Binaries {
         Ok(provide(&["kwok"])?.join("kwok"))
     }
 
-    /// Helm, which only the case of the admission policies needs.
-    pub fn helm() -> Result<PathBuf> {
-        Ok(provide(&["helm"])?.join("helm"))
+    /// A program of `tests/cluster/programs` that only some cases need.
+    pub fn tool(name: &str) -> Result<PathBuf> {
+        Ok(provide(&[name])?.join(name))
     }
 
     pub fn etcd(&self) -> PathBuf {

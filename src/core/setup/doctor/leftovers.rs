@@ -114,7 +114,8 @@ fn check_cordon(input: &Input<'_>, node: &Node, locks: &NodeLocks, results: &mut
     results.push(
         CheckResult::new(Status::Warn, Some(Reason::TargetCordonedByOther), message)
             .with(Evidence::new(format!("Node {name}"), "spec.unschedulable", value, "not cordoned"))
-            .help(format!("{}   # first check the cause: kubectl describe node {name}", remedy.command(name))),
+            .help(format!("first check the cause: kubectl describe node {name}"))
+            .help(remedy.command(name)),
     );
 }
 

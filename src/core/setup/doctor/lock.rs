@@ -106,10 +106,8 @@ fn check_lock(
 ) {
     let field = format!("metadata.annotations[{}]", location.key);
     let text = location.text.clone().unwrap_or_default();
-    let free = format!(
-        "maint lock release --garbage --yes{lock_flag}   # first check with `kubectl get nodes` that no \
-             node is rebooting"
-    );
+    let free = format!("maint lock release --garbage --yes{lock_flag}");
+    let first = "first check with `kubectl get nodes` that no node is rebooting";
     if let Err(error) = location.lock() {
         results.push(
             CheckResult::new(
@@ -118,6 +116,7 @@ fn check_lock(
                 format!("the lock on {} {error}; kured cannot take it and reboots no node", location.object()),
             )
             .with(Evidence::new(location.object(), &field, crate::text::shorten(&text, 80), "a lock in kured's format"))
+            .help(first)
             .help(free),
         );
         return;
@@ -139,6 +138,7 @@ fn check_lock(
                 crate::text::shorten(&text, 80),
                 if location.concurrency > 1 { "a list" } else { "one lock" },
             ))
+            .help(first)
             .help(free),
         );
         return;

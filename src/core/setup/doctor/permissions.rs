@@ -36,6 +36,7 @@ fn check_forbidden<T>(source: SourceId, observation: &Observation<T>, results: &
             format!("missing permission to list {resource}: {detail}"),
         )
         .with(Evidence::new(source.as_str(), "list", "forbidden", "a list"))
-        .help(format!("kubectl auth can-i list {resource} -A   # ClusterRole maint-checker grants this permission")),
+        .help(format!("kubectl auth can-i list {resource} -A"))
+        .help("ClusterRole maint-checker grants this permission"),
     );
 }

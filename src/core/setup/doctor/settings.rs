@@ -79,7 +79,7 @@ fn postpone(result: &mut CheckResult) {
 
 /// Checks the flags of each pod. Nodes with the same advice share one result.
 fn check_pods(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResult>) {
-    let mut by_advice: BTreeMap<ConfigIssue, Vec<&str>> = BTreeMap::new();
+    let mut by_advice: BTreeMap<(ConfigIssue, String), Vec<&str>> = BTreeMap::new();
     let mut by_period: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     let mut commands: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for pod in pods.iter().filter(|pod| !pod.is_finished()) {
@@ -94,7 +94,8 @@ fn check_pods(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResu
             commands.entry(command).or_default().push(node);
         }
         for other in advice {
-            by_advice.entry(other).or_default().push(node);
+            let remedy = other.remedy(&flags);
+            by_advice.entry((other, remedy)).or_default().push(node);
         }
     }
     for (period, nodes) in &by_period {
@@ -103,19 +104,9 @@ fn check_pods(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResu
         results.push(CheckResult::pass(message));
     }
     let mut sorted: Vec<_> = by_advice.into_iter().collect();
-    sorted.sort_by(|a, b| b.0.status.cmp(&a.0.status).then_with(|| a.0.cmp(&b.0)));
-    results.extend(sorted.into_iter().map(|(advice, nodes)| advice_result(advice, &nodes)));
-    for (command, nodes) in commands {
-        let message = format!(
-            "kured on {} uses a sentinel command instead of a file ({command}), so `maint reboot` cannot trigger it",
-            list(nodes.iter(), MAX_NAMES)
-        );
-        results.push(
-            CheckResult::new(Status::Warn, Some(Reason::KuredSettingRisky), message)
-                .with(Evidence::new("kured", "--reboot-sentinel-command", &command, "a sentinel file"))
-                .help(format!("remove {} and set --reboot-sentinel", Flag::RebootSentinelCommand.describe())),
-        );
-    }
+    sorted.sort_by(|a, b| b.0.0.status.cmp(&a.0.0.status).then_with(|| a.0.cmp(&b.0)));
+    results.extend(sorted.into_iter().map(|((advice, remedy), nodes)| advice_result(advice, &nodes).help(remedy)));
+    results.extend(commands.iter().map(|(command, nodes)| command_result(input, command, nodes)));
     if by_period.is_empty() && results.is_empty() {
         results.push(CheckResult::new(
             Status::Unknown,
@@ -129,22 +120,29 @@ fn sentinel_command(flags: &Flags) -> Option<String> {
     flags.text(Flag::RebootSentinelCommand).ok().filter(|command| !command.is_empty())
 }
 
+/// The command stays: on RHEL and its relatives, nothing else tells kured of an update.
+fn command_result(input: &Input<'_>, command: &str, nodes: &[&str]) -> CheckResult {
+    let uses =
+        format!("kured on {} uses a sentinel command instead of a file ({command})", list(nodes.iter(), MAX_NAMES));
+    if input.settings.action.pod.enabled {
+        return CheckResult::pass(format!("{uses}, so `maint reboot` uses action pod"));
+    }
+    CheckResult::new(
+        Status::Warn,
+        Some(Reason::KuredSettingRisky),
+        format!("{uses}, so `maint reboot` cannot trigger it"),
+    )
+    .with(Evidence::new("kured", "--reboot-sentinel-command", command, "action pod beside it"))
+    .help(
+        "keep the command; for `maint reboot`, set the chart's actions.enabled, or apply deploy/actions and \
+               set [action.pod] enabled = true",
+    )
+}
+
 fn advice_result(advice: ConfigIssue, nodes: &[&str]) -> CheckResult {
     let field = advice.field();
-    let ConfigIssue { status, reason, description: does, flag, value, expected } = advice;
+    let ConfigIssue { status, reason, description: does, value, expected, .. } = advice;
     let object = format!("kured on {}", list(nodes.iter(), MAX_NAMES));
-    let remedy = match flag {
-        Some(_) if reason == Reason::KuredWindowTooNarrow => format!(
-            "remove {}, {} and {}, or make kured's window wider than maint's",
-            Flag::RebootDays.describe(),
-            Flag::StartTime.describe(),
-            Flag::EndTime.describe()
-        ),
-        Some(flag) => format!("set {}: {expected}", flag.describe()),
-        None if reason == Reason::KuredNotGated => format!("set {field} in the pod template: {expected}"),
-        None => format!("set the image (chart: image.tag): {expected}"),
-    };
     CheckResult::new(status, Some(reason), format!("{object} {does}"))
         .with(Evidence::new(object, field, value, expected))
-        .help(remedy)
 }

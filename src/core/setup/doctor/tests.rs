@@ -6,6 +6,7 @@ use super::*;
 use crate::facts::FailureKind;
 use crate::gates::testing::{World, ago, now};
 
+mod advice;
 mod service;
 
 /// The families whose checks are in `tests/service.rs`.

@@ -38,8 +38,8 @@ pub(super) fn steps(facts: &Facts, settings: &Settings, cluster: &ClusterOptions
         let flags = missing(container, &settings.namespace);
         let release = set.metadata.annotations.get("meta.helm.sh/release-name").map(String::as_str);
         let source = reconciler(facts, set, release);
-        let (how, line) = change(set, container, &flags, source.as_deref(), release, cluster);
-        let (mut lines, mut first) = (vec![line], String::new());
+        let (how, mut lines) = change(set, container, &flags, source.as_deref(), release, cluster);
+        let mut first = String::new();
         if let Some(policy) = dns_policy(facts, set, &with_flags(container, &flags), settings) {
             // kured's chart has no value for it.
             first = format!(" Its pods need dnsPolicy {policy} to resolve maint's Service.");
@@ -96,9 +96,11 @@ fn missing(container: &Container, namespace: &str) -> Vec<(Flag, String)> {
     flags
 }
 
-/// The flags as the `configuration` of kured's chart.
-fn configuration(flags: &[(Flag, String)]) -> Value {
-    let entries = flags.iter().map(|(flag, value)| {
+/// The values of kured's chart that set the flags, each where it takes effect: `configuration`, `extraArgs` or both.
+fn chart_values(container: &Container, flags: &[(Flag, String)]) -> Vec<(&'static str, Value)> {
+    let current = Flags::of(container, Some(NODE));
+    let (extra, own): (Vec<_>, Vec<_>) = flags.iter().partition(|(flag, _)| current.needs_extra_args(*flag));
+    let configuration = own.into_iter().map(|(flag, value)| {
         let spec = flag.spec();
         let value = match spec.kind {
             FlagKind::Bool => json!(value == "true"),
@@ -107,7 +109,9 @@ fn configuration(flags: &[(Flag, String)]) -> Value {
         };
         (spec.helm.trim_start_matches("configuration.").to_owned(), value)
     });
-    Value::Object(entries.collect::<Map<_, _>>())
+    let extra_args = extra.into_iter().map(|(flag, value)| (flag.to_string(), json!(value)));
+    let parts: [(_, Map<_, _>); 2] = [("configuration", configuration.collect()), ("extraArgs", extra_args.collect())];
+    parts.into_iter().filter(|(_, values)| !values.is_empty()).map(|(key, values)| (key, values.into())).collect()
 }
 
 /// What would undo a change that is made in the cluster.
@@ -138,31 +142,37 @@ fn change(
     source: Option<&str>,
     release: Option<&str>,
     cluster: &ClusterOptions<'_>,
-) -> (String, String) {
+) -> (String, Vec<String>) {
     // Older releases of the chart have the short label. Without a release, another tool has rendered the chart.
     let chart = ["helm.sh/chart", "chart"].into_iter().find_map(|key| set.metadata.labels.get(key));
     let version = chart.and_then(|chart| chart.strip_prefix("kured-"));
     let arguments: Vec<String> = flags.iter().map(argument).collect();
+    let values = chart_values(container, flags);
     match (source, version, release) {
         (None, Some(version), Some(release)) => {
             let namespace = set.metadata.annotations.get("meta.helm.sh/release-namespace");
             let namespace = word(namespace.unwrap_or(&set.metadata.namespace));
             let (release, version) = (word(release), word(version));
-            let values = word(&format!("configuration={}", configuration(flags)));
+            let values: Vec<String> = values.iter().map(|(key, value)| word(&format!("{key}={value}"))).collect();
+            let values = values.join(" --set-json ");
             let command = format!(
                 "helm upgrade {release} kured --repo {CHARTS} --version {version} -n {namespace} --reuse-values \
                  --set-json {values}{}",
                 cluster.for_helm()
             );
-            (String::new(), command)
+            (String::new(), vec![command])
         }
         (source, Some(_), _) => {
             let place = source.map_or_else(|| "of its chart".to_owned(), |source| format!("in {source}"));
-            (format!(" Merge this into the values {place}:"), format!("configuration: {}", configuration(flags)))
+            (
+                format!(" Merge this into the values {place}:"),
+                values.iter().map(|(key, value)| format!("{key}: {value}")).collect(),
+            )
         }
-        (Some(source), None, _) => {
-            (format!(" Append these to the container's arguments in {source}:"), format!("args: {}", json!(arguments)))
-        }
+        (Some(source), None, _) => (
+            format!(" Append these to the container's arguments in {source}:"),
+            vec![format!("args: {}", json!(arguments))],
+        ),
         (None, None, _) => {
             // The last occurrence of a flag wins. Appending keeps the others, which may hold secrets, off the screen.
             let index = set.containers.iter().position(|each| each == container).unwrap_or_default();
@@ -173,7 +183,7 @@ fn change(
                 arguments.iter().map(|each| json!({"op": "add", "path": format!("{path}/-"), "value": each})).collect()
             };
             let command = patch_command(set, "json", &word(&patch.to_string()), cluster);
-            (" Make the same change in your copy of its manifest.".to_owned(), command)
+            (" Make the same change in your copy of its manifest.".to_owned(), vec![command])
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::api::{Finding, Moment, Reason, SelfResolving, Status, Trigger};
 use crate::config::{Scope, Settings};
 use crate::facts::Facts;
 use crate::gates::BatchEvaluation;
-use crate::kured::lint_flags;
+use crate::kured::{Flags, lint_flags};
 
 /// A problem that blocks runs, and its fix.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -97,19 +97,20 @@ fn of_gates(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Vec<Obsta
 
 /// The problems of kured's flags, one by one. Its gate would report only the worst.
 fn of_kured(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Obstacle> {
-    let issues: BTreeSet<_> = all_flags(facts).flat_map(|flags| lint_flags(&flags, NODE, settings, now)).collect();
+    let with_remedies = |flags: Flags| {
+        let issues = lint_flags(&flags, NODE, settings, now);
+        issues.into_iter().map(move |issue| (issue.clone(), issue.remedy(&flags)))
+    };
+    let issues: BTreeSet<_> = all_flags(facts).flat_map(with_remedies).collect();
     let blocking = issues
         .into_iter()
-        .filter(|issue| issue.status >= Status::Unknown && issue.reason != Reason::KuredWindowTooNarrow);
-    let obstacles = blocking.map(|issue| {
-        let field = issue.flag.map_or_else(|| format!("kured's {}", issue.field()), crate::kured::Flag::describe);
-        Obstacle {
-            status: issue.status,
-            reason: issue.reason,
-            nodes: Vec::new(),
-            message: crate::text::redact_urls(&format!("kured {}", issue.description)),
-            fix: format!("set {field} to {}", issue.expected),
-        }
+        .filter(|(issue, _)| issue.status >= Status::Unknown && issue.reason != Reason::KuredWindowTooNarrow);
+    let obstacles = blocking.map(|(issue, fix)| Obstacle {
+        status: issue.status,
+        reason: issue.reason,
+        nodes: Vec::new(),
+        message: crate::text::redact_urls(&format!("kured {}", issue.description)),
+        fix,
     });
     obstacles.collect()
 }
