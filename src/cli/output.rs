@@ -1,5 +1,6 @@
 //! The output of the subcommands. Each result is one value that is rendered as text or serialized as JSON.
 
+mod brief;
 mod check;
 mod details;
 mod dns;

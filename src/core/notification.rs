@@ -8,7 +8,7 @@ mod tests;
 
 use jiff::Timestamp;
 
-use crate::api::v1alpha1::{Content, DowntimeStatus, MaintenanceStatus, OutboxEntry};
+use crate::api::v1alpha1::{Content, DowntimeStatus, Maintenance, MaintenanceStatus, OutboxEntry};
 use crate::api::{Attention, Explanation, MessageKind, NextStep, Phase, Time, after};
 use crate::config::{Settings, Severity, Zone};
 use crate::mutant;
@@ -213,6 +213,18 @@ pub(crate) fn started_at(status: &MaintenanceStatus) -> Option<Timestamp> {
     let cordoning = status.timeline.iter().find(|entry| entry.phase == Phase::Cordoning).map(|entry| &entry.at);
     let started = || status.outbox.iter().find(|entry| entry.kind == MessageKind::Started.as_str());
     cordoning.or_else(|| started().map(|entry| &entry.created_at))?.instant()
+}
+
+impl Maintenance {
+    /// The duration of the run, from its start until its end or `now`. The wait of its request does not count. `None`
+    /// if it has not started.
+    pub fn run_seconds(&self, now: Timestamp) -> Option<i64> {
+        let status = self.status.as_ref()?;
+        // A terminal phase is entered only once, so its start is the end of the run.
+        let ended =
+            status.step_started_at.as_ref().filter(|_| self.phase().is_terminal()).and_then(crate::api::Time::instant);
+        Some(ended.unwrap_or(now).duration_since(started_at(status)?).as_secs().max(0))
+    }
 }
 
 /// `kernel 6.8.0-48 -> 6.8.0-49`, if the run observed both.

@@ -89,7 +89,9 @@ impl Plan {
         }
         command.push_str(&self.input.arguments());
         command.push_str(&common.arguments());
-        let report = PlanReport::new(self.head(gathered), preview, command, input.settings.expected_duration_seconds);
+        let mut report =
+            PlanReport::new(self.head(gathered), preview, command, input.settings.expected_duration_seconds);
+        report.cluster_arguments = common.arguments();
         common.print(&report, output::plan)?;
         Ok(report.verdict.into())
     }

@@ -41,6 +41,9 @@ pub struct HistoryEntry {
     pub outcome: String,
     /// Seconds from creation to the end, or `None` if it has not ended.
     pub seconds: Option<i64>,
+    /// The duration that the text shows, as in reports and notifications. `None` unless it has started and ended.
+    #[serde(skip)]
+    pub run_seconds: Option<i64>,
     /// Who requested it.
     pub requested_by: String,
     /// The API server's name for that user, if it was recorded.
@@ -62,14 +65,14 @@ impl History {
         let left_out = expected.len().saturating_sub(limit);
         Self {
             header: Header::new("History", now),
-            items: expected.into_iter().take(limit).map(HistoryEntry::of).collect(),
+            items: expected.into_iter().take(limit).map(|maintenance| HistoryEntry::of(maintenance, now)).collect(),
             left_out,
         }
     }
 }
 
 impl HistoryEntry {
-    fn of(maintenance: &Maintenance) -> Self {
+    fn of(maintenance: &Maintenance, now: Timestamp) -> Self {
         let phase = maintenance.phase();
         let status = maintenance.status.as_ref();
         // The run ended when it entered its terminal phase.
@@ -86,6 +89,7 @@ impl HistoryEntry {
             phase: phase.into(),
             outcome: status.map(|status| status.outcome.to_string()).unwrap_or_default(),
             seconds,
+            run_seconds: maintenance.run_seconds(now).filter(|_| phase.is_terminal()),
             requested_by: maintenance.spec.requested_by.clone(),
             requested_by_username: maintenance.spec.requested_by_username.clone(),
             message: status.map(|status| status.message.clone()).unwrap_or_default(),
@@ -109,7 +113,7 @@ pub fn history(report: &History) -> String {
             sanitize(&item.node),
             sanitize(&item.scope),
             sanitize(&result),
-            item.seconds.map_or_else(|| "-".to_owned(), duration),
+            item.run_seconds.map_or_else(|| "-".to_owned(), duration),
             sanitize(&item.message),
         ]);
     }
@@ -122,11 +126,15 @@ pub fn history(report: &History) -> String {
 
 #[cfg(test)]
 mod tests {
+    use maint_core::api::v1alpha1::TimelineEntry;
+
     use super::*;
     use crate::cli::output::testing::{at, maintenance};
 
     fn named(name: &str, node: &str, phase: &str, time: &str) -> Maintenance {
-        let mut run = maintenance(phase, |status| status.message = "m".into());
+        let started =
+            TimelineEntry { at: at("01:05:00").into(), phase: Phase::Cordoning.into(), message: String::new() };
+        let mut run = maintenance(phase, |status| (status.message, status.timeline) = ("m".into(), vec![started]));
         run.metadata.name = Some(name.into());
         run.spec.node_name = node.into();
         run.metadata.creation_timestamp = Some(k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(at(time)));
@@ -163,10 +171,11 @@ mod tests {
         ];
         let expected = "  CREATED               NAME  NODE     SCOPE   RESULT     DURATION  MESSAGE
   2026-11-30T01:10:00Z  c     worker2  reboot  Draining   -         m
-  2026-11-30T01:00:00Z  a     worker1  reboot  Succeeded  20m       m
+  2026-11-30T01:00:00Z  a     worker1  reboot  Succeeded  15m       m
   and 1 older: use --limit to show more
 ";
         assert_eq!(history(&History::new(&maintenances, None, 2, at("02:00:00"))), expected);
+        assert_eq!(History::new(&maintenances, Some("worker1"), 1, at("02:00:00")).items[0].seconds, Some(1_200));
         assert_eq!(history(&History::new(&[], None, 2, at("02:00:00"))), "no maintenances found\n");
     }
 }

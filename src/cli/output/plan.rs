@@ -1,6 +1,7 @@
 //! Output of `maint plan`: what a run would do on a node, or which node is next.
 
 mod night;
+mod short;
 mod text;
 
 use jiff::Timestamp;
@@ -116,6 +117,9 @@ pub struct PlanReport {
     pub steps: Vec<Step>,
     /// The configured expected duration of a run, in seconds.
     pub expected_duration_seconds: i64,
+    /// The options by which the user chose the cluster, each with a leading space. A printed command must reach it too.
+    #[serde(skip)]
+    pub cluster_arguments: String,
     #[serde(skip)]
     status: Status,
 }
@@ -205,6 +209,7 @@ impl PlanReport {
             unread,
             steps,
             expected_duration_seconds,
+            cluster_arguments: String::new(),
             status,
         }
     }

@@ -9,7 +9,8 @@ use maint_core::report::FindingReport;
 use maint_core::report::findings::{self, NodeFindings};
 use maint_core::text::{count, duration, list, sanitize};
 
-use super::check::{CheckReport, NodeReport, SkippedSource};
+use super::brief;
+use super::check::{CheckParameters, CheckReport, NodeReport, SkippedSource};
 use super::tally::Tally;
 use crate::cli::terminal;
 use crate::cli::terminal::Style;
@@ -17,7 +18,7 @@ use crate::cli::terminal::Style;
 /// Maximum number of names in a summary line. The rest are counted.
 const MAX_NAMES_PER_LINE: usize = 5;
 /// Maximum evidence lines per finding in the text output. The JSON has more.
-const EVIDENCE_LINES: usize = 5;
+pub(super) const EVIDENCE_LINES: usize = 5;
 
 /// Renders a check report as text.
 pub fn check(report: &CheckReport, style: Style) -> String {
@@ -31,7 +32,11 @@ fn render(report: &CheckReport, style: Style, fold: bool) -> String {
         [node] => view.single_node(&mut text, node),
         nodes => view.multiple_nodes(&mut text, nodes),
     }
-    push_not_checked(&mut text, &report.not_queried);
+    if fold {
+        brief::push_not_checked(&mut text, &report.not_queried, style);
+    } else {
+        push_not_checked(&mut text, &report.not_queried);
+    }
     text
 }
 
@@ -58,7 +63,7 @@ pub fn format_ago(at: Timestamp, now: Timestamp) -> String {
 struct CheckRenderer<'a> {
     report: &'a CheckReport,
     style: Style,
-    /// Whether the gates that pass are counted instead of listed.
+    /// Whether findings have their short form, and the gates that pass are counted instead of listed.
     fold: bool,
 }
 
@@ -84,19 +89,21 @@ impl CheckRenderer<'_> {
         own.retain(|(_, findings)| !findings.is_empty());
         let by_name: BTreeMap<&str, &NodeReport> = nodes.iter().map(|node| (node.name.as_str(), node)).collect();
         let headline = |name: &str| by_name.get(name).map(|node| self.headline(node)).unwrap_or_default();
-        push_grouped(text, &own, headline, self.style, self.report.now);
+        push_groups(text, &own, headline, |text, findings| self.findings(text, findings.iter().copied()));
         push(text, "");
         push(text, "all nodes");
         let evaluated = nodes.iter().take(1).flat_map(|node| &node.findings).map(|finding| &finding.id);
-        let mut folded = Vec::new();
+        let (mut folded, mut short) = (Vec::new(), Vec::new());
         for gate in GateId::ALL.iter().chain(evaluated.filter(|id| matches!(id, GateId::Custom(_)))) {
             let of =
                 |node: &&NodeReport| node.findings.iter().any(|finding| finding.id == *gate && is_passing(finding));
             let shared = common.iter().find(|finding| finding.id == *gate);
             if self.fold && nodes.iter().all(|node| of(&node)) {
                 folded.push(shared.map_or(Status::Pass, |shared| shared.status));
+            } else if let Some(shared) = shared.filter(|_| self.fold) {
+                short.push(*shared);
             } else if let Some(shared) = shared {
-                self.finding(text, shared);
+                push_finding(text, shared, self.style, self.report.now);
             } else if nodes.iter().all(|node| of(&node)) {
                 // The gate passes everywhere, but with different messages. The JSON and the single-node output show
                 // them.
@@ -104,6 +111,7 @@ impl CheckRenderer<'_> {
                 push(text, &format!("  {mark} {gate:width$}  passes on every node"));
             }
         }
+        self.findings(text, short.into_iter());
         push_folded(text, folded.into_iter(), "gate", self.style);
     }
 
@@ -143,25 +151,21 @@ impl CheckRenderer<'_> {
         let report = self.report;
         let question = &report.question;
 
-        for line in [
-            format!(
-                "scope {}, strategy {} ({}), moment {}, {}",
-                question.scope, question.strategy, question.strategy_reason, question.moment, question.trigger
-            ),
-            report.source.describe(report.now),
-        ] {
+        let CheckParameters { scope, strategy, strategy_reason, moment, trigger } = question;
+        let reason = if self.fold { String::new() } else { format!(" ({strategy_reason})") };
+        let what = format!("scope {scope}, strategy {strategy}{reason}, moment {moment}, {trigger}");
+        for line in [what, report.source.describe(report.now)] {
             push(text, &format!("  {}", self.style.dim(&sanitize(&line))));
         }
     }
 
     fn findings<'f>(&self, text: &mut String, findings: impl Iterator<Item = &'f FindingReport>) {
-        for finding in findings {
-            self.finding(text, finding);
+        if self.fold {
+            return brief::push_findings(text, findings, self.style, self.report.now);
         }
-    }
-
-    fn finding(&self, text: &mut String, finding: &FindingReport) {
-        push_finding(text, finding, self.style, self.report.now);
+        for finding in findings {
+            push_finding(text, finding, self.style, self.report.now);
+        }
     }
 }
 
@@ -222,13 +226,24 @@ pub(super) fn push_grouped(
     style: Style,
     now: Timestamp,
 ) {
+    push_groups(text, nodes, headline, |text, findings| {
+        for finding in findings {
+            push_finding(text, finding, style, now);
+        }
+    });
+}
+
+fn push_groups(
+    text: &mut String,
+    nodes: &[NodeFindings<'_>],
+    headline: impl Fn(&str) -> String,
+    push_findings: impl Fn(&mut String, &[&FindingReport]),
+) {
     for same in findings::group_nodes(nodes) {
         let Some(((node, findings), rest)) = same.split_first() else { continue };
         push(text, "");
         push(text, &headline(node));
-        for finding in findings {
-            push_finding(text, finding, style, now);
-        }
+        push_findings(text, findings);
         if !rest.is_empty() {
             let names = list(rest.iter().map(|(node, _)| *node), MAX_NAMES_PER_LINE);
             push(text, &format!("  same for {} ({} nodes in total)", sanitize(&names), same.len()));
@@ -287,7 +302,7 @@ pub(super) fn push_evidence(text: &mut String, indent: &str, evidence: &[Evidenc
 mod tests {
     use maint_core::api::{Evidence, Finding, Moment, Reason, Strategy, Trigger};
 
-    use super::super::{CheckParameters, Clock, Origin};
+    use super::super::{Clock, Origin};
     use super::*;
     use crate::cli::terminal::Glyphs;
 
@@ -362,6 +377,20 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
             assert!(text.contains("volume v rebuilds") && !text.contains("no halt"), "{text}");
             assert!(text.ends_with("  √ 1 gate passed, 1 not applicable (-v shows all)\n"), "{text}");
         }
+    }
+
+    #[test]
+    fn the_short_form_has_blockers_first_and_no_evidence_of_warnings() {
+        let warning = finding(GateId::Control, Status::Warn, Reason::PostCheckMissing, &"word ".repeat(100));
+        let text = render(&report(vec![("a", vec![warning, blocked()])]), Style::PLAIN, true);
+        let lines: Vec<&str> = text.lines().skip(4).collect();
+        let blocker = [
+            "  × LonghornVolumeRebuilding: volume v rebuilds; for 7m12s (01:23:45Z)",
+            "    Node a: status.x is 1, expected 2",
+            "    maint explain LonghornVolumeRebuilding",
+        ];
+        assert_eq!((&lines[..3], lines.len()), (&blocker[..], 4), "{text}");
+        assert!(lines[3].starts_with("  ‼ PostCheckMissing: word") && lines[3].ends_with('…'), "{text}");
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! What the template shows. Every list has a limit, so the size of the page does not depend on the cluster.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use maint_core::api::v1alpha1::MaintenanceReport;
@@ -36,6 +37,9 @@ const STEPS: [Phase; 7] = [
     Phase::Uncordoning,
     Phase::Settling,
 ];
+
+/// The blockers, by node and reason, that the section on nodes explains. No other section repeats them.
+type Explained = BTreeSet<(String, Reason)>;
 
 /// A headline with a mark, its details, and the command that helps.
 #[derive(Debug, Serialize)]
@@ -146,15 +150,22 @@ impl View {
         let body = snapshot.ok().map(|read| {
             let runs =
                 |pending: bool| read.status.runs.iter().filter(move |run| (run.phase == Phase::Pending) == pending);
+            let mut overview = Overview::of(&read.status);
+            // Beyond the limit, a note may not be on the page.
+            let explained = if overview.notes.len() <= MAX_ITEMS {
+                std::mem::take(&mut overview.explained)
+            } else {
+                Explained::new()
+            };
             Body {
                 complete: read.status.unread.is_empty(),
                 facts: facts(&read.status, &read.windows, &zone),
-                nodes: nodes(&read.status),
+                nodes: nodes(overview, &read.status),
                 running: Listing::new(runs(false).map(|run| running(run, &zone, now)), MAX_NAMES),
                 timeline: Timeline::new(&read.maintenances, &zone, now),
-                gates: gates(read.check.as_deref(), &zone),
+                gates: gates(read.check.as_deref(), &explained, &zone),
                 matrix: matrix(read.grid.as_ref(), settings, read.status.nodes.len(), now),
-                backlog: Listing::new(runs(true).map(|run| request(run, now)), MAX_ITEMS),
+                backlog: Listing::new(runs(true).map(|run| request(run, &explained, now)), MAX_ITEMS),
                 nights: Listing::new(read.nights().into_iter().map(night), MAX_NIGHTS),
             }
         });
@@ -188,8 +199,8 @@ fn verdict(status: &StatusReport) -> (Item, Listing<Item>) {
     }
 }
 
-fn nodes(status: &StatusReport) -> Nodes {
-    let Overview { rows, notes, states } = Overview::of(status);
+fn nodes(overview: Overview, status: &StatusReport) -> Nodes {
+    let Overview { rows, notes, states, .. } = overview;
     let items = |notes: Vec<Note>| {
         let item = |note: Note| Item::new(note.status, note.title, [note.text]).next(note.next);
         Listing::new(notes.into_iter().map(item), MAX_ITEMS)
@@ -269,10 +280,13 @@ fn shown_status(finding: &FindingReport) -> Status {
     if finding.reason == Reason::OutsideWindow { Status::NotApplicable } else { finding.status }
 }
 
-fn request(run: &RunRow, now: Timestamp) -> Item {
+fn request(run: &RunRow, explained: &Explained, now: Timestamp) -> Item {
     let cause = run.why_not.iter().find(|finding| finding.reason != Reason::OutsideWindow).or(run.why_not.first());
     let line = match (cause, run.position) {
         (Some(finding), _) if finding.reason == Reason::OutsideWindow => "waits for the next window".to_owned(),
+        (Some(finding), _) if explained.contains(&(run.node.clone(), finding.reason)) => {
+            "is blocked; see Nodes".to_owned()
+        }
         (Some(finding), _) => format!("waits for {} ({})", finding.id, finding.reason),
         (None, Some(position)) => format!("number {position} in the queue"),
         (None, None) => run.message.clone(),
@@ -287,7 +301,7 @@ fn night(report: &MaintenanceReport) -> Item {
     Item::new(window_status(verdict), name, [message.to_owned()]).aside(verdict.to_owned())
 }
 
-fn gates(check: Option<&CheckReport>, zone: &Zone) -> Gates {
+fn gates(check: Option<&CheckReport>, explained: &Explained, zone: &Zone) -> Gates {
     let nodes = check.map_or(&[][..], |check| &check.nodes);
     let about = match (check, nodes) {
         (None, _) | (_, []) => "cannot be evaluated; see maint check".to_owned(),
@@ -314,9 +328,14 @@ fn gates(check: Option<&CheckReport>, zone: &Zone) -> Gates {
             all if all == nodes.len() && all > 1 => "all nodes".to_owned(),
             _ => list(found.iter().map(|(node, _)| node), MAX_NAMES),
         };
+        found.retain(|(node, finding)| !explained.contains(&((*node).clone(), finding.reason)));
         found.dedup_by_key(|(_, finding)| finding.reason);
-        let item = Item::new(status, id.as_str(), found.iter().map(|(_, finding)| finding.message.clone()));
-        let next = worst.hint.as_ref().map(|hint| NextStep::optional("Runbook", hint));
+        let lines = found.iter().map(|(_, finding)| finding.message.clone());
+        let item = Item::new(status, id.as_str(), lines.chain(found.is_empty().then(|| "see Nodes".to_owned())));
+        let next = found
+            .first()
+            .and_then(|(_, finding)| finding.hint.as_ref())
+            .map(|hint| NextStep::optional("Runbook", hint));
         open.push((status, item.aside(affected).next(next)));
     }
     open.sort_by_key(|(status, _)| Reverse(*status));

@@ -58,6 +58,16 @@ impl Remediation {
         if is_old && !is_scheduled { self.with_resolution(SelfResolving::No, None) } else { self }
     }
 
+    /// Whether and when the problem resolves by itself, in words.
+    pub fn resolution(&self) -> String {
+        let heals = match self.heals {
+            SelfResolving::Yes => "resolves by itself",
+            SelfResolving::Perhaps => "may resolve by itself",
+            SelfResolving::No => "does not resolve by itself",
+        };
+        self.wait_ends.map_or_else(|| heals.to_owned(), |at| format!("{heals} (wait ends at {at:.0})"))
+    }
+
     /// Combines the remediations of several problems, or returns `None` if there are none.
     ///
     /// The result names the needs of the first and of the hardest problem. It resolves like the hardest one, and its
@@ -82,13 +92,7 @@ impl Remediation {
 
 impl fmt::Display for Remediation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let heals = match self.heals {
-            SelfResolving::Yes => "resolves by itself",
-            SelfResolving::Perhaps => "may resolve by itself",
-            SelfResolving::No => "does not resolve by itself",
-        };
-        write!(f, "needs {}; {heals}", self.needs)?;
-        self.wait_ends.map_or(Ok(()), |at| write!(f, " (wait ends at {at:.0})"))
+        write!(f, "needs {}; {}", self.needs, self.resolution())
     }
 }
 

@@ -139,7 +139,8 @@ fn check_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
         consequence(input.moment)
     );
     let evidence = Evidence::new(object, field, format!("held by {}", hold.by), "absent or expired");
-    draft.push(Problem::block(Reason::NodeOnHold, message, evidence).until(hold.until));
+    let needs = format!("the hold to end (`maint release {}`)", input.target);
+    draft.push(Problem::block(Reason::NodeOnHold, message, evidence).needs(needs).until(hold.until));
 }
 
 fn check_leader_placement(input: &GateInput<'_>, draft: &mut Draft<'_>) {

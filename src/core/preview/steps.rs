@@ -112,9 +112,7 @@ fn describe_drain(drain: Option<&Drain>) -> String {
     }
     match (plan.planned(), plan.estimate_seconds) {
         (0, _) => "no pods to evict".to_owned(),
-        (_, Some(seconds)) => {
-            format!("evict {pods} in {}, about {}", count(plan.waves.len(), "wave"), duration(seconds))
-        }
+        (_, Some(_)) => format!("evict {pods} in {}", count(plan.waves.len(), "wave")),
         (_, None) if !plan.unknown.is_empty() => {
             format!("evict {pods}; it is unknown whether the evictions are allowed")
         }

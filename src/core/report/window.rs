@@ -209,15 +209,12 @@ fn runs<'a>(input: &WindowInput<'a>) -> Vec<WindowRun<'a>> {
 fn run(input: &WindowInput<'_>, maintenance: &Maintenance) -> ReportedRun {
     let status = maintenance.status.clone().unwrap_or_default();
     let phase = maintenance.phase();
-    // A terminal phase is entered only once, so its start is the end of the run.
-    let until =
-        status.step_started_at.as_ref().and_then(Time::instant).filter(|_| phase.is_terminal()).unwrap_or(input.now);
     ReportedRun {
         maintenance: maintenance.metadata.name.clone().unwrap_or_default(),
         node: maintenance.spec.node_name.clone(),
         request: maintenance.spec.own_request(),
         phase: phase.into(),
-        seconds: started_at(&status).map_or(0, |started| until.duration_since(started).as_secs().max(0)),
+        seconds: maintenance.run_seconds(input.now).unwrap_or(0),
         was_held: phase != Phase::Held && crate::notification::earlier_hold(&status).is_some(),
         outcome: status.outcome.to_string(),
         message: status.message,

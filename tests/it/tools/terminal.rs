@@ -2,16 +2,22 @@
 
 use std::process::{Command, Stdio};
 
+use serde_json::{Value, json};
+
 use crate::page::Demo;
-use crate::support::root;
+use crate::support::{DUMP, copied_dump, root};
 
 /// Runs a shell command. Returns what stays on the screen, without colors.
 fn in_terminal(demo: &Demo, command: &str) -> String {
+    with_kubeconfig(&demo.kubeconfig, command)
+}
+
+fn with_kubeconfig(kubeconfig: &str, command: &str) -> String {
     let folder = std::path::Path::new(env!("CARGO_BIN_EXE_maint")).parent().expect("a folder");
     let output = Command::new("script")
         .args(["-qec", &format!("stty cols 80 rows 50; {command}"), "/dev/null"])
         .env_clear()
-        .envs([("LANG", "C.UTF-8"), ("TERM", "xterm"), ("KUBECONFIG", &demo.kubeconfig)])
+        .envs([("LANG", "C.UTF-8"), ("TERM", "xterm"), ("KUBECONFIG", kubeconfig)])
         .env("PATH", format!("{}:/usr/bin:/bin", folder.display()))
         .current_dir(root())
         .stdin(Stdio::null())
@@ -71,4 +77,45 @@ fn output_fits_the_terminal_and_text_stays_text() {
     assert!(piped.contains("√ coredns-replicas") && piped.lines().any(|line| line.len() > 120), "{piped}");
     let watched = in_terminal(&demo, "timeout --foreground -s INT 6 maint status -w --interval 1s");
     assert!(watched.matches("\u{1b}[H\u{1b}[Jevery 1s").count() > 1, "{watched}");
+}
+
+/// The lines of a screen, on which a long command takes several.
+fn height(screen: &str) -> usize {
+    screen.lines().map(|line| line.chars().count().div_ceil(80).max(1)).sum()
+}
+
+#[test]
+#[ignore = "needs script"]
+fn the_answer_comes_first_and_fits_on_a_screen() {
+    let check = with_kubeconfig("", &format!("maint check worker1 --from {DUMP}"));
+    let line_of = |part: &str| check.lines().position(|line| line.contains(part)).unwrap_or_else(|| panic!("{check}"));
+    assert!(height(&check) <= 24 && line_of("× LonghornLastReplicaOnTarget") < line_of("‼ "), "{check}");
+    let command = check.lines().nth(line_of("kubectl ")).expect("a line").trim();
+    let volume = "volumes.longhorn.io pvc-4f1c9d52-6d1e-4c2b-9a8b-0c8e7d6f5b02";
+    assert_eq!(
+        command,
+        format!(r#"kubectl -n longhorn-system patch {volume} --type merge -p '{{"spec":{{"numberOfReplicas":2}}}}'"#)
+    );
+
+    let (_folder, path) = copied_dump();
+    let pod = |number: usize| {
+        let (namespace, name) = (format!("team-{}", number % 5), format!("application-{number}-5d9c7b"));
+        let owner =
+            json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": name, "uid": name, "controller": true});
+        let spec = json!({"nodeName": "worker2", "containers": [{"name": "a", "image": "a"}], "volumes": [{"name": "a", "emptyDir": {}}]});
+        json!([
+            {"apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": {"namespace": namespace, "name": name, "uid": name},
+             "spec": {"replicas": 1}, "status": {"replicas": 1, "readyReplicas": 1}},
+            {"apiVersion": "v1", "kind": "Pod", "spec": spec,
+             "metadata": {"namespace": namespace, "name": format!("{name}-x"), "uid": number.to_string(), "ownerReferences": [owner]},
+             "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}},
+        ])
+    };
+    let items: Vec<Value> = (0..13).flat_map(|number| pod(number).as_array().cloned().expect("a list")).collect();
+    let list = json!({"apiVersion": "v1", "kind": "List", "items": items});
+    std::fs::write(path.join("more.json"), list.to_string()).expect("written");
+    let plan = |flags: &str| with_kubeconfig("", &format!("maint plan worker2 --from {} {flags}", path.display()));
+    let (short, full) = (plan(""), plan("-v"));
+    assert!(height(&short) <= 35 && short.contains("14 pods from") && short.contains("briefly down"), "{short}");
+    assert!(full.contains("application-12-5d9c7b-x") && full.contains("planned steps"), "{full}");
 }

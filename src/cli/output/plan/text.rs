@@ -2,24 +2,31 @@
 
 use std::fmt::Write as _;
 
+use jiff::Timestamp;
 use maint_core::api::Status;
 use maint_core::drain::DownUntil;
 use maint_core::preview::{Begin, Drain, Problem, TIME_DEPENDENT_GATES};
+use maint_core::report::FindingReport;
 use maint_core::text::{duration, list, sanitize};
 
 use super::night::push_night;
 use super::{NO_ACTION, PlanHeader, PlanOrderReport, PlanReport};
 use crate::cli::output::table::table;
 use crate::cli::output::text::{format_age, push, push_finding, push_not_checked};
-use crate::cli::terminal::Style;
+use crate::cli::terminal::{self, Style};
 
 /// The last line of both reports.
-const NOTHING_CHANGED: &str = "Nothing was changed.";
+pub(super) const NOTHING_CHANGED: &str = "Nothing was changed.";
 /// The maximum number of pods before a confirmation prompt.
 const MAX_PODS_IN_SUMMARY: usize = 12;
 
 /// Renders the plan for one node.
 pub fn plan(report: &PlanReport, style: Style) -> String {
+    if terminal::folds() { super::short::plan(report, style) } else { full_plan(report, style) }
+}
+
+/// The verdict, and what it is about.
+pub(super) fn heading(report: &PlanReport, style: Style) -> String {
     let mut text = String::new();
     push(&mut text, &format!("{} {}", sanitize(&report.node), style.status(report.status, &sanitize(&report.message))));
     let what = format!(
@@ -29,7 +36,12 @@ pub fn plan(report: &PlanReport, style: Style) -> String {
     push(&mut text, &format!("  {}", style.dim(&sanitize(&what))));
     context(&mut text, &report.head, style);
     push(&mut text, "");
-    overview(&mut text, report);
+    text
+}
+
+fn full_plan(report: &PlanReport, style: Style) -> String {
+    let mut text = heading(report, style);
+    overview(&mut text, report, usize::MAX, None);
     push(&mut text, "");
     gates(&mut text, report, style);
     if let Some(drain) = &report.drain {
@@ -74,7 +86,7 @@ pub fn summary(report: &PlanReport, style: Style) -> String {
                 indented(&mut text, pod);
             }
             if let Some(more @ 1..) = pods.len().checked_sub(MAX_PODS_IN_SUMMARY) {
-                indented(&mut text, &format!("and {more} more; --dry-run lists all"));
+                indented(&mut text, &format!("and {more} more; --dry-run -v lists all"));
             }
         }
     }
@@ -185,8 +197,8 @@ fn context(text: &mut String, head: &PlanHeader, style: Style) {
     }
 }
 
-/// Prints when the run would start, its action and its duration.
-fn overview(text: &mut String, report: &PlanReport) {
+/// Prints when the run would start, its action, its duration, at most `limit` workloads that go down, and what moves.
+pub(super) fn overview(text: &mut String, report: &PlanReport, limit: usize, evicts: Option<String>) {
     let evaluated = report.head.at.unwrap_or(report.head.now);
     let wait = match (report.begins.when, report.begins.at) {
         (when, Some(at)) if when == Begin::Window || at > evaluated => {
@@ -198,7 +210,7 @@ fn overview(text: &mut String, report: &PlanReport) {
     let drain = match &report.drain {
         Some(Drain::Planned(plan)) if plan.planned() + plan.never.len() == 0 => "nothing to drain; ".to_owned(),
         Some(Drain::Planned(plan)) => match plan.estimate_seconds {
-            Some(seconds) => format!("drain about {}; ", duration(seconds)),
+            Some(seconds) => format!("drain at most {} if pods start promptly; ", duration(seconds)),
             None => "drain duration cannot be estimated; ".to_owned(),
         },
         Some(Drain::Unknown { .. }) => "drain duration unknown; ".to_owned(),
@@ -213,9 +225,10 @@ fn overview(text: &mut String, report: &PlanReport) {
         ["starts".to_owned(), format!("{}{wait}", report.begins.message)],
         ["action".to_owned(), format!("{acts}: {}", report.acts.reason)],
         ["duration".to_owned(), takes],
-        ["downtime".to_owned(), downtime(report, usize::MAX)],
-        ["request".to_owned(), request],
+        ["downtime".to_owned(), downtime(report, limit)],
     ];
+    rows.extend(evicts.map(|evicts| ["evicts".to_owned(), evicts]));
+    rows.push(["request".to_owned(), request]);
     rows.extend(image_problems(report).map(|problem| ["image".to_owned(), problem.clone()]));
     if let Some(run) = &report.in_flight {
         rows.push([
@@ -236,24 +249,34 @@ fn image_problems(report: &PlanReport) -> impl Iterator<Item = &String> {
 /// Names the command that requests this run. `maint reboot` needs an action.
 fn how_to_request(report: &PlanReport) -> String {
     let (node, scope) = (&report.node, report.scope.as_str());
-    let run = format!("maint run {node} --scope {scope} -- COMMAND");
+    let cluster = &report.cluster_arguments;
+    let run = format!("maint run {node} --scope {scope}{cluster} -- COMMAND");
     match (report.reboots, report.readiness.can_request) {
-        (true, true) if scope == "reboot" => format!("to create one: maint reboot {node}"),
-        (true, true) => format!("to create one: maint reboot {node} --scope {scope}"),
+        (true, true) if scope == "reboot" => format!("to create one: maint reboot {node}{cluster}"),
+        (true, true) => format!("to create one: maint reboot {node} --scope {scope}{cluster}"),
         (true, false) => format!("to reboot it with your own command: {run}"),
         (false, _) => format!("to create one: {run}"),
     }
 }
 
-fn gates(text: &mut String, report: &PlanReport, style: Style) {
+/// The counts of the gates, and the command that shows them.
+pub(super) fn gates_line(report: &PlanReport) -> String {
     let gates = &report.gates;
     let warnings = maint_core::text::count(gates.warnings, "warning");
     let (blocking, command) = (gates.stopping.len(), sanitize(&gates.command));
-    push(text, &format!("gates: {blocking} blocking, {warnings}, {} passed; details: {command}", gates.fine));
+    format!("gates: {blocking} blocking, {warnings}, {} passed; details: {command}", gates.fine)
+}
+
+/// The time for which a finding was evaluated.
+pub(super) fn evaluated_at(report: &PlanReport, finding: &FindingReport) -> Timestamp {
+    report.head.at.filter(|_| TIME_DEPENDENT_GATES.contains(&finding.id)).unwrap_or(report.head.now)
+}
+
+fn gates(text: &mut String, report: &PlanReport, style: Style) {
+    let gates = &report.gates;
+    push(text, &gates_line(report));
     for finding in &gates.stopping {
-        let evaluated =
-            report.head.at.filter(|_| TIME_DEPENDENT_GATES.contains(&finding.id)).unwrap_or(report.head.now);
-        push_finding(text, finding, style, evaluated);
+        push_finding(text, finding, style, evaluated_at(report, finding));
     }
     for effect in &gates.lasting_effects {
         push(text, &format!("  {} {}", style.mark(Status::Warn), sanitize(effect)));
@@ -270,7 +293,7 @@ fn steps(report: &PlanReport) -> Vec<Vec<String>> {
     report.steps.iter().zip(1..).map(row).collect()
 }
 
-fn indented(text: &mut String, lines: &str) {
+pub(super) fn indented(text: &mut String, lines: &str) {
     for line in lines.lines() {
         push(text, &format!("  {}", sanitize(line)));
     }

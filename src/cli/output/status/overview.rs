@@ -1,6 +1,6 @@
 //! The next window and the nodes in words. `maint status` and the status page only lay this out.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use maint_core::api::{NextStep, Phase, Reason, Status};
@@ -26,6 +26,8 @@ pub struct Overview {
     pub notes: Vec<Note>,
     /// The nodes that are not Ready, cordoned, on hold or not verified.
     pub states: Vec<Note>,
+    /// The blockers that the notes explain, by node and reason.
+    pub explained: BTreeSet<(String, Reason)>,
 }
 
 /// One node. A cell with nothing to say is empty.
@@ -88,13 +90,21 @@ impl Overview {
         notes.extend(grouped(forecasts.iter().filter_map(|node| backoff_note(node, &zone))));
         let mut states = grouped(report.nodes.iter().flat_map(states));
         states.sort_by_key(|note| std::cmp::Reverse(note.status));
-        Self { rows: forecasts.iter().map(row).collect(), notes, states }
+        let blockers = forecasts.iter().filter_map(|node| Some((&node.node, leading(node)?)));
+        let unintended = blockers.filter(|(_, blocker)| !blocker.is_intended());
+        let explained = unintended.map(|(node, blocker)| (node.clone(), blocker.finding.reason)).collect();
+        Self { rows: forecasts.iter().map(row).collect(), notes, states, explained }
     }
 }
 
 /// The leading blocker, unless it is expected to end in time.
 pub(super) fn stopping(node: &NodeForecast) -> Option<&Blocker> {
     node.blocker().filter(|blocker| !blocker.ends_in_time)
+}
+
+/// The blocker that a note is about.
+fn leading(node: &NodeForecast) -> Option<&Blocker> {
+    node.needs_fix().or_else(|| stopping(node))
 }
 
 fn is_held(node: &NodeForecast) -> bool {
@@ -163,7 +173,7 @@ fn next(node: &NodeForecast, zone: &Zone, now: Timestamp) -> String {
 /// Why a node waits or may fail. A halt, a hold, the mode and a backoff have lines of their own.
 fn note(node: &NodeForecast) -> Option<Note> {
     let backoff = node.need.as_ref().and_then(|need| need.backoff_ends);
-    let (text, next) = match (node.needs_fix().or_else(|| stopping(node)), backoff) {
+    let (text, next) = match (leading(node), backoff) {
         (Some(blocker), _) if blocker.is_intended() => return None,
         (Some(blocker), _) => {
             let (explanation, hint) = (blocker.finding.explain(), blocker.finding.hint());

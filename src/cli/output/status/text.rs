@@ -73,7 +73,7 @@ fn has_notes(report: &StatusReport, problem: &Problem) -> bool {
 
 /// The headline with the nodes, and the notes on them.
 fn overview(report: &StatusReport, style: Style, limit: usize) -> String {
-    let (Overview { rows, notes, states }, status) = (Overview::of(report), report.forecast.status);
+    let (Overview { rows, notes, states, .. }, status) = (Overview::of(report), report.forecast.status);
     let mut text = String::new();
     push(&mut text, &format!("{} {}", style.mark(status), style.status(status, &sanitize(&report.forecast.headline))));
     if !rows.is_empty() {

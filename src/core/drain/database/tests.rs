@@ -218,15 +218,15 @@ fn the_plan_predicts_the_time_without_a_primary() {
 fn the_plan_describes_instances_as_they_behave() {
     let plan = |world: World| world.inspect(|view| DrainPlan::of(view, 600).to_string());
     let expected = "\
-        n1 has 2 pods to evict in 2 waves, about 1m\n\
-        wave 1 (pinned database): 1 pod, about 30s\n  shop/db-1 (grace 30m)\n\
-        wave 2 (database-operator): 1 pod, about 30s\n  shop/operator (grace 30s)\n\
+        n1 has 2 pods to evict in 2 waves, at most 1m\n\
+        wave 1 (pinned database): 1 pod, at most 30s\n  shop/db-1 (grace 30m)\n\
+        wave 2 (database-operator): 1 pod, at most 30s\n  shop/operator (grace 30s)\n\
         warning: shop/db-1 is the primary of database shop/db, which refuses writes during the switchover; the pod is \
         evicted after that\n\
         note: runs only on n1, and waits for it: shop/db-1\n";
     assert_eq!(plan(World::on(&["n1", "n2"]).pinned("db-1").operator()), expected);
     let single = plan(World::on(&["n1"]));
-    assert!(single.contains("about 3m30s") && !single.contains("switchover"), "{single}");
+    assert!(single.contains("at most 3m30s") && !single.contains("switchover"), "{single}");
 }
 
 #[test]

@@ -37,13 +37,13 @@ fn prints_the_verdict_before_the_details() {
         ..Cluster::default()
     };
     let expected = "\
-n1 has 4 pods to evict in 2 waves, about 1m20s
+n1 has 4 pods to evict in 2 waves, at most 1m20s
 budget shop/web (waves): 2 pods on this node, 1 at a time
-wave 1 (ordinary): 3 pods, about 50s
+wave 1 (ordinary): 3 pods, at most 50s
   shop/api-1 (grace 20s)
   shop/web-1 (grace 10s, budget shop/web)
   shop/web-2 (grace 10s, budget shop/web)
-wave 2 (critical): 1 pod, about 30s
+wave 2 (critical): 1 pod, at most 30s
   kube-system/dns-1 (grace 30s)
 stays: 2 pods
   shop/done (finished)
@@ -94,7 +94,7 @@ fn lists_unevictable_pods_first_with_a_remedy() {
             vec![budget_document("a", status(0, 2, 2, 3))],
             "n1 has 1 pod to evict, but 1 budget currently allows no eviction\nbudget shop/a (now): 1 of 3 pods \
              unhealthy, and it needs 2 healthy\n  it allows evictions again when the pods recover\nwave 1 \
-             (ordinary): 1 pod, about 30s\n  shop/web-1 is blocked by budget shop/a: it needs 2 healthy pods and \
+             (ordinary): 1 pod, at most 30s\n  shop/web-1 is blocked by budget shop/a: it needs 2 healthy pods and \
              has 2\n",
         ),
         ("nothing", vec![], vec![], "n1 has nothing to drain\n"),
@@ -137,11 +137,7 @@ fn estimate_counts_the_rounds_of_the_slowest_queue() {
         assert_eq!(found.estimate_seconds, Some(expected), "{row}:\n{found}");
     }
     let long = plan(&Cluster { pods: vec![grace("web-0", json!({}), 7200)], ..Cluster::default() });
-    assert!(
-        long.verdict_line().ends_with("about 2h if each uses its full grace period (the timeout is 30m)"),
-        "{}",
-        long.verdict_line()
-    );
+    assert!(long.verdict_line().ends_with("at most 2h (the timeout is 30m)"), "{}", long.verdict_line());
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{BudgetVerdict, DrainPlan, PlannedPod};
+use super::{BudgetSummary, BudgetVerdict, DrainPlan, PlannedPod, Warning};
 use crate::text::{count, duration};
 
 impl DrainPlan {
@@ -31,34 +31,51 @@ impl DrainPlan {
             return format!("{} has {planned} to evict in {waves}, and waits for an operator to move some", self.node);
         };
         let late = if estimate > self.deadline_seconds {
-            format!(" if each uses its full grace period (the timeout is {})", duration(self.deadline_seconds))
+            format!(" (the timeout is {})", duration(self.deadline_seconds))
         } else {
             String::new()
         };
-        format!("{} has {planned} to evict in {waves}, about {}{late}", self.node, duration(estimate))
+        format!("{} has {planned} to evict in {waves}, at most {}{late}", self.node, duration(estimate))
+    }
+
+    /// What keeps the drain from finishing or delays it, each with an indented remedy. Only `with_waves` includes the
+    /// budgets that merely let pods go in turns.
+    pub fn obstacles(&self, with_waves: bool) -> Vec<String> {
+        let never = self
+            .never
+            .iter()
+            .map(|pod| with_remedy(format!("cannot evict: {}/{} {}", pod.namespace, pod.name, pod.why), &pod.remedy));
+        let unknown = self.unknown.iter().map(|why| format!("unknown: {why}"));
+        let is_shown = |summary: &&BudgetSummary| match summary.verdict {
+            BudgetVerdict::Free => false,
+            BudgetVerdict::Waves => with_waves && !summary.is_routine(),
+            BudgetVerdict::Permanent | BudgetVerdict::Now => !summary.is_routine(),
+        };
+        let budgets = self.budgets.iter().filter(is_shown).map(|summary| {
+            let BudgetSummary { namespace, name, verdict, why, advice, .. } = summary;
+            with_remedy(format!("budget {namespace}/{name} ({verdict}): {why}"), advice)
+        });
+        never.chain(unknown).chain(budgets).collect()
+    }
+
+    /// The warnings that no note summarizes, each with an indented remedy.
+    pub fn warning_texts(&self) -> impl Iterator<Item = String> {
+        let text = |warning: &Warning| {
+            with_remedy(format!("warning: {} {}", warning.object, warning.message), &warning.remedy)
+        };
+        self.other_warnings().map(text)
     }
 }
 
 impl fmt::Display for DrainPlan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", self.verdict_line())?;
-        for pod in &self.never {
-            writeln!(f, "cannot evict: {}/{} {}\n  {}", pod.namespace, pod.name, pod.why, pod.remedy)?;
-        }
-        for why in &self.unknown {
-            writeln!(f, "unknown: {why}")?;
-        }
-        for summary in
-            self.budgets.iter().filter(|summary| summary.verdict != BudgetVerdict::Free && !summary.is_routine())
-        {
-            writeln!(f, "budget {}/{} ({}): {}", summary.namespace, summary.name, summary.verdict, summary.why)?;
-            if !summary.advice.is_empty() {
-                writeln!(f, "  {}", summary.advice)?;
-            }
+        for obstacle in self.obstacles(true) {
+            writeln!(f, "{obstacle}")?;
         }
         for (index, wave) in self.waves.iter().enumerate() {
             let pods = count(wave.pods.len(), "pod");
-            writeln!(f, "wave {} ({}): {pods}, about {}", index + 1, wave.wave, duration(wave.estimate_seconds))?;
+            writeln!(f, "wave {} ({}): {pods}, at most {}", index + 1, wave.wave, duration(wave.estimate_seconds))?;
             for pod in &wave.pods {
                 writeln!(f, "  {}", line(pod))?;
             }
@@ -69,17 +86,18 @@ impl fmt::Display for DrainPlan {
                 writeln!(f, "  {}/{} ({})", pod.namespace, pod.name, pod.why)?;
             }
         }
-        for warning in self.other_warnings() {
-            writeln!(f, "warning: {} {}", warning.object, warning.message)?;
-            if !warning.remedy.is_empty() {
-                writeln!(f, "  {}", warning.remedy)?;
-            }
+        for warning in self.warning_texts() {
+            writeln!(f, "{warning}")?;
         }
         for note in &self.notes {
             writeln!(f, "{}", note.line(usize::MAX))?;
         }
         Ok(())
     }
+}
+
+fn with_remedy(text: String, remedy: &str) -> String {
+    if remedy.is_empty() { text } else { format!("{text}\n  {remedy}") }
 }
 
 fn line(pod: &PlannedPod) -> String {

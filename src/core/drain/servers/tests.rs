@@ -185,8 +185,8 @@ fn chains_and_cycles_drain_completely() {
 #[test]
 fn preview_and_status_name_the_clients() {
     let facts = facts(vec![mounting("server", 1, &[], json!({})), mounting("user", 2, &[1], json!({}))]);
-    let expected = "wave 1 (ordinary): 1 pod, about 30s\n  shop/user (grace 30s)\nwave 2 (volume servers after ordinary): 1 pod, \
-        about 30s\n  shop/server (grace 30s) waits for the pods that mount its volumes: shop/user\n";
+    let expected = "wave 1 (ordinary): 1 pod, at most 30s\n  shop/user (grace 30s)\nwave 2 (volume servers after ordinary): 1 pod, \
+        at most 30s\n  shop/server (grace 30s) waits for the pods that mount its volumes: shop/user\n";
     let plan = with_view(&facts, &settings(""), now(), |view| DrainPlan::of(view, 1800).to_string());
     assert!(plan.ends_with(expected), "{plan}");
     let step = step(&facts);

@@ -351,7 +351,11 @@ fn last_on_target(view: &VolumeState<'_, '_>, nodes: &NodeIndex<'_>, replicas: &
     if others.is_empty() {
         let at = if view.volume.current_node.is_empty() { "a node" } else { &view.volume.current_node };
         let what = format!("is attached to {at}, and its only healthy replica is {replica} on {target}");
-        return Some(view.block(Reason::LonghornLastReplicaOnTarget, &what, evidence));
+        let problem = view.block(Reason::LonghornLastReplicaOnTarget, &what, evidence);
+        return Some(match second_replica(view) {
+            Some(needs) => problem.needs(needs),
+            None => problem,
+        });
     }
     let will_drain = view.moment() == Moment::Start && view.cluster.input.strategy == Strategy::Drain;
     if !will_drain || others.iter().any(|state| nodes.is_schedulable(&state.object.node)) {
@@ -359,6 +363,17 @@ fn last_on_target(view: &VolumeState<'_, '_>, nodes: &NodeIndex<'_>, replicas: &
     }
     check_drain_policy(view, Reason::LonghornLastReplicaOnTarget, &others, |policy| {
         matches!(policy, DrainPolicy::BlockIfLast | DrainPolicy::AllowIfStopped)
+    })
+}
+
+/// The remedy for a volume that requests one replica, and can have another.
+fn second_replica(view: &VolumeState<'_, '_>) -> Option<String> {
+    let (volume, facts) = (view.volume, view.cluster.input.facts);
+    let can_grow = volume.number_of_replicas == 1 && !volume.is_strict_local() && !crate::drain::is_only_node(facts);
+    can_grow.then(|| {
+        let [namespace, name] = [&*volume.metadata.namespace, &*volume.metadata.name].map(crate::text::quoted);
+        let patch = r#"{"spec":{"numberOfReplicas":2}}"#;
+        format!("a second replica: kubectl -n {namespace} patch volumes.longhorn.io {name} --type merge -p '{patch}'")
     })
 }
 

@@ -1,0 +1,91 @@
+//! The plan for one node in a terminal without `-v`: what blocks, what goes down and what moves.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use maint_core::api::Status;
+use maint_core::drain::{DrainPlan, NoteKind};
+use maint_core::preview::Drain;
+use maint_core::text::{count, list, sanitize};
+
+use super::PlanReport;
+use super::text::{NOTHING_CHANGED, evaluated_at, gates_line, heading, indented, overview};
+use crate::cli::output::brief;
+use crate::cli::output::text::push;
+use crate::cli::terminal::Style;
+
+/// The most workloads that are named for each kind of downtime.
+const MAX_DOWN: usize = 8;
+/// The most names in any other list, and the most obstacles and warnings.
+const MAX_LISTED: usize = 3;
+
+pub(super) fn plan(report: &PlanReport, style: Style) -> String {
+    let mut text = heading(report, style);
+    let drain = if let Some(Drain::Planned(plan)) = &report.drain { Some(&**plan) } else { None };
+    let start = text.len();
+    for finding in &report.gates.stopping {
+        brief::push_finding(&mut text, finding, style, evaluated_at(report, finding));
+    }
+    push_some(&mut text, drain.map(|plan| plan.obstacles(false)).unwrap_or_default());
+    end_section(&mut text, start);
+
+    overview(&mut text, report, MAX_DOWN, evicts(report.drain.as_ref()));
+    push(&mut text, "");
+
+    let start = text.len();
+    for effect in &report.gates.lasting_effects {
+        push(&mut text, &format!("  {} {}", style.mark(Status::Warn), sanitize(effect)));
+    }
+    push_some(&mut text, drain.into_iter().flat_map(DrainPlan::warning_texts).collect());
+    let is_downtime = |kind: NoteKind| matches!(kind, NoteKind::BrieflyDown | NoteKind::WaitsForNode);
+    for note in drain.iter().flat_map(|plan| &plan.notes).filter(|note| !is_downtime(note.kind)) {
+        indented(&mut text, &note.line(MAX_LISTED));
+    }
+    for why in &report.unread {
+        indented(&mut text, &format!("unknown: {why}"));
+    }
+    brief::push_not_checked(&mut text, &report.head.not_queried, style);
+    end_section(&mut text, start);
+
+    push(&mut text, &gates_line(report));
+    push(&mut text, &format!("{NOTHING_CHANGED} {}", style.dim("-v lists each pod and step.")));
+    text
+}
+
+/// Appends an empty line if anything was added since `start`.
+fn end_section(text: &mut String, start: usize) {
+    if text.len() > start {
+        push(text, "");
+    }
+}
+
+fn push_some(text: &mut String, entries: Vec<String>) {
+    for entry in entries.iter().take(MAX_LISTED) {
+        indented(text, entry);
+    }
+    if let Some(more @ 1..) = entries.len().checked_sub(MAX_LISTED) {
+        indented(text, &format!("and {more} more"));
+    }
+}
+
+/// The pods that leave the node, by namespace.
+fn evicts(drain: Option<&Drain>) -> Option<String> {
+    let plan = match drain {
+        None => return Some("no pods".to_owned()),
+        Some(Drain::Unknown { unknown }) => return Some(format!("unknown: {unknown}")),
+        Some(Drain::Planned(plan)) => plan,
+    };
+    let pods = || plan.waves.iter().flat_map(|wave| &wave.pods);
+    let mut namespaces: BTreeMap<&str, usize> = BTreeMap::new();
+    for pod in pods() {
+        *namespaces.entry(&pod.namespace).or_default() += 1;
+    }
+    let mut namespaces = Vec::from_iter(namespaces);
+    namespaces.sort_by_key(|(_, pods)| Reverse(*pods));
+    let names = list(namespaces.iter().map(|(name, pods)| format!("{name} ({pods})")), MAX_LISTED);
+    let surges = match pods().filter(|pod| pod.surge).count() {
+        0 => String::new(),
+        surges => format!("; a replacement starts first for {surges}"),
+    };
+    (plan.planned() > 0).then(|| format!("{} from {names}{surges}", count(plan.planned(), "pod")))
+}
