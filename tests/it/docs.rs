@@ -7,7 +7,7 @@ use maint_core::api::Reason;
 use maint_core::gates::{COMMON_REASONS, GATES};
 use maint_sim::invariants::{INVARIANTS, When};
 
-use crate::support::{DUMP, maint, root};
+use crate::support::{maint, root};
 use crate::tidy::{assert_none, assert_or_bless, files, read_text, relative_path};
 
 const HEADINGS: [&str; 6] =
@@ -163,12 +163,10 @@ fn the_guide_shows_the_real_output() {
     for gate in GATES {
         gates.push_str(&format!("| `{}` | {} | {} |\n", gate.id, gate.doc, gate.default_policy));
     }
-    let run = maint(&["check", "worker1", "--from", DUMP]);
-    let blocked = format!("```\n{}```\n", run.stdout);
     let help = maint(&["--help"]).stdout;
     let codes = help.split_once("Exit codes:\n").expect("the help lists the exit codes").1;
     let codes = codes.lines().fold(String::from("```\n"), |text, line| text + line + "\n") + "```\n";
-    let blocks = [("gates", "gates", gates), ("checking", "blocked", blocked), ("checking", "exit codes", codes)];
+    let blocks = [("gates", "gates", gates), ("checking", "exit codes", codes)];
     for (page, name, text) in blocks {
         let path = root().join(format!("runbooks/guide/{page}.md"));
         assert_or_bless(&path, &fill(&read_text(&path), name, &text));

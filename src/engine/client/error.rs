@@ -120,8 +120,8 @@ impl ClientError {
     pub fn remedy(&self) -> String {
         match self {
             Self::NoKubeconfig { .. } => {
-                "pass --kubeconfig PATH, set KUBECONFIG, or run maint in a pod with a service account; to check \
-                 files instead of a cluster: maint check --from PATH"
+                "pass --kubeconfig PATH, set KUBECONFIG, or run maint in a pod with a service account (a k3s server has \
+                 /etc/rancher/k3s/k3s.yaml, for root); to check files instead of a cluster: maint check --from PATH"
                     .to_owned()
             }
             Self::InvalidKubeconfig { .. } => "inspect it with kubectl config view".to_owned(),

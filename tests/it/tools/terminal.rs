@@ -4,8 +4,10 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
+use crate::docs::fill;
 use crate::page::Demo;
 use crate::support::{DUMP, copied_dump, root};
+use crate::tidy::{assert_or_bless, read_text};
 
 /// Runs a shell command. Returns what stays on the screen, without colors.
 fn in_terminal(demo: &Demo, command: &str) -> String {
@@ -96,6 +98,10 @@ fn the_answer_comes_first_and_fits_on_a_screen() {
         command,
         format!(r#"kubectl -n longhorn-system patch {volume} --type merge -p '{{"spec":{{"numberOfReplicas":2}}}}'"#)
     );
+
+    let (page, shown) =
+        (root().join("runbooks/guide/checking.md"), check.split_once('\n').expect("a line on settings").1);
+    assert_or_bless(&page, &fill(&read_text(&page), "blocked", &format!("```\n{shown}```\n")));
 
     let (_folder, path) = copied_dump();
     let pod = |number: usize| {
