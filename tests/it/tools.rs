@@ -9,4 +9,6 @@ mod init;
 mod kyverno;
 mod prometheus;
 #[cfg(target_os = "linux")]
+mod shells;
+#[cfg(target_os = "linux")]
 mod terminal;
