@@ -1,9 +1,6 @@
 # The README's installation leads to a verified reboot beside a stock kured. After the step that `maint init` printed,
 # kured reboots the next node, and the canary runs without a registry.
-load_kured_image
-kubectl apply -f "$HERE/manifests/kured-rbac.yaml"
-sed 's|image: kured:test|image: nodes.test/kured:1.23.0|' "$ROOT/tests/fixtures/kured-raw/kured.yaml" | kubectl apply -f -
-kubectl -n kube-system rollout status daemonset/kured --timeout=120s
+install_stock_kured
 prepare_for_readme
 
 before=$(boot_id worker2)

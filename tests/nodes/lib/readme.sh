@@ -4,8 +4,15 @@ readonly CHECKOUT=$STATE/user/readme
 
 # as_user COMMANDS: in a copy of the checkout, with the prebuilt binary and with Cargo's directory first in the PATH.
 as_user() {
-  (cd "$CHECKOUT" && in_hub env "MAINT_BINARY=$STATE/bin/maint" "PATH=$STATE/home/.cargo/bin:$STATE/bin:/usr/sbin:/usr/bin" \
+  (cd "$CHECKOUT" && in_hub env "MAINT_BINARY=$STATE/bin/maint" "PATH=$STATE/home/.cargo/bin:$CHECKOUT/bin:$STATE/bin:/usr/sbin:/usr/bin" \
     SHELL=/bin/bash timeout --foreground 1200 bash -exc "$1")
+}
+
+install_stock_kured() {
+  load_kured_image
+  kubectl apply -f "$HERE/manifests/kured-rbac.yaml"
+  sed 's|image: kured:test|image: nodes.test/kured:1.23.0|' "$ROOT/tests/fixtures/kured-raw/kured.yaml" | kubectl apply -f -
+  kubectl -n kube-system rollout status daemonset/kured --timeout=120s
 }
 
 # One CoreDNS replica as on k3s, and workloads to drain.
@@ -13,6 +20,16 @@ prepare_for_readme() {
   rm -rf "$CHECKOUT" "$STATE/home/.cargo"
   mkdir -p "$CHECKOUT" "$STATE/user/overlay"
   cp -r "$ROOT/deploy" "$CHECKOUT"
+  # The nodes have no SSH server. They share one home directory.
+  install -D /dev/stdin "$CHECKOUT/bin/scp" <<END
+#!/bin/bash
+install -D "\$1" "$CHECKOUT/home/\${2#*:}"
+END
+  install -D /dev/stdin "$CHECKOUT/bin/ssh" <<END
+#!/bin/bash
+source $STATE/lib/common.sh
+on "\$2" sh -c "cd $CHECKOUT/home && \${*:4}"
+END
   # For the diagnostics.
   : >"$STATE/user/overlay/maint.toml"
   kubectl -n kube-system scale deployment coredns --replicas=1
@@ -22,20 +39,20 @@ prepare_for_readme() {
   kubectl -n shop rollout status statefulset/db --timeout=120s
 }
 
-# run_readme NODE: runs the commands unchanged, except for the loop that copies the image and the name of the node.
-# Their output is also in $CHECKOUT/output.
+# run_readme NODE: runs the commands, and those that `maint init` prints for the image. The image trusts the test's
+# receiver. The output of the first block is also in $CHECKOUT/output.
 run_readme() {
-  local commands last
-  cat >"$CHECKOUT/copy-image" <<END
-source $STATE/lib/common.sh
-for node in "\${NODES[@]}"; do on "\$node" ctr -n k8s.io images import $CHECKOUT/target/maint-image.tar; done
-END
-  commands=$(documented ../README.md "helm upgrade --install" | sed '/^for node in /,/^done$/c bash -e copy-image')
-  (($(wc -l <<<"$commands") <= 5)) || fail "the README's installation has more than five commands"
+  local build commands last
+  build=$(documented ../README.md "maint init")
+  as_user "${build/--install-cli/--install-cli --ca-file $STATE/receiver-ca.crt}" </dev/null 2>&1 | tee "$CHECKOUT/output"
+  cmp "$STATE/bin/maint" "$STATE/home/.cargo/bin/maint"
+  assert_equal "$(grep -c '^ *scp ' "$CHECKOUT/output")" "${#NODES[@]}"
+  as_user "$(grep '^ *scp ' "$CHECKOUT/output")" </dev/null
+  commands=$(documented ../README.md "helm upgrade --install")
+  (($(wc -l <<<"$build"$'\n'"$commands") <= 4)) || fail "the README's installation has more than four commands"
   last=$(tail -n 1 <<<"$commands")
   [[ $last == "maint reboot NODE"* ]] || fail "the README's installation ends with: $last"
-  as_user "$(head -n -1 <<<"$commands")" </dev/null 2>&1 | tee "$CHECKOUT/output"
-  cmp "$STATE/bin/maint" "$STATE/home/.cargo/bin/maint"
+  as_user "$(head -n -1 <<<"$commands")" </dev/null
   # The last command needs a terminal, on which the user types the node's name.
   as_user "script --quiet --return --command $(printf %q "${last/NODE/$1}") /dev/null" <<<"$1"
 }
