@@ -29,7 +29,8 @@ fn commands(shell: &[&str], block: &str) -> Vec<String> {
         .stderr(Stdio::null())
         .status()
         .expect("the shell runs");
-    let mut found: Vec<String> = read_text(format!("{home}/commands").as_ref()).lines().map(String::from).collect();
+    let mut found: Vec<String> =
+        read_text(format!("{home}/commands").as_ref()).lines().map(|line| line.replace(&home, "~")).collect();
     found.sort();
     found
 }
