@@ -84,6 +84,15 @@ pub fn request(address: &str, line: &str, host: &str) -> (String, String) {
 }
 
 #[test]
+fn explains_a_blocker_once() {
+    let demo = Demo::start("last-copy");
+    let (_, html) = request(&demo.page, "GET /", "localhost");
+    for part in ["its only healthy replica is", "maint explain LonghornLastReplicaOnTarget"] {
+        assert_eq!(html.matches(part).count(), 1, "{part}: {html}");
+    }
+}
+
+#[test]
 fn shows_a_night_and_serves_the_json_of_the_command_line() {
     let demo = Demo::start("stuck-pod");
     let (head, html) = request(&demo.page, "GET /", "localhost");
