@@ -84,8 +84,11 @@ fn the_policies_of_the_service_match_only_its_account() {
     let all = documents(&root().join("deploy/base/policies.yaml"));
     let expected = &all[0]["spec"]["matchConditions"];
     assert_eq!(expected[0]["name"], "is-the-service");
+    let is_probe = "request.userInfo.?username.orValue('').matches('^system:serviceaccount:[^:]+:maint-probe$')";
+    let of_probe = serde_json::json!([{"name": "is-the-probe", "expression": is_probe}]);
     for [policy, binding] in all.as_chunks().0 {
         let (name, spec) = (&policy["metadata"]["name"], &policy["spec"]);
+        let expected = if name == "maint-probe" { &of_probe } else { expected };
         assert_eq!((&spec["matchConditions"], spec["failurePolicy"].as_str()), (expected, Some("Fail")), "{name}");
         assert_eq!(&binding["spec"]["policyName"], name);
         // maint takes 422, the default, for a conflict over kured's lock.

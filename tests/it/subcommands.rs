@@ -211,10 +211,13 @@ fn shows_a_run() {
 
 #[test]
 fn lists_the_history() {
-    let api = Api::new().with_run(&maintenance("Succeeded"));
+    let mut stored = maintenance("Succeeded");
+    let started = json!({"at": "2026-11-30T01:05:00Z", "phase": "Cordoning", "message": "gates passed"});
+    stored["status"]["timeline"].as_array_mut().expect("a list").insert(1, started);
+    let api = Api::new().with_run(&stored);
     let run = api.maint(&["history"]);
     let expected = "  CREATED               NAME           NODE     SCOPE   RESULT              DURATION  MESSAGE
-  2026-11-30T01:00:00Z  worker2-x7k2m  worker2  reboot  Succeeded (Proven)  20m       boot b1 -> b2, matrix 9/9 -> 9/9
+  2026-11-30T01:00:00Z  worker2-x7k2m  worker2  reboot  Succeeded (Proven)  15m       boot b1 -> b2, matrix 9/9 -> 9/9
 ";
     assert_eq!((run.code, run.stdout.as_str()), (0, expected), "{run}");
     assert_eq!(api.maint(&["history", "--node", "worker1"]).stdout, "no maintenances found\n");

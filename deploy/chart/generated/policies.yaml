@@ -541,6 +541,9 @@ spec:
       expression: >-
         [params.metadata.?annotations[?'maint.dev/image'].orValue('maint')]
         .map(image, image == 'maint' ? '*' : image)
+    # Whether `ownImages` has the exact image of every replica, before and after an upgrade.
+    - name: isPinned
+      expression: "false"
     # Groups of settings, of which one must have all that the object needs. CEL cannot parse TOML, so this is one
     # group with the assignments of all tables. The patterns match comments and strings in order to skip them.
     - name: allowed
@@ -566,12 +569,12 @@ spec:
       expression: variables.pod.containers[0]
     - name: words
       expression: variables.container.?command.orValue([]) + variables.container.?args.orValue([])
-    # Any tag of maint's own image, because the previous release still leads during an upgrade.
+    # The previous release still leads during an upgrade. Unless its image is known, any tag of maint's own is admitted.
     - name: hasOwnImage
       expression: >-
         request.resource.resource == 'pods' && !has(variables.container.command) &&
-        dyn(variables.ownImages).exists(image, image == '*' ||
-        image.find('^([^/]*/)*[^:@]*') == variables.container.image.find('^([^/]*/)*[^:@]*'))
+        dyn(variables.ownImages).exists(image, image == '*' || image == variables.container.image ||
+        !variables.isPinned && image.find('^([^/]*/)*[^:@]*') == variables.container.image.find('^([^/]*/)*[^:@]*'))
     # The action's command follows the words that start maint's step; `split` removes them, as CEL cannot slice a list.
     # maint doubles each `$` in a Job, so that the kubelet expands nothing.
     - name: needed
@@ -751,4 +754,33 @@ metadata:
   name: maint-own-objects
 spec:
   policyName: maint-own-objects
+  validationActions: [Deny]
+---
+# The probe's account: the two paths of the matrix, on the kubelet's own port. All other paths could run a command in a pod.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: maint-probe
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: ["*"]
+        operations: [CONNECT]
+        resources: [nodes/proxy]
+  matchConditions:
+    - name: is-the-probe
+      expression: request.userInfo.?username.orValue('').matches('^system:serviceaccount:[^:]+:maint-probe$')
+  validations:
+    - reason: Forbidden
+      message: the probe of maint may request only /healthz and /maint-probe of a kubelet; run this as a user
+      expression: "!request.name.contains(':') && dyn(object).?path.orValue('') in ['/healthz', '/maint-probe']"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: maint-probe
+spec:
+  policyName: maint-probe
   validationActions: [Deny]

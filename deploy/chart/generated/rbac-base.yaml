@@ -212,11 +212,11 @@ rules:
     resources: [configmaps]
     resourceNames: [maint-state]
     verbs: [patch]
-  # a ten-minute token for the matrix, see runbooks/decisions/0009-probe-account.md
+  # probe the matrix, see runbooks/decisions/0009-probe-account.md
   - apiGroups: [""]
-    resources: [serviceaccounts/token]
+    resources: [serviceaccounts]
     resourceNames: [maint-probe]
-    verbs: [create]
+    verbs: [impersonate]
   # Events about maint's own pods
   - apiGroups: [events.k8s.io]
     resources: [events]

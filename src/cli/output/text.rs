@@ -89,7 +89,7 @@ impl CheckRenderer<'_> {
         own.retain(|(_, findings)| !findings.is_empty());
         let by_name: BTreeMap<&str, &NodeReport> = nodes.iter().map(|node| (node.name.as_str(), node)).collect();
         let headline = |name: &str| by_name.get(name).map(|node| self.headline(node)).unwrap_or_default();
-        push_groups(text, &own, headline, |text, findings| self.findings(text, findings.iter().copied()));
+        push_grouped(text, &own, headline, |text, findings| self.findings(text, findings.iter().copied()));
         push(text, "");
         push(text, "all nodes");
         let evaluated = nodes.iter().take(1).flat_map(|node| &node.findings).map(|finding| &finding.id);
@@ -219,21 +219,7 @@ pub(super) fn push_finding(text: &mut String, finding: &FindingReport, style: St
 
 /// Prints the findings of several nodes, worst first. Nodes whose findings differ only by node name are printed once,
 /// with a count.
-pub(super) fn push_grouped(
-    text: &mut String,
-    nodes: &[NodeFindings<'_>],
-    headline: impl Fn(&str) -> String,
-    style: Style,
-    now: Timestamp,
-) {
-    push_groups(text, nodes, headline, |text, findings| {
-        for finding in findings {
-            push_finding(text, finding, style, now);
-        }
-    });
-}
-
-fn push_groups(
+fn push_grouped(
     text: &mut String,
     nodes: &[NodeFindings<'_>],
     headline: impl Fn(&str) -> String,

@@ -19,7 +19,7 @@ use super::listing::Listing;
 use super::snapshot::Snapshot;
 use super::timeline::{BUSY, Timeline};
 use crate::cli::output::{
-    CheckReport, Note, Overview, OverviewRow, RunRow, StatusReport, WindowsReport, window_status,
+    CheckReport, Note, Overview, OverviewRow, RunRow, StatusReport, WindowsReport, has_notes, window_status,
 };
 
 const MAX_ITEMS: usize = 10;
@@ -190,7 +190,7 @@ fn verdict(status: &StatusReport) -> (Item, Listing<Item>) {
     let tone = if is_busy && forecast.status == Status::Pass { BUSY } else { forecast.status.as_str() };
     let is_fine = forecast.status == Status::Pass && status.health.problems.is_empty();
     let tonight = Item::new(tone, &forecast.headline, is_fine.then(|| "Nothing needs you.".to_owned()));
-    let mut problems = status.health.problems.iter().map(problem);
+    let mut problems = status.health.problems.iter().filter(|problem| !has_notes(status, problem)).map(problem);
     // As in `maint status`, the forecast leads unless a problem is worse than a warning.
     let worst = if status.health.level > Level::Warning { problems.next() } else { None };
     match worst {

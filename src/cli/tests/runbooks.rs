@@ -52,7 +52,8 @@ fn every_next_step_parses() {
             Phase::ALL.iter().flat_map(|phase| Outcome::ALL.iter().map(move |outcome| (*phase, outcome)))
         {
             let (phase, outcome, reboots) = (phase.into(), outcome.to_string(), spec.scope == "reboot");
-            let status = MaintenanceStatus { phase, outcome, reboots, ..MaintenanceStatus::default() };
+            let status =
+                MaintenanceStatus { phase, outcome: outcome.as_str().into(), reboots, ..MaintenanceStatus::default() };
             commands.extend(next_steps("worker2-1", &spec, &status).into_iter().map(|step| step.command));
         }
     }

@@ -58,8 +58,8 @@ pub struct Flags {
     pub general_problems: Vec<FlagProblem>,
     /// What `--time-zone=Local` stands for.
     pub(super) local_zone: LocalZone,
-    /// The flags that may be from the `extraArgs` of kured's chart, if that has rendered the arguments.
-    extra_args: Option<BTreeSet<Flag>>,
+    /// The flags that may be from the `extraArgs` of kured's chart.
+    extra_args: BTreeSet<Flag>,
     /// The flags that are set.
     values: BTreeMap<Flag, (Result<Value, FlagProblem>, Origin)>,
 }
@@ -98,7 +98,7 @@ impl Flags {
             .filter_map(|flag| Some((flag, value_of(flag, line.get(&flag), &command, version.as_ref().ok().copied())?)))
             .collect();
         let (local_zone, extra_args) =
-            (LocalZone::of(&command, &container.mounts), super::chart::extra_args(&container.args));
+            (LocalZone::of(&command, &container.mounts), super::chart::extra_args(&container.args).unwrap_or_default());
         Self { version, general_problems: problems, local_zone, extra_args, values }
     }
 
@@ -155,15 +155,20 @@ impl Flags {
         self.values.get(&flag).map_or(Origin::Default, |(_, origin)| *origin)
     }
 
-    /// Whether a change in kured's chart must go into `extraArgs`. `configuration` loses against those, and does not
-    /// render `false`, which a variable then overrides.
+    /// Whether a change in kured's chart must go into `extraArgs`, which wins over `configuration`.
     pub fn needs_extra_args(&self, flag: Flag) -> bool {
-        self.extra_args.as_ref().is_some_and(|extra| extra.contains(&flag) || self.origin(flag) == Origin::Environment)
+        self.extra_args.contains(&flag)
     }
 
-    /// Like [`Flag::describe`], with the chart value that takes effect in this kured.
+    /// Like [`Flag::describe`], with the place that takes effect in this kured.
     pub fn describe(&self, flag: Flag) -> String {
-        if self.needs_extra_args(flag) { format!("--{flag} (chart: extraArgs.{flag})") } else { flag.describe() }
+        if self.origin(flag) == Origin::Environment {
+            format!("the variable {} (chart: extraEnvVars)", flag.variable())
+        } else if self.needs_extra_args(flag) {
+            format!("--{flag} (chart: extraArgs.{flag})")
+        } else {
+            flag.describe()
+        }
     }
 
     /// All problems: the general ones, then those of each flag in order.

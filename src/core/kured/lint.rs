@@ -53,7 +53,11 @@ impl ConfigIssue {
             }
             Some(flag) if self.reason == Reason::KuredPeriodTooLong => format!("set {}: 10s", flags.describe(flag)),
             // In `extraArgs`, the chart would render YAML's own 0 and false as a flag without a value.
-            Some(flag) if flags.needs_extra_args(flag) && ["0", "false"].contains(&expected) => {
+            Some(flag)
+                if flags.needs_extra_args(flag)
+                    && flags.origin(flag) == Origin::CommandLine
+                    && ["0", "false"].contains(&expected) =>
+            {
                 format!("set {}: \"{expected}\"", flags.describe(flag))
             }
             Some(flag) => format!("set {}: {expected}", flags.describe(flag)),

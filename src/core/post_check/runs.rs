@@ -18,7 +18,7 @@ pub(super) fn runs<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inpu
         if !checked.iter().any(|checked| checked.metadata.name == *node) {
             continue;
         }
-        let next = if outcome == Outcome::NodeOnHold.as_str() {
+        let next = if *outcome == Outcome::NodeOnHold {
             format!("when the node may be used again, run maint release {}", quoted(node))
         } else {
             format!("fix what maint show {0} reports, then run maint resume {0}", quoted(name))

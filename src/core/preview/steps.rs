@@ -6,7 +6,7 @@ use super::Drain;
 use crate::api::{Action, Phase, Strategy};
 use crate::config::Settings;
 use crate::gates::GateInput;
-use crate::text::{count, duration};
+use crate::text::count;
 
 /// One step of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -213,7 +213,7 @@ impl Run<'_> {
 
     fn not_maintained(&self, why: &str) -> Notification {
         let (node, outcome) = (self.node_name(), &self.status.outcome);
-        let (severity, headline) = match outcome.parse() {
+        let (severity, headline) = match outcome.get() {
             Ok(Outcome::WishWithdrawn) => (Severity::Info, format!("{node} no longer requests a reboot")),
             Ok(Outcome::AcceptedUnproven) => (Severity::Warning, format!("{node} was cancelled without verification")),
             _ => (Severity::Warning, format!("{node} was not maintained ({outcome})")),

@@ -26,6 +26,9 @@ expect 0 yes may_request_token
 before=$(boot_id worker2)
 start_slow_run kured released
 records=$(record_ids)
+# A replica of that release rolls the run back if it takes over on the drained node.
+has_left() { assert_equal "$(kubectl -n "$NAMESPACE" get pods --field-selector spec.nodeName=worker2 -o name)" ""; }
+wait_until 120 has_left
 
 install_chart "$ROOT/deploy/chart" --set image.tag=y
 kubectl -n "$NAMESPACE" rollout status deployment/maint --timeout=120s

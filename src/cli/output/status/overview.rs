@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use maint_core::api::{NextStep, Phase, Reason, Status};
 use maint_core::config::Zone;
 use maint_core::gates::replace_node_name;
+use maint_core::health::Problem;
 use maint_core::preview::{Blocker, Expectation, NodeForecast, Obstacle};
 use maint_core::text::{duration, list};
 use serde::Serialize;
@@ -95,6 +96,15 @@ impl Overview {
         let explained = unintended.map(|(node, blocker)| (node.clone(), blocker.finding.reason)).collect();
         Self { rows: forecasts.iter().map(row).collect(), notes, states, explained }
     }
+}
+
+/// Whether the notes on the nodes already name the blocker of every node that a problem is about.
+pub fn has_notes(report: &StatusReport, problem: &Problem) -> bool {
+    let has_note = |(node, reason): &(String, String)| {
+        let blocker = report.forecast.node(node).and_then(NodeForecast::needs_fix);
+        blocker.is_some_and(|blocker| blocker.finding.reason.as_str() == reason.as_str())
+    };
+    !problem.blocked.is_empty() && problem.blocked.iter().all(has_note)
 }
 
 /// The leading blocker, unless it is expected to end in time.

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use maint_core::api::{Phase, Reason, Status};
-use maint_core::health::{Level, Problem, ProblemKind};
+use maint_core::health::{Level, ProblemKind};
 use maint_core::preview::NodeForecast;
 use maint_core::report::FindingReport;
 use maint_core::report::findings::{self, NodeFindings};
 use maint_core::text::{duration, list, sanitize};
 
-use super::overview::stopping;
+use super::overview::{has_notes, stopping};
 use super::{Leader, Note, Overview, Row, StatusReport, context};
 use crate::cli::output::health::problems;
 use crate::cli::output::table::table;
@@ -60,15 +60,6 @@ pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> Strin
     }
     push(&mut text, &source);
     text
-}
-
-/// Whether the notes on the nodes already name the blocker of every node that a problem is about.
-fn has_notes(report: &StatusReport, problem: &Problem) -> bool {
-    let has_note = |(node, reason): &(String, String)| {
-        let blocker = report.forecast.node(node).and_then(NodeForecast::needs_fix);
-        blocker.is_some_and(|blocker| blocker.finding.reason.as_str() == reason.as_str())
-    };
-    !problem.blocked.is_empty() && problem.blocked.iter().all(has_note)
 }
 
 /// The headline with the nodes, and the notes on them.

@@ -15,7 +15,7 @@ fn span() -> WindowSpan {
 /// Builds a run that started at `time` and has been in `phase` since 01:20.
 fn started_run(node: &str, time: &str, phase: &str, outcome: &str) -> Maintenance {
     let mut maintenance = maintenance(phase, |status| {
-        outcome.clone_into(&mut status.outcome);
+        status.outcome = outcome.into();
         "the cause; a detail".clone_into(&mut status.message);
         let (kernel_before, kernel_after) = ("6.1".into(), "6.2".into());
         status.node = Some(NodeStatus { kernel_before, kernel_after, ..NodeStatus::default() });

@@ -88,7 +88,7 @@ fn finish(run: &mut Run<'_>, node: Option<&Node>) -> Next {
         let until = run.until_spent();
         run.warn(format!("maint holds kured's lock {until}"));
     }
-    if outcome == Outcome::NodeOnHold.as_str() && node.is_some_and(|node| !node.unschedulable) {
+    if outcome == Outcome::NodeOnHold && node.is_some_and(|node| !node.unschedulable) {
         run.status.cordon_off_at = Some(Time::from(run.input.now));
     }
     end(ends_as, outcome, why)

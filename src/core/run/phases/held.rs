@@ -6,7 +6,7 @@ mod cancel;
 mod post_hook;
 mod resume;
 
-use crate::api::{Finding, GateId, Moment, Outcome, Phase, Reason, SelfResolving, Status};
+use crate::api::{Finding, GateId, Moment, Outcome, Phase, SelfResolving, Status};
 use crate::config::WhenHealed;
 use crate::gates;
 use crate::mutant;

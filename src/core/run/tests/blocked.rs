@@ -66,7 +66,7 @@ fn check_status_details_and_event_agree() {
     for part in [
         &since.as_str()["2026-11-30T".len()..],
         "Node worker2: metadata.annotations[maint.dev/hold] is held by ben, expected absent or expired",
-        "needs the hold to end (`maint release NODE`); resolves by itself (wait ends at 2026-12-01T08:00:00Z)",
+        "needs the hold to end (`maint release worker2`); resolves by itself (wait ends at 2026-12-01T08:00:00Z)",
         "maint explain NodeOnHold",
     ] {
         assert!(rest.contains(part), "no `{part}` in {text}");

@@ -169,7 +169,7 @@ fn the_first_step_of_every_outcome_helps() {
             let maintenance = reach(&mut sim, case);
             let row = format!("{outcome} {index}");
             assert_eq!(
-                maintenance.status.as_ref().expect("a status").outcome,
+                maintenance.status.as_ref().expect("a status").outcome.as_str(),
                 outcome.as_str(),
                 "{row}: {}",
                 sim.describe()

@@ -1,5 +1,7 @@
 //! The flags that connect a kured to maint, in the form in which that kured was installed.
 
+use std::fmt::Write as _;
+
 use serde_json::{Map, Value, json};
 
 use super::kured::NODE;
@@ -49,6 +51,17 @@ pub(super) fn steps(facts: &Facts, settings: &Settings, cluster: &ClusterOptions
                 lines.insert(0, patch_command(set, "merge", &patch, cluster));
             }
         }
+        let is_set = |variable: &String| container.env.iter().any(|(name, _)| name == variable);
+        let variables: Vec<String> = flags.iter().map(|(flag, _)| flag.variable()).filter(is_set).collect();
+        if !variables.is_empty() {
+            let names = variables.join(", ");
+            let _ = write!(first, " Also remove these variables (chart: extraEnvVars), which win over flags: {names}.");
+            if source.is_none() && release.is_none() {
+                let (namespace, name) = (word(&set.metadata.namespace), word(&set.metadata.name));
+                let (names, options) = (variables.join("- "), cluster.for_kubectl());
+                lines.push(format!("kubectl -n {namespace} set env daemonset {name} {names}-{options}"));
+            }
+        }
         let text = format!(
             "Connect kured (DaemonSet {}). Until then it reboots nodes without asking maint, and afterwards only in mode \
              \"auto\" or \"approve\".{first}{how}",
@@ -63,8 +76,10 @@ fn argument((flag, value): &(Flag, String)) -> String {
     format!("--{flag}={value}")
 }
 
+/// The container after the change. A variable would win over its flag, so it is removed.
 fn with_flags(container: &Container, flags: &[(Flag, String)]) -> Container {
     let mut connected = container.clone();
+    connected.env.retain(|(name, _)| flags.iter().all(|(flag, _)| flag.variable() != *name));
     connected.args.extend(flags.iter().map(argument));
     connected
 }

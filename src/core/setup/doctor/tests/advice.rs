@@ -122,6 +122,9 @@ fn the_change_of_init_connects_kured_wherever_its_flags_were_set() {
         let (prometheuses, cluster) = (&crate::testing::absent(), ClusterOptions::default());
         let steps = init::values(&ValuesInput { init, image: None, prometheuses, cluster }).steps;
         let step = steps.iter().find(|step| step.text.starts_with("Connect kured")).expect("a step");
+        if let Some(variables) = values.get_mut("extraEnvVars").and_then(Value::as_array_mut) {
+            variables.retain(|variable| !step.text.contains(variable["name"].as_str().expect("a name")));
+        }
         for line in &step.lines {
             let (key, change) = line.split_once(": ").expect("a key");
             merge(&mut values[key], &serde_json::from_str(change).expect("JSON"));
@@ -130,11 +133,16 @@ fn the_change_of_init_connects_kured_wherever_its_flags_were_set() {
     }
 }
 
-/// Applies `set --FLAG (chart: KEY): YAML` or `remove --FLAG (chart: KEY)`.
+/// Applies `set --FLAG (chart: KEY): YAML` or `remove --FLAG (chart: KEY)`, or sets a variable.
 fn follow(values: &mut Value, remedy: &str) {
     let (_, rest) = remedy.split_once("(chart: ").expect("a chart value");
     let (key, value) = rest.split_once(')').expect("its end");
-    let (table, key) = key.split_once('.').expect("a table");
+    let Some((table, key)) = key.split_once('.') else {
+        let mut variables = values[key].as_array_mut().expect("a list").iter_mut();
+        let variable = variables.find(|variable| remedy.contains(variable["name"].as_str().expect("a name")));
+        variable.expect("the variable")["value"] = json!(value.strip_prefix(": ").expect("a value"));
+        return;
+    };
     match value.strip_prefix(": ") {
         Some(text) => values[table][key] = serde_json::from_str(text).unwrap_or_else(|_| json!(text)),
         None => drop(values[table].as_object_mut().expect("a table").remove(key)),

@@ -224,3 +224,16 @@ fn each_node_loads_the_image_in_its_own_data_directory() {
     });
     assert_eq!(lines, expected);
 }
+
+#[test]
+fn variables_that_would_win_over_the_new_flags_are_removed() {
+    let mut world = with_kured(json!({}), json!([]));
+    let variables = &mut world.named(DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0]["env"];
+    for (name, value) in [("KURED_PERIOD", "1h"), ("KURED_PROMETHEUS_URL", "http://a"), ("KURED_DRAIN_TIMEOUT", "15m")]
+    {
+        variables.as_array_mut().expect("a list").push(json!({"name": name, "value": value}));
+    }
+    let step = kured_step(&values_of(&mut world)).expect("a step");
+    let command = "\nkubectl -n kube-system set env daemonset kured KURED_PROMETHEUS_URL- KURED_PERIOD-";
+    assert!(step.contains("--period=10s") && step.ends_with(command), "{step}");
+}
