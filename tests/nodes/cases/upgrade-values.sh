@@ -26,9 +26,8 @@ expect 0 yes may_request_token
 before=$(boot_id worker2)
 start_slow_run kured released
 records=$(record_ids)
-# A replica of that release rolls the run back if it takes over on the drained node.
-has_left() { assert_equal "$(kubectl -n "$NAMESPACE" get pods --field-selector spec.nodeName=worker2 -o name)" ""; }
-wait_until 120 has_left
+# The changelog's step for a run in flight.
+in_hub bash -exc "$(documented ../runbooks/changelog.md spec.nodeName | sed "s/-n maint /-n $NAMESPACE /; s/NODE/worker2/")"
 
 install_chart "$ROOT/deploy/chart" --set image.tag=y
 kubectl -n "$NAMESPACE" rollout status deployment/maint --timeout=120s

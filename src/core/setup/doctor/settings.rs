@@ -120,17 +120,10 @@ fn sentinel_command(flags: &Flags) -> Option<String> {
     flags.text(Flag::RebootSentinelCommand).ok().filter(|command| !command.is_empty())
 }
 
-/// A working command stays: on RHEL and its relatives, nothing else tells kured of an update.
+/// The command stays: on RHEL and its relatives, nothing else tells kured of an update.
 fn command_result(input: &Input<'_>, command: &str, nodes: &[&str]) -> CheckResult {
     let uses =
         format!("kured on {} uses a sentinel command instead of a file ({command})", list(nodes.iter(), MAX_NAMES));
-    // Some releases of kured's chart pass the path of the sentinel file as the command.
-    if command.starts_with("/sentinel/") {
-        let message = format!("{uses}; it is the path of the sentinel, which kured cannot run");
-        return CheckResult::new(Status::Warn, Some(Reason::KuredSettingRisky), message)
-            .with(Evidence::new("kured", "--reboot-sentinel-command", command, "a sentinel file"))
-            .help(format!("remove {} and set --reboot-sentinel", Flag::RebootSentinelCommand.describe()));
-    }
     if input.settings.action.pod.enabled {
         return CheckResult::pass(format!("{uses}, so `maint reboot` uses action pod"));
     }

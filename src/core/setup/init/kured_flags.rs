@@ -56,7 +56,7 @@ pub(super) fn steps(facts: &Facts, settings: &Settings, cluster: &ClusterOptions
         if !variables.is_empty() {
             let names = variables.join(", ");
             let _ = write!(first, " Also remove these variables (chart: extraEnvVars), which win over flags: {names}.");
-            if source.is_none() && release.is_none() {
+            if source.is_none() && chart_version(set).is_none() {
                 let (namespace, name) = (word(&set.metadata.namespace), word(&set.metadata.name));
                 let (names, options) = (variables.join("- "), cluster.for_kubectl());
                 lines.push(format!("kubectl -n {namespace} set env daemonset {name} {names}-{options}"));
@@ -149,6 +149,11 @@ fn reconciler(facts: &Facts, set: &DaemonSet, release: Option<&str>) -> Option<S
         })
 }
 
+/// The version of kured's chart, if that has rendered the DaemonSet. Its older releases have the short label.
+fn chart_version(set: &DaemonSet) -> Option<&str> {
+    ["helm.sh/chart", "chart"].into_iter().find_map(|key| set.metadata.labels.get(key))?.strip_prefix("kured-")
+}
+
 /// A sentence that says where the flags go, unless a command sets them, and that command or the text to add.
 fn change(
     set: &DaemonSet,
@@ -158,9 +163,8 @@ fn change(
     release: Option<&str>,
     cluster: &ClusterOptions<'_>,
 ) -> (String, Vec<String>) {
-    // Older releases of the chart have the short label. Without a release, another tool has rendered the chart.
-    let chart = ["helm.sh/chart", "chart"].into_iter().find_map(|key| set.metadata.labels.get(key));
-    let version = chart.and_then(|chart| chart.strip_prefix("kured-"));
+    // Without a release, another tool has rendered the chart.
+    let version = chart_version(set);
     let arguments: Vec<String> = flags.iter().map(argument).collect();
     let values = chart_values(container, flags);
     match (source, version, release) {

@@ -1,13 +1,11 @@
 //! Tests the choice between impersonation and a token, against scripted clients in simulated time.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use serde_json::json;
 
 use super::*;
 use crate::client::{FailureClass, classify};
-use crate::runtime::Clock;
 use crate::testing::{client, env, json as reply, status};
 
 /// What the roles allow.
@@ -44,7 +42,7 @@ fn probing(clock: &Clock) -> (kube::Client, Arc<Roles>) {
         }
     });
     let token = Arc::new(AccountToken::new(KubeCalls::new(tokens, clock.clone()), "maint", "maint-probe"));
-    (as_account(impersonated, client(|_| reply(202, &json!({}))), &token), roles)
+    (as_account(impersonated, client(|_| reply(202, &json!({}))), &token, &History::new(clock.clone())), roles)
 }
 
 async fn probe(client: &kube::Client) -> Result<u16, FailureClass> {
@@ -78,4 +76,9 @@ async fn a_change_of_the_roles_needs_no_restart() {
     assert_eq!(probe(&client).await, Ok(202));
     env.clock.sleep(Duration::from_secs(571)).await;
     assert_eq!(probe(&client).await, Ok(200));
+    // At first, this looks like an API server that is starting.
+    roles.set(false, true, true);
+    assert_eq!((probe(&client).await, probe(&client).await), (Ok(403), Ok(403)));
+    env.clock.sleep(DENIAL_PERIOD).await;
+    assert_eq!(probe(&client).await, Ok(202));
 }
