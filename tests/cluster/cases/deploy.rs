@@ -146,7 +146,7 @@ async fn permissions_match_usage(cluster: Arc<Cluster>) -> Result<()> {
     let service = log.by(&Maint::user("maint"));
     let probe = log.by(&Maint::user("maint-probe"));
     println!("\nfigure deploy_requests_of_a_run {} requests", service.0.len());
-    for (who, log) in [("the service", &service), ("the probe", &probe)] {
+    for (who, log) in [("the service", &log.sent_by(&Maint::user("maint"))), ("the probe", &probe)] {
         let refused = permanently_denied(log);
         ensure!(!log.0.is_empty() && refused.is_empty(), "{who} was denied (requests: {}): {refused:?}", log.0.len());
     }

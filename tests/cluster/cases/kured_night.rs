@@ -173,7 +173,7 @@ async fn check_night(partners: &Partners) -> Result<()> {
         ensure!(!has_taint(&node), "tainted: {} {}", node["metadata"]["name"], node["spec"]);
     }
     for who in [service.clone(), Maint::user("maint-probe"), kured::USER.to_string()] {
-        let requests = log.by(&who);
+        let requests = if who == service { log.sent_by(&who) } else { log.by(&who) };
         let refused = permanently_denied(&requests);
         ensure!(!requests.0.is_empty() && refused.is_empty(), "{who} was refused: {refused:?}");
     }

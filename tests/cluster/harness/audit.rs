@@ -150,6 +150,11 @@ impl Log {
         Ok(Self(entries))
     }
 
+    /// The requests of a user, including those as another user. A denied impersonation has only the sender's name.
+    pub fn sent_by(&self, user: &str) -> Self {
+        Self(self.0.iter().filter(|entry| entry.sender == user).cloned().collect())
+    }
+
     /// The requests of one client, selected by user name or user agent prefix.
     pub fn by(&self, who: &str) -> Self {
         Self(self.0.iter().filter(|entry| entry.user == who || entry.user_agent.starts_with(who)).cloned().collect())
