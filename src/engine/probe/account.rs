@@ -15,7 +15,7 @@ use tower::BoxError;
 
 use super::token::{AccountToken, with_token};
 use crate::client::{Access, ClientError, ProbeIdentity};
-use crate::execute::{Calls as _, KubeCalls};
+use crate::execute::KubeCalls;
 use crate::ports::{Probes, Servers};
 use crate::runtime::{Clock, Instant};
 

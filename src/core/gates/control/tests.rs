@@ -237,7 +237,7 @@ fn unverified_nodes() -> Table {
                 target(
                     w,
                     with(node("worker2"), "maint.dev/proven", &json!({"bootID": "old", "at": ago(99)}).to_string()),
-                )
+                );
             })
             .warns(PostCheckMissing, "node worker2 has rebooted since it was last verified (2026-11-30T00:58:21Z)"),
         when("never verified")

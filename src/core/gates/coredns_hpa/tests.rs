@@ -72,7 +72,7 @@ const ROWS: &[Row] = &[
                 "reason": "FailedGetResourceMetric",
                 "message": "no metrics returned from resource metrics API",
                 "lastTransitionTime": ago(180),
-            })
+            });
         })
         .blocks(
             INACTIVE,
@@ -81,7 +81,7 @@ const ROWS: &[Row] = &[
         ),
     when("kubernetes#102017: the same after the return")
         .cluster(|world| {
-            *active(world) = json!({"type": "ScalingActive", "status": "False", "reason": "FailedGetResourceMetric"})
+            *active(world) = json!({"type": "ScalingActive", "status": "False", "reason": "FailedGetResourceMetric"});
         })
         .input(settle)
         .blocks(
@@ -108,7 +108,7 @@ const ROWS: &[Row] = &[
     when("it computes and cannot write")
         .cluster(|world| {
             hpa(world)["status"]["conditions"][0] =
-                json!({"type": "AbleToScale", "status": "False", "reason": "FailedUpdateScale"})
+                json!({"type": "AbleToScale", "status": "False", "reason": "FailedUpdateScale"});
         })
         .blocks(
             INACTIVE,
@@ -286,7 +286,7 @@ const ROWS: &[Row] = &[
     when("stale")
         .input(|case| {
             if let Observation::Known { at, .. } = &mut case.facts.horizontal_pod_autoscalers {
-                *at = now() - SignedDuration::from_secs(31)
+                *at = now() - SignedDuration::from_secs(31);
             }
         })
         .is_unknown(ObservationStale, "data for horizontal-pod-autoscalers is stale: 31s old (limit 30s)"),

@@ -78,7 +78,7 @@ impl Run<'_> {
         match self.halt() {
             Restriction::Free => return false,
             Restriction::SetBy(by) => {
-                self.status.message = paused(what, &format!("halted by {by}: paused until unhalt"))
+                self.status.message = paused(what, &format!("halted by {by}: paused until unhalt"));
             }
             Restriction::Unreadable(why) => self.status.message = paused(what, &format!("paused: {why}")),
         }
