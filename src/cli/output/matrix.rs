@@ -276,12 +276,14 @@ fn count(results: &[PathResult], paths: usize) -> PathCounts {
     counts
 }
 
+const fn is_down(server: &ApiServer) -> bool {
+    matches!(server.readiness, Readiness::NotReady { .. } | Readiness::Unreachable { .. })
+}
+
 /// `was_broken`: something is broken, or was in one of the sweeps.
 fn verdict(counts: &PathCounts, servers: &[ApiServer], problems: &[String], was_broken: bool) -> MatrixVerdict {
     let PathCounts { reachable: _, broken, unhealthy, server_down, unknown, not_queried: _ } = *counts;
-    let down = servers
-        .iter()
-        .any(|server| matches!(server.readiness, Readiness::NotReady { .. } | Readiness::Unreachable { .. }));
+    let down = servers.iter().any(is_down);
     let unsure = servers.iter().any(|server| matches!(server.readiness, Readiness::Unknown { .. }));
     if broken + unhealthy + server_down > 0 || down || was_broken {
         MatrixVerdict::Broken

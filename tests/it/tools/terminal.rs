@@ -125,3 +125,16 @@ fn the_answer_comes_first_and_fits_on_a_screen() {
     assert!(height(&short) <= 35 && short.contains("14 pods from") && short.contains("briefly down"), "{short}");
     assert!(full.contains("application-12-5d9c7b-x") && full.contains("planned steps"), "{full}");
 }
+
+#[test]
+#[ignore = "needs script"]
+fn a_short_plan_names_an_obstacle_once() {
+    let (_folder, path) = copied_dump();
+    let pod = json!({
+        "apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "shop", "name": "bare", "uid": "u"},
+        "spec": {"nodeName": "worker2", "containers": [{"name": "a", "image": "a"}]}, "status": {"phase": "Running"},
+    });
+    std::fs::write(path.join("more.json"), pod.to_string()).expect("written");
+    let plan = with_kubeconfig("", &format!("maint plan worker2 --from {}", path.display()));
+    assert_eq!(plan.matches("annotate pod bare").count(), 1, "{plan}");
+}

@@ -348,3 +348,11 @@ fn watch_reports_flapping_with_the_last_verdict() {
         assert_eq!((report.verdict, printed), (MatrixVerdict::Healthy, flaps));
     }
 }
+
+#[test]
+fn the_headline_names_a_server_that_is_not_ready_while_its_paths_work() {
+    let mut servers = ready();
+    servers[1].readiness = Readiness::NotReady { failing: vec!["etcd".to_owned()] };
+    let text = text(&report(servers, matrix(&THREE, &THREE, &[])), Style::PLAIN);
+    assert!(text.starts_with("BROKEN 9 of 9 paths reachable, 1 API server not ready\n"), "{text}");
+}

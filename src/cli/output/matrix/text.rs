@@ -82,6 +82,10 @@ impl MatrixRenderer<'_> {
                 parts.push(format!("{number} {what}"));
             }
         }
+        let down = report.api_servers.iter().filter(|server| super::is_down(server)).count();
+        if down > 0 && server_down == 0 {
+            parts.push(format!("{} not ready", maint_core::text::count(down, "API server")));
+        }
         line(text, &format!("{} {}", self.colorize(Some(colored), word), parts.join(", ")));
         let rows = maint_core::text::count(report.api_servers.len(), "API server");
         let columns = maint_core::text::count(report.nodes.len(), "node");

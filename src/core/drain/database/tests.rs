@@ -218,7 +218,7 @@ fn the_plan_predicts_the_time_without_a_primary() {
 fn the_plan_describes_instances_as_they_behave() {
     let plan = |world: World| world.inspect(|view| DrainPlan::of(view, 600).to_string());
     let expected = "\
-        n1 has 2 pods to evict in 2 waves, at most 1m\n\
+        n1 has 2 pods to evict in 2 waves, at most 1m of grace periods\n\
         wave 1 (pinned database): 1 pod, at most 30s\n  shop/db-1 (grace 30m)\n\
         wave 2 (database-operator): 1 pod, at most 30s\n  shop/operator (grace 30s)\n\
         warning: shop/db-1 is the primary of database shop/db, which refuses writes during the switchover; the pod is \

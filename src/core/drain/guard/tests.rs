@@ -116,7 +116,7 @@ fn guard_applies_only_where_it_can_prevent_an_outage() {
 
 #[test]
 fn preview_shows_the_wait_for_the_last_replica() {
-    let expected = "n1 has 2 pods to evict in 1 wave, at most 1m\nwave 1 (ordinary): 2 pods, at most 1m\n  shop/a (grace 30s)\n  \
+    let expected = "n1 has 2 pods to evict in 1 wave, at most 1m of grace periods\nwave 1 (ordinary): 2 pods, at most 1m\n  shop/a (grace 30s)\n  \
         shop/b (grace 30s) is the last Ready replica of web, and waits until another is Ready\n";
     assert_eq!(preview(&facts(vec![web("a"), web("b")], &[])), expected);
     let rows = [

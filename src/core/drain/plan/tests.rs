@@ -37,7 +37,7 @@ fn prints_the_verdict_before_the_details() {
         ..Cluster::default()
     };
     let expected = "\
-n1 has 4 pods to evict in 2 waves, at most 1m20s
+n1 has 4 pods to evict in 2 waves, at most 1m20s of grace periods
 budget shop/web (waves): 2 pods on this node, 1 at a time
 wave 1 (ordinary): 3 pods, at most 50s
   shop/api-1 (grace 20s)
@@ -137,7 +137,11 @@ fn estimate_counts_the_rounds_of_the_slowest_queue() {
         assert_eq!(found.estimate_seconds, Some(expected), "{row}:\n{found}");
     }
     let long = plan(&Cluster { pods: vec![grace("web-0", json!({}), 7200)], ..Cluster::default() });
-    assert!(long.verdict_line().ends_with("at most 2h (the timeout is 30m)"), "{}", long.verdict_line());
+    assert!(
+        long.verdict_line().ends_with("at most 2h of grace periods (the timeout is 30m)"),
+        "{}",
+        long.verdict_line()
+    );
 }
 
 #[test]

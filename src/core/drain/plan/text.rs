@@ -35,7 +35,11 @@ impl DrainPlan {
         } else {
             String::new()
         };
-        format!("{} has {planned} to evict in {waves}, at most {}{late}", self.node, duration(estimate))
+        format!(
+            "{} has {planned} to evict in {waves}, at most {} of grace periods{late}",
+            self.node,
+            duration(estimate)
+        )
     }
 
     /// What keeps the drain from finishing or delays it, each with an indented remedy. Only `with_waves` includes the

@@ -56,16 +56,22 @@ fn unknown_location(daemon_sets: &[&DaemonSet], why: &str) -> CheckResult {
         texts.into_iter().any(|flag| installation.template.text(flag).is_err())
             || installation.template.int(Flag::Concurrency).is_err()
     });
+    let [namespace, name, concurrency] =
+        [Flag::DsNamespace, Flag::DsName, Flag::Concurrency].map(|flag| places(daemon_sets, flag));
     let status = if hidden { Status::Unknown } else { Status::Block };
     let message = format!("cannot determine the location and concurrency of kured's lock: {why}");
     CheckResult::new(status, Some(Reason::KuredSettingUnreadable), message)
         .with(Evidence::new("kured's DaemonSets", "lock", "unknown", "one location and one --concurrency"))
         .help(format!(
-            "set {}, {} and {} to the same literal values in all kured pods that share a lock",
-            Flag::DsNamespace.describe(),
-            Flag::DsName.describe(),
-            Flag::Concurrency.describe()
+            "set {namespace}, {name} and {concurrency} to the same literal values in all kured pods that share a lock"
         ))
+}
+
+/// Where a change of this flag takes effect, in each installation.
+fn places(daemon_sets: &[&DaemonSet], flag: Flag) -> String {
+    let places: BTreeSet<String> =
+        installations(daemon_sets).iter().map(|kured| kured.template.describe(flag)).collect();
+    if places.is_empty() { flag.describe() } else { Vec::from_iter(places).join(" or ") }
 }
 
 /// Checks that all kured installations share one lock. With separate locks they do not coordinate.
@@ -90,8 +96,8 @@ fn check_shared_lock(daemon_sets: &[&DaemonSet], locations: &[LockLocation], res
             .with(Evidence::new("kured's DaemonSets", "locks", objects.join(", "), "one"))
             .help(format!(
                 "set the same {} and {} in all installations",
-                Flag::DsNamespace.describe(),
-                Flag::DsName.describe()
+                places(daemon_sets, Flag::DsNamespace),
+                places(daemon_sets, Flag::DsName)
             )),
     );
 }
