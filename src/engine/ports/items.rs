@@ -66,7 +66,8 @@ impl<S: Source> AnyItems for Vec<Item<S>> {
 
     fn push_raw(&mut self, object: &RawValue) {
         // Parsing objects one by one avoids holding a page of large Nodes in memory as one tree.
-        self.push(match serde_json::from_str::<Value>(object.get()) {
+        // Unlike `from_str`, this parser is compiled in serde_json, which the release profile optimizes for speed.
+        self.push(match object.get().parse::<Value>() {
             Ok(value) => S::item(&value),
             Err(error) => Item::Malformed(unparsable(S::SPEC.kind, &error)),
         });
