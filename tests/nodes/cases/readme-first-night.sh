@@ -29,7 +29,7 @@ wait_until 120 is_in_mode auto
 wait_for_phase worker3 Succeeded
 was_verified worker3 "$before" kured
 assert_equal "$(latest_run worker3 | jq -r .spec.trigger)" unattended
-wait_until 60 notified "home: no action needed.*worker3 is rebooted and verified.*matrix 9/9 -> 9/9"
+wait_until 60 notified "home: no action needed.*worker3 is rebooted and verified.*matrix 9/9 -&gt; 9/9"
 
 # A node that needs no reboot gets one on request.
 before=$(boot_id worker1)
