@@ -317,6 +317,8 @@ macro_rules! reason_table {
         LonghornInstanceManagerNotRunning: Cluster, Perhaps, "a running instance manager on that node";
         /// An instance manager belongs to a deleted node, or lists an engine that is not attached there.
         LonghornInstanceManagerOrphaned: Cluster, Perhaps, "the orphaned instance manager or engine to be removed";
+        /// Longhorn is upgrading an instance manager of data engine v2.
+        LonghornUpgrading: Cluster, Perhaps, "the upgrade of the instance manager to finish";
         /// A Longhorn disk is not Ready.
         LonghornDiskNotReady: Cluster, Perhaps, "the disk to be mounted and detected by Longhorn";
         /// A node or disk allows scheduling but cannot accept new replicas.

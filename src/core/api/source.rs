@@ -67,6 +67,8 @@ macro_rules! source_table {
         LonghornBackingImages = "longhorn-backing-images", longhorn_backing_images: longhorn::BackingImage, SPEC, FollowUp, Optional;
         /// `engineimages.longhorn.io`. Read only if a volume does not run the default engine image.
         LonghornEngineImages = "longhorn-engine-images", longhorn_engine_images: longhorn::EngineImage, SPEC, FollowUp, Optional;
+        /// `instancemanagerupgrades.longhorn.io`. Read only if an instance manager has data engine v2.
+        LonghornUpgrades = "longhorn-upgrades", longhorn_upgrades: longhorn::InstanceManagerUpgrade, SPEC, FollowUp, Optional;
         /// `clusters.postgresql.cnpg.io`.
         CnpgClusters = "cnpg-clusters", cnpg_clusters: cnpg::Cluster, SPEC, Direct, Required;
         /// CloudNativePG pods on all nodes. Read only if a CloudNativePG cluster exists.

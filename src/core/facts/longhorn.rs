@@ -5,6 +5,7 @@
 
 mod states;
 mod system;
+mod upgrade;
 
 use std::collections::BTreeMap;
 
@@ -15,7 +16,8 @@ use super::{Condition, Fields, Malformed, MinimalMetadata, SharedString, SmallMa
 use crate::api::{Lenient, SourceId};
 
 pub use states::{AttachState, ProcessState, Robustness};
-pub use system::{Attachment, Disk, DiskSpace, InstanceManager, Node, Ticket};
+pub use system::{Attachment, Disk, DiskSpace, FailureDomain, InstanceManager, Node, Ticket};
+pub use upgrade::{InstanceManagerUpgrade, UpgradeProgress};
 
 const fn spec(id: SourceId, kind: &'static str, resource: &'static str) -> SourceSpec {
     SourceSpec {
@@ -62,6 +64,8 @@ pub struct Volume {
     pub disk_soft_anti_affinity: SharedString,
     /// `spec.nodeSelector`: the tags that a node needs to host a replica.
     pub node_selector: Vec<String>,
+    /// `spec.topologyRequirement` (1.13): a new replica must be in one of these, unless there is none.
+    pub topology: Vec<FailureDomain>,
     /// `spec.diskSelector`: the tags that a disk needs to host a replica.
     pub disk_selector: Vec<String>,
     /// `spec.image`, in 1.5 `spec.engineImage`: the engine image.
@@ -128,6 +132,7 @@ impl Source for Volume {
             zone_soft_anti_affinity: spec.shared_str("replicaZoneSoftAntiAffinity")?,
             disk_soft_anti_affinity: spec.shared_str("replicaDiskSoftAntiAffinity")?,
             node_selector: spec.strings("nodeSelector")?,
+            topology: spec.objects("topologyRequirement")?.iter().map(FailureDomain::of).collect::<Result<_, _>>()?,
             disk_selector: spec.strings("diskSelector")?,
             image: match spec.shared_str("image")? {
                 image if image.is_empty() => spec.shared_str("engineImage")?,

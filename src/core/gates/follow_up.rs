@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::support::other_pods::{is_small_cluster, may_have_failing_replica, needs_capacity};
-use super::support::storage::other_engine_images;
+use super::support::storage::{has_data_engine_v2, other_engine_images};
 use crate::api::{SourceId, names};
 use crate::config::Settings;
 use crate::drain::{is_only_node, is_pinned, surge_candidates};
@@ -83,6 +83,9 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         SourceId::LonghornBackingImages
             if facts.longhorn_volumes.valid().any(|volume| !volume.backing_image.is_empty()) =>
         {
+            BTreeSet::from([(settings.longhorn.namespace.clone(), String::new())])
+        }
+        SourceId::LonghornUpgrades if has_data_engine_v2(facts) => {
             BTreeSet::from([(settings.longhorn.namespace.clone(), String::new())])
         }
         SourceId::LonghornEngineImages if !other_engine_images(facts).is_empty() => {

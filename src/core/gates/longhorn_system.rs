@@ -2,10 +2,10 @@
 //!
 //! Checks:
 //! - start: every Longhorn node is Ready, including the target. On the other nodes, instance managers are running and
-//!   disks are Ready. No instance manager is orphaned, no replica is being evicted, and shared volumes are served. With
-//!   strategy drain, no volume stays attached to the target, and each replica there has a running, protected peer, or a
-//!   node to move to if `node-drain-policy` evicts. Longhorn can reuse or replace each replica that fails with the
-//!   target.
+//!   disks are Ready. No instance manager is orphaned or being upgraded, no replica is being evicted, and shared volumes
+//!   are served. With strategy drain, no volume stays attached to the target, and each replica there has a running,
+//!   protected peer, or a node to move to if `node-drain-policy` evicts. Longhorn can reuse or replace each replica
+//!   that fails with the target.
 //! - handover: the nodes, instance managers, evictions and shared volumes of the other nodes.
 //! - verify: the target's Longhorn node is Ready. Its instance manager is not checked, because Longhorn starts none on
 //!   a cordoned node.
@@ -20,7 +20,7 @@
 //!
 //! Source of truth: `longhorn.io/v1beta2` nodes, instancemanagers, volumeattachments, volumes, replicas, engines and
 //! settings, and `policy/v1` PodDisruptionBudgets, all in `[longhorn] namespace`; core Nodes and the target's pods;
-//! backingimages, engineimages and the DaemonSets of engine images.
+//! backingimages, engineimages, instancemanagerupgrades and the DaemonSets of engine images.
 //!
 //! Scopes: all. The drain checks apply only to strategy drain.
 //!
@@ -58,6 +58,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::LonghornSettings,
         SourceId::LonghornNodes,
         SourceId::LonghornInstanceManagers,
+        SourceId::LonghornUpgrades,
         SourceId::LonghornAttachments,
         SourceId::LonghornBackingImages,
         SourceId::LonghornEngineImages,
@@ -87,6 +88,7 @@ const AT_START_ONLY: &[SourceId] = &[
 /// In order of importance. The first reason that applies supplies the message.
 const REASONS: &[Reason] = &[
     Reason::LonghornNodeNotReady,
+    Reason::LonghornUpgrading,
     Reason::LonghornInstanceManagerNotRunning,
     Reason::LonghornInstanceManagerOrphaned,
     Reason::LonghornDiskNotReady,
@@ -152,6 +154,7 @@ fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> 
     let attachments = AffectedIndex::new(everything.attachments, |manager| {
         Affects::Nodes(manager.tickets.iter().map(|ticket| ticket.node.as_str()).collect())
     });
+    let upgrades = everything.upgrades;
     let finding_for = |input: &'a GateInput<'a>| {
         system.input = input;
         let node = input.target;
@@ -160,6 +163,7 @@ fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> 
             managers: managers.of(node),
             volumes: volumes.of(node),
             attachments: attachments.of(node),
+            upgrades: upgrades.clone(),
         };
         build_finding(draft.clone(), input, find_problems(&system, &selection), count)
     };
@@ -175,7 +179,7 @@ fn build_finding(mut draft: Draft<'_>, input: &GateInput<'_>, mut problems: Vec<
 }
 
 fn find_problems(system: &System<'_>, selection: &Selection<'_>) -> Vec<Problem> {
-    let mut problems = Vec::new();
+    let mut problems: Vec<Problem> = selection.upgrades.iter().copied().filter_map(managers::upgrading).collect();
     members::check(system, selection, &mut problems);
     let moment = system.input.moment;
     if moment != Moment::Verify {

@@ -103,6 +103,7 @@ const UNUSED: &[(&str, &str, &str, &str)] = &[
     ("list", "clusterroles", "", "kured in a namespace of its own: `tenant::look_alikes_change_no_verdict`"),
     ("list", "backingimages", "", "a Longhorn volume with a backing image"),
     ("list", "engineimages", "", "a Longhorn volume that does not run the default engine image"),
+    ("list", "instancemanagerupgrades", "", "Longhorn with data engine v2"),
     ("delete", "maintenances", "", "a retention, which is off by default"),
     ("delete", "maintenancereports", "", "more than twenty clear reports: `power::between_runs`"),
     (

@@ -19,12 +19,44 @@ pub struct Node {
     pub auto_evicting: bool,
     /// `spec.tags`
     pub tags: Vec<String>,
-    /// `status.zone`; empty if the node has none.
-    pub zone: SharedString,
+    /// `status.zone` and `status.region`.
+    pub domain: FailureDomain,
     /// The Ready and Schedulable conditions.
     pub conditions: Vec<Condition>,
     /// `spec.disks` with `status.diskStatus`, by name.
     pub disks: Vec<Disk>,
+}
+
+/// A zone and a region. Each is empty if it is not set.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FailureDomain {
+    /// The zone.
+    pub zone: SharedString,
+    /// The region.
+    pub region: SharedString,
+}
+
+impl FailureDomain {
+    pub(super) fn of(fields: &Fields<'_>) -> Result<Self, Malformed> {
+        Ok(Self { zone: fields.shared_str("zone")?, region: fields.shared_str("region")? })
+    }
+
+    /// Whether the node has each part that is set here (`NodeMatchesTopologyRequirement`).
+    pub fn contains(&self, node: &Node) -> bool {
+        (self.zone.is_empty() || self.zone == node.domain.zone)
+            && (self.region.is_empty() || self.region == node.domain.region)
+    }
+}
+
+impl std::fmt::Display for FailureDomain {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match (self.zone.as_str(), self.region.as_str()) {
+            ("", "") => f.write_str("not set"),
+            (zone, "") => write!(f, "zone {zone}"),
+            ("", region) => write!(f, "region {region}"),
+            (zone, region) => write!(f, "zone {zone} in region {region}"),
+        }
+    }
 }
 
 /// A disk of a node.
@@ -130,7 +162,7 @@ impl Source for Node {
             eviction_requested: spec.bool("evictionRequested")?,
             auto_evicting: status.optional_bool("autoEvicting")?.unwrap_or(false),
             tags: spec.strings("tags")?,
-            zone: status.shared_str("zone")?,
+            domain: FailureDomain::of(&status)?,
             conditions: conditions(&status, &["Ready", "Schedulable"])?,
             disks,
         })

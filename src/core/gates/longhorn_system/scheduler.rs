@@ -52,6 +52,16 @@ fn percent_of(bytes: i64, percentage: i64) -> i64 {
     bytes.saturating_mul(percentage) / 100
 }
 
+/// The requirement applies to new replicas. Longhorn reuses a failed one wherever it is.
+fn check_topology(volume: &Volume, node: &Node) -> Result<(), Obstacle> {
+    if volume.topology.is_empty() || volume.topology.iter().any(|domain| domain.contains(node)) {
+        return Ok(());
+    }
+    let domains: Vec<String> = volume.topology.iter().map(ToString::to_string).collect();
+    let wanted = format!("{} (spec.topologyRequirement of the volume)", domains.join(" or "));
+    Err(on_node(node, "the topology", node.domain.to_string(), &wanted))
+}
+
 /// Longhorn's scheduler. It remembers its placements, because the volumes of a node compete for the same space.
 pub(super) struct Scheduler<'s, 'a> {
     system: &'s System<'a>,
@@ -141,6 +151,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
     fn check_new(&self, volume: &Volume, node: &Node, disk: &Disk, others: &[Location<'_>]) -> Result<(), Obstacle> {
         self.check_anti_affinity(volume, node, disk, others)?;
         self.check_node(volume, node)?;
+        check_topology(volume, node)?;
         if !self.system.is_target(&node.metadata.name) {
             self.check_available(volume, node)?;
         }
@@ -313,7 +324,8 @@ impl<'s, 'a> Scheduler<'s, 'a> {
     ) -> Result<(), Obstacle> {
         let name = node.metadata.name.as_str();
         // Longhorn ignores the zones of nodes that it cannot schedule on.
-        let in_zone = |other: &&Node| other.zone == node.zone && other.allow_scheduling && other.is("Schedulable");
+        let in_zone =
+            |other: &&Node| other.domain.zone == node.domain.zone && other.allow_scheduling && other.is("Schedulable");
         let shares_node = others.iter().any(|(other, _)| *other == name);
         let shares_zone = others.iter().any(|(other, _)| self.system.members.get(*other).is_some_and(in_zone));
         let shares_disk = others.iter().any(|(other, uuid)| *other == name && *uuid == disk.uuid);

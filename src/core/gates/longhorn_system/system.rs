@@ -5,12 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use crate::api::{Evidence, Moment, Reason, SourceId, Strategy};
-use crate::facts::longhorn::{Attachment, BackingImage, Engine, EngineImage, InstanceManager, Node, Replica, Volume};
+use crate::facts::longhorn::{
+    Attachment, BackingImage, Engine, EngineImage, InstanceManager, InstanceManagerUpgrade, Node, Replica, Volume,
+};
 use crate::facts::{Condition, DaemonSet, Item, Listed, Pod, Source, TriState};
 use crate::gates::support::batch::nodes_that;
 use crate::gates::support::longhorn_settings::{LonghornSettings, Setting};
 use crate::gates::support::reading::require_readable;
-use crate::gates::support::storage::{List, NodeIndex, is_engine_image, other_engine_images, required};
+use crate::gates::support::storage::{
+    List, NodeIndex, has_data_engine_v2, is_engine_image, other_engine_images, required,
+};
 use crate::gates::{Draft, GateInput, Read};
 
 /// The objects to check: all of Longhorn, or those that affect one node. Lookups always use the [`System`].
@@ -21,6 +25,7 @@ pub(super) struct Selection<'a> {
     pub managers: Vec<&'a InstanceManager>,
     pub volumes: Vec<&'a Volume>,
     pub attachments: Vec<&'a Attachment>,
+    pub upgrades: Vec<&'a InstanceManagerUpgrade>,
 }
 
 /// Objects grouped by a key.
@@ -51,6 +56,8 @@ pub(super) struct System<'a> {
     /// Longhorn's nodes by name.
     pub members: BTreeMap<&'a str, &'a Node>,
     pub managers: List<'a, InstanceManager>,
+    /// Read only before the node goes down.
+    upgrades: Vec<&'a InstanceManagerUpgrade>,
     pub settings: LonghornSettings<'a>,
     /// The engine images that some node lacks, each with the nodes that have it. Read only at the start.
     pub incomplete_images: Vec<(&'a DaemonSet, BTreeSet<&'a str>)>,
@@ -94,6 +101,7 @@ impl<'a> System<'a> {
             members: members.into_iter().map(|member| (member.metadata.name.as_str(), member)).collect(),
             managers: or_empty(None),
             settings: if verify { LonghornSettings::unread() } else { LonghornSettings::read(draft, input) },
+            upgrades: Vec::new(),
             incomplete_images: Vec::new(),
             other_images: BTreeMap::new(),
             backing_images: Vec::new(),
@@ -129,6 +137,10 @@ impl<'a> System<'a> {
         if let Read::Known(attachments) = draft.read(SourceId::LonghornAttachments, &facts.longhorn_attachments) {
             system.attachments = Groups::by(attachments.into_iter(), |attachment| &attachment.volume);
         }
+        if matches!(input.moment, Moment::Start | Moment::Handover) && has_data_engine_v2(facts) {
+            let (source, upgrades) = (SourceId::LonghornUpgrades, &facts.longhorn_upgrades);
+            system.upgrades = optional(draft, source, upgrades, "upgrades of instance managers").unwrap_or_default();
+        }
         if input.moment == Moment::Start {
             system.budgets = budgets(draft, input);
             system.incomplete_images = incomplete_images(draft, input);
@@ -157,6 +169,7 @@ impl<'a> System<'a> {
     pub fn select_all(&self) -> Selection<'a> {
         let nodes = self.members.keys().chain(self.managers_by_node.0.keys()).chain(self.replicas_by_node.0.keys());
         Selection {
+            upgrades: self.upgrades.clone(),
             nodes: nodes.copied().collect::<BTreeSet<_>>().into_iter().collect(),
             managers: self.managers.items.clone(),
             volumes: self.volumes.values().copied().collect(),

@@ -134,3 +134,8 @@ pub(crate) fn runs_engine_image(volume: &Volume, set: &DaemonSet) -> bool {
         && volume.data_engine != "v2"
         && set.containers.iter().any(|container| container.image == volume.image)
 }
+
+/// Whether an instance manager has data engine v2. Longhorn upgrades only those while they are in use.
+pub(crate) fn has_data_engine_v2(facts: &Facts) -> bool {
+    facts.longhorn_instance_managers.valid().any(|manager| manager.data_engine == "v2")
+}

@@ -59,6 +59,21 @@ fn backing_image(world: &mut World, spec: &Value) {
     volume(world, "pvc-a")["spec"]["backingImage"] = json!("os");
     world.of(LonghornBackingImages).push(json!({"metadata": {"name": "os"}, "spec": spec}));
 }
+/// Confines `pvc-a` to these failure domains. The spare node is in zone `b` of region `north`.
+fn confined(world: &mut World, domains: Value) {
+    let status = &mut member(spare(world), "worker4")["status"];
+    (status["zone"], status["region"]) = (json!("b"), json!("north"));
+    volume(world, "pvc-a")["spec"]["topologyRequirement"] = domains;
+}
+/// Adds an instance manager of data engine v2 to `worker3`, and its upgrade.
+fn upgrade(world: &mut World, status: Value) {
+    let mut manager = instance_manager("worker3", &[]);
+    (manager["metadata"]["name"], manager["spec"]["dataEngine"]) = (json!("instance-manager-v2"), json!("v2"));
+    world.of(LonghornInstanceManagers).push(manager);
+    let mut upgrade = json!({"metadata": {"name": "imu-1"}, "spec": {"nodeID": "worker3"}});
+    upgrade["status"] = status;
+    world.of(LonghornUpgrades).push(upgrade);
+}
 fn skip_web(case: &mut Case) {
     let rules = "[[drain.rules]]\nname = 'web'\npods = 'app=web'\nthen = 'skip'";
     case.settings.drain = Settings::parse(rules, "f").expect("settings").drain;
@@ -171,6 +186,73 @@ pub(in super::super) const PREDICTIONS: &[Row] = &[
         STUCK,
         "concurrent-replica-rebuild-per-node-limit is 0",
     ),
+    (
+        "a spare node in another zone",
+        |w| confined(w, json!([{"zone": "a", "region": "north"}])),
+        start,
+        Block,
+        STUCK,
+        "is zone b in region north, expected zone a in region north (spec.topologyRequirement of the volume)",
+    ),
+    (
+        "a spare node in another region",
+        |w| confined(w, json!([{"zone": "", "region": "south"}])),
+        start,
+        Block,
+        STUCK,
+        "expected region south",
+    ),
+    (
+        "a spare node in the second domain",
+        |w| confined(w, json!([{"zone": "a"}, {"region": "north"}])),
+        start,
+        Pass,
+        Passed,
+        "4 Longhorn nodes Ready",
+    ),
+    (
+        "a replica outside the zone is reused",
+        |w| volume(w, "pvc-a")["spec"]["topologyRequirement"] = json!([{"zone": "a"}]),
+        start,
+        Pass,
+        Passed,
+        ALL_READY,
+    ),
+    (
+        "an upgrade on another node",
+        |w| upgrade(w, json!({"state": "relocating-engines"})),
+        start,
+        Block,
+        LonghornUpgrading,
+        "is upgrading the instance manager on worker3",
+    ),
+    (
+        "an upgrade that began during the drain",
+        |w| upgrade(w, json!({"state": "restoring-engines"})),
+        |c| c.moment = crate::api::Moment::Handover,
+        Block,
+        LonghornUpgrading,
+        "is upgrading",
+    ),
+    ("an upgrade without a status", |w| upgrade(w, Value::Null), start, Block, LonghornUpgrading, "is upgrading"),
+    (
+        "an upgrade that has started and is pending again",
+        |w| upgrade(w, json!({"state": "pending", "startedAt": "2026-11-30T00:50:00Z"})),
+        start,
+        Block,
+        LonghornUpgrading,
+        "is upgrading",
+    ),
+    (
+        "an upgrade that waits",
+        |w| upgrade(w, json!({"state": "pending"})),
+        start,
+        Warn,
+        LonghornUpgrading,
+        "waits to upgrade",
+    ),
+    ("a completed upgrade", |w| upgrade(w, json!({"state": "completed"})), start, Pass, Passed, ALL_READY),
+    ("a failed upgrade", |w| upgrade(w, json!({"state": "failed"})), start, Pass, Passed, ALL_READY),
     (
         "a missing node tag",
         |w| volume(w, "pvc-a")["spec"]["nodeSelector"] = json!(["ssd"]),
