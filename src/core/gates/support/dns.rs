@@ -135,8 +135,9 @@ fn ready_dns_endpoints(input: &GateInput<'_>) -> Option<usize> {
 pub(crate) fn outdated_endpoint(facts: &Facts) -> Option<&Pod> {
     let mut pods = facts.dns_pods.valid().filter(|pod| is_dns(&pod.metadata.labels));
     pods.find(|pod| {
-        let slices = facts.endpoint_slices.valid().filter(|slice| slice.metadata.namespace == pod.metadata.namespace);
-        let endpoints = slices.filter(|slice| is_dns(&slice.metadata.labels)).flat_map(|slice| &slice.endpoints);
+        let services = || facts.services.valid().filter(|service| is_dns(&service.metadata.labels));
+        let slices = facts.endpoint_slices.valid().filter(|slice| services().any(|service| is_of(slice, service)));
+        let endpoints = slices.flat_map(|slice| &slice.endpoints);
         let mut own = endpoints.filter(|endpoint| endpoint.target_uid.as_ref() == Some(&pod.metadata.uid));
         let is_old = |address: &String| !pod.ips.is_empty() && !pod.ips.contains(address);
         own.any(|endpoint| {
@@ -205,11 +206,13 @@ fn slices<'a>(
         &input.settings.coredns.namespace,
         |slice| &slice.metadata,
     );
-    slices.items.retain(|slice| {
-        let owner = slice.metadata.labels.get(LABEL_SERVICE_NAME);
-        services.items.iter().any(|service| owner == Some(&service.metadata.name))
-    });
+    slices.items.retain(|slice| services.items.iter().any(|service| is_of(slice, service)));
     Some(slices)
+}
+
+fn is_of(slice: &EndpointSlice, service: &Service) -> bool {
+    slice.metadata.namespace == service.metadata.namespace
+        && slice.metadata.labels.get(LABEL_SERVICE_NAME) == Some(&service.metadata.name)
 }
 
 fn pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Listing<'a, Pod>> {
