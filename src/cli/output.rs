@@ -37,7 +37,7 @@ pub use notify::notify_test;
 pub use plan::{PlanHeader, PlanOrderEntry, PlanOrderReport, PlanReport, order, plan, summary as plan_summary};
 pub use post_check::{PostCheckReport, WaitSummary, post_check, post_check_markdown};
 pub use reboot::{RebootReport, RebootResult, RebootRow, reboot};
-pub use status::{Note, Overview, Row as OverviewRow, RunRow, StatusInput, StatusReport, has_notes, status};
+pub use status::{Explained, Note, Overview, Row as OverviewRow, RunRow, StatusInput, StatusReport, status};
 pub use text::{check, format_age};
 pub use window::{ReportDocument, report_text, severity_of as window_status};
 pub use windows::{WindowsReport, windows};

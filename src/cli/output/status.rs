@@ -21,7 +21,7 @@ use super::WindowsReport;
 use super::header::Header;
 use super::lock::LockEntryReport;
 use crate::cli::forecast::without_starts;
-pub use overview::{Note, Overview, Row, has_notes};
+pub use overview::{Explained, Note, Overview, Row};
 pub use text::status;
 use tonight::{Boots, LastReboot};
 

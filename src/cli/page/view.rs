@@ -19,7 +19,7 @@ use super::listing::Listing;
 use super::snapshot::Snapshot;
 use super::timeline::{BUSY, Timeline};
 use crate::cli::output::{
-    CheckReport, Note, Overview, OverviewRow, RunRow, StatusReport, WindowsReport, has_notes, window_status,
+    CheckReport, Explained, Note, Overview, OverviewRow, RunRow, StatusReport, WindowsReport, window_status,
 };
 
 const MAX_ITEMS: usize = 10;
@@ -37,9 +37,6 @@ const STEPS: [Phase; 7] = [
     Phase::Uncordoning,
     Phase::Settling,
 ];
-
-/// The blockers, by node and reason, that the section on nodes explains. No other section repeats them.
-type Explained = BTreeSet<(String, Reason)>;
 
 /// A headline with a mark, its details, and the command that helps.
 #[derive(Debug, Serialize)]
@@ -139,24 +136,19 @@ impl View {
     pub fn new(snapshot: Result<&Snapshot, &str>, settings: &Settings, now: Timestamp) -> Self {
         let zone = settings.windows.first().map_or(Zone::UTC, |window| window.zone.clone());
         let now = snapshot.map_or(now, Snapshot::now);
+        let mut overview = snapshot.ok().map(|read| Overview::of(&read.status, MAX_ITEMS));
+        let explained = overview.as_mut().map(|overview| std::mem::take(&mut overview.explained)).unwrap_or_default();
         let (verdict, problems) = match snapshot {
-            Ok(read) => verdict(&read.status),
+            Ok(read) => verdict(&read.status, &explained),
             Err(why) => {
                 let next = NextStep::required("Check the API servers", "maint status");
                 let item = Item::new(Status::Unknown, "UNKNOWN: cannot read the cluster", [why.to_owned()]);
                 (item.next(Some(next)), Listing::new([], 0))
             }
         };
-        let body = snapshot.ok().map(|read| {
+        let body = snapshot.ok().zip(overview).map(|(read, overview)| {
             let runs =
                 |pending: bool| read.status.runs.iter().filter(move |run| (run.phase == Phase::Pending) == pending);
-            let mut overview = Overview::of(&read.status);
-            // Beyond the limit, a note may not be on the page.
-            let explained = if overview.notes.len() <= MAX_ITEMS {
-                std::mem::take(&mut overview.explained)
-            } else {
-                Explained::new()
-            };
             Body {
                 complete: read.status.unread.is_empty(),
                 facts: facts(&read.status, &read.windows, &zone),
@@ -180,7 +172,7 @@ impl View {
     }
 }
 
-fn verdict(status: &StatusReport) -> (Item, Listing<Item>) {
+fn verdict(status: &StatusReport, explained: &Explained) -> (Item, Listing<Item>) {
     let problem = |problem: &Problem| {
         Item::new(problem.level.status(), &problem.summary, problem.details.iter().cloned())
             .aside(lasting(problem.since, status.header.generated_at))
@@ -190,7 +182,7 @@ fn verdict(status: &StatusReport) -> (Item, Listing<Item>) {
     let tone = if is_busy && forecast.status == Status::Pass { BUSY } else { forecast.status.as_str() };
     let is_fine = forecast.status == Status::Pass && status.health.problems.is_empty();
     let tonight = Item::new(tone, &forecast.headline, is_fine.then(|| "Nothing needs you.".to_owned()));
-    let mut problems = status.health.problems.iter().filter(|problem| !has_notes(status, problem)).map(problem);
+    let mut problems = status.health.problems.iter().filter(|problem| !explained.covers(problem)).map(problem);
     // As in `maint status`, the forecast leads unless a problem is worse than a warning.
     let worst = if status.health.level > Level::Warning { problems.next() } else { None };
     match worst {
@@ -284,9 +276,7 @@ fn request(run: &RunRow, explained: &Explained, now: Timestamp) -> Item {
     let cause = run.why_not.iter().find(|finding| finding.reason != Reason::OutsideWindow).or(run.why_not.first());
     let line = match (cause, run.position) {
         (Some(finding), _) if finding.reason == Reason::OutsideWindow => "waits for the next window".to_owned(),
-        (Some(finding), _) if explained.contains(&(run.node.clone(), finding.reason)) => {
-            "is blocked; see Nodes".to_owned()
-        }
+        (Some(finding), _) if explained.has(&run.node, finding.reason.as_str()) => "is blocked; see Nodes".to_owned(),
         (Some(finding), _) => format!("waits for {} ({})", finding.id, finding.reason),
         (None, Some(position)) => format!("number {position} in the queue"),
         (None, None) => run.message.clone(),
@@ -328,7 +318,7 @@ fn gates(check: Option<&CheckReport>, explained: &Explained, zone: &Zone) -> Gat
             all if all == nodes.len() && all > 1 => "all nodes".to_owned(),
             _ => list(found.iter().map(|(node, _)| node), MAX_NAMES),
         };
-        found.retain(|(node, finding)| !explained.contains(&((*node).clone(), finding.reason)));
+        found.retain(|(node, finding)| !explained.has(node, finding.reason.as_str()));
         found.dedup_by_key(|(_, finding)| finding.reason);
         let lines = found.iter().map(|(_, finding)| finding.message.clone());
         let item = Item::new(status, id.as_str(), lines.chain(found.is_empty().then(|| "see Nodes".to_owned())));

@@ -1,6 +1,6 @@
 //! The next window and the nodes in words. `maint status` and the status page only lay this out.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use maint_core::api::{NextStep, Phase, Reason, Status};
@@ -27,8 +27,24 @@ pub struct Overview {
     pub notes: Vec<Note>,
     /// The nodes that are not Ready, cordoned, on hold or not verified.
     pub states: Vec<Note>,
-    /// The blockers that the notes explain, by node and reason.
-    pub explained: BTreeSet<(String, Reason)>,
+    /// The blockers that the notes explain.
+    pub explained: Explained,
+}
+
+/// The blockers that need not be repeated, because a note that is shown explains them.
+#[derive(Debug, Default)]
+pub struct Explained(BTreeMap<String, Reason>);
+
+impl Explained {
+    /// Whether a note explains this reason for the node.
+    pub fn has(&self, node: &str, reason: &str) -> bool {
+        self.0.get(node).is_some_and(|explained| explained.as_str() == reason)
+    }
+
+    /// Whether the notes explain the blocker of every node that a problem is about.
+    pub fn covers(&self, problem: &Problem) -> bool {
+        !problem.blocked.is_empty() && problem.blocked.iter().all(|(node, reason)| self.has(node, reason))
+    }
 }
 
 /// One node. A cell with nothing to say is empty.
@@ -64,8 +80,8 @@ pub struct Note {
 }
 
 impl Overview {
-    /// Describes a report.
-    pub fn of(report: &StatusReport) -> Self {
+    /// Describes a report, for a place that shows at most `limit` notes.
+    pub fn of(report: &StatusReport, limit: usize) -> Self {
         let (now, zone) = (report.header.generated_at, report.forecast.time_zone());
         let nodes: BTreeMap<&str, &NodeRow> = report.nodes.iter().map(|node| (node.name.as_str(), node)).collect();
         let mut forecasts: Vec<&NodeForecast> = report.forecast.nodes.iter().collect();
@@ -93,18 +109,10 @@ impl Overview {
         states.sort_by_key(|note| std::cmp::Reverse(note.status));
         let blockers = forecasts.iter().filter_map(|node| Some((&node.node, leading(node)?)));
         let unintended = blockers.filter(|(_, blocker)| !blocker.is_intended());
-        let explained = unintended.map(|(node, blocker)| (node.clone(), blocker.finding.reason)).collect();
+        let reasons = unintended.map(|(node, blocker)| (node.clone(), blocker.finding.reason));
+        let explained = if notes.len() <= limit { Explained(reasons.collect()) } else { Explained::default() };
         Self { rows: forecasts.iter().map(row).collect(), notes, states, explained }
     }
-}
-
-/// Whether the notes on the nodes already name the blocker of every node that a problem is about.
-pub fn has_notes(report: &StatusReport, problem: &Problem) -> bool {
-    let has_note = |(node, reason): &(String, String)| {
-        let blocker = report.forecast.node(node).and_then(NodeForecast::needs_fix);
-        blocker.is_some_and(|blocker| blocker.finding.reason.as_str() == reason.as_str())
-    };
-    !problem.blocked.is_empty() && problem.blocked.iter().all(has_note)
 }
 
 /// The leading blocker, unless it is expected to end in time.

@@ -9,7 +9,7 @@ use maint_core::report::FindingReport;
 use maint_core::report::findings::{self, NodeFindings};
 use maint_core::text::{duration, list, sanitize};
 
-use super::overview::{has_notes, stopping};
+use super::overview::stopping;
 use super::{Leader, Note, Overview, Row, StatusReport, context};
 use crate::cli::output::health::problems;
 use crate::cli::output::table::table;
@@ -29,8 +29,9 @@ pub fn status(report: &StatusReport, style: Style) -> String {
 pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> String {
     let now = report.header.generated_at;
     let mut health = report.health.clone();
-    health.problems.retain(|problem| !has_notes(report, problem));
-    let (overview, problems) = (overview(report, style, limit), problems(&health, style, now));
+    let described = Overview::of(report, limit);
+    health.problems.retain(|problem| !described.explained.covers(problem));
+    let (overview, problems) = (overview(report, described, style, limit), problems(&health, style, now));
     let source = style.dim(&sanitize(&format!("{}, {}", report.source, now.strftime("%Y-%m-%dT%H:%M:%SZ"))));
     // Without maint there is no forecast, and no run makes progress.
     if health.find(ProblemKind::Removed).is_some() {
@@ -63,8 +64,8 @@ pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> Strin
 }
 
 /// The headline with the nodes, and the notes on them.
-fn overview(report: &StatusReport, style: Style, limit: usize) -> String {
-    let (Overview { rows, notes, states, .. }, status) = (Overview::of(report), report.forecast.status);
+fn overview(report: &StatusReport, described: Overview, style: Style, limit: usize) -> String {
+    let (Overview { rows, notes, states, .. }, status) = (described, report.forecast.status);
     let mut text = String::new();
     push(&mut text, &format!("{} {}", style.mark(status), style.status(status, &sanitize(&report.forecast.headline))));
     if !rows.is_empty() {
