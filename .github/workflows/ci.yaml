@@ -35,3 +35,13 @@ jobs:
         with:
           init-shell: none
       - run: .ci/run --skip nodes
+
+  macos:
+    name: cargo test on macOS, for which the release has a binary
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: cargo test --locked

@@ -1,5 +1,6 @@
 //! The cluster test cases. Each case restores what it broke, and the cluster is also reset between cases.
 
+mod advice;
 mod authors;
 pub mod check;
 mod conformance;
@@ -105,6 +106,7 @@ pub fn all() -> Vec<Case> {
         drain::cases(),
         deploy::cases(),
         helm::cases(),
+        advice::cases(),
         policies::cases(),
         surge::cases(),
         authors::cases(),

@@ -120,6 +120,8 @@ fn a_server_without_tls() {
     assert_error("plain HTTP", &run, &[&address]);
 }
 
+/// Only Linux has `/dev/full`.
+#[cfg(target_os = "linux")]
 #[test]
 #[expect(
     clippy::disallowed_methods,

@@ -184,5 +184,5 @@ fn remedy(lock: &LockEntryReport, several: bool) -> Option<String> {
     }
     let stale = lock.holders.iter().find(|holder| holder.ghost || (holder.ours && holder.maintenance.is_none()))?;
     let yes = if stale.ghost { "" } else { " --yes" };
-    Some(format!("to release it: maint lock release --holder {}{yes}{which}", stale.name))
+    Some(format!("to release it: {}{yes}{which}", maint_core::kured::release::command(&stale.name)))
 }

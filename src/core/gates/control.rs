@@ -198,7 +198,11 @@ pub(crate) fn check_mode(input: &GateInput<'_>, draft: &mut Draft<'_>) {
         ),
     };
     let status = if input.run.is_none() { Status::Warn } else { Status::Block };
-    draft.push(Problem::new(status, reason, message, evidence));
+    let problem = Problem::new(status, reason, message, evidence);
+    draft.push(match reason {
+        Reason::ApprovalRequired => problem.needs(format!("an approval (`maint approve {}`)", input.target)),
+        _ => problem,
+    });
 }
 
 fn check_post_checks(input: &GateInput<'_>, draft: &mut Draft<'_>, reports: &[&MaintenanceReport]) {

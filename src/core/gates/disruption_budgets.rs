@@ -227,6 +227,5 @@ fn describe(budget: &BudgetSummary) -> String {
 }
 
 fn evidence(budget: &BudgetSummary) -> Evidence {
-    let object = format!("PodDisruptionBudget {}/{}", budget.namespace, budget.name);
-    Evidence::new(object, "status.disruptionsAllowed", budget.allowed.to_string(), ">= 1")
+    Evidence::new(budget.object(), "status.disruptionsAllowed", budget.allowed.to_string(), ">= 1")
 }

@@ -54,7 +54,7 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
         }
         for holder in &observed.holders {
             let level = holder_level(holder, &maintenances, input.now);
-            let release = format!("maint lock release --holder {}", quoted(&holder.name));
+            let release = crate::kured::release::command(&holder.name);
             let (gone, next) = if holder.is_orphaned() {
                 (", a deleted node", NextStep::required("To release it", format!("{release}{which}")))
             } else {

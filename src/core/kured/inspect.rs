@@ -119,8 +119,8 @@ fn consequence(location: &LockLocation, lock: Option<&Lock>, holders: &[Holder])
                 format!("all other nodes wait until the run ends and maint releases the lock; see: maint show {name}")
             }
             None => format!(
-                "no run owns the lock, so all nodes wait; release it with: maint lock release --holder {} --yes",
-                holder.name
+                "no run owns the lock, so all nodes wait; release it with: {} --yes",
+                super::release::command(&holder.name)
             ),
         },
         Some(holder) if holder.node_exists => {

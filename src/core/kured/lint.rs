@@ -40,7 +40,7 @@ impl ConfigIssue {
     }
 
     /// What to change in the kured that has these flags.
-    pub fn remedy(&self, flags: &Flags) -> String {
+    pub fn remedy(&self, flags: &Flags, settings: &Settings) -> String {
         let expected = self.expected.as_str();
         match self.flag {
             Some(_) if self.reason == Reason::KuredWindowTooNarrow => {
@@ -51,7 +51,9 @@ impl ConfigIssue {
             Some(flag @ (Flag::BlockingPodSelector | Flag::AlertFilterRegexp)) => {
                 format!("remove {}", flags.describe(flag))
             }
-            Some(flag) if self.reason == Reason::KuredPeriodTooLong => format!("set {}: 10s", flags.describe(flag)),
+            Some(flag) if self.reason == Reason::KuredPeriodTooLong => {
+                format!("set {}: {}", flags.describe(flag), recommended_period(settings))
+            }
             // In `extraArgs`, the chart would render YAML's own 0 and false as a flag without a value.
             Some(flag)
                 if flags.needs_extra_args(flag)
@@ -345,8 +347,18 @@ fn filter_issue(flags: &Flags) -> Option<ConfigIssue> {
     })
 }
 
+/// A run needs three queries within the hand-over timeout.
+const fn longest_period(settings: &Settings) -> i64 {
+    settings.run.handover_timeout_seconds / 3
+}
+
+/// The `--period` of `deploy/kured`, unless the hand-over timeout needs a shorter one.
+pub(crate) fn recommended_period(settings: &Settings) -> String {
+    format!("{}s", longest_period(settings).clamp(1, 10))
+}
+
 fn check_period(flags: &Flags, settings: &Settings, issues: &mut Vec<ConfigIssue>) {
-    let longest = settings.run.handover_timeout_seconds / 3;
+    let longest = longest_period(settings);
     if let Some(period) = read(flags.seconds(Flag::Period), issues)
         && period > longest
     {

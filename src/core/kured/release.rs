@@ -104,6 +104,11 @@ pub fn release(
     Ok(Change { before, after, removed, needs_yes })
 }
 
+/// The command that releases a holder. Its name comes from an annotation, so it may contain anything.
+pub fn command(holder: &str) -> String {
+    format!("maint lock release --holder {}", crate::text::quoted(holder))
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

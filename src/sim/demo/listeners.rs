@@ -140,7 +140,9 @@ fn tls_acceptor(names: Vec<String>) -> Result<(TlsAcceptor, String), ListenerErr
     Ok((Arc::new(config).into(), root.pem()))
 }
 
+// Only Linux has more than one loopback address by default.
 #[cfg(test)]
+#[cfg(target_os = "linux")]
 mod tests {
     use super::*;
 

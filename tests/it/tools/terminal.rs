@@ -137,4 +137,16 @@ fn a_short_plan_names_an_obstacle_once() {
     std::fs::write(path.join("more.json"), pod.to_string()).expect("written");
     let plan = with_kubeconfig("", &format!("maint plan worker2 --from {}", path.display()));
     assert_eq!(plan.matches("annotate pod bare").count(), 1, "{plan}");
+
+    // A gate's message is about one obstacle, so the plan adds the others.
+    let budgets = path.join("poddisruptionbudgets.yaml");
+    let never = read_text(&budgets)
+        .replace("desiredHealthy: 1\n    disruptionsAllowed: 1", "desiredHealthy: 2\n    disruptionsAllowed: 0");
+    std::fs::write(budgets, never).expect("written");
+    let other = pod.to_string().replace("bare", "other").replace("\"u\"", "\"v\"");
+    std::fs::write(path.join("other.json"), other).expect("written");
+    let plan = with_kubeconfig("", &format!("maint plan worker2 --from {}", path.display()));
+    for obstacle in ["annotate pod bare", "annotate pod other", "budget kube-system/coredns"] {
+        assert_eq!(plan.matches(obstacle).count(), 1, "{obstacle}: {plan}");
+    }
 }

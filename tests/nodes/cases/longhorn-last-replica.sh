@@ -17,4 +17,12 @@ run_has "$node" 'all(.timeline[]; .phase != "Cordoning")'
 
 detach_volume wiki
 wait_until 30 is_refused LonghornDetachedReplicaOnTarget
+
+# The printed remedy clears the node.
+attach_volume wiki
+wait_until 60 is_refused LonghornLastReplicaOnTarget
+remedy=$({ maint check "$node" --manual || true; } | grep -om1 'kubectl -n longhorn-system patch [^;]*') || fail "no remedy is printed"
+eval "$remedy"
+wait_until 300 maint check "$node" --manual
+[[ $(replica_nodes wiki) == *" "* ]] || fail "$node is clear, but the volume has one replica"
 delete_volume wiki

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use maint_core::api::{GateId, Status};
+use maint_core::api::Status;
 use maint_core::drain::{DrainPlan, NoteKind};
 use maint_core::preview::Drain;
 use maint_core::text::{count, list, sanitize};
@@ -26,10 +26,9 @@ pub(super) fn plan(report: &PlanReport, style: Style) -> String {
     for finding in &report.gates.stopping {
         brief::push_finding(&mut text, finding, style, evaluated_at(report, finding));
     }
-    // These gates report the same obstacles.
-    let is_reported =
-        report.gates.stopping.iter().any(|finding| matches!(finding.id, GateId::DisruptionBudgets | GateId::Workloads));
-    push_some(&mut text, drain.filter(|_| !is_reported).map(|plan| plan.obstacles(false)).unwrap_or_default());
+    // The text of a finding is about its first piece of evidence.
+    let reported: Vec<_> = report.gates.stopping.iter().filter_map(|finding| finding.evidence.first()).collect();
+    push_some(&mut text, drain.map(|plan| plan.obstacles(false, &reported)).unwrap_or_default());
     end_section(&mut text, start);
 
     overview(&mut text, report, MAX_DOWN, evicts(report.drain.as_ref()));

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::{BudgetSummary, BudgetVerdict, DrainPlan, PlannedPod, Warning};
+use crate::api::Evidence;
 use crate::text::{count, duration};
 
 impl DrainPlan {
@@ -43,19 +44,20 @@ impl DrainPlan {
     }
 
     /// What keeps the drain from finishing or delays it, each with an indented remedy. Only `with_waves` includes the
-    /// budgets that merely let pods go in turns.
-    pub fn obstacles(&self, with_waves: bool) -> Vec<String> {
-        let never = self
-            .never
-            .iter()
-            .map(|pod| with_remedy(format!("cannot evict: {}/{} {}", pod.namespace, pod.name, pod.why), &pod.remedy));
+    /// budgets that merely let pods go in turns. The pods and budgets that `reported` names are left out.
+    pub fn obstacles(&self, with_waves: bool, reported: &[&Evidence]) -> Vec<String> {
+        let is_new = |object: String| reported.iter().all(|evidence| evidence.object != object);
+        let never =
+            self.never.iter().filter(|pod| is_new(format!("Pod {}/{}", pod.namespace, pod.name))).map(|pod| {
+                with_remedy(format!("cannot evict: {}/{} {}", pod.namespace, pod.name, pod.why), &pod.remedy)
+            });
         let unknown = self.unknown.iter().map(|why| format!("unknown: {why}"));
         let is_shown = |summary: &&BudgetSummary| match summary.verdict {
             BudgetVerdict::Free => false,
             BudgetVerdict::Waves => with_waves && !summary.is_routine(),
             BudgetVerdict::Permanent | BudgetVerdict::Now => !summary.is_routine(),
         };
-        let budgets = self.budgets.iter().filter(is_shown).map(|summary| {
+        let budgets = self.budgets.iter().filter(is_shown).filter(|summary| is_new(summary.object())).map(|summary| {
             let BudgetSummary { namespace, name, verdict, why, advice, .. } = summary;
             with_remedy(format!("budget {namespace}/{name} ({verdict}): {why}"), advice)
         });
@@ -71,10 +73,17 @@ impl DrainPlan {
     }
 }
 
+impl BudgetSummary {
+    /// Its name in evidence.
+    pub(crate) fn object(&self) -> String {
+        format!("PodDisruptionBudget {}/{}", self.namespace, self.name)
+    }
+}
+
 impl fmt::Display for DrainPlan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", self.verdict_line())?;
-        for obstacle in self.obstacles(true) {
+        for obstacle in self.obstacles(true, &[]) {
             writeln!(f, "{obstacle}")?;
         }
         for (index, wave) in self.waves.iter().enumerate() {

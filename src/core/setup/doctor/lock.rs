@@ -8,7 +8,7 @@ use crate::facts::{DaemonSet, MaintenanceSummary};
 use crate::health::holder_level;
 use crate::kured::lock::MANUAL;
 use crate::kured::{
-    Flag, Holder, LockLocation, LockLocations, find_locks_in, inspect_lock, installations, kured_container,
+    Flag, Holder, LockLocation, LockLocations, find_locks_in, inspect_lock, installations, kured_container, release,
 };
 
 pub(super) const FAMILY: Family = Family {
@@ -17,6 +17,8 @@ pub(super) const FAMILY: Family = Family {
     reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::KuredPods, SourceId::Maintenances],
     check,
 };
+
+const FIRST_CHECK: &str = "first check with `kubectl get nodes` that no node is rebooting";
 
 fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let mut results = Vec::new();
@@ -68,7 +70,7 @@ fn unknown_location(daemon_sets: &[&DaemonSet], why: &str) -> CheckResult {
 }
 
 /// Where a change of this flag takes effect, in each installation.
-fn places(daemon_sets: &[&DaemonSet], flag: Flag) -> String {
+pub(super) fn places(daemon_sets: &[&DaemonSet], flag: Flag) -> String {
     let places: BTreeSet<String> =
         installations(daemon_sets).iter().map(|kured| kured.template.describe(flag)).collect();
     if places.is_empty() { flag.describe() } else { Vec::from_iter(places).join(" or ") }
@@ -113,7 +115,6 @@ fn check_lock(
     let field = format!("metadata.annotations[{}]", location.key);
     let text = location.text.clone().unwrap_or_default();
     let free = format!("maint lock release --garbage --yes{lock_flag}");
-    let first = "first check with `kubectl get nodes` that no node is rebooting";
     if let Err(error) = location.lock() {
         results.push(
             CheckResult::new(
@@ -122,7 +123,7 @@ fn check_lock(
                 format!("the lock on {} {error}; kured cannot take it and reboots no node", location.object()),
             )
             .with(Evidence::new(location.object(), &field, crate::text::shorten(&text, 80), "a lock in kured's format"))
-            .help(first)
+            .help(FIRST_CHECK)
             .help(free),
         );
         return;
@@ -144,7 +145,7 @@ fn check_lock(
                 crate::text::shorten(&text, 80),
                 if location.concurrency > 1 { "a list" } else { "one lock" },
             ))
-            .help(first)
+            .help(FIRST_CHECK)
             .help(free),
         );
         return;
@@ -165,12 +166,16 @@ fn check_lock(
         }
         results.push(CheckResult { status: result.status.max(status), ..result });
     }
-    check_orphaned_lock(input, location, results);
+    check_orphaned_lock(input, location, &observed.holders, lock_flag, results);
+}
+
+fn release_command(holder: &Holder, lock_flag: &str) -> String {
+    format!("{} --yes{lock_flag}", release::command(&holder.name))
 }
 
 fn check_holder(location: &LockLocation, lock_flag: &str, field: &str, holder: &Holder) -> CheckResult {
     let object = location.object();
-    let free = format!("maint lock release --holder {} --yes{lock_flag}", holder.name);
+    let free = release_command(holder, lock_flag);
     let since = holder.created.map_or_else(String::new, |created| format!(", since {created}"));
     let evidence = Evidence::new(&object, field, &holder.name, "free");
     let name = &holder.name;
@@ -185,12 +190,7 @@ fn check_holder(location: &LockLocation, lock_flag: &str, field: &str, holder: &
         (Status::Block, Some(Reason::KuredLockHeld), message, Some(free))
     } else if !holder.node_exists {
         let message = format!("the lock on {object} is held by nonexistent node {name}{since}");
-        (
-            Status::Warn,
-            Some(Reason::KuredLockHeld),
-            message,
-            Some(format!("maint lock release --holder {name}{lock_flag}")),
-        )
+        (Status::Warn, Some(Reason::KuredLockHeld), message, Some(format!("{}{lock_flag}", release::command(name))))
     } else if holder.expired {
         let message = format!(
             "the lock on {object} held by {name}{since} has expired; its kured will not release it, and other \
@@ -211,18 +211,23 @@ fn check_holder(location: &LockLocation, lock_flag: &str, field: &str, holder: &
     }
 }
 
-fn check_orphaned_lock(input: &Input<'_>, location: &LockLocation, results: &mut Vec<CheckResult>) {
+fn check_orphaned_lock(
+    input: &Input<'_>,
+    location: &LockLocation,
+    holders: &[Holder],
+    lock_flag: &str,
+    results: &mut Vec<CheckResult>,
+) {
     let of = |set: &&DaemonSet| set.metadata.namespace == location.namespace && set.metadata.name == location.name;
     let carrier = input.facts.daemon_sets.valid().find(of);
-    if carrier.is_some_and(|carrier| kured_container(carrier).is_none()) && location.text.is_some() {
+    if carrier.is_some_and(|carrier| kured_container(carrier).is_none()) && !holders.is_empty() {
+        let message = format!("{} has a lock but does not run kured", location.object());
+        let commands: Vec<String> = holders.iter().map(|holder| release_command(holder, lock_flag)).collect();
         results.push(
-            CheckResult::new(
-                Status::Warn,
-                Some(Reason::KuredSettingRisky),
-                format!("{} has a lock but does not run kured", location.object()),
-            )
-            .with(Evidence::new(location.object(), "containers", "no kured container", "kured, or no lock"))
-            .help("maint lock release --holder HOLDER --yes"),
+            CheckResult::new(Status::Warn, Some(Reason::KuredSettingRisky), message)
+                .with(Evidence::new(location.object(), "containers", "no kured container", "kured, or no lock"))
+                .help(FIRST_CHECK)
+                .help(commands.join(" && ")),
         );
     }
 }

@@ -4,6 +4,7 @@ use super::CheckResult;
 use crate::api::Status;
 use crate::config::{Pool, Settings};
 use crate::facts::Facts;
+use crate::kured::Flag;
 use crate::scheduling::fleet::{Fleet, kured_concurrency};
 use crate::text::count;
 
@@ -27,7 +28,8 @@ pub(super) fn check(facts: &Facts, settings: &Settings) -> Vec<CheckResult> {
     if let Some(slots) = kured_concurrency(facts).filter(|slots| u32::try_from(*slots).is_ok_and(|slots| slots < limit))
     {
         let message = format!("the limits allow {limit} runs at once, but kured's --concurrency allows {slots}");
-        results.push(CheckResult::new(Status::Warn, None, message).help(format!("set --concurrency={limit} in kured")));
+        let place = super::lock::places(&Vec::from_iter(facts.daemon_sets.valid()), Flag::Concurrency);
+        results.push(CheckResult::new(Status::Warn, None, message).help(format!("set {place}: {limit}")));
     }
     results
 }

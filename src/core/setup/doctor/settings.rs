@@ -94,7 +94,7 @@ fn check_pods(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResu
             commands.entry(command).or_default().push(node);
         }
         for other in advice {
-            let remedy = other.remedy(&flags);
+            let remedy = other.remedy(&flags, input.settings);
             by_advice.entry((other, remedy)).or_default().push(node);
         }
     }

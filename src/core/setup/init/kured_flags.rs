@@ -9,14 +9,16 @@ use super::steps::{ClusterOptions, Step, word};
 use crate::api::names::LABELS_FLUX;
 use crate::config::Settings;
 use crate::facts::{Container, DaemonSet, Facts, KuredPod};
-use crate::kured::{Flag, FlagKind, FlagOrigin, Flags, kured_container, lint_resolver, pods_of, validate_url};
+use crate::kured::{
+    Flag, FlagKind, FlagOrigin, Flags, kured_container, lint_resolver, pods_of, recommended_period, validate_url,
+};
 
 /// The repository of kured's chart.
 const CHARTS: &str = "https://kubereboot.github.io/charts";
 
-/// The flags of `deploy/kured`, except the URL. `--concurrency` is left alone, because the lock's format depends on it.
-const FLAGS: [(Flag, &str); 11] = [
-    (Flag::Period, "10s"),
+/// The flags of `deploy/kured`, except the URL and the period. `--concurrency` is left alone, because the lock's format
+/// depends on it.
+const FLAGS: [(Flag, &str); 10] = [
     (Flag::DrainTimeout, "15m"),
     (Flag::ForceReboot, "false"),
     (Flag::LockTtl, "0"),
@@ -37,7 +39,7 @@ pub(super) fn steps(facts: &Facts, settings: &Settings, cluster: &ClusterOptions
         if url.is_ok_and(|url| validate_url(&url, NODE, settings).is_ok()) {
             return None;
         }
-        let flags = missing(container, &settings.namespace);
+        let flags = missing(container, settings);
         let release = set.metadata.annotations.get("meta.helm.sh/release-name").map(String::as_str);
         let source = reconciler(facts, set, release);
         let (how, mut lines) = change(set, container, &flags, source.as_deref(), release, cluster);
@@ -98,10 +100,11 @@ fn patch_command(set: &DaemonSet, kind: &str, patch: &str, cluster: &ClusterOpti
 }
 
 /// The flags that would change what this kured does.
-fn missing(container: &Container, namespace: &str) -> Vec<(Flag, String)> {
-    let url = (Flag::PrometheusUrl, format!("http://maint.{namespace}.svc/kured/$(KURED_NODE_ID)"));
+fn missing(container: &Container, settings: &Settings) -> Vec<(Flag, String)> {
+    let url = (Flag::PrometheusUrl, format!("http://maint.{}.svc/kured/$(KURED_NODE_ID)", settings.namespace));
+    let period = (Flag::Period, recommended_period(settings));
     let mut flags: Vec<(Flag, String)> =
-        [url].into_iter().chain(FLAGS.map(|(flag, value)| (flag, value.to_owned()))).collect();
+        [url, period].into_iter().chain(FLAGS.map(|(flag, value)| (flag, value.to_owned()))).collect();
     let (before, after) = (Flags::of(container, Some(NODE)), Flags::of(&with_flags(container, &flags), Some(NODE)));
     flags.retain(|(flag, _)| match *flag {
         Flag::PrometheusUrl => true,

@@ -99,7 +99,7 @@ fn of_gates(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Vec<Obsta
 fn of_kured(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Obstacle> {
     let with_remedies = |flags: Flags| {
         let issues = lint_flags(&flags, NODE, settings, now);
-        issues.into_iter().map(move |issue| (issue.clone(), issue.remedy(&flags)))
+        issues.into_iter().map(move |issue| (issue.clone(), issue.remedy(&flags, settings)))
     };
     let issues: BTreeSet<_> = all_flags(facts).flat_map(with_remedies).collect();
     let blocking = issues

@@ -9,7 +9,7 @@ use crate::kured::Flag;
 use crate::setup::init::{self, ClusterOptions, InitInput, ValuesInput};
 
 /// The flags of these tests, in the order in which the chart renders `configuration`.
-const ORDER: [Flag; 18] = {
+const ORDER: [Flag; 19] = {
     use Flag::*;
     [
         MetricsPort,
@@ -30,6 +30,7 @@ const ORDER: [Flag; 18] = {
         TimeZone,
         AnnotateNodes,
         PreferNoScheduleTaint,
+        Concurrency,
     ]
 };
 
@@ -166,6 +167,36 @@ fn each_remedy_of_the_doctor_removes_its_finding_and_adds_none() {
             expected.remove(&message);
             assert_eq!(messages(&changed), expected, "{remedy:?} on {values}");
         }
+    }
+}
+
+#[test]
+fn the_advised_period_fits_a_short_hand_over_timeout() {
+    let mut settings = Settings::default();
+    settings.run.handover_timeout_seconds = 20;
+    let mut values = json!({"configuration": {
+        "prometheusUrl": "http://maint.maint/kured/$(KURED_NODE_ID)", "period": "10s", "drainTimeout": "15m",
+    }});
+    let found = problems(&values, &settings);
+    follow(&mut values, &found[0].remedy[0]);
+    assert_eq!(problems(&values, &settings), []);
+}
+
+#[test]
+fn the_advised_concurrency_takes_effect_wherever_it_was_set() {
+    let settings = crate::scheduling::fleet::testing::settings("pools = [{ name = 'all', max_unavailable = 2 }]");
+    let advice = |values: &Value| -> Vec<String> {
+        let mut world = installed(values);
+        world.of(SourceId::Nodes).extend(["a1", "a2"].map(crate::gates::testing::node));
+        for node in world.of(SourceId::Nodes) {
+            node["metadata"]["labels"] = json!({});
+        }
+        pools::check(&world.case().facts, &settings).into_iter().flat_map(|result| result.remedy).collect()
+    };
+    for mut values in in_each_place(&[(Flag::Concurrency, "1")]) {
+        let remedy = advice(&values).pop().expect("a remedy");
+        follow(&mut values, &remedy);
+        assert_eq!(advice(&values), [""; 0], "{values}");
     }
 }
 

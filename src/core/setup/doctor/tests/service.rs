@@ -142,6 +142,43 @@ fn reports_each_fault_of_the_installation() {
     }
 }
 
+/// Each row has settings with one fault, a part of the remedy, and the settings after that change.
+#[test]
+fn each_advised_setting_removes_its_finding_and_adds_none() {
+    let auto = |rest: &str| format!("mode = 'auto'\nwindows = [{NIGHT}]\n{rest}");
+    let blackout = |dates: &str| auto(&format!("blackouts = [{{ name = 'b', {dates} }}]"));
+    let cron = |cron: &str| {
+        format!("mode = 'auto'\nwindows = [{{ name = 'w', cron = '{cron}', duration = '1h', zone = 'UTC' }}]")
+    };
+    let short = auto("").replace("'1h'", "'5m'");
+    let rows = [
+        (format!("windows = [{NIGHT}]"), "set mode = \"approve\" or \"auto\"", auto("")),
+        ("mode = 'auto'".to_owned(), "add [[windows]]", auto("")),
+        (short.clone(), "make the window longer", auto("")),
+        (short.clone(), "lower `expected_duration_seconds`", format!("{short}expected_duration_seconds = 240")),
+        (cron("0 2 1-7 * MON"), "write `+` before the day of the week", cron("0 2 1-7 * +MON")),
+        (blackout("from = '2020-12-24', to = '2020-12-26'"), "omit the year", blackout("from = '12-24', to = '12-26'")),
+        (
+            blackout("from = '01-08', to = '10-08'"),
+            "write from = \"08-01\" and to = \"08-10\"",
+            blackout("from = '08-01', to = '08-10'"),
+        ),
+        (auto("limits.ignore_nodes = ['worker9']"), "correct or remove the name", auto("")),
+    ];
+    let remedies = |text: &str| -> Vec<Vec<String>> {
+        let mut setup = Setup::healthy();
+        setup.settings = settings(text);
+        let families = setup.examine(Stage::Installed).into_iter().filter(|(family, _)| OF_MAINT.contains(&family.id));
+        let problems = families.flat_map(|(_, results)| results).filter(|result| result.status >= Status::Warn);
+        problems.map(|result| result.remedy).collect()
+    };
+    for (faulty, advice, changed) in rows {
+        let found = remedies(&faulty);
+        assert!(matches!(found.as_slice(), [remedy] if remedy.concat().contains(advice)), "{faulty}: {found:?}");
+        assert_eq!(remedies(&changed), Vec::<Vec<String>>::new(), "{changed}");
+    }
+}
+
 #[test]
 fn a_short_window_is_useful_only_next_to_another() {
     let short = |start: &str| NIGHT.replace("night", "short").replace("01:00", start).replace("1h", "10m");
