@@ -209,7 +209,7 @@ fn relative_links_resolve() {
 fn the_tests_that_the_threat_model_names_exist() {
     let sources: String =
         ["src", "tests"].iter().flat_map(|top| files(top, ".rs")).map(|file| read_text(&file)).collect();
-    let page = read_text(&root().join("runbooks/guide/security.md"));
+    let page = read_text(&root().join("runbooks/development/security-tests.md"));
     let names: Vec<&str> = page.split('`').skip(1).step_by(2).filter(|code| code.contains('_')).collect();
     assert!(names.len() > 20, "found only {names:?}");
     let exists = |name: &str| sources.contains(&format!("fn {name}(")) || sources.contains(&format!("case(\"{name}\""));
