@@ -1,7 +1,6 @@
 //! What the template shows. Every list has a limit, so the size of the page does not depend on the cluster.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use maint_core::api::v1alpha1::MaintenanceReport;
