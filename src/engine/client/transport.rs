@@ -13,9 +13,9 @@ pub struct Failure {
     pub detail: String,
 }
 
-/// A service account token could not be obtained, so nothing was sent.
+/// maint can neither impersonate a service account nor get its token, so nothing was probed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("no token for service account {account}: {why}")]
+#[error("cannot act as service account {account}: {why}")]
 pub struct NoToken {
     /// `namespace/name`
     pub account: String,

@@ -128,7 +128,8 @@ fn as_account(
                 let response = impersonated.send(Request::from_parts(head.clone(), Body::empty())).await?;
                 let (response, is_denied) = denies_impersonation(response).await?;
                 if !history.needs_token(is_denied) {
-                    return Ok(response);
+                    // The denial says nothing about the probe's own permissions.
+                    return if is_denied { Err(token.not_impersonated().into()) } else { Ok(response) };
                 }
             }
             Ok::<_, BoxError>(by_token.send(Request::from_parts(head, Body::empty())).await?)

@@ -146,6 +146,8 @@ impl AccountToken {
     async fn request_token(&self, now: Instant) -> Result<Token, NoToken> {
         let response = self.post_token_request().await.map_err(|error| match error {
             WriteError::TimedOut { limit } => self.no_token(&TimedOut { limit }.to_string()),
+            // maint requests a token only in place of impersonation, which is the safer permission to grant.
+            WriteError::Forbidden(_) => self.not_impersonated(),
             error => self.no_token(&error.to_string()),
         })?;
         let token = response.pointer("/status/token").and_then(Value::as_str).filter(|token| !token.is_empty());
@@ -158,7 +160,16 @@ impl AccountToken {
         Ok(Token { bearer, requested_at: now, lifetime: Duration::from_secs(granted) })
     }
 
+    /// The error for a denied impersonation.
+    pub fn not_impersonated(&self) -> NoToken {
+        self.failure("the permission to `impersonate` it is denied; see `maint doctor`")
+    }
+
     fn no_token(&self, why: &str) -> NoToken {
+        self.failure(&format!("no token: {why}"))
+    }
+
+    fn failure(&self, why: &str) -> NoToken {
         NoToken { account: format!("{}/{}", self.namespace, self.account), why: one_line(why) }
     }
 }

@@ -47,7 +47,7 @@ impl Requests {
     }
 
     /// The requests that the service accounts may not make. Absent if no pod of the service names its account.
-    pub async fn denied_to_service(&self, mut needed: BTreeSet<Access>) -> Observation<Vec<Access>> {
+    pub async fn denied_to_service(&self, needed: BTreeSet<Access>) -> Observation<Vec<Access>> {
         let pod = match self.service_pod().await {
             Ok(pod) => pod,
             Err(error) => return self.observation(Err(error)),
@@ -57,10 +57,13 @@ impl Requests {
         };
         let service = format!("system:serviceaccount:{}:{account}", self.namespace);
         match self.denied(needed.clone(), Some(&service)).await {
-            // The caller is the service, which may review only its own access.
+            // The caller is the service, which may review only its own access, and the probe's by impersonation.
             Err(WriteError::Forbidden(why)) if why.contains(&format!("\"{service}\"")) => {
-                needed.retain(|access| access.account == Some(Account::Service));
-                self.denied_to_user(needed).await
+                let (of_probe, own) = needed.into_iter().partition(|access| access.account == Some(Account::Probe));
+                match self.denied(own, None).await {
+                    Ok(denied) if denied.is_empty() => self.observation(self.denied(of_probe, None).await),
+                    result => self.observation(result),
+                }
             }
             result => self.observation(result),
         }
@@ -85,10 +88,13 @@ impl Requests {
             "verb": access.verb, "group": access.group, "resource": resource, "subresource": subresource,
             "namespace": access.namespace, "name": access.name,
         }});
-        let Some(service) = service else { return self.review(api::all::<SelfSubjectAccessReview>(), spec).await };
         let namespace = &self.namespace;
-        let probe = format!("system:serviceaccount:{namespace}:{}", names::PROBE_ACCOUNT);
-        spec["user"] = json!(if access.account == Some(Account::Probe) { probe.as_str() } else { service });
+        let probe = (access.account == Some(Account::Probe))
+            .then(|| format!("system:serviceaccount:{namespace}:{}", names::PROBE_ACCOUNT));
+        let Some(service) = service else {
+            return self.review_as(probe.as_deref(), api::all::<SelfSubjectAccessReview>(), spec).await;
+        };
+        spec["user"] = json!(probe.as_deref().unwrap_or(service));
         spec["groups"] =
             json!(["system:authenticated", "system:serviceaccounts", format!("system:serviceaccounts:{namespace}")]);
         self.review(api::all::<SubjectAccessReview>(), spec).await
@@ -96,9 +102,17 @@ impl Requests {
 
     /// Creates an access review, and returns whether the access is allowed.
     pub(super) async fn review(&self, reviews: Request, spec: Value) -> Result<bool, WriteError> {
-        let review =
-            self.calls.call(reviews.create(&PostParams::default(), api::body(&json!({"spec": spec}))?)?).await?;
-        Ok(review["status"]["allowed"] == true)
+        self.review_as(None, reviews, spec).await
+    }
+
+    /// The same while impersonating `user`.
+    async fn review_as(&self, user: Option<&str>, reviews: Request, spec: Value) -> Result<bool, WriteError> {
+        let mut request = reviews.create(&PostParams::default(), api::body(&json!({"spec": spec}))?)?;
+        if let Some(user) = user {
+            let user = http::HeaderValue::try_from(user).map_err(http::Error::from);
+            request.headers_mut().insert("impersonate-user", user.map_err(kube::core::request::Error::BuildRequest)?);
+        }
+        Ok(self.calls.call(request).await?["status"]["allowed"] == true)
     }
 
     fn observation<T>(&self, result: Result<T, WriteError>) -> Observation<T> {

@@ -27,4 +27,12 @@ rule=(OUTPUT -p tcp -d "$address" --dport 10250 --syn -j REJECT)
 on worker1 iptables -I "${rule[@]}"
 expect 3 "worker1.*worker2" service_matrix
 on worker1 iptables -D "${rule[@]}"
+
+# In its pod, the doctor also reviews the permissions of the probe.
+doctor_in_pod() { kubectl -n "$NAMESPACE" exec deploy/maint -- /maint doctor; }
+binding=$(kubectl get clusterrolebinding maint-probe -o json | jq 'del(.metadata | .resourceVersion, .uid)')
+expect 0 "the service has its permissions" doctor_in_pod
+kubectl delete clusterrolebinding maint-probe
+expect 3 "may not get nodes/proxy" doctor_in_pod
+kubectl create -f - <<<"$binding"
 wait_until 120 is_clear

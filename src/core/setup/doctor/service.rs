@@ -152,6 +152,12 @@ fn check_access(input: &Input<'_>, live: &Live, severity: Status) -> CheckResult
                 result
             }
         }
+        Observation::Failed { kind: FailureKind::Forbidden, .. } if live.is_in_cluster => CheckResult::new(
+            Status::Warn,
+            None,
+            "not all of the service's RBAC was checked: this pod lacks the permissions",
+        )
+        .help("run `maint doctor` as a cluster administrator"),
         Observation::Failed { kind: FailureKind::Forbidden, .. } => {
             CheckResult::new(Status::Warn, None, "the service's RBAC was not checked: you lack the permissions")
                 .help(input.in_pod())

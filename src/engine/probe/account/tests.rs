@@ -78,7 +78,8 @@ async fn a_change_of_the_roles_needs_no_restart() {
     assert_eq!(probe(&client).await, Ok(200));
     // At first, this looks like an API server that is starting.
     roles.set(false, true, true);
-    assert_eq!((probe(&client).await, probe(&client).await), (Ok(403), Ok(403)));
+    let denied = Err(FailureClass::Credentials);
+    assert_eq!((probe(&client).await, probe(&client).await), (denied, denied));
     env.clock.sleep(DENIAL_PERIOD).await;
     assert_eq!(probe(&client).await, Ok(202));
 }

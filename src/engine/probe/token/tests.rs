@@ -68,7 +68,10 @@ async fn uses_the_old_token_until_expiry_if_renewal_fails() {
     assert_eq!(*sent.lock().expect("lock"), 2, "a failure is not retried immediately");
     env.clock.sleep(Duration::from_secs(171)).await;
     let error = token.bearer().await.expect_err("29 s before its end").to_string();
-    assert_eq!(error, "no token for service account maint/maint-probe: forbidden: maint may not");
+    assert_eq!(
+        error,
+        "cannot act as service account maint/maint-probe: the permission to `impersonate` it is denied; see `maint doctor`"
+    );
 }
 
 #[tokio::test(start_paused = true)]
