@@ -229,7 +229,7 @@ fn findings(text: &mut String, title: &str, findings: &[FindingStatus], style: S
 fn progress(text: &mut String, status: &MaintenanceStatus) {
     if let Some(drain) = &status.drain {
         let planned = maint_core::text::count(drain.planned, "pod");
-        let line = format!("{planned} planned, {} evicted, {} remaining", drain.evicted, drain.left);
+        let line = format!("{planned} planned, {} evicted, {} still on the node", drain.evicted, drain.left);
         let waiting = drain.waiting.iter().map(|pod| vec![sanitize(pod)]);
         section(text, "drain", &std::iter::once(vec![line]).chain(waiting).collect::<Vec<_>>());
     }
@@ -524,7 +524,7 @@ findings
       maint explain KubeletUnreachable
 
 drain
-  12 pods planned, 12 evicted, 0 remaining
+  12 pods planned, 12 evicted, 0 still on the node
 
 matrix
   before: 9/9, after: 8/9

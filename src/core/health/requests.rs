@@ -17,7 +17,10 @@ fn in_backoff(input: &HealthInput<'_>) -> Option<Problem> {
         Some(format!("by {}, and held back because run {} did not reboot the node", held.requested_by?, held.last_run))
     };
     let requests: Vec<(String, String)> = nodes.filter_map(|(node, held)| Some((node, describe(held)?))).collect();
-    let next = NextStep::optional("To reboot it now", format!("maint reboot {}", quoted(&requests.first()?.0)));
+    let next = NextStep::optional(
+        "If it still needs a reboot, to start one now",
+        format!("maint reboot {}", quoted(&requests.first()?.0)),
+    );
     let summary = format!(
         "DELAYED {}: the reboot request is held back",
         list(requests.iter().map(|request| &request.0), MAX_NAMES)

@@ -212,5 +212,5 @@ fn kured_asks_again(node: &Node, runs: &[&MaintenanceSummary], silence: i64, now
 pub(super) fn unconfirmed_annotation(node: &Node, now: Timestamp) -> Option<String> {
     let written = node.metadata.annotations.get(ANNOTATION_KURED_IN_PROGRESS)?.parse::<Timestamp>();
     let age = written.map_or("set".to_owned(), |at| format!("{} old", duration(now.duration_since(at).as_secs())));
-    Some(format!("kured's annotation is {age}, and kured has not asked"))
+    Some(format!("kured's annotation is {age}, but kured has no open request"))
 }

@@ -317,9 +317,11 @@ fn remedy(budget: &PodDisruptionBudget, entries: &[&PodEntry<'_>], expected: i64
         let restart = entries.iter().filter(|entry| entry.scalable).map(|entry| entry.pod).find_map(restart_command);
         let restart =
             restart.map_or_else(String::new, |command| format!(", or move the pod after the cordon: {command}"));
-        return format!("scale the workload to 2, or set maxUnavailable: 1 (causes brief downtime){restart}");
+        return format!(
+            "scale the workload to 2, or replace minAvailable with maxUnavailable: 1 (causes brief downtime){restart}"
+        );
     }
-    format!("minAvailable is {least} with {expected} pods: set maxUnavailable: 1, or scale the workload up")
+    format!("minAvailable is {least} with {expected} pods: replace it with maxUnavailable: 1, or scale the workload up")
 }
 
 /// Returns the command that replaces the pod without an eviction.

@@ -258,7 +258,7 @@ fn each_budget_has_a_verdict_and_a_remedy() {
             web(1),
             says(json!({"minAvailable": "100%"}), status(0, 3, 3, 3)),
             "permanent (-): it requires all of its pods (3) to be healthy | minAvailable is 100% with 3 pods: \
-             set maxUnavailable: 1, or scale the workload up",
+             replace it with maxUnavailable: 1, or scale the workload up",
         ),
         (
             "maxUnavailable 0",

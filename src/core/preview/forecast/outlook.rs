@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use super::blocker::{Blocker, heals, is_about_windows};
 use crate::api::{Action, Evidence, Finding, GateId, Moment, Reason, RequestCause, SelfResolving, Status, Trigger};
 use crate::config::{Mode, Scope, Zone};
-use crate::facts::KuredPod;
+use crate::facts::{KuredPod, Observation};
 use crate::gates::{self, BatchEvaluation, Draft, GateInput, RunContext};
 use crate::kured;
 use crate::preview::night::{Entry, NightWindow, Obstacle};
@@ -76,6 +76,7 @@ impl Evaluator {
         let problem = preview.readiness.problem.clone().or_else(|| trigger_problem(&query, need?));
         findings.extend(problem.map(|problem| problem_finding(&query, problem)));
         findings.extend(leader_finding(input, &query));
+        findings.extend(need.and_then(|need| recorded_matrix_finding(&query, need)));
         findings.extend(mode_finding(&query, begins.by_itself));
         for finding in findings {
             let is_of_run = self.busy_since.is_some_and(|since| may_follow_from_run(&finding, since));
@@ -265,6 +266,18 @@ fn leader_finding(input: &Input<'_>, query: &GateInput<'_>) -> Option<Finding> {
             draft.push(gates::leader_on_target(query).lasting_if(others.is_empty()));
         })
     })
+}
+
+/// A forecast that probes nothing relies on what the leader has recorded in the request.
+fn recorded_matrix_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding> {
+    let gate = gates::spec_of(GateId::KubeletReachability)
+        .filter(|_| matches!(query.facts.matrix, Observation::NotQueried))?;
+    let run = query.facts.maintenances.named(need.maintenance.as_deref()?)?;
+    let reason = *gate.reasons.iter().find(|reason| run.blockers.iter().any(|blocker| blocker == reason.as_str()))?;
+    let name = &run.metadata.name;
+    let message = format!("the leader's probe of the kubelets blocks the request; `maint show {name}` has the paths");
+    let evidence = Evidence::new(format!("Maintenance {name}"), "status.findings", reason.as_str(), "none");
+    Some(finding(query, gate.id, |draft| draft.block(reason, message, evidence)))
 }
 
 /// Outside a run, gate `control` only warns about the mode.

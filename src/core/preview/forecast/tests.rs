@@ -105,6 +105,18 @@ fn steering_begins_with_the_node_that_has_the_fewest_outages() {
 }
 
 #[test]
+fn without_a_matrix_the_leaders_last_probe_counts() {
+    let mut world = world();
+    let finding =
+        json!({"gate": "kubelet-reachability", "status": "unknown", "reason": "KubeletPathUnknown", "message": "x"});
+    world.named(Maintenances, "worker2-1")["status"]["findings"] = json!([finding]);
+    let mut facts = world.case().facts;
+    facts.matrix = crate::facts::Observation::NotQueried;
+    let found = summary(&forecast(&mut facts, &settings(&format!("{AUTO}\n{WINDOW}")), None, now()));
+    assert!(found.contains("worker2 KubeletPathUnknown"), "{found}");
+}
+
+#[test]
 fn nodes_are_evaluated_for_their_window() {
     let both = "worker2 22:00, worker3 22:10";
     let rows: [(&str, fn(&mut World), &str); 17] = [
@@ -207,7 +219,7 @@ fn the_annotation_of_kured_is_no_request() {
     });
     assert_eq!(summary(&found), "worker2 22:00, worker3 22:10");
     let message = &found.node("worker1").expect("a node").message;
-    assert_eq!(message, "kured's annotation is 55d old, and kured has not asked");
+    assert_eq!(message, "kured's annotation is 55d old, but kured has no open request");
 }
 
 #[test]

@@ -28,7 +28,8 @@ impl Run<'_> {
         self.open_notifications(kind).filter(has_reason).cloned().collect()
     }
 
+    /// The command for details. The record of a deleted run is gone by the time that a user reads this.
     pub fn show_command(&self) -> String {
-        format!("maint show {}", self.name())
+        if self.is_deleted() { "maint status".to_owned() } else { format!("maint show {}", self.name()) }
     }
 }
