@@ -123,14 +123,9 @@ impl RequestArgs {
         let input = preview::Input { facts: &facts, settings, leader: None, scope: None, manual: true, now, at: None };
         let origin = Origin { kind: "live", name: session.source(), clock: Clock::Machine };
         let head = PlanHeader::new(now, now, None, origin, &unread_sources(&facts));
-        let command = format!(
-            "maint check {} --scope {} --manual{}",
-            quoted(&spec.node_name),
-            quoted(&scope.name),
-            common.arguments()
-        );
+        let command = format!("maint check {} --scope {} --manual", quoted(&spec.node_name), quoted(&scope.name));
         let preview = preview::request(&input, spec, scope, action);
-        let report = PlanReport::new(head, preview, command, settings.expected_duration_seconds);
+        let report = PlanReport::new(head, preview, &command, common.arguments(), settings.expected_duration_seconds);
         if self.dry_run {
             common.print(&report, output::plan)?;
             for maintenance in pending {

@@ -10,6 +10,7 @@ pub fn assert_requests_are_queued(kubeconfig: &str) {
     let rows: &[(&[&str], i32, &str)] = &[
         (&["reboot", "--all", "--dry-run"], 0, "CLEAR: 3 nodes would be rebooted"),
         (&["reboot", "n1", "--tonight", "--dry-run"], 0, "when window night opens"),
+        (&["reboot", "n1", "--dry-run"], 0, "to create one: maint reboot n1 --kubeconfig "),
         (&["reboot", "--all"], 2, "use --yes"),
         (&["reboot", "n1", "--all", "-y"], 2, "cannot be used with"),
         (&["status"], 0, "no node needs a reboot."),

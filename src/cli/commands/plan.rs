@@ -88,10 +88,8 @@ impl Plan {
             command.push_str(" --manual");
         }
         command.push_str(&self.input.arguments());
-        command.push_str(&common.arguments());
-        let mut report =
-            PlanReport::new(self.head(gathered), preview, command, input.settings.expected_duration_seconds);
-        report.cluster_arguments = common.arguments();
+        let expected = input.settings.expected_duration_seconds;
+        let report = PlanReport::new(self.head(gathered), preview, &command, common.arguments(), expected);
         common.print(&report, output::plan)?;
         Ok(report.verdict.into())
     }

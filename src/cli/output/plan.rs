@@ -154,8 +154,14 @@ fn lasting_effects(findings: &[Finding]) -> Vec<String> {
 }
 
 impl PlanReport {
-    /// Builds the report. `command` is the command that shows all findings.
-    pub fn new(head: PlanHeader, preview: Preview, command: String, expected_duration_seconds: i64) -> Self {
+    /// Builds the report. `command` shows all findings, and `cluster_arguments` select the cluster in every command.
+    pub fn new(
+        head: PlanHeader,
+        preview: Preview,
+        command: &str,
+        cluster_arguments: String,
+        expected_duration_seconds: i64,
+    ) -> Self {
         let (status, message) = headline(&preview);
         // No `..`, so that a new field causes a compile error here.
         let Preview {
@@ -185,7 +191,7 @@ impl PlanReport {
             warnings,
             lasting_effects: lasting_effects(&findings),
             stopping: findings.into_iter().filter(Finding::blocks).map(FindingReport::from).collect(),
-            command,
+            command: format!("{command}{cluster_arguments}"),
         };
         Self {
             head: PlanHeader { kind: "PlanReport", ..head },
@@ -209,7 +215,7 @@ impl PlanReport {
             unread,
             steps,
             expected_duration_seconds,
-            cluster_arguments: String::new(),
+            cluster_arguments,
             status,
         }
     }
