@@ -272,9 +272,9 @@ fn leader_finding(input: &Input<'_>, query: &GateInput<'_>) -> Option<Finding> {
 fn recorded_matrix_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding> {
     let gate = gates::spec_of(GateId::KubeletReachability)
         .filter(|_| matches!(query.facts.matrix, Observation::NotQueried))?;
-    let run = query.facts.maintenances.named(need.maintenance.as_deref()?)?;
+    let name = need.maintenance.as_deref()?;
+    let run = query.facts.maintenances.valid().find(|run| run.metadata.name == name)?;
     let reason = *gate.reasons.iter().find(|reason| run.blockers.iter().any(|blocker| blocker == reason.as_str()))?;
-    let name = &run.metadata.name;
     let message = format!("the leader's probe of the kubelets blocks the request; `maint show {name}` has the paths");
     let evidence = Evidence::new(format!("Maintenance {name}"), "status.findings", reason.as_str(), "none");
     Some(finding(query, gate.id, |draft| draft.block(reason, message, evidence)))

@@ -36,6 +36,15 @@ fn a_good_run_reports_its_start_and_its_evidence() {
 }
 
 #[test]
+fn the_result_of_a_deleted_run_does_not_refer_to_its_record() {
+    let mut sim = Simulation::new(reboot());
+    sim.run_until(Returning, 1);
+    delete(&mut sim);
+    sim.run_until(crate::api::Phase::Succeeded, 0);
+    assert_eq!(contents(&sim).last().map(|content| content.command.as_str()), Some("maint status"));
+}
+
+#[test]
 fn a_held_run_is_repeated_until_any_end_resolves_it() {
     let ends: [(fn(&mut Simulation), &str, &str); 3] = [
         (repair_path, "is rebooted and verified", "resolved: the run was held (KubeletUnreachable)"),
