@@ -17,7 +17,7 @@ use crate::api::{Lenient, SourceId};
 
 pub use states::{AttachState, ProcessState, Robustness};
 pub use system::{Attachment, Disk, DiskSpace, FailureDomain, InstanceManager, Node, Ticket};
-pub use upgrade::{InstanceManagerUpgrade, UpgradeProgress};
+pub use upgrade::InstanceManagerUpgrade;
 
 const fn spec(id: SourceId, kind: &'static str, resource: &'static str) -> SourceSpec {
     SourceSpec {
@@ -132,7 +132,11 @@ impl Source for Volume {
             zone_soft_anti_affinity: spec.shared_str("replicaZoneSoftAntiAffinity")?,
             disk_soft_anti_affinity: spec.shared_str("replicaDiskSoftAntiAffinity")?,
             node_selector: spec.strings("nodeSelector")?,
-            topology: spec.objects("topologyRequirement")?.iter().map(FailureDomain::of).collect::<Result<_, _>>()?,
+            topology: spec
+                .objects("topologyRequirement")?
+                .iter()
+                .map(FailureDomain::required)
+                .collect::<Result<_, _>>()?,
             disk_selector: spec.strings("diskSelector")?,
             image: match spec.shared_str("image")? {
                 image if image.is_empty() => spec.shared_str("engineImage")?,

@@ -267,10 +267,14 @@ async fn every_source_of_the_table_is_read() {
     let volume = json!({"metadata": {"name": "v", "namespace": "longhorn-system"},
         "spec": {"numberOfReplicas": 1, "size": "1", "migrationNodeID": "", "backingImage": "base", "image": "older"},
         "status": {"state": "attached", "robustness": "healthy", "restoreRequired": false, "expansionRequired": false}});
+    // Upgrades are read only with data engine v2.
+    let manager = json!({"metadata": {"name": "m", "namespace": "longhorn-system"},
+        "spec": {"nodeID": "n1", "type": "aio", "dataEngine": "v2"}, "status": {"currentState": "running"}});
     // RBAC is read only for a component in a namespace of its own.
     let script = trust::with_kured(Script::default(), "infra")
         .with("volumes longhorn-system", [page(&[volume], None)])
         .with("settings longhorn-system", [page(&[setting("default-engine-image")], None)])
+        .with("instancemanagers longhorn-system", [page(&[manager], None)])
         .with("pods -", [page(&[pod, released], None)])
         .with("validatingwebhookconfigurations -", [page(&[webhooks], None)]);
     let observer = observer(script, FakeServers::default(), env.clock.clone());

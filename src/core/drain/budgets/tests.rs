@@ -249,7 +249,7 @@ fn each_budget_has_a_verdict_and_a_remedy() {
                     {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web-7d", "uid": "u", "controller": true}]}}),
             )],
             says(json!({"minAvailable": 1}), status(0, 1, 1, 1)),
-            "permanent (-): it requires all of its pods (1) to be healthy | scale the workload to 2, or set \
+            "permanent (-): it requires all of its pods (1) to be healthy | scale the workload to 2, or replace minAvailable with \
              maxUnavailable: 1 (causes brief downtime), or move the pod after the cordon: kubectl -n shop \
              rollout restart deployment/web",
         ),

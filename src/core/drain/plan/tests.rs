@@ -79,7 +79,7 @@ fn lists_unevictable_pods_first_with_a_remedy() {
             vec![web()],
             vec![budget_document("a", super::super::testing::status(0, 2, 2, 2))],
             "n1 cannot be drained: 1 pod cannot be evicted\ncannot evict: shop/web-1 is blocked by budget \
-             shop/a: it requires all of its pods (2) to be healthy\n  minAvailable is ? with 2 pods: set \
+             shop/a: it requires all of its pods (2) to be healthy\n  minAvailable is ? with 2 pods: replace it with \
              maxUnavailable: 1, or scale the workload up\n",
         ),
         (

@@ -37,8 +37,9 @@ pub struct FailureDomain {
 }
 
 impl FailureDomain {
-    pub(super) fn of(fields: &Fields<'_>) -> Result<Self, Malformed> {
-        Ok(Self { zone: fields.shared_str("zone")?, region: fields.shared_str("region")? })
+    /// Reads a term of a volume's requirement. A missing part would widen it.
+    pub(super) fn required(term: &Fields<'_>) -> Result<Self, Malformed> {
+        Ok(Self { zone: term.str("zone")?.into(), region: term.str("region")?.into() })
     }
 
     /// Whether the node has each part that is set here (`NodeMatchesTopologyRequirement`).
@@ -162,7 +163,7 @@ impl Source for Node {
             eviction_requested: spec.bool("evictionRequested")?,
             auto_evicting: status.optional_bool("autoEvicting")?.unwrap_or(false),
             tags: spec.strings("tags")?,
-            domain: FailureDomain::of(&status)?,
+            domain: FailureDomain { zone: status.shared_str("zone")?, region: status.shared_str("region")? },
             conditions: conditions(&status, &["Ready", "Schedulable"])?,
             disks,
         })

@@ -12,33 +12,21 @@ pub struct InstanceManagerUpgrade {
     pub node: SharedString,
     /// `status.state`, or empty before the first reconciliation.
     pub state: SharedString,
-    /// What the state and `status.startedAt` mean for the volumes.
-    pub progress: UpgradeProgress,
 }
 
-/// How far an upgrade has come.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum UpgradeProgress {
-    /// It has changed nothing yet, and waits for its preconditions.
-    Waiting,
-    /// It is in progress, or in a state that maint does not know.
-    Active,
-    /// It has completed or failed. A retry is a new object.
-    Ended,
+impl InstanceManagerUpgrade {
+    /// Whether it has completed or failed. A pending one may start at any time, and a retry is a new object.
+    pub fn has_ended(&self) -> bool {
+        matches!(self.state.as_str(), "completed" | "failed")
+    }
 }
 
 impl Source for InstanceManagerUpgrade {
     const SPEC: SourceSpec = spec(SourceId::LonghornUpgrades, "InstanceManagerUpgrade", "instancemanagerupgrades");
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let status = root.object_or_empty("status")?;
-        let (state, has_started) = (status.shared_str("state")?, !status.shared_str("startedAt")?.is_empty());
-        let progress = match state.as_str() {
-            "completed" | "failed" => UpgradeProgress::Ended,
-            "pending" if !has_started => UpgradeProgress::Waiting,
-            _ => UpgradeProgress::Active,
-        };
+        let state = root.object_or_empty("status")?.shared_str("state")?;
         let node = root.object("spec")?.shared_str("nodeID")?;
-        Ok(Self { metadata: MinimalMetadata::of(root)?, node, state, progress })
+        Ok(Self { metadata: MinimalMetadata::of(root)?, node, state })
     }
 }

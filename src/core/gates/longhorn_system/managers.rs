@@ -2,7 +2,7 @@
 
 use super::system::{Selection, System};
 use crate::api::{Evidence, Moment, Reason, Status, Strategy};
-use crate::facts::longhorn::{AttachState, InstanceManager, InstanceManagerUpgrade, ProcessState, UpgradeProgress};
+use crate::facts::longhorn::{AttachState, InstanceManager, InstanceManagerUpgrade, ProcessState};
 use crate::gates::Problem;
 use crate::gates::support::longhorn_settings::Setting;
 
@@ -19,16 +19,14 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
 
 /// An upgrade on any node takes replicas away and moves engines to other nodes, so it concerns every target.
 pub(super) fn upgrading(upgrade: &InstanceManagerUpgrade) -> Option<Problem> {
-    let (status, verb) = match upgrade.progress {
-        UpgradeProgress::Ended => return None,
-        UpgradeProgress::Waiting => (Status::Warn, "waits to upgrade"),
-        UpgradeProgress::Active => (Status::Block, "is upgrading"),
-    };
+    if upgrade.has_ended() {
+        return None;
+    }
     let object = format!("InstanceManagerUpgrade {}", upgrade.metadata.full_name());
     let state = if upgrade.state.is_empty() { "missing" } else { upgrade.state.as_str() };
     let evidence = Evidence::new(object, "status.state", state, "completed or failed");
-    let message = format!("Longhorn {verb} the instance manager on {}", upgrade.node);
-    Some(Problem::new(status, Reason::LonghornUpgrading, message, evidence))
+    let message = format!("Longhorn is upgrading the instance manager on {}", upgrade.node);
+    Some(Problem::block(Reason::LonghornUpgrading, message, evidence))
 }
 
 /// The target's instance manager is only required at settle, because it goes down with the node.

@@ -137,7 +137,8 @@ impl<'a> System<'a> {
         if let Read::Known(attachments) = draft.read(SourceId::LonghornAttachments, &facts.longhorn_attachments) {
             system.attachments = Groups::by(attachments.into_iter(), |attachment| &attachment.volume);
         }
-        if matches!(input.moment, Moment::Start | Moment::Handover) && has_data_engine_v2(facts) {
+        let may_upgrade = has_data_engine_v2(facts) || facts.longhorn_upgrades.valid().next().is_some();
+        if matches!(input.moment, Moment::Start | Moment::Handover) && may_upgrade {
             let (source, upgrades) = (SourceId::LonghornUpgrades, &facts.longhorn_upgrades);
             system.upgrades = optional(draft, source, upgrades, "upgrades of instance managers").unwrap_or_default();
         }

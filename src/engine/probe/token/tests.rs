@@ -77,7 +77,7 @@ async fn uses_the_old_token_until_expiry_if_renewal_fails() {
 #[tokio::test(start_paused = true)]
 async fn reports_token_failures_before_the_readyz_timeout() {
     let rows: [(&str, &'static [TokenResponse], &str); 3] = [
-        ("forbidden", &[TokenResponse::Forbidden], "forbidden: maint may not"),
+        ("forbidden", &[TokenResponse::Forbidden], "is denied; see `maint doctor`"),
         ("hang", &[TokenResponse::Hang], "no response within 3s"),
         ("malformed", &[TokenResponse::Malformed], "the response has no status.token"),
     ];

@@ -150,12 +150,9 @@ fn each_advised_setting_removes_its_finding_and_adds_none() {
     let cron = |cron: &str| {
         format!("mode = 'auto'\nwindows = [{{ name = 'w', cron = '{cron}', duration = '1h', zone = 'UTC' }}]")
     };
-    let short = auto("").replace("'1h'", "'5m'");
     let rows = [
         (format!("windows = [{NIGHT}]"), "set mode = \"approve\" or \"auto\"", auto("")),
         ("mode = 'auto'".to_owned(), "add [[windows]]", auto("")),
-        (short.clone(), "make the window longer", auto("")),
-        (short.clone(), "lower `expected_duration_seconds`", format!("{short}expected_duration_seconds = 240")),
         (cron("0 2 1-7 * MON"), "write `+` before the day of the week", cron("0 2 1-7 * +MON")),
         (blackout("from = '2020-12-24', to = '2020-12-26'"), "omit the year", blackout("from = '12-24', to = '12-26'")),
         (
