@@ -146,7 +146,7 @@ fn reports_each_fault_of_the_installation() {
 #[test]
 fn each_advised_setting_removes_its_finding_and_adds_none() {
     let auto = |rest: &str| format!("mode = 'auto'\nwindows = [{NIGHT}]\n{rest}");
-    let blackout = |dates: &str| auto(&format!("blackouts = [{{ name = 'b', {dates} }}]"));
+    let blackout = |dates: &str| auto(&format!("blackouts = [{{ name = 'b', zone = 'UTC', {dates} }}]"));
     let cron = |cron: &str| {
         format!("mode = 'auto'\nwindows = [{{ name = 'w', cron = '{cron}', duration = '1h', zone = 'UTC' }}]")
     };
