@@ -60,8 +60,14 @@ async fn wait_healthy(cluster: &Cluster) -> Result<()> {
     .await
 }
 
+/// Installs maint, and the account that kured's pods need.
+async fn prepare(cluster: &Cluster) -> Result<()> {
+    install(cluster).await?;
+    run(cluster, &format!("{KURED} create serviceaccount kured")).await
+}
+
 async fn doctor(cluster: Arc<Cluster>) -> Result<()> {
-    install(&cluster).await?;
+    prepare(&cluster).await?;
     apply_kured(&cluster, &[]).await?;
     wait_healthy(&cluster).await?;
     let lock = |text: &str| format!("{KURED} annotate daemonset kured '{LOCK}={text}'");
@@ -98,8 +104,9 @@ async fn doctor(cluster: Arc<Cluster>) -> Result<()> {
 
 async fn follow_doctor(cluster: &Cluster) -> Result<()> {
     let before = problems(cluster).await?;
-    let remedies = Vec::from_iter(before.values());
-    ensure!(remedies.len() == 1, "expected one problem: {before:#?}");
+    // A check that the fault prevents has no remedy of its own.
+    let remedies: Vec<&String> = before.values().filter(|remedy| !remedy.is_empty()).collect();
+    ensure!(remedies.len() == 1, "expected one remedy: {before:#?}");
     run(cluster, remedies[0]).await?;
     let after = problems(cluster).await?;
     ensure!(after.is_empty(), "after `{}`: {after:#?}", remedies[0]);
@@ -108,7 +115,7 @@ async fn follow_doctor(cluster: &Cluster) -> Result<()> {
 
 /// kured comes from its manifest, and has variables that win over its flags.
 async fn init(cluster: Arc<Cluster>) -> Result<()> {
-    install(&cluster).await?;
+    prepare(&cluster).await?;
     let mut kured = maint_sim::fakes::kured::objects::daemonset(
         maint_sim::fakes::kured::objects::Form::Manifest,
         "kube-system",
