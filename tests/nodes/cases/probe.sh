@@ -34,5 +34,14 @@ binding=$(kubectl get clusterrolebinding maint-probe -o json | jq 'del(.metadata
 expect 0 "the service has its permissions" doctor_in_pod
 kubectl delete clusterrolebinding maint-probe
 expect 3 "may not get nodes/proxy" doctor_in_pod
+
+# The forecast sends no probe, and still does not promise the reboot.
+maint reboot worker1 --action pod --yes --detach
+wait_until 120 run_has worker1 'any(.findings[]?; .reason == "KubeletPathUnknown")'
+status=$(maint status || true)
+expect 0 "worker1: the leader's probe" echo "$status"
+expect 1 "" grep "worker1 reboots" <<<"$status"
+maint cancel "$(run_name worker1)"
+wait_for_phase worker1 Cancelled
 kubectl create -f - <<<"$binding"
 wait_until 120 is_clear
