@@ -28,7 +28,8 @@ pub(super) fn check(facts: &Facts, settings: &Settings) -> Vec<CheckResult> {
     if let Some(slots) = kured_concurrency(facts).filter(|slots| u32::try_from(*slots).is_ok_and(|slots| slots < limit))
     {
         let message = format!("the limits allow {limit} runs at once, but kured's --concurrency allows {slots}");
-        let place = super::lock::places(&Vec::from_iter(facts.daemon_sets.valid()), Flag::Concurrency);
+        let daemon_sets: Vec<_> = facts.daemon_sets.valid().collect();
+        let place = super::lock::places(&daemon_sets, Flag::Concurrency);
         results.push(CheckResult::new(Status::Warn, None, message).help(format!("set {place}: {limit}")));
     }
     results
