@@ -5,7 +5,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::{Account, MAX_UNOBSERVED, Reboot, last_transition, requested_deletion};
+use super::{Account, MAX_BEFORE_CHANGE, MAX_UNOBSERVED, Reboot, last_transition, requested_deletion};
 use crate::api::after;
 use crate::facts::Pod;
 use crate::facts::cnpg::{self, Database};
@@ -85,7 +85,8 @@ impl Account {
             // A pod that became Ready after its promotion already had the label.
             let regained =
                 primary.as_ref().map(|new| (new.since, if Some(new.since) == ready { new.since } else { at }));
-            self.count_outage(self.lost_at(&database, at), regained.unwrap_or((at, at)), at);
+            let lost = if self.is_down { Some(self.down_again_by(&database)) } else { self.lost_at(&database, at) };
+            self.count_outage(lost, regained.unwrap_or((at, at)), at);
         }
         (self.until, self.is_down) = (at, primary.is_none());
         self.primary = primary.or(self.primary.take());
@@ -95,7 +96,6 @@ impl Account {
     fn count_outage(&mut self, lost: Option<Range>, regained: Range, at: Timestamp) {
         let latest = regained.1.clamp(self.until, at);
         let earliest = regained.0.clamp(self.until, latest);
-        let lost = if self.is_down { Some((self.until, self.until)) } else { lost };
         // In a long time without a read, the cluster may have had further primaries.
         let lost = lost.filter(|_| earliest.duration_since(self.until) <= MAX_UNOBSERVED);
         let (from, to) = lost.unwrap_or((self.until, earliest));
@@ -112,6 +112,13 @@ impl Account {
         } else {
             self.unknown = self.unknown.saturating_add(time);
         }
+    }
+
+    /// When the current outage began, if the cluster was also down at the last read. The status shows only the operator's
+    /// last choice of a primary, so an earlier choice may have served until then.
+    fn down_again_by(&self, database: &Database<'_>) -> Range {
+        let chosen = database.cluster.target_since.filter(|at| at.duration_since(self.until) > MAX_BEFORE_CHANGE);
+        (self.until, chosen.unwrap_or(self.until))
     }
 
     /// When the last primary stopped accepting writes, if the objects still show that.

@@ -88,6 +88,11 @@ fn a_database_is_down_until_its_new_primary_has_the_label() {
             "7s to 24s (switchover)",
         ),
         ("between two reads", vec![start(), (20, switched())], "unknown (at most 18s) (switchover)"),
+        (
+            "another primary may have served between two reads",
+            vec![start(), (3, switching()), (29, state(["primary", "replica"], ("a", 20), ("a", 28)))],
+            "9s to 26s (switchover)",
+        ),
         ("not finished", vec![start(), (5, switching())], "2s (switchover) and still down when last observed"),
         ("a failover", vec![start(), (3, failed(FIRST)), (5, failed(("pending", 4))), (11, recovered)], "8s"),
     ];
