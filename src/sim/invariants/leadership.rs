@@ -8,7 +8,6 @@ use super::views::{self, KURED_LOCK, changes};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, object};
-use crate::cluster::ACTION_NAMESPACE;
 use crate::trace::Step;
 
 /// Finds the leader's Lease in any namespace.
@@ -43,7 +42,7 @@ fn fenced(step: &Step) -> Option<String> {
             "nodes" => true,
             "maintenances" => status(before) != status(after),
             "daemonsets" => lock(before) != lock(after),
-            "pods" => key.namespace != ACTION_NAMESPACE || change.before.is_none(),
+            "pods" => !super::views::has_own_pods(&key.namespace) || change.before.is_none(),
             "configmaps" => key.name == "maint-state",
             _ => false,
         };

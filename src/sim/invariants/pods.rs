@@ -11,7 +11,6 @@ use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object::At as _;
 use crate::apiserver::select::Labels;
 use crate::apiserver::{ObjectKey, object};
-use crate::cluster::ACTION_NAMESPACE;
 use crate::trace::Step;
 
 fn pod<'a>(objects: &'a Objects, step: &Step) -> Option<&'a Value> {
@@ -81,9 +80,9 @@ fn eviction_error(objects: &Objects, pod: &Value, uid: &str, is_excused: impl Fn
     (guards.len() > 1).then(|| "was evicted under two budgets".to_owned())
 }
 
-/// Describes a change to a pod or budget other than an eviction, a release or a restore. Action pods are exempt.
+/// Describes a change to a pod or budget other than an eviction, a release or a restore. maint's own pods are exempt.
 fn eviction_bypass(step: &Step) -> Option<String> {
-    if step.resource == "pods" && step.verb == "delete" && step.namespace != ACTION_NAMESPACE {
+    if step.resource == "pods" && step.verb == "delete" && !views::has_own_pods(&step.namespace) {
         return Some("deleted instead of evicted".to_owned());
     }
     if let Some(change) = changes(step, "policy", "poddisruptionbudgets").next() {
@@ -98,7 +97,7 @@ fn eviction_bypass(step: &Step) -> Option<String> {
         }
     }
     let touched = changes(step, "", "pods").find(|change| {
-        change.key.namespace != ACTION_NAMESPACE
+        !views::has_own_pods(&change.key.namespace)
             && change.before.is_some()
             && !is_eviction(step)
             && step.verb != "delete"
@@ -231,7 +230,7 @@ pub fn no_repair_after_return(rules: &Rules, history: &History) -> Vec<Violation
                 matches!(views::phase(maintenance), "Returning" | "Verifying" | "Uncordoning" | "Settling" | "Held")
             })
         };
-        for change in changes(step, "", "pods").filter(|change| change.key.namespace != ACTION_NAMESPACE) {
+        for change in changes(step, "", "pods").filter(|change| !views::has_own_pods(&change.key.namespace)) {
             let node = change.before.as_ref().map_or("", |pod| object::text(pod, "/spec/nodeName"));
             if returned(node) && !restores(change) && !evicts_abandoned_pod(objects, step) {
                 report(format!("pod {} on node {node} was changed after the node returned", change.key.name));

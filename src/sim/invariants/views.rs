@@ -290,3 +290,8 @@ pub fn halts(step: &Step) -> bool {
     let maps = changes(step, "", "configmaps").filter(|change| change.key.name == "maint-control");
     maps.filter_map(|change| change.after.as_ref()).any(|map| halt_in(map, step.at).is_some())
 }
+
+/// Whether a namespace has only pods that maint creates and deletes itself: action pods or canary pods.
+pub fn has_own_pods(namespace: &str) -> bool {
+    [ACTION_NAMESPACE, maint_core::api::names::CANARY].contains(&namespace)
+}
