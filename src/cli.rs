@@ -257,6 +257,7 @@ pub async fn run() -> Exit {
         Err(error) => return help::report(&error),
     };
     terminal::init(cli.common.color, cli.common.verbose > 0);
+    terminal::use_cluster_options(&cli.common);
     let profile = match cli.verb {
         Command::Serve(_) => logging::LogProfile::Service,
         Command::Demo(_) => logging::LogProfile::Demo,

@@ -125,7 +125,8 @@ impl RequestArgs {
         let head = PlanHeader::new(now, now, None, origin, &unread_sources(&facts));
         let command = format!("maint check {} --scope {} --manual", quoted(&spec.node_name), quoted(&scope.name));
         let preview = preview::request(&input, spec, scope, action);
-        let report = PlanReport::new(head, preview, &command, common.arguments(), settings.expected_duration_seconds);
+        let report =
+            PlanReport::new(head, preview, &(command + &common.arguments()), settings.expected_duration_seconds);
         if self.dry_run {
             common.print(&report, output::plan)?;
             for maintenance in pending {

@@ -2,6 +2,7 @@
 //!
 //! Everything is sanitized here. On a terminal, text is also wrapped to its width. A pipe gets each line whole.
 
+mod commands;
 mod escape;
 mod live;
 mod settings_source;
@@ -17,6 +18,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{Color, Common, Output};
+pub use commands::use_cluster_options;
 use escape::Colors;
 pub use escape::one_line;
 pub use live::{Screen, redraw, with_progress};
@@ -87,7 +89,8 @@ impl Stream {
     }
 
     fn text(self, text: &str, colors: Colors) -> io::Result<()> {
-        let text = escape::text(text, if self.has_color() { colors } else { Colors::None });
+        let text = commands::with_cluster_options(text);
+        let text = escape::text(&text, if self.has_color() { colors } else { Colors::None });
         match self.width() {
             Some(width) => self.write(&wrap::lines(&text, width)),
             None => self.write(&text),

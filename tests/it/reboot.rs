@@ -10,7 +10,7 @@ pub fn assert_requests_are_queued(kubeconfig: &str) {
     let rows: &[(&[&str], i32, &str)] = &[
         (&["reboot", "--all", "--dry-run"], 0, "CLEAR: 3 nodes would be rebooted"),
         (&["reboot", "n1", "--tonight", "--dry-run"], 0, "when window night opens"),
-        (&["reboot", "n1", "--dry-run"], 0, "to create one: maint reboot n1 --kubeconfig "),
+        (&["reboot", "n1", "--dry-run"], 0, "to create one: maint --kubeconfig "),
         (&["reboot", "--all"], 2, "use --yes"),
         (&["reboot", "n1", "--all", "-y"], 2, "cannot be used with"),
         (&["status"], 0, "no node needs a reboot."),
@@ -23,7 +23,7 @@ pub fn assert_requests_are_queued(kubeconfig: &str) {
         (&["reboot", "n1", "--tonight", "-y", "--as", "anna", "--reason", "new disk"], 0, "QUEUED 1 node"),
         (&["status"], 0, "n1 requested by person (as anna): new disk"),
         (&["status"], 0, ": n1 reboots.\n"),
-        (&["status"], 0, "To keep n1 up: maint skip n1\n"),
+        (&["status"], 0, "/kubeconfig skip n1\n"),
         (&["skip", "n1"], 0, "n1 skips window night-"),
         (&["status"], 0, ": no node reboots. n1 is on hold.\n"),
         (&["release", "n1"], 0, "released n1"),
@@ -50,7 +50,7 @@ fn assert_a_roll_is_stored_and_cancelled(run: impl Fn(&[&str]) -> Run) {
     let rows: &[(&[&str], i32, &str)] = &[
         (&["halt", "--reason", "wait"], 0, "halted"),
         (&["reboot", "n2", "-y", "--detach"], 0, "replaces the pending run"),
-        (&["cancel", "n2"], 0, "has ended too; to queue it again: maint reboot n2 --tonight"),
+        (&["cancel", "n2"], 0, "/kubeconfig reboot n2 --tonight"),
         (&["reboot", "--all", "-y", "--detach"], 0, "3 of 3 in a rolling reboot"),
         (&["cancel", "n3"], 0, "the rolling reboot continues with n"),
         (&["status"], 0, "of 3 in a rolling reboot"),

@@ -524,7 +524,8 @@ fn an_interrupt_stops_only_the_watch() {
     });
     assert_eq!(code, Some(130), "{stderr}");
     assert!(
-        stderr.contains("interrupted: stopped watching, but the run continues\n  see: maint show worker2-x7k2m\n"),
+        stderr.contains("interrupted: stopped watching, but the run continues\n  see: maint --kubeconfig ")
+            && stderr.contains("/kubeconfig show worker2-x7k2m\n"),
         "{stderr}"
     );
     assert_eq!(api.writes().len(), 1, "one resume and no cancel");

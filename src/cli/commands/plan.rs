@@ -88,8 +88,9 @@ impl Plan {
             command.push_str(" --manual");
         }
         command.push_str(&self.input.arguments());
+        command.push_str(&common.arguments());
         let expected = input.settings.expected_duration_seconds;
-        let report = PlanReport::new(self.head(gathered), preview, &command, common.arguments(), expected);
+        let report = PlanReport::new(self.head(gathered), preview, &command, expected);
         common.print(&report, output::plan)?;
         Ok(report.verdict.into())
     }

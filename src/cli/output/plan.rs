@@ -117,9 +117,6 @@ pub struct PlanReport {
     pub steps: Vec<Step>,
     /// The configured expected duration of a run, in seconds.
     pub expected_duration_seconds: i64,
-    /// The options by which the user chose the cluster, each with a leading space. A printed command must reach it too.
-    #[serde(skip)]
-    pub cluster_arguments: String,
     #[serde(skip)]
     status: Status,
 }
@@ -154,14 +151,8 @@ fn lasting_effects(findings: &[Finding]) -> Vec<String> {
 }
 
 impl PlanReport {
-    /// Builds the report. `command` shows all findings, and `cluster_arguments` select the cluster in every command.
-    pub fn new(
-        head: PlanHeader,
-        preview: Preview,
-        command: &str,
-        cluster_arguments: String,
-        expected_duration_seconds: i64,
-    ) -> Self {
+    /// Builds the report. `command` shows all findings.
+    pub fn new(head: PlanHeader, preview: Preview, command: &str, expected_duration_seconds: i64) -> Self {
         let (status, message) = headline(&preview);
         // No `..`, so that a new field causes a compile error here.
         let Preview {
@@ -191,7 +182,7 @@ impl PlanReport {
             warnings,
             lasting_effects: lasting_effects(&findings),
             stopping: findings.into_iter().filter(Finding::blocks).map(FindingReport::from).collect(),
-            command: format!("{command}{cluster_arguments}"),
+            command: command.to_owned(),
         };
         Self {
             head: PlanHeader { kind: "PlanReport", ..head },
@@ -215,7 +206,6 @@ impl PlanReport {
             unread,
             steps,
             expected_duration_seconds,
-            cluster_arguments,
             status,
         }
     }

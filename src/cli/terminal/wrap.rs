@@ -26,7 +26,8 @@ pub fn columns(text: &str) -> usize {
     plain(text).width()
 }
 
-fn plain(mut rest: &str) -> String {
+/// A text without its colors.
+pub(super) fn plain(mut rest: &str) -> String {
     let mut text = String::with_capacity(rest.len());
     while let Some(at) = rest.find('\u{1b}') {
         let (before, from) = rest.split_at(at);
@@ -151,7 +152,7 @@ fn is_command(text: &str, starts_clause: bool) -> bool {
 }
 
 /// The length of the command at the start of a text. Outside quotes, it ends with its cell or its clause.
-fn command_length(text: &str) -> usize {
+pub(super) fn command_length(text: &str) -> usize {
     let mut quote = None;
     for (at, character) in text.char_indices() {
         let after = text.get(at + character.len_utf8()..).unwrap_or_default();

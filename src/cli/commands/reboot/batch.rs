@@ -97,7 +97,7 @@ async fn dry_run(session: &Session, scope: &Scope, targets: &[Target]) -> Reboot
         let preview = preview::request(&input, &target.spec, scope, target.action.clone());
         let origin = Origin { kind: "live", name: session.source(), clock: Clock::Machine };
         let head = PlanHeader::new(now, now, at, origin, &[]);
-        let plan = PlanReport::new(head, preview, "", String::new(), settings.expected_duration_seconds);
+        let plan = PlanReport::new(head, preview, "", settings.expected_duration_seconds);
         let starts = target.begins.as_ref().map(|begins| format!("; starts {}", begins.message)).unwrap_or_default();
         let row = target.row(RebootResult::Planned, None, format!("{}{starts}", plan.message));
         rows.push(RebootRow { verdict: Some(plan.verdict), ..row });

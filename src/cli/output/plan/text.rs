@@ -249,11 +249,10 @@ fn image_problems(report: &PlanReport) -> impl Iterator<Item = &String> {
 /// Names the command that requests this run. `maint reboot` needs an action.
 fn how_to_request(report: &PlanReport) -> String {
     let (node, scope) = (&report.node, report.scope.as_str());
-    let cluster = &report.cluster_arguments;
-    let run = format!("maint run {node} --scope {scope}{cluster} -- COMMAND");
+    let run = format!("maint run {node} --scope {scope} -- COMMAND");
     match (report.reboots, report.readiness.can_request) {
-        (true, true) if scope == "reboot" => format!("to create one: maint reboot {node}{cluster}"),
-        (true, true) => format!("to create one: maint reboot {node} --scope {scope}{cluster}"),
+        (true, true) if scope == "reboot" => format!("to create one: maint reboot {node}"),
+        (true, true) => format!("to create one: maint reboot {node} --scope {scope}"),
         (true, false) => format!("to reboot it with your own command: {run}"),
         (false, _) => format!("to create one: {run}"),
     }

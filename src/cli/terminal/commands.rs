@@ -1,0 +1,153 @@
+//! Adds the options by which the user chose the cluster to the commands that a text suggests. Without them, a pasted
+//! command would reach the kubeconfig's current context, which may be another cluster.
+
+use std::borrow::Cow;
+use std::sync::OnceLock;
+
+use maint_core::text::{quoted, sanitize};
+
+use super::wrap::{command_length, plain};
+use crate::cli::Common;
+use crate::cli::subcommands::is_subcommand;
+
+/// The options of this process.
+static OPTIONS: OnceLock<ClusterOptions> = OnceLock::new();
+
+/// What can precede a command on its line.
+const LEADS: [&str; 11] = ["  ", ": ", "; ", "`", "$ ", "&& ", "| ", "see ", "run ", "with ", " or "];
+/// What can also precede a command of maint, which is then recognized by its subcommand.
+const OWN_LEADS: [&str; 2] = ["(", "what "];
+/// The subcommands whose result is the same for every cluster.
+const WITHOUT_CLUSTER: [&str; 7] = ["explain", "crds", "demo", "sim", "completion", "version", "help"];
+
+/// The options by which the user chose the cluster and maint's installation.
+#[derive(Debug, Default)]
+struct ClusterOptions {
+    context: Option<String>,
+    kubeconfig: Option<String>,
+    server: Option<String>,
+    namespace: Option<String>,
+}
+
+/// Records the options for all later output.
+pub fn use_cluster_options(common: &Common) {
+    let kubeconfig = common.kubeconfig.as_ref().map(|path| path.display().to_string());
+    let (context, server, namespace) = (common.context.clone(), common.server.clone(), common.namespace.clone());
+    if [&context, &kubeconfig, &server, &namespace].into_iter().any(Option::is_some) {
+        OPTIONS.get_or_init(|| ClusterOptions { context, kubeconfig, server, namespace });
+    }
+}
+
+/// The text with the options of this process in its commands.
+pub(super) fn with_cluster_options(text: &str) -> Cow<'_, str> {
+    OPTIONS.get().map_or(Cow::Borrowed(text), |options| Cow::Owned(options.add_to(text)))
+}
+
+impl ClusterOptions {
+    fn add_to(&self, text: &str) -> String {
+        text.split_inclusive('\n').map(|line| self.add_to_line(line)).collect()
+    }
+
+    /// The options go directly after the program, where they are valid wherever the command ends.
+    fn add_to_line(&self, line: &str) -> String {
+        let programs = self.by_program();
+        let mut result = String::with_capacity(line.len());
+        for (at, character) in line.char_indices() {
+            let (before, after) = line.split_at(at);
+            for (program, options) in programs.iter().filter(|_| character == ' ') {
+                let Some(lead) = before.strip_suffix(program) else { continue };
+                let arguments = arguments(after);
+                if is_command(&plain(lead), program, &arguments) {
+                    let missing = options.iter().filter(|(name, _)| !arguments.split(' ').any(|word| word == *name));
+                    result.extend(missing.map(|(name, value)| format!(" {name} {}", quoted(&sanitize(value)))));
+                }
+            }
+            result.push(character);
+        }
+        result
+    }
+
+    /// Each program with the names and values of its options.
+    fn by_program(&self) -> [(&'static str, Vec<(&'static str, &str)>); 4] {
+        let (context, kubeconfig) = (("--context", &self.context), ("--kubeconfig", &self.kubeconfig));
+        [
+            ("maint", vec![context, kubeconfig, ("--server", &self.server), ("--namespace", &self.namespace)]),
+            ("kubectl", vec![context, kubeconfig]),
+            ("flux", vec![context, kubeconfig]),
+            ("helm", vec![("--kube-context", &self.context), kubeconfig]),
+        ]
+        .map(|(program, options)| {
+            (program, options.into_iter().filter_map(|(name, value)| Some((name, value.as_deref()?))).collect())
+        })
+    }
+}
+
+/// The arguments of the command whose program precedes this text.
+fn arguments(after_program: &str) -> String {
+    let text = plain(after_program);
+    let text = text.trim();
+    let command = text.get(..command_length(text)).unwrap_or(text);
+    command.split('`').next().unwrap_or(command).to_owned()
+}
+
+/// Whether the name of a program starts a command that reaches a cluster, and is not a word of a sentence.
+fn is_command(lead: &str, program: &str, arguments: &str) -> bool {
+    let follows = |leads: &[&str]| leads.iter().any(|end| lead.ends_with(end));
+    let starts = lead.trim().is_empty() || follows(&LEADS);
+    if program != "maint" {
+        return starts;
+    }
+    let subcommand = arguments.split(|c: char| !c.is_ascii_lowercase() && c != '-').next().unwrap_or_default();
+    // Without its command, "maint run" is a noun.
+    let is_complete = subcommand != "run" || arguments.contains(" -- ");
+    (starts || follows(&OWN_LEADS))
+        && is_subcommand(subcommand)
+        && is_complete
+        && !WITHOUT_CLUSTER.contains(&subcommand)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn context(name: &str) -> ClusterOptions {
+        ClusterOptions { context: Some(name.to_owned()), ..ClusterOptions::default() }
+    }
+
+    /// `@` marks the places of the option.
+    #[test]
+    fn commands_get_the_options_and_sentences_do_not() {
+        let rows = [
+            "maint@ status\n  To approve it: maint@ approve n1\n",
+            "see: maint@ show n1-a; continue: maint@ release n1 && kubectl@ uncordon n1",
+            "release it with `maint@ lock release --holder old`, then run maint@ resume n1-a",
+            "n1-a is Draining (maint@ show n1-a)",
+            "hint: maint@ run n1 --scope reboot -- COMMAND",
+            "fix what maint@ show n1-a reports, or maint@ hold n1 --reason TEXT",
+            "next  \u{1b}[1mmaint@ doctor\u{1b}[0m",
+            "maint crds | kubectl@ apply -f -",
+            "kubectl@ -n maint exec deploy/maint -- /maint doctor",
+            "kubectl@ -n maint get pods; maint check n1 --context prod",
+            "maint:n1: maint run n1-a holds the lock, and lets maint reboot the node",
+            "the file is truncated (kubectl writes the kind last); maint is not installed",
+            "next: maint explain NodeNotBack",
+        ];
+        for row in rows {
+            assert_eq!(context("prod").add_to(&row.replace('@', "")), row.replace('@', " --context prod"));
+        }
+    }
+
+    #[test]
+    fn each_program_gets_its_own_options_as_words() {
+        let options = ClusterOptions {
+            kubeconfig: Some("/a b".to_owned()),
+            server: Some("n2:6443".to_owned()),
+            namespace: Some("ops".to_owned()),
+            ..context("`id`")
+        };
+        let expected = "maint --context '`id`' --kubeconfig '/a b' --server n2:6443 --namespace ops status\n\
+            kubectl --context '`id`' --kubeconfig '/a b' get nodes\n\
+            helm --kube-context '`id`' --kubeconfig '/a b' uninstall maint";
+        assert_eq!(options.add_to("maint status\nkubectl get nodes\nhelm uninstall maint"), expected);
+    }
+}
