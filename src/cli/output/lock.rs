@@ -116,9 +116,17 @@ impl LockEntryReport {
 
 impl From<Holder> for HolderReport {
     fn from(holder: Holder) -> Self {
-        let ghost = holder.is_orphaned();
-        let Holder { name, node_exists, expired, created, ttl_seconds, unschedulable, is_maint: ours, maintenance } =
-            holder;
+        let Holder {
+            name,
+            node_exists,
+            is_orphaned: ghost,
+            expired,
+            created,
+            ttl_seconds,
+            unschedulable,
+            is_maint: ours,
+            maintenance,
+        } = holder;
         Self { name, node_exists, ghost, expired, created, ttl_seconds, unschedulable, ours, maintenance }
     }
 }
@@ -183,6 +191,5 @@ fn remedy(lock: &LockEntryReport, several: bool) -> Option<String> {
         return Some(format!("to release it: maint lock release --garbage --yes{which}"));
     }
     let stale = lock.holders.iter().find(|holder| holder.ghost || (holder.ours && holder.maintenance.is_none()))?;
-    let yes = if stale.ghost { "" } else { " --yes" };
-    Some(format!("to release it: {}{yes}{which}", maint_core::kured::release::command(&stale.name)))
+    Some(format!("to release it: {}{which}", maint_core::kured::release::command(&stale.name, stale.ghost)))
 }

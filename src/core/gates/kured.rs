@@ -22,7 +22,8 @@ use crate::api::names::ANNOTATION_LAST_QUERY;
 use crate::api::{Action, Evidence, Finding, GateId, LastQuery, Moment, Policy, Reason, SourceId, Status, Trigger};
 use crate::facts::{DaemonSet, KuredPod, MaintenanceSummary, Observation};
 use crate::kured::hold::{belongs_to_run, is_maint_entry, owner_of};
-use crate::kured::lock::{Entry, Lock, MANUAL};
+use crate::kured::lock::{Entry, Lock};
+use crate::kured::release;
 use crate::kured::{
     ConfigIssue, Flag, Flags, Installation, LockLocation, LockLocations, container_of, find_locks_in, flux_strips_lock,
     installations, lags_only_away, lint_alert_filter, lint_flags, lint_resolver, lock_annotations, pods_of,
@@ -261,8 +262,7 @@ fn check_stale_holders(input: &GateInput<'_>, draft: &mut Draft<'_>, location: &
         .filter(|entry| entry.node_id != input.target && !entry.is_expired(input.now))
         .filter(|entry| !input.run.is_some_and(|run| belongs_to_run(entry, input.target, &run.maintenance_uid)))
         .collect();
-    let is_stale =
-        |entry: &&Entry| !is_maint_entry(entry) && entry.node_id != MANUAL && !node_exists(input, &entry.node_id);
+    let is_stale = |entry: &&Entry| release::is_orphaned(entry, node_exists(input, &entry.node_id));
     let Some(entry) = taken.iter().find(is_stale).filter(|_| taken.len() >= location.concurrency.max(1)) else {
         return;
     };
@@ -271,7 +271,7 @@ fn check_stale_holders(input: &GateInput<'_>, draft: &mut Draft<'_>, location: &
         "kured on {} cannot acquire its lock on {object}: there is no free slot, and holder {holder} is not a \
          node; release it with `{}`",
         input.target,
-        crate::kured::release::command(holder)
+        release::command(holder, true)
     );
     let evidence = Evidence::new(&object, field, holder, "free, or held by a node");
     draft.push(Problem::block(Reason::KuredLockHeld, message, evidence).since(entry.created));
@@ -333,7 +333,7 @@ pub(super) fn describe_other_maintenance(
         None => format!(
             "a deleted Maintenance holds kured's lock on {object} ({}); release it with `{}`",
             entry.node_id,
-            crate::kured::release::command(&entry.node_id)
+            release::command(&entry.node_id, false)
         ),
     }
 }

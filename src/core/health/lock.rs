@@ -17,11 +17,11 @@ pub fn holder_level(holder: &Holder, maintenances: &[&MaintenanceSummary], now: 
     let is_in_a_run = |run: &&MaintenanceSummary| run.in_flight() && (holder.is_maint || run.node_name == holder.name);
     match age {
         _ if holder.is_maint && holder.maintenance.is_none() => Level::Broken,
-        _ if holder.is_orphaned() && holder.ttl_seconds == 0 => Level::Broken,
+        _ if holder.is_orphaned && holder.ttl_seconds == 0 => Level::Broken,
         _ if maintenances.iter().any(is_in_a_run) => Level::Ok,
         Some(age) if age > DAY => Level::Broken,
         // kured keeps its lock after a run for `--lock-release-delay`.
-        Some(age) if age <= HOUR && !holder.is_orphaned() && holder.name != MANUAL => Level::Ok,
+        Some(age) if age <= HOUR && !holder.is_orphaned && holder.name != MANUAL => Level::Ok,
         _ => Level::Warning,
     }
 }
@@ -54,11 +54,11 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
         }
         for holder in &observed.holders {
             let level = holder_level(holder, &maintenances, input.now);
-            let release = crate::kured::release::command(&holder.name);
-            let (gone, next) = if holder.is_orphaned() {
-                (", a deleted node", NextStep::required("To release it", format!("{release}{which}")))
+            let release = holder.release_command() + &which;
+            let (gone, next) = if holder.is_orphaned {
+                (", a deleted node", NextStep::required("To release it", release))
             } else {
-                ("", NextStep::required("If no node is rebooting, release it", format!("{release} --yes{which}")))
+                ("", NextStep::required("If no node is rebooting, release it", release))
             };
             let label = if level == Level::Broken { "STUCK" } else { "LOCKED" };
             let summary = format!("{label}: kured's lock is held by {}{gone}", holder.name);

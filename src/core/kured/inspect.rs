@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::LockLocation;
 use super::hold::{is_maint_entry, node_of, owner_of};
-use super::lock::{Entry, Format, Lock, LockError, MANUAL};
+use super::lock::{Entry, Format, Lock, LockError};
+use super::{LockLocation, release};
 use crate::facts::MaintenanceSummary;
 
 /// The observed state of a lock.
@@ -24,11 +24,14 @@ pub struct ObservedLock {
 
 /// One entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent properties of an entry")]
 pub struct Holder {
     /// `nodeID`
     pub name: String,
     /// Whether a node with this name exists.
     pub node_exists: bool,
+    /// Whether the entry belongs to a deleted node.
+    pub is_orphaned: bool,
     /// Whether kured considers the entry expired.
     pub expired: bool,
     /// When the entry was created, if recorded.
@@ -44,9 +47,9 @@ pub struct Holder {
 }
 
 impl Holder {
-    /// Whether the entry belongs to a deleted node, and not to an existing node, maint or a manual lock.
-    pub fn is_orphaned(&self) -> bool {
-        !self.node_exists && !self.is_maint && self.name != MANUAL
+    /// The command that releases it.
+    pub fn release_command(&self) -> String {
+        release::command(&self.name, self.is_orphaned)
     }
 
     fn of(entry: &Entry, nodes: &BTreeSet<&str>, maintenances: &[&MaintenanceSummary], now: Timestamp) -> Self {
@@ -55,9 +58,11 @@ impl Holder {
             None => maintenance.in_flight() && node_of(entry) == Some(maintenance.node_name.as_str()),
         };
         let maintenance = maintenances.iter().find(is_owner);
+        let node_exists = nodes.contains(entry.node_id.as_str());
         Self {
             name: entry.node_id.clone(),
-            node_exists: nodes.contains(entry.node_id.as_str()),
+            node_exists,
+            is_orphaned: release::is_orphaned(entry, node_exists),
             expired: entry.is_expired(now),
             created: entry.created,
             ttl_seconds: entry.ttl_ns.unwrap_or_default().max(0) / 1_000_000_000,
@@ -118,10 +123,7 @@ fn consequence(location: &LockLocation, lock: Option<&Lock>, holders: &[Holder])
                 let name = maintenance.split(' ').next().unwrap_or(maintenance);
                 format!("all other nodes wait until the run ends and maint releases the lock; see: maint show {name}")
             }
-            None => format!(
-                "no run owns the lock, so all nodes wait; release it with: {} --yes",
-                super::release::command(&holder.name)
-            ),
+            None => format!("no run owns the lock, so all nodes wait; release it with: {}", holder.release_command()),
         },
         Some(holder) if holder.node_exists => {
             format!(
@@ -238,7 +240,7 @@ mod tests {
         for (text, expected) in rows {
             let observed = inspect_lock(&lock_location(Some(text), 1), &nodes, &[], now);
             let holder = observed.holders.first().expect("one");
-            assert_eq!((holder.node_exists, holder.is_maint, holder.is_orphaned()), expected, "{text}");
+            assert_eq!((holder.node_exists, holder.is_maint, holder.is_orphaned), expected, "{text}");
         }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::LockLocation;
 use super::hold::{belongs_to_run, is_maint_entry};
-use super::lock::{Format, Lock, MANUAL};
+use super::lock::{Entry, Format, Lock, MANUAL};
 use crate::facts::MaintenanceSummary;
 
 /// What the user wants to remove from the lock.
@@ -92,10 +92,8 @@ pub fn release(
         }
         ReleaseRequest::Holder(_) => {}
     }
-    let is_orphaned = |entry: &super::lock::Entry| {
-        entry.node_id != MANUAL && !is_maint_entry(entry) && !nodes.contains(entry.node_id.as_str())
-    };
-    let needs_yes = !lock.entries.iter().filter(|entry| is_removed(&entry.node_id)).all(is_orphaned);
+    let mut removed = lock.entries.iter().filter(|entry| is_removed(&entry.node_id));
+    let needs_yes = !removed.all(|entry| is_orphaned(entry, nodes.contains(entry.node_id.as_str())));
     let mut rest = lock.clone();
     rest.entries.retain(|entry| !is_removed(&entry.node_id));
     let removed = lock.entries.len() - rest.entries.len();
@@ -104,9 +102,15 @@ pub fn release(
     Ok(Change { before, after, removed, needs_yes })
 }
 
+/// Whether an entry belongs to a deleted node, and not to an existing node, maint or a manual lock.
+pub(crate) fn is_orphaned(entry: &Entry, node_exists: bool) -> bool {
+    !node_exists && !is_maint_entry(entry) && entry.node_id != MANUAL
+}
+
 /// The command that releases a holder. Its name comes from an annotation, so it may contain anything.
-pub fn command(holder: &str) -> String {
-    format!("maint lock release --holder {}", crate::text::quoted(holder))
+pub fn command(holder: &str, is_orphaned: bool) -> String {
+    let yes = if is_orphaned { "" } else { " --yes" };
+    format!("maint lock release --holder {}{yes}", crate::text::quoted(holder))
 }
 
 #[cfg(test)]

@@ -360,7 +360,7 @@ fn lock_at_handover() -> Table {
             ),
         when("the entry of a deleted Maintenance")
             .cluster(|w| lock(w, &maint_entry("u-9")))
-            .blocks(KuredLockHeldByMaint, "release it with `maint lock release --holder maint:worker3`"),
+            .blocks(KuredLockHeldByMaint, "release it with `maint lock release --holder maint:worker3 --yes`"),
         when("this run's entry").cluster(|w| lock(w, &maint_entry("uid-run"))).passes(""),
         when("a foreign holder is reported by gate exclusive")
             .cluster(|w| lock(w, r#"{"nodeID":"worker1"}"#))

@@ -8,7 +8,7 @@ use crate::facts::{DaemonSet, MaintenanceSummary};
 use crate::health::holder_level;
 use crate::kured::lock::MANUAL;
 use crate::kured::{
-    Flag, Holder, LockLocation, LockLocations, find_locks_in, inspect_lock, installations, kured_container, release,
+    Flag, Holder, LockLocation, LockLocations, find_locks_in, inspect_lock, installations, kured_container,
 };
 
 pub(super) const FAMILY: Family = Family {
@@ -169,13 +169,9 @@ fn check_lock(
     check_orphaned_lock(input, location, &observed.holders, lock_flag, results);
 }
 
-fn release_command(holder: &Holder, lock_flag: &str) -> String {
-    format!("{} --yes{lock_flag}", release::command(&holder.name))
-}
-
 fn check_holder(location: &LockLocation, lock_flag: &str, field: &str, holder: &Holder) -> CheckResult {
     let object = location.object();
-    let free = release_command(holder, lock_flag);
+    let free = holder.release_command() + lock_flag;
     let since = holder.created.map_or_else(String::new, |created| format!(", since {created}"));
     let evidence = Evidence::new(&object, field, &holder.name, "free");
     let name = &holder.name;
@@ -190,7 +186,7 @@ fn check_holder(location: &LockLocation, lock_flag: &str, field: &str, holder: &
         (Status::Block, Some(Reason::KuredLockHeld), message, Some(free))
     } else if !holder.node_exists {
         let message = format!("the lock on {object} is held by nonexistent node {name}{since}");
-        (Status::Warn, Some(Reason::KuredLockHeld), message, Some(format!("{}{lock_flag}", release::command(name))))
+        (Status::Warn, Some(Reason::KuredLockHeld), message, Some(free))
     } else if holder.expired {
         let message = format!(
             "the lock on {object} held by {name}{since} has expired; its kured will not release it, and other \
@@ -222,7 +218,7 @@ fn check_orphaned_lock(
     let carrier = input.facts.daemon_sets.valid().find(of);
     if carrier.is_some_and(|carrier| kured_container(carrier).is_none()) && !holders.is_empty() {
         let message = format!("{} has a lock but does not run kured", location.object());
-        let commands: Vec<String> = holders.iter().map(|holder| release_command(holder, lock_flag)).collect();
+        let commands: Vec<String> = holders.iter().map(|holder| holder.release_command() + lock_flag).collect();
         results.push(
             CheckResult::new(Status::Warn, Some(Reason::KuredSettingRisky), message)
                 .with(Evidence::new(location.object(), "containers", "no kured container", "kured, or no lock"))

@@ -138,7 +138,7 @@ fn find(input: &HealthInput<'_>) -> Findings {
         let lock = format!("{}/{}", location.namespace, location.name);
         for entry in entries.iter().filter(|entry| hold::is_maint_entry(entry)) {
             let holder = &entry.node_id;
-            let command = format!("{} --daemon-set {} --yes", crate::kured::release::command(holder), quoted(&lock));
+            let command = format!("{} --daemon-set {}", crate::kured::release::command(holder, false), quoted(&lock));
             found.add(format!("{holder} holds kured's lock"), (is_known && rebooting.is_empty()).then_some(command));
         }
     }
