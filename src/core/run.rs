@@ -82,7 +82,7 @@ use steps::drain::surge;
 use steps::{canary, denial, hooks, host, workloads};
 use transition::hold;
 
-pub(crate) use actions::kured::request::{is_grant_requested_again, silence_limit};
+pub(crate) use actions::kured::request::is_grant_requested_again;
 pub use actions::retry::{can_abort, can_retry, hold_prevents_resume, is_retry_due, is_retry_requested};
 pub use effect::{Effect, HookAttempt, LockChange, NodeCleanup, Preflight, SetLock};
 pub use heartbeat::version_after_heartbeat;

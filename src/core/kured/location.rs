@@ -6,6 +6,10 @@ use super::lock::{Format, Lock, LockError};
 use crate::api::names::ANNOTATION_KURED_LOCK;
 use crate::facts::{Container, DaemonSet, Facts, Item, Observation, OwnerReference, Pod};
 
+/// A request from kured expires when kured has not queried for at least this long and this many periods.
+const SILENCE_SECONDS: i64 = 30 * 60;
+const SILENCE_PERIODS: i64 = 3;
+
 /// The location and current value of a kured lock, which is an annotation on a DaemonSet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LockLocation {
@@ -31,6 +35,11 @@ pub struct LockLocation {
 }
 
 impl LockLocation {
+    /// The seconds without a query after which kured no longer wants the reboot.
+    pub(crate) fn silence_limit(&self) -> i64 {
+        SILENCE_SECONDS.max(self.period_seconds.saturating_mul(SILENCE_PERIODS))
+    }
+
     /// Formats the object as `DaemonSet namespace/name`.
     pub fn object(&self) -> String {
         format!("DaemonSet {}/{}", self.namespace, self.name)

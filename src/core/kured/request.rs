@@ -133,7 +133,7 @@ fn still_has_sentinel(maintenance: &Maintenance) -> bool {
 }
 
 /// The finished run in which to record a confirmed query that the backoff holds back, and the annotation for it. It is
-/// written once per backoff, so that `maint status` and `maint plan` can show the request.
+/// refreshed every ten minutes, so that `maint status` and `maint plan` show the request for as long as it stands.
 pub fn held_back_query<'a>(
     node: &Node,
     maintenances: &'a [Maintenance],
@@ -145,7 +145,9 @@ pub fn held_back_query<'a>(
     if query::tracking_queries(maintenances).next().is_some() || maintenances.iter().any(still_has_sentinel) {
         return None;
     }
-    let backoff = Backoff::of(node, maintenances, now).filter(|backoff| backoff.requested_at().is_none())?;
+    let is_due =
+        |backoff: &Backoff<'_>| backoff.requested_at().is_none_or(|at| now.duration_since(at) >= REFRESH_INTERVAL);
+    let backoff = Backoff::of(node, maintenances, now).filter(is_due)?;
     let maintenance = maintenances.iter().find(|maintenance| maintenance.name() == backoff.last.name)?;
     Some((maintenance, last_query(maintenance, decision, source, reboot_required, now)))
 }

@@ -13,15 +13,13 @@ use crate::config::{Pool, Scope};
 use crate::facts::{MaintenanceSummary, Node};
 use crate::kured::backoff::Backoff;
 use crate::kured::request::REQUESTED_BY;
-use crate::kured::{LockLocations, Window, find_locks, installations};
-use crate::run::silence_limit;
+use crate::kured::{Window, installations};
 use crate::scheduling::fleet::Fleet;
-use crate::scheduling::requests::{HeldBack, due, held_back, is_requested_by_kured, triggers_of, uptime_limit_at};
+use crate::scheduling::requests::{
+    HeldBack, due, held_back, is_requested_by_kured, kured_silence, triggers_of, uptime_limit_at,
+};
 use crate::scheduling::roll::{Turn, turn};
 use crate::text::duration;
-
-/// kured's own window repeats every week.
-const WEEK_SECONDS: i64 = 7 * 86_400;
 
 /// Who or what wants a node to reboot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -125,7 +123,7 @@ pub(super) fn needs<'a>(input: &Input<'a>) -> BTreeMap<&'a str, Need> {
     for run in facts.maintenances.valid() {
         by_node.entry(&run.node_name).or_default().push(run);
     }
-    let (held, silence) = (held_back(facts, settings, now), kured_silence(input));
+    let (held, silence) = (held_back(facts, settings, now), kured_silence(facts));
     let mut found = BTreeMap::new();
     // The uptime of a node may reach its limit until the latest start of its window.
     let fleet = Fleet::of(facts, settings);
@@ -193,17 +191,10 @@ pub(super) fn kured_silent_until(input: &Input<'_>) -> Option<Timestamp> {
     opens.filter(|at| input.now < *at).min()
 }
 
-/// The seconds within which kured queries maint while it wants a reboot. `None` without kured.
-fn kured_silence(input: &Input<'_>) -> Option<i64> {
-    let LockLocations::Found(locations) = find_locks(input.facts) else { return None };
-    locations.iter().map(|location| if location.always_open { silence_limit(location) } else { WEEK_SECONDS }).max()
-}
-
 /// Whether kured requested a reboot of the current boot, did not get it, and has not fallen silent since.
 fn kured_asks_again(node: &Node, runs: &[&MaintenanceSummary], silence: i64, now: Timestamp) -> bool {
     let backoff = Backoff::of(node, runs.iter().copied(), Timestamp::MIN);
-    // Only one query is recorded during a backoff.
-    let queried = backoff.and_then(|backoff| Some(backoff.requested_at()?.max(backoff.until)));
+    let queried = backoff.and_then(|backoff| backoff.requested_at());
     let ended = runs.iter().map(|run| run.ended().unwrap_or(now)).max().filter(|_| is_requested_by_kured(node, runs));
     queried.max(ended).is_some_and(|last| now < after(last, silence))
 }

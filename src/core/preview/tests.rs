@@ -548,6 +548,31 @@ fn with_pools_a_worker_precedes_the_older_request_of_a_server() {
 }
 
 #[test]
+fn a_request_that_is_held_back_ends_when_kured_falls_silent() {
+    let settings = settings(NIGHT);
+    for (queried_at, is_requested) in [("00:58:00", true), ("00:20:00", false)] {
+        let case = world(|world| {
+            for created in ["00:01:00", "00:02:00", "00:03:00", "00:04:00", "00:05:00", "00:06:00", "00:07:00"] {
+                let mut failed = maintenance("worker2", "manual", "Failed", created);
+                failed["status"] = json!({"phase": "Failed", "stepStartedAt": "2026-11-30T00:08:00Z",
+                    "node": {"bootIdBefore": "boot-worker2"}});
+                let query = json!({"at": format!("2026-11-30T{queried_at}Z"), "answer": "no", "source": "kured"});
+                failed["metadata"]["annotations"] = json!({"maint.dev/asked": query.to_string()});
+                world.of(SourceId::Maintenances).push(failed);
+            }
+            world.of(SourceId::DaemonSets)[0]["spec"]["template"]["spec"]["containers"][0]["command"] =
+                json!(["kured", "--period=1m"]);
+        })
+        .case();
+        let input = input(&case, &settings);
+        let held = node(&input, "worker2").expect("a configured scope").held_back.expect("a backoff");
+        assert_eq!(held.requested_by.is_some(), is_requested, "{queried_at}");
+        let has_need = candidates(&input, &[]).nodes.iter().any(|node| node.need.is_some());
+        assert_eq!(has_need, is_requested, "{queried_at}");
+    }
+}
+
+#[test]
 fn a_request_that_is_held_back_starts_when_kured_is_told() {
     let settings = settings(NIGHT);
     let case = world(|world| {

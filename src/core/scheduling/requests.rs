@@ -26,6 +26,7 @@ pub use action::trigger_action;
 pub(crate) use action::{TALOS_REBOOT, unattended_action, unsupported};
 pub(crate) use after_end::is_requested_by_kured;
 pub use after_end::{AfterEnd, returning_request};
+pub(crate) use held_back::kured_silence;
 pub use held_back::{HeldBack, held_back};
 pub(crate) use triggers::uptime_limit_at;
 pub use triggers::{NodeTrigger, TriggerMarks, marks_to_write, spent_triggers, triggers_of};

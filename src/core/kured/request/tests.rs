@@ -178,6 +178,18 @@ fn only_attempts_to_reboot_delay_the_next_request() {
 }
 
 #[test]
+fn a_query_during_the_backoff_is_recorded_every_ten_minutes() {
+    for (age, is_due) in [(None, true), (Some(599), false), (Some(600), true)] {
+        let mut runs = ["a", "b"].map(|name| attempt(name, Some("boot-worker2"), "Cancelled", 900));
+        let query = age.map(|age| json!({"at": ago(age), "answer": "no", "source": "kured"}).to_string());
+        runs[1].metadata.annotations = query.map(|text| [(ANNOTATION_LAST_QUERY.to_owned(), text)].into());
+        let (node, decision) = (decoded(&node("worker2")), QueryDecision::deny("a"));
+        let written = held_back_query(&node, &runs, &decision, QueryOrigin::Kured, false, now());
+        assert_eq!(written.map(|(run, query)| (run.name(), query.at)), is_due.then_some(("b", now())), "{age:?}");
+    }
+}
+
+#[test]
 fn writes_the_annotation_only_when_due() {
     use QueryOrigin::{Elsewhere, Kured};
     let (no, go) = (QueryDecision::deny("a"), QueryDecision::Allow);

@@ -7,11 +7,15 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::{Need, due};
-use crate::api::{Phase, Time};
+use crate::api::{Phase, Time, after};
 use crate::config::Settings;
 use crate::facts::{Facts, MaintenanceSummary};
 use crate::kured::backoff::Backoff;
 use crate::kured::request::REQUESTED_BY;
+use crate::kured::{LockLocations, find_locks};
+
+/// kured's own window repeats every week.
+const WEEK_SECONDS: i64 = 7 * 86_400;
 
 /// The backoff of a node, and the request that it holds back.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -47,7 +51,8 @@ pub fn held_back(facts: &Facts, settings: &Settings, now: Timestamp) -> BTreeMap
     by_node.retain(|_, runs| !runs.iter().any(|run| run.in_flight() || run.phase == Phase::Pending));
     let of_node = |(name, runs): (&str, Vec<&MaintenanceSummary>)| {
         let backoff = Backoff::of(facts.nodes.named(name)?, runs, now)?;
-        let requested_by = backoff.requested_at().map(|_| REQUESTED_BY.to_owned());
+        let stands = |at: &Timestamp| kured_silence(facts).is_none_or(|silence| now < after(*at, silence));
+        let requested_by = backoff.requested_at().filter(stands).map(|_| REQUESTED_BY.to_owned());
         Some((name.to_owned(), HeldBack { until: backoff.until, last_run: backoff.last.name.to_owned(), requested_by }))
     };
     let mut found: BTreeMap<String, HeldBack> = by_node.into_iter().filter_map(of_node).collect();
@@ -63,4 +68,10 @@ pub fn held_back(facts: &Facts, settings: &Settings, now: Timestamp) -> BTreeMap
         }
     }
     found
+}
+
+/// The seconds within which kured queries maint while it wants a reboot. `None` if no kured is known.
+pub(crate) fn kured_silence(facts: &Facts) -> Option<i64> {
+    let LockLocations::Found(locations) = find_locks(facts) else { return None };
+    locations.iter().map(|location| if location.always_open { location.silence_limit() } else { WEEK_SECONDS }).max()
 }

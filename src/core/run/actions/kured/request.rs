@@ -3,13 +3,8 @@
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{Action, LastQuery, Phase, Time, after, names};
 use crate::facts::Node;
-use crate::kured::LockLocation;
 use crate::run::state::Run;
 use crate::scheduling::requests;
-
-/// A request from kured expires when kured has not queried for at least this long and this many periods.
-const SILENCE_SECONDS: i64 = 30 * 60;
-const SILENCE_PERIODS: i64 = 3;
 
 /// Pending: why the reboot is no longer requested, if so.
 pub fn withdrawal_reason(run: &mut Run<'_>, node: &Node) -> Option<String> {
@@ -31,17 +26,12 @@ pub fn withdrawal_reason(run: &mut Run<'_>, node: &Node) -> Option<String> {
     let query = run.last_query()?;
     let location = run.kured_location()?;
     let ready = run.kured_pods()?.iter().any(|pod| pod.is_ready());
-    let silent = now >= after(query.at.max(listening), silence_limit(&location));
+    let silent = now >= after(query.at.max(listening), location.silence_limit());
     // kured does not query outside its own window, so silence counts only if that window is known to be always open.
     (ready && location.always_open && silent).then(|| {
         let period = crate::text::duration(location.period_seconds);
         format!("kured has not queried maint since {}, although it checks every {period}", Time::from(query.at))
     })
-}
-
-/// The seconds without a query after which kured no longer wants the reboot.
-pub(crate) fn silence_limit(location: &LockLocation) -> i64 {
-    SILENCE_SECONDS.max(location.period_seconds.saturating_mul(SILENCE_PERIODS))
 }
 
 /// Whether kured already wants the reboot without a sentinel from maint, as far as is known.
@@ -51,7 +41,7 @@ pub fn is_requested_by_kured(run: &Run<'_>, node: Option<&Node>) -> bool {
     // A request of maint's own can wait for days, and it stays when the node's sentinel is removed.
     let is_stale = |query: &LastQuery| {
         (run.input.maintenance.spec.own_cause().is_some() || run.roll().is_some())
-            && run.kured_location().is_none_or(|location| run.input.now >= after(query.at, silence_limit(&location)))
+            && run.kured_location().is_none_or(|location| run.input.now >= after(query.at, location.silence_limit()))
     };
     annotated || run.last_query().is_some_and(|query| query.is_confirmed() && !is_stale(&query))
 }
