@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use crate::api::{Api, MAINTENANCES, REPORTS};
 
+const OTHER_KUBELET_PATH: &str = "GET /api/v1/nodes/maint-doctor.invalid/proxy/maint-doctor";
 const REVIEWS: &str = "POST /apis/authorization.k8s.io/v1/subjectaccessreviews";
 const OWN_REVIEWS: &str = "POST /apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
 
@@ -31,7 +32,7 @@ fn installed(ready: &str, state: &Value) -> Api {
         "status": {"verdict": "quiet"},
     });
     let api = Api::new().with_leader().with_objects([replica, report]).with_objects(crds().expect("schemas"));
-    api.with_response(REVIEWS, 201, allowed(true))
+    api.with_response(REVIEWS, 201, allowed(true)).refuse(OTHER_KUBELET_PATH, 403, "the policy denied the request")
 }
 
 fn healthy() -> Api {
@@ -119,6 +120,23 @@ fn the_doctor_reviews_the_access_of_the_service() {
         let run = api.maint(&["doctor"]);
         assert!(run.stdout.contains(part), "{run}");
     }
+}
+
+#[test]
+fn the_doctor_warns_if_the_probe_may_request_any_path() {
+    for (code, warns) in [(404, true), (403, false), (500, false)] {
+        let run = healthy().refuse(OTHER_KUBELET_PATH, code, "no").maint(&["doctor"]);
+        assert_eq!(run.stdout.contains("does not confine the probe"), warns, "{run}");
+    }
+}
+
+#[test]
+fn suggested_commands_reach_the_same_cluster() {
+    let crashing = installed("False", &json!({"waiting": {"reason": "CrashLoopBackOff"}}));
+    crashing.with(|kubeconfig| {
+        let run = crate::support::maint(&["status", "--kubeconfig", kubeconfig]);
+        assert!(run.stdout.contains(&format!("kubectl --kubeconfig {kubeconfig} -n maint logs")), "{run}");
+    });
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! `maint doctor`: checks that maint and its dependencies are set up correctly. Read-only.
 
 use clap::Args;
-use maint_core::facts::Facts;
+use maint_core::facts::{Facts, Observation};
 use maint_core::setup::doctor::{self, Input as Question, Live, Stage};
 
 use crate::cli::cluster::Session;
@@ -76,7 +76,10 @@ async fn inspect(session: &Session, facts: &Facts, stage: Stage) -> Live {
     };
     let (observed, kubernetes, crds, denied) =
         tokio::join!(Observed::read(session), requests.kubernetes_version(), requests.installed_crds(), denied);
+    // Without an account of the service, no token can act as the probe.
+    let has_account = stage == Stage::Installed && !matches!(denied, Observation::Absent { .. });
     Live {
+        is_probe_unconfined: has_account && requests.is_probe_unconfined().await,
         health: observed.health(session),
         stored: observed.stored_runs + observed.stored_reports,
         kubernetes,

@@ -1,4 +1,4 @@
-//! Reads what `maint doctor` needs besides facts: the Kubernetes version, maint's CRDs, and access reviews.
+//! Reads what `maint doctor` needs besides facts: the Kubernetes version, maint's CRDs, access reviews and the probe's policy.
 
 use std::collections::BTreeSet;
 
@@ -19,6 +19,8 @@ use crate::execute::WriteError;
 
 /// The most access reviews in flight.
 const PARALLEL_REVIEWS: usize = 8;
+/// A path that the probe's admission policy denies.
+const UNCONFINED_PATH: &str = "/api/v1/nodes/maint-doctor.invalid/proxy/maint-doctor";
 
 impl Requests {
     /// The API server's version, such as `v1.33.4+k3s1`.
@@ -69,6 +71,20 @@ impl Requests {
         }
     }
 
+    /// Whether the API server admits a request of the probe for a path other than its two. The node does not exist, so
+    /// an admitted request ends with 404 and reaches no kubelet.
+    pub async fn is_probe_unconfined(&self) -> bool {
+        let response = async {
+            let request = impersonating(api::get(UNCONFINED_PATH)?, &self.probe_user())?;
+            self.calls.call(request).await
+        };
+        matches!(response.await, Err(WriteError::NotFound(_)))
+    }
+
+    fn probe_user(&self) -> String {
+        format!("system:serviceaccount:{}:{}", self.namespace, names::PROBE_ACCOUNT)
+    }
+
     /// Reviews the access of the service with this user name, or else that of the caller.
     async fn denied(&self, needed: BTreeSet<Access>, service: Option<&str>) -> Result<Vec<Access>, WriteError> {
         let reviews = stream::iter(needed).map(|access| async move {
@@ -89,8 +105,7 @@ impl Requests {
             "namespace": access.namespace, "name": access.name,
         }});
         let namespace = &self.namespace;
-        let probe = (access.account == Some(Account::Probe))
-            .then(|| format!("system:serviceaccount:{namespace}:{}", names::PROBE_ACCOUNT));
+        let probe = (access.account == Some(Account::Probe)).then(|| self.probe_user());
         let Some(service) = service else {
             return self.review_as(probe.as_deref(), api::all::<SelfSubjectAccessReview>(), spec).await;
         };
@@ -109,8 +124,7 @@ impl Requests {
     async fn review_as(&self, user: Option<&str>, reviews: Request, spec: Value) -> Result<bool, WriteError> {
         let mut request = reviews.create(&PostParams::default(), api::body(&json!({"spec": spec}))?)?;
         if let Some(user) = user {
-            let user = http::HeaderValue::try_from(user).map_err(http::Error::from);
-            request.headers_mut().insert("impersonate-user", user.map_err(kube::core::request::Error::BuildRequest)?);
+            request = impersonating(request, user)?;
         }
         Ok(self.calls.call(request).await?["status"]["allowed"] == true)
     }
@@ -127,4 +141,10 @@ impl Requests {
             }
         }
     }
+}
+
+fn impersonating<B>(mut request: http::Request<B>, user: &str) -> Result<http::Request<B>, WriteError> {
+    let user = http::HeaderValue::try_from(user).map_err(http::Error::from);
+    request.headers_mut().insert("impersonate-user", user.map_err(kube::core::request::Error::BuildRequest)?);
+    Ok(request)
 }

@@ -32,6 +32,17 @@ on worker1 iptables -D "${rule[@]}"
 doctor_in_pod() { kubectl -n "$NAMESPACE" exec deploy/maint -- /maint doctor; }
 binding=$(kubectl get clusterrolebinding maint-probe -o json | jq 'del(.metadata | .resourceVersion, .uid)')
 expect 0 "the service has its permissions" doctor_in_pod
+
+# It notices a policy that is not in effect, and applying the policy again is the remedy.
+is_confined() { [[ $(doctor_in_pod || true) != *"does not confine the probe"* ]]; }
+is_unconfined() { ! is_confined; }
+policy=$(kubectl get validatingadmissionpolicybinding maint-probe -o json | jq 'del(.metadata | .resourceVersion, .uid)')
+is_confined
+kubectl delete validatingadmissionpolicybinding maint-probe
+wait_until 30 is_unconfined
+kubectl apply -f - <<<"$policy"
+wait_until 30 is_confined
+
 kubectl delete clusterrolebinding maint-probe
 expect 3 "may not get nodes/proxy" doctor_in_pod
 

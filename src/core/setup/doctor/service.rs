@@ -44,8 +44,20 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let severity = if is_same_version { Status::Block } else { Status::Warn };
     results.push(check_crds(input, live, severity));
     results.push(check_access(input, live, severity));
+    results.extend(check_probe(live));
     results.extend(check_history(input, live));
     results
+}
+
+fn check_probe(live: &Live) -> Option<CheckResult> {
+    live.is_probe_unconfined.then(|| {
+        let message = format!(
+            "admission policy {} does not confine the probe, so the service's token can run a command in any pod",
+            names::PROBE_ACCOUNT
+        );
+        CheckResult::new(Status::Warn, None, message)
+            .help("install again with the admission policies (deploy/README.md), or set the chart's podLog.enabled")
+    })
 }
 
 fn check_history(input: &Input<'_>, live: &Live) -> Option<CheckResult> {
