@@ -15,6 +15,11 @@ pub struct InstanceManagerUpgrade {
 }
 
 impl InstanceManagerUpgrade {
+    /// Whether Longhorn has begun it.
+    pub fn has_started(&self) -> bool {
+        !matches!(self.state.as_str(), "" | "pending")
+    }
+
     /// Whether it has completed or failed. A pending one may start at any time, and a retry is a new object.
     pub fn has_ended(&self) -> bool {
         matches!(self.state.as_str(), "completed" | "failed")

@@ -25,7 +25,8 @@ pub(super) fn upgrading(upgrade: &InstanceManagerUpgrade) -> Option<Problem> {
     let object = format!("InstanceManagerUpgrade {}", upgrade.metadata.full_name());
     let state = if upgrade.state.is_empty() { "missing" } else { upgrade.state.as_str() };
     let evidence = Evidence::new(object, "status.state", state, "completed or failed");
-    let message = format!("Longhorn is upgrading the instance manager on {}", upgrade.node);
+    let verb = if upgrade.has_started() { "is upgrading" } else { "is waiting to upgrade" };
+    let message = format!("Longhorn {verb} the instance manager on {}", upgrade.node);
     Some(Problem::block(Reason::LonghornUpgrading, message, evidence))
 }
 
