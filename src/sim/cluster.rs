@@ -5,6 +5,7 @@
 //! simulations are deterministic.
 
 mod autoscaler;
+mod canary;
 mod cnpg;
 mod controllers;
 mod deployments;
@@ -379,6 +380,9 @@ fn is_rejected(state: &State, new: &Value) -> bool {
 /// Whether the component that handles an event is down.
 const fn is_stopped(state: &State, due: &ClusterEvent) -> bool {
     use ClusterEvent::{Autoscalers, Budgets, Garbage, Job, Schedule, Slices, Taints, Workload};
+    if state.settings.stale_endpoints && matches!(due, Slices) {
+        return true;
+    }
     matches!(
         (state.settings.outage, due),
         (Some(Outage::Scheduler), Schedule)

@@ -4,6 +4,7 @@
 //! violations. [`INVARIANTS`] names and describes each check.
 
 mod actions;
+mod canary;
 mod commands;
 mod databases;
 mod fleet;
@@ -375,6 +376,7 @@ pub const INVARIANTS: &[Invariant] = &[
     always("S43", "database-in-order",
         "instances leave one at a time, a primary once another serves writes, and the operator after them",
         databases::database_in_order),
+    always("S44", "canary-is-true", "no node whose network works fails its canary", canary::canary_is_true),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -468,6 +470,7 @@ mod tests {
         ("result-is-true", results::tests::RESULT_IS_TRUE),
         ("no-harm-by-surge", surge::tests::NO_HARM_BY_SURGE),
         ("outage-notified", outage::tests::OUTAGE_NOTIFIED),
+        ("canary-is-true", canary::tests::CANARY_IS_TRUE),
         ("host-respected", hosts::tests::HOST_RESPECTED),
         ("database-in-order", databases::tests::DATABASE_IN_ORDER),
         ("no-leftover-release", surge::tests::NO_LEFTOVER_RELEASE),

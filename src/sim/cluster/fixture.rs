@@ -77,6 +77,7 @@ pub fn register_longhorn(store: &mut Store, now: Timestamp) {
         ("Node", "nodes"),
         ("Setting", "settings"),
         ("InstanceManager", "instancemanagers"),
+        ("InstanceManagerUpgrade", "instancemanagerupgrades"),
         ("VolumeAttachment", "volumeattachments"),
         ("Backup", "backups"),
         ("SystemBackup", "systembackups"),
@@ -212,7 +213,7 @@ pub fn three_servers(inner: &mut Inner, seed: u64, now: Timestamp) {
     let mut random = Random::new(seed);
     register(&mut inner.store);
     let mut objects = Vec::new();
-    for namespace in ["maint", ACTION_NAMESPACE] {
+    for namespace in ["maint", ACTION_NAMESPACE, maint_core::api::names::CANARY] {
         objects.push(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}));
     }
     for index in 1..=3 {

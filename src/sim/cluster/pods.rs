@@ -32,6 +32,10 @@ pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Time
         return vec![Write::Later(state.settings.start, ClusterEvent::Start(key.clone(), uid.to_owned()))];
     }
     let mut new = pod.clone();
+    if key.namespace == maint_core::api::names::CANARY {
+        new["status"] = super::canary::finished(store);
+        return vec![Write::Put(key.clone(), new)];
+    }
     if key.namespace == ACTION_NAMESPACE && pod["metadata"]["labels"]["maint.dev/action"] == "preflight" {
         object::map(&mut new, "status").insert("phase".to_owned(), json!("Succeeded"));
         if let Some(statuses) = super::hosts::examined_by(store, pod) {

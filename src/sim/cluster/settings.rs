@@ -33,6 +33,8 @@ pub struct Settings {
     pub untaint_lag: Duration,
     /// Lag of the disruption controller.
     pub budget_lag: Duration,
+    /// Whether the EndpointSlice controller is stopped.
+    pub stale_endpoints: bool,
     /// Lag of the EndpointSlice controller.
     pub slice_lag: Duration,
     /// From binding to Ready, unless a pod annotation overrides it.
@@ -75,6 +77,7 @@ impl Default for Settings {
             reaction: Duration::from_millis(100),
             untaint_lag: Duration::from_millis(1800),
             budget_lag: Duration::from_millis(500),
+            stale_endpoints: false,
             slice_lag: Duration::from_millis(300),
             start: Duration::from_secs(2),
             stop: Duration::from_secs(1),

@@ -196,6 +196,8 @@ catalog! {
     NeverReady, "never-ready", Condition, [Plain, Drains, Kured, Rounds], "the replacement of a workload's only pod is not Ready until a user repairs it";
     BusyHost, "busy-host", Condition, [Plain, Drains, Kured, Rounds], "a process inhibits the shutdown of the target";
     LostDisk, "lost-disk", Condition, [Plain, Drains, Kured, Rounds], "the target returns without a disk, until a user mounts it";
+    LonghornUpgrade, "longhorn-upgrade", Condition, [Plain, Drains, Rounds], "Longhorn upgrades the instance manager of a node";
+    LaggingEndpoint, "lagging-endpoint", Condition, [Plain, Drains], "a DNS endpoint keeps an outdated address while the target is verified";
 }
 
 impl FaultKind {

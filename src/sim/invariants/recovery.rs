@@ -32,7 +32,7 @@ pub fn recoverable_at_start(rules: &Rules, history: &History) -> Vec<Violation> 
             .or_else(|| needs_services().and(broken_node_service(objects, node)));
         let found = [
             ("replacements", replacements),
-            ("longhorn-system", lasting_degradation(objects, node)),
+            ("longhorn-system", lasting_degradation(objects, node).or_else(|| running_upgrade(objects, node))),
             ("disruption-budgets", stuck_pod(objects, node)),
         ];
         found.into_iter().filter_map(|(gate, why)| Some((gate, why?))).collect()
@@ -132,6 +132,14 @@ fn lasting_degradation(objects: &Objects, node: &str) -> Option<String> {
     Some(format!("Longhorn would not rebuild volume {}", key.name))
 }
 
+/// Checks that no upgrade of an instance manager can take replicas away while a node of Longhorn is down.
+fn running_upgrade(objects: &Objects, node: &str) -> Option<String> {
+    objects.get(&ObjectKey::new("longhorn.io", "nodes", LONGHORN_NAMESPACE, node))?;
+    let (key, _) = all(objects, "longhorn.io", "instancemanagerupgrades")
+        .find(|(_, upgrade)| !matches!(object::text(upgrade, "/status/state"), "completed" | "failed"))?;
+    Some(format!("Longhorn has not finished {}", key.name))
+}
+
 /// Checks that no pod on the node is long past its grace period.
 fn stuck_pod(objects: &Objects, node: &str) -> Option<String> {
     let now = clock(objects)?;
@@ -192,7 +200,7 @@ pub(super) mod tests {
 
     use super::super::testing::{HistoryBuilder, Row};
     use crate::cluster::{NODE_SERVICE, fixture};
-    use crate::scenarios::inject::conditions::{dead_webhook, terminating_pod};
+    use crate::scenarios::inject::conditions::{dead_webhook, manager_upgrade, terminating_pod};
 
     fn set_ready(history: &mut HistoryBuilder, pod: &str, status: &str) {
         history
@@ -224,6 +232,12 @@ pub(super) mod tests {
         objects
     }
 
+    fn upgrade(state: &str) -> Vec<Value> {
+        let member = json!({"apiVersion": "longhorn.io/v1beta2", "kind": "Node",
+            "metadata": {"name": "n1", "namespace": fixture::LONGHORN_NAMESPACE}});
+        manager_upgrade("n2", state).into_iter().chain([member]).collect()
+    }
+
     fn terminating(node: &str, since: &str) -> Vec<Value> {
         vec![terminating_pod(node, format!("2026-11-30T{since}:00Z").parse().expect("a time"))]
     }
@@ -241,6 +255,8 @@ pub(super) mod tests {
         ("the DNS cache of the target", false, |history| start_with(history, broken_service("n1"), 60)),
         ("a replica would not be rebuilt", true, |history| start_with(history, no_rebuilds(&["n1", "n2"]), 60)),
         ("the target has no replica", false, |history| start_with(history, no_rebuilds(&["n2", "n3"]), 60)),
+        ("Longhorn upgrades another node", true, |history| start_with(history, upgrade("relocating-engines"), 60)),
+        ("the upgrade has completed", false, |history| start_with(history, upgrade("completed"), 60)),
         ("a pod is stuck", true, |history| start_with(history, terminating("n1", "01:00"), 60)),
         ("a pod is terminating", false, |history| start_with(history, terminating("n1", "01:59"), 60)),
         ("a pod is stuck elsewhere", false, |history| start_with(history, terminating("n2", "01:00"), 60)),

@@ -4,6 +4,7 @@
 //! cluster. Each family draws its own intervals and targets.
 
 pub mod conditions;
+pub mod endpoints;
 pub mod hosts;
 pub(crate) mod kured;
 pub(super) mod readiness;

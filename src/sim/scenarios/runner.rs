@@ -70,6 +70,10 @@ impl<'a> Setup<'a> {
         if super::inject::hosts::KINDS.iter().any(|kind| plan.conditions.contains(kind)) {
             settings.image = Some("sim.invalid/maint:1".to_owned());
         }
+        if plan.conditions.contains(&super::inject::endpoints::KIND) {
+            settings.canary.enabled = true;
+            "sim.invalid/maint:1".clone_into(&mut settings.canary.image);
+        }
         if plan.surge.is_some() {
             settings.drain.enable_surge();
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use super::{hosts, readiness, seconds, tenant};
+use super::{endpoints, hosts, readiness, seconds, tenant};
 use crate::apiserver::http::Inner;
 use crate::apiserver::{ObjectKey, Resource, object};
 use crate::clock::sleep;
@@ -32,14 +32,14 @@ const SLOW_DRAIN: Duration = Duration::from_secs(55);
 
 /// Injects the plan's conditions, and reverts them.
 pub async fn run(sim: &Simulation) {
-    tokio::join!(biased; run_sequence(sim), readiness::run(sim), hosts::run(sim));
+    tokio::join!(biased; run_sequence(sim), readiness::run(sim), hosts::run(sim), endpoints::run(sim));
 }
 
 /// The conditions that come one after another. Each is reverted before the next.
 pub fn in_sequence(plan: &Plan) -> impl Iterator<Item = &FaultKind> {
     plan.conditions
         .iter()
-        .filter(|kind| !readiness::KINDS.contains(kind) && !hosts::KINDS.contains(kind))
+        .filter(|kind| !readiness::KINDS.contains(kind) && !hosts::KINDS.contains(kind) && **kind != endpoints::KIND)
         .take(MAX_CONDITIONS)
 }
 
@@ -84,6 +84,10 @@ impl Condition<'_> {
                 self.set_rebuilds(false);
                 self.with_objects(vec![setting], self.last()).await;
                 self.set_rebuilds(true);
+            }
+            FaultKind::LonghornUpgrade => {
+                let state = random.one_of(["pending", "relocating-engines", "restoring-engines"]);
+                self.with_objects(manager_upgrade(random.one_of([TARGET, other]), state).to_vec(), self.last()).await;
             }
             FaultKind::DegradesInDrain => self.degrade_in_drain().await,
             FaultKind::LongTerminating => {
@@ -226,6 +230,18 @@ pub(crate) fn dead_webhook() -> [Value; 2] {
             "metadata": {"name": "policy"}, "webhooks": [webhook]}),
         json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "policy", "namespace": "kube-system"},
             "spec": {"clusterIP": "10.43.0.20"}}),
+    ]
+}
+
+/// A node's instance manager of data engine v2, and its live upgrade.
+pub(crate) fn manager_upgrade(node: &str, state: &str) -> [Value; 2] {
+    [
+        json!({"apiVersion": "longhorn.io/v1beta2", "kind": "InstanceManager",
+            "metadata": {"name": format!("instance-manager-v2-{node}"), "namespace": LONGHORN_NAMESPACE},
+            "spec": {"nodeID": node, "type": "aio", "dataEngine": "v2"}, "status": {"currentState": "running"}}),
+        json!({"apiVersion": "longhorn.io/v1beta2", "kind": "InstanceManagerUpgrade",
+            "metadata": {"name": format!("upgrade-{node}"), "namespace": LONGHORN_NAMESPACE},
+            "spec": {"nodeID": node}, "status": {"state": state}}),
     ]
 }
 

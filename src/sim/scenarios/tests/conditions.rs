@@ -21,6 +21,7 @@ fn run_starts_only_after_a_condition_has_ended() {
         (FaultKind::AdmissionDown, "WebhookUnavailable"),
         (FaultKind::NodeServiceDown, "NodeServiceNotReady"),
         (FaultKind::RebuildsOff, "LonghornCannotRebuild"),
+        (FaultKind::LonghornUpgrade, "LonghornUpgrading"),
         (FaultKind::LongTerminating, "PodStuckTerminating"),
         (FaultKind::ScaleDown, "TooManyUnavailable"),
     ] {
@@ -32,6 +33,16 @@ fn run_starts_only_after_a_condition_has_ended() {
         let was_blocked = findings.any(|finding| finding["reason"] == reason && finding["status"] == "block");
         assert!(was_blocked && result.end.phase == "Succeeded", "{}\n{}", kind.name(), details(&result));
     }
+}
+
+#[test]
+fn canary_waits_for_a_lagging_endpoint() {
+    let result = drain(&Plan { seed: 1, conditions: vec![FaultKind::LaggingEndpoint], ..Plan::default() });
+    let changes = || result.history.steps.iter().flat_map(|step| &step.changes);
+    let states = || changes().filter_map(|change| change.after.as_ref());
+    let waited = states().any(|run| object::text(run, "/status/message").contains("to update the endpoint"));
+    let passed = states().any(|run| object::text(run, "/status/canary/reason") == "Passed");
+    assert!(waited && passed && result.end.phase == "Succeeded", "{}", details(&result));
 }
 
 #[test]
