@@ -1,7 +1,7 @@
 //! Locates kured's locks from the flags of its DaemonSets.
 
 use super::flag::Flag;
-use super::flags::{FlagProblem, Flags, Origin};
+use super::flags::{FlagProblem, Flags};
 use super::lock::{Format, Lock, LockError};
 use crate::api::names::ANNOTATION_KURED_LOCK;
 use crate::facts::{Container, DaemonSet, Facts, Item, Observation, OwnerReference, Pod};
@@ -28,7 +28,7 @@ pub struct LockLocation {
     pub period_seconds: i64,
     /// `--reboot-sentinel-command`. If it is set, kured ignores the sentinel file.
     pub sentinel_command: Option<String>,
-    /// Whether kured has no window of its own, because no days or times are set.
+    /// Whether kured's own window never closes, so that its silence means that it wants no reboot.
     pub always_open: bool,
     /// Namespace and name of each DaemonSet whose pods take this lock.
     pub runners: Vec<(String, String)>,
@@ -227,7 +227,6 @@ fn locate_lock(own: &DaemonSet, flags: &Flags, all: &[&DaemonSet]) -> Result<Opt
         ));
     }
     let sentinel_command = flags.text(Flag::RebootSentinelCommand).map_err(known)?;
-    let window = [Flag::RebootDays, Flag::StartTime, Flag::EndTime];
     let is_lock_owner = |set: &DaemonSet| set.metadata.namespace == namespace && set.metadata.name == name;
     let carrier = if is_lock_owner(own) { Some(own) } else { all.iter().copied().find(|set| is_lock_owner(set)) };
     Ok(carrier.map(|carrier| LockLocation {
@@ -238,7 +237,7 @@ fn locate_lock(own: &DaemonSet, flags: &Flags, all: &[&DaemonSet]) -> Result<Opt
         concurrency,
         period_seconds,
         sentinel_command: (!sentinel_command.is_empty()).then_some(sentinel_command),
-        always_open: window.into_iter().all(|flag| flags.origin(flag) == Origin::Default),
+        always_open: super::Window::of(flags).is_ok_and(|window| window.is_always_open()),
         runners: vec![(own.metadata.namespace.clone(), own.metadata.name.clone())],
     }))
 }
@@ -404,8 +403,14 @@ mod tests {
         let first = kured("kured", "kube-system", &["--period=5m", "--reboot-sentinel=/sentinel/x"], json!({}));
         let args = &["--ds-name=kured", "--period=1m", "--start-time=22:00", "--reboot-sentinel-command=test -e /x"];
         let two = kured("kured-gpu", "kube-system", args, json!({}));
+        let args =
+            &["--period=5m", "--reboot-days=sun,mon,tue,wed,thu,fri,sat", "--start-time=0:00", "--end-time=23:59:59"];
+        let explicit = kured("kured", "kube-system", args, json!({}));
+        let weekend = kured("kured", "kube-system", &["--period=5m", "--reboot-days=sat,sun"], json!({}));
         for (row, daemon_sets, expected) in [
             ("one", vec![&first], (300, None, true)),
+            ("a window that never closes", vec![&explicit], (300, None, true)),
+            ("whole days", vec![&weekend], (300, None, false)),
             ("two on one lock", vec![&first, &two], (300, None, false)),
             ("the other first", vec![&two, &first], (300, Some("test -e /x"), false)),
         ] {

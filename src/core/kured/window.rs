@@ -54,8 +54,7 @@ impl Window {
         };
         let (start, end) = (at(Flag::StartTime)?, at(Flag::EndTime)?);
         let mut name = flags.text(Flag::TimeZone)?;
-        let closed_seconds = (start.duration_since(end).as_secs() - 1).rem_euclid(DAY_SECONDS);
-        let depends_on_zone = !days.is_empty() && (days.len() < 7 || closed_seconds > NEGLIGIBLE_SECONDS);
+        let depends_on_zone = !days.is_empty() && !covers_week(&days, start, end);
         let zone = match name.as_str() {
             "" | "UTC" => TimeZone::UTC,
             "Local" => match flags.local_zone.get() {
@@ -113,6 +112,11 @@ impl Window {
             let early = (end != TimeOfDay::MIDNIGHT).then(|| window("early", TimeOfDay::MIDNIGHT, end));
             early.into_iter().chain([window("late", start, TimeOfDay::MIDNIGHT)]).collect()
         })
+    }
+
+    /// Whether it is open on every day, for all but a negligible time.
+    pub fn is_always_open(&self) -> bool {
+        covers_week(&self.days, self.start, self.end)
     }
 
     /// Whether the window is open at `now`.
@@ -184,6 +188,11 @@ impl Window {
             push(start, tomorrow);
         }
     }
+}
+
+fn covers_week(days: &BTreeSet<i8>, start: Time, end: Time) -> bool {
+    let closed_seconds = (start.duration_since(end).as_secs() - 1).rem_euclid(DAY_SECONDS);
+    days.len() == 7 && closed_seconds <= NEGLIGIBLE_SECONDS
 }
 
 #[cfg(test)]
