@@ -257,7 +257,10 @@ pub async fn run() -> Exit {
         Err(error) => return help::report(&error),
     };
     terminal::init(cli.common.color, cli.common.verbose > 0);
-    terminal::use_cluster_options(&cli.common);
+    // The runbooks are the same for every cluster.
+    if !matches!(cli.verb, Command::Explain(_)) {
+        terminal::use_cluster_options(&cli.common);
+    }
     let profile = match cli.verb {
         Command::Serve(_) => logging::LogProfile::Service,
         Command::Demo(_) => logging::LogProfile::Demo,
@@ -337,21 +340,6 @@ impl Cli {
 }
 
 impl Common {
-    /// The cluster and configuration options as arguments for another subcommand, each with a leading space.
-    fn arguments(&self) -> String {
-        let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
-        let flags = [
-            ("--context", self.context.clone()),
-            ("--kubeconfig", path(&self.kubeconfig)),
-            ("--server", self.server.clone()),
-            ("--namespace", self.namespace.clone()),
-            ("--config", path(&self.config)),
-        ];
-        let arguments =
-            flags.into_iter().filter_map(|(flag, value)| Some(format!(" {flag} {}", input::quoted(&value?))));
-        arguments.collect()
-    }
-
     /// The options for connecting to the cluster.
     fn access(&self) -> AccessOptions {
         let probe = match (&self.probe_account, &self.probe_token_file) {

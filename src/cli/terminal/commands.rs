@@ -16,7 +16,23 @@ static OPTIONS: OnceLock<ClusterOptions> = OnceLock::new();
 /// What can precede a command on its line.
 const LEADS: [&str; 11] = ["  ", ": ", "; ", "`", "$ ", "&& ", "| ", "see ", "run ", "with ", " or "];
 /// What can also precede a command of maint, which is then recognized by its subcommand.
-const OWN_LEADS: [&str; 2] = ["(", "what "];
+const OWN_LEADS: [&str; 3] = ["(", "what ", "use "];
+/// The first arguments of the kubectl commands that maint suggests. Anything else is a sentence, or a user's text.
+const KUBECTL_ARGUMENTS: [&str; 13] = [
+    "-n",
+    "annotate",
+    "apply",
+    "auth",
+    "cluster-info",
+    "delete",
+    "describe",
+    "get",
+    "label",
+    "patch",
+    "taint",
+    "uncordon",
+    "version",
+];
 /// The subcommands whose result is the same for every cluster.
 const WITHOUT_CLUSTER: [&str; 7] = ["explain", "crds", "demo", "sim", "completion", "version", "help"];
 
@@ -31,11 +47,22 @@ struct ClusterOptions {
 
 /// Records the options for all later output.
 pub fn use_cluster_options(common: &Common) {
-    let kubeconfig = common.kubeconfig.as_ref().map(|path| path.display().to_string());
-    let (context, server, namespace) = (common.context.clone(), common.server.clone(), common.namespace.clone());
-    if [&context, &kubeconfig, &server, &namespace].into_iter().any(Option::is_some) {
-        OPTIONS.get_or_init(|| ClusterOptions { context, kubeconfig, server, namespace });
+    let options = ClusterOptions::of(common);
+    if !options.of_maint().is_empty() {
+        OPTIONS.get_or_init(|| options);
     }
+}
+
+impl Common {
+    /// The cluster and configuration options as arguments for another subcommand, each with a leading space.
+    pub(in crate::cli) fn arguments(&self) -> String {
+        let (options, config) = (ClusterOptions::of(self), self.config.as_ref().map(|path| path.display().to_string()));
+        options.of_maint().into_iter().chain(config.as_deref().map(|path| ("--config", path))).map(argument).collect()
+    }
+}
+
+fn argument((name, value): (&str, &str)) -> String {
+    format!(" {name} {}", quoted(&sanitize(value)))
 }
 
 /// The text with the options of this process in its commands.
@@ -44,13 +71,32 @@ pub(super) fn with_cluster_options(text: &str) -> Cow<'_, str> {
 }
 
 impl ClusterOptions {
+    fn of(common: &Common) -> Self {
+        Self {
+            context: common.context.clone(),
+            kubeconfig: common.kubeconfig.as_ref().map(|path| path.display().to_string()),
+            server: common.server.clone(),
+            namespace: common.namespace.clone(),
+        }
+    }
+
+    /// The names and values of the options that kubectl has too.
+    fn of_kubectl(&self) -> Vec<(&'static str, &str)> {
+        let options = [("--context", &self.context), ("--kubeconfig", &self.kubeconfig), ("--server", &self.server)];
+        options.into_iter().filter_map(|(name, value)| Some((name, value.as_deref()?))).collect()
+    }
+
+    fn of_maint(&self) -> Vec<(&'static str, &str)> {
+        self.of_kubectl().into_iter().chain(self.namespace.as_deref().map(|name| ("--namespace", name))).collect()
+    }
+
     fn add_to(&self, text: &str) -> String {
         text.split_inclusive('\n').map(|line| self.add_to_line(line)).collect()
     }
 
     /// The options go directly after the program, where they are valid wherever the command ends.
     fn add_to_line(&self, line: &str) -> String {
-        let programs = self.by_program();
+        let programs = [("maint", self.of_maint()), ("kubectl", self.of_kubectl())];
         let mut result = String::with_capacity(line.len());
         for (at, character) in line.char_indices() {
             let (before, after) = line.split_at(at);
@@ -59,26 +105,12 @@ impl ClusterOptions {
                 let arguments = arguments(after);
                 if is_command(&plain(lead), program, &arguments) {
                     let missing = options.iter().filter(|(name, _)| !arguments.split(' ').any(|word| word == *name));
-                    result.extend(missing.map(|(name, value)| format!(" {name} {}", quoted(&sanitize(value)))));
+                    result.extend(missing.copied().map(argument));
                 }
             }
             result.push(character);
         }
         result
-    }
-
-    /// Each program with the names and values of its options.
-    fn by_program(&self) -> [(&'static str, Vec<(&'static str, &str)>); 4] {
-        let (context, kubeconfig) = (("--context", &self.context), ("--kubeconfig", &self.kubeconfig));
-        [
-            ("maint", vec![context, kubeconfig, ("--server", &self.server), ("--namespace", &self.namespace)]),
-            ("kubectl", vec![context, kubeconfig]),
-            ("flux", vec![context, kubeconfig]),
-            ("helm", vec![("--kube-context", &self.context), kubeconfig]),
-        ]
-        .map(|(program, options)| {
-            (program, options.into_iter().filter_map(|(name, value)| Some((name, value.as_deref()?))).collect())
-        })
     }
 }
 
@@ -94,16 +126,14 @@ fn arguments(after_program: &str) -> String {
 fn is_command(lead: &str, program: &str, arguments: &str) -> bool {
     let follows = |leads: &[&str]| leads.iter().any(|end| lead.ends_with(end));
     let starts = lead.trim().is_empty() || follows(&LEADS);
-    if program != "maint" {
-        return starts;
-    }
     let subcommand = arguments.split(|c: char| !c.is_ascii_lowercase() && c != '-').next().unwrap_or_default();
+    if program == "kubectl" {
+        return starts && KUBECTL_ARGUMENTS.contains(&subcommand);
+    }
     // Without its command, "maint run" is a noun.
     let is_complete = subcommand != "run" || arguments.contains(" -- ");
-    (starts || follows(&OWN_LEADS))
-        && is_subcommand(subcommand)
-        && is_complete
-        && !WITHOUT_CLUSTER.contains(&subcommand)
+    let needs_cluster = !WITHOUT_CLUSTER.contains(&subcommand) && !arguments.contains(" --from ");
+    (starts || follows(&OWN_LEADS)) && is_subcommand(subcommand) && is_complete && needs_cluster
 }
 
 #[cfg(test)]
@@ -122,7 +152,9 @@ mod tests {
             "see: maint@ show n1-a; continue: maint@ release n1 && kubectl@ uncordon n1",
             "release it with `maint@ lock release --holder old`, then run maint@ resume n1-a",
             "n1-a is Draining (maint@ show n1-a)",
-            "hint: maint@ run n1 --scope reboot -- COMMAND",
+            "this scope does not reboot; use maint@ run n1 --scope reboot -- COMMAND",
+            "on hold: anna: kubectl drain hangs here; helm upgrade first",
+            "run kubectl config use-context NAME; without a cluster: maint check --from PATH",
             "fix what maint@ show n1-a reports, or maint@ hold n1 --reason TEXT",
             "next  \u{1b}[1mmaint@ doctor\u{1b}[0m",
             "maint crds | kubectl@ apply -f -",
@@ -146,8 +178,7 @@ mod tests {
             ..context("`id`")
         };
         let expected = "maint --context '`id`' --kubeconfig '/a b' --server n2:6443 --namespace ops status\n\
-            kubectl --context '`id`' --kubeconfig '/a b' get nodes\n\
-            helm --kube-context '`id`' --kubeconfig '/a b' uninstall maint";
-        assert_eq!(options.add_to("maint status\nkubectl get nodes\nhelm uninstall maint"), expected);
+            kubectl --context '`id`' --kubeconfig '/a b' --server n2:6443 get nodes";
+        assert_eq!(options.add_to("maint status\nkubectl get nodes"), expected);
     }
 }
