@@ -244,7 +244,7 @@ macro_rules! reason_table {
         /// kured's own window is closed now, or covers too little of maint's window.
         KuredWindowTooNarrow: Cluster, Perhaps, "kured's own window to be open or removed";
         /// The lock's format does not match kured's concurrency setting.
-        KuredLockFormat: Cluster, No, "the old lock to be removed (`maint lock release --garbage`)";
+        KuredLockFormat: Cluster, No, "the old lock to be removed (`maint lock release --garbage --yes`)";
         /// Another Maintenance holds kured's lock.
         KuredLockHeldByMaint: Cluster, Perhaps, "the other run to release the lock";
         /// kured has not released its lock after the reboot.

@@ -104,7 +104,7 @@ fn check_version(leader: Option<&str>) -> CheckResult {
     let leader = match leader {
         Some(VERSION) => return CheckResult::pass(format!("the leader and this command are version {VERSION}")),
         Some(other) => format!("is version {other}"),
-        None => "publishes no version".to_owned(),
+        None => "publishes no version that you may read".to_owned(),
     };
     CheckResult::new(Status::Warn, None, format!("the leader {leader}, and this command is version {VERSION}"))
         .help("use the same version for both")

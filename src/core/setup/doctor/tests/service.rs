@@ -115,7 +115,7 @@ fn reports_each_fault_of_the_installation() {
         (|s| s.facts.own_pods = known(&[replica("True"), replica("False")]), Warn, "1 of 2 replicas Ready"),
         (|s| s.facts.own_pods = failed(FailureKind::Timeout), Unknown, "cannot read own-pods"),
         (|s| s.live.leader_version = Some("9.0.0".into()), Warn, "the leader is version 9.0.0"),
-        (|s| s.live.leader_version = None, Warn, "the leader publishes no version"),
+        (|s| s.live.leader_version = None, Warn, "the leader publishes no version that you may read"),
         (|s| s.facts.maintenance_reports = Observation::Absent { at: now() }, Block, "CRDs are not installed"),
         (Setup::drop_crd_field, Block, "drops Maintenance.status.outbox.lastError"),
         (|s| { s.drop_crd_field(); s.live.leader_version = Some("0.0.1".into()); }, Warn, "the CRDs are outdated"),
