@@ -12,7 +12,7 @@ const UNTAINT: &str = "kubectl taint node worker1 maint.dev/reboot-pending:Prefe
 const UNCORDON: &str = "kubectl uncordon worker2";
 const DISOWN: &str = "kubectl annotate node worker2 maint.dev/owner-";
 const FINALIZE: &str = r#"kubectl patch maintenance run --type=merge -p '{"metadata":{"finalizers":[]}}'"#;
-const UNLOCK: &str = "maint lock release --holder maint:worker2 --daemon-set kube-system/kured --yes";
+const UNLOCK: &str = "maint lock release --holder maint:worker2 --yes --daemon-set kube-system/kured";
 const ALL: &[&str] = &[UNTAINT, UNCORDON, DISOWN, FINALIZE, UNLOCK];
 
 struct Cluster {
