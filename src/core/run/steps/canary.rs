@@ -87,6 +87,9 @@ pub fn require_pass(run: &mut Run<'_>, node: &Node) -> Flow {
 /// What DNS lacks, if that is no fault of the node's network. The canary waits for it until the phase's deadline.
 fn awaited_dns(run: &Run<'_>) -> Option<String> {
     let facts = run.input.facts;
+    if facts.dns_pods.known().is_none() || facts.services.known().is_none() || facts.endpoint_slices.known().is_none() {
+        return Some("the pods and endpoints of DNS to be read".to_owned());
+    }
     // On the only node, DNS starts after the reboot too.
     if crate::drain::is_only_node(facts) && !facts.dns_pods.valid().any(Pod::is_ready) {
         return Some("DNS to start".to_owned());

@@ -45,6 +45,15 @@ fn canary_waits_for_a_lagging_endpoint() {
     assert!(waited && passed && result.end.phase == "Succeeded", "{}", details(&result));
 }
 
+/// In this seed, a read of DNS fails just when the gates pass.
+#[test]
+fn canary_waits_while_the_endpoints_are_unknown() {
+    let case = crate::batch::SimulationCase::of(628);
+    let outcome = crate::batch::simulate(Transport::Typed, &case, false).expect("a runtime");
+    let failures: Vec<&String> = outcome.failures.iter().map(|failure| &failure.what).collect();
+    assert!(failures.is_empty() && outcome.hits.contains_key(&FaultKind::LaggingEndpoint), "{failures:?}");
+}
+
 #[test]
 fn last_replica_waits_for_its_replacement() {
     for (start, outcome, is_evicted) in [(Some(20), "Proven", true), (None, "DrainDeadline", false)] {
