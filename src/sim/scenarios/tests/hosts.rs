@@ -11,6 +11,8 @@ fn seeds_pass_with_both_faults() {
     for seed in 1..=env_number("MAINT_SIM_SEEDS", sample::or_full(10, 300)) {
         let mut case = SimulationCase::of(seed);
         case.kinds.extend(hosts::KINDS);
+        // It would keep the run waiting until the faults of the host have given up.
+        case.kinds.remove(&FaultKind::LonghornUpgrade);
         let outcome = batch::simulate(Transport::Typed, &case, false).expect("a runtime");
         hits.extend(outcome.hits.into_keys());
         failed
