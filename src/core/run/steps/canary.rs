@@ -119,7 +119,12 @@ pub fn evaluate(run: &mut Run<'_>) {
             if pod.phase == PodPhase::Succeeded && result.as_ref().is_some_and(|result| result.passes(max_lost)) {
                 (Reason::Passed.as_str(), format!("canary passed: {summary}"), result)
             } else {
-                (Reason::CanaryFailed.as_str(), format!("canary failed: {summary}"), result)
+                let cause = awaited_dns(run).map(|what| format!("; before you resume, wait for {what}"));
+                (
+                    Reason::CanaryFailed.as_str(),
+                    format!("canary failed: {summary}{}", cause.unwrap_or_default()),
+                    result,
+                )
             }
         }
         _ if run.input.maintenance.phase() != Phase::Verifying => ("", "canary aborted".to_owned(), None),

@@ -290,6 +290,17 @@ fn canary_waits_while_dns_has_an_outdated_endpoint() {
 }
 
 #[test]
+fn a_failure_names_an_outdated_endpoint() {
+    let mut sim = Simulation::new(program());
+    lossy(&mut sim.scene);
+    sim.run_until(Verifying, 0);
+    sim.scene.world.of(SourceId::DnsPods)[0]["status"]["podIP"] = json!("10.42.9.9");
+    sim.run_until(Held, 0);
+    let cause = "wait for the controller manager to update the endpoint of DNS pod kube-system/coredns-a";
+    assert!(sim.status().message.ends_with(cause), "{}", sim.describe());
+}
+
+#[test]
 fn canary_pods_are_read_only_when_one_may_exist() {
     for (enabled, phase, read) in [(false, Verifying, false), (true, Verifying, true), (true, Settling, true)] {
         let mut sim = Simulation::new(program());
