@@ -105,6 +105,8 @@ pub struct Rules {
     pub needs_approval: bool,
     /// `expected_duration_seconds`
     pub expected: SignedDuration,
+    /// `verify_timeout_seconds`
+    pub verify_timeout: SignedDuration,
     /// `return_timeout_seconds`
     pub return_timeout: SignedDuration,
     /// Strings that must never be written anywhere.
@@ -130,6 +132,7 @@ impl Default for Rules {
             breaker: Breaker::default(),
             needs_approval: false,
             expected: SignedDuration::ZERO,
+            verify_timeout: SignedDuration::from_secs(Settings::default().run.verify_timeout_seconds),
             return_timeout: SignedDuration::from_secs(Settings::default().run.return_timeout_seconds),
             secrets: Vec::new(),
         }
@@ -168,6 +171,7 @@ impl Rules {
             breaker: Breaker::new(settings.breaker.max_failed_runs),
             needs_approval: settings.mode == Mode::Approve,
             expected: SignedDuration::from_secs(settings.expected_duration_seconds),
+            verify_timeout: SignedDuration::from_secs(settings.run.verify_timeout_seconds),
             return_timeout: SignedDuration::from_secs(settings.run.return_timeout_seconds),
             ..Self::default()
         }
@@ -376,7 +380,7 @@ pub const INVARIANTS: &[Invariant] = &[
     always("S43", "database-in-order",
         "instances leave one at a time, a primary once another serves writes, and the operator after them",
         databases::database_in_order),
-    always("S44", "canary-is-true", "no node whose network works fails its canary", canary::canary_is_true),
+    always("S44", "canary-is-true", "no node whose network works fails its canary before the verification times out", canary::canary_is_true),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
