@@ -6,7 +6,7 @@ use super::simulation::Simulation;
 use super::table::*;
 use super::world::Scene;
 use crate::api::Phase::{Held, Settling, Verifying};
-use crate::api::{SourceId, names};
+use crate::api::{Phase, SourceId, names};
 
 /// The behavior of a canary pod.
 #[derive(Debug, Clone, Copy)]
@@ -290,14 +290,21 @@ fn canary_waits_while_dns_has_an_outdated_endpoint() {
 }
 
 #[test]
-fn a_failure_names_an_outdated_endpoint() {
+fn a_failure_names_an_outdated_endpoint_and_a_resume_passes_after_its_update() {
     let mut sim = Simulation::new(program());
     lossy(&mut sim.scene);
     sim.run_until(Verifying, 0);
-    sim.scene.world.of(SourceId::DnsPods)[0]["status"]["podIP"] = json!("10.42.9.9");
+    let status = &mut sim.scene.world.of(SourceId::DnsPods)[0]["status"];
+    let current = status.clone();
+    status["podIP"] = json!("10.42.9.9");
     sim.run_until(Held, 0);
     let cause = "wait for the controller manager to update the endpoint of DNS pod kube-system/coredns-a";
     assert!(sim.status().message.ends_with(cause), "{}", sim.describe());
+    sim.scene.world.of(SourceId::DnsPods)[0]["status"] = current;
+    repair(&mut sim);
+    resume(&mut sim);
+    sim.run();
+    assert_eq!(sim.status().phase, Phase::Succeeded, "{}", sim.describe());
 }
 
 #[test]
