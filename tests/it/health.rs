@@ -124,9 +124,11 @@ fn the_doctor_reviews_the_access_of_the_service() {
 
 #[test]
 fn the_doctor_warns_if_the_probe_may_request_any_path() {
-    for (code, warns) in [(404, true), (403, false), (500, false)] {
+    let rows = [(404, Some("does not confine the probe")), (403, None), (500, Some("could not be checked"))];
+    for (code, warning) in rows {
         let run = healthy().refuse(OTHER_KUBELET_PATH, code, "no").maint(&["doctor"]);
-        assert_eq!(run.stdout.contains("does not confine the probe"), warns, "{run}");
+        let expected = format!("admission policy maint-probe {}", warning.unwrap_or_default());
+        assert_eq!(run.stdout.contains(&expected), warning.is_some(), "{run}");
     }
 }
 

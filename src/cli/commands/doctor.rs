@@ -68,18 +68,19 @@ impl Doctor {
 /// Reads what only a live cluster provides.
 async fn inspect(session: &Session, facts: &Facts, stage: Stage) -> Live {
     let Session { requests, settings, installation, .. } = session;
-    let denied = async {
-        match stage {
+    let access = async {
+        let denied = match stage {
             Stage::BeforeInstall => requests.denied_to_user(doctor::install_access(settings)).await,
             Stage::Installed => requests.denied_to_service(doctor::service_access(facts, settings)).await,
-        }
+        };
+        // Without an account of the service, no token can act as the probe.
+        let has_account = stage == Stage::Installed && !matches!(denied, Observation::Absent { .. });
+        (denied, if has_account { requests.is_probe_unconfined().await } else { Observation::NotQueried })
     };
-    let (observed, kubernetes, crds, denied) =
-        tokio::join!(Observed::read(session), requests.kubernetes_version(), requests.installed_crds(), denied);
-    // Without an account of the service, no token can act as the probe.
-    let has_account = stage == Stage::Installed && !matches!(denied, Observation::Absent { .. });
+    let (observed, kubernetes, crds, (denied, is_probe_unconfined)) =
+        tokio::join!(Observed::read(session), requests.kubernetes_version(), requests.installed_crds(), access);
     Live {
-        is_probe_unconfined: has_account && requests.is_probe_unconfined().await,
+        is_probe_unconfined,
         health: observed.health(session),
         stored: observed.stored_runs + observed.stored_reports,
         kubernetes,

@@ -82,7 +82,7 @@ pub struct Live {
     /// What RBAC denies of [`service_access`], or before the installation of [`install_access`].
     pub denied: Observation<Vec<Access>>,
     /// Whether the API server lets the probe's account request any path of a kubelet.
-    pub is_probe_unconfined: bool,
+    pub is_probe_unconfined: Observation<bool>,
     /// The number of stored Maintenances and reports.
     pub stored: usize,
     /// Whether the checks run in a pod, and so can reach the cluster's Services.

@@ -73,12 +73,16 @@ impl Requests {
 
     /// Whether the API server admits a request of the probe for a path other than its two. The node does not exist, so
     /// an admitted request ends with 404 and reaches no kubelet.
-    pub async fn is_probe_unconfined(&self) -> bool {
+    pub async fn is_probe_unconfined(&self) -> Observation<bool> {
         let response = async {
             let request = impersonating(api::get(UNCONFINED_PATH)?, &self.probe_user())?;
             self.calls.call(request).await
         };
-        matches!(response.await, Err(WriteError::NotFound(_)))
+        self.observation(match response.await {
+            Ok(_) | Err(WriteError::NotFound(_)) => Ok(true),
+            Err(WriteError::Forbidden(_)) => Ok(false),
+            Err(error) => Err(error),
+        })
     }
 
     fn probe_user(&self) -> String {

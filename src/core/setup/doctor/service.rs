@@ -50,14 +50,18 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
 }
 
 fn check_probe(live: &Live) -> Option<CheckResult> {
-    live.is_probe_unconfined.then(|| {
-        let message = format!(
-            "admission policy {} does not confine the probe, so the service's token can run a command in any pod",
-            names::PROBE_ACCOUNT
-        );
-        CheckResult::new(Status::Warn, None, message)
-            .help("install again with the admission policies (deploy/README.md), or set the chart's podLog.enabled")
-    })
+    let policy = format!("admission policy {}", names::PROBE_ACCOUNT);
+    let (message, help) = match &live.is_probe_unconfined {
+        Observation::Known { value: true, .. } => (
+            format!("{policy} does not confine the probe, so the service's token can run a command in any pod"),
+            "install again with the admission policies (deploy/README.md), or set the chart's podLog.enabled",
+        ),
+        Observation::Failed { detail, .. } => {
+            (format!("{policy} could not be checked: {detail}"), "run `maint doctor` again")
+        }
+        Observation::Known { .. } | Observation::Absent { .. } | Observation::NotQueried => return None,
+    };
+    Some(CheckResult::new(Status::Warn, None, message).help(help))
 }
 
 fn check_history(input: &Input<'_>, live: &Live) -> Option<CheckResult> {

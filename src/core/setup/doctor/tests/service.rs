@@ -46,7 +46,7 @@ impl Setup {
             crds: read(crds().expect("schemas")),
             leader_version: Some(VERSION.to_owned()),
             denied: read(Vec::new()),
-            is_probe_unconfined: false,
+            is_probe_unconfined: read(false),
             is_in_cluster: false,
         };
         Self { facts, settings: settings(&format!("mode = 'auto'\nwindows = [{NIGHT}]")), live }
