@@ -55,6 +55,9 @@ struct Cli {
     verb: Command,
 }
 
+/// The environment variable that stands for `--config`.
+const CONFIG_VARIABLE: &str = "MAINT_CONFIG";
+
 /// The options that all subcommands share.
 #[derive(Debug, Args)]
 pub struct Common {
@@ -92,7 +95,7 @@ pub struct Common {
     )]
     pub probe_token_file: Option<PathBuf>,
     /// Path to a configuration file [default: the settings that the leader publishes]
-    #[arg(long, global = true, value_name = "PATH", env = "MAINT_CONFIG", help_heading = "Common options")]
+    #[arg(long, global = true, value_name = "PATH", env = CONFIG_VARIABLE, help_heading = "Common options")]
     pub config: Option<PathBuf>,
     /// Output format
     #[arg(

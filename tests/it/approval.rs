@@ -67,7 +67,7 @@ fn with_breaker(data: &[(&str, &str, String)]) -> Api {
 
 fn limited(api: &Api, arguments: &[&str]) -> Run {
     let (_folder, path) = folder(&[("maint.toml", "[breaker]\nmax_failed_runs = 1\n")]);
-    api.maint(&[arguments, &["--config", &format!("{path}/maint.toml")]].concat())
+    api.maint(&[arguments, &["--config", &format!("{path}/maint.toml")]].concat()).without(&path)
 }
 
 #[test]
@@ -82,7 +82,9 @@ fn a_reset_ends_an_open_or_unreadable_breaker() {
         for arguments in [&["status"][..], &["breaker", "status"]] {
             let run = limited(&api, arguments);
             assert!(
-                run.code == code && run.stdout.contains(part) && run.stdout.contains("maint breaker reset"),
+                run.code == code
+                    && run.stdout.contains(part)
+                    && run.stdout.contains("maint --config DUMP/maint.toml breaker reset"),
                 "{run}"
             );
         }

@@ -142,6 +142,14 @@ fn suggested_commands_reach_the_same_cluster() {
 }
 
 #[test]
+fn a_file_from_the_environment_is_not_repeated_in_suggested_commands() {
+    let (_folder, path) = crate::support::folder(&[("maint.toml", "")]);
+    let arguments = ["plan", "worker2", "--from", crate::support::DUMP, "--scope", "service-restart"];
+    let run = crate::support::maint_with(&arguments, &[("MAINT_CONFIG", &format!("{path}/maint.toml"))]);
+    assert!(run.stdout.contains("to create one: maint run worker2 --scope service-restart -- COMMAND"), "{run}");
+}
+
+#[test]
 fn the_doctor_checks_an_empty_cluster_before_the_installation() {
     let empty = |may: bool| {
         let without =

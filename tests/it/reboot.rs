@@ -4,13 +4,19 @@ use serde_json::Value;
 
 use crate::support::{Run, maint};
 
+/// Whether the output has this text, in which a command has the option that selects the cluster.
+fn says(run: &Run, part: &str, kubeconfig: &str) -> bool {
+    let expected = part.replace(": maint ", &format!(": maint --kubeconfig {kubeconfig} "));
+    format!("{}{}", run.stdout, run.stderr).contains(&expected)
+}
+
 /// Queues requests, finds their cause in the output, and cancels one. A roll then replaces the others.
 pub fn assert_requests_are_queued(kubeconfig: &str) {
     let run = |arguments: &[&str]| maint(&[arguments, &["--kubeconfig", kubeconfig]].concat());
     let rows: &[(&[&str], i32, &str)] = &[
         (&["reboot", "--all", "--dry-run"], 0, "CLEAR: 3 nodes would be rebooted"),
         (&["reboot", "n1", "--tonight", "--dry-run"], 0, "when window night opens"),
-        (&["reboot", "n1", "--dry-run"], 0, "to create one: maint --kubeconfig "),
+        (&["reboot", "n1", "--dry-run"], 0, "to create one: maint reboot n1\n"),
         (&["reboot", "--all"], 2, "use --yes"),
         (&["reboot", "n1", "--all", "-y"], 2, "cannot be used with"),
         (&["status"], 0, "no node needs a reboot."),
@@ -23,7 +29,7 @@ pub fn assert_requests_are_queued(kubeconfig: &str) {
         (&["reboot", "n1", "--tonight", "-y", "--as", "anna", "--reason", "new disk"], 0, "QUEUED 1 node"),
         (&["status"], 0, "n1 requested by person (as anna): new disk"),
         (&["status"], 0, ": n1 reboots.\n"),
-        (&["status"], 0, "/kubeconfig skip n1\n"),
+        (&["status"], 0, "To keep n1 up: maint skip n1\n"),
         (&["skip", "n1"], 0, "n1 skips window night-"),
         (&["status"], 0, ": no node reboots. n1 is on hold.\n"),
         (&["release", "n1"], 0, "released n1"),
@@ -33,7 +39,7 @@ pub fn assert_requests_are_queued(kubeconfig: &str) {
     ];
     for (arguments, code, part) in rows {
         let run = run(arguments);
-        assert!(run.code == *code && format!("{}{}", run.stdout, run.stderr).contains(part), "{run}");
+        assert!(run.code == *code && says(&run, part, kubeconfig), "{run}");
     }
     let queued = run(&["reboot", "-l", "kubernetes.io/hostname!=n1", "--tonight", "-y", "-o", "json"]);
     let document: Value = serde_json::from_str(&queued.stdout).unwrap_or_else(|_| panic!("{queued}"));
@@ -42,15 +48,15 @@ pub fn assert_requests_are_queued(kubeconfig: &str) {
     assert!(nodes.iter().all(|node| node["result"] == "queued" && node["begins"]["when"] == "window"), "{queued}");
     let is_delayed = |node: &&Value| node["message"].as_str().is_some_and(|message| message.contains(" expected "));
     assert_eq!(nodes.iter().filter(is_delayed).count(), 1, "one of them waits for the other: {queued}");
-    assert_a_roll_is_stored_and_cancelled(run);
+    assert_a_roll_is_stored_and_cancelled(run, kubeconfig);
 }
 
 /// Needs queued requests for n2 and n3. A halt keeps the runs from starting.
-fn assert_a_roll_is_stored_and_cancelled(run: impl Fn(&[&str]) -> Run) {
+fn assert_a_roll_is_stored_and_cancelled(run: impl Fn(&[&str]) -> Run, kubeconfig: &str) {
     let rows: &[(&[&str], i32, &str)] = &[
         (&["halt", "--reason", "wait"], 0, "halted"),
         (&["reboot", "n2", "-y", "--detach"], 0, "replaces the pending run"),
-        (&["cancel", "n2"], 0, "/kubeconfig reboot n2 --tonight"),
+        (&["cancel", "n2"], 0, "has ended too; to queue it again: maint reboot n2 --tonight"),
         (&["reboot", "--all", "-y", "--detach"], 0, "3 of 3 in a rolling reboot"),
         (&["cancel", "n3"], 0, "the rolling reboot continues with n"),
         (&["status"], 0, "of 3 in a rolling reboot"),
@@ -61,7 +67,7 @@ fn assert_a_roll_is_stored_and_cancelled(run: impl Fn(&[&str]) -> Run) {
     ];
     for (arguments, code, part) in rows {
         let run = run(arguments);
-        assert!(run.code == *code && format!("{}{}", run.stdout, run.stderr).contains(part), "{run}");
+        assert!(run.code == *code && says(&run, part, kubeconfig), "{run}");
     }
     let rest = run(&["cancel", "--all", "-o", "json"]);
     let document: Value = serde_json::from_str(&rest.stdout).unwrap_or_else(|_| panic!("{rest}"));

@@ -1,5 +1,5 @@
 //! Adds the options by which the user chose the cluster to the commands that a text suggests. Without them, a pasted
-//! command would reach the kubeconfig's current context, which may be another cluster.
+//! command would reach the kubeconfig's current context, which may be another cluster, or use other settings.
 
 use std::borrow::Cow;
 use std::sync::OnceLock;
@@ -7,8 +7,8 @@ use std::sync::OnceLock;
 use maint_core::text::{quoted, sanitize};
 
 use super::wrap::{command_length, plain};
-use crate::cli::Common;
 use crate::cli::subcommands::is_subcommand;
+use crate::cli::{CONFIG_VARIABLE, Common};
 
 /// The options of this process.
 static OPTIONS: OnceLock<ClusterOptions> = OnceLock::new();
@@ -36,18 +36,21 @@ const KUBECTL_ARGUMENTS: [&str; 13] = [
 /// The subcommands whose result is the same for every cluster.
 const WITHOUT_CLUSTER: [&str; 7] = ["explain", "crds", "demo", "sim", "completion", "version", "help"];
 
-/// The options by which the user chose the cluster and maint's installation.
+/// The options by which the user chose the cluster, maint's installation and the settings.
 #[derive(Debug, Default)]
 struct ClusterOptions {
     context: Option<String>,
     kubeconfig: Option<String>,
     server: Option<String>,
     namespace: Option<String>,
+    config: Option<String>,
 }
 
 /// Records the options for all later output.
 pub fn use_cluster_options(common: &Common) {
-    let options = ClusterOptions::of(common);
+    let mut options = ClusterOptions::of(common);
+    // The next command finds the file in the environment too.
+    options.config.take_if(|path| std::env::var_os(CONFIG_VARIABLE).is_some_and(|variable| variable == path.as_str()));
     if !options.of_maint().is_empty() {
         OPTIONS.get_or_init(|| options);
     }
@@ -56,8 +59,7 @@ pub fn use_cluster_options(common: &Common) {
 impl Common {
     /// The cluster and configuration options as arguments for another subcommand, each with a leading space.
     pub(in crate::cli) fn arguments(&self) -> String {
-        let (options, config) = (ClusterOptions::of(self), self.config.as_ref().map(|path| path.display().to_string()));
-        options.of_maint().into_iter().chain(config.as_deref().map(|path| ("--config", path))).map(argument).collect()
+        ClusterOptions::of(self).of_maint().into_iter().map(argument).collect()
     }
 }
 
@@ -75,19 +77,21 @@ impl ClusterOptions {
         Self {
             context: common.context.clone(),
             kubeconfig: common.kubeconfig.as_ref().map(|path| path.display().to_string()),
-            server: common.server.clone(),
+            // Without the scheme, kubectl uses HTTP.
+            server: common.server.as_ref().map(|server| format!("https://{}", server.trim_start_matches("https://"))),
             namespace: common.namespace.clone(),
+            config: common.config.as_ref().map(|path| path.display().to_string()),
         }
     }
 
     /// The names and values of the options that kubectl has too.
     fn of_kubectl(&self) -> Vec<(&'static str, &str)> {
-        let options = [("--context", &self.context), ("--kubeconfig", &self.kubeconfig), ("--server", &self.server)];
-        options.into_iter().filter_map(|(name, value)| Some((name, value.as_deref()?))).collect()
+        given([("--context", &self.context), ("--kubeconfig", &self.kubeconfig), ("--server", &self.server)]).collect()
     }
 
     fn of_maint(&self) -> Vec<(&'static str, &str)> {
-        self.of_kubectl().into_iter().chain(self.namespace.as_deref().map(|name| ("--namespace", name))).collect()
+        let own = [("--namespace", &self.namespace), ("--config", &self.config)];
+        self.of_kubectl().into_iter().chain(given(own)).collect()
     }
 
     fn add_to(&self, text: &str) -> String {
@@ -103,7 +107,7 @@ impl ClusterOptions {
             for (program, options) in programs.iter().filter(|_| character == ' ') {
                 let Some(lead) = before.strip_suffix(program) else { continue };
                 let arguments = arguments(after);
-                if is_command(&plain(lead), program, &arguments) {
+                if reaches_cluster(&plain(lead), program, &arguments) {
                     let missing = options.iter().filter(|(name, _)| !arguments.split(' ').any(|word| word == *name));
                     result.extend(missing.copied().map(argument));
                 }
@@ -112,6 +116,13 @@ impl ClusterOptions {
         }
         result
     }
+}
+
+/// The options that have a value.
+fn given<'a>(
+    options: impl IntoIterator<Item = (&'static str, &'a Option<String>)>,
+) -> impl Iterator<Item = (&'static str, &'a str)> {
+    options.into_iter().filter_map(|(name, value)| Some((name, value.as_deref()?)))
 }
 
 /// The arguments of the command whose program precedes this text.
@@ -123,7 +134,7 @@ fn arguments(after_program: &str) -> String {
 }
 
 /// Whether the name of a program starts a command that reaches a cluster, and is not a word of a sentence.
-fn is_command(lead: &str, program: &str, arguments: &str) -> bool {
+fn reaches_cluster(lead: &str, program: &str, arguments: &str) -> bool {
     let follows = |leads: &[&str]| leads.iter().any(|end| lead.ends_with(end));
     let starts = lead.trim().is_empty() || follows(&LEADS);
     let subcommand = arguments.split(|c: char| !c.is_ascii_lowercase() && c != '-').next().unwrap_or_default();
@@ -173,12 +184,13 @@ mod tests {
     fn each_program_gets_its_own_options_as_words() {
         let options = ClusterOptions {
             kubeconfig: Some("/a b".to_owned()),
-            server: Some("n2:6443".to_owned()),
+            server: Some("https://n2:6443".to_owned()),
             namespace: Some("ops".to_owned()),
+            config: Some("m.toml".to_owned()),
             ..context("`id`")
         };
-        let expected = "maint --context '`id`' --kubeconfig '/a b' --server n2:6443 --namespace ops status\n\
-            kubectl --context '`id`' --kubeconfig '/a b' --server n2:6443 get nodes";
+        let shared = "--context '`id`' --kubeconfig '/a b' --server https://n2:6443";
+        let expected = format!("maint {shared} --namespace ops --config m.toml status\nkubectl {shared} get nodes");
         assert_eq!(options.add_to("maint status\nkubectl get nodes"), expected);
     }
 }

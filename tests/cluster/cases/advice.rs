@@ -14,7 +14,11 @@ use crate::harness::kured::{DAEMONSET, LOCK};
 use crate::harness::{Cluster, wait};
 
 pub fn cases() -> Vec<Case> {
-    vec![case("advice::doctor_removes_locks_and_leftovers", doctor), case("advice::init_connects_kured", init)]
+    vec![
+        case("advice::doctor_removes_locks_and_leftovers", doctor),
+        case("advice::init_connects_kured", init),
+        case("advice::commands_reach_the_chosen_server", chosen_server),
+    ]
 }
 
 /// The families of the doctor that judge kured and the nodes.
@@ -110,6 +114,30 @@ async fn follow_doctor(cluster: &Cluster) -> Result<()> {
     run(cluster, remedies[0]).await?;
     let after = problems(cluster).await?;
     ensure!(after.is_empty(), "after `{}`: {after:#?}", remedies[0]);
+    Ok(())
+}
+
+/// The environment names no cluster, so a remedy works only with the options that the doctor had.
+async fn chosen_server(cluster: Arc<Cluster>) -> Result<()> {
+    prepare(&cluster).await?;
+    apply_kured(&cluster, &[]).await?;
+    wait_healthy(&cluster).await?;
+    let url = shell(&cluster, "kubectl config view --minify -o 'jsonpath={.clusters[0].cluster.server}'").await?.stdout;
+    let address = std::str::from_utf8(&url)?.strip_prefix("https://").context("no URL")?;
+    let doctor = format!("maint --kubeconfig {} --server {address} doctor", cluster.kubeconfig_path().display());
+    let cordon = json!({"spec": {"unschedulable": true}});
+    let faults = [
+        (format!("{KURED} annotate daemonset kured '{LOCK}=garbage'"), "maint --", " lock release "),
+        (format!("kubectl patch node worker2 --field-manager kured -p '{cordon}'"), "kubectl --", " uncordon worker2"),
+    ];
+    for (fault, program, subcommand) in faults {
+        run(&cluster, &fault).await?;
+        let text = String::from_utf8(shell(&cluster, &format!("unset KUBECONFIG; {doctor}")).await?.stdout)?;
+        let line = text.lines().find(|line| line.contains(subcommand));
+        let remedy = line.and_then(|line| line.get(line.find(program)?..)).with_context(|| text.clone())?;
+        run(&cluster, &format!("unset KUBECONFIG; {remedy}")).await?;
+        wait_healthy(&cluster).await?;
+    }
     Ok(())
 }
 

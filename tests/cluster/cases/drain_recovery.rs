@@ -88,7 +88,7 @@ async fn cancelled(cluster: Arc<Cluster>) -> Result<()> {
     serve_until_evicted(maint, &client).await?;
     drain.ensure_drained().await?;
 
-    let remedy = format!(" resume {RUN_NAME} --accept");
+    let remedy = maint.suggested(1, &format!("resume {RUN_NAME} --accept"));
     for text in [maint.cli(1, &["status"], 5).await?, maint.cli(1, &["check", "worker3", "--manual"], 3).await?] {
         ensure!(text.contains(NAMED) && text.contains(&remedy), "{text}");
     }

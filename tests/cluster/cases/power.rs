@@ -100,7 +100,8 @@ async fn between_runs(cluster: Arc<Cluster>) -> Result<()> {
     let name = report(&cluster, "worker1 -> worker2", "blocked").await?;
     wait_metrics(&["maint_matrix_broken 1", &format!("{path} 0")]).await?;
     let (status, text) = (maint.cli(1, &["status"], 3).await?, maint.cli(1, &["report", "sweep"], 3).await?);
-    ensure!(status.contains(&format!(" report {name}")) && text.contains(SENTENCE), "{status}{text}");
+    let suggested = maint.suggested(1, &format!("report {name}"));
+    ensure!(status.contains(&suggested) && text.contains(SENTENCE), "{status}{text}");
     println!("\n{status}\n{text}");
     cluster.restore_tunnel(1, "worker2")?;
     report(&cluster, "worker1 -> worker2", "clear").await?;

@@ -373,7 +373,8 @@ async fn broken_path_holds(cluster: Arc<Cluster>) -> Result<()> {
     cluster.power_off("worker3").await?;
     let client = cluster.client(1).await?;
     let shown = maint.cli(1, &["show", &name], 0).await?;
-    ensure!(shown.contains("KubeletUnreachable") && shown.contains(" resume "), "{shown}");
+    let suggested = maint.suggested(1, &format!("resume {name}"));
+    ensure!(shown.contains("KubeletUnreachable") && shown.contains(&suggested), "{shown}");
     let status = maint.cli(1, &["status"], 5).await?;
     ensure!(status.contains(&name) && status.contains("HELD"), "{status}");
     wait::until(wait::NODE_STATE, "worker3 to be gone", || async {

@@ -329,6 +329,13 @@ impl Maint {
         Ok(command)
     }
 
+    /// The command with these arguments as the output of `cli` suggests it.
+    pub fn suggested(&self, server: usize, args: &str) -> String {
+        let kubeconfig = self.cluster.kubeconfig_path();
+        let (kubeconfig, config) = (kubeconfig.display(), self.config.display());
+        format!("maint --context server-{server} --kubeconfig {kubeconfig} --config {config} {args}")
+    }
+
     /// Runs a subcommand, checks its exit code, and returns its stdout and stderr.
     pub async fn cli(&self, server: usize, args: &[&str], code: i32) -> Result<String> {
         self.cli_as(&self.cluster.kubeconfig_path(), server, args, code).await

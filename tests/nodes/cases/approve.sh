@@ -7,7 +7,7 @@ for node in worker3 worker2; do
   wait_until 300 notified "$node needs your approval.*window always.*strategy drain.*maint approve $node-"
   run_has "$node" '.phase == "Pending" and .approval.valid == false'
 done
-expect 0 "WAITING for your approval.*maint approve --all" maint status
+expect 0 "WAITING for your approval.*maint --config [^ ]+/maint.toml approve --all" maint status
 
 # An approval for an earlier window starts nothing.
 kubectl patch maintenance "$(run_name worker3)" --type merge \
