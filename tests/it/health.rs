@@ -124,9 +124,14 @@ fn the_doctor_reviews_the_access_of_the_service() {
 
 #[test]
 fn the_doctor_warns_if_the_probe_may_request_any_path() {
-    let rows = [(404, Some("does not confine the probe")), (403, None), (500, Some("could not be checked"))];
-    for (code, warning) in rows {
-        let run = healthy().refuse(OTHER_KUBELET_PATH, code, "no").maint(&["doctor"]);
+    let rows = [
+        (404, "no node", Some("does not confine the probe")),
+        (403, "the policy denied the request", None),
+        (403, "User \"anna\" cannot impersonate resource \"serviceaccounts\"", Some("was not checked")),
+        (500, "a webhook failed", Some("could not be checked")),
+    ];
+    for (code, response, warning) in rows {
+        let run = healthy().refuse(OTHER_KUBELET_PATH, code, response).maint(&["doctor"]);
         let expected = format!("admission policy maint-probe {}", warning.unwrap_or_default());
         assert_eq!(run.stdout.contains(&expected), warning.is_some(), "{run}");
     }

@@ -80,7 +80,7 @@ impl Requests {
         };
         self.observation(match response.await {
             Ok(_) | Err(WriteError::NotFound(_)) => Ok(true),
-            Err(WriteError::Forbidden(_)) => Ok(false),
+            Err(WriteError::Forbidden(why)) if !why.contains("cannot impersonate") => Ok(false),
             Err(error) => Err(error),
         })
     }

@@ -56,6 +56,11 @@ fn check_probe(live: &Live) -> Option<CheckResult> {
             format!("{policy} does not confine the probe, so the service's token can run a command in any pod"),
             "install again with the admission policies (deploy/README.md), or set the chart's podLog.enabled",
         ),
+        Observation::Failed { kind: FailureKind::Forbidden, .. } => {
+            return Some(CheckResult::not_applicable(format!(
+                "{policy} was not checked: you may not impersonate the probe"
+            )));
+        }
         Observation::Failed { detail, .. } => {
             (format!("{policy} could not be checked: {detail}"), "run `maint doctor` again")
         }
