@@ -260,10 +260,7 @@ pub async fn run() -> Exit {
         Err(error) => return help::report(&error),
     };
     terminal::init(cli.common.color, cli.common.verbose > 0);
-    // The runbooks are the same for every cluster.
-    if !matches!(cli.verb, Command::Explain(_)) {
-        terminal::use_cluster_options(&cli.common);
-    }
+    terminal::use_cluster_options(&cli.common, &cli.verb);
     let profile = match cli.verb {
         Command::Serve(_) => logging::LogProfile::Service,
         Command::Demo(_) => logging::LogProfile::Demo,

@@ -18,7 +18,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{Color, Common, Output};
-pub use commands::use_cluster_options;
+pub(super) use commands::use_cluster_options;
 use escape::Colors;
 pub use escape::one_line;
 pub use live::{Screen, redraw, with_progress};
@@ -89,8 +89,7 @@ impl Stream {
     }
 
     fn text(self, text: &str, colors: Colors) -> io::Result<()> {
-        let text = commands::with_cluster_options(text);
-        let text = escape::text(&text, if self.has_color() { colors } else { Colors::None });
+        let text = escape::text(text, if self.has_color() { colors } else { Colors::None });
         match self.width() {
             Some(width) => self.write(&wrap::lines(&text, width)),
             None => self.write(&text),
@@ -135,7 +134,7 @@ pub fn folds() -> bool {
 /// Writes text to stdout. Every newline starts a line, so pass a value from the cluster through `text::sanitize`, or
 /// its line through [`line()`].
 pub fn stdout(text: &str) -> io::Result<()> {
-    Stream::Stdout.text(text, Colors::Own)
+    Stream::Stdout.text(&commands::with_cluster_options(text), Colors::Own)
 }
 
 /// A complete line for [`stdout`] or [`stderr`], in which no value can start another.
@@ -145,10 +144,11 @@ pub fn line(text: &str) -> String {
 
 /// Writes diagnostics to stderr, like [`stdout`].
 pub fn stderr(text: &str) -> io::Result<()> {
-    Stream::Stderr.text(text, Colors::Own)
+    Stream::Stderr.text(&commands::with_cluster_options(text), Colors::Own)
 }
 
-/// Writes text that a library has colored, such as help or a configuration error.
+/// Writes text that a library has colored, such as help or a configuration error. It may quote a file, so its
+/// commands get no options.
 pub fn rendered(stream: Stream, text: &str) -> io::Result<()> {
     stream.text(text, Colors::Any)
 }

@@ -155,6 +155,20 @@ fn a_file_from_the_environment_is_not_repeated_in_suggested_commands() {
 }
 
 #[test]
+fn the_steps_of_init_and_a_quoted_line_do_not_get_the_file() {
+    let line = "mode = 'bad' # see maint status";
+    let (_folder, path) = crate::support::folder(&[("empty.toml", ""), ("bad.toml", line)]);
+    let with = |file: &str, arguments: &[&str]| {
+        let options = ["--from", crate::support::DUMP, "--config", &format!("{path}/{file}")];
+        crate::support::maint(&[arguments, &options].concat())
+    };
+    let init = with("empty.toml", &["init", "--values"]);
+    assert!(init.stderr.contains("maint doctor") && !init.stderr.contains("empty.toml doctor"), "{init}");
+    let doctor = with("bad.toml", &["doctor"]);
+    assert!(doctor.stderr.contains(line), "{doctor}");
+}
+
+#[test]
 fn the_doctor_checks_an_empty_cluster_before_the_installation() {
     let empty = |may: bool| {
         let without =

@@ -2,13 +2,14 @@
 //! command would reach the kubeconfig's current context, which may be another cluster, or use other settings.
 
 use std::borrow::Cow;
+use std::path::Path;
 use std::sync::OnceLock;
 
 use maint_core::text::{quoted, sanitize};
 
 use super::wrap::{command_length, plain};
 use crate::cli::subcommands::is_subcommand;
-use crate::cli::{CONFIG_VARIABLE, Common};
+use crate::cli::{CONFIG_VARIABLE, Command, Common};
 
 /// The options of this process.
 static OPTIONS: OnceLock<ClusterOptions> = OnceLock::new();
@@ -46,11 +47,15 @@ struct ClusterOptions {
     config: Option<String>,
 }
 
-/// Records the options for all later output.
-pub fn use_cluster_options(common: &Common) {
-    let mut options = ClusterOptions::of(common);
-    // The next command finds the file in the environment too.
-    options.config.take_if(|path| std::env::var_os(CONFIG_VARIABLE).is_some_and(|variable| variable == path.as_str()));
+/// Records the options for the later output of a subcommand.
+pub(in crate::cli) fn use_cluster_options(common: &Common, subcommand: &Command) {
+    let options = match subcommand {
+        // The runbooks are the same for every cluster.
+        Command::Explain(_) => return,
+        // Its next steps are about the settings that it proposes.
+        Command::Init(_) => ClusterOptions { config: None, ..ClusterOptions::of(common) },
+        _ => ClusterOptions::of(common),
+    };
     if !options.of_maint().is_empty() {
         OPTIONS.get_or_init(|| options);
     }
@@ -80,7 +85,11 @@ impl ClusterOptions {
             // Without the scheme, kubectl uses HTTP.
             server: common.server.as_ref().map(|server| format!("https://{}", server.trim_start_matches("https://"))),
             namespace: common.namespace.clone(),
-            config: common.config.as_ref().map(|path| path.display().to_string()),
+            config: common
+                .config
+                .as_deref()
+                .filter(|path| is_needed_again(path))
+                .map(|path| path.display().to_string()),
         }
     }
 
@@ -118,6 +127,13 @@ impl ClusterOptions {
     }
 }
 
+/// Whether the next command needs `--config` to read this file, and can read it. A pipe can be read only once.
+fn is_needed_again(config: &Path) -> bool {
+    let is_in_environment = std::env::var_os(CONFIG_VARIABLE).is_some_and(|variable| variable == config);
+    let is_descriptor = ["/dev/stdin", "/dev/fd", "/proc"].iter().any(|start| config.starts_with(start));
+    config.is_file() && !is_descriptor && !is_in_environment
+}
+
 /// The options that have a value.
 fn given<'a>(
     options: impl IntoIterator<Item = (&'static str, &'a Option<String>)>,
@@ -141,8 +157,8 @@ fn reaches_cluster(lead: &str, program: &str, arguments: &str) -> bool {
     if program == "kubectl" {
         return starts && KUBECTL_ARGUMENTS.contains(&subcommand);
     }
-    // Without its command, "maint run" is a noun.
-    let is_complete = subcommand != "run" || arguments.contains(" -- ");
+    // "maint serve" is a noun, and so is "maint run" without its command.
+    let is_complete = subcommand != "serve" && (subcommand != "run" || arguments.contains(" -- "));
     let needs_cluster = !WITHOUT_CLUSTER.contains(&subcommand) && !arguments.contains(" --from ");
     (starts || follows(&OWN_LEADS)) && is_subcommand(subcommand) && is_complete && needs_cluster
 }
@@ -174,9 +190,19 @@ mod tests {
             "maint:n1: maint run n1-a holds the lock, and lets maint reboot the node",
             "the file is truncated (kubectl writes the kind last); maint is not installed",
             "next: maint explain NodeNotBack",
+            "`maint serve` refuses these settings",
         ];
         for row in rows {
             assert_eq!(context("prod").add_to(&row.replace('@', "")), row.replace('@', " --context prod"));
+        }
+    }
+
+    #[test]
+    fn a_file_that_cannot_be_read_again_is_not_suggested() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        assert!(is_needed_again(file.path()));
+        for once in ["/dev/stdin", "/dev/fd/0", "/proc/self/status", "/dev/null"] {
+            assert!(!is_needed_again(Path::new(once)), "{once}");
         }
     }
 
