@@ -102,6 +102,7 @@ mutants! {
     LeavesTheTaint, "leaves-the-taint", "the taint that steers pods is never removed";
     // After commit.
     RedTunnelPasses, "red-tunnel-passes", "a broken path does not keep the node cordoned";
+    IgnoresDnsEndpoints, "ignores-dns-endpoints", "the canary starts while DNS has an outdated endpoint";
     ToleratesLostPaths, "tolerates-lost-paths", "a path that a rebooted server has lost counts as a failed worker";
     TimeOutPasses, "time-out-passes", "a verification timeout counts as a pass";
     TakesOldBoot, "takes-old-boot", "a Ready node counts as rebooted regardless of its boot ID";

@@ -77,6 +77,7 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::ForgetsWorkloads, Plain("cancelled-while-down"), 1),
     // After commit.
     search(Mutant::RedTunnelPasses, Plain("held"), 1),
+    search(Mutant::IgnoresDnsEndpoints, Sweep(Family::Plain), 628),
     search(Mutant::ToleratesLostPaths, Plain("server-loses-worker"), 1),
     search(Mutant::TimeOutPasses, Plain("held"), 1),
     search(Mutant::TakesOldBoot, Plain("drain"), 1),

@@ -86,6 +86,7 @@ pub fn require_pass(run: &mut Run<'_>, node: &Node) -> Flow {
 
 /// What DNS lacks, if that is no fault of the node's network. The canary waits for it until the phase's deadline.
 fn awaited_dns(run: &Run<'_>) -> Option<String> {
+    crate::mutant!(IgnoresDnsEndpoints => return None);
     let facts = run.input.facts;
     if facts.dns_pods.known().is_none() || facts.services.known().is_none() || facts.endpoint_slices.known().is_none() {
         return Some("the pods and endpoints of DNS to be read".to_owned());
