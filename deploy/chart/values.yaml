@@ -11,15 +11,22 @@ image:
 # Secrets in the release's namespace, as [{name: NAME}].
 imagePullSecrets: []
 
-# maint's configuration, with the keys of config/maint.toml. The chart sets the namespaces. Quote "off", which YAML
-# reads as false. A key that ends in _seconds takes a number or a duration, such as 15m.
-config: {}
-#   mode: auto
-#   windows:
-#     - {name: nightly, days: [mon, tue, wed, thu], start: "23:30", duration: 5h, zone: Europe/Berlin}
-
-# The configuration as TOML, for `--set-file configToml=maint.toml`. Keys of `config` override it.
+# maint's settings as TOML, with the keys of config/maint.toml. `maint init --values` writes them here, and the manual's
+# examples go here. The chart sets the namespaces. For a file of its own, pass `--set-file configToml=maint.toml`.
 configToml: ""
+# configToml: |
+#   mode = "auto"
+#
+#   [[windows]]
+#   name = "nightly"
+#   days = ["mon-thu"]
+#   start = "23:30"
+#   duration = "5h"
+#   zone = "Europe/Berlin"
+
+# The same keys as YAML. They override those of configToml, and a list replaces the whole list. Helm's notes name each
+# key that the two set differently. Quote "off", which YAML reads as false.
+config: {}
 
 # Receivers' URLs and secrets. Each becomes the file /etc/maint/secrets/KEY, from the Secret maint-notify.
 secrets: {}

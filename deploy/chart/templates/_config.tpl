@@ -20,16 +20,26 @@
 {{- end }}
 {{- end }}
 
+{{/* The settings that must agree with the chart's objects, as JSON. Each key names what the user chose them with. */}}
+{{- define "maint.fixedSettings" -}}
+{{- $fixed := dict "the release's namespace" (dict "namespace" .Release.Namespace) }}
+{{- if .Values.actions.enabled }}
+  {{- $pods := dict "namespace" .Values.actions.namespace }}
+  {{- $_ := set $fixed "actions.namespace" (dict "action" (dict "pod" $pods) "kured" (dict "sentinel" $pods)) }}
+{{- end }}
+{{- if .Values.podLog.enabled }}
+  {{- $_ := set $fixed "podLog" (dict "matrix" (dict "probe" "pod-log" "pod_log_namespace" .Values.podLog.namespace)) }}
+{{- end }}
+{{- toJson $fixed }}
+{{- end }}
+
 {{/* maint.toml: what the switches enable, then the user's settings, then what must agree with the chart's objects. */}}
 {{- define "maint.config" -}}
 {{- $values := .Values }}
 {{- $config := dict }}
-{{- $fixed := dict "namespace" .Release.Namespace }}
 {{- if $values.actions.enabled }}
   {{- $_ := set $config "action" (dict "pod" (dict "enabled" true)) }}
   {{- $_ := set $config "kured" (dict "sentinel" (dict "enabled" $values.kured.enabled)) }}
-  {{- $_ := set $fixed "action" (dict "pod" (dict "namespace" $values.actions.namespace)) }}
-  {{- $_ := set $fixed "kured" (dict "sentinel" (dict "namespace" $values.actions.namespace)) }}
 {{- end }}
 {{- if $values.canary.enabled }}
   {{- $_ := set $config "canary" (dict "enabled" true) }}
@@ -38,14 +48,14 @@
 {{- if ($values.steering).enabled }}
   {{- $_ := set $config "drain" (dict "steer" true) }}
 {{- end }}
-{{- if $values.podLog.enabled }}
-  {{- $_ := set $fixed "matrix" (dict "probe" "pod-log" "pod_log_namespace" $values.podLog.namespace) }}
-{{- end }}
 {{- $file := fromToml $values.configToml }}
 {{- with $file.Error }}
   {{- fail (printf "configToml is not valid TOML: %s" .) }}
 {{- end }}
-{{- $config = mergeOverwrite $config $file (deepCopy $values.config) $fixed }}
+{{- $config = mergeOverwrite $config $file (deepCopy $values.config) }}
+{{- range $fixed := include "maint.fixedSettings" . | fromJson }}
+  {{- $config = mergeOverwrite $config $fixed }}
+{{- end }}
 {{- if ne $values.kured.namespace "kube-system" }}
   {{- $_ := set $config "trusted_namespaces" (append ($config.trusted_namespaces | default list) $values.kured.namespace | uniq) }}
 {{- end }}
@@ -71,6 +81,31 @@
 {{- end }}
 {{- include "maint.integers" (dict "value" $config) }}
 {{- toToml $config }}
+{{- end }}
+
+{{/*
+A line for each key of the table .before that has another value in .after. A list is one value, because a merge replaces
+it whole. The comparison is of JSON, in which the integers of TOML equal the floats of Helm.
+*/}}
+{{- define "maint.changedKeys" -}}
+{{- range $key, $before := .before }}
+  {{- $after := get $.after $key }}
+  {{- if and (kindIs "map" $before) (kindIs "map" $after) }}
+    {{- include "maint.changedKeys" (dict "before" $before "after" $after "path" (print $.path $key ".") "by" $.by) }}
+  {{- else if ne (toJson $before) (toJson $after) }}
+    {{- printf "\n  %s%s is overridden by %s" $.path $key $.by }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* A line for each setting of the user that does not reach maint.toml. It repeats the merges of "maint.config". */}}
+{{- define "maint.overriddenKeys" -}}
+{{- $file := fromToml .Values.configToml }}
+{{- $own := mergeOverwrite (fromToml .Values.configToml) (deepCopy .Values.config) }}
+{{- include "maint.changedKeys" (dict "before" $file "after" $own "path" "" "by" "config") }}
+{{- range $by, $fixed := include "maint.fixedSettings" . | fromJson }}
+  {{- include "maint.changedKeys" (dict "before" $own "after" (mergeOverwrite (deepCopy $own) $fixed) "path" "" "by" $by) }}
+{{- end }}
 {{- end }}
 
 {{/* The name changes with the content, so a change replaces the pods one at a time. */}}

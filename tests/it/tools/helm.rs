@@ -46,11 +46,25 @@ fn template_with(namespace: &str, values: &Value, flags: &[&str]) -> Result<Stri
     run("helm", &[arguments.as_slice(), flags].concat())
 }
 
+/// The lines of Helm's notes that name an overridden setting.
+pub(super) fn overridden(namespace: &str, values: &Value) -> Vec<String> {
+    let (_folder, path) = folder(&[("values.json", &values.to_string())]);
+    let (file, image) = (format!("--values={path}/values.json"), "--set=image.repository=maint");
+    let output = run("helm", &["install", "any", "deploy/chart", "--dry-run=client", "-n", namespace, &file, image]);
+    let output = output.expect("the chart renders");
+
+    let (_, notes) = output.split_once("\nNOTES:\n").expect("notes");
+    let lines: Vec<String> =
+        notes.lines().filter(|line| line.contains(" is overridden by ")).map(|line| line.trim().to_owned()).collect();
+    assert_eq!(notes.contains("WARNING"), !lines.is_empty(), "{notes}");
+    lines
+}
+
 pub(super) fn chart(namespace: &str, values: &Value) -> Objects {
     objects(&template(namespace, values).expect("the chart renders"))
 }
 
-fn settings(objects: &Objects, namespace: &str) -> Settings {
+pub(super) fn settings(objects: &Objects, namespace: &str) -> Settings {
     let text = objects[&format!("ConfigMap/{namespace}/maint-config")]["data"]["maint.toml"].as_str().expect("TOML");
     Settings::parse(text, "maint.toml").unwrap_or_else(|errors| panic!("{}\n{text}", errors.render(false)))
 }
@@ -292,6 +306,56 @@ fn the_configuration_keeps_its_types_and_restarts_the_pods() {
         text.split("\n---\n").find(|part| part.contains("\nkind: Deployment\n")).expect("a Deployment").to_owned()
     };
     assert_ne!(pods(&json!({})), pods(&rows[0]));
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_notes_name_each_key_that_config_overrides() {
+    let text = "mode = 'approve'\ntrusted_namespaces = ['a', 'b']\ndrain.steer = true\n\
+        run = { drain_timeout_seconds = 6048000, sweeps = 2 }\naction.pod.command = ['reboot']\n\
+        [[windows]]\nname = 'a'\ndays = ['sat']\nstart = '02:00'\nend = '05:00'\nzone = 'UTC'";
+    let same = json!(text.parse::<toml::Table>().expect("TOML"));
+    let mut daily = same["windows"].clone();
+    daily[0]["days"] = json!(["mon-sun"]);
+
+    let rows: [(Value, &[&str]); 8] = [
+        (json!({}), &[]),
+        (same, &[]),
+        (json!({"cluster_name": "home", "run": {"go_seconds": 20}, "drain": {}}), &[]),
+        (json!({"mode": "auto", "windows": daily}), &["mode", "windows"]),
+        (json!({"run": {"sweeps": 3, "drain_timeout_seconds": 6_048_000}}), &["run.sweeps"]),
+        (json!({"action": {"pod": {"command": ["reboot", "-f"]}}}), &["action.pod.command"]),
+        (json!({"trusted_namespaces": ["a"]}), &["trusted_namespaces"]),
+        // An empty value wins too.
+        (json!({"drain": {"steer": false}, "windows": []}), &["drain.steer", "windows"]),
+    ];
+    for (config, keys) in rows {
+        let expected: Vec<String> = keys.iter().map(|key| format!("{key} is overridden by config")).collect();
+        assert_eq!(overridden("maint", &json!({"configToml": text, "config": config})), expected, "{config}");
+    }
+
+    let both = json!({"configToml": "mode = 'approve'", "config": {"mode": "auto"}});
+    assert_eq!(Ok(settings(&chart("maint", &both), "maint")), Settings::parse("mode = 'auto'", "expected"));
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_notes_name_each_key_that_the_chart_overrides() {
+    let text = "namespace = 'maint'\naction.pod.namespace = 'a'\nkured.sentinel.namespace = 'maint-actions'\n\
+        matrix = { probe = 'node-proxy', pod_log_namespace = 'b' }";
+    assert_eq!(overridden("maint", &json!({"configToml": text})), [""; 0]);
+
+    let expected = [
+        "action.pod.namespace is overridden by actions.namespace",
+        "matrix.pod_log_namespace is overridden by podLog",
+        "matrix.probe is overridden by podLog",
+        "namespace is overridden by the release's namespace",
+    ];
+    for (form, value) in [("configToml", json!(text)), ("config", json!(text.parse::<toml::Table>().expect("TOML")))] {
+        let mut values = all_switches();
+        values[form] = value;
+        assert_eq!(overridden("ops", &values), expected, "{form}");
+    }
 }
 
 #[test]
