@@ -46,10 +46,16 @@ spec:
       enabled: true
     # A Secret with the key slack-url, for example from SOPS.
     existingSecret: maint-notify
-    config:
-      mode: observe
-      windows:
-        - {name: nightly, days: [mon, tue, wed, thu], start: "23:30", duration: 5h, zone: Europe/Berlin}
-      notify:
-        slack:
-          - {name: ops, url_file: /etc/maint/secrets/slack-url}
+    configToml: |
+      mode = "observe"
+
+      [[windows]]
+      name = "nightly"
+      days = ["mon", "tue", "wed", "thu"]
+      start = "23:30"
+      duration = "5h"
+      zone = "Europe/Berlin"
+
+      [[notify.slack]]
+      name = "ops"
+      url_file = "/etc/maint/secrets/slack-url"
