@@ -7,6 +7,8 @@ mod flux;
 mod helm;
 mod init;
 mod kyverno;
+#[cfg(target_os = "linux")]
+mod manual;
 mod prometheus;
 #[cfg(target_os = "linux")]
 mod shells;

@@ -1,24 +1,101 @@
-# The README's installation leads to a verified reboot beside a stock kured. After the step that `maint init` printed,
-# kured reboots the next node, and the canary runs without a registry.
+# A new user's way beside a stock kured: the README's installation and reboot, the guide to the first night up to an
+# unattended reboot and its message in Slack, and then the upgrade.
+block() { documented ../runbooks/guide/first-night.md "$1"; }
+# follow TEXT PATTERN: pastes the guide's block with this text, which must succeed and print this.
+follow() { expect 0 "$2" as_user "$(block "$1")"; }
+images_of_replicas() {
+  kubectl -n maint get pods -l app.kubernetes.io/name=maint -o json |
+    jq -r '[.items[] | select(.metadata.deletionTimestamp | not) | select(.status.phase == "Running").spec.containers[0].image] | join(" ")'
+}
+# stays_healthy SECONDS
+stays_healthy() {
+  local -i end=$((SECONDS + $1))
+  while ((SECONDS < end)); do
+    as_user "maint status" >"$CHECKOUT/status" || fail "maint status failed:"$'\n'"$(<"$CHECKOUT/status")"
+    lacks UNHEALTHY <"$CHECKOUT/status"
+    sleep 5
+  done
+}
+
 install_stock_kured
 prepare_for_readme
 
+log "the README"
 before=$(boot_id worker2)
-run_readme worker2
+build_and_load
+install_and_reboot worker2
 was_verified worker2 "$before" pod
 wait_until 120 nothing_is_left
 assert_equal "$(kubectl -n kube-system get deployment coredns -o 'jsonpath={.spec.replicas}')" 2
 
-connect=$(grep -E '^ +kubectl .* patch daemonset ' "$CHECKOUT/output")
-as_user "$connect"
-enable_canary
-kubectl -n kube-system rollout status daemonset/kured --timeout=180s
-wait_until 120 as_user "maint doctor"
+log "the first night: a window and Slack"
+block configToml: |
+  sed "s/02:00/$(date -u -d '-10 minutes' +%H:%M)/; t; s/05:00/$(date -u -d '+3 hours' +%H:%M)/; s|Europe/Berlin|UTC|" |
+  python3 "$HERE/edit_values.py" "$CHECKOUT/values.yaml"
+block slack-url: | sed "s|https://hooks.*|https://$HUB_ADDRESS:8443/slack|" >>"$CHECKOUT/values.yaml"
+shorten_waits
+follow "maint notify test" "nightly.*delivered"
 
+log "the first night: kured"
+as_user "$(block "maint init")" | tee "$CHECKOUT/screen"
+lacks "deploy/image/archive|--create-namespace" <"$CHECKOUT/screen"
+connect=$(printed_commands "Connect kured" kubectl <"$CHECKOUT/screen")
+as_user "$connect"
+follow "maint doctor" READY
+
+# Without a metrics server, the autoscaler that `maint init` chose is inactive. The monitor checks it several times.
+expect 1 NotFound kubectl get apiservice v1beta1.metrics.k8s.io
+has_setting '^dns_seconds = 5$'
+stays_healthy 20
+# The first post-check and the README's run ended before Slack was added.
+notified . | lacks "post-check passed|worker2 is (being maintained|rebooted)"
+
+log "the first night: observe, and then auto"
 before=$(boot_id worker3)
-as_user "maint reboot worker3 --yes" </dev/null
+on worker3 touch /var/run/reboot-required
+wait_until 120 run_has worker3 '.phase == "Pending"'
+follow "maint check" "CLEAR worker1, worker2, worker3"
+assert_equal "$(boot_id worker3)" "$before"
+
+sed -i 's/mode = "observe"/mode = "auto"/' "$CHECKOUT/values.yaml"
+expect 0 "in mode auto" as_user "$(block "maint notify test" | grep ^helm)"
+wait_until 120 has_setting '^mode = "auto"'
+wait_for_phase worker3 Succeeded
 was_verified worker3 "$before" kured
-run_has worker3 '.canary.reason == "Passed"'
+assert_equal "$(latest_run worker3 | jq -r .spec.trigger)" unattended
+wait_until 60 notified "home: no action needed.*worker3 is rebooted and verified.*matrix 9/9 -&gt; 9/9"
+
+# A node that needs no reboot gets one on request.
+before=$(boot_id worker1)
+as_user "$(block --tonight | sed s/NODE/worker1/)"
+wait_for_phase worker1 Succeeded
+has_rebooted worker1 "$before"
+
+log "the upgrade"
+old_images=$(images_of_replicas)
+settings=$(as_user "maint config show 2>/dev/null")
+cp "$CHECKOUT/values.yaml" "$CHECKOUT/values.before"
+echo "the next release" >>"$BUILT"
+as_user "$(with_test_ca "$(documented README.md --install-cli)")" | tee "$CHECKOUT/screen"
+# A command that replaces the file would lose the user's edits.
+lacks "> values.yaml" <"$CHECKOUT/screen"
+
+image=$(tar -xOf "$CHECKOUT/target/maint-image.tar" index.json | jq -r '.manifests[0].annotations["io.containerd.image.name"]')
+lacks "$image" <<<"$old_images"
+assert_equal "$(images_of_replicas)" "$image $image"
+for node in "${NODES[@]}"; do expect 0 "$image" on "$node" ctr -n k8s.io images ls -q; done
+cmp "$BUILT" "$STATE/home/.cargo/bin/maint"
+assert_equal "$(diff "$CHECKOUT"/values.{before,yaml} | grep '^>')" ">   tag: \"${image##*:}\""
+wait_until 60 has_setting "^image = .$image"
+assert_equal "$(as_user "maint config show 2>/dev/null")" "${settings/"${old_images%% *}"/$image}"
+stays_healthy 1
+
+log "the new image creates kured's sentinel, and is the canary without a registry"
+enable_canary
+before=$(boot_id worker2)
+as_user "maint reboot worker2 --yes"
+was_verified worker2 "$before" kured
+run_has worker2 '.canary.reason == "Passed"'
 
 remove_readme_installation
 kubectl -n kube-system delete daemonset kured --cascade=foreground

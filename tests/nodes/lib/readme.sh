@@ -1,11 +1,15 @@
 # Runs the README's installation on a cluster without maint. Its commands are read from the README.
 
 readonly CHECKOUT=$STATE/user/readme
+# Stands for the result of the build, which `deploy/image/archive` then skips.
+readonly BUILT=$CHECKOUT/built
 
-# as_user COMMANDS: in a copy of the checkout, with the prebuilt binary and with Cargo's directory first in the PATH.
+# as_user COMMANDS [OPTION...]: pastes them into a terminal of 80 columns, and prints its screen. The shell is in a copy of the
+# checkout, with Cargo's directory first in its PATH. The options are those of terminal.py.
 as_user() {
-  (cd "$CHECKOUT" && in_hub env "MAINT_BINARY=$STATE/bin/maint" "PATH=$STATE/home/.cargo/bin:$CHECKOUT/bin:$STATE/bin:/usr/sbin:/usr/bin" \
-    SHELL=/bin/bash timeout --foreground 1200 bash -exc "$1")
+  log "pasting: $1"
+  (cd "$CHECKOUT" && in_hub env "MAINT_BINARY=$BUILT" "PATH=$STATE/home/.cargo/bin:$CHECKOUT/bin:$STATE/bin:/usr/sbin:/usr/bin" \
+    python3 "$HERE/terminal.py" "${@:2}" -- "$1")
 }
 
 install_stock_kured() {
@@ -15,11 +19,21 @@ install_stock_kured() {
   kubectl -n kube-system rollout status daemonset/kured --timeout=120s
 }
 
+# maint waits for a post-check if a node has only just become Ready, which a user's nodes have not. The kubelet keeps this
+# time until the condition changes.
+make_nodes_old() {
+  local node patch
+  patch=$(jq -nc '{status: {conditions: [{type: "Ready", lastTransitionTime: (now - 3600 | todate)}]}}')
+  for node in "${NODES[@]}"; do kubectl patch node "$node" --subresource status --patch "$patch"; done
+}
+
 # One CoreDNS replica as on k3s, and workloads to drain.
 prepare_for_readme() {
+  make_nodes_old
   rm -rf "$CHECKOUT" "$STATE/home/.cargo"
   mkdir -p "$CHECKOUT" "$STATE/user/overlay"
   cp -r "$ROOT/deploy" "$CHECKOUT"
+  cp "$STATE/bin/maint" "$BUILT"
   # The nodes have no SSH server. They share one home directory.
   install -D /dev/stdin "$CHECKOUT/bin/scp" <<END
 #!/bin/bash
@@ -39,23 +53,67 @@ END
   kubectl -n shop rollout status statefulset/db --timeout=120s
 }
 
-# run_readme NODE: runs the commands, and those that `maint init` prints for the image. The image trusts the test's
-# receiver. The output of the first block is also in $CHECKOUT/output.
-run_readme() {
-  local build commands last
-  build=$(documented ../README.md "maint init")
-  as_user "${build/--install-cli/--install-cli --ca-file $STATE/receiver-ca.crt}" </dev/null 2>&1 | tee "$CHECKOUT/output"
-  cmp "$STATE/bin/maint" "$STATE/home/.cargo/bin/maint"
-  assert_equal "$(grep -c '^ *scp ' "$CHECKOUT/output")" "${#NODES[@]}"
-  as_user "$(grep '^ *scp ' "$CHECKOUT/output")" </dev/null
-  commands=$(documented ../README.md "helm upgrade --install")
-  (($(wc -l <<<"$build"$'\n'"$commands") <= 4)) || fail "the README's installation has more than four commands"
-  last=$(tail -n 1 <<<"$commands")
-  [[ $last == "maint reboot NODE"* ]] || fail "the README's installation ends with: $last"
-  as_user "$(head -n -1 <<<"$commands")" </dev/null
-  # The last command needs a terminal, on which the user types the node's name.
-  as_user "script --quiet --return --command $(printf %q "${last/NODE/$1}") /dev/null" <<<"$1"
+# printed_commands TEXT PROGRAM: copies the commands of the step with this text from the screen of `maint init` on stdin.
+# They are all lines from the first that starts with the program to the end of the step.
+printed_commands() {
+  awk -v text="$1" -v program="$2" '
+    /^[0-9]+\. / { in_step = index($0, text) }
+    !NF { in_step = is_copying = 0 }
+    in_step && $1 == program { is_copying = found = 1 }
+    in_step && is_copying
+    END { exit !found }' || fail "no step with '$1' has a command of $2"
 }
+
+# lacks PATTERN: no line on stdin matches.
+lacks() { ! grep -E -- "$1" || fail "${BASH_SOURCE[1]##*/}:${BASH_LINENO[0]}: did not expect /$1/"; }
+
+# with_test_ca COMMANDS: the image that they build trusts the test's receiver.
+with_test_ca() { echo "${1/--install-cli/--install-cli --ca-file $STATE/receiver-ca.crt}"; }
+
+# Runs the README's first block, whose screen stays in $CHECKOUT/screen, and the commands that it prints for the image.
+build_and_load() {
+  local build load
+  build=$(documented ../README.md "maint init")
+  as_user "$(with_test_ca "$build")" | tee "$CHECKOUT/screen"
+  cmp "$BUILT" "$STATE/home/.cargo/bin/maint"
+
+  load=$(printed_commands "Load the image" scp <"$CHECKOUT/screen")
+  assert_equal "$(grep -c '^ *scp ' <<<"$load")" "${#NODES[@]}"
+  as_user "$load"
+}
+
+# install_and_reboot NODE: runs the README's second block, and confirms the reboot.
+install_and_reboot() {
+  local commands
+  commands=$(documented ../README.md "helm upgrade --install")
+  (($(documented ../README.md "maint init" | wc -l) + $(wc -l <<<"$commands") <= 4)) ||
+    fail "the README's installation has more than four commands"
+  [[ ${commands##*$'\n'} == "maint reboot NODE"* ]] || fail "the README's installation does not end with a reboot"
+
+  as_user "${commands/NODE/$1}" --answer "to confirm:" "$1" | tee "$CHECKOUT/reboot-screen"
+  # Whether a post-check that blocks is already in the preview depends on the timing.
+  lacks "BLOCKED|Pending: .*PostCheckRunning|is overridden by" <"$CHECKOUT/reboot-screen"
+}
+
+# Adds the waits of the other cases to the values, and lets the monitor repeat its checks within seconds.
+shorten_waits() {
+  sed -i '/^  always_pull = /r /dev/stdin' "$CHECKOUT/values.yaml" <<END
+
+  [run]
+  sweeps = 2
+  sweep_interval_seconds = 3
+  settle_for_seconds = 5
+
+  [monitor]
+  look_seconds = 5
+  dns_seconds = 5
+  sweep_seconds = 10
+END
+  grep -q '^  dns_seconds' "$CHECKOUT/values.yaml" || fail "the values have no place for the waits"
+}
+
+# has_setting PATTERN: the last leader has published such a line.
+has_setting() { as_user "maint config show" | grep -E "$1"; }
 
 # Changes the switch in the values, and runs the README's Helm command again.
 enable_canary() {

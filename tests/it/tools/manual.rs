@@ -1,0 +1,132 @@
+//! Follows the manual's edits of `values.yaml`, and pastes its upgrade into a terminal.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::process::Command;
+
+use maint_core::config::Settings;
+use serde_json::Value;
+
+use super::helm::{chart, overridden, settings};
+use crate::support::{DUMP, folder, maint, root};
+use crate::tidy::{assert_none, files, read_text, relative_path};
+
+const FIRST_NIGHT: &str = "runbooks/guide/first-night.md";
+
+/// The first code block of a page that contains the text.
+fn block(page: &str, text: &str) -> String {
+    let page = read_text(&root().join(page));
+    let mut blocks = page.split("```").skip(1).step_by(2).filter_map(|block| Some(block.split_once('\n')?.1));
+    blocks.find(|block| block.contains(text)).unwrap_or_else(|| panic!("no block has {text}")).to_owned()
+}
+
+/// Replaces lines of the values with those of the excerpt.
+fn edited(values: &str, excerpt: &str) -> String {
+    let (folder, _) = folder(&[("values.yaml", values), ("excerpt", excerpt)]);
+    let file = folder.path().join("values.yaml");
+    let status = Command::new("python3")
+        .args([&root().join("tests/nodes/edit_values.py"), &file])
+        .stdin(fs::File::open(folder.path().join("excerpt")).expect("the excerpt"))
+        .status();
+    assert!(status.expect("Python runs").success(), "{excerpt}");
+    read_text(&file)
+}
+
+/// What `maint init` writes for the image with the tag `old`, after the first step of the first night.
+fn values_of_the_first_night() -> String {
+    let written = maint(&["init", "--values", "--image", "maint.invalid/maint:old", "--from", DUMP]).stdout;
+    edited(&written, &block(FIRST_NIGHT, "configToml:")) + &block(FIRST_NIGHT, "slack-url:")
+}
+
+#[test]
+#[ignore = "needs helm and python3"]
+fn a_setting_that_is_changed_after_the_first_night_takes_effect() {
+    let approval = block("runbooks/guide/approval.md", "mode");
+    let text = edited(&values_of_the_first_night(), &format!("  {approval}  days = [\"sat\"]"));
+    let values: Value = serde_saphyr::from_str(&text).expect("YAML");
+
+    let found = settings(&chart("maint", &values), "maint");
+    let expected = "mode = 'approve'\nnotify.slack = [{ name = 'ops', url_file = '/etc/maint/secrets/slack-url' }]\n\
+        windows = [{ name = 'nightly', days = ['sat'], start = '02:00', end = '05:00', zone = 'Europe/Berlin' }]";
+    let expected = Settings::parse(expected, "expected").expect("valid");
+    assert_eq!((found.mode, found.windows, found.notify), (expected.mode, expected.windows, expected.notify));
+    assert_eq!(overridden("maint", &values), [""; 0]);
+}
+
+#[test]
+fn no_example_has_the_settings_as_yaml() {
+    let examples = [files("runbooks", ".md"), files("deploy", ".md"), files("deploy/flux", ".yaml")].concat();
+    let with_yaml = examples.iter().filter(|path| read_text(path).lines().any(|line| line.trim() == "config:"));
+    assert_none("use configToml", &with_yaml.map(|path| relative_path(path)).collect::<Vec<_>>());
+}
+
+/// Stands for each program of the upgrade. It records its call, and fails if that matches the pattern in `$FAILING`.
+/// Like the real one, `ssh` takes all that waits in the terminal. `maint init` is real.
+const PROGRAM: &str = r#"#!/bin/bash
+call="${0##*/} $*"
+echo "$call" >>calls
+[[ $call != $FAILING ]] || exit 7
+case $call in
+  archive*) echo maint.invalid/maint:new ;;
+  "maint init"*) exec "$MAINT" "$@" --from "$DUMP" ;;
+  ssh*) while read -r -t 0.05; do :; done ;;
+esac
+"#;
+
+/// Pastes the upgrade. Returns its exit code, the first two words of each call, and the values afterward.
+fn upgrade(shell: &str, values: &str, failing: &str) -> (Option<i32>, Vec<String>, String) {
+    let (folder, path) = folder(&[("values.yaml", values)]);
+    for name in ["deploy/image/archive", "bin/maint", "bin/scp", "bin/ssh", "bin/helm"] {
+        let program = folder.path().join(name);
+        fs::create_dir_all(program.parent().expect("a folder")).expect("created");
+        fs::write(&program, PROGRAM).expect("written");
+        fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).expect("executable");
+    }
+
+    let status = Command::new("python3")
+        .arg(root().join("tests/nodes/terminal.py"))
+        .args(["--shell", shell, "--timeout", "60", &block("deploy/README.md", "--install-cli")])
+        .env_clear()
+        .envs([("HOME", path.as_str()), ("FAILING", failing), ("MAINT", env!("CARGO_BIN_EXE_maint"))])
+        .env("DUMP", root().join(DUMP))
+        .env("PATH", format!("{path}/bin:/usr/bin:/bin"))
+        .current_dir(&path)
+        .output()
+        .expect("Python runs")
+        .status;
+
+    let calls = read_text(&folder.path().join("calls"));
+    let calls = calls.lines().map(|call| call.split(' ').take(2).collect::<Vec<_>>().join(" ")).collect();
+    (status.code(), calls, read_text(&folder.path().join("values.yaml")))
+}
+
+#[test]
+#[ignore = "needs zsh, jq and python3"]
+fn the_upgrade_changes_only_the_tag_and_stops_at_the_first_failure() {
+    let old = values_of_the_first_night() + "podLabels:\n  tag: mine\n";
+    let new = old.replace("  tag: \"old\"", "  tag: \"new\"");
+    assert_ne!(old, new);
+
+    let load = ["scp target/maint-image.tar", "ssh -t"].repeat(3);
+    let all = [&["archive --install-cli", "maint init"], load.as_slice(), &["helm upgrade", "maint doctor"]].concat();
+    // The call that fails, the exit code, the number of calls, and the values afterward.
+    let rows = [
+        ("nothing", 0, 10, &new),
+        ("archive *", 7, 1, &old),
+        ("maint init *", 7, 2, &old),
+        ("scp * worker1:*", 7, 3, &old),
+        ("ssh -t worker2 *", 7, 6, &old),
+        ("helm *", 7, 9, &new),
+    ];
+    for shell in ["bash", "zsh"] {
+        for (failing, code, count, values) in rows {
+            let found = upgrade(shell, &old, failing);
+            assert_eq!((found.0, &found.2), (Some(code), values), "{shell}: {failing}");
+            assert_eq!(found.1, all[..count], "{shell}: {failing}");
+        }
+
+        // Helm would keep the old image.
+        let (code, calls, _) = upgrade(shell, "image: {repository: maint.invalid/maint, tag: old}\n", "nothing");
+        assert_eq!((code, calls.len()), (Some(1), 8), "{shell}");
+    }
+}
