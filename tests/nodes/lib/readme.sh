@@ -33,7 +33,8 @@ prepare_for_readme() {
   rm -rf "$CHECKOUT" "$STATE/home/.cargo"
   mkdir -p "$CHECKOUT" "$STATE/user/overlay"
   cp -r "$ROOT/deploy" "$CHECKOUT"
-  cp "$STATE/bin/maint" "$BUILT"
+  # The added bytes make a new image. `maint init` prints no command to load one that an earlier case left on the nodes.
+  cat "$STATE/bin/maint" /proc/sys/kernel/random/uuid >"$BUILT"
   # The nodes have no SSH server. They share one home directory.
   install -D /dev/stdin "$CHECKOUT/bin/scp" <<END
 #!/bin/bash
