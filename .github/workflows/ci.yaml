@@ -34,6 +34,8 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      # The checkout has another owner than the container's user, and the tests ask Git for the tracked files.
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run --skip nodes
 
   macos:
@@ -44,4 +46,4 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: cargo test --locked
+      - run: MAINT_TEST_CI=1 cargo test --locked

@@ -35,7 +35,7 @@ jobs:
           echo "image=$REGISTRY/${GITHUB_REPOSITORY,,}" >>"$GITHUB_OUTPUT"
       - run: cargo install --locked cargo-deny@0.19.0
       - run: cargo deny --locked check
-      - run: cargo test --locked
+      - run: MAINT_TEST_CI=1 cargo test --locked
 
   image:
     needs: check

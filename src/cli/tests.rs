@@ -4,10 +4,13 @@ mod cluster;
 mod confirmation;
 mod lock;
 mod reboot;
+#[path = "../../tests/shared/repository.rs"]
+mod repository;
 mod roll;
 mod runbooks;
 
 use clap::{CommandFactory as _, Parser as _};
+use maint_core::command::plain;
 use maint_core::config::Settings;
 use maint_sim::faults::Fault::{self, LoseRequest, LoseResponse, Refuse};
 use serde_json::{Value, json};
@@ -51,7 +54,10 @@ async fn run_in(cluster: &Cluster, arguments: &[&str], interrupts: Interrupts, s
     };
     match done {
         Ok(exit) => (exit, String::new()),
-        Err(error) => (error.downcast_ref::<Failure>().map_or(Exit::Error, |failure| failure.exit), error.to_string()),
+        Err(error) => (
+            error.downcast_ref::<Failure>().map_or(Exit::Error, |failure| failure.exit),
+            plain(&error.to_string()).into_owned(),
+        ),
     }
 }
 

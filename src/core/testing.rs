@@ -1,5 +1,8 @@
 //! Objects, observations and sample sizes that the tests of several modules share.
 
+#[path = "../../tests/shared/size.rs"]
+pub(crate) mod size;
+
 use jiff::{SignedDuration, Timestamp};
 use proptest::test_runner::{Config, RngSeed};
 use serde_json::{Value, json};
@@ -8,14 +11,12 @@ use crate::api::{Evidence, Finding, GateId, Reason, Status};
 use crate::config::Settings;
 use crate::facts::{FailureKind, Item, Listed, Observation, Source};
 
-/// Whether the tests run at full size, which they do when compiled with `MAINT_TEST_FULL=1`.
-pub(crate) const IS_FULL: bool = option_env!("MAINT_TEST_FULL").is_some();
-
 /// The settings of a property test with this many cases at full size. `PROPTEST_RNG_SEED` replaces the fixed seed.
 pub(crate) fn properties(cases: u32) -> Config {
     let default = Config::default();
     let rng_seed = if default.rng_seed == RngSeed::Random { RngSeed::Fixed(1) } else { default.rng_seed };
-    Config { cases: if IS_FULL { cases } else { cases / 5 }, rng_seed, failure_persistence: None, ..default }
+    let cases = size::pick(cases.div_ceil(25), cases / 5, cases);
+    Config { cases, rng_seed, failure_persistence: None, ..default }
 }
 
 /// The current time in the tests: 2026-11-30T01:00:00Z.

@@ -1,14 +1,9 @@
-//! How much the tests simulate: a fixed sample by default, and everything with `MAINT_TEST_FULL=1`.
+//! How much the tests simulate, and how they run their simulations.
 
-/// Whether the tests run at full size.
-pub(crate) fn is_full() -> bool {
-    std::env::var_os("MAINT_TEST_FULL").is_some()
-}
+#[path = "../../tests/shared/size.rs"]
+mod size;
 
-/// The value for this run.
-pub(crate) fn or_full<T>(sample: T, full: T) -> T {
-    if is_full() { full } else { sample }
-}
+pub(crate) use self::size::{is_full, is_small, or_full, pick, thin};
 
 /// Runs a future on a new single-threaded runtime with paused time.
 pub fn block_on<T>(future: impl Future<Output = T>) -> T {

@@ -4,6 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
+use crate::repository::{file_name, files};
 use crate::support::{DUMP, assert_run, copied_dump, folder, maint, maint_with};
 
 #[test]
@@ -123,8 +124,7 @@ fn an_incomplete_dump_is_never_clear() {
 fn every_file_of_the_dump_is_needed() {
     // Files that no gate needs at moment `start` on a healthy cluster.
     let not_needed = ["deployments.yaml"];
-    for entry in fs::read_dir(crate::support::root().join(DUMP)).expect("the dump") {
-        let name = entry.expect("an entry").file_name().into_string().expect("UTF-8");
+    for name in crate::size::thin(files(DUMP, ""), 5, 0).map(|path| file_name(&path)) {
         if not_needed.contains(&name.as_str()) {
             continue;
         }

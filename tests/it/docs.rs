@@ -7,6 +7,7 @@ use maint_core::api::Reason;
 use maint_core::gates::{COMMON_REASONS, GATES};
 use maint_sim::invariants::{INVARIANTS, When};
 
+use crate::repository::file_name;
 use crate::support::{maint, root};
 use crate::tidy::{assert_none, assert_or_bless, files, read_text, relative_path};
 
@@ -50,7 +51,7 @@ fn every_reason_has_a_runbook_with_its_headings() {
 fn explain_says_what_happens_meanwhile_and_how_to_override() {
     let of_gates: BTreeSet<Reason> =
         GATES.iter().flat_map(|gate| gate.reasons).chain(COMMON_REASONS).copied().collect();
-    for reason in of_gates {
+    for reason in crate::size::thin(of_gates, 5, 0) {
         let run = maint(&["explain", reason.as_str()]);
         let headings: Vec<&str> = run.stdout.lines().filter(|line| line.starts_with("## ")).collect();
         assert_eq!(headings, HEADINGS, "{run}");
@@ -93,10 +94,9 @@ fn section_of<'a>(output: &'a str, heading: &str) -> &'a str {
 
 #[test]
 fn every_runbook_has_a_reason() {
-    let failures: Vec<String> = fs::read_dir(root().join("runbooks/reasons"))
-        .into_iter()
-        .flatten()
-        .map(|entry| entry.expect("an entry").file_name().into_string().expect("UTF-8"))
+    let failures: Vec<String> = files("runbooks/reasons", "")
+        .iter()
+        .map(|path| file_name(path))
         .filter(|name| name != "README.md")
         .filter(|name| !Reason::ALL.iter().any(|reason| format!("{reason}.md") == *name))
         .collect();
@@ -151,7 +151,7 @@ fn the_lists_of_operations_and_decisions_are_up_to_date() {
 fn pages_in(folder: &str) -> Vec<(String, String)> {
     let paths = files(&format!("runbooks/{folder}"), ".md");
     let pages = paths.iter().filter(|path| !path.ends_with("README.md")).map(|path| {
-        let name = path.file_name().expect("a name").to_string_lossy().into_owned();
+        let name = file_name(path);
         (name, read_text(path).lines().next().and_then(|line| line.strip_prefix("# ")).unwrap_or_default().to_owned())
     });
     pages.collect()
@@ -215,6 +215,30 @@ fn the_tests_that_the_threat_model_names_exist() {
     let exists = |name: &str| sources.contains(&format!("fn {name}(")) || sources.contains(&format!("case(\"{name}\""));
     let missing: Vec<String> = names.into_iter().filter(|name| !exists(name)).map(String::from).collect();
     assert_none("tests that do not exist", &missing);
+}
+
+/// The manual's commands run in the checkout, and some of their files hold secrets, such as the Slack URL.
+#[test]
+fn git_ignores_the_files_that_the_manual_writes() {
+    let writes =
+        regex::Regex::new(r"(?: >>? ?| --output[ =]| tee (?:-a )?)([\w-]+(?:\.[\w-]+)*\.[a-z]+)(?:[\s`\x22;)]|$)");
+    let writes = writes.expect("a pattern");
+    let pages = [files("README.md", ""), files("runbooks", ".md"), files("deploy", ".md"), files("deploy", ".txt")];
+    let scripts = files("deploy/image/archive", "");
+
+    // In a source, only help texts and messages have commands.
+    let mut lines: Vec<String> = Vec::new();
+    for path in files("src/cli", ".rs").iter().chain(&files("src/core/setup", ".rs")) {
+        lines.extend(read_text(path).lines().filter(|line| line.contains("maint ")).map(String::from));
+    }
+    lines.extend(pages.concat().iter().chain(&scripts).map(|path| read_text(path)));
+    let written: BTreeSet<String> =
+        lines.iter().flat_map(|text| writes.captures_iter(text)).map(|found| format!("/{}", &found[1])).collect();
+    assert!(written.contains("/values.yaml") && written.contains("/amd64.tar"), "found only {written:?}");
+
+    let ignored = read_text(&root().join(".gitignore"));
+    let missing: Vec<String> = written.into_iter().filter(|name| !ignored.lines().any(|line| line == name)).collect();
+    assert_none("add these lines to .gitignore", &missing);
 }
 
 /// Comments cite decisions by number, so the others keep theirs.

@@ -4,18 +4,14 @@ use std::fs;
 
 use serde_json::Value;
 
+use crate::repository::{file_name, files};
 use crate::support::{DUMP, Run, assert_run, folder, maint, root};
 
 /// The directory of the installations, one file each.
 const INSTALLATIONS: &str = "tests/fixtures/kured";
 
 fn installations() -> Vec<String> {
-    let mut found: Vec<String> = fs::read_dir(root().join(INSTALLATIONS))
-        .expect("the folder")
-        .map(|entry| entry.expect("an entry").file_name().into_string().expect("UTF-8"))
-        .collect();
-    found.sort();
-    found
+    files(INSTALLATIONS, "").iter().map(|path| file_name(path)).collect()
 }
 
 /// Runs the doctor on an installation of kured, next to which maint is installed.

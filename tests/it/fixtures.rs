@@ -20,7 +20,7 @@ use maint_core::gates::{GATES, regressions};
 use serde::de::DeserializeOwned;
 
 use self::fixture::{Fixture, RawFixture, format_finding};
-use crate::support::root;
+use crate::repository::files;
 
 const FOLDER: &str = "tests/fixtures/clusters";
 
@@ -33,8 +33,8 @@ fn read<T: DeserializeOwned>(path: &Path) -> T {
 }
 
 fn read_folder<T: DeserializeOwned>(name: &str) -> Vec<T> {
-    let entries = std::fs::read_dir(root().join(FOLDER).join(name)).expect("a folder");
-    let paths: BTreeSet<_> = entries.map(|entry| entry.expect("an entry").path()).collect();
+    let paths = files(&format!("{FOLDER}/{name}"), "");
+    assert!(!paths.is_empty(), "{FOLDER}/{name} has no files");
     paths.iter().map(|path| read(path)).collect()
 }
 

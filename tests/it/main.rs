@@ -37,9 +37,13 @@ mod plan;
 mod post_check;
 mod reboot;
 mod released;
+#[path = "../shared/repository.rs"]
+mod repository;
 mod runbooks;
 #[cfg(target_os = "linux")]
 mod scale;
+#[path = "../shared/size.rs"]
+mod size;
 mod skip;
 mod snapshot;
 mod subcommands;

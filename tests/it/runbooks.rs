@@ -81,12 +81,12 @@ fn every_command_runs_against_the_demo() {
     }
     distinct.retain(|arguments, _| !NOT_EXECUTED.contains(&arguments[0].as_str()));
     assert!(distinct.len() > 60, "found only {} commands", distinct.len());
-    let failed = distinct.iter().filter_map(|(arguments, location)| {
+    let failed = crate::size::thin(&distinct, 6, 0).filter_map(|(arguments, location)| {
         let run = maint_with(arguments, &[("KUBECONFIG", &kubeconfig)]);
         matches!(run.code, 1 | 2).then(|| format!("{location}\n{run}"))
     });
     assert_none("commands that fail", &failed.collect::<Vec<_>>());
-    println!("figure runbooks.commands {} commands", distinct.len());
+    println!("figure runbooks.commands {} commands", crate::size::thin(&distinct, 6, 0).count());
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn every_toml_block_is_a_configuration_that_the_gates_can_use() {
         blocks.extend(toml.map(|block| (block.to_owned(), name.clone())));
     }
     assert!(blocks.len() > 15, "found only {} blocks", blocks.len());
-    let failed = blocks.iter().filter_map(|(block, name)| {
+    let failed = crate::size::thin(&blocks, 4, 0).filter_map(|(block, name)| {
         let (_folder, path) = folder(&[("maint.toml", block)]);
         // With a dump, no gate sends a request.
         let run = maint(&["check", "worker2", "--from", DUMP, "--config", &format!("{path}/maint.toml")]);

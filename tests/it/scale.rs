@@ -119,11 +119,12 @@ async fn one_node_without_volumes() {
 
 #[tokio::test]
 async fn every_node() {
-    measure(".all", nodes(), true, &["check"], |code, text| {
+    let nodes = nodes_or(crate::size::pick(20, 100, 100));
+    measure(".all", nodes, true, &["check"], |code, text| {
         let summary = text.lines().next().unwrap_or_default();
         // The shipped dump has a last replica on worker1. The summary names five of the other nodes.
         assert!(code == 3 && summary.starts_with("BLOCKED worker1; "), "{text}");
-        assert!(summary.ends_with(&format!(" and {} more", nodes() - 6)), "{text}");
+        assert!(summary.ends_with(&format!(" and {} more", nodes - 6)), "{text}");
         // A slow machine may not finish a large matrix within the sweep's time limit, which maint reports.
         let mut unknown = text.lines().filter(|line| line.starts_with("  ? "));
         assert!(unknown.all(|line| line.contains("hanging or slow")), "{text}");
@@ -144,7 +145,8 @@ async fn plan_for_all_nodes() {
             assert_eq!(entries.iter().filter(|entry| entry["drain"]["pods"] == 9).count(), nodes - 3, "{text}");
         })
     };
-    let (few, many) = ((nodes_or(40) / 10).max(6), nodes_or(40));
+    let many = nodes_or(crate::size::pick(12, 40, 40));
+    let few = (many / 10).max(6);
     let (small, large) = (plan(few).await, plan(many).await);
     let name = format!("plan.{few}_to_{many}");
     println!("figure {name}.ratio {:.1} times", large.total.div_duration_f64(small.total));

@@ -6,7 +6,8 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use crate::demo::Served;
-use crate::support::{Run, folder, maint, sample_or_full};
+use crate::size;
+use crate::support::{Run, folder, maint};
 
 /// Each finding of each node, without what depends on the time.
 fn findings(run: &Run) -> Vec<String> {
@@ -58,7 +59,7 @@ fn a_snapshot_has_the_verdicts_of_a_blocked_cluster() {
         ("last-copy", "LonghornLastReplicaOnTarget"),
         ("rebuild-all-night", "LonghornVolumeRebuilding"),
     ];
-    for (scenario, expected) in scenarios.into_iter().take(sample_or_full(1, scenarios.len())) {
+    for (scenario, expected) in scenarios.into_iter().take(size::or_full(1, scenarios.len())) {
         let mut command = Command::new(env!("CARGO_BIN_EXE_maint"));
         command.args(["demo", "--speed", "100000", "--serve", "--scenario", scenario]).stdout(Stdio::piped());
         let (_folder, path) = folder(&[]);

@@ -2,8 +2,11 @@
 
 use std::ffi::OsStr;
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
+
+pub use crate::repository::root;
+use crate::repository::{file_name, files};
 
 /// The exit code and output of one invocation.
 pub struct Run {
@@ -43,11 +46,6 @@ pub fn maint_with(arguments: &[impl AsRef<OsStr>], environment: &[(&str, &str)])
     }
 }
 
-/// The root of the tree.
-pub fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
-
 /// Creates a temporary directory with these files and also returns its path as a string.
 pub fn folder(files: &[(&str, &str)]) -> (tempfile::TempDir, String) {
     let folder = tempfile::tempdir().expect("a folder");
@@ -61,9 +59,8 @@ pub fn folder(files: &[(&str, &str)]) -> (tempfile::TempDir, String) {
 /// Creates a temporary copy of the shipped dump for editing.
 pub fn copied_dump() -> (tempfile::TempDir, PathBuf) {
     let folder = tempfile::tempdir().expect("a folder");
-    for entry in std::fs::read_dir(root().join(DUMP)).expect("the dump") {
-        let entry = entry.expect("an entry");
-        std::fs::copy(entry.path(), folder.path().join(entry.file_name())).expect("copied");
+    for file in files(DUMP, "") {
+        std::fs::copy(&file, folder.path().join(file_name(&file))).expect("copied");
     }
     let path = folder.path().to_owned();
     (folder, path)
@@ -97,8 +94,3 @@ macro_rules! assert_run {
     };
 }
 pub(crate) use assert_run;
-
-/// A fixed sample by default, and the full size with `MAINT_TEST_FULL=1`.
-pub fn sample_or_full<T>(sample: T, full: T) -> T {
-    if std::env::var_os("MAINT_TEST_FULL").is_some() { full } else { sample }
-}

@@ -4,35 +4,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::LazyLock;
 
 use regex::Regex;
 
-use crate::support::root;
+pub use crate::repository::files;
+use crate::repository::{TOP_LEVEL, list, root};
 
 /// The line counts above which a file should be split, and must be split.
 const SOFT_CAP: usize = 400;
 const HARD_CAP: usize = 700;
-
-/// All files under a directory of the repository whose names have this suffix.
-pub fn files(below: &str, suffix: &str) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    walk(&root().join(below), suffix, &mut found);
-    found.sort();
-    found
-}
-
-fn walk(folder: &Path, suffix: &str, found: &mut Vec<PathBuf>) {
-    let Ok(entries) = fs::read_dir(folder) else { return };
-    for entry in entries {
-        let path = entry.expect("an entry").path();
-        if path.is_dir() && !path.ends_with("target") {
-            walk(&path, suffix, found);
-        } else if path.to_string_lossy().ends_with(suffix) {
-            found.push(path);
-        }
-    }
-}
 
 fn sources() -> Vec<PathBuf> {
     let found: Vec<PathBuf> = ["src", "tests"].iter().flat_map(|folder| files(folder, ".rs")).collect();
@@ -309,14 +291,54 @@ fn no_test_is_skipped() {
 
 #[test]
 fn the_top_level_has_only_expected_entries() {
-    let allowed =
-        ["Cargo.lock", "Cargo.toml", "LICENSE", "README.md", "config", "deploy", "runbooks", "src", "target", "tests"];
-    let failures: Vec<String> = fs::read_dir(root())
-        .expect("the root")
-        .map(|entry| entry.expect("an entry").file_name().into_string().expect("UTF-8"))
-        .filter(|name| !name.starts_with('.') && !allowed.contains(&name.as_str()))
-        .collect();
+    let paths = files("", "").into_iter().map(|path| relative_path(&path));
+    let is_expected = |name: &str| name.starts_with('.') || TOP_LEVEL.contains(&name);
+    let failures: Vec<String> = paths.filter(|path| !path.split('/').next().is_some_and(is_expected)).collect();
     assert_none("unexpected top-level entries", &failures);
+}
+
+#[test]
+fn a_users_files_are_not_part_of_the_repository() {
+    let tree = tempfile::Builder::new().prefix("a tree").tempdir().expect("a folder");
+    for name in ["README.md", "src/a b.rs", "src/stray.rs", "src/target/built.rs", "values.yaml", "notes/todo.md"] {
+        let path = tree.path().join(name);
+        fs::create_dir_all(path.parent().expect("a folder")).expect("created");
+        fs::write(path, "").expect("written");
+    }
+    let paths = |names: &[&str]| Vec::from_iter(names.iter().map(|name| tree.path().join(name)));
+
+    // In a Git hook, variables direct every Git command to the hook's repository.
+    if std::env::var_os("GIT_INDEX_FILE").or_else(|| std::env::var_os("GIT_DIR")).is_some() {
+        return;
+    }
+    assert_eq!(list(tree.path()), paths(&["README.md", "src/a b.rs", "src/stray.rs"]), "without a checkout");
+
+    // Git may not be installed.
+    let git = |arguments: &[&str]| Command::new("git").args(arguments).current_dir(&tree).output().is_ok();
+    if git(&["init"]) && git(&["add", "--force", "README.md", "src/a b.rs"]) {
+        assert_eq!(list(tree.path()), paths(&["README.md", "src/a b.rs"]));
+        fs::remove_file(tree.path().join("README.md")).expect("removed");
+        assert_eq!(list(tree.path()), paths(&["src/a b.rs"]));
+    }
+}
+
+#[test]
+fn only_one_file_reads_the_size_of_the_tests() {
+    // Split, so that this file does not match itself.
+    let variables = [concat!("MAINT_TEST_", "FULL\""), concat!("MAINT_TEST_", "CI\"")];
+    let reads = |path: &&PathBuf| variables.iter().any(|variable| read_text(path).contains(variable));
+    let found: Vec<String> = sources().iter().filter(reads).map(|path| relative_path(path)).collect();
+    assert_eq!(found, ["tests/shared/size.rs"]);
+}
+
+#[test]
+fn continuous_integration_runs_more_than_the_small_size() {
+    assert!(read_text(&root().join(".ci/run")).contains("\nexport MAINT_TEST_CI=1\n"));
+    for path in files(".github/workflows", "") {
+        let text = read_text(&path);
+        let mut commands = text.lines().filter(|line| line.contains("cargo test") && !line.contains("name: "));
+        assert!(commands.all(|line| line.contains("MAINT_TEST_CI=1 cargo test")), "{}", relative_path(&path));
+    }
 }
 
 pub fn assert_or_bless(path: &Path, expected: &str) {

@@ -1,7 +1,5 @@
 //! Checks that every maint command in the runbooks and in next steps parses. `tests/it/runbooks.rs` executes the former.
 
-use std::path::Path;
-
 use clap::Parser as _;
 
 use maint_core::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
@@ -23,10 +21,7 @@ fn arguments(line: &str) -> Vec<String> {
 fn every_runbook_command_parses() {
     let (mut count, mut failures) = (0, Vec::new());
     for folder in ["runbooks/reasons", "runbooks/operations", "runbooks/guide"] {
-        let entries = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).read_dir().expect("a folder");
-        for path in
-            entries.map(|entry| entry.expect("an entry").path()).filter(|path| path.extension() == Some("md".as_ref()))
-        {
+        for path in super::repository::files(folder, ".md") {
             let text = std::fs::read_to_string(&path).expect("a page");
             let code = text.split("```").skip(1).step_by(2).flat_map(str::lines);
             for line in code.filter(|line| line.starts_with("maint ")) {

@@ -15,7 +15,7 @@ use crate::monitor::retention;
 use crate::scheduling::breaker::Breaker;
 use crate::scheduling::repeats::Repeats;
 use crate::scheduling::requests;
-use crate::testing::{IS_FULL, ago, now, settings};
+use crate::testing::{ago, now, settings, size};
 use crate::text::hash;
 
 const HOUR: i64 = 3_600;
@@ -97,7 +97,7 @@ fn answers(case: &Case) -> Vec<String> {
 #[test]
 fn decisions_are_the_same_as_with_every_run() {
     let (mut case, mut seen) = (case(), [(); 5].map(|()| BTreeSet::new()));
-    for seed in 0..if IS_FULL { 600 } else { 24 } {
+    for seed in 0..size::pick(4, 24, 600) {
         let runs = history(seed, 700);
         set_runs(&mut case, &runs);
         let expected = answers(&case);

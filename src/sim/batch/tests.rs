@@ -12,9 +12,14 @@ const SEEDS: u64 = 3_000;
 /// After the first seeds, only the cases that enable a fault kind not yet seen are run. `maint sim` runs them all.
 #[test]
 fn all_families_pass_with_both_transports_and_cover_every_fault_kind() {
-    let (repeated, compared) = sample::or_full((2, 3), (6, 100));
+    // At the small size, other tests repeat a seed and compare the transports.
+    let (repeated, compared) = sample::pick((0, 0), (2, 3), (6, 100));
     let (mut tally, mut alike) = (Tally::default(), 0);
     for case in (1..=sample::or_full(8, SEEDS)).map(SimulationCase::of) {
+        // The small size takes the first seed of each family.
+        if sample::is_small() && tally.simulations.contains_key(&case.family) {
+            continue;
+        }
         if case.seed > compared && !tally.missed().iter().any(|kind| case.kinds.contains(kind)) {
             continue;
         }
@@ -35,7 +40,7 @@ fn all_families_pass_with_both_transports_and_cover_every_fault_kind() {
     }
     println!("figure sim.shells.same_findings {compared} seeds");
     println!("figure sim.shells.same_ends {alike} seeds");
-    assert!(alike > compared / 2, "the transports diverge on too many seeds");
+    assert!(compared == 0 || alike > compared / 2, "the transports diverge on too many seeds");
     assert!(tally.failed.is_empty(), "{:#?}", tally.failed);
     if sample::is_full() {
         assert_eq!(tally.missed(), Vec::new());
@@ -66,7 +71,9 @@ const CORPUS: &[(Family, u64, &str)] = &[
 
 #[test]
 fn regression_seeds_pass() {
-    for (family, seed, bug) in CORPUS {
+    let of_families = CORPUS.chunk_by(|left, right| left.0 == right.0);
+    let corpus: Vec<_> = of_families.flat_map(|seeds| sample::thin(seeds, seeds.len(), 0)).collect();
+    for (family, seed, bug) in &corpus {
         // These seeds were found without the switches, and the faults that the catalog lists after `EditsSettings`.
         let mut case = SimulationCase {
             surge: None,
@@ -78,7 +85,7 @@ fn regression_seeds_pass() {
         let outcome = simulate(Transport::Typed, &case, false).expect("a runtime");
         assert_eq!(outcome.failures, Vec::new(), "{family:?} {seed}, regression: {bug}\n{}", outcome.details);
     }
-    println!("figure sim.corpus {} nights", CORPUS.len());
+    println!("figure sim.corpus {} nights", corpus.len());
 }
 
 /// An outcome that fails one rule as long as all `needed` fault kinds are enabled.

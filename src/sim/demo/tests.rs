@@ -65,7 +65,7 @@ fn check_story(name: &str, story: &[StoryLine], outcome: &Outcome) {
 
 #[test]
 fn every_scenario_has_the_expected_result_and_output() {
-    let scenarios = DEMO_SCENARIOS.iter().rev().take(crate::sample::or_full(2, DEMO_SCENARIOS.len()));
+    let scenarios = DEMO_SCENARIOS.iter().rev().take(crate::sample::pick(1, 2, DEMO_SCENARIOS.len()));
     let failures = crate::sample::map_in_parallel(scenarios, |scenario| {
         let (outcome, lines, story) = run_demo(scenario, start_time(), Pace::Unlimited);
         check_story(scenario.name, &story, &outcome);

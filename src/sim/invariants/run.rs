@@ -252,12 +252,13 @@ async fn a_crash_at_every_write_is_survived_and_repeatable() {
     let baseline = simulate(Mistake::Nothing, None).await;
     assert_eq!(baseline.hash, simulate(Mistake::Nothing, None).await.hash);
     assert!(baseline.writes > 10, "{}", baseline.writes);
-    for k in 1..=baseline.writes {
+    let writes: Vec<_> = crate::sample::thin(1..=baseline.writes, 7, 2).collect();
+    for &k in &writes {
         for fault in [Fault::StopBefore, Fault::StopUnanswered, Fault::StopAnswered] {
             let outcome = simulate(Mistake::Nothing, Some((k, fault))).await;
             assert_eq!((outcome.phase.as_str(), outcome.cordoned), ("Succeeded", false), "{fault:?} at write {k}");
             assert_eq!(outcome.violations, Vec::<&str>::new(), "{fault:?} at write {k}");
         }
     }
-    println!("figure sim.crash_points {} count", baseline.writes * 3);
+    println!("figure sim.crash_points {} count", writes.len() * 3);
 }

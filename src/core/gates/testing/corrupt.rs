@@ -12,6 +12,7 @@ use super::{Case, paths};
 use crate::api::{GateId, SourceId, Status, source_table};
 use crate::facts::{Alert, Facts, Item, Listed, Observation, Source};
 use crate::gates::GateSpec;
+use crate::testing::size;
 
 /// [`paths::mutations`] with dotted paths, as in findings: `spec.replicas nulled`. JSON in a string, such as an
 /// annotation, is mutated too.
@@ -143,7 +144,8 @@ fn corrupt_fields_never_unblock() {
     let rows = OPTIONAL.iter().enumerate().flat_map(|(index, entry)| entry.2.iter().map(move |row| (index, *row)));
     let mut unused: BTreeSet<_> = patterns().chain(rows).collect();
     for (gate, tables) in of_all_gates() {
-        for mut example in tables.iter().flat_map(Table::examples).filter(|example| example.row.3 == Status::Block) {
+        let blocking = tables.iter().flat_map(Table::examples).filter(|example| example.row.3 == Status::Block);
+        for mut example in size::thin(blocking, 16, 0) {
             let (row, before) = (example.row.0, example.case.evaluate(gate));
             for source in gate.reads.iter().copied() {
                 let survivors = survivors(gate, &mut example, source, &mut cache);
@@ -166,6 +168,8 @@ fn corrupt_fields_never_unblock() {
             assert_eq!(example.case.evaluate(gate), before, "{}: {row}", gate.id);
         }
     }
+    // Only all rows together need every exception.
+    unused.retain(|_| !size::is_small());
     failures.extend(
         unused
             .iter()

@@ -15,7 +15,7 @@ use crate::api::{GateId, Moment, Policy, Reason, SourceId, Status, Strategy, Tri
 use crate::config::Settings;
 use crate::facts::{Alert, Facts, FailureKind, Item, Listed, Observation, Source};
 use crate::gates::{GATES, GateSpec, sources_of};
-use crate::testing::{IS_FULL, failed, now};
+use crate::testing::{failed, now, size};
 
 /// A change to a source.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -125,7 +125,7 @@ fn unreadable_source_never_passes() {
     for (gate, tables) in of_all_gates() {
         let rows = tables.iter().flat_map(Table::examples).map(|example| (example.row.0.to_owned(), example.case));
         let (mut unused, mut seen) = (gate.reads.to_vec(), BTreeSet::new());
-        for (row, mut case) in healthy_cases(gate).into_iter().chain(rows) {
+        for (row, mut case) in size::thin(healthy_cases(gate).into_iter().chain(rows), 7, 0) {
             let (before, read, facts) = (case.evaluate(gate), read_by(gate, &mut case), case.facts.clone());
             let name = format!("{}: {row} at {}", gate.id, case.moment);
             // The plan reads these for runs in parallel.
@@ -136,7 +136,7 @@ fn unreadable_source_never_passes() {
             for source in declared.into_iter().filter(|source| before.status == Status::Block || read.contains(source))
             {
                 let is_first = seen.insert((source, case.moment, before.blocks(), read.contains(&source)));
-                let is_complete = read.contains(&source) && (is_first || IS_FULL);
+                let is_complete = read.contains(&source) && (is_first || size::is_full());
                 let kinds = if is_complete { FailureKind::ALL } else { &[FailureKind::Forbidden] };
                 let others = [Change::Age(SignedDuration::from_hours(1)), Change::AddMalformed];
                 let reporter = reporter(gate.id, source, &case).filter(|_| !read.contains(&source));
@@ -163,7 +163,8 @@ fn unreadable_source_never_passes() {
             }
         }
         let expected = NOT_REQUIRED.iter().filter(|(id, _)| *id == gate.id).flat_map(|(_, sources)| *sources);
-        if !unused.iter().eq(expected) {
+        // Only all rows together require every source.
+        if !size::is_small() && !unused.iter().eq(expected) {
             failures.push(format!("{}: the sources that no passing row requires are {unused:?}", gate.id));
         }
     }

@@ -6,6 +6,7 @@
 use super::grant::WITHOUT_EVENTS;
 use super::happy::ROWS;
 use super::simulation::{Crash, Simulation};
+use crate::testing::size;
 
 fn end_of(sim: &mut Simulation) -> (String, String, Vec<String>, String) {
     let status = sim.status();
@@ -24,7 +25,7 @@ fn crash_points(acts: usize) -> Vec<Crash> {
 fn result_is_the_same_after_any_crash() {
     let mut points = 0;
     let rows = ROWS.iter().filter(|row| row.events.is_empty()).chain(WITHOUT_EVENTS).chain(super::canary::PASSES);
-    for row in rows.chain(super::hooks::CRASHED) {
+    for (turn, row) in rows.chain(super::hooks::CRASHED).enumerate() {
         let mut baseline = Simulation::new((row.spec)());
         (row.setup)(&mut baseline.scene);
         let mut before = Vec::new();
@@ -40,18 +41,18 @@ fn result_is_the_same_after_any_crash() {
             }
         }
         let expected = end_of(&mut baseline);
-        for (at, acts) in before {
-            for crash in crash_points(acts) {
-                let mut sim = at.clone();
-                sim.crash = Some(crash);
-                sim.run();
-                let name = format!("{}: {crash:?} at turn {}", row.name, at.steps);
-                assert_eq!(end_of(&mut sim), expected, "{name}\n{}", sim.describe());
-                assert!(sim.done, "{name}");
-                sim.assert_nothing_left(&name);
-                assert!(sim.scene.pods_created.len() <= 1, "{name}: {:?}", sim.scene.pods_created);
-                points += 1;
-            }
+        let crashes =
+            before.iter().flat_map(|(at, acts)| crash_points(*acts).into_iter().map(move |crash| (at, crash)));
+        for (at, crash) in size::thin(crashes, 17, turn) {
+            let mut sim = at.clone();
+            sim.crash = Some(crash);
+            sim.run();
+            let name = format!("{}: {crash:?} at turn {}", row.name, at.steps);
+            assert_eq!(end_of(&mut sim), expected, "{name}\n{}", sim.describe());
+            assert!(sim.done, "{name}");
+            sim.assert_nothing_left(&name);
+            assert!(sim.scene.pods_created.len() <= 1, "{name}: {:?}", sim.scene.pods_created);
+            points += 1;
         }
     }
     println!("figure plan.crash_points {points} points");

@@ -171,7 +171,7 @@ fn corrupted_status_never_causes_an_irreversible_effect() {
             }
             let document = serde_json::to_value(status).expect("JSON");
             let mut decided_for = [status.clone(), status.clone()];
-            for (mutation, corrupted) in mutations(&document) {
+            for (mutation, corrupted) in crate::testing::size::thin(mutations(&document), 10, seen.len()) {
                 let Ok(status) = serde_json::from_value(corrupted) else { continue };
                 tried += 1;
                 // Many mutations decode like the intact status or like the previous mutation.
@@ -195,12 +195,12 @@ fn corrupted_status_never_causes_an_irreversible_effect() {
             }
         }
     }
-    assert!(tried > 500, "{tried}");
+    assert!(tried > crate::testing::size::pick(50, 500, 500), "{tried}");
 }
 
 #[test]
 fn reboot_at_any_step_leaves_no_sentinel() {
-    for steps in 0..16 {
+    for steps in crate::testing::size::thin(0..16, 3, 0) {
         let mut sim = Simulation::new(manual_by_kured());
         quiet_kured(&mut sim.scene);
         sim.scene.kured().needs_reboot = false;

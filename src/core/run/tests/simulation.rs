@@ -153,7 +153,9 @@ impl Simulation {
             now: self.scene.now,
         };
         let decided = step(&input);
-        assert_eq!(decided, step(&input), "the same input gives the same step");
+        if !crate::testing::size::is_small() || self.steps.is_multiple_of(8) {
+            assert_eq!(decided, step(&input), "the same input gives the same step");
+        }
         decided
     }
 

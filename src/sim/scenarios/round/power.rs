@@ -153,7 +153,8 @@ const REMAINING_FAULTS: &[(&str, fn(&mut World, &mut Inner, jiff::Timestamp))] =
 #[test]
 fn remaining_fault_fails_the_post_check_and_is_reported_first() {
     let mut firsts = Vec::new();
-    for (id, leave) in REMAINING_FAULTS {
+    let faults = || crate::sample::thin(REMAINING_FAULTS, 4, 0);
+    for (id, leave) in faults() {
         let round = run_script(Transport::Typed, async |sim| {
             inject::round::power_cycle(sim, MINUTE).await;
             sleep(Duration::from_millis(100)).await;
@@ -166,7 +167,7 @@ fn remaining_fault_fails_the_post_check_and_is_reported_first() {
         });
         assert_nothing_was_touched(&round);
     }
-    assert_eq!(firsts, REMAINING_FAULTS.iter().map(|(id, _)| (3, (*id).to_owned())).collect::<Vec<_>>());
+    assert_eq!(firsts, faults().map(|(id, _)| (3, (*id).to_owned())).collect::<Vec<_>>());
     println!("figure power_cycle.faults.simulated {} faults", firsts.len());
 }
 
@@ -229,7 +230,7 @@ fn broken_path_is_notified_once_across_leaders() {
 #[test]
 fn post_check_survives_leader_crash_at_any_write() {
     let mut met = BTreeSet::new();
-    for k in (1..=40).step_by(crate::sample::or_full(10, 1)) {
+    for k in crate::sample::thin((1..=40).step_by(crate::sample::or_full(10, 1)), 4, 1) {
         let mut power_on = 0;
         let round = run_script(Transport::Typed, async |sim| {
             inject::round::power_cycle(sim, MINUTE).await;

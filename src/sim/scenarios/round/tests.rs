@@ -71,7 +71,7 @@ fn a_database_switches_over_once_in_a_night_and_the_result_says_so() {
 
 #[test]
 fn every_shape_succeeds_on_the_first_attempt() {
-    for seed in 1..=crate::sample::or_full(2, 30) {
+    for seed in 1..=crate::sample::pick(1, 2, 30) {
         undisturbed(Transport::Typed, &Shape::random(&mut Random::new(seed)));
     }
 }

@@ -15,7 +15,7 @@ fn drain(plan: &Plan) -> SimulationResult {
 
 #[test]
 fn run_starts_only_after_a_condition_has_ended() {
-    for (kind, reason) in [
+    let rows = [
         (FaultKind::SchedulerDown, "ControlLoopDown"),
         (FaultKind::ControllersDown, "ControlLoopDown"),
         (FaultKind::AdmissionDown, "WebhookUnavailable"),
@@ -24,7 +24,8 @@ fn run_starts_only_after_a_condition_has_ended() {
         (FaultKind::LonghornUpgrade, "LonghornUpgrading"),
         (FaultKind::LongTerminating, "PodStuckTerminating"),
         (FaultKind::ScaleDown, "TooManyUnavailable"),
-    ] {
+    ];
+    for (kind, reason) in sample::thin(rows, 3, 0) {
         let result = drain(&Plan { seed: EARLY, conditions: vec![kind], ..Plan::default() });
         let states =
             result.history.steps.iter().flat_map(|step| &step.changes).filter_map(|change| change.after.as_ref());

@@ -16,7 +16,7 @@ fn run_scenario(scenario: &Scenario, plan: &Plan) -> SimulationResult {
 }
 
 /// Crashes the leader at every write of a scenario. Returns the number of crash points.
-fn sweep(name: &str) -> u64 {
+fn sweep(turn: usize, name: &str) -> u64 {
     let scenario = Scenario::named(name).expect("a scenario");
     let baseline = run_scenario(scenario, &Plan { seed: 1, ..Plan::default() });
     let writes = baseline.writes[REPLICAS[0]];
@@ -24,7 +24,8 @@ fn sweep(name: &str) -> u64 {
     let mut points = 0;
     // The other scenarios share most of their writes with `drain`.
     let stride = if name == "drain" { 1 } else { sample::or_full(3, 1) };
-    for k in fault_points(&baseline, REPLICAS[0]).into_iter().step_by(stride) {
+    let writes = fault_points(&baseline, REPLICAS[0]).into_iter().step_by(stride);
+    for k in sample::thin(writes, 10, turn) {
         for mode in modes(k) {
             let plan = Plan { seed: 1, script: vec![(REPLICAS[0], k, mode)], ..Plan::default() };
             let result = run_scenario(scenario, &plan);
@@ -36,6 +37,7 @@ fn sweep(name: &str) -> u64 {
             points += 1;
         }
     }
+    assert!(points > 0, "{name}");
     points
 }
 
@@ -49,7 +51,8 @@ fn point(result: &SimulationResult, client: &str, k: u64) -> String {
 fn crash_at_any_write_does_not_change_the_result() {
     let points: u64 = std::thread::scope(|scope| {
         let sweeps = ["held", "back-out", "drain", "cordon-only", "cancelled"];
-        let running = sweeps.map(|name| scope.spawn(move || sweep(name)));
+        let spawn = |(turn, name)| scope.spawn(move || sweep(turn, name));
+        let running: Vec<_> = sweeps.into_iter().enumerate().map(spawn).collect();
         running.into_iter().map(|sweep| sweep.join().expect("no row failed")).sum()
     });
     println!("figure crash_points {points} points");
@@ -68,7 +71,8 @@ fn crash_during_hand_over_does_not_fail_the_run() {
     }
     let mut points = 0;
     for client in REPLICAS {
-        for k in fault_points(&baseline, client).into_iter().step_by(sample::or_full(2, 1)) {
+        let writes = fault_points(&baseline, client).into_iter().step_by(sample::or_full(2, 1));
+        for k in sample::thin(writes, 12, 1) {
             for mode in modes(k) {
                 let plan = Plan { seed: 1, script: vec![(client, k, mode)], ..Plan::default() };
                 let result = run_scenario(scenario, &plan);

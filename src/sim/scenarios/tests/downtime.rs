@@ -54,7 +54,7 @@ fn reported_time_agrees_with_the_history_also_after_a_crash() {
     let run = |script| run_scenario_with(Transport::Typed, &scenario, &Plan { seed: 1, script, ..Plan::default() });
     let baseline = run(Vec::new());
     let crashes = fault_points(&baseline, REPLICAS[0]).into_iter().step_by(sample::or_full(3, 1));
-    let crashed = crashes.map(|k| (Some(k), run(vec![(REPLICAS[0], k, Fault::StopUnanswered)])));
+    let crashed = sample::thin(crashes, 8, 3).map(|k| (Some(k), run(vec![(REPLICAS[0], k, Fault::StopUnanswered)])));
     for (crash, result) in std::iter::once((None, baseline)).chain(crashed) {
         let status = result.maintenance().and_then(|maintenance| maintenance.status.clone()).expect("a status");
         let downtime = status.downtime.expect("figures");

@@ -13,7 +13,8 @@ const SIMULATIONS: u64 = 80;
 #[test]
 fn difficult_drains_end_as_expected() {
     for scenario in DRAINS {
-        let result = check(scenario);
+        let transport = sample::pick(Transport::Typed, Transport::Api, Transport::Api);
+        let result = super::scenarios::check_with(transport, scenario);
         assert_eq!(eviction_hot_loops(&result), Vec::<String>::new(), "{}", scenario.name);
     }
 }
@@ -186,7 +187,7 @@ fn drains_two_workers_concurrently() {
         },
         ..*Scenario::named("drain").expect("a scenario")
     };
-    for seed in 1..=5 {
+    for seed in 1..=sample::pick(1, 5, 5) {
         let result = run_scenario(&scenario, &Plan { seed, ..Plan::default() });
         let (first, other) = (drain_interval(&result, MAINTENANCE), drain_interval(&result, OTHER));
         assert!(first.0 < other.1 && other.0 < first.1, "seed {seed}: {first:?} {other:?}\n{}", details(&result));
@@ -252,8 +253,8 @@ fn by_seed(seed: u64) -> (&'static Scenario, Plan) {
 
 #[test]
 fn random_drains_violate_nothing() {
-    let (first, simulations) =
-        (env_number("MAINT_SIM_DRAIN_FIRST", 0), env_number("MAINT_SIM_DRAIN_NIGHTS", sample::or_full(8, SIMULATIONS)));
+    let first = env_number("MAINT_SIM_DRAIN_FIRST", 0);
+    let simulations = env_number("MAINT_SIM_DRAIN_NIGHTS", sample::pick(2, 8, SIMULATIONS));
     let (mut violations, mut evicted) = (Vec::new(), 0);
     let mut ends: BTreeMap<String, u64> = BTreeMap::new();
     let mut hits: BTreeMap<&str, u64> = BTreeMap::new();

@@ -27,7 +27,8 @@ fn resumed_old_leader_changes_nothing() {
     for name in ["drain", "back-out"] {
         let scenario = Scenario::named(name).expect("a scenario");
         let baseline = run_scenario(scenario, &Plan { seed: 1, ..Plan::default() });
-        for k in fault_points(&baseline, REPLICAS[0]).into_iter().step_by(sample::or_full(5, 1)) {
+        let writes = fault_points(&baseline, REPLICAS[0]).into_iter().step_by(sample::or_full(5, 1));
+        for k in sample::thin(writes, 8, 2) {
             let plan = Plan { seed: 1, script: vec![(REPLICAS[0], k, Fault::Freeze)], ..Plan::default() };
             let result = run_scenario(scenario, &plan);
             let late = late(&result);
@@ -46,7 +47,7 @@ fn resumed_old_leader_changes_nothing() {
             arrived += late.len();
         }
     }
-    assert!(arrived > sample::or_full(2, 20), "too few requests arrived late for a meaningful test: {arrived}");
+    assert!(arrived > sample::pick(0, 2, 20), "too few requests arrived late for a meaningful test: {arrived}");
     println!("{arrived} requests of the old leader arrived after the new one had written");
     println!("figure sim.frozen_points {points} points");
 }

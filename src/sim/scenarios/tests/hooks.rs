@@ -48,7 +48,7 @@ fn a_crash_neither_repeats_nor_skips_a_job() {
         let points: Vec<u64> =
             if sample::is_full() { fault_points(&baseline, REPLICAS[0]) } else { near_jobs.collect() };
         assert!(points.len() >= 4, "{points:?}");
-        for k in points {
+        for k in sample::thin(points, 4, 1) {
             let plan = Plan { seed: 1, script: vec![(REPLICAS[0], k, Fault::StopUnanswered)], ..Plan::default() };
             let result = run_scenario_with(Transport::Typed, scenario, &plan);
             let row = format!("{} at write {k}\n{}", scenario.name, details(&result));

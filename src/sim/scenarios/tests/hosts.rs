@@ -8,7 +8,7 @@ use crate::scenarios::inject::hosts;
 #[test]
 fn seeds_pass_with_both_faults() {
     let (mut failed, mut hits) = (Vec::new(), std::collections::BTreeSet::new());
-    for seed in 1..=env_number("MAINT_SIM_SEEDS", sample::or_full(10, 300)) {
+    for seed in 1..=env_number("MAINT_SIM_SEEDS", sample::pick(1, 10, 300)) {
         let mut case = SimulationCase::of(seed);
         case.kinds.extend(hosts::KINDS);
         // It would keep the run waiting until the faults of the host have given up.
@@ -19,5 +19,5 @@ fn seeds_pass_with_both_faults() {
             .extend(outcome.failures.iter().map(|failure| format!("seed {seed}: {}: {}", failure.rule, failure.what)));
     }
     assert!(failed.is_empty(), "{failed:#?}");
-    assert!(hosts::KINDS.iter().all(|kind| hits.contains(kind)), "{hits:?}");
+    assert!(sample::is_small() || hosts::KINDS.iter().all(|kind| hits.contains(kind)), "{hits:?}");
 }

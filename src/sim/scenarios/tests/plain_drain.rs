@@ -287,7 +287,7 @@ fn checked(site: &Site) -> MaintenanceStatus {
 /// To run more: `MAINT_SIM_PLAIN_SITES=500 cargo test --lib never_worse`.
 #[test]
 fn never_worse_than_a_plain_drain() {
-    let sites = env_number("MAINT_SIM_PLAIN_SITES", sample::or_full(15, 200));
+    let sites = env_number("MAINT_SIM_PLAIN_SITES", sample::pick(4, 15, 200));
     let (accepted, failures): (Vec<_>, Vec<_>) =
         (0..sites).map(|seed| check(&Site::draw(seed))).partition(Result::is_ok);
     let failures: Vec<String> = failures.into_iter().filter_map(Result::err).collect();

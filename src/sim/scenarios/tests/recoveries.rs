@@ -130,7 +130,7 @@ fn pods_that_return_raise_no_alarm_and_block_nothing_when_they_break_later() {
 #[test]
 fn seeds_pass_with_both_faults() {
     let mut failed = Vec::new();
-    for seed in 1..=env_number("MAINT_SIM_SEEDS", sample::or_full(4, 300)) {
+    for seed in 1..=env_number("MAINT_SIM_SEEDS", sample::pick(1, 4, 300)) {
         let mut case = SimulationCase::of(seed);
         case.kinds.extend(readiness::KINDS);
         let outcome = batch::simulate(Transport::Typed, &case, false).expect("a runtime");

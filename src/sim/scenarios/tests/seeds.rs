@@ -8,7 +8,7 @@ use crate::batch::end_state_failures;
 
 /// The seeds to run.
 fn seeds() -> std::ops::Range<u64> {
-    0..sample::or_full(2, 200)
+    0..sample::pick(1, 2, 200)
 }
 
 /// The environment variable that marks the second process.

@@ -64,7 +64,7 @@ fn steering_moves_a_pod_once_also_if_the_leader_crashes_at_a_taint() {
     // A sample takes the first write of each kind.
     let points = writes.iter().flat_map(|writes| writes.iter().take(sample::or_full(1, 3)));
     let crashes: Vec<_> = points.flat_map(|k| super::crashes::modes(*k).map(|mode| (REPLICAS[0], *k, mode))).collect();
-    sample::map_in_parallel(crashes.into_iter(), |crash| {
+    sample::map_in_parallel(sample::thin(crashes, 2, 0), |crash| {
         let round = run_round(&Plan { script: vec![crash], ..plan.clone() });
         assert!(!round.hits.is_empty() && needless_moves(&round).is_empty(), "{crash:?}\n{}", round.details());
     });

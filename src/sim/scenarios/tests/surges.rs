@@ -49,7 +49,7 @@ fn pod_write(step: &Step) -> Option<&'static str> {
 
 #[test]
 fn single_replicas_serve_whatever_happens_during_their_surge() {
-    sample::map_in_parallel(SURGES.iter(), |scenario| {
+    sample::map_in_parallel(sample::thin(SURGES, 3, 0), |scenario| {
         let result = super::scenarios::check_with(sample::or_full(Transport::Typed, Transport::Api), scenario);
         check_service(scenario, &result, scenario.name);
         let writes: Vec<&str> = writes_of(&result, REPLICAS[0]).filter_map(pod_write).collect();

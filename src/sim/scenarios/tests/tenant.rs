@@ -5,7 +5,7 @@ use crate::scenarios::kured::Chaos;
 
 /// A seed chooses when the tenant comes, and which look-alikes it creates.
 fn seeds() -> std::ops::Range<u64> {
-    1..sample::or_full(3, 21)
+    1..sample::pick(2, 3, 21)
 }
 
 fn plan(seed: u64) -> Plan {

@@ -1,6 +1,6 @@
 //! Every scenario ends as expected and violates no invariant, and both transports produce the same simulation.
 
-use super::scenarios::check;
+use super::scenarios::{check, check_with};
 use super::*;
 use crate::trace::Step;
 
@@ -53,7 +53,13 @@ const ORDER_DEPENDENT: &[&str] = &["cancelled", "halted", "on-hold", "leader-on-
 #[test]
 fn scenarios_end_as_expected_with_both_transports() {
     let mut compared = 0;
+    let with_both: Vec<&str> = sample::thin(SCENARIOS, 7, 0).map(|scenario| scenario.name).collect();
     for scenario in SCENARIOS {
+        if !with_both.contains(&scenario.name) {
+            check_with(Transport::Typed, scenario);
+            continue;
+        }
+
         let plan = Plan { seed: 1, ..Plan::default() };
         let (api, typed) = (check(scenario), run_scenario_with(Transport::Typed, scenario, &plan));
         let name = scenario.name;
@@ -74,5 +80,5 @@ fn scenarios_end_as_expected_with_both_transports() {
         }
     }
     println!("{compared} writes compared");
-    assert!(compared > 500, "{compared}");
+    assert!(compared > sample::pick(50, 500, 500), "{compared}");
 }

@@ -183,7 +183,7 @@ const ROWS: &[(&str, fn(&mut World))] = &[
 #[test]
 fn batch_matches_per_node_evaluation() {
     let healthy = assert_same_findings("healthy", case(&mut world(), PathVerdict::Reachable));
-    for (row, mutate) in ROWS {
+    for (turn, (row, mutate)) in ROWS.iter().enumerate() {
         let mut world = world();
         mutate(&mut world);
         assert!(
@@ -205,7 +205,7 @@ fn batch_matches_per_node_evaluation() {
             |case| case.settings.gates = [(GateId::NodesReady, Policy::Warn), (GateId::Backups, Policy::Off)].into(),
             |case| case.moment = Moment::Handover,
         ];
-        for configure in variants {
+        for configure in crate::testing::size::thin(variants, variants.len(), turn) {
             let mut case = case(&mut world, PathVerdict::Broken);
             configure(&mut case);
             assert_same_findings(row, case);

@@ -170,7 +170,7 @@ fn harm(seed: u64) -> Vec<String> {
 #[test]
 fn a_night_costs_no_redundancy_and_blocks_no_node() {
     let first = env_number("MAINT_SIM_STEERING_FIRST", 1);
-    let seeds = first..first + env_number("MAINT_SIM_STEERING_NIGHTS", sample::or_full(3, 100));
+    let seeds = first..first + env_number("MAINT_SIM_STEERING_NIGHTS", sample::pick(1, 3, 100));
     let found = sample::map_in_parallel(seeds, harm).concat();
     assert!(found.is_empty(), "{}", found.join("\n"));
 }

@@ -46,6 +46,7 @@ fn every_node_reboots_despite_one_crash() {
             rows.extend(REPLACEMENT_DELAYS.map(|delay| (placement, (client, k, mode), delay)));
         }
     }
+    let rows: Vec<_> = sample::thin(rows, 6, 3).collect();
     let failures = sample::map_in_parallel(rows.iter(), |row| {
         let &(placement, crash, replacement_delay) = row;
         let plan = Plan { seed: 1, script: vec![crash], replacement_delay, ..Plan::default() };

@@ -274,7 +274,7 @@ fn difference(seed: u64) -> Option<String> {
 #[test]
 fn the_night_follows_the_forecast() {
     let first = env_number("MAINT_SIM_FORECAST_FIRST", 1);
-    let seeds = first..first + env_number("MAINT_SIM_FORECAST_NIGHTS", sample::or_full(3, 100));
+    let seeds = first..first + env_number("MAINT_SIM_FORECAST_NIGHTS", sample::pick(1, 3, 100));
     let differences: Vec<String> = sample::map_in_parallel(seeds, difference).into_iter().flatten().collect();
     assert!(differences.is_empty(), "{}", differences.join("\n\n"));
 }

@@ -6,7 +6,8 @@ use super::*;
 #[test]
 fn kured_scenarios_end_as_expected() {
     let only = std::env::var("MAINT_SIM_KURED_NIGHT").ok().map(|name| Scenario::named(&name).expect("a scenario"));
-    let failures = sample::map_in_parallel(only.map_or(SCENARIOS, std::slice::from_ref).iter(), |scenario| {
+    let scenarios = sample::thin(only.map_or(SCENARIOS, std::slice::from_ref), 5, 0);
+    let failures = sample::map_in_parallel(scenarios, |scenario| {
         let (name, result) = (scenario.name, run_scenario(scenario, &Plan { seed: 1, ..Plan::default() }));
         println!("{name}: {} virtual seconds, {} steps", result.seconds, result.history.steps.len());
         if only.is_some() {

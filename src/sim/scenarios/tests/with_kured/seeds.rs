@@ -19,8 +19,8 @@ fn run_seed(seed: u64) -> KuredResult {
 fn random_kured_simulations_are_safe_and_clean_up() {
     let is_one = std::env::var_os("MAINT_SIM_KURED_SEED").is_some();
     let repeated = env_number("MAINT_SIM_KURED_SEED", 1);
-    let (first, simulations) =
-        (env_number("MAINT_SIM_KURED_FIRST", 0), env_number("MAINT_SIM_KURED_NIGHTS", sample::or_full(2, SIMULATIONS)));
+    let first = env_number("MAINT_SIM_KURED_FIRST", 0);
+    let simulations = env_number("MAINT_SIM_KURED_NIGHTS", sample::pick(1, 2, SIMULATIONS));
     let seeds = if is_one { repeated..repeated + 1 } else { first..first + simulations };
     let repeated = if seeds.contains(&repeated) { repeated } else { seeds.start };
     let summaries = sample::map_in_parallel(seeds, |seed| {
