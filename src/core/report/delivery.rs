@@ -3,7 +3,7 @@
 //! Each receiver independently gets a run's notifications in order, at least once, with a stable ID. A failed attempt
 //! is retried after 5s, 30s, 2m, 10m and then every 30m, or immediately when a newer notification is queued, and is
 //! abandoned after 24h. A notification that was not attempted for 24h is sent only if it is critical and no receiver
-//! got it, so a newly configured receiver gets no old notifications.
+//! got it. Of the notifications from before it was configured, a receiver gets only those that still need the user.
 //!
 //! A critical or `held` notification overtakes a failing routine one. What it overtook is obsolete, because it would
 //! arrive after newer news. So is an instruction that has expired or been replaced, and a notification whose reminder
@@ -130,6 +130,24 @@ pub fn next(outbox: &[OutboxEntry], receiver: &str, subscription: Subscription, 
         routine_retry = Some(retry);
     }
     routine_retry.unwrap_or(Next::Nothing)
+}
+
+/// Whether an entry is history for a receiver that was added to the configuration at `added_at`. A receiver of alerts
+/// gets every entry, because it shows only the problems that last.
+pub fn is_history(
+    outbox: &[OutboxEntry],
+    index: usize,
+    receiver: &str,
+    subscription: Subscription,
+    added_at: Timestamp,
+) -> bool {
+    let Some((entry, later)) = outbox.get(index..).and_then(<[_]>::split_first) else { return false };
+    let was_attempted = entry.pending.iter().any(|pending| pending.receiver == receiver);
+    let needs_user = rings(entry) && !is_resolved(later, entry);
+    entry.created_at.instant().is_some_and(|at| at < added_at)
+        && !was_attempted
+        && !needs_user
+        && !matches!(subscription, Subscription::Alerts(_))
 }
 
 /// The entries that `receiver` still has to get.

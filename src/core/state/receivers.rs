@@ -49,6 +49,16 @@ pub struct TestResult {
     pub receivers: Vec<ReceiverState>,
 }
 
+/// The names of the receivers that the latest leader did not have. Empty if its settings are not fully known.
+pub fn added(facts: &Facts, settings: &Settings) -> Vec<String> {
+    let state = facts.config_map(settings, names::STATE_CONFIG_MAP);
+    let published = state.and_then(|map| super::Published::read(&map.data).ok()?);
+    let Some(before) = published.filter(|published| published.ignored.is_empty()) else { return Vec::new() };
+
+    let names = settings.notify.receivers().map(|(_, receiver)| receiver.name.clone());
+    names.filter(|name| before.settings.notify.receivers().all(|(_, receiver)| receiver.name != *name)).collect()
+}
+
 /// The keys of maint's ConfigMaps that concern receivers. An unreadable key counts as missing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReceiverKeys {
@@ -116,6 +126,23 @@ impl TestRequest {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_receiver_is_new_only_if_the_last_leader_is_known_to_have_lacked_it() {
+        let with = |names: &[&str]| {
+            let tables = names.iter().map(|name| format!("[[notify.slack]]\nname = '{name}'\nurl_file = '/url'\n"));
+            crate::testing::settings(&tables.collect::<String>())
+        };
+        let rows: [(Option<&[&str]>, &[&str]); 3] = [(None, &[]), (Some(&[]), &["a", "b"]), (Some(&["a"]), &["b"])];
+        for (before, expected) in rows {
+            let stored = before.map(|names| super::super::published::Stored::new(&with(names), 1).to_json());
+            let data: serde_json::Map<_, _> =
+                stored.map(|text| (names::STATE_SETTINGS_KEY.to_owned(), text.into())).into_iter().collect();
+            let map = serde_json::json!({"metadata": {"name": "maint-state", "namespace": "maint"}, "data": data});
+            let facts = Facts { config_maps: crate::testing::valid(&[map]), ..Facts::default() };
+            assert_eq!(added(&facts, &with(&["a", "b"])), expected, "{before:?}");
+        }
+    }
 
     #[test]
     fn a_request_is_open_while_it_is_recent_and_has_no_result() {

@@ -53,6 +53,12 @@ impl Delivery {
         &self.receivers
     }
 
+    /// Records that these receivers are new, so that they do not get the history.
+    pub fn mark_added(&self, receivers: Vec<String>) {
+        let now = self.clock.now();
+        self.shared.with(|state| state.added = receivers.into_iter().map(|name| (name, now)).collect());
+    }
+
     /// Whether nothing is left to send to any receiver.
     pub fn is_settled(&self, entries: &[OutboxEntry]) -> bool {
         let now = self.clock.now();
@@ -215,6 +221,8 @@ impl Delivery {
 
     /// Drops all outboxes at the end of a term, and ends a pause.
     pub fn clear(&self) {
-        self.shared.with(|state| *state = State { in_flight: state.in_flight, ..State::default() });
+        self.shared.with(|state| {
+            *state = State { in_flight: state.in_flight, added: std::mem::take(&mut state.added), ..State::default() };
+        });
     }
 }

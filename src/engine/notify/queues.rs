@@ -148,9 +148,14 @@ impl ReceiverQueue {
                 entry: entries[index].id.clone(),
                 why,
             };
-            match delivery::next(entries, self.receiver.name(), subscription, now) {
+            let name = self.receiver.name();
+            let is_history = |index| {
+                state.added.get(name).is_some_and(|at| delivery::is_history(entries, index, name, subscription, *at))
+            };
+            match delivery::next(entries, name, subscription, now) {
                 Next::GiveUp(index) => return abandon(index, Attempt::TooOld),
                 Next::Skip(index) => return abandon(index, Attempt::Obsolete),
+                Next::Send(index) if is_history(index) => return abandon(index, Attempt::Obsolete),
                 Next::Wait(at) => waits.push(at),
                 Next::Nothing => {}
                 Next::Send(index) => {

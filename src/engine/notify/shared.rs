@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use jiff::Timestamp;
 use maint_core::api::v1alpha1::OutboxEntry;
 use tokio::sync::Notify;
 
@@ -37,6 +38,8 @@ pub(super) struct State {
     pub(super) in_flight: usize,
     /// The receivers whose last attempt failed.
     pub(super) failing: BTreeSet<String>,
+    /// The receivers that the configuration of this replica has added, and when it started. This outlasts a term.
+    pub(super) added: BTreeMap<String, Timestamp>,
     /// Whether an unsettled outbox was dropped from memory.
     pub(super) overflowed: bool,
 }

@@ -110,7 +110,11 @@ impl Replica {
         let metrics = health.metrics();
         let leader =
             LeaderContext { env: env.clone(), settings, ports, watches, reports, events, ticks, dispatcher, metrics };
-        restore_term(&leader.ports, &leader.settings, &candidacy).await;
+        let wanted = Wanted { sources: BTreeSet::from([SourceId::ConfigMaps]), target: None, all_paths: false };
+        let stored = leader.ports.observe.observe(&wanted).await;
+        leader.dispatcher.delivery.mark_added(state::receivers::added(&stored, &leader.settings));
+        restore_term(&leader.ports, state::term_of(&stored, &leader.settings), &candidacy).await;
+        drop(stored);
         let stopping = env.tasks.stopping();
         let mut leadership = candidacy.leadership();
         let mut handed_over_in: Option<Term> = None;
@@ -344,9 +348,7 @@ async fn read_runs(ports: &Ports, runs: &KnownRuns, node: Option<&str>) -> Optio
 
 /// Passes the highest stored term to the election, because a deleted Lease would restart at a low term. If the terms
 /// cannot be read, each Maintenance's fence still rejects a leader with a lower term.
-async fn restore_term(ports: &Ports, settings: &Settings, candidacy: &Candidacy) {
-    let expected = Wanted { sources: BTreeSet::from([SourceId::ConfigMaps]), target: None, all_paths: false };
-    let persisted = state::term_of(&ports.observe.observe(&expected).await, settings);
+async fn restore_term(ports: &Ports, persisted: Option<i64>, candidacy: &Candidacy) {
     let in_records = match ports.maintenances.current().await {
         Ok(current) => current.runs.iter().filter_map(|run| run.status.as_ref()).map(|status| status.term).max(),
         Err(error) => {

@@ -243,6 +243,21 @@ fn nothing_overtakes_the_news_that_a_run_is_held() {
 }
 
 #[test]
+fn a_new_receiver_gets_only_the_earlier_notifications_that_need_the_user() {
+    let rows = [
+        ("routine", vec![entry("1", -60)], ALL, true),
+        ("queued since", vec![entry("1", 0)], ALL, false),
+        ("it has failed, so it is retried", vec![marked(entry("1", -60), &[("team", failed(), -9)])], ALL, false),
+        ("still held", vec![held("1")], ALL, false),
+        ("no longer held", vec![held("1"), resolving("2", "finished", &["1"])], ALL, true),
+        ("alerts", vec![entry("1", -60)], Subscription::Alerts(Severity::Info), false),
+    ];
+    for (name, outbox, subscription, expected) in rows {
+        assert_eq!(is_history(&outbox, 0, "team", subscription, now()), expected, "{name}");
+    }
+}
+
+#[test]
 fn only_the_latest_reminder_is_sent() {
     let reminder = |id, of| OutboxEntry { severity: "critical".to_owned(), ..resolving(id, "held", &[of]) };
     let outbox = vec![held("1"), reminder("2", "1"), reminder("3", "2"), resolving("4", "held", &["3"])];

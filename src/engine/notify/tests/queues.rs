@@ -90,6 +90,22 @@ async fn failing_receiver_does_not_delay_others() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_new_receiver_does_not_get_the_history() {
+    let (env, _owner) = Env::simulated(now(), 1);
+    let (old, new) = (Fake::new(&env, "old", 0, &[]), Fake::new(&env, "new", 0, &[]));
+    let delivery = Delivery::start(&env, vec![old.clone(), new.clone()]);
+    wait(&env, 10).await;
+    delivery.mark_added(vec!["new".to_owned()]);
+    delivery.clear();
+
+    let recent = OutboxEntry { created_at: env.clock.now().into(), ..entry("2", "info") };
+    delivery.offer("r", run_of("worker2"), &[entry("1", "info"), recent]);
+    wait(&env, 5).await;
+    assert_eq!(old.got(), ["10 r/1", "11 r/2"]);
+    assert_eq!(new.got(), ["10 r/2"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn stale_outbox_is_not_sent_twice() {
     let (env, _owner) = Env::simulated(now(), 1);
     let valid = Fake::new(&env, "good", 0, &[]);
