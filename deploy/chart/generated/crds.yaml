@@ -2522,8 +2522,8 @@ spec:
                   routine:
                     default: false
                     description: >-
-                      The only change is that workers joined. The post-check blocks no run and sends
-                      no notification if it passes.
+                      Workers joined or maint was installed, and nothing has restarted. The
+                      post-check blocks no run and sends no notification if it passes.
                     type: boolean
                   told:
                     description: "What was already reported in a notification: reasons, paths as `server -> node`, or the start of the halt."

@@ -231,7 +231,7 @@ pub struct MaintenanceReport {
     pub message: String,
     /// The author of `spec.accepted`, if the acceptance is for the current round.
     pub accepted_by: Option<Author>,
-    /// `status.check.routine`: the only change is that workers joined.
+    /// `status.check.routine`: workers joined or maint was installed, and nothing has restarted.
     pub routine: bool,
 }
 

@@ -31,7 +31,7 @@ impl Cluster {
             { name = 'daily', days = 'mon-sun', start = '03:00', duration = '1h', zone = 'UTC' },
             { name = 'monthly', days = 'first sun', start = '03:00', duration = '1h', zone = 'UTC' },
         ]";
-        self.settings = Settings::parse(&format!("{windows}\n{settings}"), "f").expect("settings");
+        self.settings = Settings::parse(&format!("mode = 'auto'\n{windows}\n{settings}"), "f").expect("settings");
         self.runs(&[("Pending", 8 * DAY)]);
     }
 
@@ -48,7 +48,7 @@ impl Cluster {
             lease: Some(lease("maint-0", 3)),
             maintenances: Vec::new(),
             reports: Vec::new(),
-            settings: Settings::default(),
+            settings: Settings { mode: crate::config::Mode::Auto, ..Settings::default() },
             edit: |_| {},
         }
     }
@@ -202,7 +202,7 @@ fn check(rows: &[Row]) {
         let found = health
             .problems
             .iter()
-            .map(|problem| format!("{} {}: {}", problem.level, problem.kind, problem.next.command));
+            .map(|problem| format!("{} {}: {}", problem.level, problem.kind, problem.next.command.line()));
         assert_eq!(found.collect::<Vec<_>>().join("; "), *expected, "{name}: {health:#?}");
         assert_eq!(health.level.as_str(), expected.split_once(' ').map_or("ok", |(level, _)| level), "{name}");
     }
@@ -236,6 +236,14 @@ fn a_request_may_wait_but_not_for_ever() {
     check(&[
         ("a week", |c| c.runs(&[("Pending", 7 * DAY)]), ""),
         ("longer", |c| c.runs(&[("Pending", 7 * DAY + 1)]), OVERDUE),
+        (
+            "mode observe",
+            |c| {
+                c.settings = Settings::default();
+                c.runs(&[("Pending", 8 * DAY)]);
+            },
+            "warning reboot-overdue: maint plan worker2",
+        ),
         ("a new request for the same boot", |c| c.runs(&[("Cancelled", 8 * DAY), ("Pending", 5)]), OVERDUE),
         (
             "a blackout",

@@ -46,6 +46,16 @@ impl Causes<'_> {
         self.every_node || !self.servers.is_empty() || self.nodes().any(Node::is_control_plane)
     }
 
+    /// Whether maint was just installed in a cluster whose nodes have all been Ready for longer than a post-check of
+    /// their boots could have taken.
+    pub(super) fn is_only_installation(&self, input: &Input<'_>) -> bool {
+        let is_long_up = |node: &&Node| {
+            let since = node.condition("Ready").and_then(|ready| ready.last_transition).filter(|_| node.is_ready());
+            since.is_some_and(|since| input.now >= after(since, input.settings.monitor.post_check_timeout_seconds))
+        };
+        self.every_node && !self.has_restart() && self.new.iter().all(is_long_up)
+    }
+
     pub(super) fn nodes(&self) -> impl Iterator<Item = &Node> {
         self.booted.iter().chain(&self.new).copied()
     }

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use super::Input;
 use super::reports::{self, Update};
 use crate::api::v1alpha1::FindingStatus;
-use crate::api::{Finding, GateId, MessageKind, Moment, Reason, ReportKind, SourceId, Status, Verdict, after};
+use crate::api::{Finding, GateId, MessageKind, Moment, Policy, Reason, ReportKind, SourceId, Status, Verdict, after};
 use crate::config::{Settings, Severity};
 use crate::facts::Observation;
 use crate::gates::{NO_NODE, spec_of};
@@ -38,6 +38,10 @@ impl DnsHealth {
     fn of(input: &Input<'_>) -> Self {
         let mut health = Self { is_complete: true, ..Self::default() };
         for (gate, reasons) in CHECKS {
+            // With policy `warn`, the user expects an inactive autoscaler. If DNS suffers, the other gate finds that.
+            if gate == GateId::CorednsHpa && input.settings.gates.get(&gate) == Some(&Policy::Warn) {
+                continue;
+            }
             let Some(finding) = evaluate_at_settle(&input.post_check_input(), gate, NO_NODE) else { continue };
             // Policy `warn` hides the status `unknown`, but not its reason.
             let unread = [Reason::ObservationFailed, Reason::ObservationMalformed, Reason::ObservationStale];

@@ -97,8 +97,9 @@ impl Sweeps {
         let is_left = |path: &&String| self.recovered.get(*path).is_none_or(|count| *count < needed);
         let left: Vec<String> = reported.iter().filter(is_left).cloned().collect();
         // A running post-check will report the paths that stay broken, and a failed one already has.
-        let will_report =
-            check.is_some_and(|status| status.verdict.is_empty() && status.check.iter().all(|check| !check.routine));
+        let will_report = check.is_some_and(|status| {
+            status.verdict.is_empty() && status.check.iter().all(|check| check.all_nodes || !check.routine)
+        });
         let is_new = |path: &String| !will_report && !reported.contains(path) && !reported_paths(check).contains(path);
         let new_paths = self.broken.iter().filter(|(path, count)| **count >= needed && is_new(path));
         let new_paths: Vec<String> =

@@ -242,6 +242,35 @@ fn joining_worker_is_verified_silently_and_regardless_of_max_unavailable() {
 }
 
 #[test]
+fn the_first_post_check_blocks_only_after_a_recent_boot_or_a_failure() {
+    let installed = |worker2_ready_for: i64| {
+        let mut leader = Leader::new();
+        for name in NODES {
+            let since = ago(if name == "worker2" { worker2_ready_for } else { 9_000 });
+            leader.node(name)["metadata"]["annotations"] = json!({});
+            let conditions = leader.node(name)["status"]["conditions"].as_array_mut().expect("conditions");
+            conditions.iter_mut().for_each(|condition| condition["lastTransitionTime"] = json!(since));
+        }
+        leader
+    };
+
+    let mut leader = installed(9_000);
+    assert_eq!((leader.poll_times(2, HEALTHY).as_str(), leader.control()), ("rr", Status::Warn));
+    assert_eq!((leader.poll_times(2, HEALTHY).as_str(), leader.verified_nodes().len()), ("rc", 3));
+
+    let mut leader = installed(1);
+    assert_eq!((leader.poll_times(3, HEALTHY).as_str(), leader.control()), ("rrr", Status::Block));
+
+    let mut leader = installed(9_000);
+    assert_eq!((leader.poll_times(3, BROKEN_PATH).as_str(), leader.control()), ("rrb", Status::Block));
+
+    let mut leader = installed(9_000);
+    leader.poll();
+    leader.boots("worker2");
+    assert_eq!((leader.poll_times(1, HEALTHY).as_str(), leader.control()), ("r", Status::Block));
+}
+
+#[test]
 fn acceptance_covers_only_the_current_round() {
     let mut leader = Leader::new();
     leader.boots("worker2");

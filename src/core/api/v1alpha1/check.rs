@@ -40,7 +40,7 @@ pub struct CheckStatus {
     pub deadline: Option<Time>,
     /// All nodes are checked, not only the control plane and the nodes in `boots`.
     pub all_nodes: bool,
-    /// The only change is that workers joined. The post-check blocks no run and sends no notification if it passes.
+    /// Workers joined or maint was installed, and nothing has restarted. The post-check blocks no run and sends no notification if it passes.
     pub routine: bool,
     /// The boots that count as verified once the post-check is clear. They are stored as digests of node name and boot
     /// ID so that thousands fit.

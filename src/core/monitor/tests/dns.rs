@@ -47,6 +47,12 @@ fn an_inactive_autoscaler_is_reported() {
     assert!(leader.notifications()[0].starts_with("the DNS autoscaler is inactive"));
     let results: Vec<_> = leader.poll().dns.expect("checked").results().collect();
     assert_eq!(results, [(GateId::CorednsReplicas, true), (GateId::CorednsHpa, false)]);
+
+    let expected: fn(&mut Case) = |case| {
+        healthy(case);
+        case.settings.gates.insert(GateId::CorednsHpa, crate::api::Policy::Warn);
+    };
+    assert_eq!(leader.poll_times(3, expected), "ccc", "with policy warn it is no fault");
 }
 
 #[test]
