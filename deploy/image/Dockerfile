@@ -10,8 +10,8 @@ FROM scratch
 # CA certificates for webhooks. The cluster's CA comes with the pod's service account.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /usr/local/bin/maint /maint
-# Action `pod` searches these directories on the node.
-ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+# Action `pod` searches these directories on the node. The last is that of NixOS.
+ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/run/current-system/sw/bin
 USER 65532:65532
 EXPOSE 8080
 ENTRYPOINT ["/maint"]

@@ -40,7 +40,8 @@ spec:
     - policyName: restrict-seccomp-strict
       ruleNames: [check-seccomp-strict]
 ---
-# The pods that create, remove and check kured's sentinel. They write to one directory of the node, as root.
+# The pods that create, remove and check kured's sentinel. They write to one directory of the node, as root
+# and with the SELinux type spc_t.
 apiVersion: kyverno.io/v2
 kind: PolicyException
 metadata:
@@ -65,6 +66,8 @@ spec:
     # Baseline
     - policyName: disallow-host-path
       ruleNames: [host-path]
+    - policyName: disallow-selinux
+      ruleNames: [selinux-type]
     # Restricted
     - policyName: require-run-as-non-root-user
       ruleNames: [run-as-non-root-user]

@@ -40,6 +40,7 @@ spec:
         !has(object.spec.initContainers) && !has(object.spec.ephemeralContainers)
   policyRefs:
     - {kind: ValidatingPolicy, name: disallow-host-path}
+    - {kind: ValidatingPolicy, name: disallow-selinux}
     - {kind: ValidatingPolicy, name: require-run-as-non-root-user}
     - {kind: ValidatingPolicy, name: require-run-as-nonroot}
     - {kind: ValidatingPolicy, name: restrict-volume-types}

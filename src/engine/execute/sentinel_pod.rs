@@ -1,9 +1,11 @@
 //! The short-lived pods that create and remove kured's sentinel file on a node.
 //!
-//! kured mounts the file read-only, so these pods mount its directory as a host path. They need no other privilege.
-//! With SELinux, their namespace must be allowed to write there.
+//! kured mounts the file read-only, so these pods mount its directory as a host path. SELinux lets no confined
+//! container write there, so they have the type `spc_t`. They need no other privilege.
 
-use k8s_openapi::api::core::v1::{Container, HostPathVolumeSource, Pod, PodSpec, SecurityContext, Volume, VolumeMount};
+use k8s_openapi::api::core::v1::{
+    Container, HostPathVolumeSource, Pod, PodSpec, SELinuxOptions, SecurityContext, Volume, VolumeMount,
+};
 use maint_core::config::Settings;
 
 use super::pod::{self, Program};
@@ -74,6 +76,7 @@ pub(super) fn running(settings: &Settings, program: Program, request: &SentinelR
         security_context: Some(SecurityContext {
             privileged: Some(false),
             run_as_user: Some(0),
+            se_linux_options: Some(SELinuxOptions { type_: Some("spc_t".into()), ..SELinuxOptions::default() }),
             seccomp_profile: Some(pod::default_seccomp()),
             ..pod::restricted()
         }),
@@ -117,6 +120,7 @@ mod tests {
         assert_eq!(container["env"][0]["value"], "/sentinel/reboot-required");
         assert_eq!(container["securityContext"]["privileged"], false);
         assert_eq!(container["securityContext"]["capabilities"]["drop"], json!(["ALL"]));
+        assert_eq!(container["securityContext"]["seLinuxOptions"], json!({"type": "spc_t"}));
         assert!(pod["spec"]["hostPID"].is_null());
     }
 

@@ -5,9 +5,11 @@ use std::ops::ControlFlow::Continue;
 use crate::api::v1alpha1::ActionFailure;
 use crate::api::{Outcome, Phase, after};
 use crate::facts::{Cause, Diagnosis, Pod, PodPhase};
+use crate::run::effect::Preflight;
 use crate::run::state::{ActionPod, Run};
 use crate::run::transition::{Flow, back_out};
-use crate::text::tail;
+use crate::text::{quoted, tail};
+use crate::{code, const_code};
 
 /// Maximum characters of output in the status.
 const OUTPUT_CHARS: usize = 1024;
@@ -15,6 +17,8 @@ const OUTPUT_CHARS: usize = 1024;
 const START_SECONDS: i64 = 20;
 /// Rejections in a row that count as final. An API server that has just started rejects requests for a moment.
 const MAX_REJECTIONS: u32 = 5;
+/// The reason of a failure for which no pod exists.
+const REJECTED: &str = "Rejected";
 
 /// How a pod failed, or why it cannot start.
 pub fn of_pod(run: &Run<'_>, pod: &Pod) -> Option<ActionFailure> {
@@ -53,15 +57,34 @@ pub fn before_commit(run: &Run<'_>, pod: ActionPod<'_>, name: &str) -> Option<Ac
         (ActionPod::Found(pod), _) => of_pod(run, pod),
         (ActionPod::Missing, Some(message)) => {
             let output = tail(message, OUTPUT_CHARS);
-            Some(ActionFailure { reason: "Rejected".to_owned(), output, ..ActionFailure::default() })
+            Some(ActionFailure { reason: REJECTED.to_owned(), output, ..ActionFailure::default() })
         }
         _ => None,
     }
 }
 
+/// What to do if a pod of this kind was admitted, but failed on the node. `maint doctor` tries only the admission, so
+/// it would find nothing.
+pub fn remedy(of: &Preflight, failure: &ActionFailure, node: &str) -> Option<String> {
+    match of {
+        _ if failure.reason == REJECTED => None,
+        Preflight::Sentinel(_) => Some(format!(
+            "reboot without the sentinel: run {}, and for maint's triggers set [requests] action = \"pod\"",
+            code!("maint reboot {} --action pod", quoted(node))
+        )),
+        Preflight::ActionPod if failure.exit_code.is_some() => {
+            Some("if this node needs another reboot command, set [action.pod] command, such as [\"reboot\"]".to_owned())
+        }
+        Preflight::ActionPod | Preflight::Canary | Preflight::Host => {
+            let (namespace, _) = failure.pod.split_once('/')?;
+            Some(format!("see {}", code!("kubectl -n {} get events", quoted(namespace))))
+        }
+    }
+}
+
 /// Before commit: backs out because of this failure. `remedy` is set if the cause is known.
 pub fn back_out_for<T>(run: &mut Run<'_>, failure: ActionFailure, summary: &str, remedy: Option<&str>) -> Flow<T> {
-    let why = format!("{summary}: {failure}; {}", remedy.unwrap_or("run `maint doctor`"));
+    let why = format!("{summary}: {failure}; {}", remedy.unwrap_or(concat!("run ", const_code!("maint doctor"))));
     run.status.action_failure = Some(failure);
     back_out(Outcome::ActionNotStarted, Phase::Failed, why)
 }

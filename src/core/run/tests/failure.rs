@@ -55,6 +55,22 @@ fn a_failed_preflight_check_ends_the_run_without_a_cordon() {
 }
 
 #[test]
+fn a_preflight_check_that_fails_on_the_node_names_another_way() {
+    let rows = [
+        (reboot(), ["[action.pod] command", "[\"reboot\"]"]),
+        (manual_by_kured(), ["maint reboot worker2 --action pod", "[requests] action"]),
+    ];
+    for (spec, parts) in rows {
+        let mut sim = Simulation::new(spec);
+        quiet_kured(&mut sim.scene);
+        sim.scene.cluster.preflight_status = exited(1);
+        assert_ends(&mut sim, "Failed ActionNotStarted");
+        let why = sim.status().ends_because;
+        assert!(parts.iter().all(|part| why.contains(part)) && !why.contains("doctor"), "{why}");
+    }
+}
+
+#[test]
 fn the_preflight_pods_run_together() {
     let mut sim = Simulation::new(reboot());
     sim.scene.settings.canary.enabled = true;
@@ -83,7 +99,7 @@ fn an_image_that_the_node_cannot_get_is_found_before_the_cordon_with_its_remedy(
         (settings.canary.enabled, settings.canary.always_pull) = (always_pull.is_some(), always_pull == Some(true));
         sim.scene.cluster.preflight_status = cannot_pull();
         assert_ends(&mut sim, "Failed ActionNotStarted");
-        let why = sim.status().ends_because;
+        let why = crate::command::plain(&sim.status().ends_because).into_owned();
         assert!(why.starts_with(&format!("the preflight check of the {pod} failed")) && why.contains(remedy), "{why}");
         assert!(!sim.effect_line().contains("cordon"), "{:?}", sim.effects);
     }

@@ -97,7 +97,7 @@ mod tests {
             let image = PodImage::of(&pod, &settings).expect("an image");
             assert_eq!(image.obstacle().is_some(), never_starts, "{pod:?} {name}");
             let remedy = image.remedy(&node(distribution));
-            assert!(remedy.ends_with(end), "{remedy}");
+            assert!(crate::command::plain(&remedy).ends_with(end), "{remedy}");
         }
         let mut settings = Settings::default();
         "busybox:1".clone_into(&mut settings.action.pod.image);
