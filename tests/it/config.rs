@@ -26,6 +26,27 @@ fn the_shipped_file_has_every_key_in_seconds() {
     }
 }
 
+/// The parser's tests compare the file with the defaults, which lack these keys.
+#[test]
+fn the_shipped_file_has_every_optional_key() {
+    let shipped = read_text(&root().join("config/maint.toml"));
+    let mut keys = Vec::new();
+    for path in files("src/core/config", ".rs").into_iter().chain([root().join("src/core/config.rs")]) {
+        let source = read_text(&path);
+        // Only a struct that derives its parser has keys as its fields.
+        let tables =
+            source.split("#[derive(").filter(|item| item.lines().next().is_some_and(|all| all.contains("Deserialize")));
+        let fields =
+            tables.flat_map(str::lines).filter_map(|line| line.strip_prefix("    pub ")?.split_once(": Option<"));
+        keys.extend(fields.map(|(name, _)| name.to_owned()));
+    }
+    assert!(keys.iter().any(|key| key == "cluster_name"), "{keys:?}");
+
+    let words: Vec<&str> = shipped.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').collect();
+    keys.retain(|key| !words.contains(&key.as_str()));
+    assert!(keys.is_empty(), "config/maint.toml lacks {keys:?}");
+}
+
 #[test]
 fn shows_the_effective_configuration_as_toml() {
     let defaults = maint(&["config", "show"]);
