@@ -78,6 +78,8 @@ jobs:
     container: ${{ matrix.container }}
     env:
       ARCHIVE: maint-${{ needs.check.outputs.version }}-${{ matrix.name }}.tar.gz
+      # `maint init` prints this address.
+      MAINT_CHART: oci://${{ needs.check.outputs.image }}/charts/maint
     steps:
       - uses: actions/checkout@v4
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
@@ -143,4 +145,5 @@ jobs:
         run: |
           sha256sum maint* >SHA256SUMS
           cosign sign-blob --yes --bundle SHA256SUMS.bundle SHA256SUMS
-          gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes ./*
+          notes="The chart is \`oci://$IMAGE/charts/maint\`, version $VERSION, and the image is \`$IMAGE:$VERSION\`."
+          gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes --notes "$notes" ./*

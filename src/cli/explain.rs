@@ -12,7 +12,7 @@ use maint_core::gates::custom::REASONS as CUSTOM_REASONS;
 use maint_core::gates::{COMMON_REASONS, GATES, GateSpec, spec_of};
 use maint_core::post_check::REASONS as POST_CHECK_REASONS;
 use maint_core::run::CANARY_REASONS;
-use maint_core::trust::REASONS as TRUST_REASONS;
+use maint_core::setup::REASONS as SETUP_REASONS;
 use serde_json::{Value, json};
 
 use super::{Common, Exit, Failure, terminal};
@@ -107,7 +107,7 @@ fn list() -> String {
         ("any gate", COMMON_REASONS),
         ("the canary", CANARY_REASONS),
         ("the post-check", POST_CHECK_REASONS),
-        ("doctor and init", TRUST_REASONS),
+        ("doctor and init", SETUP_REASONS),
     ] {
         let _ = write!(text, "\n{title}\n");
         for reason in reasons {
@@ -150,7 +150,7 @@ fn format_reason(reason: Reason, runbook: &str) -> String {
         "the post-check".to_owned()
     } else if CANARY_REASONS.contains(&reason) {
         "the canary".to_owned()
-    } else if TRUST_REASONS.contains(&reason) {
+    } else if SETUP_REASONS.contains(&reason) {
         "doctor and init".to_owned()
     } else {
         gates.join(", ")

@@ -13,7 +13,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::api::{Reason, SourceId, names};
+use crate::api::{SourceId, names};
 use crate::config::Settings;
 use crate::facts::{DaemonSet, Facts, Item, Listed, Metadata, ObjectName, Observation};
 use crate::kured::{Flag, Flags, LockLocations, container_of, find_locks};
@@ -22,9 +22,6 @@ use candidates::{Candidate, candidates};
 pub use candidates::{Component, Stage};
 pub use evidence::{Missing, Verdict, judge};
 pub use memory::Memory;
-
-/// The reasons that only `doctor` and `init` report.
-pub const REASONS: &[Reason] = &[Reason::NamespaceNotTrusted];
 
 /// That a namespace runs a component.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

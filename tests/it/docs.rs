@@ -122,7 +122,7 @@ fn the_runbook_index_is_up_to_date() {
         section(gate.id.as_str(), gate.reasons);
     }
     section("Custom gates", maint_core::gates::custom::REASONS);
-    section("doctor and init", maint_core::trust::REASONS);
+    section("doctor and init", maint_core::setup::REASONS);
     let rest: Vec<Reason> = Reason::ALL.iter().copied().filter(|reason| !listed.contains(reason)).collect();
     if !rest.is_empty() {
         text.push_str("\n## Runs\n\n");

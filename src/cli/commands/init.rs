@@ -3,9 +3,11 @@
 use std::fmt::Write as _;
 
 use clap::Args;
-use maint_core::api::{Status, names};
+use maint_core::api::{Reason, Status, names};
+use maint_core::command::Command;
 use maint_core::config::Settings;
-use maint_core::setup::init::{self, ClusterOptions, Image, InitInput, Obstacle, Step, SurgeOffer, ValuesInput};
+use maint_core::setup::init::{self, Image, InitInput, Obstacle, Step, SurgeOffer, ValuesInput};
+use maint_core::setup::sentinel::UnwrittenSentinel;
 use maint_core::text::{count, list, sanitize};
 use maint_core::trust;
 use serde_json::json;
@@ -16,6 +18,9 @@ use crate::cli::{Common, Exit, Output, terminal};
 
 /// The maximum number of nodes that a line names.
 const MAX_NODES: usize = 5;
+
+/// The address of the chart of this version. The release workflow sets it.
+const CHART: Option<&str> = option_env!("MAINT_CHART");
 
 const HELP: &str = "\
 Examples:
@@ -32,7 +37,7 @@ pub struct Init {
     /// Print the values of the Helm chart, which include the configuration
     #[arg(long)]
     values: bool,
-    /// maint's image, as deploy/image/archive prints it
+    /// maint's image, as deploy/image/archive prints it. A released chart needs none
     #[arg(long, value_name = "NAME", requires = "values")]
     image: Option<Image>,
     #[command(flatten)]
@@ -43,37 +48,45 @@ impl Init {
     /// Runs the subcommand.
     /// Fails if the cluster or the dump cannot be read, or its nodes are unknown.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let namespace = self.input.settings(common).await?.namespace;
+        let installation = self.input.installation(common).await?;
+        let namespace = installation.settings.namespace.clone();
         let defaults = Settings { namespace: namespace.clone(), ..Settings::default() };
         let mut gathered = self.input.gather(common, &init::with_surge(&defaults), init::sources(), None).await?;
         targets(&gathered.facts, None)?;
         let context = self.input.context(&gathered.origin);
         let Gathered { facts, now, .. } = &gathered;
         let input = InitInput { facts, namespace: &namespace, context: context.as_deref(), now: *now };
+        let installed = init::installed(&input, installation.published.as_ref().map(|published| &published.settings));
+        let chart = CHART.filter(|chart| !chart.is_empty());
+
         let values = if self.values {
             let prometheuses = Box::pin(self.input.list_all(common, *now)).await?;
-            let kubeconfig = common.kubeconfig.as_ref().map(|path| path.display().to_string());
-            let cluster = ClusterOptions { kubeconfig: kubeconfig.as_deref(), context: common.context.as_deref() };
             let image = self.image.as_ref();
-            Some(init::values(&ValuesInput { init: input, image, prometheuses: &prometheuses, cluster }))
+            Some(init::values(&ValuesInput { init: input, image, prometheuses: &prometheuses, installed, chart }))
         } else {
             None
         };
         let proposal = values.as_ref().map_or_else(|| init::propose(&input), |values| values.config.clone());
         let settings = &proposal.settings;
-        let surge = SurgeOffer::of(&input, settings);
+        let surge = SurgeOffer::of(&input, settings, installed);
+        let unwritten = UnwrittenSentinel::find(facts, installed.unwrap_or(settings));
+
         if settings.longhorn != defaults.longhorn || settings.coredns.namespace != defaults.coredns.namespace {
             gathered = self.input.gather(common, settings, init::sources(), None).await?;
         }
         let mut obstacles = init::obstacles(&mut gathered.facts, settings, gathered.now);
         obstacles.retain(|obstacle| !values.as_ref().is_some_and(|values| values.resolves(obstacle)));
         let look_alikes = trust::look_alikes(&gathered.facts);
+
         match common.output {
             Output::Text => {
                 terminal::document(values.as_ref().map_or(&proposal.text, |values| &values.text))?;
                 for found in &look_alikes {
                     let (message, remedy) = (found.to_string(), found.remedy());
                     terminal::stderr(&format!("\nwarning: {}\n  help: {}\n", sanitize(&message), sanitize(&remedy)))?;
+                }
+                for found in &unwritten {
+                    terminal::stderr(&describe_sentinel(found))?;
                 }
                 for warning in values.iter().flat_map(|values| &values.warnings) {
                     terminal::stderr(&format!("\nwarning: {}\n", sanitize(warning)))?;
@@ -84,7 +97,7 @@ impl Init {
                     terminal::stderr(&format!("\nWith the chart's surge.enabled ({guide}), {offer}\n"))?;
                 }
                 if let Some(values) = &values {
-                    terminal::stderr(&describe_steps(&values.steps))?;
+                    terminal::stderr(&describe_steps(&values.steps, installed.is_some(), chart.is_some()))?;
                 }
             }
             Output::Json => {
@@ -95,6 +108,7 @@ impl Init {
                     "config": proposal.text,
                     "obstacles": obstacles,
                     "lookAlikes": look_alikes,
+                    "unwrittenSentinels": unwritten,
                     "surge": surge.map_or_else(|| json!([]), |offer| json!(offer)),
                 });
                 if let Some(values) = &values {
@@ -128,12 +142,29 @@ fn describe(obstacles: &[Obstacle]) -> String {
     }
     match obstacles.first() {
         None => "\nWith this configuration, nothing that was checked would block reboots every night.\n".to_owned(),
-        Some(first) => format!("{text}\nEach problem has a runbook, such as `maint explain {}`.\n", first.reason),
+        Some(first) => {
+            format!("{text}\nEach problem has a runbook, such as {}.\n", Command::explain(first.reason).code())
+        }
     }
 }
 
-fn describe_steps(steps: &[Step]) -> String {
-    let mut text = "\nNext, with the output saved as values.yaml in the repository's root:\n".to_owned();
+fn describe_sentinel(found: &UnwrittenSentinel) -> String {
+    format!(
+        "\nwarning: {}\n  help: {}\n  help: {}\n  see: {}\n",
+        sanitize(&found.message),
+        found.remedy,
+        UnwrittenSentinel::ALTERNATIVE,
+        Command::explain(Reason::KuredSentinelNotWritten)
+    )
+}
+
+fn describe_steps(steps: &[Step], is_installed: bool, is_released: bool) -> String {
+    let place = if is_released { "" } else { " in the repository's root" };
+    let mut text = if is_installed {
+        format!("\nmaint is installed, and the output lacks your own changes. Next, with your values.yaml{place}:\n")
+    } else {
+        format!("\nNext, with the output saved as values.yaml{place}:\n")
+    };
     for (number, step) in (1..).zip(steps) {
         let _ = writeln!(text, "\n{number}. {}", step.text);
         for line in &step.lines {

@@ -26,4 +26,9 @@ impl RequestSettings {
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
+
+    /// Whether maint requests reboots by itself.
+    pub fn has_trigger(&self) -> bool {
+        self.max_uptime.is_some() || !self.conditions.is_empty() || !self.labels.is_empty()
+    }
 }

@@ -36,6 +36,10 @@ pub struct Node {
     pub kernel_version: String,
     /// The minor version in `status.nodeInfo.kubeletVersion`.
     pub minor_version: Option<u16>,
+    /// Its patch version.
+    pub patch_version: Option<u16>,
+    /// `status.nodeInfo.osImage`, such as `Ubuntu 24.04.2 LTS`. Empty if it is not set.
+    pub os_image: super::SharedString,
     /// The CSI drivers that have registered with the kubelet, from [`Node::CSI_ANNOTATION`].
     pub csi_drivers: Shared<Vec<String>>,
     /// The distribution, derived from `status.nodeInfo`.
@@ -267,6 +271,8 @@ impl Source for Node {
             boot_id: info.str("bootID")?.to_owned(),
             kernel_version: info.optional_str("kernelVersion")?.unwrap_or_default().to_owned(),
             minor_version: info.optional_str("kubeletVersion")?.and_then(minor_version),
+            patch_version: info.optional_str("kubeletVersion")?.and_then(patch_version),
+            os_image: info.optional_str("osImage")?.unwrap_or_default().into(),
             csi_drivers: csi_drivers(&annotations).into(),
             distribution: distribution(&info)?,
             data_directory: DataDirectory::of(&annotations).map(Box::new),
@@ -284,6 +290,11 @@ impl Source for Node {
 /// Parses the minor version of `v1.31` or `v1.31.4+k3s1`.
 pub(super) fn minor_version(version: &str) -> Option<u16> {
     version.strip_prefix("v1.")?.split('.').next()?.parse().ok()
+}
+
+/// Parses the patch version of `v1.31.4+k3s1`.
+fn patch_version(version: &str) -> Option<u16> {
+    version.split(['.', '+', '-']).nth(2)?.parse().ok()
 }
 
 /// The kubelet registers no driver while it cannot parse the annotation.

@@ -24,6 +24,8 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use crate::api::{Evidence, Reason, SourceId, Status};
+use crate::command;
+use crate::command::Command;
 use crate::config::Settings;
 use crate::facts::{DaemonSet, Facts, Item, KuredPod, Listed, MaintenanceSummary, Node, Observation};
 use crate::health::Health;
@@ -54,8 +56,8 @@ pub struct Input<'a> {
 
 impl Input<'_> {
     /// The command that runs the checks with the service's permissions and network.
-    fn in_pod(&self) -> String {
-        format!("kubectl -n {} exec deploy/maint -- /maint doctor", self.settings.namespace)
+    fn in_pod(&self) -> Command {
+        command!("kubectl -n {} exec deploy/maint -- /maint doctor", self.settings.namespace)
     }
 }
 
@@ -174,8 +176,8 @@ impl CheckResult {
         self
     }
 
-    fn help(mut self, remedy: impl Into<String>) -> Self {
-        self.remedy.push(remedy.into());
+    fn help(mut self, remedy: impl std::fmt::Display) -> Self {
+        self.remedy.push(remedy.to_string());
         self
     }
 }

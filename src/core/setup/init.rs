@@ -15,23 +15,24 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 
-use crate::api::{Finding, GateId, Moment, SourceId, Trigger, names};
+use crate::api::{Finding, GateId, Moment, SourceId, Trigger, after, names};
 use crate::config::{Scope, Settings};
 use crate::drain::SURGE_READS;
-use crate::facts::{Distribution, Facts, Node, longhorn, spec_of};
+use crate::facts::{Distribution, Facts, Node, Pod, longhorn, spec_of};
 use crate::gates::{self, GateInput};
-use crate::scheduling::requests::TALOS_REBOOT;
+use crate::scheduling::requests::talos_reboot;
 use crate::{text, trust};
 
 pub use image::{Image, InvalidImage};
 pub use monitoring::Prometheus;
 pub use obstacles::{Obstacle, obstacles};
-pub use steps::{ClusterOptions, Step};
+pub use steps::Step;
 pub use surge::{SurgeOffer, with_surge};
 pub use values::{Values, ValuesInput, values};
 
 /// The width of the comments.
 const COLUMNS: usize = 80;
+const DAY_SECONDS: i64 = 86_400;
 
 /// What a proposal is derived from.
 #[derive(Debug, Clone, Copy)]
@@ -62,6 +63,18 @@ pub fn sources() -> BTreeSet<SourceId> {
     read.into_iter().filter(|id| spec_of(*id).is_some()).chain([SourceId::Deployments]).chain(SURGE_READS).collect()
 }
 
+/// The settings that a leader has published, provided that maint still runs in this cluster.
+pub fn installed<'a>(input: &InitInput<'_>, published: Option<&'a Settings>) -> Option<&'a Settings> {
+    let (key, value) = names::LABEL_OWN_PODS;
+    let is_replica = |pod: &Pod| {
+        pod.metadata.namespace == input.namespace
+            && pod.metadata.labels.get(key).is_some_and(|label| label == value)
+            && !pod.is_finished()
+            && !pod.is_terminating()
+    };
+    published.filter(|_| input.facts.target_pods.valid().any(is_replica))
+}
+
 /// Proposes a configuration in mode `observe`.
 pub fn propose(input: &InitInput<'_>) -> Proposal {
     let nodes: Vec<&Node> = input.facts.nodes.valid().collect();
@@ -76,7 +89,7 @@ pub fn propose(input: &InitInput<'_>) -> Proposal {
     file.add(&title, "");
     if nodes.iter().any(|node| node.distribution == Distribution::Talos) {
         file.add("Neither maint nor kured can reboot Talos, so unattended reboots are not supported there. Use:", "");
-        let _ = writeln!(file.text, "#   {TALOS_REBOOT}");
+        let _ = writeln!(file.text, "#   {}", talos_reboot("NODE").line());
     }
     match input.context.and_then(cluster_name) {
         Some(name) => {
@@ -100,13 +113,20 @@ pub fn propose(input: &InitInput<'_>) -> Proposal {
          the windows, or \"approve\" to confirm each one first.",
         "mode = \"observe\"",
     );
-    file.add("The number of nodes that may be rebooted in one window, one after another.", "max_nodes_per_window = 1");
+    file.add(
+        "The number of nodes that may be rebooted in one window, one after another.",
+        &format!("max_nodes_per_window = {}", nodes_per_window(input)),
+    );
     kured::add_window(&mut file, input.facts);
     kured::add_alerts(&mut file, input.facts);
     if let Some(server) = servers.first() {
         add_control_plane(&mut file, input, server, &servers);
     }
     add_components(&mut file, input.facts, nodes.len());
+    if nodes.iter().any(|node| node.os_image.starts_with("Alpine")) {
+        let comment = "Alpine has no systemctl. This command also reboots a node with systemd.";
+        file.add(comment, "[action.pod]\ncommand = [\"reboot\"]");
+    }
     let down = obstacles::workers_down(input.facts, &file.settings);
     if !down.is_empty() {
         let comment = "A node that is down blocks all others. Set this key for the workers that are off on purpose.";
@@ -124,6 +144,21 @@ pub fn propose(input: &InitInput<'_>) -> Proposal {
         );
     }
     file
+}
+
+/// The lowest limit with which no request becomes overdue, even if all nodes need a reboot at once.
+fn nodes_per_window(input: &InitInput<'_>) -> usize {
+    let mut scratch = Proposal { text: String::new(), settings: Settings::default() };
+    kured::add_window(&mut scratch, input.facts);
+    let settings = &scratch.settings;
+
+    // kured's window may become two, on either side of midnight, which count as one.
+    let first: Vec<String> = settings.windows.iter().take(1).map(|window| window.name.clone()).collect();
+    let (schedule, days) = (settings.schedule().only(&first), i64::from(settings.monitor.overdue_days));
+    let starts = schedule.upcoming(input.now).map(|window| window.starts_at).filter(|at| *at > input.now);
+    let windows = starts.take_while(|at| *at <= after(input.now, days * DAY_SECONDS)).count();
+
+    input.facts.nodes.valid().count().div_ceil(windows.max(1)).max(1)
 }
 
 impl Proposal {
@@ -309,6 +344,36 @@ mod tests {
             let (facts, now) = (world.case().facts, crate::testing::now());
             let text = propose(&InitInput { facts: &facts, namespace: "maint", context: None, now }).text;
             assert_eq!(text.contains("# [[notify.heartbeat]]"), nodes == 1, "{text}");
+        }
+    }
+
+    fn proposal(world: &mut World) -> Proposal {
+        let (facts, now) = (world.case().facts, crate::testing::now());
+        propose(&InitInput { facts: &facts, namespace: "maint", context: None, now })
+    }
+
+    #[test]
+    fn the_limit_lets_every_node_reboot_before_it_is_overdue() {
+        // The number of nodes, the days of kured's window, and the limit.
+        let rows = [(3, "", 1), (7, "", 1), (8, "", 2), (3, "sun", 3), (5, "sat,sun", 3)];
+        for (nodes, days, expected) in rows {
+            let mut world = World::healthy().with_kured();
+            let others = (3..nodes).map(|index| crate::gates::testing::node(&format!("n{index}")));
+            world.of(SourceId::Nodes).extend(others);
+            if !days.is_empty() {
+                world.named(SourceId::DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0]["args"] =
+                    serde_json::json!([format!("--reboot-days={days}")]);
+            }
+            assert_eq!(proposal(&mut world).settings.max_nodes_per_window, expected, "{nodes} {days}");
+        }
+    }
+
+    #[test]
+    fn one_node_with_alpine_changes_the_reboot_command() {
+        for (system, expected) in [("Alpine Linux v3.22", "reboot"), ("NixOS 25.05 (Warbler)", "systemctl reboot")] {
+            let mut world = World::healthy();
+            world.named(SourceId::Nodes, "worker2")["status"]["nodeInfo"]["osImage"] = system.into();
+            assert_eq!(proposal(&mut world).settings.action.pod.command.join(" "), expected);
         }
     }
 

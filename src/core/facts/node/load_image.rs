@@ -1,12 +1,22 @@
 //! The command that loads maint's image on a node. Every hint about it comes from here.
 
 use super::{DataDirectory, Distribution, Node};
+use crate::command::Command;
 use crate::facts::ImageName;
 use crate::text::{quoted, sanitize};
 
+/// The minor and patch version from which k3s and RKE2 watch their directory of images.
+const WATCHES_IMAGES: (u16, u16) = (31, 5);
+
 impl Node {
+    /// Whether the service of k3s or RKE2 must restart after [`Self::load_command`].
+    pub fn imports_only_at_start(&self) -> bool {
+        matches!(self.distribution, Distribution::K3s | Distribution::Rke2)
+            && self.minor_version.zip(self.patch_version).is_some_and(|version| version < WATCHES_IMAGES)
+    }
+
     /// Copies the default output of `deploy/image/archive` to this node, and loads it. `None` for Talos, which cannot.
-    pub fn load_command(&self, image: &str) -> Option<String> {
+    pub fn load_command(&self, image: &str) -> Option<Command> {
         let (node, ImageName { repository, tag, .. }) = (&self.metadata.name, ImageName::of(image));
         // The remote shell parses the words again.
         let word = |text: &str| quoted(&quoted(&sanitize(text)));
@@ -27,6 +37,6 @@ impl Node {
             ),
             Distribution::Talos => return None,
         };
-        Some(format!("scp target/maint-image.tar {} && {load}", quoted(&format!("{node}:{copy}"))))
+        Some(Command::verbatim(format!("scp target/maint-image.tar {} && {load}", quoted(&format!("{node}:{copy}")))))
     }
 }

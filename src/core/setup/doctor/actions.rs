@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{CheckResult, Family, FamilyId, Input, MAX_NAMES, read};
 use crate::api::{Reason, SourceId, Status};
+use crate::code;
 use crate::config::Settings;
 use crate::facts::{DaemonSet, Distribution, Facts, Node};
 use crate::kured::{SentinelError, kured_container, sentinel_of};
@@ -91,9 +92,9 @@ fn check_action(input: &Input<'_>) -> Option<CheckResult> {
         return None;
     }
     let message = if unattended_action(facts, settings).is_ok_and(|action| reboot.unsupported(action).is_none()) {
-        "`maint reboot` has no action, so a node reboots only when kured asks"
+        format!("{} has no action, so a node reboots only when kured asks", code!("maint reboot"))
     } else {
-        "no action can reboot a node"
+        "no action can reboot a node".to_owned()
     };
     let mut result = CheckResult::new(Status::Warn, None, message);
     result.remedy.extend(routes.obstacles.iter().map(|(action, why)| format!("{action}: {why}")));

@@ -5,6 +5,7 @@ use crate::api::{Reason, SourceId, Status};
 use crate::facts::Observation;
 use crate::text::{count, list};
 use crate::trust::look_alikes;
+use crate::{code, command};
 
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Cluster,
@@ -29,7 +30,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     match read(SourceId::Nodes, &input.facts.nodes, &mut results).map(|nodes| nodes.len()) {
         Some(1) if input.stage == Stage::BeforeInstall => results.push(
             CheckResult::new(Status::Warn, None, "the cluster has one node, and maint's replicas never share a node")
-                .help("install one replica; `maint init` prints the settings for one node"),
+                .help(format!("install one replica; {} prints the settings for one node", code!("maint init"))),
         ),
         Some(nodes) => results.push(CheckResult::pass(count(nodes, "node"))),
         None => {}
@@ -66,7 +67,7 @@ fn check_version(live: &Live) -> CheckResult {
             .help(format!("upgrade to Kubernetes {major}.{minor} or newer")),
         None => {
             CheckResult::new(Status::Unknown, Some(Reason::ObservationFailed), "cannot read the Kubernetes version")
-                .help("kubectl version")
+                .help(command!("kubectl version"))
         }
     }
 }

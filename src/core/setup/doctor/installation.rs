@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 
 use super::{CheckResult, Family, FamilyId, Input, KuredObjects, MAX_NAMES};
 use crate::api::{Evidence, Reason, SourceId, Status};
+use crate::command;
 use crate::facts::{KuredPod, Node};
 use crate::kured::{Installation, container_of, installations, lags_only_away, pods_of};
+use crate::setup::rollout;
 use crate::text::list;
 
 pub(super) const FAMILY: Family = Family {
@@ -73,10 +75,7 @@ fn check_rollout(
     results.push(
         CheckResult::new(status, Some(Reason::KuredRollingOut), format!("{object} {what}: {progress}"))
             .with(Evidence::new(&object, "status", &progress, "all pods updated, one revision"))
-            .help(format!(
-                "kubectl -n {} rollout status daemonset {}",
-                daemon_set.metadata.namespace, daemon_set.metadata.name
-            )),
+            .help(rollout::finish(daemon_set)),
     );
 }
 
@@ -98,7 +97,7 @@ fn check_readiness(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<Chec
                 message,
             )
             .with(Evidence::new(&object, "status.conditions[Ready]", "not True", "True"))
-            .help(format!("kubectl -n {} logs {}", pod.metadata.namespace, pod.metadata.name)),
+            .help(command!("kubectl -n {} logs {}", pod.metadata.namespace, pod.metadata.name)),
         );
     }
 }

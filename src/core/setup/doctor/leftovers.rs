@@ -9,6 +9,8 @@ use jiff::Timestamp;
 use super::{CheckResult, Family, FamilyId, Input, KuredObjects, maintenances, read};
 use crate::api::names::{ANNOTATION_KURED_IN_PROGRESS, FIELD_MANAGER, KURED_FIELD_MANAGER};
 use crate::api::{Evidence, Reason, SourceId, Status};
+use crate::command;
+use crate::command::Command;
 use crate::cordon::{Cordon, CordonOwner, CordonRemedy};
 use crate::drain::Leftover;
 use crate::facts::{KuredPod, MaintenanceSummary, Node, Observation, TaintEffect};
@@ -114,14 +116,14 @@ fn check_cordon(input: &Input<'_>, node: &Node, locks: &NodeLocks, results: &mut
     results.push(
         CheckResult::new(Status::Warn, Some(Reason::TargetCordonedByOther), message)
             .with(Evidence::new(format!("Node {name}"), "spec.unschedulable", value, "not cordoned"))
-            .help(format!("first check the cause: kubectl describe node {name}"))
+            .help(format!("first check the cause: {}", command!("kubectl describe node {name}")))
             .help(remedy.command(name)),
     );
 }
 
 fn check_exclusion(input: &Input<'_>, node: &Node, results: &mut Vec<CheckResult>) {
     if let Some((message, commands)) = exclusion(node).filter(|_| input.facts.maintenances.is_complete_or_absent()) {
-        results.push(CheckResult::new(Status::Warn, None, message).help(commands.join(" && ")));
+        results.push(CheckResult::new(Status::Warn, None, message).help(Command::chain(&commands)));
     }
 }
 
@@ -141,7 +143,7 @@ fn check_annotation(node: &Node, results: &mut Vec<CheckResult>) {
         results.push(
             CheckResult::new(Status::Warn, Some(Reason::KuredWishUnconfirmed), message)
                 .with(Evidence::new(format!("Node {name}"), ANNOTATION_KURED_IN_PROGRESS, text, "absent"))
-                .help(format!("kubectl annotate node {name} {ANNOTATION_KURED_IN_PROGRESS}-")),
+                .help(command!("kubectl annotate node {name} {ANNOTATION_KURED_IN_PROGRESS}-")),
         );
     }
 }
@@ -171,6 +173,6 @@ fn check_taint(input: &Input<'_>, node: &Node, kured: Option<&KuredPod>, results
     results.push(
         CheckResult::new(Status::Warn, Some(Reason::KuredSettingRisky), message)
             .with(Evidence::new(format!("Node {name}"), "spec.taints", &key, "absent"))
-            .help(format!("kubectl taint node {name} {key}:{}-", TaintEffect::PreferNoSchedule)),
+            .help(command!("kubectl taint node {name} {key}:{}-", TaintEffect::PreferNoSchedule)),
     );
 }

@@ -4,12 +4,14 @@ use std::collections::BTreeSet;
 
 use super::{CheckResult, Family, FamilyId, Input, KuredObjects, maintenances};
 use crate::api::{Evidence, Reason, SourceId, Status};
+use crate::command::Command;
 use crate::facts::{DaemonSet, MaintenanceSummary};
 use crate::health::holder_level;
 use crate::kured::lock::MANUAL;
 use crate::kured::{
     Flag, Holder, LockLocation, LockLocations, find_locks_in, inspect_lock, installations, kured_container,
 };
+use crate::{command, const_code};
 
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Lock,
@@ -18,7 +20,7 @@ pub(super) const FAMILY: Family = Family {
     check,
 };
 
-const FIRST_CHECK: &str = "first check with `kubectl get nodes` that no node is rebooting";
+const FIRST_CHECK: &str = concat!("first check with ", const_code!("kubectl get nodes"), " that no node is rebooting");
 
 fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let mut results = Vec::new();
@@ -114,7 +116,7 @@ fn check_lock(
 ) {
     let field = format!("metadata.annotations[{}]", location.key);
     let text = location.text.clone().unwrap_or_default();
-    let free = format!("maint lock release --garbage --yes{lock_flag}");
+    let free = command!("maint lock release --garbage --yes{lock_flag}");
     if let Err(error) = location.lock() {
         results.push(
             CheckResult::new(
@@ -162,7 +164,7 @@ fn check_lock(
         let mut result = check_holder(location, lock_flag, &field, holder);
         let status = holder_level(holder, maintenances, input.now).status();
         if result.remedy.is_empty() && status > Status::Pass {
-            result = result.help("maint lock show");
+            result = result.help(command!("maint lock show"));
         }
         results.push(CheckResult { status: result.status.max(status), ..result });
     }
@@ -171,7 +173,7 @@ fn check_lock(
 
 fn check_holder(location: &LockLocation, lock_flag: &str, field: &str, holder: &Holder) -> CheckResult {
     let object = location.object();
-    let free = holder.release_command() + lock_flag;
+    let free = holder.release_command().with(lock_flag);
     let since = holder.created.map_or_else(String::new, |created| format!(", since {created}"));
     let evidence = Evidence::new(&object, field, &holder.name, "free");
     let name = &holder.name;
@@ -198,7 +200,7 @@ fn check_holder(location: &LockLocation, lock_flag: &str, field: &str, holder: &
             "node {name} holds the lock on {object}{since}: kured is draining or rebooting it, or it has \
                  just returned"
         );
-        (Status::Warn, Some(Reason::KuredLockHeld), message, Some("maint lock show".to_owned()))
+        (Status::Warn, Some(Reason::KuredLockHeld), message, Some(command!("maint lock show")))
     };
     let result = CheckResult::new(status, reason, message).with(evidence);
     match help {
@@ -218,12 +220,12 @@ fn check_orphaned_lock(
     let carrier = input.facts.daemon_sets.valid().find(of);
     if carrier.is_some_and(|carrier| kured_container(carrier).is_none()) && !holders.is_empty() {
         let message = format!("{} has a lock but does not run kured", location.object());
-        let commands: Vec<String> = holders.iter().map(|holder| holder.release_command() + lock_flag).collect();
+        let commands: Vec<Command> = holders.iter().map(|holder| holder.release_command().with(lock_flag)).collect();
         results.push(
             CheckResult::new(Status::Warn, Some(Reason::KuredSettingRisky), message)
                 .with(Evidence::new(location.object(), "containers", "no kured container", "kured, or no lock"))
                 .help(FIRST_CHECK)
-                .help(commands.join(" && ")),
+                .help(Command::chain(&commands)),
         );
     }
 }

@@ -2,6 +2,7 @@
 
 use super::{CheckResult, Family, FamilyId, Input};
 use crate::api::{Evidence, Reason, SourceId, Status};
+use crate::command;
 use crate::facts::{FailureKind, Observation, spec_of};
 
 pub(super) const FAMILY: Family = Family {
@@ -36,7 +37,7 @@ fn check_forbidden<T>(source: SourceId, observation: &Observation<T>, results: &
             format!("missing permission to list {resource}: {detail}"),
         )
         .with(Evidence::new(source.as_str(), "list", "forbidden", "a list"))
-        .help(format!("kubectl auth can-i list {resource} -A"))
+        .help(command!("kubectl auth can-i list {resource} -A"))
         .help("ClusterRole maint-checker grants this permission"),
     );
 }

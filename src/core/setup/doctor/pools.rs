@@ -2,6 +2,7 @@
 
 use super::CheckResult;
 use crate::api::Status;
+use crate::code;
 use crate::config::{Pool, Settings};
 use crate::facts::Facts;
 use crate::kured::Flag;
@@ -14,8 +15,10 @@ pub(super) fn check(facts: &Facts, settings: &Settings) -> Vec<CheckResult> {
     }
     let fleet = Fleet::of(facts, settings);
     let describe = |pool: &Pool| match fleet.size(pool) {
-        0 => CheckResult::new(Status::Warn, None, format!("pool {} has no nodes", pool.name))
-            .help("compare its selector, and those of the pools before it, with `kubectl get nodes --show-labels`"),
+        0 => CheckResult::new(Status::Warn, None, format!("pool {} has no nodes", pool.name)).help(format!(
+            "compare its selector, and those of the pools before it, with {}",
+            code!("kubectl get nodes --show-labels")
+        )),
         size => CheckResult::pass(format!(
             "pool {} has {}, and a limit of {}",
             pool.name,

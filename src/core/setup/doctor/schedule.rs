@@ -63,7 +63,11 @@ fn unusable_windows(settings: &Settings, now: Timestamp) -> Vec<CheckResult> {
             Unusable::BlackedOut => (
                 Reason::OutsideWindow,
                 format!("is never open outside a blackout for the {expected} that a run takes"),
-                "move the window, or shorten the blackouts; `maint windows` lists them",
+                concat!(
+                    "move the window, or shorten the blackouts; ",
+                    crate::const_code!("maint windows"),
+                    " lists them"
+                ),
             ),
         };
         CheckResult::new(status, Some(reason), format!("window {} {problem}", window.name)).help(help)

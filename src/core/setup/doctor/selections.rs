@@ -2,6 +2,7 @@
 
 use super::CheckResult;
 use crate::api::Status;
+use crate::code;
 use crate::config::Settings;
 use crate::facts::{Facts, Node};
 
@@ -17,7 +18,10 @@ pub(super) fn check(facts: &Facts, settings: &Settings) -> Vec<CheckResult> {
         if !nodes.iter().any(|node| hook.selector.selector().matches(&node.metadata.labels)) {
             let message =
                 format!("hook {} selects no node (`{}`), so nodes reboot without it", hook.name, hook.selector);
-            results.push(warning(message, "compare its selector with `kubectl get nodes --show-labels`"));
+            results.push(warning(
+                message,
+                &format!("compare its selector with {}", code!("kubectl get nodes --show-labels")),
+            ));
         }
     }
     for name in &settings.limits.ignore_nodes {

@@ -11,6 +11,7 @@ use crate::health::ProblemKind;
 use crate::kured::queries_any_installation;
 use crate::state::VERSION;
 use crate::text::{count, list, quoted};
+use crate::{code, command};
 
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Service,
@@ -54,15 +55,17 @@ fn check_probe(live: &Live) -> Option<CheckResult> {
     let (message, help) = match &live.is_probe_unconfined {
         Observation::Known { value: true, .. } => (
             format!("{policy} does not confine the probe, so the service's token can run a command in any pod"),
-            "install again with the admission policies (deploy/README.md), or set the chart's podLog.enabled",
+            "install again with the admission policies (deploy/README.md), or set the chart's podLog.enabled"
+                .to_owned(),
         ),
-        Observation::Failed { kind: FailureKind::Forbidden, .. } => {
+        // A rejected credential has the same kind.
+        Observation::Failed { kind: FailureKind::Forbidden, detail, .. } if detail.contains("cannot impersonate") => {
             return Some(CheckResult::not_applicable(format!(
                 "{policy} was not checked: you may not impersonate the probe"
             )));
         }
         Observation::Failed { detail, .. } => {
-            (format!("{policy} could not be checked: {detail}"), "run `maint doctor` again")
+            (format!("{policy} could not be checked: {detail}"), format!("run {} again", code!("maint doctor")))
         }
         Observation::Known { .. } | Observation::Absent { .. } | Observation::NotQueried => return None,
     };
@@ -93,7 +96,7 @@ fn not_installed(input: &Input<'_>) -> CheckResult {
     let consequence =
         if queries_any_installation(input.facts) { ", but kured queries it, so no node can reboot" } else { "" };
     CheckResult::new(Status::Block, None, format!("maint is not installed{consequence}"))
-        .help("install it (deploy/README.md); `maint doctor --pre` checks the cluster before that")
+        .help(format!("install it (deploy/README.md); {} checks the cluster before that", code!("maint doctor --pre")))
 }
 
 fn check_replicas(pods: &[&Pod]) -> CheckResult {
@@ -106,7 +109,7 @@ fn check_replicas(pods: &[&Pod]) -> CheckResult {
         _ => return CheckResult::pass(message),
     };
     let namespace = pods.first().map_or("", |pod| pod.metadata.namespace.as_str());
-    CheckResult::new(status, None, message).help(format!("kubectl -n {} get pods", quoted(namespace)))
+    CheckResult::new(status, None, message).help(command!("kubectl -n {} get pods", quoted(namespace)))
 }
 
 fn check_version(leader: Option<&str>) -> CheckResult {
@@ -178,7 +181,7 @@ fn check_access(input: &Input<'_>, live: &Live, severity: Status) -> CheckResult
             None,
             "not all of the service's RBAC was checked: this pod lacks the permissions",
         )
-        .help("run `maint doctor` as a cluster administrator"),
+        .help(format!("run {} as a cluster administrator", code!("maint doctor"))),
         Observation::Failed { kind: FailureKind::Forbidden, .. } => {
             CheckResult::new(Status::Warn, None, "the service's RBAC was not checked: you lack the permissions")
                 .help(input.in_pod())

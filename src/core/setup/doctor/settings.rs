@@ -4,17 +4,21 @@ use std::collections::BTreeMap;
 
 use super::{CheckResult, Family, FamilyId, Input, KuredObjects, MAX_NAMES, Stage};
 use crate::api::{Evidence, Reason, SourceId, Status};
-use crate::facts::KuredPod;
+use crate::code;
+use crate::command::Command;
+use crate::facts::{DaemonSet, KuredPod};
 use crate::kured::{
-    ConfigIssue, Flag, Flags, LockLocations, find_locks_in, flux_strips_lock, installations, lint_alert_filter,
-    lint_flags, lint_resolver,
+    ConfigIssue, Flag, Flags, LockLocations, find_locks_in, flux_strips_lock, installations, kured_container,
+    lint_alert_filter, lint_flags, lint_resolver, pods_of,
 };
+use crate::setup::rollout;
+use crate::setup::sentinel::UnwrittenSentinel;
 use crate::text::list;
 
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Settings,
     doc: "the flags of the running kured pods",
-    reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::KuredPods],
+    reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::KuredPods, SourceId::Maintenances],
     check,
 };
 
@@ -29,13 +33,13 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
         return results;
     }
     if let Some(pods) = pods {
-        check_pods(input, &pods, &mut results);
+        check_pods(input, &daemon_sets, &pods, &mut results);
     }
+    results.extend(UnwrittenSentinel::find(input.facts, input.settings).into_iter().map(sentinel_result));
     if let LockLocations::Found(locations) = find_locks_in(&daemon_sets) {
         for location in locations {
-            let of = |set: &&&crate::facts::DaemonSet| {
-                set.metadata.namespace == location.namespace && set.metadata.name == location.name
-            };
+            let of =
+                |set: &&&DaemonSet| set.metadata.namespace == location.namespace && set.metadata.name == location.name;
             let Some((label, manager)) =
                 daemon_sets.iter().find(of).and_then(|set| flux_strips_lock(set, &location.key))
             else {
@@ -59,7 +63,11 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
                         label,
                         "an object that Flux does not apply",
                     ))
-                    .help("use `maint halt` or `maint hold NODE` instead of kubectl annotate"),
+                    .help(format!(
+                        "use {} or {} instead of kubectl annotate",
+                        code!("maint halt"),
+                        code!("maint hold NODE")
+                    )),
             );
         }
     }
@@ -78,7 +86,8 @@ fn postpone(result: &mut CheckResult) {
 }
 
 /// Checks the flags of each pod. Nodes with the same advice share one result.
-fn check_pods(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResult>) {
+fn check_pods(input: &Input<'_>, daemon_sets: &[&DaemonSet], pods: &[&KuredPod], results: &mut Vec<CheckResult>) {
+    let mut by_rollout: BTreeMap<Command, Vec<&str>> = BTreeMap::new();
     let mut by_advice: BTreeMap<(ConfigIssue, String), Vec<&str>> = BTreeMap::new();
     let mut by_period: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     let mut commands: BTreeMap<String, Vec<&str>> = BTreeMap::new();
@@ -89,6 +98,13 @@ fn check_pods(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResu
         advice.extend(lint_resolver(pod, &flags, input.settings));
         if !advice.iter().any(|advice| matches!(advice.status, Status::Block | Status::Unknown)) {
             by_period.entry(flags.format_value(Flag::Period)).or_default().push(node);
+        }
+        if let Some((set, next)) = successor(input, daemon_sets, pod, node) {
+            let before = advice.len();
+            advice.retain(|issue| next.iter().any(|other| (other.reason, other.flag) == (issue.reason, issue.flag)));
+            if advice.len() < before {
+                by_rollout.entry(rollout::finish(set)).or_default().push(node);
+            }
         }
         if let Some(command) = sentinel_command(&flags) {
             commands.entry(command).or_default().push(node);
@@ -103,6 +119,10 @@ fn check_pods(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResu
             format!("kured on {} queries maint every {period} before it reboots", list(nodes.iter(), MAX_NAMES));
         results.push(CheckResult::pass(message));
     }
+    for (finish, nodes) in &by_rollout {
+        let message = format!("kured on {} has its previous flags until its pod is replaced", list(nodes, MAX_NAMES));
+        results.push(CheckResult::new(Status::Warn, Some(Reason::KuredRollingOut), message).help(finish));
+    }
     let mut sorted: Vec<_> = by_advice.into_iter().collect();
     sorted.sort_by(|a, b| b.0.0.status.cmp(&a.0.0.status).then_with(|| a.0.cmp(&b.0)));
     results.extend(sorted.into_iter().map(|((advice, remedy), nodes)| advice_result(advice, &nodes).help(remedy)));
@@ -116,6 +136,34 @@ fn check_pods(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResu
     }
 }
 
+/// If a rollout is about to replace the pod: its DaemonSet, and the problems that the next pod will have. Only those
+/// need a change. Family `kured-installation` blocks until the rollout has ended.
+fn successor<'a>(
+    input: &Input<'_>,
+    daemon_sets: &[&'a DaemonSet],
+    pod: &KuredPod,
+    node: &str,
+) -> Option<(&'a DaemonSet, Vec<ConfigIssue>)> {
+    let set = *daemon_sets.iter().find(|set| pods_of(set, &[pod]).next().is_some())?;
+    if set.is_rolled_out() && pod.metadata.deletion_timestamp.is_none() {
+        return None;
+    }
+
+    let flags = Flags::of(kured_container(set)?, Some(node));
+    let mut issues = lint_flags(&flags, node, input.settings, input.now);
+    issues.extend(lint_alert_filter(&flags, input.facts));
+    issues.extend(lint_resolver(pod, &flags, input.settings));
+    Some((set, issues))
+}
+
+fn sentinel_result(found: UnwrittenSentinel) -> CheckResult {
+    let UnwrittenSentinel { nodes, systems, message, remedy } = found;
+    CheckResult::new(Status::Warn, Some(Reason::KuredSentinelNotWritten), message)
+        .with(Evidence::new(nodes, "status.nodeInfo.osImage", systems, "a system that writes the file"))
+        .help(remedy)
+        .help(UnwrittenSentinel::ALTERNATIVE)
+}
+
 fn sentinel_command(flags: &Flags) -> Option<String> {
     flags.text(Flag::RebootSentinelCommand).ok().filter(|command| !command.is_empty())
 }
@@ -124,19 +172,20 @@ fn sentinel_command(flags: &Flags) -> Option<String> {
 fn command_result(input: &Input<'_>, command: &str, nodes: &[&str]) -> CheckResult {
     let uses =
         format!("kured on {} uses a sentinel command instead of a file ({command})", list(nodes.iter(), MAX_NAMES));
+    let reboot = code!("maint reboot");
     if input.settings.action.pod.enabled {
-        return CheckResult::pass(format!("{uses}, so `maint reboot` uses action pod"));
+        return CheckResult::pass(format!("{uses}, so {reboot} uses action pod"));
     }
     CheckResult::new(
         Status::Warn,
         Some(Reason::KuredSettingRisky),
-        format!("{uses}, so `maint reboot` cannot trigger it"),
+        format!("{uses}, so {reboot} cannot trigger it"),
     )
     .with(Evidence::new("kured", "--reboot-sentinel-command", command, "action pod beside it"))
-    .help(
-        "keep the command; for `maint reboot`, set the chart's actions.enabled, or apply deploy/actions and \
-               set [action.pod] enabled = true",
-    )
+    .help(format!(
+        "keep the command; for {reboot}, set the chart's actions.enabled, or apply deploy/actions and set [action.pod] \
+         enabled = true"
+    ))
 }
 
 fn advice_result(advice: ConfigIssue, nodes: &[&str]) -> CheckResult {

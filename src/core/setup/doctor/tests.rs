@@ -63,7 +63,10 @@ fn unreadable_sources_never_pass() {
         facts.nodes = Observation::Failed { kind: FailureKind::Forbidden, detail: "403".to_owned(), at: now() };
     });
     assert!(permissions[0].message.contains("missing permission to list nodes: 403"), "{permissions:?}");
-    assert!(permissions[0].remedy[0].starts_with("kubectl auth can-i list nodes -A"), "{permissions:?}");
+    assert!(
+        crate::command::plain(&permissions[0].remedy[0]).starts_with("kubectl auth can-i list nodes -A"),
+        "{permissions:?}"
+    );
 }
 
 type Row = (&'static str, FamilyId, fn(&mut World), Status, &'static str);
@@ -244,6 +247,38 @@ fn groups_nodes_with_the_same_problem() {
         results[1].remedy,
         ["set --prometheus-url (chart: configuration.prometheusUrl): http://maint.maint/kured/$(KURED_NODE_ID)"]
     );
+}
+
+#[test]
+fn a_rollout_does_not_ask_for_the_flags_that_it_brings() {
+    let problems = |template: Option<&str>| {
+        let results = run_family(FamilyId::Settings, |world, _| {
+            world.named(SourceId::KuredPods, "kured-worker1")["spec"]["containers"][0]["args"] = json!(["--period=1h"]);
+            let set = world.named(SourceId::DaemonSets, "kured");
+            set["status"]["updatedNumberScheduled"] = json!(2);
+            set["spec"]["template"]["spec"]["containers"][0]["args"]
+                .as_array_mut()
+                .expect("a list")
+                .extend(template.map(|arg| json!(arg)));
+        });
+        results.into_iter().filter_map(|result| result.reason).collect::<Vec<_>>()
+    };
+    assert_eq!(problems(None), [Reason::KuredRollingOut]);
+    assert_eq!(problems(Some("--period=1h")), [Reason::KuredRollingOut, Reason::KuredPeriodTooLong]);
+}
+
+#[test]
+fn a_system_that_does_not_write_the_sentinel_is_named() {
+    let results = run_family(FamilyId::Settings, |world, _| {
+        world.named(SourceId::Nodes, "worker2")["status"]["nodeInfo"]["osImage"] = json!("AlmaLinux 9.4");
+        let template = world.named(SourceId::DaemonSets, "kured")["spec"]["template"]["spec"].clone();
+        for key in ["containers", "volumes"] {
+            world.named(SourceId::KuredPods, "kured-worker2")["spec"][key] = template[key].clone();
+        }
+    });
+    let found = results.iter().find(|result| result.reason == Some(Reason::KuredSentinelNotWritten)).expect("a result");
+    assert!(found.message.contains("worker2 waits for /var/run/reboot-required, which AlmaLinux 9.4 "), "{found:?}");
+    assert_eq!(found.status, Status::Warn);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use crate::text;
 const MAX_NODES: usize = 5;
 
 /// `REPOSITORY[:TAG][@DIGEST]`
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Image {
     pub(super) repository: String,
     pub(super) tag: Option<String>,

@@ -5,13 +5,16 @@ use std::fmt::Write as _;
 use serde_json::{Map, Value, json};
 
 use super::kured::NODE;
-use super::steps::{ClusterOptions, Step, word};
+use super::steps::{Step, word};
 use crate::api::names::LABELS_FLUX;
+use crate::command;
+use crate::command::Command;
 use crate::config::Settings;
 use crate::facts::{Container, DaemonSet, Facts, KuredPod};
 use crate::kured::{
     Flag, FlagKind, FlagOrigin, Flags, kured_container, lint_resolver, pods_of, recommended_period, validate_url,
 };
+use crate::setup::rollout;
 
 /// The repository of kured's chart.
 const CHARTS: &str = "https://kubereboot.github.io/charts";
@@ -31,8 +34,16 @@ const FLAGS: [(Flag, &str); 10] = [
     (Flag::TimeZone, "UTC"),
 ];
 
-/// A step for each kured that does not query maint yet.
-pub(super) fn steps(facts: &Facts, settings: &Settings, cluster: &ClusterOptions<'_>) -> Vec<Step> {
+/// How the flags get into a kured.
+enum Change {
+    /// This command sets them in the cluster.
+    Run(Command),
+    /// The user adds these lines where kured is defined.
+    Edit(Vec<String>),
+}
+
+/// The steps for each kured that does not query maint yet.
+pub(super) fn steps(facts: &Facts, settings: &Settings) -> Vec<Step> {
     let step = |set: &DaemonSet| {
         let container = kured_container(set)?;
         let url = Flags::of(container, Some(NODE)).text(Flag::PrometheusUrl);
@@ -42,7 +53,12 @@ pub(super) fn steps(facts: &Facts, settings: &Settings, cluster: &ClusterOptions
         let flags = missing(container, settings);
         let release = set.metadata.annotations.get("meta.helm.sh/release-name").map(String::as_str);
         let source = reconciler(facts, set, release);
-        let (how, mut lines) = change(set, container, &flags, source.as_deref(), release, cluster);
+        let (how, change) = change(set, container, &flags, source.as_deref(), release);
+        let (is_run, mut lines) = match change {
+            Change::Run(command) => (true, vec![command]),
+            Change::Edit(text) => (false, text.iter().map(Command::verbatim).collect()),
+        };
+
         let mut first = String::new();
         if let Some(policy) = dns_policy(facts, set, &with_flags(container, &flags), settings) {
             // kured's chart has no value for it.
@@ -50,7 +66,7 @@ pub(super) fn steps(facts: &Facts, settings: &Settings, cluster: &ClusterOptions
             let patch = word(&json!({"spec": {"template": {"spec": {"dnsPolicy": policy}}}}).to_string());
             // A reconciler would undo the patch.
             if source.is_none() {
-                lines.insert(0, patch_command(set, "merge", &patch, cluster));
+                lines.insert(0, patch_command(set, "merge", &patch));
             }
         }
         let is_set = |variable: &String| container.env.iter().any(|(name, _)| name == variable);
@@ -60,18 +76,24 @@ pub(super) fn steps(facts: &Facts, settings: &Settings, cluster: &ClusterOptions
             let _ = write!(first, " Also remove these variables (chart: extraEnvVars), which win over flags: {names}.");
             if source.is_none() && chart_version(set).is_none() {
                 let (namespace, name) = (word(&set.metadata.namespace), word(&set.metadata.name));
-                let (names, options) = (variables.join("- "), cluster.for_kubectl());
-                lines.push(format!("kubectl -n {namespace} set env daemonset {name} {names}-{options}"));
+                lines.push(command!("kubectl -n {namespace} set env daemonset {name} {}-", variables.join("- ")));
             }
         }
+
         let text = format!(
             "Connect kured (DaemonSet {}). Until then it reboots nodes without asking maint, and afterwards only in mode \
              \"auto\" or \"approve\".{first}{how}",
             set.metadata.full_name()
         );
-        Some(Step::new(&text, &lines))
+        let finish = rollout::finish(set);
+        Some(if is_run {
+            vec![Step::new(&text, lines.into_iter().chain([finish]))]
+        } else {
+            let words = "Once that change has reached the cluster, let kured's pods be replaced.";
+            vec![Step::new(&text, lines), Step::new(words, [finish])]
+        })
     };
-    facts.daemon_sets.valid().filter_map(step).collect()
+    facts.daemon_sets.valid().filter_map(step).flatten().collect()
 }
 
 fn argument((flag, value): &(Flag, String)) -> String {
@@ -94,9 +116,9 @@ fn dns_policy(facts: &Facts, set: &DaemonSet, connected: &Container, settings: &
     issue.flag.is_none().then_some(issue.expected)
 }
 
-fn patch_command(set: &DaemonSet, kind: &str, patch: &str, cluster: &ClusterOptions<'_>) -> String {
+fn patch_command(set: &DaemonSet, kind: &str, patch: &str) -> Command {
     let (namespace, name) = (word(&set.metadata.namespace), word(&set.metadata.name));
-    format!("kubectl -n {namespace} patch daemonset {name} --type {kind} -p {patch}{}", cluster.for_kubectl())
+    command!("kubectl -n {namespace} patch daemonset {name} --type {kind} -p {patch}")
 }
 
 /// The flags that would change what this kured does.
@@ -164,8 +186,7 @@ fn change(
     flags: &[(Flag, String)],
     source: Option<&str>,
     release: Option<&str>,
-    cluster: &ClusterOptions<'_>,
-) -> (String, Vec<String>) {
+) -> (String, Change) {
     // Without a release, another tool has rendered the chart.
     let version = chart_version(set);
     let arguments: Vec<String> = flags.iter().map(argument).collect();
@@ -177,23 +198,22 @@ fn change(
             let (release, version) = (word(release), word(version));
             let values: Vec<String> = values.iter().map(|(key, value)| word(&format!("{key}={value}"))).collect();
             let values = values.join(" --set-json ");
-            let command = format!(
+            let command = command!(
                 "helm upgrade {release} kured --repo {CHARTS} --version {version} -n {namespace} --reuse-values \
-                 --set-json {values}{}",
-                cluster.for_helm()
+                 --set-json {values}"
             );
-            (String::new(), vec![command])
+            (String::new(), Change::Run(command))
         }
         (source, Some(_), _) => {
             let place = source.map_or_else(|| "of its chart".to_owned(), |source| format!("in {source}"));
             (
                 format!(" Merge this into the values {place}:"),
-                values.iter().map(|(key, value)| format!("{key}: {value}")).collect(),
+                Change::Edit(values.iter().map(|(key, value)| format!("{key}: {value}")).collect()),
             )
         }
         (Some(source), None, _) => (
             format!(" Append these to the container's arguments in {source}:"),
-            vec![format!("args: {}", json!(arguments))],
+            Change::Edit(vec![format!("args: {}", json!(arguments))]),
         ),
         (None, None, _) => {
             // The last occurrence of a flag wins. Appending keeps the others, which may hold secrets, off the screen.
@@ -204,8 +224,8 @@ fn change(
             } else {
                 arguments.iter().map(|each| json!({"op": "add", "path": format!("{path}/-"), "value": each})).collect()
             };
-            let command = patch_command(set, "json", &word(&patch.to_string()), cluster);
-            (" Make the same change in your copy of its manifest.".to_owned(), vec![command])
+            let command = patch_command(set, "json", &word(&patch.to_string()));
+            (" Make the same change in your copy of its manifest.".to_owned(), Change::Run(command))
         }
     }
 }

@@ -8,6 +8,7 @@ use serde::Serialize;
 use super::dns;
 use super::kured::{NODE, all_flags};
 use crate::api::{Finding, Moment, Reason, SelfResolving, Status, Trigger};
+use crate::command;
 use crate::config::{Scope, Settings};
 use crate::facts::Facts;
 use crate::gates::BatchEvaluation;
@@ -120,7 +121,8 @@ fn scale_dns(facts: &Facts, settings: &Settings) -> Option<String> {
     let dns = dns::deployment(facts)?;
     let (metadata, replicas) = (&dns.metadata, settings.coredns.min_replicas);
     (dns.replicas < i64::from(replicas)).then(|| {
-        format!("run: kubectl -n {} scale deployment/{} --replicas={replicas}", metadata.namespace, metadata.name)
+        let (namespace, name) = (&metadata.namespace, &metadata.name);
+        format!("run: {}", command!("kubectl -n {namespace} scale deployment/{name} --replicas={replicas}"))
     })
 }
 

@@ -2,49 +2,30 @@
 
 use serde::Serialize;
 
-use super::{TALOS_REBOOT, ValuesInput, kured_flags};
-use crate::config::Settings;
-use crate::facts::Distribution;
-use crate::text;
+use super::{Image, Values, ValuesInput, kured_flags};
+use crate::api::Phase;
+use crate::command::Command;
+use crate::config::Mode;
+use crate::facts::{Distribution, ImageName, Node};
+use crate::scheduling::requests::talos_reboot;
+use crate::state::VERSION;
+use crate::{command, text};
+
+/// The maximum number of nodes that a step names.
+const MAX_NODES: usize = 5;
 
 /// One thing to do.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Step {
     /// What to do, on one line.
     pub text: String,
-    /// The commands to run in the repository's root, or the text to add to a file.
-    pub lines: Vec<String>,
+    /// The commands to run beside the values, or the text to add to a file.
+    pub lines: Vec<Command>,
 }
 
 impl Step {
-    pub(super) fn new(words: &str, lines: &[String]) -> Self {
-        Self { text: text::sanitize(words), lines: lines.to_vec() }
-    }
-}
-
-/// The options by which the user chose the cluster. The printed commands must reach the same one.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct ClusterOptions<'a> {
-    /// `--kubeconfig`
-    pub kubeconfig: Option<&'a str>,
-    /// `--context`
-    pub context: Option<&'a str>,
-}
-
-impl ClusterOptions<'_> {
-    fn arguments(&self, context_option: &str) -> String {
-        let options = [("--kubeconfig", self.kubeconfig), (context_option, self.context)];
-        let given = options.into_iter().filter_map(|(option, value)| Some(format!(" {option} {}", word(value?))));
-        given.collect()
-    }
-
-    /// For kubectl and for maint, each with a leading space.
-    pub(super) fn for_kubectl(&self) -> String {
-        self.arguments("--context")
-    }
-
-    pub(super) fn for_helm(&self) -> String {
-        self.arguments("--kube-context")
+    pub(super) fn new(words: &str, lines: impl IntoIterator<Item = Command>) -> Self {
+        Self { text: text::sanitize(words), lines: lines.into_iter().collect() }
     }
 }
 
@@ -53,46 +34,96 @@ pub(super) fn word(value: &str) -> String {
     text::quoted(&text::sanitize(value))
 }
 
-pub(super) fn steps(input: &ValuesInput<'_>, settings: &Settings, has_action: bool, needs_trigger: bool) -> Vec<Step> {
-    let (facts, cluster) = (input.init.facts, &input.cluster);
-    let options = cluster.for_kubectl();
-    let has_talos = facts.nodes.valid().any(|node| node.distribution == Distribution::Talos);
-    let mut steps = Vec::new();
-    match input.image {
-        Some(image) if !image.is_loaded() => {}
-        _ if has_talos => steps.push(Step::new(
-            "Talos cannot load an image from a file. Push it to a registry, as deploy/image/README.md describes, and run \
-             this command again with --image NAME.",
-            &[],
-        )),
-        Some(image) => {
-            let commands: Vec<String> = facts.nodes.valid().filter_map(|node| node.load_command(&image.to_string())).collect();
-            steps.push(Step::new("Load the image on every node. These commands use its name as its SSH host.", &commands));
-        }
-        None => steps.push(Step::new(
-            "Build the image, and run this command again with --image NAME.",
-            &["deploy/image/archive".to_owned()],
-        )),
-    }
-    let install = format!(
-        "helm upgrade --install maint deploy/chart -n {} --create-namespace -f values.yaml --wait{}",
-        word(input.init.namespace),
-        cluster.for_helm()
-    );
-    steps.push(Step::new("Read the values, and install maint.", &[install]));
-    if has_talos {
+/// The steps that the cluster does not show as done. `image` is the one in the values.
+pub(super) fn steps(input: &ValuesInput<'_>, file: &Values, image: Option<&Image>, needs_trigger: bool) -> Vec<Step> {
+    let facts = input.init.facts;
+    let is_talos = |node: &Node| node.distribution == Distribution::Talos;
+
+    let mut steps: Vec<Step> = provide_image(input, image).into_iter().chain(install(input, file)).collect();
+    if facts.nodes.valid().any(is_talos) {
         let words = "Reboot a Talos node with talosctl. Unattended reboots are not supported there.";
-        steps.push(Step::new(words, &[TALOS_REBOOT.replacen(" -- ", &format!("{options} -- "), 1)]));
+        steps.push(Step::new(words, [talos_reboot("NODE")]));
     }
-    if has_action {
-        steps.push(Step::new("Reboot a node.", &[format!("maint reboot NODE{options}")]));
-        steps.extend(kured_flags::steps(facts, settings, cluster));
-        let words = format!(
-            "For unattended reboots, check the window in the values, set mode = \"auto\"{}, and install again. Then check \
-             the installation.",
+    if facts.nodes.valid().all(is_talos) {
+        return steps;
+    }
+
+    if input.installed.is_none() || facts.maintenances.valid().all(|run| run.phase != Phase::Succeeded) {
+        steps.push(Step::new("Reboot a node.", [command!("maint reboot NODE")]));
+    }
+    steps.extend(kured_flags::steps(facts, input.installed.unwrap_or(&file.config.settings)));
+
+    let words = if input.installed.is_none_or(|settings| settings.mode == Mode::Observe) {
+        format!(
+            "For unattended reboots, check the window in the values, set mode = \"auto\"{}, and apply the values again. \
+             Then check the installation.",
             if needs_trigger { " and [requests] max_uptime" } else { "" }
-        );
-        steps.push(Step::new(&words, &[format!("maint doctor{options}")]));
-    }
+        )
+    } else {
+        "Check the installation.".to_owned()
+    };
+    steps.push(Step::new(&words, [command!("maint doctor")]));
     steps
+}
+
+/// Builds or loads the image, unless the nodes can pull it or have it.
+fn provide_image(input: &ValuesInput<'_>, image: Option<&Image>) -> Option<Step> {
+    let nodes = || input.init.facts.nodes.valid();
+    let is_provided = image.map_or(input.chart.is_some() || input.installed.is_some(), |image| !image.is_loaded());
+    if is_provided {
+        return None;
+    }
+    if nodes().any(|node| node.distribution == Distribution::Talos) {
+        let words = "Talos cannot load an image from a file. Push it to a registry, as deploy/image/README.md \
+                     describes, and run this command again with --image NAME.";
+        return Some(Step::new(words, []));
+    }
+    let Some(name) = image.map(Image::to_string) else {
+        let words = "Build the image, and run this command again with --image NAME.";
+        return Some(Step::new(words, [Command::verbatim("deploy/image/archive")]));
+    };
+
+    // A node's list of images may be incomplete. The image of a running installation counts as loaded unless the list
+    // says otherwise, and any other only if it is listed.
+    let (parts, is_running) = (ImageName::of(&name), input.installed_image().as_ref() == image);
+    let lacks = |node: &&Node| match &node.local_images {
+        Some(listed) if is_running => listed.omits(&parts, None),
+        Some(listed) => listed.size_of(&parts).is_none(),
+        None => !is_running,
+    };
+    let lacking: Vec<&Node> = nodes().filter(lacks).collect();
+    if lacking.is_empty() {
+        return None;
+    }
+
+    let which = if lacking.len() == nodes().count() { "every node" } else { "each node that lacks it" };
+    let mut words = format!("Load the image on {which}. These commands use its name as its SSH host.");
+    let old: Vec<&String> =
+        lacking.iter().filter(|node| node.imports_only_at_start()).map(|node| &node.metadata.name).collect();
+    if !old.is_empty() {
+        words = format!(
+            "{words} Then restart the service of k3s or RKE2 on {}, one node at a time: before 1.31.5, it imports \
+             images only when it starts.",
+            text::list(old, MAX_NODES)
+        );
+    }
+    Some(Step::new(&words, lacking.iter().filter_map(|node| node.load_command(&name))))
+}
+
+/// Installs maint, or applies what an existing installation lacks.
+fn install(input: &ValuesInput<'_>, file: &Values) -> Option<Step> {
+    let has_new_image = input.image.is_some() && input.image != input.installed_image().as_ref();
+    let words = match (input.installed.is_some(), has_new_image, file.adds_dns_replica()) {
+        (false, ..) => "Read the values, and install maint.",
+        (true, true, true) => "Copy the keys image and corednsFloor into your values, and apply them.",
+        (true, true, false) => "Copy the key image into your values, and apply them.",
+        (true, false, true) => "Copy the key corednsFloor into your values, and apply them.",
+        (true, false, false) => return None,
+    };
+
+    let chart = input.chart.map_or("deploy/chart".to_owned(), |chart| format!("{} --version {VERSION}", word(chart)));
+    let namespace = word(input.init.namespace);
+    let install =
+        command!("helm upgrade --install maint {chart} -n {namespace} --create-namespace -f values.yaml --wait");
+    Some(Step::new(words, [install]))
 }

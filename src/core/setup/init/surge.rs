@@ -24,8 +24,12 @@ pub fn with_surge(settings: &Settings) -> Settings {
 pub struct SurgeOffer(Vec<String>);
 
 impl SurgeOffer {
-    /// `None` if no workload is known to gain.
-    pub fn of(input: &InitInput<'_>, settings: &Settings) -> Option<Self> {
+    /// `None` if no workload is known to gain, or if the `installed` maint already has the surge.
+    pub fn of(input: &InitInput<'_>, settings: &Settings, installed: Option<&Settings>) -> Option<Self> {
+        if installed.is_some_and(|installed| installed.drain.has_surge()) {
+            return None;
+        }
+
         // DNS needs a second replica in any case.
         let dns = dns::deployment(input.facts).map(|deployment| deployment.metadata.full_name());
         let mut workloads = surging_workloads(input.facts, &with_surge(settings), input.now);

@@ -2,11 +2,13 @@
 
 use std::fmt::Write as _;
 
-use super::steps::{ClusterOptions, Step, steps};
+use super::steps::{Step, steps};
 use super::{Image, InitInput, Obstacle, Prometheus, Proposal, SurgeOffer, comment, dns, monitoring, propose, quoted};
 use crate::api::Reason;
+use crate::config::Settings;
 use crate::facts::{Deployment, Distribution, Facts, Listed};
 use crate::kured::{LockLocation, LockLocations, find_locks, is_gated};
+use crate::setup::sentinel::UnwrittenSentinel;
 
 /// What the values are derived from.
 #[derive(Debug, Clone, Copy)]
@@ -17,8 +19,16 @@ pub struct ValuesInput<'a> {
     pub image: Option<&'a Image>,
     /// The Prometheus objects of all namespaces.
     pub prometheuses: &'a Listed<Prometheus>,
-    /// How the user chose the cluster.
-    pub cluster: ClusterOptions<'a>,
+    /// The settings of the maint that is already [installed](super::installed), if there is one.
+    pub installed: Option<&'a Settings>,
+    /// The address of the released chart, which names its own image. `None` for a build from the repository.
+    pub chart: Option<&'a str>,
+}
+
+impl ValuesInput<'_> {
+    pub(super) fn installed_image(&self) -> Option<Image> {
+        self.installed?.image.as_ref()?.parse().ok()
+    }
 }
 
 /// A values file, and what it leaves to the user.
@@ -39,15 +49,21 @@ pub struct Values {
 /// Proposes values with which `maint reboot` works, and nothing starts by itself.
 pub fn values(input: &ValuesInput<'_>) -> Values {
     let facts = input.init.facts;
+    // Without a name, a released chart has the image of its version.
+    let image = input.image.cloned().or_else(|| input.installed_image().filter(|_| input.chart.is_none()));
+    let others =
+        input.chart.map_or("deploy/chart/values.yaml".to_owned(), |chart| format!("`helm show values {chart}`"));
     let mut file = Values {
-        text: comment("The values of maint's chart for this cluster. deploy/chart/values.yaml has the other values."),
+        text: comment(&format!("The values of maint's chart for this cluster. {others} has the other values.")),
         config: propose(&input.init),
-        warnings: input.image.and_then(|image| image.architecture_warning(facts)).into_iter().collect(),
+        warnings: image.as_ref().and_then(|image| image.architecture_warning(facts)).into_iter().collect(),
         steps: Vec::new(),
         resolved: Vec::new(),
     };
     let has_action = facts.nodes.valid().any(|node| node.distribution != Distribution::Talos);
-    file.add_image(input.image);
+    if let Some(image) = &image {
+        file.add_image(image);
+    }
     file.add_actions(has_action);
     file.add_kured(facts);
     if facts.nodes.valid().count() == 1 {
@@ -60,16 +76,20 @@ pub fn values(input: &ValuesInput<'_>) -> Values {
          own PreferNoSchedule taint on nodes.",
         "steering:\n  enabled: true",
     );
-    file.add_surge(SurgeOffer::of(&input.init, &file.config.settings));
+    let has_surge = input.installed.is_some_and(|settings| settings.drain.has_surge());
+    file.add_surge(has_surge, SurgeOffer::of(&input.init, &file.config.settings, input.installed));
     file.add_monitoring(input);
     file.add(
         "Tests DNS on a node after its reboot. It lets maint create unprivileged pods in the namespace maint-canary.",
         "canary:\n  enabled: false",
     );
-    let needs_trigger = has_action && find_locks(facts) == LockLocations::NotInstalled;
-    if needs_trigger {
+    let lacks_kured = has_action && find_locks(facts) == LockLocations::NotInstalled;
+    if lacks_kured || !UnwrittenSentinel::find(facts, &file.config.settings).is_empty() {
+        let without = if lacks_kured { "Without kured" } else { "Without kured's sentinel file" };
         file.config.add(
-            "Without kured, nothing requests an unattended reboot. This does, for a node that has been up for so long.",
+            &format!(
+                "{without}, nothing requests an unattended reboot. This does, for a node that has been up for so long."
+            ),
             "# [requests]\n# max_uptime = \"30d\"",
         );
     }
@@ -80,7 +100,8 @@ pub fn values(input: &ValuesInput<'_>) -> Values {
     let indented = file.config.text.lines().map(|line| format!("  {line}").trim_end().to_owned());
     let block = format!("configToml: |\n{}", indented.collect::<Vec<_>>().join("\n"));
     file.add("config/maint.toml describes every key.", &block);
-    file.steps = steps(input, &file.config.settings, has_action, needs_trigger);
+    let needs_trigger = lacks_kured && input.installed.is_none_or(|settings| !settings.requests.has_trigger());
+    file.steps = steps(input, &file, image.as_ref(), needs_trigger);
     if has_action && !is_gated(facts, &file.config.settings) {
         file.resolved.extend([Reason::KuredNotGated, Reason::KuredPeriodTooLong]);
     }
@@ -93,13 +114,17 @@ impl Values {
         self.resolved.contains(&obstacle.reason)
     }
 
+    pub(super) fn adds_dns_replica(&self) -> bool {
+        self.resolved.contains(&Reason::CoreDNSReplicasInsufficient)
+    }
+
     /// Appends a comment and its keys.
     fn add(&mut self, words: &str, keys: &str) {
         let _ = writeln!(self.text, "\n{}{keys}", comment(words));
     }
 
-    fn add_image(&mut self, image: Option<&Image>) {
-        let Image { repository, tag, digest } = image.cloned().unwrap_or_default();
+    fn add_image(&mut self, image: &Image) {
+        let Image { repository, tag, digest } = image.clone();
         let mut keys = format!("image:\n  repository: {}\n", quoted(&repository));
         let _ = writeln!(keys, "  tag: {}", quoted(&tag.unwrap_or_default()));
         if let Some(digest) = digest {
@@ -162,13 +187,13 @@ impl Values {
         }
     }
 
-    fn add_surge(&mut self, offer: Option<SurgeOffer>) {
+    fn add_surge(&mut self, is_enabled: bool, offer: Option<SurgeOffer>) {
         let words = format!(
             "Starts the replacement of a Deployment's only pod before it is evicted, so both run for a moment. It lets \
              maint patch pods, which an admission policy limits to moving one label.{}",
             offer.map(|offer| format!(" With it, {offer}")).unwrap_or_default()
         );
-        self.add(&words, "surge:\n  enabled: false");
+        self.add(&words, &format!("surge:\n  enabled: {is_enabled}"));
     }
 
     fn add_monitoring(&mut self, input: &ValuesInput<'_>) {

@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 
 use super::*;
 use crate::kured::Flag;
-use crate::setup::init::{self, ClusterOptions, InitInput, ValuesInput};
+use crate::setup::init::{self, InitInput, ValuesInput};
 
 /// The flags of these tests, in the order in which the chart renders `configuration`.
 const ORDER: [Flag; 19] = {
@@ -120,14 +120,14 @@ fn the_change_of_init_connects_kured_wherever_its_flags_were_set() {
     for mut values in in_each_place(&[WRONG.as_slice(), &window].concat()) {
         let facts = installed(&values).case().facts;
         let init = InitInput { facts: &facts, namespace: "maint", context: None, now: now() };
-        let (prometheuses, cluster) = (&crate::testing::absent(), ClusterOptions::default());
-        let steps = init::values(&ValuesInput { init, image: None, prometheuses, cluster }).steps;
+        let prometheuses = &crate::testing::absent();
+        let steps = init::values(&ValuesInput { init, image: None, prometheuses, installed: None, chart: None }).steps;
         let step = steps.iter().find(|step| step.text.starts_with("Connect kured")).expect("a step");
         if let Some(variables) = values.get_mut("extraEnvVars").and_then(Value::as_array_mut) {
             variables.retain(|variable| !step.text.contains(variable["name"].as_str().expect("a name")));
         }
         for line in &step.lines {
-            let (key, change) = line.split_once(": ").expect("a key");
+            let (key, change) = line.line().split_once(": ").expect("a key");
             merge(&mut values[key], &serde_json::from_str(change).expect("JSON"));
         }
         assert_eq!(problems(&values, &Settings::default()), [], "{values}");

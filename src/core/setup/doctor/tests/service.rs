@@ -57,7 +57,7 @@ impl Setup {
     }
 
     fn report(&mut self, kind: ProblemKind, level: Level) {
-        let next = NextStep::required("Do this", "maint unhalt");
+        let next = NextStep::required("Do this", crate::command!("maint unhalt"));
         let summary = format!("a problem: {kind}");
         self.live.health.problems.push(Problem {
             kind,
@@ -218,4 +218,16 @@ fn the_reviewed_permissions_follow_the_settings() {
     assert!(needs(&setup, "create jobs of API group batch in maint-hooks"));
     assert!(needs(&setup, "create configmaps in ops") && needs(&setup, "create pods in maint-canary"));
     assert!(needs(&setup, "get pods/log in maint-probe") && !needs(&setup, "get nodes/proxy"));
+}
+
+#[test]
+fn only_a_refused_impersonation_is_called_one() {
+    for (detail, expected) in [("User \"a\" cannot impersonate resource", true), ("Unauthorized", false)] {
+        let mut setup = Setup::healthy();
+        let kind = FailureKind::Forbidden;
+        setup.live.is_probe_unconfined = Observation::Failed { kind, detail: detail.to_owned(), at: now() };
+        let results: Vec<CheckResult> = setup.examine(Stage::Installed).into_iter().flat_map(|(_, all)| all).collect();
+        let says = |text: &str| results.iter().any(|result| result.message.contains(text));
+        assert_eq!((says("you may not impersonate"), says(detail)), (expected, !expected), "{results:?}");
+    }
 }

@@ -4,19 +4,25 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::api::SourceId::{DaemonSets, Deployments, HorizontalPodAutoscalers, Jobs, KuredPods, Nodes};
+use crate::command::{ClusterOptions, Command, render};
 use crate::gates::testing::{World, dns_autoscaler, dns_deployment};
 use crate::testing::{absent, now};
 
 const IMAGE: &str = "maint.invalid/maint:amd64-3f9c";
 
-fn values_with(world: &mut World, image: Option<&str>, cluster: ClusterOptions<'_>) -> Values {
+fn values_in(world: &mut World, image: Option<&str>, installed: Option<&Settings>, chart: Option<&str>) -> Values {
     let (facts, image) = (world.case().facts, image.map(|name| name.parse().expect("an image")));
     let init = InitInput { facts: &facts, namespace: "ops", context: None, now: now() };
-    values(&ValuesInput { init, image: image.as_ref(), prometheuses: &absent(), cluster })
+    values(&ValuesInput { init, image: image.as_ref(), prometheuses: &absent(), installed, chart })
 }
 
 fn values_of(world: &mut World) -> Values {
-    values_with(world, Some(IMAGE), ClusterOptions::default())
+    values_in(world, Some(IMAGE), None, None)
+}
+
+/// The first word of each step.
+fn outline(values: &Values) -> String {
+    values.steps.iter().filter_map(|step| step.text.split(' ').next()).collect::<Vec<_>>().join(" ")
 }
 
 fn is_on(values: &Values, switch: &str) -> bool {
@@ -26,7 +32,7 @@ fn is_on(values: &Values, switch: &str) -> bool {
 /// The step that connects kured, as one text.
 fn kured_step(values: &Values) -> Option<String> {
     let step = values.steps.iter().find(|step| step.text.starts_with("Connect kured"))?;
-    Some(format!("{}\n{}", step.text, step.lines.join("\n")))
+    Some(format!("{}\n{}", step.text, step.lines.iter().map(Command::line).collect::<Vec<_>>().join("\n")))
 }
 
 /// A cluster whose kured has these labels and arguments. With the label `release`, Helm has installed it.
@@ -102,7 +108,11 @@ fn talos_gets_no_action_and_the_supported_command() {
     let values = values_of(&mut world);
     assert!(!is_on(&values, "actions") && values.config.text.contains("talosctl reboot"), "{}", values.text);
     let [push, _, reboot] = values.steps.as_slice() else { panic!("{:#?}", values.steps) };
-    assert!(push.text.contains("registry") && reboot.lines[0].contains("-- talosctl reboot"), "{:#?}", values.steps);
+    assert!(
+        push.text.contains("registry") && reboot.lines[0].line().contains("-- talosctl reboot"),
+        "{:#?}",
+        values.steps
+    );
 }
 
 #[test]
@@ -181,15 +191,65 @@ fn without_kured_the_uptime_is_offered_as_a_trigger() {
 #[test]
 fn commands_reach_the_same_cluster_and_keep_text_as_text() {
     let mut world = with_kured(json!({"chart": "kured-1;id", "release": "a'\n$(id)"}), json!([]));
-    let values =
-        values_with(&mut world, Some(IMAGE), ClusterOptions { kubeconfig: Some("/a b"), context: Some("`id`") });
-    let lines: Vec<&String> = values.steps.iter().skip(1).flat_map(|step| &step.lines).collect();
-    let [install, reboot, kured, _] = lines.as_slice() else { panic!("{lines:#?}") };
+    let options = ClusterOptions { context: Some("`id`".to_owned()), ..ClusterOptions::default() };
+    let steps = values_of(&mut world).steps;
+    let lines = steps.iter().skip(1).flat_map(|step| &step.lines);
+    let lines: Vec<String> = lines.map(|line| render(&line.to_string(), &options).into_owned()).collect();
+    let [install, reboot, kured, wait, _] = lines.as_slice() else { panic!("{lines:#?}") };
     assert!(
-        install.ends_with("-n ops --create-namespace -f values.yaml --wait --kubeconfig '/a b' --kube-context '`id`'")
+        install.starts_with("helm --kube-context '`id`' upgrade --install maint deploy/chart -n ops "),
+        "{install}"
     );
-    assert_eq!(*reboot, "maint reboot NODE --kubeconfig '/a b' --context '`id`'");
-    assert!(kured.starts_with(r"helm upgrade 'a'\''\n$(id)' kured ") && kured.contains(" '1;id' "), "{kured}");
+    assert_eq!(reboot, "maint --context '`id`' reboot NODE");
+    assert!(kured.contains(r"'`id`' upgrade 'a'\''\n$(id)' kured ") && kured.contains(" '1;id' "), "{kured}");
+    assert_eq!(wait, "kubectl --context '`id`' -n kube-system rollout status daemonset kured");
+}
+
+#[test]
+fn a_change_in_git_is_followed_by_a_step_that_waits() {
+    let mut world = with_kured(json!({"kustomize.toolkit.fluxcd.io/name": "infra"}), json!([]));
+    let values = values_of(&mut world);
+    assert_eq!(outline(&values), "Load Read Reboot Connect Once For");
+    assert_eq!(values.steps[4].lines, ["kubectl -n kube-system rollout status daemonset kured"]);
+}
+
+#[test]
+fn a_released_chart_brings_its_image() {
+    let values = values_in(&mut World::healthy(), None, None, Some("oci://registry.example/charts/maint"));
+    assert!(!values.text.contains("\nimage:") && !values.text.contains("deploy/"), "{}", values.text);
+    assert_eq!(outline(&values), "Read Reboot For");
+    let chart = format!(" maint oci://registry.example/charts/maint --version {} ", crate::state::VERSION);
+    assert!(values.steps[0].lines[0].line().contains(&chart), "{:?}", values.steps);
+}
+
+#[test]
+fn an_installation_gets_only_the_steps_that_remain() {
+    let mut world = with_kured(json!({}), json!([]));
+    let mut installed = Settings { image: Some(IMAGE.to_owned()), namespace: "ops".to_owned(), ..Settings::default() };
+    let values = values_in(&mut world, None, Some(&installed), None);
+    assert_eq!(outline(&values), "Reboot Connect For");
+    assert!(values.text.contains("tag: \"amd64-3f9c\"") && !is_on(&values, "surge"), "{}", values.text);
+    let upgrade = values_in(&mut world, Some("maint.invalid/maint:new"), Some(&installed), None);
+    assert_eq!(outline(&upgrade), "Load Copy Reboot Connect For");
+
+    let run = json!({"metadata": {"name": "r"}, "spec": {"nodeName": "worker2"}, "status": {"phase": "Succeeded"}});
+    world.set(crate::api::SourceId::Maintenances, &[run]);
+    world.named(Nodes, "worker3")["status"]["images"] = json!([{"names": ["other:1"]}]);
+    installed.mode = crate::config::Mode::Auto;
+    installed.drain.enable_surge();
+    let values = values_in(&mut world, None, Some(&installed), None);
+    assert_eq!((outline(&values).as_str(), values.steps[0].lines.len()), ("Load Connect Check", 1));
+    assert!(is_on(&values, "surge"), "{}", values.text);
+}
+
+#[test]
+fn an_old_k3s_must_restart_to_import_the_image() {
+    let mut world = World::healthy();
+    for (node, version) in world.of(Nodes).iter_mut().zip(["v1.31.4+k3s1", "v1.31.5+k3s1", "v1.31.4"]) {
+        node["status"]["nodeInfo"]["kubeletVersion"] = json!(version);
+    }
+    let text = values_of(&mut world).steps.remove(0).text;
+    assert!(text.contains("restart the service of k3s or RKE2 on worker1, one node"), "{text}");
 }
 
 #[test]
@@ -198,7 +258,7 @@ fn the_first_step_and_a_warning_follow_from_the_image() {
     world.named(Nodes, "worker2")["metadata"]["labels"]["kubernetes.io/arch"] = json!("arm64");
     let rows = [(None, "Build", false), (Some(IMAGE), "Load", true), (Some("registry.example/maint:1"), "Read", false)];
     for (image, first, warns) in rows {
-        let Values { steps, warnings, .. } = values_with(&mut world, image, ClusterOptions::default());
+        let Values { steps, warnings, .. } = values_in(&mut world, image, None, None);
         assert!(steps[0].text.starts_with(first), "{steps:#?}");
         assert_eq!(
             warnings.iter().any(|warning| warning.contains("cannot run on worker2 (arm64)")),
@@ -220,7 +280,9 @@ fn each_node_loads_the_image_in_its_own_data_directory() {
     let expected = [("worker1", "/var/lib/rancher/k3s"), ("worker2", "/data/k3s"), ("worker3", "/a b;id")];
     let expected = expected.map(|(node, directory)| {
         let path = crate::text::quoted(&crate::text::quoted(&format!("{directory}/agent/images/{copy}")));
-        format!("scp target/maint-image.tar {node}:{copy} && ssh -t {node} sudo install -Dm644 {copy} {path}")
+        Command::verbatim(format!(
+            "scp target/maint-image.tar {node}:{copy} && ssh -t {node} sudo install -Dm644 {copy} {path}"
+        ))
     });
     assert_eq!(lines, expected);
 }
@@ -234,6 +296,7 @@ fn variables_that_would_win_over_the_new_flags_are_removed() {
         variables.as_array_mut().expect("a list").push(json!({"name": name, "value": value}));
     }
     let step = kured_step(&values_of(&mut world)).expect("a step");
-    let command = "\nkubectl -n kube-system set env daemonset kured KURED_PROMETHEUS_URL- KURED_PERIOD-";
+    let command = "\nkubectl -n kube-system set env daemonset kured KURED_PROMETHEUS_URL- KURED_PERIOD-\n\
+                   kubectl -n kube-system rollout status daemonset kured";
     assert!(step.contains("--period=10s") && step.ends_with(command), "{step}");
 }
