@@ -2,6 +2,7 @@
 
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Action, SourceId};
+use maint_core::code;
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, FailureKind, Node, Observation};
 use maint_core::preview::{ActionChoice, Reboot, Routes};
@@ -80,8 +81,9 @@ async fn rejection(session: &Session, settings: &Settings, pod: &Preflight, node
 /// The ways to reboot that need no pod.
 fn alternatives(node: &str) -> String {
     format!(
-        "to reboot the node yourself, use `maint run {node} --scope reboot -- ssh {node} sudo reboot` or `maint \
-         reboot {node} --action external`"
+        "to reboot the node yourself, use {} or {}",
+        code!("maint run {node} --scope reboot -- ssh {node} sudo reboot"),
+        code!("maint reboot {node} --action external")
     )
 }
 
@@ -90,7 +92,8 @@ fn read_error(facts: &Facts, why: &str, node: &str) -> anyhow::Error {
         return forbidden(Permission::DAEMON_SETS, detail);
     }
     let text = format!(
-        "cannot determine whether kured queries maint: {why}\n  hint: run `maint doctor`; {}",
+        "cannot determine whether kured queries maint: {why}\n  hint: run {}; {}",
+        code!("maint doctor"),
         alternatives(node)
     );
     Failure { exit: Exit::Unknown, text }.into()

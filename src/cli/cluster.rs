@@ -14,6 +14,7 @@ use maint_core::jiff::Timestamp;
 use maint_core::setup::rbac::{Account, RuleTarget, permissions};
 use maint_core::state::installation::Installation;
 use maint_core::text::sanitize;
+use maint_core::{code, command, const_code};
 use maint_engine::client::{Exchange, api, send_with_retries};
 use maint_engine::controller::{KubeMaintenances, KubeWatches, MaintenanceChanges, MaintenanceStore as _};
 use maint_engine::execute::{KubeReports, ReportList, WriteError};
@@ -33,7 +34,8 @@ const LEASE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum size of the Lease in bytes.
 const LEASE_BYTES: usize = 256 * 1024;
 /// The hint for an API server that responds with errors.
-const UNHEALTHY_SERVER_HINT: &str = "check the API server with `kubectl get --raw '/readyz?verbose'`, then try again";
+const UNHEALTHY_SERVER_HINT: &str =
+    concat!("check the API server with ", const_code!("kubectl get --raw '/readyz?verbose'"), ", then try again");
 const MAX_NAMES_IN_ERROR: usize = 10;
 
 /// An RBAC permission that a call needs, for the error that reports it as missing.
@@ -331,7 +333,9 @@ impl Session {
             return Ok(run.clone());
         }
         if self.node(name).await.is_ok() {
-            return Err(Failure::usage(format!("node {name} has no runs\n  hint: maint history")).into());
+            return Err(
+                Failure::usage(format!("node {name} has no runs\n  hint: {}", command!("maint history"))).into()
+            );
         }
         let maintenances = self.newest(None, MAX_SEARCHED).await?.runs;
         let mut unknown = UnknownName::new(
@@ -386,17 +390,19 @@ pub fn explain(error: WriteError, permission: Permission) -> anyhow::Error {
         WriteError::Unauthorized(detail) => unauthorized(&detail),
         WriteError::Forbidden(detail) => forbidden(permission, &detail),
         WriteError::Conflict(detail) => {
-            let text = format!("conflict with another write: {detail}\n  hint: check `maint status`, then try again");
+            let text = format!(
+                "conflict with another write: {detail}\n  hint: check {}, then try again",
+                code!("maint status")
+            );
             Failure { exit: Exit::Conflict, text }.into()
         }
         error @ (WriteError::TimedOut { .. } | WriteError::Transport(_)) => {
-            anyhow!("{error}\n  hint: check with `maint status` whether the request took effect")
+            anyhow!("{error}\n  hint: check with {} whether the request took effect", code!("maint status"))
         }
         error @ WriteError::Malformed { .. } => {
             anyhow!(
-                "{error}\n  hint: inspect it with `kubectl get {}`, and use a maint version at least as new as \
-                 the leader's",
-                permission.resource
+                "{error}\n  hint: inspect it with {}, and use a maint version at least as new as the leader's",
+                code!("kubectl get {}", permission.resource)
             )
         }
         error @ (WriteError::NotRead(_) | WriteError::Server(_)) => anyhow!("{error}\n  hint: {UNHEALTHY_SERVER_HINT}"),
@@ -406,8 +412,9 @@ pub fn explain(error: WriteError, permission: Permission) -> anyhow::Error {
 
 fn unauthorized(detail: &str) -> anyhow::Error {
     anyhow!(
-        "the API server rejected your credentials: {detail}\n  hint: check them with `kubectl auth whoami`; the \
-         token or certificate in the kubeconfig may have expired"
+        "the API server rejected your credentials: {detail}\n  hint: check them with {}; the token or certificate in \
+         the kubeconfig may have expired",
+        code!("kubectl auth whoami")
     )
 }
 
@@ -424,8 +431,8 @@ pub fn forbidden(permission: Permission, detail: &str) -> anyhow::Error {
         roles => format!("it is granted by {} (see deploy/README.md)", roles.join(" or ")),
     };
     anyhow!(
-        "you do not have permission to {verb} {resource}: {detail}\n  hint: {hint}; check with `kubectl auth \
-         can-i {verb} {resource}`"
+        "you do not have permission to {verb} {resource}: {detail}\n  hint: {hint}; check with {}",
+        code!("kubectl auth can-i {verb} {resource}")
     )
 }
 

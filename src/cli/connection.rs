@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use maint_core::api::names;
 use maint_core::config::Settings;
+use maint_core::const_code;
 use maint_core::state::installation::{Choice, Installation};
 use maint_core::state::parse_api_servers;
 use maint_core::text::sanitize;
@@ -152,7 +153,7 @@ impl Common {
                 Ok(connection) => return Ok(connection.installation.clone()),
                 Err(error) => match error.downcast::<ConnectError>()?.cause {
                     ClientError::NoKubeconfig { .. } => "there is no kubeconfig",
-                    _ => "cannot connect (see `maint status`)",
+                    _ => concat!("cannot connect (see ", const_code!("maint status"), ")"),
                 },
             },
         };

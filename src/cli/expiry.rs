@@ -1,6 +1,7 @@
 //! The end of a hold or a halt: its options, and a warning if it does not cover the next window.
 
 use clap::Args;
+use maint_core::command;
 use maint_core::config::{Mode, Settings};
 use maint_core::facts::{Facts, Node};
 use maint_core::jiff::{SignedDuration, Timestamp};
@@ -70,8 +71,8 @@ fn early_end(
         format!("before window {window} closes {}", local(ends_at, zone))
     };
     let (what, who, command) = match node.map(|node| node.metadata.name.as_str()) {
-        Some(name) => ("hold", name, format!("maint skip {}", quoted(name))),
-        None => ("halt", "nodes", format!("maint halt --until {ends_at}")),
+        Some(name) => ("hold", name, command!("maint skip {}", quoted(name))),
+        None => ("halt", "nodes", command!("maint halt --until {ends_at}")),
     };
     Some(format!(
         "warning: the {what} ends {}, {when}, so {who} can still reboot in that window\n  hint: to cover the window: \
@@ -82,6 +83,8 @@ fn early_end(
 
 #[cfg(test)]
 mod tests {
+    use maint_core::command::plain;
+
     use super::*;
 
     #[test]
@@ -97,7 +100,10 @@ pools = [{ name = 'storage', selector = 'role=storage', windows = ['late'] }]";
         let warning = |until: &str| early_end(&Facts::default(), &settings, None, Some(at(until)), at("11-29"));
         for until in ["11-30", "12-02"] {
             let text = warning(until).expect("a warning");
-            assert!(text.contains("window late") && text.ends_with(" --until 2026-12-06T05:00:00Z\n"), "{text}");
+            assert!(
+                text.contains("window late") && plain(&text).ends_with(" --until 2026-12-06T05:00:00Z\n"),
+                "{text}"
+            );
         }
         assert_eq!(warning("12-06"), None);
     }
@@ -118,7 +124,7 @@ pools = [{ name = 'storage', selector = 'role=storage', windows = ['late'] }]";
             match (early_end(&Facts::default(), &settings, None, until.map(at), at("11-30T12:00")), expected) {
                 (Some(warning), Some(part)) => {
                     assert!(
-                        warning.contains(part) && warning.ends_with(" --until 2026-12-06T05:00:00Z\n"),
+                        warning.contains(part) && plain(&warning).ends_with(" --until 2026-12-06T05:00:00Z\n"),
                         "{warning}"
                     );
                 }

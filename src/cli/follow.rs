@@ -12,6 +12,7 @@ use maint_core::report::Follow;
 use maint_core::run::RunInFlight;
 use maint_core::stop::{Stop, StopEffect};
 use maint_core::text::sanitize;
+use maint_core::{code, command};
 use maint_engine::controller::MaintenanceStore as _;
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
@@ -226,8 +227,10 @@ impl<'a> Watcher<'a> {
             ) => Ok(false),
             Err(error) => {
                 let name = self.name.clone();
-                self.screen
-                    .line(&format!("cannot report that the command finished: {error}; run `maint done {name}`"))?;
+                self.screen.line(&format!(
+                    "cannot report that the command finished: {error}; run {}",
+                    code!("maint done {name}")
+                ))?;
                 Ok(true)
             }
         }
@@ -252,7 +255,7 @@ pub async fn conclude(
     match ended {
         WatchEnd::Finished(maintenance) => print_result(session, common, &maintenance),
         WatchEnd::Deleted => {
-            terminal::stderr(&format!("the Maintenance {name} was deleted\n  hint: maint status\n"))?;
+            terminal::stderr(&format!("the Maintenance {name} was deleted\n  hint: {}\n", command!("maint status")))?;
             Ok(Exit::NeedsAttention)
         }
         WatchEnd::NoLeader => {
@@ -280,7 +283,7 @@ fn print_result(session: &Session, common: &Common, maintenance: &Maintenance) -
             return Ok(Exit::Success);
         }
         Phase::Held => terminal::stderr(&held_hints(maintenance, &name))?,
-        _ => terminal::stderr(&format!("see: maint show {name}\n"))?,
+        _ => terminal::stderr(&format!("see: {}\n", command!("maint show {name}")))?,
     }
     Ok(Exit::NeedsAttention)
 }
@@ -288,12 +291,18 @@ fn print_result(session: &Session, common: &Common, maintenance: &Maintenance) -
 fn held_hints(maintenance: &Maintenance, name: &str) -> String {
     let on_hold = maintenance.status.as_ref().is_some_and(|status| status.outcome == Outcome::NodeOnHold);
     if on_hold {
-        return format!("see: maint show {name}; continue: maint release {}\n", maintenance.spec.node_name);
+        return format!(
+            "see: {}; continue: {}\n",
+            command!("maint show {name}"),
+            command!("maint release {}", maintenance.spec.node_name)
+        );
     }
     let resume = if maint_core::run::can_retry(maintenance) { "retry the action" } else { "continue" };
     format!(
-        "see: maint show {name}; {resume}: maint resume {name}; uncordon without verification: maint cancel \
-         {name} --accept\n"
+        "see: {}; {resume}: {}; uncordon without verification: {}\n",
+        command!("maint show {name}"),
+        command!("maint resume {name}"),
+        command!("maint cancel {name} --accept")
     )
 }
 
@@ -305,33 +314,38 @@ async fn give_up(session: &Session, name: &str, by: &Author) -> String {
         Ok(None) => return format!("no leader picked up {name} within {seconds}s, and it has been deleted\n"),
         Err(error) => {
             return format!(
-                "no leader picked up {name} within {seconds}s, and cancelling it failed: {error}\n  hint: run \
-                 `maint cancel {name}`, or it will start once a leader is elected\n"
+                "no leader picked up {name} within {seconds}s, and cancelling it failed: {error}\n  hint: run {}, or \
+                 it will start once a leader is elected\n",
+                code!("maint cancel {name}")
             );
         }
     };
     if maintenance.status.is_some() {
         return format!(
-            "no leader handled the command within {seconds}s; it remains pending in {name}\n  hint: maint status\n"
+            "no leader handled the command within {seconds}s; it remains pending in {name}\n  hint: {}\n",
+            command!("maint status")
         );
     }
     match session.requests.send_command(name, Field::Cancel, &session.command(by, &maintenance), None).await {
         Ok(()) => format!(
-            "no leader picked up {name} within {seconds}s; it was cancelled so that it does not start later\n  \
-             hint: check that `maint serve` is deployed; `maint status` shows the leader\n"
+            "no leader picked up {name} within {seconds}s; it was cancelled so that it does not start later\n  hint: \
+             check that `maint serve` is deployed; {} shows the leader\n",
+            code!("maint status")
         ),
         Err(error) => format!(
-            "no leader picked up {name} within {seconds}s, and cancelling it failed: {error}\n  hint: run \
-             `maint cancel {name}`, or it will start once a leader is elected\n"
+            "no leader picked up {name} within {seconds}s, and cancelling it failed: {error}\n  hint: run {}, or it \
+             will start once a leader is elected\n",
+            code!("maint cancel {name}")
         ),
     }
 }
 
 fn interrupted(name: &str, maintenance: Option<&Maintenance>) -> String {
     let effect = maintenance.map_or(StopEffect::Ends, |run| Stop::Cancel.effect(run));
-    let mut text = format!("\ninterrupted: stopped watching, but the run continues\n  see: maint show {name}\n");
+    let mut text =
+        format!("\ninterrupted: stopped watching, but the run continues\n  see: {}\n", command!("maint show {name}"));
     if matches!(effect, StopEffect::Ends | StopEffect::Unknown) {
-        let _ = writeln!(text, "  cancel: maint cancel {name}");
+        let _ = writeln!(text, "  cancel: {}", command!("maint cancel {name}"));
     } else {
         text.push_str("  the run can no longer be cancelled: it is committed, and the node will be verified\n");
     }
@@ -341,6 +355,7 @@ fn interrupted(name: &str, maintenance: Option<&Maintenance>) -> String {
 #[cfg(test)]
 mod tests {
     use maint_core::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
+    use maint_core::command::plain;
 
     use super::*;
 
@@ -356,7 +371,7 @@ mod tests {
         for (phase, expected) in rows {
             let mut maintenance = Maintenance::new("n", MaintenanceSpec::default());
             maintenance.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
-            let text = interrupted("n", Some(&maintenance));
+            let text = plain(&interrupted("n", Some(&maintenance))).into_owned();
             assert!(
                 text.contains("the run continues\n  see: maint show n\n") && text.contains(expected),
                 "{phase}: {text}"

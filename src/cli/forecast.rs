@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use maint_core::api::{SourceId, Status};
+use maint_core::code;
 use maint_core::config::Settings;
 use maint_core::facts::Facts;
 use maint_core::jiff::Timestamp;
@@ -33,13 +34,22 @@ pub async fn read(session: &Session, observed: &mut Observed, max_nodes: usize) 
         return preview::forecast(facts, settings, leader.as_deref(), now);
     }
     if nodes > max_nodes {
-        return needs_only(facts, settings, now, &format!("with more than {max_nodes} nodes, use `maint status`"));
+        return needs_only(
+            facts,
+            settings,
+            now,
+            &format!("with more than {max_nodes} nodes, use {}", code!("maint status")),
+        );
     }
     let sources: Vec<SourceId> = preview::sources(settings).into_iter().filter(|id| *id != SourceId::Matrix).collect();
     if let Ok(mut all) = session.clock.timeout(TIMEOUT, Box::pin(session.facts(&sources))).await {
         return preview::forecast(&mut all, settings, leader.as_deref(), session.clock.now());
     }
-    let why = format!("reading the cluster took more than {}; `maint plan` waits longer", duration(TIMEOUT.as_secs()));
+    let why = format!(
+        "reading the cluster took more than {}; {} waits longer",
+        duration(TIMEOUT.as_secs()),
+        code!("maint plan")
+    );
     needs_only(facts, settings, now, &why)
 }
 

@@ -13,7 +13,7 @@ use super::{Cli, Exit, exit};
 const FIRST_STEPS: &str = "\
 Examples:
   maint demo  watch a simulated night
-  maint check worker2  check whether a node can be rebooted now
+  maint check worker2 --manual  check whether a node can be rebooted now
   maint reboot worker2  drain, reboot and verify a node
   maint help reboot  show the options and examples of a subcommand";
 
@@ -134,12 +134,25 @@ fn with_text(command: Command, text: &str) -> Command {
 
 /// Styles the headings, and puts the purpose of each example in a comment above it, so that both can be copied.
 fn layout(text: &str) -> String {
-    let line = |line: &str| match line.strip_prefix("  maint ").and_then(|example| example.split_once("  ")) {
-        Some((arguments, purpose)) => format!("  # {}\n  maint {arguments}", purpose.trim_start()),
-        None if matches!(line, "Examples:" | "Exit codes:") => heading(line),
-        None => line.to_owned(),
+    let mut is_example = false;
+    let line = |line: &str| match line {
+        "Examples:" | "Exit codes:" => {
+            is_example = line == "Examples:";
+            heading(line)
+        }
+        _ if is_example && line.starts_with("  ") => example(line.trim_start()),
+        _ => line.to_owned(),
     };
     terminal::refill(text).lines().map(line).collect::<Vec<_>>().join("\n")
+}
+
+/// Lays out a command, which two spaces may separate from its purpose.
+fn example(text: &str) -> String {
+    let declared = maint_core::command::Command::verbatim;
+    match text.split_once("  ") {
+        Some((line, purpose)) => format!("  # {}\n  {}", purpose.trim_start(), declared(line)),
+        None => format!("  {}", declared(text)),
+    }
 }
 
 /// Prints the help, the version or a usage error, and returns the exit code.
@@ -173,6 +186,8 @@ fn unknown(word: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use maint_core::command::plain;
+
     use super::*;
 
     #[test]
@@ -195,7 +210,7 @@ mod tests {
             helps.iter().flat_map(|help| help.lines()).filter(|l| l.starts_with("  maint ")).collect();
         for example in EXAMPLES {
             let (line, _) = example.split_once("  ").expect("a purpose");
-            assert!(shown.iter().any(|example| example.trim() == line), "not shown: {line}");
+            assert!(shown.iter().any(|example| plain(example.trim()) == line), "not shown: {line}");
         }
         for line in shown {
             let words = shlex::split(line).expect("shell words");

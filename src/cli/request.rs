@@ -7,17 +7,18 @@ use anyhow::anyhow;
 use clap::Args;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, Override};
 use maint_core::api::{Action, Document as _, GateId, LastQuery, Phase, Strategy, Trigger, names};
+use maint_core::command::Command;
 use maint_core::config::{Scope, Settings};
 use maint_core::facts::Node;
 use maint_core::jiff::SignedDuration;
 use maint_core::preview::{self, ActionChoice};
 use maint_core::text::{duration, sanitize};
+use maint_core::{code, command};
 use maint_engine::execute::WriteError;
 
 use super::author::Requester;
 use super::cluster::{Permission, Session, conflict, explain, name_and_phase};
 use super::commands::check::unread_sources;
-use super::input::quoted;
 use super::live::ConnectError;
 use super::output::{self, Clock, Origin, PlanHeader, PlanReport};
 use super::terminal::Style;
@@ -123,10 +124,8 @@ impl RequestArgs {
         let input = preview::Input { facts: &facts, settings, leader: None, scope: None, manual: true, now, at: None };
         let origin = Origin { kind: "live", name: session.source(), clock: Clock::Machine };
         let head = PlanHeader::new(now, now, None, origin, &unread_sources(&facts));
-        let command = format!("maint check {} --scope {} --manual", quoted(&spec.node_name), quoted(&scope.name));
         let preview = preview::request(&input, spec, scope, action);
-        let report =
-            PlanReport::new(head, preview, &(command + &common.arguments()), settings.expected_duration_seconds);
+        let report = PlanReport::new(head, preview, "", settings.expected_duration_seconds);
         if self.dry_run {
             common.print(&report, output::plan)?;
             for maintenance in pending {
@@ -158,7 +157,11 @@ pub async fn load_target(session: &Session, name: &str) -> anyhow::Result<(Node,
 /// The error for a node that has a run in progress.
 pub fn in_progress(running: &Maintenance) -> anyhow::Error {
     let (node, name) = (&running.spec.node_name, running.name());
-    conflict(format!("a run on {node} is in progress: {}\n  hint: maint show {name}", name_and_phase(running)))
+    conflict(format!(
+        "a run on {node} is in progress: {}\n  hint: {}",
+        name_and_phase(running),
+        command!("maint show {name}")
+    ))
 }
 
 /// Supersedes the node's pending Maintenances and creates the new one. Carries over kured's last query.
@@ -182,8 +185,9 @@ pub async fn create(
             Err(WriteError::Conflict(_)) => {}
             Err(error @ (WriteError::TimedOut { .. } | WriteError::Transport(_))) => {
                 return Err(anyhow!(
-                    "{error}\n  hint: check with `maint show {name}` whether the run was created; `maint \
-                     cancel {name}` cancels it"
+                    "{error}\n  hint: check with {} whether the run was created; {} cancels it",
+                    code!("maint show {name}"),
+                    code!("maint cancel {name}")
                 ));
             }
             Err(error) => return Err(explain(error, Permission::CREATE)),
@@ -274,8 +278,10 @@ fn parse_override(text: &str, settings: &Settings) -> Result<Override, Failure> 
     }
     if id.protection() == maint_core::api::Protection::Always {
         return Err(Failure::usage(format!(
-            "gate {id} cannot be overridden: it protects halts, holds, quorum or the limit on unavailable \
-             nodes\n  hint: run `maint check NODE --manual` or `maint explain {id}` for details"
+            "gate {id} cannot be overridden: it protects halts, holds, quorum or the limit on unavailable nodes\n  \
+             hint: run {} or {} for details",
+            code!("maint check NODE --manual"),
+            Command::explain(id).code()
         )));
     }
     if reason.trim().is_empty() {

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use maint_core::api::Phase;
 use maint_core::stop::{Stop, StopEffect, Stopped, ending};
 use maint_core::text::{quoted, sanitize};
+use maint_core::{command, const_code};
 use serde_json::{Value, json};
 
 use super::Exit;
@@ -44,7 +45,7 @@ pub fn describe_all(runs: &[Stopped]) -> String {
             text.push_str("    warning: it is part of a rolling reboot, so the hold also stops the nodes after it\n");
             if stopped.effect() == StopEffect::Waits {
                 let node = quoted(&stopped.run.spec.node_name);
-                let _ = writeln!(text, "    hint: to leave out only this node: maint cancel {node}");
+                let _ = writeln!(text, "    hint: to leave out only this node: {}", command!("maint cancel {node}"));
             }
         }
     }
@@ -60,7 +61,10 @@ pub fn describe(stopped: &Stopped) -> String {
                 Some(why) => sanitize(why),
                 None => "the action was already granted".to_owned(),
             };
-            return format!("NOT confirmed: {why}, so the reboot may still happen; see: maint show {}", run.name());
+            return format!(
+                "NOT confirmed: {why}, so the reboot may still happen; see: {}",
+                command!("maint show {}", run.name())
+            );
         }
         (StopEffect::TooLate, Stop::Halt) => {
             "already committed, so the halt came too late: the action goes ahead, and the uncordon waits until the \
@@ -76,10 +80,10 @@ pub fn describe(stopped: &Stopped) -> String {
             "continues to roll back"
         }
         (StopEffect::Pauses, _) if phase == Phase::BackingOut => {
-            "its rollback waits for the end of the halt, or for `maint cancel`"
+            concat!("its rollback waits for the end of the halt, or for ", const_code!("maint cancel"))
         }
         (StopEffect::Pauses, _) if stopped.is_handled() => {
-            "paused, and the node is left as it is; `maint cancel` rolls it back"
+            concat!("paused, and the node is left as it is; ", const_code!("maint cancel"), " rolls it back")
         }
         (StopEffect::Pauses, _) => "not paused yet, but its action cannot start during the halt",
         (StopEffect::Ends, Stop::Hold) => {

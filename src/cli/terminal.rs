@@ -1,24 +1,28 @@
 //! The only place that writes to stdout and stderr.
 //!
-//! Everything is sanitized here. On a terminal, text is also wrapped to its width. A pipe gets each line whole.
+//! Everything is sanitized here, and suggested commands get the user's options. On a terminal, text is also wrapped to
+//! its width. A pipe gets each line whole.
 
-mod commands;
+mod cluster_options;
 mod escape;
 mod live;
 mod settings_source;
 mod style;
 pub mod wrap;
 
+use std::borrow::Cow;
 use std::cell::RefCell;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::sync::{PoisonError, RwLock};
 
 use maint_core::api::names::OUTPUT_API_VERSION;
+use maint_core::command;
 use serde::Serialize;
 use serde_json::Value;
 
 use super::{Color, Common, Output};
-pub(super) use commands::use_cluster_options;
+pub use cluster_options::cluster_options;
+pub(super) use cluster_options::use_cluster_options;
 use escape::Colors;
 pub use escape::one_line;
 pub use live::{Screen, redraw, with_progress};
@@ -90,10 +94,11 @@ impl Stream {
 
     fn text(self, text: &str, colors: Colors) -> io::Result<()> {
         let text = escape::text(text, if self.has_color() { colors } else { Colors::None });
-        match self.width() {
-            Some(width) => self.write(&wrap::lines(&text, width)),
-            None => self.write(&text),
-        }
+        let text = command::with_options(&text, cluster_options());
+
+        // The wrapping needs the marks, to keep each command on one line.
+        let text = self.width().map_or(Cow::Borrowed(&*text), |width| wrap::lines(&text, width).into());
+        self.write(&command::escape_marks(&command::plain(&text)))
     }
 
     /// Writes sanitized text in place of the status line.
@@ -134,7 +139,7 @@ pub fn folds() -> bool {
 /// Writes text to stdout. Every newline starts a line, so pass a value from the cluster through `text::sanitize`, or
 /// its line through [`line()`].
 pub fn stdout(text: &str) -> io::Result<()> {
-    Stream::Stdout.text(&commands::with_cluster_options(text), Colors::Own)
+    Stream::Stdout.text(text, Colors::Own)
 }
 
 /// A complete line for [`stdout`] or [`stderr`], in which no value can start another.
@@ -144,11 +149,10 @@ pub fn line(text: &str) -> String {
 
 /// Writes diagnostics to stderr, like [`stdout`].
 pub fn stderr(text: &str) -> io::Result<()> {
-    Stream::Stderr.text(&commands::with_cluster_options(text), Colors::Own)
+    Stream::Stderr.text(text, Colors::Own)
 }
 
-/// Writes text that a library has colored, such as help or a configuration error. It may quote a file, so its
-/// commands get no options.
+/// Writes text that a library has colored, such as help or a configuration error.
 pub fn rendered(stream: Stream, text: &str) -> io::Result<()> {
     stream.text(text, Colors::Any)
 }
@@ -175,7 +179,12 @@ pub fn json(value: &impl Serialize) -> anyhow::Result<()> {
     let value = &settings_source::with_settings_source(value);
     let streamed = CAPTURED.try_with(|_| ()).is_ok();
     let text = if streamed { serde_json::to_string(value)? } else { serde_json::to_string_pretty(value)? };
-    Ok(document(&format!("{text}\n"))?)
+    Ok(serialized(&text)?)
+}
+
+/// Writes a JSON document that is already serialized to stdout.
+pub fn serialized(json: &str) -> io::Result<()> {
+    document(&format!("{}\n", command::render_json(json, cluster_options())))
 }
 
 /// Runs a subcommand and returns what it would have written to stdout, for [`redraw`].
@@ -196,7 +205,7 @@ pub struct Log;
 impl io::Write for Log {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(event).trim_end().replace('\n', "\\n");
-        Stream::Stderr.write(&format!("{}\n", escape::document(&text)))?;
+        Stream::Stderr.write(&format!("{}\n", escape::document(&command::plain(&text))))?;
         Ok(event.len())
     }
 

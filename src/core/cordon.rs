@@ -5,6 +5,8 @@ use std::fmt;
 use jiff::Timestamp;
 
 use crate::api::names::ANNOTATION_OWNER;
+use crate::command;
+use crate::command::Command;
 use crate::facts::{Facts, MaintenanceSummary, Node};
 use crate::kured::{NodeLock, NodeLocks};
 use crate::stop::Stop;
@@ -129,14 +131,14 @@ impl fmt::Display for CordonOwner<'_> {
 
 impl CordonRemedy<'_> {
     /// The command to run.
-    pub fn command(self, node: &str) -> String {
+    pub fn command(self, node: &str) -> Command {
         let node = quoted(node);
         match self {
-            Self::FollowRun(run) => format!("maint show {}", quoted(&run.metadata.name)),
-            Self::CheckRuns => "maint status".to_owned(),
-            Self::WaitForKured | Self::CheckLock => "maint lock show".to_owned(),
-            Self::KeepHold => format!("maint release {node} && kubectl uncordon {node}"),
-            Self::Uncordon => format!("kubectl uncordon {node}"),
+            Self::FollowRun(run) => command!("maint show {}", quoted(&run.metadata.name)),
+            Self::CheckRuns => command!("maint status"),
+            Self::WaitForKured | Self::CheckLock => command!("maint lock show"),
+            Self::KeepHold => command!("maint release {node} && kubectl uncordon {node}"),
+            Self::Uncordon => command!("kubectl uncordon {node}"),
         }
     }
 
@@ -152,9 +154,8 @@ impl CordonRemedy<'_> {
             Self::CheckLock => format!("kured may be rebooting it, because its lock cannot be read (see {command})"),
             Self::KeepHold => format!("it is on hold; when it may be used again, run {command}"),
             Self::Uncordon => format!(
-                "it accepts no pods and its storage cannot recover; run {command}, or maint hold {} --reason TEXT to \
-                 keep it cordoned",
-                quoted(node)
+                "it accepts no pods and its storage cannot recover; run {command}, or {} to keep it cordoned",
+                command!("maint hold {} --reason TEXT", quoted(node))
             ),
         }
     }

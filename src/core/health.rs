@@ -20,6 +20,7 @@ use serde::Serialize;
 
 use crate::api::v1alpha1::{Maintenance, MaintenanceReport};
 use crate::api::{Explanation, NextStep, SourceId, Status};
+use crate::command::Command;
 use crate::config::Settings;
 use crate::facts::{Facts, FailureKind, Item, Lease, Listed, Observation};
 use crate::kured::{LockLocations, find_locks};
@@ -250,7 +251,7 @@ fn unreadable(input: &HealthInput<'_>) -> Option<Problem> {
     if !matches!(facts.own_pods, Observation::Failed { kind: FailureKind::Forbidden, .. }) {
         details.extend(list_errors("replicas", &facts.own_pods));
     }
-    let next = NextStep::required("Check your access and the API server; see", "maint explain ObservationFailed");
+    let next = NextStep::required("Check your access and the API server; see", Command::explain("ObservationFailed"));
     let problem = Problem::new(ProblemKind::Unreadable, Level::Unknown, "UNKNOWN: some data could not be read", next);
     (!details.is_empty()).then_some(Problem { details, ..problem })
 }

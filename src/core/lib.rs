@@ -11,6 +11,7 @@
 extern crate self as maint_core;
 
 pub mod api;
+pub mod command;
 pub mod config;
 pub mod cordon;
 pub mod drain;

@@ -10,6 +10,7 @@ use jiff::Timestamp;
 
 use crate::api::v1alpha1::{Content, DowntimeStatus, Maintenance, MaintenanceStatus, OutboxEntry};
 use crate::api::{Attention, Explanation, MessageKind, NextStep, Phase, Time, after};
+use crate::command::{Command, plain};
 use crate::config::{Settings, Severity, Zone};
 use crate::mutant;
 use crate::text::{duration, lowercase_first, sanitize, shorten};
@@ -88,8 +89,8 @@ impl Notification {
         self.line(summary)
     }
 
-    pub(crate) fn command(mut self, command: impl Into<String>) -> Self {
-        self.content.command = command.into();
+    pub(crate) fn command(mut self, command: Command) -> Self {
+        self.content.command = command.line().to_owned();
         self
     }
 
@@ -128,10 +129,15 @@ impl Notification {
             content.lines.drain(omitted);
             content.lines.insert(MAX_LINES - 2, more);
         }
+
+        // Commands lose their marks last, so that none is cut.
         for part in content.lines.iter_mut().chain([&mut content.headline, &mut content.command]) {
-            *part = shorten(&sanitize(part), MAX_LINE_CHARS);
+            *part = plain(&shorten(&sanitize(part), MAX_LINE_CHARS)).into_owned();
         }
-        content.explanation = content.explanation.map(|explanation| explanation.map(sanitize).bounded());
+        content.explanation = content
+            .explanation
+            .map(|explanation| explanation.map(sanitize).bounded().map(|part| plain(part).into_owned()));
+
         let mut text = vec![content.headline.clone()];
         text.extend(content.needs_action.then(|| "Action needed".to_owned()));
         text.extend(content.lines.iter().map(|line| format!("- {line}")));

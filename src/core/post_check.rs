@@ -23,6 +23,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, Verdict};
+use crate::command::Command;
 use crate::config::custom::CustomGate;
 use crate::config::{Scope, Settings};
 use crate::facts::{Facts, FailureKind, Observation};
@@ -70,7 +71,7 @@ pub struct CheckEntry {
     /// When an automatic wait ends, such as Longhorn's wait for a replica to return.
     pub until: Option<Timestamp>,
     /// The command that explains the reason. `None` for a pass.
-    pub hint: Option<String>,
+    pub hint: Option<Command>,
     /// The problem in separate parts. `None` for a pass.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub explanation: Option<crate::api::Explanation>,

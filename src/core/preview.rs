@@ -25,6 +25,7 @@ use serde::Serialize;
 
 use crate::api::v1alpha1::MaintenanceSpec;
 use crate::api::{Action, Finding, GateId, Moment, Phase, SourceId, Status, Strategy, Trigger, UnknownName, Verdict};
+use crate::command;
 use crate::config::{Scope, Settings};
 use crate::drain::{self, DrainPlan, DrainView, ExpectedDowntime};
 use crate::facts::{Facts, Item, Listed, MaintenanceSummary, Observation, Source};
@@ -343,7 +344,8 @@ fn choose_action(input: &Input<'_>, node: &str, scope: &Scope, request: Option<&
         return ActionChoice { action: Some(action), reason };
     }
     if !scope.reboots {
-        let reason = format!("this scope does not reboot; use maint run NODE --scope {} -- COMMAND", scope.name);
+        let reason =
+            format!("this scope does not reboot; use {}", command!("maint run NODE --scope {} -- COMMAND", scope.name));
         return ActionChoice { action: Some(Action::External), reason };
     }
     let Input { facts, settings, .. } = *input;

@@ -1,16 +1,21 @@
 //! Text for messages: counts, durations, lists, and sanitized excerpts of text from the cluster.
 
 use std::fmt::Display;
+use std::ops::Range;
 
 /// The most characters that one message quotes.
 const EXCERPT_CHARS: usize = 240;
 
-/// The last `limit` characters, where an error usually is. A cut is marked.
+/// The last `limit` characters, where an error usually is. A cut is marked, and is never inside a command.
 pub(crate) fn tail(text: &str, limit: usize) -> String {
-    match text.chars().count().saturating_sub(limit) {
-        0 => text.to_owned(),
-        surplus => std::iter::once('…').chain(text.chars().skip(surplus)).collect(),
+    let surplus = text.chars().count().saturating_sub(limit);
+    if surplus == 0 {
+        return text.to_owned();
     }
+
+    let start = text.char_indices().nth(surplus).map_or(text.len(), |(at, _)| at);
+    let start = command_around(text, start).map_or(start, |place| place.end);
+    format!("…{}", text.split_at(start).1)
 }
 
 /// At most `limit` characters from the start. A cut is marked.
@@ -20,6 +25,7 @@ pub fn shorten(text: &str, limit: usize) -> String {
 
 /// Like [`shorten`], for a limit in another unit, such as bytes. The mark counts toward the limit. The cut is between
 /// words unless that loses over half of the text, so that an address or a number is not mistaken for a shorter one.
+/// A command is kept whole or dropped, because a part of it would do something else.
 pub fn shorten_by(text: &str, limit: usize, size: impl Fn(char) -> usize) -> String {
     let first_beyond = |limit: usize| {
         let mut used = 0;
@@ -33,7 +39,13 @@ pub fn shorten_by(text: &str, limit: usize, size: impl Fn(char) -> usize) -> Str
     };
     let spaces = text.char_indices().take_while(|(at, _)| *at <= end).filter(|(_, c)| c.is_whitespace());
     let end = spaces.last().map(|(at, _)| at).filter(|at| *at >= end / 2).unwrap_or(end);
+    let end = command_around(text, end).map_or(end, |place| place.start);
     format!("{}…", text.split_at(end).0.trim_end())
+}
+
+/// The place of the command that a cut at this byte would divide.
+fn command_around(text: &str, cut: usize) -> Option<Range<usize>> {
+    crate::command::places(text).find(|place| place.start < cut && cut < place.end)
 }
 
 /// The end of a text on one line, without control characters.

@@ -17,7 +17,7 @@ pub(crate) mod secret;
 mod stack;
 mod transport;
 
-pub use access::{Access, AccessOptions, FALLBACK_SERVER_NAME, ProbeIdentity};
+pub use access::{Access, AccessOptions, FALLBACK_SERVER_NAME, ProbeIdentity, url_of};
 pub use connect::{connect, connect_any};
 pub use error::ClientError;
 pub(crate) use exchange::retry_after;

@@ -9,6 +9,8 @@ mod init;
 mod kyverno;
 #[cfg(target_os = "linux")]
 mod manual;
+#[cfg(target_os = "linux")]
+mod pasting;
 mod prometheus;
 #[cfg(target_os = "linux")]
 mod shells;

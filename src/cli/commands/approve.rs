@@ -6,6 +6,7 @@ use clap::Args;
 use maint_core::api::v1alpha1::{Maintenance, OperatorCommand, WindowSpan};
 use maint_core::api::{Phase, Trigger};
 use maint_core::config::Mode;
+use maint_core::{code, command};
 use maint_engine::request::Field;
 use serde::Serialize;
 use serde_json::json;
@@ -93,8 +94,9 @@ impl Approve {
             let maintenance = session.maintenance(name).await?;
             if let Some(why) = refusal(&maintenance, mode) {
                 return Err(conflict(format!(
-                    "{} {why}; nothing was approved\n  hint: maint status",
-                    maintenance.name()
+                    "{} {why}; nothing was approved\n  hint: {}",
+                    maintenance.name(),
+                    command!("maint status")
                 )));
             }
             maintenances.insert(maintenance.name().to_owned(), maintenance);
@@ -129,7 +131,7 @@ fn result(maintenance: &Maintenance, unconfirmed: Option<&str>) -> Approved {
             format!("not approved: the run is already {}", maintenance.phase())
         }
         (None, Some(_)) => "not approved: its window has passed; check your clock, and try again".to_owned(),
-        (None, None) => "not approved: no window is scheduled; see `maint windows`".to_owned(),
+        (None, None) => format!("not approved: no window is scheduled; see {}", code!("maint windows")),
     };
     let valid = unconfirmed.is_none().then_some(is_valid);
     let window = approval.window.filter(|_| valid == Some(true));

@@ -2,6 +2,7 @@
 
 use clap::Subcommand;
 use maint_core::api::{SourceId, Status, names};
+use maint_core::command;
 use maint_core::facts::Facts;
 use maint_core::scheduling::breaker::{self, Breaker as State, Reset, Unreadable};
 use maint_core::text::count;
@@ -33,7 +34,7 @@ impl Breaker {
 
 async fn read(session: &Session) -> Result<Facts, Failure> {
     let facts = session.facts(&[SourceId::ConfigMaps, SourceId::Maintenances]).await;
-    let text = "cannot read the runs or maint's ConfigMaps\n  hint: maint status".to_owned();
+    let text = format!("cannot read the runs or maint's ConfigMaps\n  hint: {}", command!("maint status"));
     if breaker::is_known(&facts) { Ok(facts) } else { Err(Failure { exit: Exit::Unknown, text }) }
 }
 
@@ -51,7 +52,7 @@ async fn status(common: &Common) -> anyhow::Result<Exit> {
     };
 
     let mut lines = vec![format!("{}: {message}", word.to_uppercase())];
-    lines.extend(runs.iter().map(|run| format!("  {} {run}: maint show {}", run.at, run.maintenance)));
+    lines.extend(runs.iter().map(|run| format!("  {} {run}: {}", run.at, command!("maint show {}", run.maintenance))));
     lines.extend((exit != Exit::Success).then(|| format!("  {}", breaker::next_step())));
     let text: String = lines.iter().map(|line| terminal::line(line)).collect();
     let opened_at = state.as_ref().ok().and_then(|state| state.opened_at);

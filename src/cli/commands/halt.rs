@@ -5,6 +5,7 @@ use maint_core::api::{Author, Halt as HaltDocument, Phase, SourceId, Trigger, Un
 use maint_core::facts::Restriction;
 use maint_core::jiff::Timestamp;
 use maint_core::stop::{StopEffect, Stopped};
+use maint_core::{code, command};
 use maint_engine::execute::WriteError;
 use serde_json::json;
 
@@ -59,10 +60,11 @@ impl Halt {
         let text = describe_halt(&halt) + &effects.unwrap_or_default();
         common.print_result(&text, "Halt", stops::with_runs(fields, runs))?;
         if until.is_some() && runs.iter().any(continues_after_halt) {
-            terminal::stderr(
+            terminal::stderr(&format!(
                 "warning: paused runs and manual requests continue by themselves when the halt expires, and a manual \
-                 one does so at any hour\n  hint: to end them instead: maint cancel --all\n",
-            )?;
+                 one does so at any hour\n  hint: to end them instead: {}\n",
+                command!("maint cancel --all")
+            ))?;
         }
         warn_of_early_end(&session, None, until).await?;
         if let Err(error) = maintenances {
@@ -133,7 +135,9 @@ fn continues_after_halt(stopped: &Stopped) -> bool {
 }
 
 fn describe_halt(halt: &HaltDocument) -> String {
-    let end = halt.until.map_or_else(|| "until `maint unhalt`".to_owned(), |until: Timestamp| format!("until {until}"));
+    let end = halt
+        .until
+        .map_or_else(|| format!("until {}", code!("maint unhalt")), |until: Timestamp| format!("until {until}"));
     format!("halted {end}: no runs start, no pods are evicted and no reboots are granted\n")
 }
 
@@ -150,6 +154,8 @@ pub fn describe_effects(runs: &[Stopped], confirmation: &Result<(), Unconfirmed>
 
 #[cfg(test)]
 mod tests {
+    use maint_core::command::plain;
+
     use super::*;
 
     #[test]
@@ -159,7 +165,7 @@ mod tests {
         let expected = "  not confirmed: the leader did not respond within 15s; the halt is stored, and applies once a \
                         leader reads it\n";
         assert_eq!(describe_effects(&[], &Err(Unconfirmed::TimedOut), "maint"), expected);
-        assert!(describe_halt(&halt).starts_with("halted until `maint unhalt`: "));
+        assert!(plain(&describe_halt(&halt)).starts_with("halted until `maint unhalt`: "));
         let until = HaltDocument { until: Some(since), ..halt };
         assert!(describe_halt(&until).starts_with("halted until 2026-11-30T01:00:00Z: "));
     }

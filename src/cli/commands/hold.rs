@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use clap::Args;
 use maint_core::api::{Author, Hold as HoldDocument};
+use maint_core::code;
 use maint_core::facts::{Node, Restriction};
 use maint_core::stop::Stopped;
 use maint_engine::execute::WriteError;
@@ -52,7 +53,8 @@ impl Hold {
         place(&session, &node, &hold, false).await?;
         let name = &self.node;
         let Affected { runs, lines, list_error } = stop_runs(&session, name, &hold).await;
-        let end = until.map_or_else(|| format!("until `maint release {name}`"), |until| format!("until {until}"));
+        let end =
+            until.map_or_else(|| format!("until {}", code!("maint release {name}")), |until| format!("until {until}"));
         let text =
             format!("{name} is on hold {end}: maint starts no runs on it and does not change its cordon\n{lines}");
         common.print_result(&text, "Hold", stops::with_runs(json!({"node": name, "hold": hold}), &runs))?;
@@ -86,7 +88,7 @@ impl Release {
         };
         common.print_result(&text, "Hold", json!({"node": name, "hold": null, "was": was}))?;
         if node.is_cordoned() {
-            terminal::stderr(&format!("{name} is still cordoned; `maint status` shows who cordoned it\n"))?;
+            terminal::stderr(&format!("{name} is still cordoned; {} shows who cordoned it\n", code!("maint status")))?;
         }
         Ok(Exit::Success)
     }

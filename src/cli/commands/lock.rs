@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use clap::{Args, Subcommand};
 use maint_core::api::SourceId;
+use maint_core::command;
 use maint_core::facts::{Facts, Item, MaintenanceSummary, Observation};
 use maint_core::kured::release::{Change, ReleaseError, ReleaseRequest, release};
 use maint_core::kured::{LockLocation, LockLocations, find_locks, inspect_lock};
@@ -192,7 +193,7 @@ fn lock_locations(facts: &Facts) -> anyhow::Result<Vec<LockLocation>> {
         LockLocations::Found(locations) => Ok(locations),
         LockLocations::NotInstalled => Ok(Vec::new()),
         LockLocations::Unreadable(why) => {
-            Err(unknown(format!("cannot locate kured's lock: {why}\n  hint: maint doctor")))
+            Err(unknown(format!("cannot locate kured's lock: {why}\n  hint: {}", command!("maint doctor"))))
         }
     }
 }

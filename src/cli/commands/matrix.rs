@@ -184,7 +184,7 @@ impl Sweeper<'_> {
     /// Prints one sweep of `--watch`.
     fn print_changes(&self, report: &MatrixReport, changed: Vec<String>) -> anyhow::Result<()> {
         if self.common.output == Output::Json {
-            return Ok(terminal::document(&format!("{}\n", serde_json::to_string(report)?))?);
+            return Ok(terminal::serialized(&serde_json::to_string(report)?)?);
         }
         if !changed.is_empty() {
             let at = report.header.generated_at.strftime("%Y-%m-%dT%H:%M:%SZ");

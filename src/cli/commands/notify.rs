@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use maint_core::api::{Author, SourceId, Time, names};
+use maint_core::code;
 use maint_core::jiff::SignedDuration;
 use maint_core::state::receivers::{ReceiverKeys, TestRequest, TestResult};
 use serde_json::json;
@@ -56,9 +57,10 @@ impl Notify {
         let waiting = session.clock.timeout(test.timeout.unsigned_abs(), result_of(&session, &request));
         let Ok(result) = Box::pin(waiting).await else {
             let text = format!(
-                "the leader did not respond within {}; it may still send the notification\n  hint: check with `maint \
-                 status` that a leader is running and is not older than this maint",
-                maint_core::text::duration(test.timeout.as_secs())
+                "the leader did not respond within {}; it may still send the notification\n  hint: check with {} that \
+                 a leader is running and is not older than this maint",
+                maint_core::text::duration(test.timeout.as_secs()),
+                code!("maint status")
             );
             return Err(Failure { exit: Exit::TimedOut, text }.into());
         };

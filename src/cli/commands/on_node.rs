@@ -16,6 +16,7 @@ use anyhow::{Context as _, ensure};
 use clap::Subcommand;
 use maint_core::api::names::ENV_ON_NODE;
 use maint_core::api::v1alpha1::HostReport;
+use maint_core::const_code;
 use nix::unistd::{AccessFlags, access};
 
 use crate::cli::{Exit, Failure, terminal};
@@ -82,7 +83,10 @@ impl OnNode {
 
     fn run_on(&self, host: &Host<'_>) -> anyhow::Result<String> {
         if (host.variable)(ENV_ON_NODE) != "true" {
-            let text = "only the pods that maint creates run this subcommand\n  hint: use `maint reboot NODE`";
+            let text = concat!(
+                "only the pods that maint creates run this subcommand\n  hint: use ",
+                const_code!("maint reboot NODE")
+            );
             return Err(Failure::usage(text).into());
         }
         if matches!(self, Self::CreateSentinel | Self::RunCommand { .. }) {

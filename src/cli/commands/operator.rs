@@ -9,6 +9,7 @@ use maint_core::api::{Action, Outcome, Phase};
 use maint_core::run::{can_retry, hold_prevents_resume};
 use maint_core::stop;
 use maint_core::text::{quoted, sanitize};
+use maint_core::{code, command, const_code};
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 use serde_json::json;
@@ -78,9 +79,9 @@ async fn no_reboot_warning(session: &Session, maintenance: &Maintenance) -> Opti
     (node.boot_id == *before && node.is_ready()).then(|| {
         format!(
             "{} has not rebooted yet: it is Ready with the same boot ID, and stays cordoned until it has rebooted\n  \
-             to uncordon it and end the run instead: maint cancel {} --accept",
+             to uncordon it and end the run instead: {}",
             sanitize(&node.metadata.name),
-            quoted(maintenance.name())
+            command!("maint cancel {} --accept", quoted(maintenance.name()))
         )
     })
 }
@@ -105,7 +106,11 @@ impl Resume {
         let name = maintenance.name().to_owned();
         let mut effect = resume_effect(&maintenance, self.accept).map_err(conflict)?;
         if maintenance.phase() == Phase::Held && Box::pin(is_kept_by_hold(session, &maintenance, self.accept)).await {
-            effect = "recorded, but the node is on hold, so the run stays Held; use `maint release`, then resume again";
+            effect = concat!(
+                "recorded, but the node is on hold, so the run stays Held; use ",
+                const_code!("maint release"),
+                ", then resume again"
+            );
         }
         let author = session.author(given).await;
         let command = OperatorCommand { accept: self.accept, ..session.command(&author, &maintenance) };
@@ -140,7 +145,7 @@ pub(super) fn explain_command(name: &str, error: WriteError) -> anyhow::Error {
         WriteError::NotFound(_) => conflict(format!("the Maintenance {name} was deleted")),
         // The CRD allows the field to be set only once, and another client set it first.
         WriteError::Invalid(detail) => {
-            conflict(format!("the command was rejected: {detail}\n  hint: maint show {name}"))
+            conflict(format!("the command was rejected: {detail}\n  hint: {}", command!("maint show {name}")))
         }
         error => explain(error, Permission::COMMAND),
     }
@@ -155,7 +160,7 @@ fn print_result(
     confirmed: Option<bool>,
 ) -> anyhow::Result<()> {
     let fields = json!({"name": name, "field": field, "word": command, "message": effect, "confirmed": confirmed});
-    common.print_result(&format!("{name}: {effect}\n  see: maint show {name}\n"), "Said", fields)
+    common.print_result(&format!("{name}: {effect}\n  see: {}\n", command!("maint show {name}")), "Said", fields)
 }
 
 /// Describes the effect of `done`, or why it is rejected.
@@ -164,8 +169,9 @@ fn done_effect(maintenance: &Maintenance) -> Result<&'static str, String> {
     let phase = maintenance.phase();
     if spec.action != Action::External {
         return Err(format!(
-            "action `{}` completes by itself; `maint done` is only for action `external`",
-            spec.action
+            "action `{}` completes by itself; {} is only for action `external`",
+            spec.action,
+            code!("maint done")
         ));
     }
     if let Some(command) = &spec.action_done {
@@ -180,8 +186,9 @@ fn done_effect(maintenance: &Maintenance) -> Result<&'static str, String> {
         Phase::Returning => Ok("accepted; the node will be verified once it is back"),
         Phase::Held => Ok("accepted; the node will be verified if it is back"),
         Phase::Pending | Phase::Cordoning | Phase::Draining | Phase::Acting => Err(format!(
-            "the run is {phase}: the action has not been granted yet, so the node must not be touched. If it \
-             was, run `maint cancel` and check the node"
+            "the run is {phase}: the action has not been granted yet, so the node must not be touched. If it was, run \
+             {} and check the node",
+            code!("maint cancel")
         )),
         Phase::BackingOut => Err("the run is rolling back: the action is no longer granted".to_owned()),
         Phase::Verifying | Phase::Uncordoning | Phase::Settling => {

@@ -3,7 +3,6 @@
 use std::fmt::Write as _;
 
 use clap::Args;
-use maint_core::api::Trigger;
 use maint_core::config::Scope;
 use maint_core::facts::Facts;
 use maint_core::jiff::Timestamp;
@@ -80,17 +79,8 @@ impl Plan {
     ) -> anyhow::Result<Exit> {
         targets(input.facts, Some(node))?;
         let preview = preview::node(input, node).map_err(|unknown| unknown_pending_scope(&unknown.to_string()))?;
-        let mut command = format!("maint check {}", quoted(node));
-        if preview.scope.name != Scope::DEFAULT {
-            let _ = write!(command, " --scope {}", quoted(&preview.scope.name));
-        }
-        if preview.trigger == Trigger::Manual {
-            command.push_str(" --manual");
-        }
-        command.push_str(&self.input.arguments());
-        command.push_str(&common.arguments());
         let expected = input.settings.expected_duration_seconds;
-        let report = PlanReport::new(self.head(gathered), preview, &command, expected);
+        let report = PlanReport::new(self.head(gathered), preview, &self.input.arguments(), expected);
         common.print(&report, output::plan)?;
         Ok(report.verdict.into())
     }
@@ -112,7 +102,6 @@ impl Plan {
             let _ = write!(arguments, " --at {at}");
         }
         arguments.push_str(&self.input.arguments());
-        arguments.push_str(&common.arguments());
         let report =
             PlanOrderReport::new(self.head(&gathered), candidates, entries, forecast, leader, limit, arguments);
         common.print(&report, output::order)?;

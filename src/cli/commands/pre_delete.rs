@@ -7,6 +7,7 @@ use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Author, Halt, SourceId};
+use maint_core::code;
 use maint_core::run;
 use maint_core::setup::uninstall::{self, AUTHOR, HaltChange, Progress};
 use maint_engine::controller::MaintenanceStore as _;
@@ -54,7 +55,7 @@ impl PreDelete {
             was_ready = is_ready;
             session.clock.sleep(Duration::from_secs(POLL_SECONDS)).await;
         }
-        let text = format!("timed out: {reported}\n  hint: run `maint status`, and uninstall again");
+        let text = format!("timed out: {reported}\n  hint: run {}, and uninstall again", code!("maint status"));
         Err(Failure { exit: Exit::TimedOut, text }.into())
     }
 }
@@ -106,7 +107,8 @@ async fn clean_up(session: &Session) -> anyhow::Result<Progress> {
                 waiting.get_or_insert_with(|| "checking for other leftovers".to_owned());
             }
             Err(error @ (WriteError::Forbidden(_) | WriteError::Refused(_))) => {
-                refused = Some(format!("{cleanup}: {error}\n  hint: run `{}`, and uninstall again", cleanup.command()));
+                refused =
+                    Some(format!("{cleanup}: {error}\n  hint: run {}, and uninstall again", cleanup.command().code()));
             }
             Err(error) => waiting = Some(format!("{cleanup}: {error}")),
         }

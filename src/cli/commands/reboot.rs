@@ -8,6 +8,7 @@ mod tonight;
 use clap::{ArgGroup, Args};
 use maint_core::api::Action;
 use maint_core::api::v1alpha1::MaintenanceSpec;
+use maint_core::command;
 use maint_core::config::{PodSelection, Scope, Settings};
 
 use crate::cli::action::choose_action;
@@ -112,7 +113,9 @@ impl Reboot {
         if self.detach {
             common.print(&RunDocument::new(&maintenance, session.now()), |_, _| format!("{name}\n"))?;
             terminal::stderr(&format!(
-                "requested; it starts once its gates pass\n  see: maint show {name}\n  cancel: maint cancel {name}\n"
+                "requested; it starts once its gates pass\n  see: {}\n  cancel: {}\n",
+                command!("maint show {name}"),
+                command!("maint cancel {name}")
             ))?;
             return Ok(Exit::Success);
         }
@@ -132,6 +135,9 @@ impl Reboot {
             return Ok(scope);
         }
         let name = &scope.name;
-        Err(Failure::usage(format!("scope `{name}` does not reboot\n  hint: maint run NODE --scope {name} -- COMMAND")))
+        Err(Failure::usage(format!(
+            "scope `{name}` does not reboot\n  hint: {}",
+            command!("maint run NODE --scope {name} -- COMMAND")
+        )))
     }
 }

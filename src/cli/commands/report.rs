@@ -6,6 +6,7 @@ use maint_core::api::{Acceptance, ReportKind, Time, Verdict};
 use maint_core::health::{Health, Level};
 use maint_core::monitor::{acceptance, is_monitor_report, verdict_of};
 use maint_core::report::WindowVerdict;
+use maint_core::{code, command, const_code};
 use maint_engine::execute::ReportList;
 
 use crate::cli::author::Requester;
@@ -81,17 +82,18 @@ impl Report {
     fn print_no_check(&self, session: &Session, common: &Common) -> Option<anyhow::Result<Exit>> {
         let (kind, what) = match self.name.as_deref()?.parse() {
             Ok(kind @ ReportKind::Sweep) => {
-                (kind, "the service has reported no broken path; to check now: maint matrix")
+                (kind, format!("the service has reported no broken path; to check now: {}", command!("maint matrix")))
             }
             Ok(kind @ ReportKind::PostCheck) => {
-                (kind, "the service has run no post-check; to run one: maint post-check")
+                (kind, format!("the service has run no post-check; to run one: {}", command!("maint post-check")))
             }
-            Ok(kind @ ReportKind::Halt) => (kind, "the service has reported no halt"),
-            Ok(kind @ ReportKind::Dns) => (kind, "the service has reported no DNS fault"),
-            Ok(kind @ ReportKind::Breaker) => (kind, "the service has reported no open circuit breaker"),
-            Ok(kind @ ReportKind::Forecast) => {
-                (kind, "the service has warned of no blocked node; for the next window: maint status")
-            }
+            Ok(kind @ ReportKind::Halt) => (kind, "the service has reported no halt".to_owned()),
+            Ok(kind @ ReportKind::Dns) => (kind, "the service has reported no DNS fault".to_owned()),
+            Ok(kind @ ReportKind::Breaker) => (kind, "the service has reported no open circuit breaker".to_owned()),
+            Ok(kind @ ReportKind::Forecast) => (
+                kind,
+                format!("the service has warned of no blocked node; for the next window: {}", command!("maint status")),
+            ),
             _ => return None,
         };
         if self.accept.is_some() {
@@ -125,10 +127,10 @@ impl Report {
                 Failure::usage(format!("report {wanted} not found; there are no reports"))
             }
             Some(wanted) => Failure::usage(format!("report {wanted} not found; the newest are {}", newest.join(", "))),
-            None => Failure::usage(
-                "there are no window reports yet\n  hint: maint creates one at the end of each window; see \
-                 `maint windows`",
-            ),
+            None => Failure::usage(concat!(
+                "there are no window reports yet\n  hint: maint creates one at the end of each window; see ",
+                const_code!("maint windows")
+            )),
         })
     }
 }
@@ -157,7 +159,8 @@ async fn accept(
     let written = session.requests.accept(name, &accepted).await.map_err(|error| explain(error, Permission::ACCEPT))?;
     if acceptance(&written).is_none() {
         return Err(conflict(format!(
-            "{name} restarted in the meantime and was not accepted; see `maint report {name}`"
+            "{name} restarted in the meantime and was not accepted; see {}",
+            code!("maint report {name}")
         )));
     }
     Ok(written)

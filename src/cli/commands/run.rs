@@ -8,6 +8,7 @@ use std::process::Stdio;
 use clap::Args;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, OperatorCommand};
 use maint_core::api::{Action, Author, Time};
+use maint_core::command;
 use maint_core::config::{Scope, Settings};
 use maint_core::preview::ActionChoice;
 use maint_engine::controller::MaintenanceStore as _;
@@ -270,7 +271,7 @@ async fn cancel_run(watcher: &mut Watcher<'_>, name: &str, by: &Author) -> anyho
         Ok(()) => {
             let text = "was cancelled because its command will not run; maint rolls back its changes";
             watcher.print(&format!("{name} {text}"))?;
-            watcher.print(&format!("  see: maint show {name}"))?;
+            watcher.print(&format!("  see: {}", command!("maint show {name}")))?;
             Ok(true)
         }
         Err(error) => {

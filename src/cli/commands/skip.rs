@@ -11,6 +11,7 @@ use maint_core::preview::{PERIOD_SOURCES, period_of_node, period_of_run};
 use maint_core::stop::{Stop, StopEffect, hold_for_skip};
 use maint_core::text::quoted;
 use maint_core::windows::{Occurrence, Period, Schedule, local};
+use maint_core::{code, command};
 use serde_json::json;
 
 use super::hold::{Affected, place, stop_runs};
@@ -49,10 +50,10 @@ impl Skip {
         let active = session.active_of(name).await.unwrap_or_default();
         if let Some(run) = active.iter().find(|run| Stop::Skip.effect(run) == StopEffect::TooLate) {
             return Err(conflict(format!(
-                "cannot skip {name}, because {} can no longer be stopped; nothing was changed\n  hint: to see the run: \
-                 maint show {}",
+                "cannot skip {name}, because {} can no longer be stopped; nothing was changed\n  hint: to see the \
+                 run: {}",
                 name_and_phase(run),
-                quoted(run.name())
+                command!("maint show {}", quoted(run.name()))
             )));
         }
         if session.installation.published.is_none() && !session.installation.is_configured() {
@@ -71,7 +72,7 @@ impl Skip {
         let unreadable = Hold { skip: false, ..wanted };
         let Affected { runs, lines, list_error } =
             stop_runs(&session, name, hold.as_ref().unwrap_or(&unreadable)).await;
-        let (exit, release) = (stops::exit_code(&runs), format!("`maint release {}`", quoted(name)));
+        let (exit, release) = (stops::exit_code(&runs), code!("maint release {}", quoted(name)));
         let headline = match &hold {
             _ if exit != Exit::Success || list_error.is_some() => {
                 let state = if exit == Exit::Conflict { "is NOT skipped" } else { "may NOT be skipped" };
@@ -96,9 +97,9 @@ impl Skip {
     fn refusal(&self, exit: Exit, why: &str) -> Failure {
         let text = format!(
             "cannot skip the next window of {}, because {why}; nothing was changed\n  hint: choose the end yourself: \
-             maint hold {} --reason TEXT --for 24h",
+             {}",
             self.node,
-            quoted(&self.node)
+            command!("maint hold {} --reason TEXT --for 24h", quoted(&self.node))
         );
         Failure { exit, text }
     }
@@ -141,6 +142,6 @@ fn describe(node: &str, schedule: &Schedule<'_>, window: &Occurrence, ends_at: T
     if let Some((next, _)) = schedule.next_start(ends_at) {
         let _ = writeln!(text, "  it can reboot again from {}", time(next.starts_at));
     }
-    let _ = writeln!(text, "  to undo: maint release {}", quoted(node));
+    let _ = writeln!(text, "  to undo: {}", command!("maint release {}", quoted(node)));
     text
 }

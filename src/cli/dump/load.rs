@@ -151,7 +151,7 @@ fn read_text(file: &Path, is_named_by_user: bool, bytes_left: &mut u64, limits: 
         }
         Err(error @ TextError::Binary) => Ok(Text::Skipped(problem(&error.to_string(), ADD_OUTPUT))),
         Err(error @ TextError::Compressed) => {
-            Ok(Text::Skipped(problem(&error.to_string(), "extract it, or pipe it: zcat FILE | maint check --from -")))
+            Ok(Text::Skipped(problem(&error.to_string(), "extract it, or pipe it: `zcat FILE | maint check --from -`")))
         }
         Err(TextError::TooLarge(_)) => {
             let limit = format!("the dump is larger than the limit of {} MiB", limits.bytes / 1024 / 1024);

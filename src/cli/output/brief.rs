@@ -1,4 +1,5 @@
-//! The short form of findings, for a terminal without `-v`: blockers first, and each warning in a line or two.
+//! The short form of findings, for a terminal without `-v`: blockers first, and warnings without their evidence.
+//! No message is cut, because its end has the remedy and names the gate's other reasons.
 
 use std::cmp::Reverse;
 use std::fmt::Write as _;
@@ -6,14 +7,11 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 use maint_core::api::Status;
 use maint_core::report::{FindingReport, findings};
-use maint_core::text::{sanitize, shorten};
+use maint_core::text::sanitize;
 
 use super::check::SkippedSource;
 use super::text::{EVIDENCE_LINES, format_age, push};
 use crate::cli::terminal::Style;
-
-/// The characters of a warning, which then fits in two lines of 80 columns.
-const WARNING_CHARS: usize = 135;
 
 /// Prints findings that do not pass, worst first.
 pub(super) fn push_findings<'a>(
@@ -26,6 +24,11 @@ pub(super) fn push_findings<'a>(
     findings.sort_by_key(|finding| Reverse(finding.status));
     for finding in findings {
         push_finding(text, finding, style, now);
+        // The finding's message only counts these, and one can be about data.
+        for effect in &finding.other_effects {
+            let line = sanitize(&format!("{}: {}", effect.reason, effect.message));
+            push(text, &format!("  {} {line}", style.mark(Status::Warn)));
+        }
     }
 }
 
@@ -33,8 +36,9 @@ pub(super) fn push_findings<'a>(
 pub(super) fn push_finding(text: &mut String, finding: &FindingReport, style: Style, now: Timestamp) {
     let (mark, mut line) = (style.mark(finding.status), sanitize(&format!("{}: {}", finding.reason, finding.message)));
     if finding.status == Status::Warn {
-        return push(text, &format!("  {mark} {}", shorten(&line, WARNING_CHARS)));
+        return push(text, &format!("  {mark} {line}"));
     }
+
     if let Some(since) = finding.since {
         let _ = write!(line, "; for {}", format_age(since, now));
     }
@@ -45,7 +49,7 @@ pub(super) fn push_finding(text: &mut String, finding: &FindingReport, style: St
     }
     // A command in the remedy ends its line, so that it can be copied.
     let remedy = finding.outlook.iter().map(|outlook| format!("{}; needs {}", outlook.resolution(), outlook.needs));
-    for line in remedy.chain(finding.hint.clone()) {
+    for line in remedy.chain(finding.hint.iter().map(ToString::to_string)) {
         push(text, &format!("{indent}{}", sanitize(&line)));
     }
 }

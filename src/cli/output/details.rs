@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use kube::core::ObjectMeta;
 use maint_core::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus, OutboxEntry};
 use maint_core::api::{Explanation, Lenient, NextStep, Phase, Status, Time};
+use maint_core::command;
 use maint_core::report::findings;
 use maint_core::text::{duration, sanitize};
 use serde::Serialize;
@@ -156,7 +157,7 @@ fn next_steps(maintenance: &Maintenance) -> Vec<NextStep> {
     let mut steps = maintenance.next_steps();
     if kured::still_holds_lock(maintenance) {
         let advice = "maint keeps kured's lock until it has denied kured's next query; see";
-        steps.push(NextStep::optional(advice, "maint lock show"));
+        steps.push(NextStep::optional(advice, command!("maint lock show")));
     }
     steps
 }
@@ -341,6 +342,7 @@ mod tests {
     use maint_core::api::v1alpha1::{
         DrainStatus, EvidenceStatus, MatrixStatus, NodeStatus, OperatorCommand, PendingDelivery, TimelineEntry,
     };
+    use maint_core::command::plain;
 
     use super::*;
     use crate::cli::output::testing::{at, maintenance};
@@ -386,8 +388,9 @@ mod tests {
 
     #[test]
     fn suggests_next_steps() {
-        let commands =
-            |run: &Maintenance| -> Vec<String> { next_steps(run).into_iter().map(|step| step.command).collect() };
+        let commands = |run: &Maintenance| -> Vec<String> {
+            next_steps(run).into_iter().map(|step| step.command.line().to_owned()).collect()
+        };
         let mut external = maintenance("Returning", |_| {});
         external.spec.action = "external".into();
         let mut done = external.clone();
@@ -547,7 +550,7 @@ warnings
 notifications
   2026-11-30T01:20:00Z  critical  held  delivered to slack; hook pending after 2 attempts
 ";
-        assert_eq!(details(&run, Style::PLAIN, at("01:30:00")), wanted);
+        assert_eq!(plain(&details(&run, Style::PLAIN, at("01:30:00"))), wanted);
     }
 
     #[test]

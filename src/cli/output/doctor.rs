@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use maint_core::api::{Evidence, Reason, Status, Verdict};
+use maint_core::command::Command;
 use maint_core::setup::doctor::{CheckResult, Family, FamilyId};
 use maint_core::text::{count, sanitize};
 use serde::Serialize;
@@ -54,14 +55,14 @@ pub struct FindingReport {
     /// What to do.
     pub remedy: Vec<String>,
     /// The command that explains the reason.
-    pub hint: Option<String>,
+    pub hint: Option<Command>,
 }
 
 impl From<CheckResult> for FindingReport {
     fn from(result: CheckResult) -> Self {
         // Without `..`, so that a new field cannot be forgotten.
         let CheckResult { status, reason, message, evidence, remedy } = result;
-        Self { status, reason, message, evidence, remedy, hint: reason.map(|reason| format!("maint explain {reason}")) }
+        Self { status, reason, message, evidence, remedy, hint: reason.map(Command::explain) }
     }
 }
 

@@ -42,9 +42,8 @@ fn push_rest(text: &mut String, indent: &str, total: usize) {
 /// Prints the advice, and below it the command, so that it can be copied.
 pub(super) fn push_step(text: &mut String, step: &NextStep) {
     push(text, &format!("  {}:", sanitize(&step.advice)));
-    let command = sanitize(&step.command);
-    let lines = if command.len() > MAX_CHAIN_BYTES { command.replace(" && ", " &&\n") } else { command };
-    for line in lines.split('\n') {
+    let is_long = step.command.line().len() > MAX_CHAIN_BYTES;
+    for line in if is_long { step.command.lines() } else { vec![step.command.clone()] } {
         push(text, &format!("    {line}"));
     }
 }

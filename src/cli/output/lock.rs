@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use maint_core::api::Status;
+use maint_core::command;
 use maint_core::kured::lock::{Format, MANUAL};
 use maint_core::kured::{Holder, LockLocation, ObservedLock};
 use maint_core::text::sanitize;
@@ -188,7 +189,7 @@ fn describe_holder(holder: &HolderReport, now: Timestamp) -> String {
 fn remedy(lock: &LockEntryReport, several: bool) -> Option<String> {
     let which = if several { format!(" --daemon-set {}/{}", lock.namespace, lock.daemon_set) } else { String::new() };
     if lock.unreadable.is_some() || !lock.format_fits {
-        return Some(format!("to release it: maint lock release --garbage --yes{which}"));
+        return Some(format!("to release it: {}", command!("maint lock release --garbage --yes{which}")));
     }
     let stale = lock.holders.iter().find(|holder| holder.ghost || (holder.ours && holder.maintenance.is_none()))?;
     Some(format!("to release it: {}{which}", maint_core::kured::release::command(&stale.name, stale.ghost)))

@@ -3,6 +3,8 @@
 use jiff::Timestamp;
 use maint_core::api::v1alpha1::{FindingStatus, MaintenanceReport};
 use maint_core::api::{Evidence, Reason, ReportKind, Status, Time, Verdict};
+use maint_core::command;
+use maint_core::command::Command;
 use maint_core::monitor::{acceptance, verdict_of};
 use maint_core::post_check::CheckEntry;
 use maint_core::text::sanitize;
@@ -36,8 +38,8 @@ pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
                 format!("accepted by {} at {}, so it does not block runs: {}", word.author(), word.at, word.reason)
             }
             None => format!(
-                "this resolves by itself when all checks pass; to allow runs before then: maint report {name} \
-                 --accept REASON"
+                "this resolves by itself when all checks pass; to allow runs before then: {}",
+                command!("maint report {name} --accept REASON")
             ),
         };
         push(&mut text, &format!("\n{}", sanitize(&remedy)));
@@ -58,6 +60,6 @@ fn line(stored: &FindingStatus) -> CheckEntry {
         evidence_left_out: stored.evidence_left_out.and_then(|count| count.try_into().ok()).unwrap_or(0),
         since: stored.since.as_ref().and_then(Time::instant),
         until: stored.outlook.as_ref().and_then(|outlook| outlook.wait_ends.as_ref()).and_then(Time::instant),
-        hint: Some(sanitize(&format!("maint explain {}", stored.reason))),
+        hint: Some(Command::explain(&stored.reason)),
     }
 }

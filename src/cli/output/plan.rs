@@ -8,7 +8,10 @@ use jiff::Timestamp;
 use maint_core::api::{
     Finding, FindingPart, GateId, Moment, Reason, Remediation, SourceId, Status, Strategy, Trigger, Verdict, names,
 };
+use maint_core::command;
+use maint_core::command::Command;
 use maint_core::config::Mode;
+use maint_core::config::Scope;
 use maint_core::drain::ExpectedDowntime;
 use maint_core::preview::{
     ActionChoice, Candidate, Candidates, Drain, Forecast, InFlight, Night, Preview, Problem, Readiness, StartTime,
@@ -17,6 +20,7 @@ use maint_core::preview::{
 use maint_core::report::FindingReport;
 use maint_core::scheduling::requests::HeldBack;
 use maint_core::text::count;
+use maint_core::text::quoted;
 use serde::Serialize;
 
 use super::check::{Origin, SkippedSource};
@@ -137,7 +141,7 @@ pub struct GatesReport {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub lasting_effects: Vec<String>,
     /// The command that shows all findings.
-    pub command: String,
+    pub command: Command,
 }
 
 fn lasting_effects(findings: &[Finding]) -> Vec<String> {
@@ -150,10 +154,19 @@ fn lasting_effects(findings: &[Finding]) -> Vec<String> {
     parts.filter(|part| Finding::LASTING_EFFECTS.contains(&part.reason)).map(describe).collect()
 }
 
+/// The command that shows all findings of a plan.
+fn check_command(preview: &Preview) -> Command {
+    let name = &preview.scope.name;
+    let scope = if name == Scope::DEFAULT { String::new() } else { format!(" --scope {}", quoted(name)) };
+    let manual = if preview.trigger == Trigger::Manual { " --manual" } else { "" };
+    command!("maint check {}{scope}{manual}", quoted(&preview.node))
+}
+
 impl PlanReport {
-    /// Builds the report. `command` shows all findings.
-    pub fn new(head: PlanHeader, preview: Preview, command: &str, expected_duration_seconds: i64) -> Self {
+    /// Builds the report. `input` has the arguments that name a dump, each with a leading space.
+    pub fn new(head: PlanHeader, preview: Preview, input: &str, expected_duration_seconds: i64) -> Self {
         let (status, message) = headline(&preview);
+        let command = check_command(&preview).with(input);
         // No `..`, so that a new field causes a compile error here.
         let Preview {
             node,
@@ -182,7 +195,7 @@ impl PlanReport {
             warnings,
             lasting_effects: lasting_effects(&findings),
             stopping: findings.into_iter().filter(Finding::blocks).map(FindingReport::from).collect(),
-            command: command.to_owned(),
+            command,
         };
         Self {
             head: PlanHeader { kind: "PlanReport", ..head },

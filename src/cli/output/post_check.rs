@@ -7,6 +7,7 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use maint_core::api::{Moment, Status, Verdict};
+use maint_core::command;
 use maint_core::post_check::{CheckEntry, PostCheck, ids};
 use maint_core::text::{duration, sanitize};
 use serde::Serialize;
@@ -16,6 +17,7 @@ use super::header::Header;
 use super::tally::Tally;
 use super::text::{format_age, push, push_evidence, push_folded, push_not_checked};
 use crate::cli::terminal::Style;
+use crate::cli::terminal::cluster_options;
 
 /// How long the post-check waited for the cluster to settle.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
@@ -185,7 +187,7 @@ pub fn post_check_markdown(report: &PostCheckReport) -> String {
     for line in &report.lines {
         let reason = if is_passing(line.status) { String::new() } else { format!("**{}**: ", line.reason) };
         let message = escape_markdown(&format!("{}{}", line.message, timing(line, report.now)));
-        let hint = line.hint.as_ref().map(|hint| format!("<br>`{hint}`")).unwrap_or_default();
+        let hint = line.hint.as_ref().map(|hint| format!("<br>`{}`", hint.line())).unwrap_or_default();
         let mark = Style::PLAIN.mark(line.status);
         push(&mut text, &format!("| {mark} | {} | {reason}{message}{hint} |", line.id));
     }
@@ -202,7 +204,7 @@ pub fn post_check_markdown(report: &PostCheckReport) -> String {
 /// Escapes text from the cluster so that it cannot form a Markdown table, link, tag or heading.
 fn escape_markdown(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
-    for character in sanitize(text).chars() {
+    for character in sanitize(&command::render(text, cluster_options())).chars() {
         match character {
             '<' => safe.push_str("&lt;"),
             '>' => safe.push_str("&gt;"),

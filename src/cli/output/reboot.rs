@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use maint_core::api::{Action, Status, Verdict};
+use maint_core::code;
 use maint_core::preview::{Begin, StartTime};
 use maint_core::text::{count, sanitize};
 use serde::Serialize;
@@ -93,7 +94,7 @@ impl RebootReport {
             }
             None if queued == total => (Status::Pass, format!("QUEUED {all}")),
             None if unfinished > 0 && unfinished + queued + rebooted + cancelled == total => {
-                (Status::Warn, format!("UNFINISHED: {done} so far; see `maint status`"))
+                (Status::Warn, format!("UNFINISHED: {done} so far; see {}", code!("maint status")))
             }
             None if queued > 0 => (Status::Block, format!("STOPPED: {queued} of {all} queued")),
             None if rebooted == total => (Status::Pass, format!("DONE: {done}")),

@@ -287,6 +287,7 @@ pub(super) fn push_evidence(text: &mut String, indent: &str, evidence: &[Evidenc
 #[cfg(test)]
 mod tests {
     use maint_core::api::{Evidence, Finding, Moment, Reason, Strategy, Trigger};
+    use maint_core::command::plain;
 
     use super::super::{Clock, Origin};
     use super::*;
@@ -350,7 +351,7 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
                           Node a: status.x is 1, expected 2
                           maint explain LonghornVolumeRebuilding
 ";
-        assert_eq!(text, expected);
+        assert_eq!(plain(&text), expected);
     }
 
     #[test]
@@ -369,6 +370,7 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
     fn the_short_form_has_blockers_first_and_no_evidence_of_warnings() {
         let warning = finding(GateId::Control, Status::Warn, Reason::PostCheckMissing, &"word ".repeat(100));
         let text = render(&report(vec![("a", vec![warning, blocked()])]), Style::PLAIN, true);
+        let text = plain(&text);
         let lines: Vec<&str> = text.lines().skip(4).collect();
         let blocker = [
             "  × LonghornVolumeRebuilding: volume v rebuilds; for 7m12s (01:23:45Z)",
@@ -376,7 +378,7 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
             "    maint explain LonghornVolumeRebuilding",
         ];
         assert_eq!((&lines[..3], lines.len()), (&blocker[..], 4), "{text}");
-        assert!(lines[3].starts_with("  ‼ PostCheckMissing: word") && lines[3].ends_with('…'), "{text}");
+        assert_eq!(lines[3], format!("  ‼ PostCheckMissing: {}", "word ".repeat(100).trim_end()));
     }
 
     #[test]

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use kube::core::ObjectMeta;
 use maint_core::api::Status;
 use maint_core::api::v1alpha1::{MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus};
+use maint_core::command;
 use maint_core::health::Health;
 use maint_core::report::WindowVerdict;
 use maint_core::text::{duration, sanitize};
@@ -139,7 +140,7 @@ fn skipped(text: &mut String, status: &MaintenanceReportStatus, now: Timestamp) 
     let shown = i64::try_from(rows.len()).unwrap_or(i64::MAX);
     section(text, "waiting", &["NODE", "WAITING FOR", "BLOCKED FOR", "REASON", "MESSAGE"], rows);
     if status.backlog > shown {
-        let _ = writeln!(text, "  and {} more: kubectl get maintenances", status.backlog - shown);
+        let _ = writeln!(text, "  and {} more: {}", status.backlog - shown, command!("kubectl get maintenances"));
     }
 }
 

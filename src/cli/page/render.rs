@@ -4,11 +4,13 @@ use std::sync::LazyLock;
 
 use axum::http::HeaderValue;
 use base64::Engine as _;
+use maint_core::command;
 use maint_core::text::{sanitize, shorten};
 use minijinja::value::Serde;
 use minijinja::{Environment, UndefinedBehavior, Value, escape_formatter};
 
 use super::view::View;
+use crate::cli::terminal::cluster_options;
 
 const TEMPLATE: &str = include_str!("page.html");
 const STYLE: &str = include_str!("page.css");
@@ -21,7 +23,10 @@ pub fn html(view: &View) -> Result<String, minijinja::Error> {
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
     environment.add_global("style", Value::from_safe_string(STYLE.to_owned()));
     environment.set_formatter(|output, state, value| match value.as_str().filter(|_| !value.is_safe()) {
-        Some(text) => escape_formatter(output, state, &Value::from(shorten(&sanitize(text), VALUE_CHARS))),
+        Some(text) => {
+            let text = shorten(&sanitize(text), VALUE_CHARS);
+            escape_formatter(output, state, &Value::from(command::render(&text, cluster_options()).into_owned()))
+        }
         None => escape_formatter(output, state, value),
     });
     // The name enables escaping.

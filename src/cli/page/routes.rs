@@ -3,15 +3,17 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use axum::Router;
 use axum::extract::{Path, Request, State};
 use axum::http::uri::Authority;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{Html, IntoResponse as _, Response};
 use axum::routing::get;
-use axum::{Json, Router};
 use maint_core::api::names;
+use maint_core::{command, const_code};
 use maint_engine::serve::Peer;
+use serde::Serialize;
 use serde_json::json;
 
 use super::cache::Cache;
@@ -19,6 +21,7 @@ use super::reader::Loaded;
 use super::render;
 use super::snapshot::Snapshot;
 use crate::cli::output::{History, ReportDocument, RunDocument};
+use crate::cli::terminal::cluster_options;
 
 /// The number of runs in `/api/v1/history`.
 const HISTORY_LIMIT: usize = 100;
@@ -29,8 +32,8 @@ type Shared = State<Arc<Cache<Loaded>>>;
 pub fn router(cache: Cache<Loaded>, hosts: Vec<String>) -> Router {
     Router::new()
         .route("/", get(page))
-        .route("/api/v1/status", document(|read| Some(Json(&read.status).into_response())))
-        .route("/api/v1/windows", document(|read| Some(Json(&read.windows).into_response())))
+        .route("/api/v1/status", document(|read| Some(respond_with(&read.status))))
+        .route("/api/v1/windows", document(|read| Some(respond_with(&read.windows))))
         .route("/api/v1/check", document(check))
         .route("/api/v1/history", document(history))
         .route("/api/v1/report", document(latest_report))
@@ -55,25 +58,28 @@ fn document(select: fn(&Snapshot) -> Option<Response>) -> axum::routing::MethodR
 
 fn check(read: &Snapshot) -> Option<Response> {
     Some(match read.check.as_deref() {
-        Some(check) => Json(check).into_response(),
-        None => error(StatusCode::SERVICE_UNAVAILABLE, "cannot evaluate the gates; see `maint check`"),
+        Some(check) => respond_with(check),
+        None => error(
+            StatusCode::SERVICE_UNAVAILABLE,
+            concat!("cannot evaluate the gates; see ", const_code!("maint check")),
+        ),
     })
 }
 
 fn history(read: &Snapshot) -> Option<Response> {
     let history = History::new(&read.maintenances, None, HISTORY_LIMIT, read.now());
-    Some(Json(History { left_out: history.left_out + read.left_out, ..history }).into_response())
+    Some(respond_with(&History { left_out: history.left_out + read.left_out, ..history }))
 }
 
 fn latest_report(read: &Snapshot) -> Option<Response> {
     let report = ReportDocument::new(read.nights().first()?, read.now());
-    Some(Json(ReportDocument { health: Some(read.status.health.clone()), ..report }).into_response())
+    Some(respond_with(&ReportDocument { health: Some(read.status.health.clone()), ..report }))
 }
 
 async fn report(State(cache): Shared, Path(name): Path<String>) -> Response {
     respond(&cache, |read| {
         let report = read.reports.iter().find(|report| report.metadata.name.as_ref() == Some(&name))?;
-        Some(Json(ReportDocument::new(report, read.now())).into_response())
+        Some(respond_with(&ReportDocument::new(report, read.now())))
     })
     .await
 }
@@ -82,7 +88,7 @@ async fn run(State(cache): Shared, Path(name): Path<String>) -> Response {
     respond(&cache, |read| {
         let maintenance =
             read.maintenances.iter().find(|maintenance| maintenance.metadata.name.as_ref() == Some(&name))?;
-        Some(Json(RunDocument::new(maintenance, read.now())).into_response())
+        Some(respond_with(&RunDocument::new(maintenance, read.now())))
     })
     .await
 }
@@ -95,8 +101,16 @@ async fn respond(cache: &Cache<Loaded>, select: impl FnOnce(&Snapshot) -> Option
     }
 }
 
+/// A JSON document, whose commands are rendered as those of the command line are.
+fn respond_with(document: &impl Serialize) -> Response {
+    let Ok(text) = serde_json::to_string(document) else { return StatusCode::INTERNAL_SERVER_ERROR.into_response() };
+    let body = command::render_json(&text, cluster_options()).into_owned();
+    ([(header::CONTENT_TYPE, "application/json")], body).into_response()
+}
+
 fn error(code: StatusCode, message: &str) -> Response {
-    (code, Json(json!({"apiVersion": names::OUTPUT_API_VERSION, "kind": "Error", "message": message}))).into_response()
+    (code, respond_with(&json!({"apiVersion": names::OUTPUT_API_VERSION, "kind": "Error", "message": message})))
+        .into_response()
 }
 
 async fn guard(State(hosts): State<Arc<Vec<String>>>, request: Request, next: Next) -> Response {

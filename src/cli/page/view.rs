@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use jiff::Timestamp;
 use maint_core::api::v1alpha1::MaintenanceReport;
 use maint_core::api::{GateId, NextStep, Phase, Reason, Status};
+use maint_core::command;
 use maint_core::config::{Mode, Settings, Zone};
 use maint_core::health::{Level, Problem};
 use maint_core::matrix::PathVerdict;
@@ -140,7 +141,7 @@ impl View {
         let (verdict, problems) = match snapshot {
             Ok(read) => verdict(&read.status, &explained),
             Err(why) => {
-                let next = NextStep::required("Check the API servers", "maint status");
+                let next = NextStep::required("Check the API servers", command!("maint status"));
                 let item = Item::new(Status::Unknown, "UNKNOWN: cannot read the cluster", [why.to_owned()]);
                 (item.next(Some(next)), Listing::new([], 0))
             }
@@ -255,7 +256,7 @@ fn running(run: &RunRow, zone: &Zone, now: Timestamp) -> Running {
     let message = (phase != Phase::Held).then(|| run.message.clone());
     let item = Item::new(tone, format!("{}: {}", run.node, run.phase), message)
         .aside(format!("{}{deadline}", lasting(run.since, now)))
-        .next(Some(NextStep::optional("Details", format!("maint show {}", quoted(&run.name)))));
+        .next(Some(NextStep::optional("Details", command!("maint show {}", quoted(&run.name)))));
     let steps = current.into_iter().flat_map(|current| {
         STEPS.into_iter().enumerate().map(move |(index, step)| match index.cmp(&current) {
             std::cmp::Ordering::Less => (step, "done"),
@@ -293,7 +294,7 @@ fn night(report: &MaintenanceReport) -> Item {
 fn gates(check: Option<&CheckReport>, explained: &Explained, zone: &Zone) -> Gates {
     let nodes = check.map_or(&[][..], |check| &check.nodes);
     let about = match (check, nodes) {
-        (None, _) | (_, []) => "cannot be evaluated; see maint check".to_owned(),
+        (None, _) | (_, []) => format!("cannot be evaluated; see {}", command!("maint check")),
         (Some(check), [node]) => format!("for a run on {}, as of {}", node.name, local_time(check.now, zone)),
         (Some(check), _) => format!("for the next run, as of {}", local_time(check.now, zone)),
     };
@@ -324,7 +325,7 @@ fn gates(check: Option<&CheckReport>, explained: &Explained, zone: &Zone) -> Gat
         let next = found
             .first()
             .and_then(|(_, finding)| finding.hint.as_ref())
-            .map(|hint| NextStep::optional("Runbook", hint));
+            .map(|hint| NextStep::optional("Runbook", hint.clone()));
         open.push((status, item.aside(affected).next(next)));
     }
     open.sort_by_key(|(status, _)| Reverse(*status));
@@ -333,7 +334,7 @@ fn gates(check: Option<&CheckReport>, explained: &Explained, zone: &Zone) -> Gat
 }
 
 fn matrix(grid: Option<&Grid>, settings: &Settings, nodes: usize, now: Timestamp) -> Matrix {
-    let probe = Some(NextStep::optional("To probe now", "maint matrix"));
+    let probe = Some(NextStep::optional("To probe now", command!("maint matrix")));
     let Some(grid) = grid else {
         let summary = Item::new(Status::Unknown, "The leader has published no sweep", []).next(probe);
         return Matrix { summary, servers: Vec::new(), rows: Vec::new(), more: 0 };

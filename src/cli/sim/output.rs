@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use maint_core::api::names;
+use maint_core::command::Command;
 use maint_sim::batch::{FailedCheck, Outcome, Shrunk, SimulationCase};
 use maint_sim::faults::FaultKind;
 use maint_sim::invariants::Invariant;
@@ -23,10 +24,10 @@ const fn transport(transport: Transport) -> &'static str {
 }
 
 /// The command that replays a simulation and prints its timeline.
-fn replay_command(batch: &Batch, seed: u64) -> String {
+fn replay_command(batch: &Batch, seed: u64) -> Command {
     let flag = if batch.transport == Transport::Api { " --api-shell" } else { "" };
     let family = batch.family.map(|family| format!(" --family {}", family.name())).unwrap_or_default();
-    format!("maint sim --nights 1 --seed {seed}{family}{flag}")
+    Command::verbatim(format!("maint sim --nights 1 --seed {seed}{family}{flag}"))
 }
 
 fn fault_names(drawn: &SimulationCase) -> String {

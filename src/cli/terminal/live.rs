@@ -4,6 +4,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use maint_core::command;
 use maint_core::text::{count, duration, sanitize, shorten_by};
 use unicode_width::UnicodeWidthChar as _;
 
@@ -30,7 +31,10 @@ fn erase() -> io::Result<()> {
 /// Replaces the status line. It is shortened to one row, because more could not be erased.
 fn show(text: &str) -> io::Result<()> {
     let Some(width) = Stream::Stderr.width().filter(|_| Stream::Stderr.can_redraw()) else { return Ok(()) };
-    let line = shorten_by(&sanitize(text), width.saturating_sub(1), |c| c.width().unwrap_or(0));
+    let text = sanitize(text);
+    let text = command::with_options(&text, super::cluster_options());
+    let line = shorten_by(&text, width.saturating_sub(1), |c| c.width().unwrap_or(0));
+    let line = command::plain(&line);
     SHOWN.store(true, Ordering::Relaxed);
     Stream::Stderr.write_bytes(&format!("{ERASE_LINE}{line}"))
 }

@@ -1,15 +1,14 @@
 //! Wraps text to the width of a terminal.
 //!
-//! A line is made of cells, which two or more spaces separate. Continuation lines hang under the last cell. Words and
-//! commands are never split: a command that is too long overflows, so the terminal wraps it and it can still be copied.
+//! A line is made of cells, which two or more spaces separate. Continuation lines hang under the last cell. Words, code
+//! spans and [declared commands](mod@command) are never split. A command that is too long overflows, so the terminal
+//! wraps it and it can still be copied.
 
+use maint_core::command;
 use unicode_width::UnicodeWidthStr as _;
 
 use super::escape::color_at;
-use crate::cli::subcommands::is_subcommand;
 
-/// Programs other than maint that messages suggest.
-const PROGRAMS: [&str; 9] = ["kubectl", "helm", "flux", "ssh", "sudo", "systemctl", "journalctl", "export", "source"];
 /// The words after which a line's text starts: status marks and list markers.
 const MARKERS: [&str; 10] = ["√", "‼", "×", "?", "–", "-", "*", "OK", "WARN", "BLOCK"];
 /// The widest paragraph that is easy to read.
@@ -23,11 +22,11 @@ struct Piece<'a> {
 
 /// The columns that a text takes on the screen.
 pub fn columns(text: &str) -> usize {
-    plain(text).width()
+    command::plain(&plain(text)).width()
 }
 
 /// A text without its colors.
-pub(super) fn plain(mut rest: &str) -> String {
+fn plain(mut rest: &str) -> String {
     let mut text = String::with_capacity(rest.len());
     while let Some(at) = rest.find('\u{1b}') {
         let (before, from) = rest.split_at(at);
@@ -118,50 +117,31 @@ fn fill(pieces: &[Piece<'_>], indent: usize, width: usize, by_path: bool) -> Str
 
 /// Splits a line into words, commands and `code spans`.
 fn pieces(mut rest: &str) -> Vec<Piece<'_>> {
-    let mut pieces: Vec<Piece<'_>> = Vec::new();
+    let mut pieces = Vec::new();
     loop {
         let from = rest.trim_start_matches(' ');
         if from.is_empty() {
             return pieces;
         }
-        let gap = rest.len() - from.len();
-        let starts_clause = gap > 1 || pieces.last().is_none_or(|last| plain(last.text).ends_with([':', ';', '$']));
-        let word = from.split(' ').next().unwrap_or(from);
-        let kept = if is_command(from, starts_clause) {
-            command_length(from)
-        } else if word.matches('`').count() == 1 {
-            from.match_indices('`').nth(1).map_or(0, |(at, _)| at)
-        } else {
-            0
-        };
-        let end = from.get(kept..).and_then(|tail| tail.find(' ')).map_or(from.len(), |at| kept + at);
-        let (text, after) = from.split_at(end);
-        pieces.push(Piece { gap, text });
+        let (text, after) = from.split_at(piece_length(from));
+        pieces.push(Piece { gap: rest.len() - from.len(), text });
         rest = after;
     }
 }
 
-/// Whether a text starts with a command. Inside a sentence, the name of another program is only a word.
-fn is_command(text: &str, starts_clause: bool) -> bool {
-    let mut words = text.split(' ').map(plain);
-    let first = words.next().unwrap_or_default();
-    match first.trim_start_matches('(') {
-        "maint" => words.next().is_some_and(|word| is_subcommand(&word) || word.starts_with('-')),
-        program => starts_clause && PROGRAMS.contains(&program),
-    }
-}
+/// The bytes before the first space that is neither in a command nor in a code span.
+fn piece_length(text: &str) -> usize {
+    let commands: Vec<_> = command::places(text).collect();
+    let mut outside = text.match_indices([' ', '`']).filter(|(at, _)| !commands.iter().any(|place| place.contains(at)));
 
-/// The length of the command at the start of a text. Outside quotes, it ends with its cell or its clause.
-pub(super) fn command_length(text: &str) -> usize {
-    let mut quote = None;
-    for (at, character) in text.char_indices() {
-        let after = text.get(at + character.len_utf8()..).unwrap_or_default();
-        match (quote, character) {
-            (None, '\'' | '"') if after.contains(character) => quote = Some(character),
-            (Some(open), _) if open == character => quote = None,
-            (None, ';' | ',' | '.' | ')' | ' ') if after.starts_with(' ') => return at,
-            (None, ' ') if ["(", "or ", "and ", "to "].iter().any(|word| after.starts_with(word)) => return at,
-            _ => {}
+    while let Some((at, character)) = outside.next() {
+        if character == " " {
+            return at;
+        }
+        // A backtick that nothing closes is an ordinary character.
+        let mut after_span = outside.clone();
+        if after_span.any(|(_, character)| character == "`") {
+            outside = after_span;
         }
     }
     text.len()
@@ -198,6 +178,7 @@ pub fn paragraphs(text: &str, width: usize) -> String {
 
 #[cfg(test)]
 mod tests {
+    use maint_core::command::Command;
     use proptest::prelude::*;
 
     use super::*;
@@ -222,18 +203,25 @@ mod tests {
     #[test]
     fn commands_stay_on_one_line() {
         let rows = [
-            ("the run is held; see: maint show n1-910a; or wait", "maint show n1-910a;"),
-            ("to continue, run `kubectl uncordon n1` and wait", "`kubectl uncordon n1`"),
-            ("fix: ssh n1 'systemctl stop a; systemctl start a'", "ssh n1 'systemctl stop a; systemctl start a'"),
-            ("- the path is broken (maint explain Halted) now", "(maint explain Halted)"),
-            ("            maint explain NodeNotReady", "maint explain NodeNotReady"),
+            ("the run is held; see: @; or wait", "maint show n1-910a"),
+            ("fix: @", "ssh n1 'systemctl stop a; systemctl start a'"),
+            ("     @", "scp target/image.tar n1:image.tar && ssh -t n1 sudo install  image.tar /images"),
+            ("- the path is broken (@) now", "maint explain Halted"),
+            ("on hold: it`s late; to continue: @", "maint release n1 && kubectl uncordon n1"),
+            ("see: \u{1b}[2m@\u{1b}[0m", "kubectl get nodes --show-labels -o wide"),
         ];
-        for (text, command) in rows {
-            let wrapped = lines(text, 30);
-            assert!(wrapped.contains(command), "{wrapped}");
-            assert!(wrapped.lines().all(|line| columns(line) <= 30 || line.trim() == command), "{wrapped}");
+        for (sentence, line) in rows {
+            let wrapped = lines(&sentence.replace('@', &Command::verbatim(line).to_string()), 30);
+            let wrapped = command::plain(&wrapped);
+            assert!(wrapped.contains(line), "{wrapped}");
+            assert!(wrapped.lines().all(|row| columns(row) <= 30 || plain(row).trim() == line), "{wrapped}");
         }
-        assert_eq!(lines("maint only reports problems and nothing else", 30).lines().count(), 2);
+    }
+
+    #[test]
+    fn code_spans_stay_on_one_line_and_words_that_look_like_commands_do_not() {
+        assert_eq!(lines("to continue, run `kubectl uncordon n1`", 30), "to continue, run\n  `kubectl uncordon n1`");
+        assert_eq!(lines("hold: maint status is fine but the disk is not", 30).lines().count(), 2);
     }
 
     #[test]
@@ -255,7 +243,7 @@ mod tests {
         fn no_word_is_lost_and_every_line_fits(text in "( {1,30}[a-zé×:;.]{1,12}){0,30}", width in 12..100_usize) {
             let wrapped = lines(&text, width);
             prop_assert!(wrapped.split_whitespace().eq(text.split_whitespace()));
-            prop_assert!(wrapped.lines().all(|line| columns(line) <= width || is_command(line.trim(), true)));
+            prop_assert!(wrapped.lines().all(|line| columns(line) <= width));
         }
     }
 }

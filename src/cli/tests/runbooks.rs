@@ -53,7 +53,9 @@ fn every_next_step_parses() {
         }
     }
     assert!(commands.len() > 10, "{commands:?}");
-    for command in commands.iter().flat_map(|line| line.split(" && ")).filter(|line| line.starts_with("maint ")) {
+    for command in
+        commands.iter().flat_map(|command| command.line().split(" && ")).filter(|line| line.starts_with("maint "))
+    {
         assert!(Cli::try_parse_from(arguments(command)).is_ok(), "{command}");
     }
 }

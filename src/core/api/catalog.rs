@@ -4,6 +4,7 @@
 
 use super::SelfResolving;
 use super::gate::names;
+use crate::const_code;
 
 /// The built-in gates in output order. A row is `Variant = "id", module, protection;`. `gates::module::GATE` is its
 /// spec, and the last column its [`Protection`].
@@ -130,9 +131,9 @@ macro_rules! reason_table {
 
         // control
         /// maint is halted.
-        Halted: Cluster, No, "the halt to end (`maint unhalt`)";
+        Halted: Cluster, No, concat!("the halt to end (", const_code!("maint unhalt"), ")");
         /// The node is on hold.
-        NodeOnHold: Target, No, "the hold to end (`maint release NODE`)";
+        NodeOnHold: Target, No, concat!("the hold to end (", const_code!("maint release NODE"), ")");
         /// The last post-check failed.
         PostCheckRed: Cluster, Perhaps, "the reported problems to be fixed, or a user to accept the post-check";
         /// A post-check is in progress.
@@ -144,9 +145,9 @@ macro_rules! reason_table {
         /// maint is in observe mode and starts no unattended runs.
         ObserveMode: Cluster, No, "mode auto in the configuration";
         /// maint is in approve mode, and the request has no approval for this boot and window.
-        ApprovalRequired: Cluster, No, "an approval (`maint approve NODE`)";
+        ApprovalRequired: Cluster, No, concat!("an approval (", const_code!("maint approve NODE"), ")");
         /// Too many unattended runs in a row failed, or the circuit breaker cannot be read.
-        BreakerOpen: Cluster, No, "a reset (`maint breaker reset`)";
+        BreakerOpen: Cluster, No, concat!("a reset (", const_code!("maint breaker reset"), ")");
 
         // window
         /// No window is open.
@@ -176,7 +177,7 @@ macro_rules! reason_table {
         /// Another node holds kured's lock.
         KuredLockHeld: Cluster, Perhaps, "the holder to release the lock";
         /// kured's lock annotation cannot be read.
-        KuredLockUnreadable: Cluster, No, "a valid lock annotation (`maint lock show`)";
+        KuredLockUnreadable: Cluster, No, concat!("a valid lock annotation (", const_code!("maint lock show"), ")");
 
         // target
         /// The node does not exist.
@@ -228,7 +229,8 @@ macro_rules! reason_table {
         /// More than one kured pod runs on a node.
         KuredTwiceOnNode: Cluster, No, "exactly one kured pod on the node";
         /// kured does not query maint before it reboots the node.
-        KuredNotGated: Cluster, No, "kured's --prometheus-url to point at maint (`maint doctor`)";
+        KuredNotGated: Cluster, No,
+            concat!("kured's --prometheus-url to point at maint (", const_code!("maint doctor"), ")");
         /// kured's alert filters would discard maint's response.
         KuredFilterHidesAnswer: Cluster, No, "kured's alert filter to be narrowed or removed";
         /// This kured version cannot be gated.
@@ -238,13 +240,16 @@ macro_rules! reason_table {
         /// A kured flag cannot be read.
         KuredSettingUnreadable: Cluster, No, "the flag to be set as a literal argument or value";
         /// A kured setting makes runs less safe, but does not block them.
-        KuredSettingRisky: Cluster, No, "the flag to be changed (`maint doctor`)";
+        KuredSettingRisky: Cluster, No, concat!("the flag to be changed (", const_code!("maint doctor"), ")");
         /// kured's period is longer than a run can wait.
         KuredPeriodTooLong: Cluster, No, "a shorter --period, or a longer handover_timeout_seconds";
+        /// Nothing on the nodes is known to write kured's sentinel file.
+        KuredSentinelNotWritten: Cluster, No, "something that writes the file, a sentinel command or a trigger";
         /// kured's own window is closed now, or covers too little of maint's window.
         KuredWindowTooNarrow: Cluster, Perhaps, "kured's own window to be open or removed";
         /// The lock's format does not match kured's concurrency setting.
-        KuredLockFormat: Cluster, No, "the old lock to be removed (`maint lock release --garbage --yes`)";
+        KuredLockFormat: Cluster, No,
+            concat!("the old lock to be removed (", const_code!("maint lock release --garbage --yes"), ")");
         /// Another Maintenance holds kured's lock.
         KuredLockHeldByMaint: Cluster, Perhaps, "the other run to release the lock";
         /// kured has not released its lock after the reboot.
@@ -510,13 +515,13 @@ macro_rules! reason_table {
 
         // Post-check (not a gate)
         /// A run on a checked node is held.
-        RunHeld: Cluster, Perhaps, "the run's cause to be fixed, then `maint resume`";
+        RunHeld: Cluster, Perhaps, concat!("the run's cause to be fixed, then ", const_code!("maint resume"));
 
         // Canary (not a gate)
         /// The canary lost too many DNS queries, or ended without a result.
-        CanaryFailed: Cluster, No, "working DNS on the node, then `maint resume`";
+        CanaryFailed: Cluster, No, concat!("working DNS on the node, then ", const_code!("maint resume"));
         /// The canary did not finish in time.
-        CanaryTimedOut: Cluster, No, "the node to be able to run pods, then `maint resume`";
+        CanaryTimedOut: Cluster, No, concat!("the node to be able to run pods, then ", const_code!("maint resume"));
 
         // control-plane
         /// An expected API server does not report ready.
@@ -536,7 +541,8 @@ macro_rules! reason_table {
 
         // kubelet-reachability
         /// An API server cannot reach a kubelet.
-        KubeletUnreachable: Cluster, Perhaps, "a new connection from that API server to that kubelet (`maint matrix`)";
+        KubeletUnreachable: Cluster, Perhaps,
+            concat!("a new connection from that API server to that kubelet (", const_code!("maint matrix"), ")");
         /// A kubelet reports that it is unhealthy.
         KubeletUnhealthy: Cluster, Perhaps, "the kubelet to report healthy";
         /// An API server cannot reach any kubelet, or does not respond.
@@ -571,7 +577,7 @@ pub enum Extent {
 }
 
 macro_rules! declare_reasons {
-    ($($(#[doc = $doc:literal])* $variant:ident: $extent:ident, $heals:ident, $needs:literal;)*) => {
+    ($($(#[doc = $doc:literal])* $variant:ident: $extent:ident, $heals:ident, $needs:expr;)*) => {
         names! {
             /// The PascalCase reason for a finding, or for a run that ended or is waiting.
             Reason, "reason", { $($(#[doc = $doc])* $variant = stringify!($variant),)* }

@@ -7,6 +7,7 @@ mod tests;
 use super::v1alpha1::{Explanation, FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus};
 use super::{Evidence, Finding, NextStep, Outcome, Phase, Reason, Remediation, SelfResolving, Status, next_steps};
 use crate::text::{lowercase_first, quoted};
+use crate::{code, const_code};
 
 impl Finding {
     /// The headline, cause, effect, remedy and evidence. Only the cause is set if there is no problem.
@@ -142,18 +143,18 @@ pub(crate) fn explain_run(
         };
         // A canary is repeated only on request, which its remedy says.
         let is_canary = matches!(status.outcome.reason(), Some(Reason::CanaryFailed | Reason::CanaryTimedOut));
-        let resume = format!("`maint resume {}`", quoted(name));
+        let resume = code!("maint resume {}", quoted(name));
         fix.map(|fix| match (is_canary, circumstances.continues) {
-            (true, _) => fix.replace("`maint resume`", &resume),
+            (true, _) => fix.replace(const_code!("maint resume"), &resume),
             (false, true) => format!("{fix}. maint then continues by itself"),
             (false, false) => format!("{fix}. If the run is still held after that, run {resume}"),
         })
     } else {
         let fix = finding.as_ref().filter(|finding| !finding.remedy.is_empty());
         let retry = step.as_ref().filter(|step| step.required);
-        fix.zip(retry).map(|(finding, retry)| format!("{}. Then retry: `{}`", finding.remedy, retry.command))
+        fix.zip(retry).map(|(finding, retry)| format!("{}. Then retry: {}", finding.remedy, retry.command.code()))
     };
-    let of_step = |step: &NextStep| format!("{}: `{}`", lowercase_first(&step.advice), step.command);
+    let of_step = |step: &NextStep| format!("{}: {}", lowercase_first(&step.advice), step.command.code());
     let explanation = Explanation {
         headline,
         cause: status.message.clone(),

@@ -6,6 +6,7 @@ use serde::Serialize;
 use super::gate::names;
 use super::v1alpha1::{EvidenceStatus, Explanation, FindingStatus, RemediationStatus, StoppedBy};
 use super::{GateId, Reason, Remediation, Time};
+use crate::command::Command;
 use crate::mutant;
 
 names! {
@@ -205,8 +206,8 @@ impl Finding {
     ];
 
     /// The command that explains the reason. `None` for a pass.
-    pub fn hint(&self) -> Option<String> {
-        (self.status >= Status::Warn).then(|| format!("maint explain {}", self.reason))
+    pub fn hint(&self) -> Option<Command> {
+        (self.status >= Status::Warn).then(|| Command::explain(self.reason))
     }
 
     /// The maximum number of evidence entries per finding. Further entries are only counted.

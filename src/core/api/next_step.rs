@@ -6,7 +6,9 @@ use serde::Serialize;
 
 use super::v1alpha1::{Maintenance, MaintenanceSpec, MaintenanceStatus, Regression};
 use super::{Action, GateId, Outcome, Phase, Reason};
+use crate::command::Command;
 use crate::text::quoted;
+use crate::{code, command, const_code};
 
 /// The scope of `maint reboot` without `--scope`.
 const DEFAULT_SCOPE: &str = "reboot";
@@ -17,16 +19,16 @@ const DEFAULT_SCOPE: &str = "reboot";
 pub struct NextStep {
     /// What to do first or what the command is for, as a sentence without a period that leads to the command.
     pub advice: String,
-    /// The command, quoted for a shell.
-    pub command: String,
+    /// The command.
+    pub command: Command,
     /// Whether the user has to act. Otherwise the command is only an option.
     pub required: bool,
 }
 
 impl NextStep {
     /// A step that the user has to take.
-    pub fn required(advice: impl Into<String>, command: impl Into<String>) -> Self {
-        Self { advice: advice.into(), command: command.into(), required: true }
+    pub fn required(advice: impl Into<String>, command: Command) -> Self {
+        Self { advice: advice.into(), command, required: true }
     }
 
     /// The step for the workloads that the run `name` has left down.
@@ -37,7 +39,7 @@ impl NextStep {
     }
 
     /// A step that the user may take.
-    pub fn optional(advice: impl Into<String>, command: impl Into<String>) -> Self {
+    pub fn optional(advice: impl Into<String>, command: Command) -> Self {
         Self { required: false, ..Self::required(advice, command) }
     }
 }
@@ -59,7 +61,7 @@ impl Maintenance {
 impl Regression {
     /// The step that leads to the remedy.
     pub fn next_step(&self) -> NextStep {
-        NextStep::required("Fix the new problem; see", explain(quoted(&self.reason)))
+        NextStep::required("Fix the new problem; see", Command::explain(&self.reason))
     }
 }
 
@@ -84,7 +86,9 @@ pub fn next_steps(name: &str, spec: &MaintenanceSpec, status: &MaintenanceStatus
             steps.sort_by_key(|step| !step.required);
             steps
         }
-        _ if status.halted_since.is_some() => vec![NextStep::required("To continue after the halt", "maint unhalt")],
+        _ if status.halted_since.is_some() => {
+            vec![NextStep::required("To continue after the halt", command!("maint unhalt"))]
+        }
         Phase::Pending => run.pending().into_iter().collect(),
         Phase::Returning => run.returning(),
         _ => Vec::new(),
@@ -92,20 +96,16 @@ pub fn next_steps(name: &str, spec: &MaintenanceSpec, status: &MaintenanceStatus
 }
 
 /// The command that approves the requests of these nodes, which are all that wait for an approval.
-pub fn approve_command(nodes: &[String]) -> String {
+pub fn approve_command(nodes: &[String]) -> Command {
     match nodes {
-        [only] => format!("maint approve {}", quoted(only)),
-        _ => "maint approve --all".to_owned(),
+        [only] => command!("maint approve {}", quoted(only)),
+        _ => command!("maint approve --all"),
     }
 }
 
 /// The command that accepts the workloads that the run `name` has left down.
-pub fn accept_command(name: &str) -> String {
-    format!("maint resume {} --accept", quoted(name))
-}
-
-fn explain(name: impl fmt::Display) -> String {
-    format!("maint explain {name}")
+pub fn accept_command(name: &str) -> Command {
+    command!("maint resume {} --accept", quoted(name))
 }
 
 /// A run, with its name and its node's name as shell words.
@@ -129,17 +129,17 @@ impl Subject<'_> {
 
     fn pending(&self) -> Option<NextStep> {
         if self.cause() == Some(Reason::ApprovalRequired) {
-            return Some(NextStep::required("To approve it", format!("maint approve {}", self.name)));
+            return Some(NextStep::required("To approve it", command!("maint approve {}", self.name)));
         }
         match self.status.findings.iter().find(|finding| finding.needs_fix()) {
-            Some(finding) => Some(NextStep::required("Fix the cause; see", explain(quoted(&finding.reason)))),
-            None => self.cause().map(|reason| NextStep::optional("To see what blocks it", explain(reason))),
+            Some(finding) => Some(NextStep::required("Fix the cause; see", Command::explain(&finding.reason))),
+            None => self.cause().map(|reason| NextStep::optional("To see what blocks it", Command::explain(reason))),
         }
     }
 
     fn returning(&self) -> Vec<NextStep> {
         let Self { name, node, spec, status } = self;
-        let (done, abort) = (format!("maint done {name}"), format!("maint cancel {name} --accept"));
+        let (done, abort) = (command!("maint done {name}"), command!("maint cancel {name} --accept"));
         let by_user = spec.action == Action::External && !spec.command_waits;
         match (&spec.action_done, &spec.cancel) {
             (None, None) if by_user => vec![
@@ -164,24 +164,26 @@ impl Subject<'_> {
 
     fn held(&self) -> Vec<NextStep> {
         let Self { name, node, spec, status } = self;
-        let resume = format!("maint resume {name}");
-        let if_still_held = NextStep::optional("If the run is still held after that", &resume);
+        let resume = command!("maint resume {name}");
+        let if_still_held = NextStep::optional("If the run is still held after that", resume.clone());
         let mut steps = match status.outcome.get() {
             Ok(Outcome::NodeOnHold) => {
-                return vec![NextStep::required("When the node may be used again", format!("maint release {node}"))];
+                return vec![NextStep::required("When the node may be used again", command!("maint release {node}"))];
             }
             Ok(Outcome::PostHookFailed) => {
                 return vec![
-                    NextStep::required("Fix the post-hook, then run it again", &resume),
-                    NextStep::optional("If you have done its work manually", format!("{resume} --accept")),
+                    NextStep::required("Fix the post-hook, then run it again", resume.clone()),
+                    NextStep::optional("If you have done its work manually", resume.with(" --accept")),
                 ];
             }
             Ok(outcome @ Outcome::NodeNotBack) => vec![
-                NextStep::required(format!("Check the console and power of {node}; see"), explain(outcome)),
+                NextStep::required(format!("Check the console and power of {node}; see"), Command::explain(outcome)),
                 if_still_held,
             ],
             Ok(outcome @ (Outcome::ActionFailed | Outcome::NodeDidNotReboot)) => match spec.action.get() {
-                _ if !status.reboots => vec![NextStep::required("Finish the work manually, then verify it", &resume)],
+                _ if !status.reboots => {
+                    vec![NextStep::required("Finish the work manually, then verify it", resume.clone())]
+                }
                 Ok(Action::Pod) => {
                     // A run does not wait for an inhibitor if gate `host` is overridden or only warns.
                     let inhibitor = status.host.as_ref().and_then(|host| host.before.as_ref()?.inhibitors.first());
@@ -189,39 +191,43 @@ impl Subject<'_> {
                         || "Fix the reboot command, then retry".to_owned(),
                         |holder| format!("Let the shutdown inhibitor end ({holder}), then retry"),
                     );
-                    vec![NextStep::required(advice, &resume)]
+                    vec![NextStep::required(advice, resume.clone())]
                 }
                 Ok(Action::Kured) => {
                     // A node that is no longer drained needs a new run.
                     let then = if status.cordon_off_at.is_some() { "end the run" } else { "retry" };
                     let advice = format!("Fix the reboot command, restart kured's pod on {node}, then {then}");
-                    vec![NextStep::required(advice, &resume)]
+                    vec![NextStep::required(advice, resume.clone())]
                 }
                 Ok(Action::External) | Err(_) => {
-                    vec![NextStep::required(format!("Reboot {node} manually; see"), explain(outcome)), if_still_held]
+                    vec![
+                        NextStep::required(format!("Reboot {node} manually; see"), Command::explain(outcome)),
+                        if_still_held,
+                    ]
                 }
             },
             _ => match self.cause() {
-                Some(reason) => vec![NextStep::required("Fix the cause; see", explain(reason)), if_still_held],
-                None => vec![NextStep::required("To verify the node again", &resume)],
+                Some(reason) => vec![NextStep::required("Fix the cause; see", Command::explain(reason)), if_still_held],
+                None => vec![NextStep::required("To verify the node again", resume.clone())],
             },
         };
         if status.matrix.as_ref().is_some_and(|matrix| !matrix.broken.is_empty()) {
-            steps.push(NextStep::optional("To check all paths again", "maint matrix"));
+            steps.push(NextStep::optional("To check all paths again", command!("maint matrix")));
         }
-        steps.push(NextStep::optional("To continue without verification", format!("{resume} --accept")));
-        steps.push(NextStep::optional("To uncordon the node and end the run", format!("maint cancel {name} --accept")));
+        steps.push(NextStep::optional("To continue without verification", resume.with(" --accept")));
+        steps
+            .push(NextStep::optional("To uncordon the node and end the run", command!("maint cancel {name} --accept")));
         steps
     }
 
     fn finished(&self) -> Vec<NextStep> {
         let node = &self.node;
         let retry = |first: &str| NextStep::required(format!("{first}, then retry"), self.request());
-        let post_check = format!("maint post-check --nodes {node}");
+        let post_check = command!("maint post-check --nodes {node}");
         let step = match self.status.outcome.get() {
             _ if self.status.phase == Phase::Succeeded && self.was_cordoned() => NextStep::required(
                 "The node was cordoned before the run. To use it",
-                format!("kubectl uncordon {node}"),
+                command!("kubectl uncordon {node}"),
             ),
             Ok(
                 Outcome::Proven
@@ -232,13 +238,13 @@ impl Subject<'_> {
                 | Outcome::RecordDeleted,
             ) => return Vec::new(),
             Ok(Outcome::AcceptedUnproven) => NextStep::optional("To verify the node", post_check),
-            Ok(Outcome::NodeReplaced) => NextStep::required("Check the cluster", "maint post-check"),
+            Ok(Outcome::NodeReplaced) => NextStep::required("Check the cluster", command!("maint post-check")),
             Ok(Outcome::NodeOnHold) if self.status.cordon_off_at.is_some() => {
-                NextStep::optional("If the node is still on hold and may reboot", format!("maint release {node}"))
+                NextStep::optional("If the node is still on hold and may reboot", command!("maint release {node}"))
             }
             Ok(Outcome::NodeOnHold) => {
                 let uncordon = if self.was_cordoned() { String::new() } else { format!(" && kubectl uncordon {node}") };
-                NextStep::optional("When the node may be used again", format!("maint release {node}{uncordon}"))
+                NextStep::optional("When the node may be used again", command!("maint release {node}{uncordon}"))
             }
             Ok(Outcome::WindowClosed) => {
                 NextStep::optional("maint retries in the next window. To retry now", self.request())
@@ -247,14 +253,14 @@ impl Subject<'_> {
             Ok(Outcome::CordonRemoved) => retry("Find out who changed the cordon"),
             Ok(Outcome::DrainDeadline) => retry("Fix the pods that did not leave"),
             Ok(Outcome::EvictionsRefused | Outcome::ActionNotStarted) => {
-                retry("Fix the cause (`maint doctor` checks the setup)")
+                retry(concat!("Fix the cause (", const_code!("maint doctor"), " checks the setup)"))
             }
             Ok(Outcome::HandoverTimeout | Outcome::StartTimeout | Outcome::OtherNodeUnavailable) => {
                 // Only a run examines the host.
                 let mut blocking = self.status.findings.iter().filter(|finding| finding.blocks());
                 match blocking.find(|finding| finding.gate == GateId::Host.as_str()) {
-                    Some(finding) => retry(&format!("Follow `{}`", explain(quoted(&finding.reason)))),
-                    None => retry(&format!("Fix what `maint check {node}` reports")),
+                    Some(finding) => retry(&format!("Follow {}", Command::explain(&finding.reason).code())),
+                    None => retry(&format!("Fix what {} reports", code!("maint check {node}"))),
                 }
             }
             Ok(Outcome::PreHookFailed) => retry("Fix the pre-hook"),
@@ -265,7 +271,7 @@ impl Subject<'_> {
                 NextStep::required("Check the node", post_check)
             }
             Err(_) => match self.cause() {
-                Some(reason) => retry(&format!("Follow `{}`", explain(reason))),
+                Some(reason) => retry(&format!("Follow {}", Command::explain(reason).code())),
                 None if self.status.phase == Phase::Failed => retry("Fix the cause"),
                 None => return Vec::new(),
             },
@@ -274,17 +280,17 @@ impl Subject<'_> {
     }
 
     /// The command that requests the same maintenance again.
-    fn request(&self) -> String {
+    fn request(&self) -> Command {
         let Self { node, spec, status, .. } = self;
         let is_default = spec.scope == DEFAULT_SCOPE;
         let scope = format!(" --scope {}", quoted(&spec.scope));
         if spec.command_waits || !(status.reboots || is_default) {
-            return format!("maint run {node}{scope} -- COMMAND");
+            return command!("maint run {node}{scope} -- COMMAND");
         }
         let action = match spec.action.get() {
             Ok(action @ (Action::Pod | Action::External)) => format!(" --action {action}"),
             Ok(Action::Kured) | Err(_) => String::new(),
         };
-        format!("maint reboot {node}{}{action}", if is_default { "" } else { &scope })
+        command!("maint reboot {node}{}{action}", if is_default { "" } else { &scope })
     }
 }

@@ -5,6 +5,7 @@ use super::pinning::ReturnCause;
 use super::rules::{Treatment, TreatmentSource};
 use super::waves::Wave;
 use crate::api::Reason;
+use crate::command;
 use crate::config::Then;
 use crate::facts::{Item, Listed, Pod};
 use crate::mutant;
@@ -113,8 +114,8 @@ impl UnevictableReason {
     pub fn remedy(&self, namespace: &str, name: &str) -> String {
         match self {
             Self::NoController | Self::DaemonSetGone(_) => format!(
-                "delete it, or allow its eviction: kubectl -n {namespace} annotate pod {name} {}=true",
-                crate::api::names::ANNOTATION_EVICT
+                "delete it, or allow its eviction: {}",
+                command!("kubectl -n {namespace} annotate pod {name} {}=true", crate::api::names::ANNOTATION_EVICT)
             ),
             Self::SkippedWithKured(_) => {
                 "remove the rule or label, or reboot with `[action.pod]` instead of kured".to_owned()
@@ -203,6 +204,7 @@ mod tests {
 
     use super::super::testing::{TIME, bare, pod, settings};
     use super::*;
+    use crate::command::plain;
     use crate::facts::{DaemonSet, FailureKind, Observation, Source as _};
 
     fn daemon_sets(uids: &[&str]) -> DaemonSets {
@@ -366,6 +368,9 @@ mod tests {
     #[test]
     fn remedy_for_a_bare_pod_names_the_annotation() {
         let remedy = UnevictableReason::NoController.remedy("shop", "web-0");
-        assert_eq!(remedy, "delete it, or allow its eviction: kubectl -n shop annotate pod web-0 maint.dev/evict=true");
+        assert_eq!(
+            plain(&remedy),
+            "delete it, or allow its eviction: kubectl -n shop annotate pod web-0 maint.dev/evict=true"
+        );
     }
 }

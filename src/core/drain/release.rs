@@ -9,6 +9,8 @@ use serde_json::{Value, json};
 use super::eviction::{Eviction, EvictionQueue};
 use crate::api::names::{LABEL_RELEASED, LABEL_TEMPLATE_HASH};
 use crate::api::{Phase, SourceId};
+use crate::command;
+use crate::command::Command;
 use crate::config::Settings;
 use crate::facts::{Facts, Item, Listed, MaintenanceSummary, Pod, ReplicaSet};
 
@@ -69,9 +71,9 @@ impl LabelMove {
     }
 
     /// The same change as a command for a user.
-    pub fn command(&self) -> String {
+    pub fn command(&self) -> Command {
         let (from, to) = self.labels();
-        format!("kubectl -n {} label pod {} {to}={} {from}-", self.namespace, self.name, self.hash)
+        command!("kubectl -n {} label pod {} {to}={} {from}-", self.namespace, self.name, self.hash)
     }
 }
 

@@ -11,6 +11,7 @@ use super::guard::is_replaceable;
 use super::pinning::ReturnCause;
 use super::rules::{Treatment, TreatmentSource};
 use super::view::{DrainView, PodEntry};
+use crate::command;
 use crate::config::Then;
 use crate::facts::Pod;
 
@@ -204,7 +205,8 @@ fn scale_up_remedy(pod: &Pod) -> Option<String> {
     let (kind, name) = pod.deployment().map_or(("replicaset", owner.name.as_str()), |name| ("deployment", name));
     let namespace = &pod.metadata.namespace;
     Some(format!(
-        "if it supports two replicas, scale up first: kubectl -n {namespace} scale {kind} {name} --replicas=2"
+        "if it supports two replicas, scale up first: {}",
+        command!("kubectl -n {namespace} scale {kind} {name} --replicas=2")
     ))
 }
 
@@ -247,6 +249,7 @@ mod tests {
     use super::super::DrainPlan;
     use super::super::testing::{Cluster, now, pod_document, settings, stateful_pod, with_view, workload};
     use super::*;
+    use crate::command::plain;
 
     fn warnings_for(pods: Vec<Value>, stateful_sets: Vec<Value>, replica_sets: Vec<Value>) -> Vec<String> {
         cluster_warnings(&Cluster { pods, stateful_sets, replica_sets, ..Cluster::default() })
@@ -257,7 +260,7 @@ mod tests {
             settings("[[drain.rules]]\nname = \"builds\"\npods = \"app=build\"\nthen = \"wait-for-completion\"\n");
         with_view(&cluster.facts(now()), &settings, now(), |view| {
             let describe = |warning: Warning| {
-                format!("{} {} {} {}", warning.kind, warning.object, warning.message, warning.remedy)
+                format!("{} {} {} {}", warning.kind, warning.object, warning.message, plain(&warning.remedy))
             };
             warnings(view, 1800).into_iter().map(|warning| describe(warning).trim_end().to_owned()).collect()
         })

@@ -22,6 +22,7 @@ use crate::api::{
     Evidence, Finding, GateId, Moment, Phase, Policy, Reason, ReportKind, SourceId, Status, Trigger, Verdict,
     VerifiedBoot,
 };
+use crate::code;
 use crate::config::Mode;
 use crate::facts::{MaintenanceReport, MaintenanceSummary, Node};
 use crate::mutant;
@@ -106,7 +107,7 @@ fn check_halt<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     let field = format!("data.{CONTROL_HALT_KEY}");
     let Some(halt) = active(draft, &object, &field, halt) else { return };
     mutant!(IgnoresHalt => return);
-    let end = halt.until.map_or_else(|| "until `maint unhalt`".to_owned(), |until| format!("until {until}"));
+    let end = halt.until.map_or_else(|| format!("until {}", code!("maint unhalt")), |until| format!("until {until}"));
     let message = format!(
         "{} halted maint at {} {end}: {}; {}",
         halt.author(),
@@ -129,7 +130,7 @@ fn check_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
     {
         return;
     }
-    let release = format!("until `maint release {}`", input.target);
+    let release = format!("until {}", code!("maint release {}", input.target));
     let end = hold.until.map_or(release, |until| format!("until {until}"));
     let message = format!(
         "{} put node {} on hold {end}: {}; {}",
@@ -139,7 +140,7 @@ fn check_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
         consequence(input.moment)
     );
     let evidence = Evidence::new(object, field, format!("held by {}", hold.by), "absent or expired");
-    let needs = format!("the hold to end (`maint release {}`)", input.target);
+    let needs = format!("the hold to end ({})", code!("maint release {}", input.target));
     draft.push(Problem::block(Reason::NodeOnHold, message, evidence).needs(needs).until(hold.until));
 }
 
@@ -188,19 +189,22 @@ pub(crate) fn check_mode(input: &GateInput<'_>, draft: &mut Draft<'_>) {
         Mode::Approve if is_approved() => return,
         Mode::Approve => (
             Reason::ApprovalRequired,
-            format!("mode is approve, so an unattended run needs `maint approve {}`", input.target),
+            format!("mode is approve, so an unattended run needs {}", code!("maint approve {}", input.target)),
             Evidence::new(format!("the request for {}", input.target), "approval", "missing", "valid"),
         ),
         Mode::Observe => (
             Reason::ObserveMode,
-            "mode is observe, so maint starts no unattended runs; use `maint reboot` to start one manually".to_owned(),
+            format!(
+                "mode is observe, so maint starts no unattended runs; use {} to start one manually",
+                code!("maint reboot")
+            ),
             Evidence::new("the configuration", "mode", Mode::Observe.as_str(), Mode::Auto.as_str()),
         ),
     };
     let status = if input.run.is_none() { Status::Warn } else { Status::Block };
     let problem = Problem::new(status, reason, message, evidence);
     draft.push(match reason {
-        Reason::ApprovalRequired => problem.needs(format!("an approval (`maint approve {}`)", input.target)),
+        Reason::ApprovalRequired => problem.needs(format!("an approval ({})", code!("maint approve {}", input.target))),
         _ => problem,
     });
 }
@@ -214,11 +218,11 @@ fn check_post_checks(input: &GateInput<'_>, draft: &mut Draft<'_>, reports: &[&M
         };
         let (status, note) = match &report.accepted_by {
             Some(by) => (Status::Warn, format!(" (accepted by {by})")),
-            None if report.routine => (Status::Warn, " (new workers only)".to_owned()),
+            None if report.routine => (Status::Warn, " (first check; no node has restarted)".to_owned()),
             None if !input.settings.monitor.post_check => (Status::Warn, " (post-checks are disabled)".to_owned()),
             None => (Status::Block, String::new()),
         };
-        let message = format!("a post-check is {state}{note}; run `maint report {name}` for details");
+        let message = format!("a post-check is {state}{note}; run {} for details", code!("maint report {name}"));
         let evidence =
             Evidence::new(format!("MaintenanceReport {name}"), "status.verdict", state, Verdict::Clear.as_str());
         draft.push(Problem::new(status, reason, message, evidence).since(report.created));

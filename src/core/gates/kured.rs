@@ -268,10 +268,10 @@ fn check_stale_holders(input: &GateInput<'_>, draft: &mut Draft<'_>, location: &
     };
     let (object, holder) = (location.object(), &entry.node_id);
     let message = format!(
-        "kured on {} cannot acquire its lock on {object}: there is no free slot, and holder {holder} is not a \
-         node; release it with `{}`",
+        "kured on {} cannot acquire its lock on {object}: there is no free slot, and holder {holder} is not a node; \
+         release it with {}",
         input.target,
-        release::command(holder, true)
+        release::command(holder, true).code()
     );
     let evidence = Evidence::new(&object, field, holder, "free, or held by a node");
     draft.push(Problem::block(Reason::KuredLockHeld, message, evidence).since(entry.created));
@@ -331,9 +331,9 @@ pub(super) fn describe_other_maintenance(
             maintenance.metadata.name, maintenance.node_name, maintenance.phase, maintenance.node_name
         ),
         None => format!(
-            "a deleted Maintenance holds kured's lock on {object} ({}); release it with `{}`",
+            "a deleted Maintenance holds kured's lock on {object} ({}); release it with {}",
             entry.node_id,
-            release::command(&entry.node_id, false)
+            release::command(&entry.node_id, false).code()
         ),
     }
 }

@@ -19,6 +19,7 @@ pub(crate) use self::longhorn::{longhorn_engine, longhorn_replica, longhorn_volu
 pub(crate) use super::support::draft::main_message;
 use super::{GateInput, GateSpec, RunContext};
 use crate::api::{Finding, Moment, SourceId, Status, Strategy, Trigger};
+use crate::command;
 use crate::config::{Mode, Scope, Settings, Weekday, Window, WindowDuration, Zone};
 use crate::facts::{Alert, Facts, ListSource, Listed, Observation, Source, SourceSpec};
 use crate::matrix::{ApiServer, Matrix, PathResult, PathVerdict, Probe, Readiness};
@@ -114,8 +115,20 @@ impl Case {
             assert!(!finding.evidence.is_empty(), "{} blocks without evidence: {}", gate.id, finding.message);
         }
         assert!(!finding.message.ends_with('.'), "message ends with a period: {}", finding.message);
-        finding
+        as_shown(finding)
     }
+}
+
+/// The finding as a reader sees it. A kubectl command that the gate has not declared would lack the reader's options.
+fn as_shown(mut finding: Finding) -> Finding {
+    let needs = finding.outlook.iter_mut().map(|outlook| &mut outlook.needs);
+    for text in needs.chain([&mut finding.message]) {
+        for (at, _) in text.match_indices("kubectl -") {
+            assert!(command::places(text).any(|place| place.contains(&at)), "an undeclared command: {text}");
+        }
+        *text = command::plain(text).into_owned();
+    }
+    finding
 }
 
 /// A cluster as the documents of each source. A built-in kind without documents is an empty list. Any other kind

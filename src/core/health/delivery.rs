@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use super::{DAY, HealthInput, Level, MINUTE, Problem, ProblemKind};
 use crate::api::v1alpha1::{OutboxEntry, PendingDelivery};
 use crate::api::{NextStep, Verdict};
+use crate::command;
 use crate::monitor::{is_monitor_report, verdict_of};
 use crate::state::receivers::{ReceiverKeys, ReceiverState, TestResult};
 use crate::text::count;
@@ -23,7 +24,7 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
 }
 
 fn next() -> NextStep {
-    NextStep::required("Fix the receiver, then test it", "maint notify test")
+    NextStep::required("Fix the receiver, then test it", command!("maint notify test"))
 }
 
 fn unloadable(receivers: &[ReceiverState]) -> Option<Problem> {

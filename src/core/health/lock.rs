@@ -6,6 +6,7 @@ use jiff::Timestamp;
 
 use super::{DAY, HOUR, HealthInput, Level, Problem, ProblemKind};
 use crate::api::NextStep;
+use crate::command;
 use crate::facts::MaintenanceSummary;
 use crate::kured::lock::MANUAL;
 use crate::kured::{Holder, LockLocations, find_locks, inspect_lock};
@@ -47,14 +48,14 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
             Problem::new(ProblemKind::LockStuck, level, summary, next).detail(&observed.consequence)
         };
         if observed.parse_error.is_some() || !location.format_matches() {
-            let command = format!("maint lock release --garbage --yes{which}");
+            let command = command!("maint lock release --garbage --yes{which}");
             let next = NextStep::required("If no node is rebooting, remove it", command);
             problems.push(problem(Level::Broken, "STUCK: kured's lock is invalid".to_owned(), next));
             continue;
         }
         for holder in &observed.holders {
             let level = holder_level(holder, &maintenances, input.now);
-            let release = holder.release_command() + &which;
+            let release = holder.release_command().with(&which);
             let (gone, next) = if holder.is_orphaned {
                 (", a deleted node", NextStep::required("To release it", release))
             } else {

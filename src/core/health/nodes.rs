@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use super::{HealthInput, Level, MAX_NAMES, MINUTE, Problem, ProblemKind};
 use crate::api::NextStep;
+use crate::command;
+use crate::command::Command;
 use crate::cordon::{Cordon, CordonOwner, CordonRemedy};
 use crate::facts::Node;
 use crate::kured::lock::Entry;
@@ -69,19 +71,21 @@ impl State {
 /// `None` for the taint of a cordon that was just removed.
 fn classify(input: &HealthInput<'_>, node: &Node, locks: &NodeLocks) -> Option<(State, NextStep)> {
     let name = &node.metadata.name;
-    let leave = || NextStep::optional("Leave the node to kured while it holds its lock; see", "maint lock show");
+    let leave =
+        || NextStep::optional("Leave the node to kured while it holds its lock; see", command!("maint lock show"));
     if !node.is_ready() {
         let is_recent = |entry: &Entry| entry.created.is_some() && !input.is_older(entry.created, REBOOT_SECONDS);
         return Some(match locks.of_node(name) {
             NodeLock::Held(entry) if is_recent(entry) => (State::RebootedByKured, leave()),
-            _ => {
-                (State::NotReady, NextStep::required("Check its console and power; see", "maint explain NodeNotReady"))
-            }
+            _ => (
+                State::NotReady,
+                NextStep::required("Check its console and power; see", Command::explain("NodeNotReady")),
+            ),
         });
     }
     let cordon = Cordon::of(node, input.facts, locks, input.now).filter(|cordon| cordon.owner != CordonOwner::Taint);
     let Some(Cordon { owner, remedy }) = cordon else {
-        let next = NextStep::optional("To see what marks it", format!("kubectl describe node {}", quoted(name)));
+        let next = NextStep::optional("To see what marks it", command!("kubectl describe node {}", quoted(name)));
         return node.departure().map(|_| (State::Leaving, next));
     };
     let command = remedy.command(name);
@@ -89,7 +93,7 @@ fn classify(input: &HealthInput<'_>, node: &Node, locks: &NodeLocks) -> Option<(
         CordonRemedy::WaitForKured => return Some((State::RebootedByKured, leave())),
         CordonRemedy::CheckLock => NextStep::optional("kured uncordons it if it holds its lock; see", command),
         CordonRemedy::FollowRun(_) => NextStep::optional("To follow its run", command),
-        CordonRemedy::CheckRuns => NextStep::required("To see its cordon", format!("maint check {}", quoted(name))),
+        CordonRemedy::CheckRuns => NextStep::required("To see its cordon", command!("maint check {}", quoted(name))),
         CordonRemedy::KeepHold => NextStep::optional("When it may be used again", command),
         CordonRemedy::Uncordon => NextStep::required("When it may be used again", command),
     };

@@ -3,6 +3,7 @@
 
 use super::{HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
 use crate::api::NextStep;
+use crate::command;
 use crate::scheduling::requests::{HeldBack, due, held_back, spent_triggers, trigger_action};
 use crate::text::{list, quoted};
 
@@ -19,7 +20,7 @@ fn in_backoff(input: &HealthInput<'_>) -> Option<Problem> {
     let requests: Vec<(String, String)> = nodes.filter_map(|(node, held)| Some((node, describe(held)?))).collect();
     let next = NextStep::optional(
         "If it still needs a reboot, to start one now",
-        format!("maint reboot {}", quoted(&requests.first()?.0)),
+        command!("maint reboot {}", quoted(&requests.first()?.0)),
     );
     let summary = format!(
         "DELAYED {}: the reboot request is held back",
@@ -40,7 +41,7 @@ fn without_action(input: &HealthInput<'_>) -> Option<Problem> {
         })
         .unzip();
     let why = causes.into_iter().next()?;
-    let next = NextStep::required("Enable an action; see", format!("maint plan {}", quoted(names.first()?)));
+    let next = NextStep::required("Enable an action; see", command!("maint plan {}", quoted(names.first()?)));
     let summary = format!("NO ACTION can reboot {}", list(&names, MAX_NAMES));
     Some(Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next).detail(why))
 }
@@ -53,7 +54,7 @@ fn spent(input: &HealthInput<'_>) -> Option<Problem> {
         .collect();
     let (node, trigger) = found.first()?;
     let summary = format!("STILL SET after a reboot: {}", list(found.iter().map(|(node, _)| node), MAX_NAMES));
-    let next = NextStep::optional("Clear it; to see the node", format!("kubectl describe node {}", quoted(node)));
+    let next = NextStep::optional("Clear it; to see the node", command!("kubectl describe node {}", quoted(node)));
     let detail = format!("{trigger} on {node} requests no other reboot until it is cleared and set again");
     Some(Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next).detail(detail))
 }

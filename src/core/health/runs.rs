@@ -11,9 +11,12 @@ use super::nodes::is_on_hold;
 use super::{DAY, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
 use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus};
 use crate::api::{NextStep, Phase, Time, Trigger};
+use crate::command::Command;
+use crate::config::Mode;
 use crate::scheduling::backlog::FirstRequests;
 use crate::scheduling::fleet;
 use crate::text::{about, count, list, quoted};
+use crate::{code, command};
 
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     let mut by_node: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
@@ -33,13 +36,13 @@ fn entered(maintenance: &Maintenance) -> Option<Timestamp> {
 }
 
 fn of_run(kind: ProblemKind, level: Level, summary: String, maintenance: &Maintenance) -> Problem {
-    let show = || NextStep::required("For details", format!("maint show {}", quoted(maintenance.name())));
+    let show = || NextStep::required("For details", command!("maint show {}", quoted(maintenance.name())));
     let next = maintenance.next_steps().into_iter().next().unwrap_or_else(show);
     let explanation = maintenance.explain();
     let run = maintenance.status.as_ref().map_or_else(String::new, |MaintenanceStatus { outcome, message, .. }| {
         let outcome = if outcome.is_empty() { String::new() } else { format!(" ({outcome})") };
         match &explanation {
-            Some(_) => format!("Details: `maint show {}`{outcome}", quoted(maintenance.name())),
+            Some(_) => format!("Details: {}{outcome}", code!("maint show {}", quoted(maintenance.name()))),
             None => {
                 format!("run {}{outcome}{}{message}", maintenance.name(), if message.is_empty() { "" } else { ": " })
             }
@@ -114,11 +117,13 @@ fn overdue(input: &HealthInput<'_>) -> Option<Problem> {
     });
     late.sort_by_cached_key(|maintenance| first.since(maintenance));
     let (oldest, level) = match late.iter().find(|maintenance| !is_on_hold(input, &maintenance.spec.node_name)) {
+        // Like a hold, this mode is a decision that the nodes wait.
+        Some(maintenance) if input.settings.mode == Mode::Observe => (maintenance, Level::Warning),
         Some(maintenance) => (maintenance, Level::Broken),
         None => (late.first()?, Level::Warning),
     };
     let summary = format!("OVERDUE {}: no reboot for more than {}", nodes_of(&late), count(days, "day"));
-    let plan = format!("maint plan {}", quoted(&oldest.spec.node_name));
+    let plan = command!("maint plan {}", quoted(&oldest.spec.node_name));
     let next = NextStep::required("To see what it waits for", plan);
     Some(Problem::new(ProblemKind::RebootOverdue, level, summary, next).since(first.since(oldest)))
 }
@@ -132,8 +137,7 @@ pub(super) fn blocked(input: &HealthInput<'_>) -> Vec<Problem> {
         }
     }
     let problem = |(reason, maintenances): (&str, Vec<&Maintenance>)| {
-        let next =
-            NextStep::required("It does not resolve by itself; see", format!("maint explain {}", quoted(reason)));
+        let next = NextStep::required("It does not resolve by itself; see", Command::explain(reason));
         let first = maintenances.first().and_then(|first| blockers(first).find(|finding| finding.needs_fix()));
         let summary = format!("BLOCKED {}: {reason}", nodes_of(&maintenances));
         let blocked = maintenances.iter().map(|request| (request.spec.node_name.clone(), reason.to_owned())).collect();

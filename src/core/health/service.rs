@@ -4,6 +4,7 @@ use super::{HealthInput, Level, MINUTE, Problem, ProblemKind, read_error};
 use crate::api::{NextStep, ReportKind, names};
 use crate::facts::{FailureKind, Leadership, MaintenanceReport, Observation, Pod, Restriction, UnknownHalt};
 use crate::text::{count, quoted};
+use crate::{code, command};
 
 /// A replica exits when it loses its Lease, so fewer restarts than this are normal.
 const CRASH_RESTARTS: i64 = 3;
@@ -16,7 +17,7 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     let mut problems: Vec<Problem> = input.facts.maintenance_reports.valid().filter_map(failed_check).collect();
     if let Ok(Restriction::Active(halt)) = input.facts.halt(input.settings, input.now) {
         let summary = format!("HALTED by {}: {}", halt.author(), halt.reason);
-        let next = NextStep::optional("To continue", "maint unhalt");
+        let next = NextStep::optional("To continue", command!("maint unhalt"));
         let until = halt.until.map(|until| format!("until {until}")).unwrap_or_default();
         problems.push(
             Problem::new(ProblemKind::Halted, Level::Warning, summary, next).detail(until).since(Some(halt.since)),
@@ -25,7 +26,7 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     problems.extend(no_leader(input));
     problems.extend(input.facts.own_pods.valid().filter_map(|pod| unhealthy_replica(input, pod)));
     if let Observation::Failed { kind: FailureKind::Forbidden, .. } = input.facts.own_pods {
-        let command = format!("kubectl -n {} auth can-i list pods", quoted(&input.settings.namespace));
+        let command = command!("kubectl -n {} auth can-i list pods", quoted(&input.settings.namespace));
         let next = NextStep::optional("Role maint-viewer grants it. To check", command);
         let summary = "NOT CHECKED: you may not list maint's pods";
         problems.push(Problem::new(ProblemKind::ReplicaUnhealthy, Level::Warning, summary, next));
@@ -38,7 +39,10 @@ pub(super) fn halt_error(input: &HealthInput<'_>) -> Option<String> {
     match input.facts.halt(input.settings, input.now) {
         Ok(Restriction::Unreadable { error, .. }) => {
             let (namespace, name) = (&input.settings.namespace, names::CONTROL_CONFIG_MAP);
-            Some(format!("halt: ConfigMap {namespace}/{name} {error}; treated as halted until `maint unhalt`"))
+            Some(format!(
+                "halt: ConfigMap {namespace}/{name} {error}; treated as halted until {}",
+                code!("maint unhalt")
+            ))
         }
         Ok(_) => None,
         Err(UnknownHalt::Malformed(malformed)) => Some(format!("halt: {malformed}; treated as halted")),
@@ -63,7 +67,7 @@ fn no_leader(input: &HealthInput<'_>) -> Option<Problem> {
         _ => return None,
     };
     let next =
-        NextStep::required("Check the replicas", format!("kubectl -n {} get pods", quoted(&input.settings.namespace)));
+        NextStep::required("Check the replicas", command!("kubectl -n {} get pods", quoted(&input.settings.namespace)));
     let problem = Problem::new(ProblemKind::NoLeader, level, "NO LEADER: no run starts or continues", next);
     Some(problem.detail(detail).since(since))
 }
@@ -73,7 +77,7 @@ fn unhealthy_replica(input: &HealthInput<'_>, pod: &Pod) -> Option<Problem> {
         return None;
     }
     let name = &pod.metadata.name;
-    let kubectl = |verb: &str| format!("kubectl -n {} {verb} {}", quoted(&pod.metadata.namespace), quoted(name));
+    let kubectl = |verb: &str| command!("kubectl -n {} {verb} {}", quoted(&pod.metadata.namespace), quoted(name));
     let diagnosis = pod.diagnosis.as_deref().cloned().unwrap_or_default();
     let is_backing_off = diagnosis.waiting.as_ref().is_some_and(|cause| cause.reason == "CrashLoopBackOff");
     let last_exit = diagnosis.exit.as_ref().and_then(|exit| exit.at);
@@ -107,7 +111,7 @@ fn failed_check(report: &MaintenanceReport) -> Option<Problem> {
     if !report.is_open() || report.verdict.is_none() {
         return None;
     }
-    let command = format!("maint report {}", quoted(&report.metadata.name));
+    let command = command!("maint report {}", quoted(&report.metadata.name));
     let (level, accepted) = match &report.accepted_by {
         Some(by) => (Level::Warning, format!("accepted by {by}")),
         None => (Level::Broken, String::new()),

@@ -4,6 +4,7 @@ use super::nodes::is_on_hold;
 use super::{HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{NextStep, Phase, approve_command};
+use crate::command;
 use crate::scheduling::breaker::{self, Breaker};
 use crate::scheduling::repeats::Repeats;
 use crate::text::{list, quoted};
@@ -35,7 +36,7 @@ pub(super) fn warnings(input: &HealthInput<'_>) -> Vec<Problem> {
     let mut problems = Vec::new();
     if let Some(first) = on_hold.first() {
         let summary = format!("ON HOLD {}: the request does not start", list(&on_hold, MAX_NAMES));
-        let next = NextStep::optional("When it may be maintained", format!("maint release {}", quoted(first)));
+        let next = NextStep::optional("When it may be maintained", command!("maint release {}", quoted(first)));
         problems.push(Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next));
     }
     if !unapproved.is_empty() {

@@ -7,6 +7,8 @@ use jiff::Timestamp;
 use super::hold::{is_maint_entry, node_of, owner_of};
 use super::lock::{Entry, Format, Lock, LockError};
 use super::{LockLocation, release};
+use crate::command;
+use crate::command::Command;
 use crate::facts::MaintenanceSummary;
 
 /// The observed state of a lock.
@@ -48,7 +50,7 @@ pub struct Holder {
 
 impl Holder {
     /// The command that releases it.
-    pub fn release_command(&self) -> String {
+    pub fn release_command(&self) -> Command {
         release::command(&self.name, self.is_orphaned)
     }
 
@@ -121,7 +123,10 @@ fn consequence(location: &LockLocation, lock: Option<&Lock>, holders: &[Holder])
         Some(holder) if holder.is_maint => match &holder.maintenance {
             Some(maintenance) => {
                 let name = maintenance.split(' ').next().unwrap_or(maintenance);
-                format!("all other nodes wait until the run ends and maint releases the lock; see: maint show {name}")
+                format!(
+                    "all other nodes wait until the run ends and maint releases the lock; see: {}",
+                    command!("maint show {name}")
+                )
             }
             None => format!("no run owns the lock, so all nodes wait; release it with: {}", holder.release_command()),
         },

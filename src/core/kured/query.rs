@@ -23,6 +23,7 @@ use crate::api::{Action, Phase, Status, Time, Trigger};
 use crate::config::{Mode, Settings};
 use crate::facts::{Facts, Item, Listed, Node, Observation, Restriction, UnknownHalt};
 use crate::mutant;
+use crate::{code, command};
 
 /// A grant must remain valid for this long, to cover the response's transit time.
 const MARGIN: SignedDuration = SignedDuration::from_secs(2);
@@ -156,7 +157,7 @@ fn check_halt(query: &KuredQuery<'_>) -> Result<(), QueryDecision> {
         Ok(Restriction::None | Restriction::Expired(_)) => return Ok(()),
         Ok(Restriction::Active(halt)) => QueryDecision::deny(format!("halted by {}: {}", halt.author(), halt.reason)),
         Ok(Restriction::Unreadable { error, .. }) => {
-            QueryDecision::error(format!("ConfigMap {CONTROL_CONFIG_MAP}: halt {error}; run `maint unhalt`"))
+            QueryDecision::error(format!("ConfigMap {CONTROL_CONFIG_MAP}: halt {error}; run {}", code!("maint unhalt")))
         }
         Err(UnknownHalt::Malformed(malformed)) => QueryDecision::error(malformed.to_string()),
         Err(unknown) => QueryDecision::error(unknown.to_string()),
@@ -170,9 +171,10 @@ fn check_hold(query: &KuredQuery<'_>, node: &Node) -> Result<(), QueryDecision> 
         Restriction::Active(hold) => {
             QueryDecision::deny(format!("{name} was put on hold by {}: {}", hold.author(), hold.reason))
         }
-        Restriction::Unreadable { error, .. } => {
-            QueryDecision::error(format!("annotation {ANNOTATION_HOLD} of {name} {error}; run `maint release {name}`"))
-        }
+        Restriction::Unreadable { error, .. } => QueryDecision::error(format!(
+            "annotation {ANNOTATION_HOLD} of {name} {error}; run {}",
+            code!("maint release {name}")
+        )),
     })
 }
 
@@ -187,7 +189,11 @@ fn check_mode(query: &KuredQuery<'_>, maintenance: Option<&Maintenance>) -> Resu
         Mode::Approve => {
             maintenance.filter(|maintenance| maintenance.awaits_approval()).map_or(Ok(()), |maintenance| {
                 let name = maintenance.metadata.name.as_deref().unwrap_or_default();
-                Err(QueryDecision::deny(format!("approve mode: {} is waiting for `maint approve {name}`", query.node)))
+                Err(QueryDecision::deny(format!(
+                    "approve mode: {} is waiting for {}",
+                    query.node,
+                    code!("maint approve {name}")
+                )))
             })
         }
         Mode::Observe => Err(QueryDecision::deny(format!(
@@ -237,7 +243,9 @@ fn deny_for_phase(node: &str, maintenance: &Maintenance, status: &MaintenanceSta
         Phase::Verifying | Phase::Uncordoning | Phase::Settling => {
             QueryDecision::deny(format!("{node} has returned and is being verified ({phase})"))
         }
-        Phase::Held => QueryDecision::deny(format!("{node} is Held and needs operator action: maint show {name}")),
+        Phase::Held => {
+            QueryDecision::deny(format!("{node} is Held and needs operator action: {}", command!("maint show {name}")))
+        }
         _ => {
             let why = cause.map_or_else(String::new, |why| format!(": {why}"));
             QueryDecision::deny(format!("{node} is being rolled back{why}"))

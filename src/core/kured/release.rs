@@ -5,6 +5,9 @@ use std::collections::BTreeSet;
 use super::LockLocation;
 use super::hold::{belongs_to_run, is_maint_entry};
 use super::lock::{Entry, Format, Lock, MANUAL};
+use crate::code;
+use crate::command;
+use crate::command::Command;
 use crate::facts::MaintenanceSummary;
 
 /// What the user wants to remove from the lock.
@@ -45,7 +48,7 @@ pub enum ReleaseError {
     #[error("the lock is valid; use --holder instead of --garbage (holders: {0})")]
     NotMalformed(String),
     /// A run in progress needs the entry.
-    #[error("run {0} needs the lock; `maint cancel {1}` ends the run and releases it")]
+    #[error("run {0} needs the lock; {cancel} ends the run and releases it", cancel = code!("maint cancel {}", .1))]
     InFlight(String, String),
 }
 
@@ -108,9 +111,9 @@ pub(crate) fn is_orphaned(entry: &Entry, node_exists: bool) -> bool {
 }
 
 /// The command that releases a holder. Its name comes from an annotation, so it may contain anything.
-pub fn command(holder: &str, is_orphaned: bool) -> String {
+pub fn command(holder: &str, is_orphaned: bool) -> Command {
     let yes = if is_orphaned { "" } else { " --yes" };
-    format!("maint lock release --holder {}{yes}", crate::text::quoted(holder))
+    command!("maint lock release --holder {}{yes}", crate::text::quoted(holder))
 }
 
 #[cfg(test)]

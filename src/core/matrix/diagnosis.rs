@@ -16,6 +16,7 @@ use super::history::PathHistory;
 use super::pattern::{self, Group, Pattern};
 use super::{PathResult, PathVerdict};
 use crate::api::{Explanation, Reason};
+use crate::code;
 
 crate::api::names! {
     /// A one-word classification of a matrix.
@@ -332,8 +333,9 @@ impl<'a> Analyzer<'a> {
                 format_paths(&flapping)
             );
             let advice = format!(
-                "one passing sweep does not verify a flapping tunnel, which can persist for months; find the \
-                 affected node with `maint matrix --watch` and reconnect its agent; {NOT_BY_MAINT}"
+                "one passing sweep does not verify a flapping tunnel, which can persist for months; find the affected \
+                 node with {} and reconnect its agent; {NOT_BY_MAINT}",
+                code!("maint matrix --watch")
             );
             found.push(self.problem(Shape::Flapping, Reason::KubeletUnreachable, what, advice, &flapping));
         }

@@ -4,6 +4,7 @@
 use super::Input;
 use super::reports::{self, Update};
 use crate::api::{MessageKind, Reason, ReportKind, Verdict};
+use crate::command;
 use crate::config::Severity;
 use crate::notification::{Notification, local_time};
 use crate::scheduling::breaker::{self, Breaker, Reset};
@@ -38,10 +39,9 @@ fn opened(input: &Input<'_>, state: &Breaker) -> Update {
     if let Some(at) = state.opened_at {
         reports::name_after(&mut update, ReportKind::Breaker, at, input);
     }
-    let runs = state
-        .failed_runs
-        .iter()
-        .map(|run| format!("{run} on {}: maint show {}", local_time(run.at, input.settings), run.maintenance));
+    let runs = state.failed_runs.iter().map(|run| {
+        format!("{run} on {}: {}", local_time(run.at, input.settings), command!("maint show {}", run.maintenance))
+    });
     blocks(input, update, Verdict::Blocked, state.cause(), warning("the circuit breaker is open").lines(runs))
 }
 

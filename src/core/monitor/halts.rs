@@ -5,6 +5,7 @@ use super::reports::{self, Update};
 use crate::api::{
     Document as _, Halt, MessageKind, NextStep, ReportKind, Time, Unhalt, UnreadableDocument, Verdict, names,
 };
+use crate::command;
 use crate::config::Severity;
 use crate::facts::Restriction;
 use crate::notification::{Notification, local_time};
@@ -50,7 +51,7 @@ fn started(input: &Input<'_>, halt: &Result<Halt, UnreadableDocument>) -> Option
         .line("no run starts, and runs in flight are paused")
         .lines(until.map(|until| format!("the halt expires {}", local_time(until, input.settings))))
         .needs_action(halt.is_err())
-        .next_step(NextStep::optional("To continue", "maint unhalt"));
+        .next_step(NextStep::optional("To continue", command!("maint unhalt")));
     reports::queue(&mut update, halted, input);
     Some(update)
 }

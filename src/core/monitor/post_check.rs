@@ -9,6 +9,7 @@ use super::reports::{self, Update, acceptance, is_failed};
 use super::{Input, reboots, sweep};
 use crate::api::v1alpha1::{EvidenceStatus, FindingStatus, OutboxEntry, RemediationStatus};
 use crate::api::{CheckStatus, GateId, MessageKind, NextStep, Policy, ReportKind, SelfResolving, Time, Verdict, after};
+use crate::command;
 use crate::config::Severity;
 use crate::kured::{Gating, gating};
 use crate::notification::{self, Notification};
@@ -67,7 +68,8 @@ fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Op
     let cause = Some(causes.describe(&check)).filter(|sentence| !sentence.is_empty());
     // A report without a cause was created by a user, or by a leader that died between its two writes.
     check.all_nodes |= causes.affects_all_nodes() || (check.round == 0 && report.metadata.uid.is_some());
-    check.routine = !check.all_nodes && !causes.has_restart();
+    let is_first = report.metadata.uid.is_none() && causes.is_only_installation(input);
+    check.routine = is_first || (!check.all_nodes && !causes.has_restart());
     check.cause = cause.unwrap_or_else(|| "its report was created".to_owned());
     check.round += 1;
     let known = Boots::of(&check.boots);
@@ -138,14 +140,17 @@ fn advise_gating(notification: Notification, check: &CheckStatus, input: &Input<
     if check.rebooted_by_kured.is_empty() || gating(input.facts, input.settings, input.now).0 != Gating::NotGated {
         return notification;
     }
-    notification.next_step(NextStep::optional("kured does not ask maint before it reboots a node; see", "maint doctor"))
+    notification.next_step(NextStep::optional(
+        "kured does not ask maint before it reboots a node; see",
+        command!("maint doctor"),
+    ))
 }
 
 fn run_checks(input: &Input<'_>, check: &CheckStatus) -> PostCheck {
     let (boots, mut settings) = (Boots::of(&check.boots), input.settings.clone());
     let others = input.facts.nodes.valid().filter(|node| !check.all_nodes && !boots.has_node(node));
     settings.limits.ignore_nodes.extend(others.map(|node| node.metadata.name.clone()));
-    if check.routine {
+    if check.routine && !check.all_nodes {
         // DaemonSets count pods across all nodes, so some are always starting while workers join.
         settings.gates.insert(GateId::Workloads, Policy::Warn);
     }
@@ -167,6 +172,8 @@ fn handle_failure(
         update.1.message = format!("post-check ({}): waiting for {worst}", check.cause);
         return;
     }
+    // The first check of an installation lets runs start only until it fails.
+    check.routine &= !check.all_nodes;
     let how = if verdict == Verdict::Blocked { "failed" } else { "inconclusive" };
     let blocks_runs = acceptance(&update.0).is_none() && !check.routine && input.settings.monitor.post_check;
     let meanwhile = if blocks_runs { ", and no run will start" } else { "" };

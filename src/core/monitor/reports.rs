@@ -7,6 +7,7 @@ use crate::api::v1alpha1::{
     FindingStatus, GIVE_UP_SECONDS, MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, OutboxEntry,
 };
 use crate::api::{Acceptance, NextStep, ReportKind, Time, Verdict, after};
+use crate::command;
 use crate::notification::{self, Notification};
 
 /// The kinds of report that the monitor writes.
@@ -109,14 +110,14 @@ pub(super) fn queue((report, status): &mut Update, new: Notification, input: &In
 pub(super) fn with_failures(new: Notification, update: &Update, failures: &[&FindingStatus]) -> Notification {
     let name = update.0.metadata.name.as_deref().unwrap_or_default();
     let Some((worst, others)) = failures.split_first() else {
-        return new.next_step(NextStep::optional("Details", format!("maint report {name}")));
+        return new.next_step(NextStep::optional("Details", command!("maint report {name}")));
     };
     let line = |failure: &&FindingStatus| format!("also {}: {}", failure.reason, failure.cause());
     new.explained(worst.explain())
         .lines(others.iter().take(MAX_LINES - 1).map(line))
         .lines((failures.len() > MAX_LINES).then(|| format!("and {} more", failures.len() - MAX_LINES)))
         .reason(worst.reason.as_str())
-        .next_step(NextStep::optional(format!("Details ({})", worst.reason), format!("maint report {name}")))
+        .next_step(NextStep::optional(format!("Details ({})", worst.reason), command!("maint report {name}")))
 }
 
 /// Queues `failure` if it is new, or as a reminder if it needs the user and one is due.

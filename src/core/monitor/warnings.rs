@@ -11,6 +11,7 @@ use super::Input;
 use super::reports::{self, Update};
 use crate::api::v1alpha1::{FindingStatus, MaintenanceReport};
 use crate::api::{Attention, Explanation, Extent, Finding, MessageKind, NextStep, Reason, ReportKind, Verdict, after};
+use crate::command;
 use crate::config::{Mode, Severity};
 use crate::facts::Facts;
 use crate::notification::Notification;
@@ -208,7 +209,7 @@ fn warning(headline: &str, forecast: &Forecast, new: &Cause<'_>, causes: &[Cause
         .explained(explanation.bounded())
         .lines((!others.is_empty()).then(|| format!("also blocked: {}", list(&others, MAX_LISTED))))
         .reason(new.finding.reason.as_str())
-        .next_step(NextStep::required("Details", format!("maint plan {}", quoted(new.node))))
+        .next_step(NextStep::required("Details", command!("maint plan {}", quoted(new.node))))
 }
 
 /// Closes the open report, if there is one.

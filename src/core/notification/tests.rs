@@ -9,7 +9,7 @@ fn at(hours: i64) -> Timestamp {
 fn held() -> Notification {
     Notification::new(MessageKind::Held, Severity::Critical, "n1 is held")
         .line("no path; all others work")
-        .next_step(NextStep::required("Fix it, then", "maint resume n1-a"))
+        .next_step(NextStep::required("Fix it, then", crate::command!("maint resume n1-a")))
 }
 
 #[test]

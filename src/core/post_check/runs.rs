@@ -4,6 +4,7 @@ use super::checks::checked_nodes;
 use super::cordons::maintenances;
 use super::{PassResult, PostCheckInput};
 use crate::api::{Evidence, Outcome, Phase, Reason};
+use crate::command;
 use crate::gates::{Draft, GateInput, Problem};
 use crate::text::quoted;
 
@@ -19,9 +20,10 @@ pub(super) fn runs<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inpu
             continue;
         }
         let next = if *outcome == Outcome::NodeOnHold {
-            format!("when the node may be used again, run maint release {}", quoted(node))
+            format!("when the node may be used again, run {}", command!("maint release {}", quoted(node)))
         } else {
-            format!("fix what maint show {0} reports, then run maint resume {0}", quoted(name))
+            let name = quoted(name);
+            format!("fix what {} reports, then run {}", command!("maint show {name}"), command!("maint resume {name}"))
         };
         let message = format!("run {name} on node {node} is held ({outcome}): {next}");
         let evidence = Evidence::new(format!("Maintenance {name}"), "status.phase", run.phase.as_str(), "not Held");

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::api::Policy;
+use crate::command::plain;
 use crate::facts::FailureKind;
 use crate::gates::testing::{Case, NODES, World, ago, now};
 use crate::matrix::{PathVerdict, Readiness};
@@ -102,7 +103,10 @@ fn a_held_run_fails_with_its_outcome_and_next_step() {
         let found = check(&world.case(), &[], false);
         let (first, expected) =
             (&found.lines[0], format!("run worker2-abcde on node worker2 is held ({outcome}): {next}"));
-        assert_eq!((found.verdict, first.reason, &first.message), (Verdict::Blocked, Reason::RunHeld, &expected));
+        assert_eq!(
+            (found.verdict, first.reason, &*plain(&first.message)),
+            (Verdict::Blocked, Reason::RunHeld, &*expected)
+        );
         assert!(found.lines.iter().all(|line| line.reason != Reason::TargetCordonedByOther), "{found:?}");
     }
 }
@@ -343,7 +347,7 @@ fn each_fault_is_reported_by_its_check() {
         let found = check(&case, &[], false);
         let line = line(&found, id);
         assert_eq!((line.status, line.reason), (status, reason), "{row}: {line:?}");
-        assert!(line.message.contains(message), "{row}: {}", line.message);
+        assert!(plain(&line.message).contains(message), "{row}: {}", line.message);
         assert!(!line.evidence.is_empty(), "{row}: without evidence");
         let expected = match status {
             Block => Verdict::Blocked,

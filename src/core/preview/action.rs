@@ -2,6 +2,7 @@
 
 use crate::api::{Action, names};
 use crate::config::Settings;
+use crate::const_code;
 use crate::facts::Facts;
 use crate::kured::{LockLocations, find_locks, is_gated, kured_container, sentinel_of};
 use crate::run::Preflight;
@@ -57,7 +58,9 @@ impl Reboot<'_> {
             LockLocations::Unreadable(why) => return Err(why),
             LockLocations::NotInstalled => Some("kured is not installed: no DaemonSet runs it"),
             LockLocations::Found(_) if self.insists_on_kured || is_gated(self.facts, self.settings) => None,
-            LockLocations::Found(_) => Some("kured does not query maint before it reboots (see `maint doctor`)"),
+            LockLocations::Found(_) => {
+                Some(concat!("kured does not query maint before it reboots (see ", const_code!("maint doctor"), ")"))
+            }
         };
         let by_kured = match obstacle {
             Some(why) => Err(why.to_owned()),

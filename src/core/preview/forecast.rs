@@ -24,6 +24,7 @@ use super::{Candidates, Input, Night, Obstacle, Options, Preview, StartTime, can
 use crate::api::names::ANNOTATION_SURGE;
 use crate::api::v1alpha1::{Maintenance as Stored, MaintenanceSpec};
 use crate::api::{Lenient, Phase, Reason, SourceId, Status, UnknownName, after};
+use crate::command;
 use crate::config::{Settings, Zone};
 use crate::facts::{Facts, Fields, Item, MaintenanceSummary, Observation, Source};
 use crate::text::{list, quoted};
@@ -157,7 +158,7 @@ impl NodeForecast {
             stopping.enumerate().partition(|(position, blocker)| *position == 0 || blocker.is_lasting());
         let mut causes: Vec<String> = named.iter().map(|(_, blocker)| blocker.describe()).collect();
         if !others.is_empty() {
-            causes.push(format!("{} more (maint plan {})", others.len(), quoted(&self.node)));
+            causes.push(format!("{} more ({})", others.len(), command!("maint plan {}", quoted(&self.node))));
         }
         let node = &self.node;
         let addition = match self.starts_at.or(self.starts_if_allowed) {

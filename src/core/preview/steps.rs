@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use super::Drain;
 use crate::api::{Action, Phase, Strategy};
+use crate::code;
 use crate::config::Settings;
 use crate::gates::GateInput;
 use crate::text::count;
@@ -125,7 +126,7 @@ fn describe_action(settings: &Settings, node: &str, action: Option<Action>) -> S
         Some(Action::Kured) => format!("allow kured to reboot {node} once, when it queries maint after the cordon"),
         Some(Action::Pod) => format!("run `{}` in a pod on {node}", settings.action.pod.command.join(" ")),
         Some(Action::External) => {
-            format!("start the `maint run` command, or wait for you to maintain {node} and run `maint done`")
+            format!("start the `maint run` command, or wait for you to maintain {node} and run {}", code!("maint done"))
         }
         None => format!("fail, because no action is available to reboot {node}"),
     }

@@ -6,7 +6,8 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use crate::api::v1alpha1::FindingStatus;
-use crate::api::{Evidence, Explanation, Finding, GateId, Reason, Remediation, Status};
+use crate::api::{Evidence, Explanation, Finding, FindingPart, GateId, Reason, Remediation, Status};
+use crate::command::Command;
 use crate::gates::replace_node_name;
 use crate::text::list;
 
@@ -37,16 +38,24 @@ pub struct FindingReport {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outlook: Option<Remediation>,
     /// The command that explains the reason. `None` for a pass.
-    pub hint: Option<String>,
+    pub hint: Option<Command>,
     /// The headline, cause, effect, remedy and first evidence. `None` for a pass.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub explanation: Option<Explanation>,
+    /// The warnings of harm that outlasts a run, except the one in `message`. They are for a view without evidence.
+    #[serde(skip)]
+    pub other_effects: Vec<FindingPart>,
 }
 
 impl From<Finding> for FindingReport {
     fn from(finding: Finding) -> Self {
         let hint = finding.hint();
         let explanation = hint.is_some().then(|| finding.explain());
+        let is_other_effect = |part: &&FindingPart| {
+            Finding::LASTING_EFFECTS.contains(&part.reason) && !finding.message.starts_with(&part.message)
+        };
+        let other_effects = finding.parts.iter().filter(is_other_effect).cloned().collect();
+
         let Finding {
             gate: id, status, reason, message, evidence, evidence_left_out, since, observed_at, outlook, ..
         } = finding;
@@ -62,6 +71,7 @@ impl From<Finding> for FindingReport {
             outlook,
             hint,
             explanation,
+            other_effects,
         }
     }
 }
@@ -89,7 +99,7 @@ pub fn evidence_lines(evidence: &[Evidence], left_out: usize, max: usize) -> Vec
 
 /// Returns the remediation of a finding, followed by its `maint explain` hint.
 pub fn remedy_lines(finding: &FindingReport) -> impl Iterator<Item = String> {
-    finding.outlook.iter().map(ToString::to_string).chain(finding.hint.clone())
+    finding.outlook.iter().map(ToString::to_string).chain(finding.hint.iter().map(Command::to_string))
 }
 
 /// A node name and its findings.
@@ -99,7 +109,9 @@ pub type NodeFindings<'a> = (&'a str, Vec<&'a FindingReport>);
 pub fn group_nodes<'t, 'a>(nodes: &'t [NodeFindings<'a>]) -> Vec<Vec<&'t NodeFindings<'a>>> {
     let mut groups = grouped(nodes, |(node, findings)| {
         let key = |finding: &&FindingReport| {
-            (finding.id, finding.status, finding.reason, replace_node_name(&finding.message, node, "\0"))
+            let messages = finding.other_effects.iter().map(|effect| &effect.message).chain([&finding.message]);
+            let messages: Vec<_> = messages.map(|message| replace_node_name(message, node, "\0")).collect();
+            (finding.id, finding.status, finding.reason, messages)
         };
         findings.iter().map(key).collect::<Vec<_>>()
     });

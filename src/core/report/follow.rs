@@ -9,6 +9,7 @@ use crate::api::v1alpha1::{Maintenance, TimelineEntry};
 use crate::api::{Action, Phase, Time};
 use crate::config::RunSettings;
 use crate::text::{duration, sanitize};
+use crate::{code, command, const_code};
 
 /// A line about a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -104,7 +105,10 @@ impl Follow {
         if waits_for_done(maintenance) && !self.go_printed {
             // Print the GO directly, so that it does not depend on notification delivery.
             let (node, name) = (&maintenance.spec.node_name, maintenance.metadata.name.as_deref().unwrap_or_default());
-            let text = sanitize(&format!("GO: perform the maintenance on {node} now, then run: maint done {name}"));
+            let text = sanitize(&format!(
+                "GO: perform the maintenance on {node} now, then run: {}",
+                command!("maint done {name}")
+            ));
             lines.push(FollowLine { at: None, phase: None, text });
             self.go_printed = true;
         }
@@ -133,10 +137,10 @@ impl Follow {
             line.push_str(": evaluating the gates");
         }
         if waits_for_done(maintenance) {
-            line.push_str(", waiting for you to perform the maintenance and run `maint done`");
+            line.push_str(concat!(", waiting for you to perform the maintenance and run ", const_code!("maint done")));
         }
         if status.halted_since.is_some() {
-            return format!("{line}, halted until `maint unhalt`");
+            return format!("{line}, halted until {}", code!("maint unhalt"));
         }
         if let Some(deadline) = status.deadline.as_ref().and_then(Time::instant) {
             let left = deadline.duration_since(now).as_secs();
@@ -183,6 +187,7 @@ pub fn waits_for_done(maintenance: &Maintenance) -> bool {
 mod tests {
     use super::*;
     use crate::api::v1alpha1::FindingStatus;
+    use crate::command::plain;
     use crate::report::testing::{at, maintenance};
 
     fn entry(at: &str, phase: &str, message: &str) -> TimelineEntry {
@@ -268,7 +273,7 @@ mod tests {
             s.drain = Some(crate::api::v1alpha1::DrainStatus { planned: 12, left: 3, waiting, ..Default::default() });
         });
         let expected = format!("+1m Draining, 9 of 12 pods evicted, 29m left: {blocked}");
-        assert_eq!(follow.live(&run, at("01:01:00")), expected);
+        assert_eq!(plain(&follow.live(&run, at("01:01:00"))), expected);
     }
 
     #[test]
@@ -279,7 +284,7 @@ mod tests {
         assert!(follow.new_lines(&run, at("01:00:01")).is_empty(), "no go yet");
         run.status.as_mut().expect("a status").phase = "Returning".into();
         assert_eq!(
-            follow.new_lines(&run, at("01:00:02")),
+            Vec::from_iter(follow.new_lines(&run, at("01:00:02")).iter().map(|line| plain(line))),
             ["GO: perform the maintenance on worker2 now, then run: maint done worker2-x7k2m"]
         );
         assert!(follow.new_lines(&run, at("01:00:03")).is_empty(), "already printed");

@@ -6,6 +6,7 @@ use super::actions::retry;
 use super::state::{Run, Target};
 use super::transition::{Flow, enter};
 use crate::api::{Action, Author, Phase};
+use crate::code;
 
 impl Run<'_> {
     /// Acknowledges commands that do not apply in this phase, so that they cannot take effect hours later.
@@ -41,10 +42,9 @@ impl Run<'_> {
             (Phase::Held, true) => return,
             (Phase::Returning, true) if retry::can_abort(self.input.maintenance) && !self.has_rebooted() => return,
             (Phase::Held, false) => self.warn(format!(
-                "{} cancelled the run while it was held: the node is left unchanged until `maint cancel {} \
-                 --accept`",
+                "{} cancelled the run while it was held: the node is left unchanged until {}",
                 command.author(),
-                self.name()
+                code!("maint cancel {} --accept", self.name())
             )),
             _ => {
                 self.warn(format!(

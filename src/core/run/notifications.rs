@@ -7,6 +7,8 @@ use crate::api::{
     Author, Circumstances, Explanation, MessageKind, NextStep, Outcome, Phase, Reason, Strategy, Time, Trigger,
     explain_run, next_steps,
 };
+use crate::command;
+use crate::command::Command;
 use crate::config::{Severity, WhenHealed};
 use crate::facts::longhorn::Robustness;
 use crate::facts::{Item, Observation};
@@ -85,14 +87,14 @@ impl Run<'_> {
             .line(format!("{node} is {state}, and all gates passed"))
             .lines((!spec.reason.is_empty()).then(|| format!("requested for: {}", spec.reason)))
             .lines(until.map(|until| format!("valid until {until}; the run is held if you have not finished by then")))
-            .next_step(NextStep::required("When you have finished", format!("maint done {}", self.name())));
+            .next_step(NextStep::required("When you have finished", command!("maint done {}", self.name())));
         go.content.expires_at = deadline;
         self.notify(go);
     }
 
     /// Withdraws the go of a run that was cancelled. The user may not have acted yet.
     pub fn notify_go_cancelled(&mut self, by: &Author) {
-        let (node, abort) = (self.node_name(), format!("maint cancel {} --accept", self.name()));
+        let (node, abort) = (self.node_name(), command!("maint cancel {} --accept", self.name()));
         let headline = format!("do not start on {node}: the go is withdrawn");
         let cancelled = Notification::new(MessageKind::Go, Severity::Warning, headline)
             .line(format!("{by} asked to cancel, but the run continues in case someone has acted"))
@@ -120,10 +122,10 @@ impl Run<'_> {
     fn explained(&self, kind: MessageKind, severity: Severity, explanation: Explanation) -> Notification {
         let step = self.next_step().unwrap_or_else(|| NextStep::optional("Details", self.show_command()));
         let (show, outcome) = (self.show_command(), &self.status.outcome);
-        let details = if step.command == format!("maint explain {outcome}") {
-            format!("Details: `{show}`, `{}`", step.command)
+        let details = if step.command == Command::explain(outcome) {
+            format!("Details: {}, {}", show.code(), step.command.code())
         } else {
-            format!("Details: `{show}` ({outcome})")
+            format!("Details: {} ({outcome})", show.code())
         };
         Notification::new(kind, severity, explanation.headline.clone())
             .explained(explanation)

@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use super::failures::counts_as_unattended;
 use crate::api::{Author, Document, NextStep, Outcome, Phase, after, names};
+use crate::command;
 use crate::config::{BreakerSettings, Settings};
 use crate::facts::{Facts, MaintenanceSummary};
 use crate::mutant;
@@ -207,7 +208,7 @@ pub fn is_known(facts: &Facts) -> bool {
 
 /// What a user does about an open breaker.
 pub fn next_step() -> NextStep {
-    NextStep::required("Fix the cause, then allow unattended runs again", "maint breaker reset")
+    NextStep::required("Fix the cause, then allow unattended runs again", command!("maint breaker reset"))
 }
 
 /// A change of the key `breaker` in `maint-state`.

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use crate::api::{NextStep, Phase, Trigger, after};
+use crate::command::Command;
 use crate::facts::{Facts, MaintenanceSummary};
 
 /// A run was in vain if its node has another request within this many seconds.
@@ -82,7 +83,7 @@ impl<'a> Repeats<'a> {
 
     /// What a user does about a node that repeats.
     pub fn next_step() -> NextStep {
-        NextStep::optional("To find the cause, see", "maint explain repeated-reboots")
+        NextStep::optional("To find the cause, see", Command::explain("repeated-reboots"))
     }
 
     /// Whether this run is needed to recognize that its node repeats.

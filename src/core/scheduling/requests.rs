@@ -23,7 +23,7 @@ use crate::facts::{self, Facts, Item, Node};
 use crate::kured::request;
 
 pub use action::trigger_action;
-pub(crate) use action::{TALOS_REBOOT, unattended_action, unsupported};
+pub(crate) use action::{talos_reboot, unattended_action, unsupported};
 pub(crate) use after_end::is_requested_by_kured;
 pub use after_end::{AfterEnd, returning_request};
 pub(crate) use held_back::kured_silence;

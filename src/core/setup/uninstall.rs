@@ -11,6 +11,7 @@ use jiff::Timestamp;
 
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{Halt, Phase, after, is_expired};
+use crate::code;
 use crate::facts::Restriction;
 use crate::run::FINALIZER;
 
@@ -101,12 +102,18 @@ fn refusal(maintenances: &[Maintenance], paused: Option<&Maintenance>) -> Option
     if let Some(held) = maintenances.iter().find(|maintenance| maintenance.phase() == Phase::Held) {
         let (name, node) = (name(held), &held.spec.node_name);
         return Some(format!(
-            "run {name} is Held, and {node} is not verified\n  hint: run `maint show {name}`, then `maint resume \
-             {name}` or `maint cancel {name} --accept`, and uninstall again"
+            "run {name} is Held, and {node} is not verified\n  hint: run {}, then {} or {}, and uninstall again",
+            code!("maint show {name}"),
+            code!("maint resume {name}"),
+            code!("maint cancel {name} --accept")
         ));
     }
     paused.map(|run| {
-        format!("run {} cannot finish during the halt\n  hint: run `maint unhalt`, and uninstall again", name(run))
+        format!(
+            "run {} cannot finish during the halt\n  hint: run {}, and uninstall again",
+            name(run),
+            code!("maint unhalt")
+        )
     })
 }
 

@@ -285,6 +285,11 @@ impl Access {
     }
 }
 
+/// The URL of the API server that `--server` names, as kubectl takes it. `None` if it is invalid.
+pub fn url_of(server: &str) -> Option<String> {
+    Some(server_url(&address_of(server)).ok()?.to_string().trim_end_matches('/').to_owned())
+}
+
 /// Converts `https://host[:port]` to `host:port`, and leaves other text unchanged.
 fn address_of(server: &str) -> String {
     let Some(rest) = server.strip_prefix("https://") else { return server.to_owned() };

@@ -1,5 +1,8 @@
 //! Errors from building a client or connecting to the cluster.
 
+use maint_core::command;
+use maint_core::command::Command;
+
 /// Why the cluster cannot be queried at all.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
@@ -120,20 +123,25 @@ impl ClientError {
     pub fn remedy(&self) -> String {
         match self {
             Self::NoKubeconfig { .. } => {
-                "pass --kubeconfig PATH, set KUBECONFIG, or run maint in a pod with a service account (a k3s server has \
-                 /etc/rancher/k3s/k3s.yaml, for root); to check files instead of a cluster: maint check --from PATH"
-                    .to_owned()
+                format!(
+                    "pass --kubeconfig PATH, set KUBECONFIG, or run maint in a pod with a service account (a k3s \
+                     server has /etc/rancher/k3s/k3s.yaml, for root); to check files instead of a cluster: {}",
+                    Command::verbatim("maint check --from PATH")
+                )
             }
-            Self::InvalidKubeconfig { .. } => "inspect it with kubectl config view".to_owned(),
+            Self::InvalidKubeconfig { .. } => format!("inspect it with {}", Command::verbatim("kubectl config view")),
             Self::UnknownContext { .. } | Self::NoContext { .. } => {
-                "select a context with --context, or run kubectl config use-context NAME".to_owned()
+                format!(
+                    "select a context with --context, or run {}",
+                    Command::verbatim("kubectl config use-context NAME")
+                )
             }
             Self::Insecure { .. } => {
                 "maint sends credentials only to verified servers; remove insecure-skip-tls-verify and set \
                  certificate-authority(-data)"
                     .to_owned()
             }
-            Self::Credentials { .. } => "test the same credentials with kubectl auth whoami".to_owned(),
+            Self::Credentials { .. } => format!("test the same credentials with {}", command!("kubectl auth whoami")),
             Self::InvalidAddress { .. } => "use host:port in --server and [control_plane] api_servers".to_owned(),
             Self::Unverifiable { .. } => {
                 "set certificate-authority(-data) in the kubeconfig, or pass --config with the address in \
@@ -142,9 +150,11 @@ impl ClientError {
             }
             Self::Build { .. } => "check proxy-url, the certificates and the keys in the kubeconfig".to_owned(),
             Self::Unreachable { .. } => {
-                "check that the server is running and reachable: kubectl get --raw /version; to use another API \
-                 server, pass --server HOST:PORT"
-                    .to_owned()
+                format!(
+                    "check that the server is running and reachable: {}; to use another API server, pass --server \
+                     HOST:PORT",
+                    command!("kubectl get --raw /version")
+                )
             }
             Self::Tls { .. } => {
                 "the certificate must be signed by the cluster's CA and contain the address; to verify another \
@@ -152,7 +162,7 @@ impl ClientError {
                     .to_owned()
             }
             Self::Forbidden { .. } => {
-                "a token may have expired; check the identity with kubectl auth whoami".to_owned()
+                format!("a token may have expired; check the identity with {}", command!("kubectl auth whoami"))
             }
         }
     }

@@ -8,6 +8,7 @@ use http::header::{AUTHORIZATION, HeaderValue};
 use k8s_openapi::api::core::v1::ServiceAccount;
 use kube::api::PostParams;
 use kube::client::Body;
+use maint_core::const_code;
 use maint_core::matrix::classify::one_line;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -162,7 +163,7 @@ impl AccountToken {
 
     /// The error for a denied impersonation.
     pub fn not_impersonated(&self) -> NoToken {
-        self.failure("the permission to `impersonate` it is denied; see `maint doctor`")
+        self.failure(concat!("the permission to `impersonate` it is denied; see ", const_code!("maint doctor")))
     }
 
     fn no_token(&self, why: &str) -> NoToken {

@@ -15,9 +15,15 @@ fn in_terminal(demo: &Demo, command: &str) -> String {
 }
 
 fn with_kubeconfig(kubeconfig: &str, command: &str) -> String {
+    screen(kubeconfig, 80, command)
+}
+
+/// Runs a shell command in a terminal of this width. A line that the terminal itself wraps stays one line, as it does
+/// when a user copies it.
+pub(super) fn screen(kubeconfig: &str, columns: usize, command: &str) -> String {
     let folder = std::path::Path::new(env!("CARGO_BIN_EXE_maint")).parent().expect("a folder");
     let output = Command::new("script")
-        .args(["-qec", &format!("stty cols 80 rows 50; {command}"), "/dev/null"])
+        .args(["-qec", &format!("stty cols {columns} rows 50; {command}"), "/dev/null"])
         .env_clear()
         .envs([("LANG", "C.UTF-8"), ("TERM", "xterm"), ("KUBECONFIG", kubeconfig)])
         .env("PATH", format!("{}:/usr/bin:/bin", folder.display()))

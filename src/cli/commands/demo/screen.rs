@@ -5,8 +5,10 @@ use std::io;
 use std::net::SocketAddr;
 
 use maint_core::api::{Phase, Status};
+use maint_core::command::Command;
 use maint_core::config::Severity;
 use maint_core::jiff::Timestamp;
+use maint_core::text::quoted;
 use maint_core::text::sanitize;
 use maint_sim::demo::{DemoOutput, DemoScenario, Line, LineSource, Outcome, StoryLine};
 use tokio::sync::watch;
@@ -18,8 +20,6 @@ use crate::cli::{Common, Output, terminal};
 
 /// The width of the time and source columns.
 const MARGIN: usize = 20;
-/// The last line of the story.
-const FURTHER: &str = "Every step: maint demo -v   Explore: maint demo --serve   Other nights: --help\n";
 
 /// The demo's output.
 pub struct Screen {
@@ -75,12 +75,12 @@ impl Screen {
     /// Fails if the output is closed.
     pub fn print_access(&mut self, files: Files, page: SocketAddr) -> io::Result<Files> {
         self.keep_serving = true;
+        let [kubeconfig, config] = [files.kubeconfig(), files.config()].map(|path| quoted(&path.display().to_string()));
+        let export = Command::verbatim(format!("export KUBECONFIG={kubeconfig} MAINT_CONFIG={config}"));
         let text = format!(
-            "Status page: http://{page}/\nTo inspect the cluster, run this in another terminal. Its clock is behind real time until the \
-             scenario ends.\n  export KUBECONFIG={} MAINT_CONFIG={}\n  maint status; maint matrix; kubectl get \
-             nodes,maintenances\n\n",
-            files.kubeconfig().display(),
-            files.config().display()
+            "Status page: http://{page}/\nTo inspect the cluster, run this in another terminal. Its clock is behind \
+             real time until the scenario ends.\n  {export}\n  {}\n\n",
+            Command::verbatim("maint status; maint matrix; kubectl get nodes,maintenances")
         );
         self.write(&text)?;
         Ok(files)
@@ -120,7 +120,9 @@ impl DemoOutput for Screen {
     async fn finished(&mut self, outcome: &Outcome) -> io::Result<()> {
         self.time.send_replace(None);
         if !self.keep_serving {
-            return if self.is_verbose { Ok(()) } else { self.write(FURTHER) };
+            let (verbose, serve) = (Command::verbatim("maint demo -v"), Command::verbatim("maint demo --serve"));
+            let further = format!("Every step: {verbose}   Explore: {serve}   Other nights: --help\n");
+            return if self.is_verbose { Ok(()) } else { self.write(&further) };
         }
         let how = if outcome.differences.is_empty() {
             "The scenario has finished."
@@ -129,8 +131,8 @@ impl DemoOutput for Screen {
         };
         let mut interrupts = Interrupts::listen()?;
         self.write(&format!(
-            "\n{how} The cluster and the service keep running in real time. Try:\n  maint report; maint check \
-             n2; maint reboot n2 --action pod\nPress Ctrl-C to stop.\n"
+            "\n{how} The cluster and the service keep running in real time. Try:\n  {}\nPress Ctrl-C to stop.\n",
+            Command::verbatim("maint report; maint check n2; maint reboot n2 --action pod")
         ))?;
         interrupts.next().await;
         Ok(())

@@ -6,6 +6,7 @@ use maint_core::facts::Facts;
 use maint_core::scheduling::requests::AfterEnd;
 use maint_core::scheduling::roll::continues_with;
 use maint_core::text::{list, quoted, sanitize};
+use maint_core::{code, command};
 
 use crate::cli::cluster::Session;
 
@@ -17,7 +18,7 @@ const MAX_NODES: usize = 10;
 /// What follows for the node of the run `name`, which ends without a reboot.
 pub fn notes(session: &Session, facts: &Facts, name: &str, is_cancelled: bool) -> Vec<String> {
     if facts.nodes.known().is_none() || facts.maintenances.known().is_none() {
-        return vec!["cannot determine whether the node's request returns; see `maint status`".to_owned()];
+        return vec![format!("cannot determine whether the node's request returns; see {}", code!("maint status"))];
     }
     let settings = session.leader_settings();
     let found = AfterEnd::of(facts, settings, name, is_cancelled, session.now());
@@ -29,6 +30,10 @@ pub fn roll_note(facts: &Facts, run: &Maintenance) -> Option<String> {
     let nodes = continues_with(facts, run.spec.roll.as_ref()?, run.name());
     let words: Vec<String> = nodes.iter().copied().map(quoted).collect();
     let all = if words.len() > MAX_NODES { "--all".to_owned() } else { words.join(" ") };
-    let note = format!("the rolling reboot continues with {}; to stop it: maint cancel {all}", list(&nodes, MAX_NODES));
+    let note = format!(
+        "the rolling reboot continues with {}; to stop it: {}",
+        list(&nodes, MAX_NODES),
+        command!("maint cancel {all}")
+    );
     (!nodes.is_empty()).then(|| sanitize(&note))
 }

@@ -13,6 +13,7 @@ use maint_core::scheduling::requests::returning_request;
 use maint_core::scheduling::roll::is_left_out;
 use maint_core::stop::{StopEffect, Stopped};
 use maint_core::text::sanitize;
+use maint_core::{code, command};
 use maint_engine::request::Field;
 use serde_json::json;
 
@@ -281,9 +282,9 @@ fn abort_hint(run: &Maintenance) -> String {
     let first = if run.spec.action_done.is_some() {
         "wait until the run is Held".to_owned()
     } else {
-        format!("run `maint done {name} --failed`")
+        format!("run {}", code!("maint done {name} --failed"))
     };
-    format!("if the action will not happen, {first}, and then run `maint cancel {name} --accept`")
+    format!("if the action will not happen, {first}, and then run {}", code!("maint cancel {name} --accept"))
 }
 
 /// What the leader did with a cancel, or else the `expected` effect.
@@ -307,7 +308,8 @@ pub fn describe_cancel(stopped: &Stopped, confirmation: &Result<(), Unconfirmed>
         (.., phase) => format!("NOT cancelled: the run is already committed ({phase}) and continues; {CONTINUES}"),
     };
     if (can_abort(run) || run.phase() == Phase::Held) && !is_accept(run) {
-        text.extend(["\n  to uncordon the node and end the run: maint cancel ", run.name(), " --accept"]);
+        let accept = command!("maint cancel {} --accept", run.name());
+        text = format!("{text}\n  to uncordon the node and end the run: {accept}");
     }
     if is_accept(run) && exit != Exit::Success && awaits_external(run) {
         text.extend(["\n  hint: ", abort_hint(run).as_str()]);
@@ -347,16 +349,17 @@ pub(super) fn cancel_effect(maintenance: &Maintenance, accept: bool) -> Result<&
     let only_held = format!("the run is {phase}: --accept applies only to a Held run, or a failed or external action");
     match phase {
         Phase::Held if is_held_by_hook(maintenance) && accept => Ok("the run ends without the failed post-hook"),
-        Phase::Held if is_held_by_hook(maintenance) => {
-            Err("a post-hook has failed: use `maint resume` to run it again, or --accept to skip it".to_owned())
-        }
+        Phase::Held if is_held_by_hook(maintenance) => Err(format!(
+            "a post-hook has failed: use {} to run it again, or --accept to skip it",
+            code!("maint resume")
+        )),
         Phase::Held if accept => Ok("the node is uncordoned without verification, and the run ends Cancelled"),
         Phase::Held if is_retry_requested(maintenance) => Ok(NOT_RETRIED),
-        Phase::Held => {
-            Err("the run is Held: cancelling uncordons the node without verification; use --accept to confirm, or \
-             `maint resume` to verify again"
-                .to_owned())
-        }
+        Phase::Held => Err(format!(
+            "the run is Held: cancelling uncordons the node without verification; use --accept to confirm, or {} to \
+             verify again",
+            code!("maint resume")
+        )),
         phase if phase.is_terminal() => Err(format!("the run has finished: {phase}")),
         Phase::Uncordoning | Phase::Settling => {
             Err(format!("the run is {phase}: the node is verified, and nothing is left to cancel"))

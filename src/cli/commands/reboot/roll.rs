@@ -7,6 +7,7 @@ use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, Roll};
 use maint_core::api::{CRD_REMEDY, Outcome, Phase};
 use maint_core::scheduling::roll::is_left_out;
 use maint_core::text::{count, quoted, sanitize};
+use maint_core::{code, command};
 
 use super::target::Target;
 use crate::cli::cluster::{Permission, Session, explain};
@@ -75,7 +76,9 @@ pub(super) async fn run(
     let result =
         Box::pin(progress.run(mode, interrupts)).await.map_err(|error| match error.downcast::<std::io::Error>() {
             Ok(error) if mode == Mode::Local => anyhow::anyhow!("the rolling reboot stopped: {error}"),
-            Ok(error) => anyhow::anyhow!("stopped watching the rolling reboot: {error}\n  hint: maint status"),
+            Ok(error) => {
+                anyhow::anyhow!("stopped watching the rolling reboot: {error}\n  hint: {}", command!("maint status"))
+            }
             Err(error) => error,
         });
     let rows = progress.rows;
@@ -83,7 +86,7 @@ pub(super) async fn run(
         rows.iter().filter(|row| row.result == RebootResult::NotRequested).map(|row| quoted(&row.node)).collect();
     let printed = common.print(&RebootReport::new(rows, session.now()), output::reboot);
     if !left.is_empty() {
-        let hint = format!("to continue later, with the same options: maint reboot {}", left.join(" "));
+        let hint = format!("to continue later, with the same options: {}", command!("maint reboot {}", left.join(" ")));
         // The result matters more than a failure to print it.
         let _ = terminal::stderr(&format!("{}\n", sanitize(&hint)));
     }
@@ -122,7 +125,11 @@ impl Progress<'_> {
             }
             let stored = format!("stored a rolling reboot of {} in {}", count(targets.len(), "node"), session.source());
             terminal::stderr(&format!("{stored}; it continues if this terminal closes\n"))?;
-            terminal::stderr("  see: maint status\n  to leave nodes out: maint cancel NODE...\n")?;
+            terminal::stderr(&format!(
+                "  see: {}\n  to leave nodes out: {}\n",
+                command!("maint status"),
+                command!("maint cancel NODE...")
+            ))?;
         }
         if mode == Mode::Detached {
             return Ok(Exit::Success);
@@ -229,7 +236,10 @@ impl Progress<'_> {
     async fn find_last(&mut self, spec: &MaintenanceSpec) -> Option<Maintenance> {
         for row in &mut self.rows {
             row.result = RebootResult::Unfinished;
-            row.message = format!("starts if the last request was stored; to prevent it: maint cancel {}", row.node);
+            row.message = format!(
+                "starts if the last request was stored; to prevent it: {}",
+                command!("maint cancel {}", row.node)
+            );
         }
         self.session.unfinished().await.ok()?.into_iter().find(|run| run.spec.roll == spec.roll)
     }
@@ -287,7 +297,8 @@ impl Progress<'_> {
                     target.row(RebootResult::NotRequested, Some(&name), "the rolling reboot has stopped")
                 }
                 Err(error) => {
-                    let why = format!("NOT cancelled, so it still starts ({error}); run `maint cancel {name}`");
+                    let why =
+                        format!("NOT cancelled, so it still starts ({error}); run {}", code!("maint cancel {name}"));
                     target.row(RebootResult::Unfinished, Some(&name), why)
                 }
             };
@@ -321,7 +332,7 @@ async fn cancelled_runs(session: &Session, target: &Target) -> anyhow::Result<Ve
 
 /// The row of a run whose end was not observed.
 fn unfinished(target: &Target, name: &str) -> RebootRow {
-    target.row(RebootResult::Unfinished, Some(name), format!("see: maint show {name}"))
+    target.row(RebootResult::Unfinished, Some(name), format!("see: {}", command!("maint show {name}")))
 }
 
 fn outcome(run: &Maintenance) -> &str {

@@ -2,6 +2,7 @@
 
 use maint_core::api::UnknownName;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
+use maint_core::command;
 use maint_core::config::PodSelection;
 use maint_core::facts::{Facts, Item, Node};
 use maint_core::preview::{ActionChoice, StartTime};
@@ -62,7 +63,11 @@ pub fn select_nodes<'a>(
     };
     let nodes: Vec<&Node> = facts.nodes.valid().filter(is_selected).collect();
     if nodes.is_empty() {
-        return Err(Failure::usage("no node matches\n  hint: kubectl get nodes --show-labels").into());
+        return Err(Failure::usage(format!(
+            "no node matches\n  hint: {}",
+            command!("kubectl get nodes --show-labels")
+        ))
+        .into());
     }
     Ok(nodes)
 }

@@ -10,6 +10,7 @@ use maint_core::facts::Facts;
 use maint_core::jiff::SignedDuration;
 use maint_core::preview::{self, NodeForecast};
 use maint_core::text::sanitize;
+use maint_core::{command, const_code};
 
 use super::target::Target;
 use crate::cli::cluster::Session;
@@ -39,7 +40,7 @@ pub(super) fn prepare(session: &Session, facts: &Facts, scope: &Scope, target: &
         ..target.spec.clone()
     };
     if session.installation.published.is_none() && !session.installation.is_configured() {
-        let hint = "check the service with `maint status`, or pass its file with --config";
+        let hint = concat!("check the service with ", const_code!("maint status"), ", or pass its file with --config");
         let text = format!("nothing was requested, because the leader's windows and mode are unknown\n  hint: {hint}");
         return Err(Failure { exit: Exit::Unknown, text }.into());
     }
@@ -50,7 +51,7 @@ pub(super) fn prepare(session: &Session, facts: &Facts, scope: &Scope, target: &
     let input = preview::Input { facts, settings, leader: None, scope: None, manual: false, now, at: None };
     let begins = preview::request(&input, &target.spec, scope, target.action.clone()).begins;
     if let Some(why) = &begins.why_never {
-        return never(why, "see `maint windows`");
+        return never(why, concat!("see ", const_code!("maint windows")));
     }
     target.begins = Some(begins);
     Ok(())
@@ -118,6 +119,6 @@ pub(super) async fn queue(session: &Session, common: &Common, targets: &[Target]
         *row = target.row(RebootResult::Queued, Some(maintenance.name()), starts);
     }
     common.print(&RebootReport::new(rows, session.now()), output::reboot)?;
-    terminal::stderr("see: maint plan; cancel: maint cancel NODE\n")?;
+    terminal::stderr(&format!("see: {}; cancel: {}\n", command!("maint plan"), command!("maint cancel NODE")))?;
     result
 }

@@ -2,6 +2,7 @@
 
 use maint_core::api::Time;
 use maint_core::api::v1alpha1::{FindingStatus, Intent, Sentinel, WithdrawnGrant};
+use maint_core::command::plain;
 use maint_core::report::Follow;
 
 use super::*;
@@ -162,7 +163,8 @@ fn details_show_query_grant_lock_and_next_step() {
   next    maint releases the lock once kured on worker2 queries again and is refused, its pod is replaced, or the node reboots"
     );
     assert!(
-        needs.contains("maint keeps kured's lock until it has denied kured's next query; see:\n    maint lock show"),
+        plain(&needs)
+            .contains("maint keeps kured's lock until it has denied kured's next query; see:\n    maint lock show"),
         "{needs}"
     );
 }

@@ -1,6 +1,7 @@
 //! The text and the verdict of `maint matrix`.
 
 use maint_core::api::Reason;
+use maint_core::command::plain;
 use maint_core::facts::FailureKind;
 
 use super::*;
@@ -107,7 +108,7 @@ API server n1 cannot open a connection to the kubelet on n3
 maint only reports problems; nothing was restarted
 next: maint explain KubeletUnreachable
 ";
-    assert_eq!(text(&report, Style { glyphs: Glyphs::Ascii, color: false }), expected);
+    assert_eq!(plain(&text(&report, Style { glyphs: Glyphs::Ascii, color: false })), expected);
 }
 
 #[test]
@@ -152,7 +153,7 @@ fn verdict_is_the_worst_result() {
         assert_eq!(report.verdict, verdict, "{row}");
         let text = text(&report, Style::PLAIN);
         assert!(text.contains(part), "{row}: {text}");
-        if let Some((_, reason)) = text.split_once("maint explain ") {
+        if let Some((_, reason)) = plain(&text).split_once("maint explain ") {
             assert!(reason.trim().parse::<Reason>().is_ok(), "{row}: no such reason: {reason}");
         }
     }

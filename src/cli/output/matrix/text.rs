@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use maint_core::api::{Reason, Status};
+use maint_core::command::Command;
 use maint_core::matrix::{ApiServer, PathResult, PathVerdict, Probe, Readiness};
 use maint_core::text::sanitize;
 use unicode_width::UnicodeWidthStr as _;
@@ -264,7 +265,7 @@ impl MatrixRenderer<'_> {
         }
         line(text, "maint only reports problems; nothing was restarted");
         let first = reasons.first().copied().unwrap_or(Reason::KubeletPathUnknown);
-        line(text, &format!("next: maint explain {first}"));
+        line(text, &format!("next: {}", Command::explain(first)));
     }
 }
 

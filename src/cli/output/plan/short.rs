@@ -16,7 +16,7 @@ use crate::cli::terminal::Style;
 
 /// The most workloads that are named for each kind of downtime.
 const MAX_DOWN: usize = 8;
-/// The most names in any other list, and the most obstacles and warnings.
+/// The most names in any other list, and the most obstacles. All warnings are shown, because one can be about data.
 const MAX_LISTED: usize = 3;
 
 pub(super) fn plan(report: &PlanReport, style: Style) -> String {
@@ -38,7 +38,9 @@ pub(super) fn plan(report: &PlanReport, style: Style) -> String {
     for effect in &report.gates.lasting_effects {
         push(&mut text, &format!("  {} {}", style.mark(Status::Warn), sanitize(effect)));
     }
-    push_some(&mut text, drain.into_iter().flat_map(DrainPlan::warning_texts).collect());
+    for warning in drain.into_iter().flat_map(DrainPlan::warning_texts) {
+        indented(&mut text, &warning);
+    }
     let is_downtime = |kind: NoteKind| matches!(kind, NoteKind::BrieflyDown | NoteKind::WaitsForNode);
     for note in drain.iter().flat_map(|plan| &plan.notes).filter(|note| !is_downtime(note.kind)) {
         indented(&mut text, &note.line(MAX_LISTED));
@@ -66,7 +68,7 @@ fn push_some(text: &mut String, entries: Vec<String>) {
         indented(text, entry);
     }
     if let Some(more @ 1..) = entries.len().checked_sub(MAX_LISTED) {
-        indented(text, &format!("and {more} more"));
+        indented(text, &format!("and {more} more (-v shows all)"));
     }
 }
 

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use maint_core::api::Status;
+use maint_core::command;
 use maint_core::drain::DownUntil;
 use maint_core::preview::{Begin, Drain, Problem, TIME_DEPENDENT_GATES};
 use maint_core::report::FindingReport;
@@ -151,7 +152,12 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
     for run in &report.in_flight {
         push(
             &mut text,
-            &sanitize(&format!("  in progress: {} is {} (maint show {})", run.node, run.phase, run.maintenance)),
+            &sanitize(&format!(
+                "  in progress: {} is {} ({})",
+                run.node,
+                run.phase,
+                command!("maint show {}", run.maintenance)
+            )),
         );
     }
     let width = report.nodes.iter().map(|node| node.node.chars().count()).max().unwrap_or_default();
@@ -176,7 +182,10 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
     if let Some(first) = report.nodes.first() {
         push(&mut text, "");
         let example = report.next.as_ref().unwrap_or(&first.node);
-        push(&mut text, &sanitize(&format!("full plan for one node: maint plan {example}{}", report.arguments)));
+        push(
+            &mut text,
+            &sanitize(&format!("full plan for one node: {}", command!("maint plan {example}{}", report.arguments))),
+        );
     }
     push_not_checked(&mut text, &report.head.not_queried);
     push(&mut text, "");
@@ -217,7 +226,7 @@ pub(super) fn overview(text: &mut String, report: &PlanReport, limit: usize, evi
         None => String::new(),
     };
     let takes = format!("{drain}full run {} (configured)", duration(report.expected_duration_seconds));
-    let pending = report.wish.as_ref().map(|name| format!("{name} (maint show {name})"));
+    let pending = report.wish.as_ref().map(|name| format!("{name} ({})", command!("maint show {name}")));
     let request = pending
         .or_else(|| report.held_back.as_ref()?.request())
         .unwrap_or_else(|| format!("none pending; {}", how_to_request(report)));
@@ -233,7 +242,7 @@ pub(super) fn overview(text: &mut String, report: &PlanReport, limit: usize, evi
     if let Some(run) = &report.in_flight {
         rows.push([
             "in progress".to_owned(),
-            format!("{} is {} (maint show {})", run.maintenance, run.phase, run.maintenance),
+            format!("{} is {} ({})", run.maintenance, run.phase, command!("maint show {}", run.maintenance)),
         ]);
     }
     let rows: Vec<Vec<String>> = rows.into_iter().map(|row| row.map(|cell| sanitize(&cell)).to_vec()).collect();
@@ -249,10 +258,10 @@ fn image_problems(report: &PlanReport) -> impl Iterator<Item = &String> {
 /// Names the command that requests this run. `maint reboot` needs an action.
 fn how_to_request(report: &PlanReport) -> String {
     let (node, scope) = (&report.node, report.scope.as_str());
-    let run = format!("maint run {node} --scope {scope} -- COMMAND");
+    let run = command!("maint run {node} --scope {scope} -- COMMAND");
     match (report.reboots, report.readiness.can_request) {
-        (true, true) if scope == "reboot" => format!("to create one: maint reboot {node}"),
-        (true, true) => format!("to create one: maint reboot {node} --scope {scope}"),
+        (true, true) if scope == "reboot" => format!("to create one: {}", command!("maint reboot {node}")),
+        (true, true) => format!("to create one: {}", command!("maint reboot {node} --scope {scope}")),
         (true, false) => format!("to reboot it with your own command: {run}"),
         (false, _) => format!("to create one: {run}"),
     }
@@ -262,7 +271,7 @@ fn how_to_request(report: &PlanReport) -> String {
 pub(super) fn gates_line(report: &PlanReport) -> String {
     let gates = &report.gates;
     let warnings = maint_core::text::count(gates.warnings, "warning");
-    let (blocking, command) = (gates.stopping.len(), sanitize(&gates.command));
+    let (blocking, command) = (gates.stopping.len(), &gates.command);
     format!("gates: {blocking} blocking, {warnings}, {} passed; details: {command}", gates.fine)
 }
 

@@ -1,6 +1,7 @@
 //! Tests for the text and Markdown output of a post-check.
 
 use maint_core::api::{Evidence, Reason};
+use maint_core::command::plain;
 
 use super::super::Clock;
 use super::*;
@@ -22,7 +23,7 @@ fn line(id: &str, status: Status, reason: Reason, message: &str) -> CheckEntry {
         evidence_left_out: 0,
         since: None,
         until: None,
-        hint: (!passing).then(|| format!("maint explain {reason}")),
+        hint: (!passing).then(|| maint_core::command::Command::explain(reason)),
     }
 }
 
@@ -54,7 +55,7 @@ BLOCKED by longhorn-volumes (LonghornVolumeDegraded)
 
 maint only reports problems; nothing was restarted, uncordoned or written
 ";
-    assert_eq!(post_check(&report, Style::PLAIN), expected);
+    assert_eq!(plain(&post_check(&report, Style::PLAIN)), expected);
     let expected = "\
 ## Post-check: BLOCKED by longhorn-volumes (LonghornVolumeDegraded)
 

@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use maint_core::api::Status;
+use maint_core::command;
 use maint_core::facts::{Listed, MaintenanceReport};
 use serde::Serialize;
 
@@ -48,7 +49,14 @@ impl ReportRow {
     pub(super) fn line(&self, now: Timestamp) -> Option<(Status, String)> {
         let Self { name, message, .. } = self;
         self.is_running.then(|| {
-            (self.status, format!("{message}; open for {}; see: maint report {name}", format_age(self.since, now)))
+            (
+                self.status,
+                format!(
+                    "{message}; open for {}; see: {}",
+                    format_age(self.since, now),
+                    command!("maint report {name}")
+                ),
+            )
         })
     }
 }

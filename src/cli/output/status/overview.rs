@@ -9,6 +9,7 @@ use maint_core::gates::replace_node_name;
 use maint_core::health::Problem;
 use maint_core::preview::{Blocker, Expectation, NodeForecast, Obstacle};
 use maint_core::text::{duration, list};
+use maint_core::{code, command};
 use serde::Serialize;
 
 use super::{NodeRow, RunRow, StatusReport};
@@ -196,7 +197,10 @@ fn note(node: &NodeForecast) -> Option<Note> {
         (Some(blocker), _) => {
             let (explanation, hint) = (blocker.finding.explain(), blocker.finding.hint());
             let advice = if blocker.finding.status == Status::Unknown {
-                "The forecast needs to read what `maint check` reads, as the role maint-checker can; see".to_owned()
+                format!(
+                    "The forecast needs to read what {} reads, as the role maint-checker can; see",
+                    code!("maint check")
+                )
             } else {
                 format!("Fix: {}; see", explanation.remedy)
             };
@@ -279,7 +283,7 @@ fn rolls(runs: &[RunRow]) -> Vec<Note> {
             status: Status::NotApplicable,
             title: "rolling reboot".to_owned(),
             text: list(nodes, MAX_NAMES),
-            next: Some(NextStep::optional("To leave a node out", "maint cancel NODE")),
+            next: Some(NextStep::optional("To leave a node out", command!("maint cancel NODE"))),
         }
     };
     rolls.into_iter().map(note).collect()

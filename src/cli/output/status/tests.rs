@@ -2,6 +2,7 @@
 
 use maint_core::api::v1alpha1::FindingStatus;
 use maint_core::api::{Evidence, Finding, GateId, Moment, Reason, Remediation, SelfResolving, Strategy, Trigger};
+use maint_core::command::plain;
 use maint_core::config::Settings;
 use maint_core::facts::{ConfigMap, DaemonSet, Facts, FailureKind, Item, Lease, Listed, Observation, Pod, Source};
 use maint_core::report::events;
@@ -327,7 +328,7 @@ fn renders_all_sections() {
 – windows and mode: unknown; pass --config FILE
 context k3s, 2026-11-30T01:30:00Z
 ";
-    assert_eq!(status(&world.report(), Style::PLAIN), expected);
+    assert_eq!(plain(&status(&world.report(), Style::PLAIN)), expected);
 }
 
 /// Builds kured's DaemonSet with this lock.
@@ -497,7 +498,7 @@ fn check_status_and_show_print_a_finding_like_its_event() {
         (", since", events::blocking(&run, run.status.as_ref().unwrap(), now).remove(0).note),
     ] {
         let (_, rest) = text.split_once(&format!("worker2 is on hold{age} ")).expect(&text);
-        assert!(details.iter().all(|detail| rest.contains(detail)), "{details:?} in {text}");
+        assert!(details.iter().all(|detail| plain(rest).contains(&*plain(detail))), "{details:?} in {text}");
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use maint_core::api::{Document as _, NextStep, VerifiedBoot, names};
+use maint_core::command;
 use maint_core::facts::{Facts, Node};
 use maint_core::health::HealthInput;
 use maint_core::preview::{Forecast, NodeForecast};
@@ -66,9 +67,9 @@ pub(super) fn ways_out(cluster: &HealthInput<'_>, forecast: &Forecast) -> Vec<Ne
         let skipped =
             facts.nodes.named(node).and_then(|node| maint_core::preview::period_of_node(facts, settings, node, now));
         let command = if skipped.is_some_and(|skipped| skipped.ends_at >= Some(end)) {
-            format!("maint skip {name}")
+            command!("maint skip {name}")
         } else {
-            format!("maint hold {name} --reason skip --for {}h", hours(end))
+            command!("maint hold {name} --reason skip --for {}h", hours(end))
         };
         NextStep::optional(format!("To keep {node} up"), command)
     });
@@ -76,7 +77,7 @@ pub(super) fn ways_out(cluster: &HealthInput<'_>, forecast: &Forecast) -> Vec<Ne
     let ends: Option<Vec<Timestamp>> =
         starts.iter().map(|&(node, at)| schedule_of(facts, settings, node).period_at(at)?.ends_at).collect();
     let all = ends.and_then(|ends| ends.into_iter().max());
-    let all = all.map(|end| NextStep::optional("To keep all nodes up", format!("maint halt --for {}h", hours(end))));
+    let all = all.map(|end| NextStep::optional("To keep all nodes up", command!("maint halt --for {}h", hours(end))));
     own.into_iter().chain(all).collect()
 }
 

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::api::GateId;
+use crate::command::plain;
 
 fn run(status: &Value) -> Maintenance {
     let spec = json!({"nodeName": "n1", "scope": "reboot", "action": "kured", "trigger": "unattended"});
@@ -80,7 +81,7 @@ fn a_run_takes_the_remedy_of_the_finding_that_stopped_it() {
     let unsettled = of("NotSettled", "g (LonghornVolumeDegraded): it lacks one");
     assert_eq!(unsettled.headline, "n1 rebooted, but a volume lacks replicas and is not rebuilding");
     assert_eq!(
-        unsettled.remedy,
+        plain(&unsettled.remedy),
         "this needs the failed replica to recover or be rebuilt. If the run is still held after that, run `maint \
          resume n1-a`"
     );

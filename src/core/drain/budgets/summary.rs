@@ -6,6 +6,8 @@ use serde::Serialize;
 
 use super::{ALLOW_UNHEALTHY, EvictionCheck, Refusal, check_eviction, csi, operator_of, refusal};
 use crate::api::GateId;
+use crate::command;
+use crate::command::Command;
 use crate::drain::operator::Operator;
 use crate::drain::surge_state::Surge;
 use crate::drain::view::{DrainView, PodEntry};
@@ -208,7 +210,7 @@ fn abandoned_verdict(
     };
     let pod = &entries.iter().find(|entry| entry.surge == Surge::Abandoned && is_kept(entry))?.pod.metadata;
     let why = format!("it keeps pod {}, which is left from a surge and has no ReplicaSet any more", pod.name);
-    let advice = format!("delete the pod: kubectl -n {} delete pod {}", pod.namespace, pod.name);
+    let advice = format!("delete the pod: {}", command!("kubectl -n {} delete pod {}", pod.namespace, pod.name));
     Some((BudgetVerdict::Permanent, why, advice))
 }
 
@@ -325,11 +327,11 @@ fn remedy(budget: &PodDisruptionBudget, entries: &[&PodEntry<'_>], expected: i64
 }
 
 /// Returns the command that replaces the pod without an eviction.
-fn restart_command(pod: &Pod) -> Option<String> {
+fn restart_command(pod: &Pod) -> Option<Command> {
     let workload = match (pod.deployment(), pod.controller.as_ref()?) {
         (Some(name), _) => format!("deployment/{name}"),
         (None, owner) if owner.kind == "StatefulSet" => format!("statefulset/{}", owner.name),
         _ => return None,
     };
-    Some(format!("kubectl -n {} rollout restart {workload}", pod.metadata.namespace))
+    Some(command!("kubectl -n {} rollout restart {workload}", pod.metadata.namespace))
 }

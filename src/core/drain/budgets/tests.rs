@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::super::testing::{Cluster, budget_document, merge, now, pod_document, settings, status, with_view};
 use super::*;
+use crate::command::plain;
 use crate::facts::{FailureKind, Observation};
 
 fn unready() -> Value {
@@ -339,7 +340,7 @@ fn each_budget_has_a_verdict_and_a_remedy() {
         ("no pod of it here", web(1), selects(json!({"app": "db"}), json!({})), ""),
     ];
     for (row, pods, budgets, expected) in rows {
-        assert_eq!(verdict(pods, budgets), expected, "{row}");
+        assert_eq!(plain(&verdict(pods, budgets)), expected, "{row}");
     }
 }
 

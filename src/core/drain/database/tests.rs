@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::*;
+use crate::command::plain;
 use crate::drain::DatabaseBaseline;
 use crate::drain::testing::{self, NODE, merge, now, pod_document, settings, with_view};
 use crate::drain::{DrainPlan, EvictionHistory, WaitReason, expected_downtime, next_step};
@@ -248,6 +249,6 @@ fn the_report_names_a_standby_whose_deletion_spreads_the_instances() {
     ];
     for (row, world, expected) in rows {
         let found = world.inspect(|view| crate::report::shared_nodes(view.facts).next());
-        assert_eq!(found.as_deref(), expected, "{row}");
+        assert_eq!(found.as_deref().map(plain).as_deref(), expected, "{row}");
     }
 }

@@ -6,6 +6,7 @@ use super::super::testing::{
     Cluster, budget_document, now, pod_document, settings, stateful_pod, status, with_view, workload,
 };
 use super::DrainPlan;
+use crate::command::plain;
 
 fn plan(cluster: &Cluster) -> DrainPlan {
     with_view(&cluster.facts(now()), &settings(""), now(), |view| DrainPlan::of(view, 1800))
@@ -108,7 +109,7 @@ fn lists_unevictable_pods_first_with_a_remedy() {
     ];
     for (row, pods, budgets, expected) in rows {
         let found = plan(&Cluster { pods, budgets, ..Cluster::default() });
-        assert!(found.to_string().starts_with(expected), "{row}:\n{found}");
+        assert!(plain(&found.to_string()).starts_with(expected), "{row}:\n{found}");
         assert_eq!(found.estimate_seconds.is_none(), row != "nothing", "{row}: an estimate only where nothing blocks");
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::api::names::LABEL_DNS;
 use crate::api::{Remediation, SelfResolving};
+use crate::command;
 use crate::facts::{Constraints, Node, Pod, Taints};
 use crate::gates::GateInput;
 use crate::text::quoted;
@@ -24,7 +25,10 @@ pub(super) fn move_a_pod(input: &GateInput<'_>, pods: &[&Pod], wanted: usize) ->
         return spread(Some(pod));
     }
     let (namespace, name) = (quoted(&pod.metadata.namespace), quoted(&pod.metadata.name));
-    by_user(format!("a pod to move, once another node is available: kubectl -n {namespace} delete pod {name}"))
+    by_user(format!(
+        "a pod to move, once another node is available: {}",
+        command!("kubectl -n {namespace} delete pod {name}")
+    ))
 }
 
 /// For a cluster without a spare node. The old pods count during the rollout, so both new ones can land on one node.
@@ -39,11 +43,13 @@ pub(super) fn spread(pod: Option<&Pod>) -> Remediation {
     );
     let patch = format!(r#"{{"spec":{{"template":{{"spec":{{"topologySpreadConstraints":[{constraint}]}}}}}}}}"#);
     by_user(format!(
-        "this patch, then one pod deleted if they share a node after the rollout: \
-         kubectl -n {} patch deployment {} -p {}",
-        quoted(&pod.metadata.namespace),
-        quoted(name),
-        quoted(&patch)
+        "this patch, then one pod deleted if they share a node after the rollout: {}",
+        command!(
+            "kubectl -n {} patch deployment {} -p {}",
+            quoted(&pod.metadata.namespace),
+            quoted(name),
+            quoted(&patch)
+        )
     ))
 }
 

@@ -2,6 +2,7 @@
 
 use crate::api::names::LABELS_FLUX;
 use crate::api::{Evidence, GateId, Moment, Reason, Status, Strategy};
+use crate::command;
 use crate::drain::{DatabaseBaseline, has_successor, is_pinned};
 use crate::facts::cnpg::{self, Cluster, Database};
 use crate::facts::{Metadata, Pod, TriState};
@@ -105,8 +106,8 @@ impl<'a> ClusterCheck<'a> {
         };
         let Metadata { namespace, name, .. } = &self.cluster.metadata;
         let message = format!(
-            "reconciliation of PostgreSQL cluster {namespace}/{name} is disabled, so {effect}; to enable it, run: \
-             kubectl -n {namespace} annotate clusters.postgresql.cnpg.io {name} {key}-"
+            "reconciliation of PostgreSQL cluster {namespace}/{name} is disabled, so {effect}; to enable it, run: {}",
+            command!("kubectl -n {namespace} annotate clusters.postgresql.cnpg.io {name} {key}-")
         );
         let evidence = Evidence::new(&self.object, format!("metadata.annotations.{key}"), "disabled", "not set");
         draft.push(Problem::new(status, Reason::DatabaseNotReconciled, message, evidence));
@@ -277,7 +278,8 @@ impl<'a> ClusterCheck<'a> {
         }
         let patch = serde_json::json!({"spec": spec});
         format!(
-            "{effect}run: kubectl -n {namespace} patch clusters.postgresql.cnpg.io {name} --type merge -p '{patch}'"
+            "{effect}run: {}",
+            command!("kubectl -n {namespace} patch clusters.postgresql.cnpg.io {name} --type merge -p '{patch}'")
         )
     }
 

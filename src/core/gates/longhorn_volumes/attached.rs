@@ -6,6 +6,7 @@ use super::view::{ReplicaState, VolumeState, format_locations};
 use super::volume::on_deleted_nodes;
 use super::{detached, local};
 use crate::api::{Evidence, Lenient, Moment, Reason, Remediation, SelfResolving, Status, Strategy};
+use crate::command;
 use crate::facts::TriState;
 use crate::facts::longhorn::{Engine, ProcessState, Replica, Robustness};
 use crate::gates::Problem;
@@ -373,7 +374,10 @@ fn second_replica(view: &VolumeState<'_, '_>) -> Option<String> {
     can_grow.then(|| {
         let [namespace, name] = [&*volume.metadata.namespace, &*volume.metadata.name].map(crate::text::quoted);
         let patch = r#"{"spec":{"numberOfReplicas":2}}"#;
-        format!("a second replica: kubectl -n {namespace} patch volumes.longhorn.io {name} --type merge -p '{patch}'")
+        format!(
+            "a second replica: {}",
+            command!("kubectl -n {namespace} patch volumes.longhorn.io {name} --type merge -p '{patch}'")
+        )
     })
 }
 

@@ -15,7 +15,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
         for (object, message) in &run.unrecovered {
             let message = format!("since the run of {}, {message}", run.node_name);
             let evidence = Evidence::new(object, "recovered", "false", "true");
-            let needs = format!("the workload's recovery, or `{}`", accept_command(&run.metadata.name));
+            let needs = format!("the workload's recovery, or {}", accept_command(&run.metadata.name).code());
             draft.push(
                 Problem::new(status, Reason::WorkloadNotRecovered, message, evidence).since(run.ended()).needs(needs),
             );

@@ -2,6 +2,7 @@
 
 use super::Analyzer;
 use crate::api::Explanation;
+use crate::command::Command;
 use crate::matrix::pattern::{Group, Pattern};
 
 /// The parts that the diagnosis knows. The effect and the evidence come from the finding.
@@ -49,6 +50,7 @@ impl Analyzer<'_> {
         let is_server = self.servers.contains(node)
             || self.columns.get(node).is_some_and(|column| column.iter().any(|path| path.diagonal));
         let unit = if is_server { "k3s" } else { "k3s-agent" };
-        format!("on {node}, run `sudo systemctl restart {unit}` (without k3s, restart the kubelet)")
+        let restart = Command::verbatim(format!("sudo systemctl restart {unit}")).code();
+        format!("on {node}, run {restart} (without k3s, restart the kubelet)")
     }
 }

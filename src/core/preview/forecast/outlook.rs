@@ -6,6 +6,7 @@ use jiff::Timestamp;
 
 use super::blocker::{Blocker, heals, is_about_windows};
 use crate::api::{Action, Evidence, Finding, GateId, Moment, Reason, RequestCause, SelfResolving, Status, Trigger};
+use crate::code;
 use crate::config::{Mode, Scope, Zone};
 use crate::facts::{KuredPod, Observation};
 use crate::gates::{self, BatchEvaluation, Draft, GateInput, RunContext};
@@ -275,7 +276,8 @@ fn recorded_matrix_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding
     let name = need.maintenance.as_deref()?;
     let run = query.facts.maintenances.valid().find(|run| run.metadata.name == name)?;
     let reason = *gate.reasons.iter().find(|reason| run.blockers.iter().any(|blocker| blocker == reason.as_str()))?;
-    let message = format!("the leader's probe of the kubelets blocks the request; `maint show {name}` has the paths");
+    let message =
+        format!("the leader's probe of the kubelets blocks the request; {} has the paths", code!("maint show {name}"));
     let evidence = Evidence::new(format!("Maintenance {name}"), "status.findings", reason.as_str(), "none");
     Some(finding(query, gate.id, |draft| draft.block(reason, message, evidence)))
 }

@@ -1,6 +1,7 @@
 //! Names the databases whose instances have ended up on one node. The scheduler does not move them back.
 
 use crate::api::SourceId;
+use crate::command;
 use crate::facts::cnpg::Database;
 use crate::facts::{Constraints, Facts, Node, Pod, Taints};
 
@@ -18,12 +19,11 @@ pub fn shared_nodes(facts: &Facts) -> impl Iterator<Item = String> {
         let standby = database.surplus_standbys().into_iter().find(|pod| would_spread(pod, &database, facts))?;
         let together = database.instances.iter().filter(|pod| pod.node_name == standby.node_name).count();
         Some(format!(
-            "database {} has {together} of its {} instances on {}; to spread them, run: kubectl -n {} delete pod {}",
+            "database {} has {together} of its {} instances on {}; to spread them, run: {}",
             database.cluster.metadata.full_name(),
             database.instances.len(),
             standby.node_name.as_deref()?,
-            standby.metadata.namespace,
-            standby.metadata.name
+            command!("kubectl -n {} delete pod {}", standby.metadata.namespace, standby.metadata.name)
         ))
     })
 }

@@ -6,6 +6,8 @@ use super::skipped::Skipped;
 use super::{NodeResult, Results, WindowInput, WindowRun, WindowVerdict, window_report_name};
 use crate::api::v1alpha1::Regression;
 use crate::api::{Attention, MessageKind, NextStep, Outcome, Reason, approve_command};
+use crate::command;
+use crate::command::Command;
 use crate::config::Severity;
 use crate::notification::{Notification, earlier_hold, kernel_change};
 use crate::text::{count, duration, list, sanitize};
@@ -122,8 +124,7 @@ pub(super) fn notification(
     });
     let stuck = results.skipped.iter().map(|request| &request.reported).find(|request| request.needs_action);
     let step = others.iter().find_map(|run| run.maintenance.next_steps().into_iter().next());
-    let of_stuck =
-        stuck.map(|request| NextStep::required("Fix the cause; see", format!("maint explain {}", request.reason)));
+    let of_stuck = stuck.map(|request| NextStep::required("Fix the cause; see", Command::explain(&request.reason)));
     let unapproved =
         results.skipped.iter().filter(|request| request.reported.reason == Reason::ApprovalRequired.as_str());
     let unapproved: Vec<String> = unapproved.map(|request| request.reported.node.clone()).collect();
@@ -146,7 +147,7 @@ pub(super) fn notification(
     match step {
         Some(step) => report.next_step(step),
         None if verdict == WindowVerdict::Quiet => report,
-        None => report.command(format!("maint report {}", window_report_name(input.span))),
+        None => report.command(command!("maint report {}", window_report_name(input.span))),
     }
 }
 

@@ -198,7 +198,7 @@ fn a_run_held_since_an_earlier_window_comes_first_with_its_command() {
         ["window report: n2 held; n1 verified", "n2 held (NodeNotBack): the cause; a detail"]
     );
     let content = report("auto", &maintenances).outbox.remove(0).content.expect("content");
-    assert_eq!((content.needs_action, content.command), (true, maintenances[1].next_steps().remove(0).command));
+    assert_eq!((content.needs_action, &*content.command), (true, maintenances[1].next_steps()[0].command.line()));
 }
 
 #[test]

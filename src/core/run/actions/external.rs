@@ -4,6 +4,7 @@ use std::ops::ControlFlow::{Break, Continue};
 
 use super::intent;
 use crate::api::{Action, Outcome, Phase, Time};
+use crate::code;
 use crate::config::Severity;
 use crate::facts::Node;
 use crate::run::state::{POLL_SECONDS, Run};
@@ -35,5 +36,5 @@ pub fn abort(run: &mut Run<'_>) -> Flow {
         run.status.outcome = outcome.into();
         return enter(Phase::Held, why);
     }
-    hold(outcome, Severity::Warning, format!("{why}; the run ends after `maint unhalt`"))
+    hold(outcome, Severity::Warning, format!("{why}; the run ends after {}", code!("maint unhalt")))
 }

@@ -18,6 +18,7 @@ use crate::run::state::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target}
 use crate::run::steps::{cordon, hooks, workloads};
 use crate::run::transition::{Flow, Next, commit, end, stay};
 use crate::stop::{self, LATE_CREATE_SECONDS};
+use crate::{command, const_code};
 
 /// Prefix of the status message while a halt pauses the rollback.
 const HALTED: &str = "waiting for unhalt or cancel: ";
@@ -31,7 +32,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
     if run.status.outcome == Outcome::AcceptedUnproven {
         // `cancel --accept` has released the node after the action, and only hooks and workloads are left.
         if run.status.returned_at.is_none() && node.is_some_and(|node| run.has_new_boot(node)) {
-            run.warn("the node has rebooted and is not verified: run `maint post-check`");
+            run.warn(concat!("the node has rebooted and is not verified: run ", const_code!("maint post-check")));
         }
         return finish(run, node);
     }
@@ -111,7 +112,7 @@ fn is_paused_by_halt(run: &mut Run<'_>) -> bool {
 
 fn roll_back(run: &mut Run<'_>, node: &Node) -> Flow {
     if node.boot_id != run.boot_id_before() && !node.boot_id.is_empty() {
-        run.warn("the node rebooted during the rollback: run `maint post-check`");
+        run.warn(concat!("the node rebooted during the rollback: run ", const_code!("maint post-check")));
     }
     let on_hold = run.hold_on(node);
     if let Restriction::Unreadable(why) = &on_hold {
@@ -125,7 +126,8 @@ fn roll_back(run: &mut Run<'_>, node: &Node) -> Flow {
         if keep || was_kept {
             let name = run.node_name();
             run.warn(format!(
-                "the node stays cordoned because of a hold; after its release, run: kubectl uncordon {name}"
+                "the node stays cordoned because of a hold; after its release, run: {}",
+                command!("kubectl uncordon {name}")
             ));
         } else {
             run.warn("the node stays cordoned: maint does not own the cordon");

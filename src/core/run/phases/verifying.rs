@@ -3,6 +3,7 @@
 use std::ops::ControlFlow::Continue;
 
 use crate::api::{Finding, GateId, Moment, Outcome, Phase, Reason, Strategy, Time, after};
+use crate::code;
 use crate::config::Severity;
 use crate::drain::is_only_node;
 use crate::facts::Node;
@@ -33,7 +34,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
             return verification::accept_unverified(run, &command.author());
         }
         if command.accept {
-            let release = format!("run `maint release {}` first", run.node_name());
+            let release = format!("run {} first", code!("maint release {}", run.node_name()));
             run.warn(format!("{} accepted the node while it is on hold: {release}", command.author()));
         }
     }

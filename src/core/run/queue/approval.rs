@@ -8,6 +8,7 @@ use jiff::Timestamp;
 
 use crate::api::v1alpha1::{ApprovalStatus, OperatorCommand, WindowSpan};
 use crate::api::{Finding, GateId, MessageKind, Moment, NextStep, Reason, Status, Strategy, Time, Trigger};
+use crate::command;
 use crate::config::{Mode, Severity};
 use crate::drain::{DrainInput, DrainPlan, DrainView};
 use crate::facts::Node;
@@ -163,9 +164,9 @@ pub fn request(run: &mut Run<'_>, next: &NextWindow, findings: &[Finding]) {
         .line(describe(window))
         .lines(run.expected.map(|expected| expected.describe(window)))
         .lines(plan(run, findings))
-        .line(format!("details: maint plan {}", quoted(node)))
+        .line(format!("details: {}", command!("maint plan {}", quoted(node))))
         .reason(Reason::ApprovalRequired.as_str())
-        .next_step(NextStep::required("To allow it in this window", format!("maint approve {}", quoted(run.name()))))
+        .next_step(NextStep::required("To allow it in this window", command!("maint approve {}", quoted(run.name()))))
         .resolves(run.open_notifications(MessageKind::Approval));
     run.notify(request);
     run.asks_for_approval = true;

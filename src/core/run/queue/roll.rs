@@ -1,6 +1,7 @@
 //! A request of a rolling reboot while it is pending, and what the end of a run means for other requests.
 
 use crate::api::{MessageKind, NextStep, Outcome};
+use crate::command;
 use crate::config::Severity;
 use crate::facts::MaintenanceSummary;
 use crate::notification::Notification;
@@ -49,9 +50,9 @@ impl<'a> Run<'a> {
         let headline = format!("the rolling reboot stopped before {}", list(&nodes, MAX_NODES));
         let after_end = |run: &&MaintenanceSummary| self.after_end(&run.metadata.name, false);
         let step = if nodes.len() > MAX_NODES {
-            NextStep::required("To see the nodes that are left", "maint history")
+            NextStep::required("To see the nodes that are left", command!("maint history"))
         } else {
-            NextStep::required("To continue, with the same options", format!("maint reboot {}", nodes.join(" ")))
+            NextStep::required("To continue, with the same options", command!("maint reboot {}", nodes.join(" ")))
         };
         let stopped = Notification::new(MessageKind::BackedOut, Severity::Warning, headline)
             .line(why)

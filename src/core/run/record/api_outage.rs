@@ -7,6 +7,7 @@ use jiff::Timestamp;
 
 use crate::api::v1alpha1::{FindingStatus, IncidentKind, Maintenance, MaintenanceStatus, OutboxEntry};
 use crate::api::{MessageKind, NextStep, Phase, Time, after};
+use crate::command;
 use crate::config::{Settings, Severity};
 use crate::election::MIN_OUTAGE;
 use crate::gates::predicts_api_outage;
@@ -121,7 +122,7 @@ impl OutageNotices {
             let back = Notification::new(MessageKind::Incident, Severity::Info, headline)
                 .line(format!("resolved: it was away for {}", duration(now.duration_since(self.since).as_secs())))
                 .line(format!("this does not verify {node}; the run reports its own result"))
-                .command(format!("maint show {name}"));
+                .command(command!("maint show {name}"));
             self.queue(back, now);
         }
     }
@@ -144,8 +145,9 @@ impl OutageNotices {
         if !expects_outage || !matches!(phase, Phase::Draining | Phase::Acting | Phase::Returning | Phase::Held) {
             return late.next_step(check_control_plane());
         }
-        late.line(format!("the API is down while {node} is, so {node} has probably not come back"))
-            .next_step(NextStep::required(format!("Check the console and power of {node}"), "kubectl get nodes"))
+        late.line(format!("the API is down while {node} is, so {node} has probably not come back")).next_step(
+            NextStep::required(format!("Check the console and power of {node}"), command!("kubectl get nodes")),
+        )
     }
 
     fn away(&self, what: &str, outage: &OngoingOutage<'_>, settings: &Settings) -> Notification {
@@ -157,5 +159,5 @@ impl OutageNotices {
 }
 
 fn check_control_plane() -> NextStep {
-    NextStep::required("Check the control-plane nodes and etcd", "kubectl get nodes")
+    NextStep::required("Check the control-plane nodes and etcd", command!("kubectl get nodes"))
 }

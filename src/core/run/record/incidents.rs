@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use super::api_outage::{self, RunInFlight};
 use crate::api::v1alpha1::{Incident, IncidentKind, MaintenanceStatus};
 use crate::api::{MessageKind, Phase, Time, after};
+use crate::command;
 use crate::config::Severity;
 use crate::drain::is_only_node;
 use crate::election::Outage;
@@ -183,7 +184,7 @@ fn notify_failure(run: &mut Run<'_>, kind: IncidentKind, what: &str) {
             .line("no other run starts until the cluster has recovered")
             .needs_action(true)
             .reason(kind.as_str());
-    run.notify(failed.command("maint status"));
+    run.notify(failed.command(command!("maint status")));
 }
 
 /// Resolves the notified failures of one kind once all of them have ended.

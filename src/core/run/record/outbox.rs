@@ -2,6 +2,8 @@
 
 use crate::api::MessageKind;
 use crate::api::v1alpha1::OutboxEntry;
+use crate::command;
+use crate::command::Command;
 use crate::mutant;
 use crate::notification::{self, Notification};
 use crate::run::state::Run;
@@ -29,7 +31,7 @@ impl Run<'_> {
     }
 
     /// The command for details. The record of a deleted run is gone by the time that a user reads this.
-    pub fn show_command(&self) -> String {
-        if self.is_deleted() { "maint status".to_owned() } else { format!("maint show {}", self.name()) }
+    pub fn show_command(&self) -> Command {
+        if self.is_deleted() { command!("maint status") } else { command!("maint show {}", self.name()) }
     }
 }

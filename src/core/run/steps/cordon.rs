@@ -3,6 +3,7 @@
 use std::ops::ControlFlow::Continue;
 
 use crate::api::{Outcome, Owner, Phase, Time};
+use crate::code;
 use crate::config::Severity;
 use crate::facts::Node;
 use crate::mutant;
@@ -89,7 +90,7 @@ pub fn hold_if_node_on_hold(run: &mut Run<'_>, node: &Node, what: &str) -> Flow 
     let why = match run.hold_on(node) {
         Restriction::Free => return Continue(()),
         Restriction::SetBy(by) => {
-            format!("{what}, but {by} put the node on hold until `maint release {}`", run.node_name())
+            format!("{what}, but {by} put the node on hold until {}", code!("maint release {}", run.node_name()))
         }
         Restriction::Unreadable(why) => {
             format!("{what}, but cannot determine whether the node is on hold: {why}")

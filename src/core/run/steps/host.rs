@@ -10,6 +10,7 @@ use std::ops::ControlFlow::Continue;
 
 use crate::api::v1alpha1::{ActionFailure, HostReport, HostStatus, MaintenanceStatus};
 use crate::api::{Action, Finding, Moment, Outcome, Phase, Policy, Reason, Time, after};
+use crate::command::Command;
 use crate::facts::{Node, Pod, PodPhase};
 use crate::gates::host::{GATE, warnings};
 use crate::run::actions::failure;
@@ -258,7 +259,7 @@ pub fn warn_of_changes(run: &mut Run<'_>) {
     let Some(host) = active(&run.status).filter(|host| host.examined_at.is_some()).cloned() else { return };
     let (Some(before), Some(after)) = (&host.before, &host.after) else { return };
     for (reason, message, _) in warnings(run.node_name(), before, after, &host.reported_kernel) {
-        run.warn(format!("{message}; see `maint explain {reason}`"));
+        run.warn(format!("{message}; see {}", Command::explain(reason).code()));
         if let Some(host) = run.status.host.as_mut().filter(|_| reason == Reason::NewerKernelInstalled) {
             host.reported_kernel = after.newer_kernel.clone();
         }

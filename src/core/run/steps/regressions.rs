@@ -3,6 +3,7 @@
 use super::drain::storage;
 use crate::api::v1alpha1::{FindingStatus, Regression};
 use crate::api::{Finding, Moment, SelfResolving};
+use crate::code;
 use crate::gates;
 use crate::notification::started_at;
 use crate::run::state::Run;
@@ -19,7 +20,7 @@ pub fn record(run: &mut Run<'_>) -> String {
         run.warn(format!("new since the start of the run: {regression}"));
     }
     if found.len() > MAX_WARNED {
-        run.warn(format!("{}: run `maint post-check`", count(found.len() - MAX_WARNED, "more new problem")));
+        run.warn(format!("{}: run {}", count(found.len() - MAX_WARNED, "more new problem"), code!("maint post-check")));
     }
     let suffix = match found.as_slice() {
         [] => String::new(),

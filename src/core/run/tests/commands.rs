@@ -425,5 +425,5 @@ fn a_run_still_waits_for_the_user_after_a_done_without_a_reboot() {
     report_done(&mut sim);
     sim.advance();
     let step = sim.scene.maintenance.expect("a Maintenance").next_steps().remove(0);
-    assert_eq!((step.required, step.command.as_str()), (true, "maint cancel worker2-1 --accept"));
+    assert_eq!((step.required, step.command.line()), (true, "maint cancel worker2-1 --accept"));
 }

@@ -14,6 +14,7 @@ use crate::api::Phase::{
 };
 use crate::api::SourceId;
 use crate::api::v1alpha1::MaintenanceSpec;
+use crate::command::plain;
 
 const SUCCEEDED: &str = "add-finalizer cordon evict uncordon mark-proven remove-finalizer";
 const CLOSED: &str = "add-finalizer cordon evict take-kured-lock uncordon release-kured-lock remove-finalizer";
@@ -335,7 +336,7 @@ fn forged_query_does_not_release_the_lock() {
     assert!(!sim.done && !sim.scene.lock_value()["maint"].is_null(), "{}", sim.describe());
     let message = sim.status().message;
     assert!(
-        message.ends_with(
+        plain(&message).ends_with(
             "; still: maint holds kured's lock until kured on worker2 queries maint again, or its pod is replaced: \
          kubectl -n kube-system delete pod kured-x"
         ),

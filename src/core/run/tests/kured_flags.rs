@@ -6,6 +6,7 @@ use super::simulation::Simulation;
 use super::table::*;
 use super::world::TARGET;
 use crate::api::{Phase, SourceId};
+use crate::command::plain;
 
 fn with_flags(flags: &[&str]) -> Simulation {
     let mut sim = Simulation::new(by_kured());
@@ -35,7 +36,8 @@ fn a_denied_label_is_reported_and_leaves_no_cordon() {
         sim.scene.rejection = Some(crate::run::Rejection { pod: "uncordon".to_owned(), message, count });
         sim.run();
         let expected = ["`uncordon` was denied: add it to nodeLabels", "--overwrite example.com/lb=on"];
-        let warned = expected.iter().filter(|text| sim.status().warnings.iter().any(|known| known.ends_with(**text)));
+        let warned =
+            expected.iter().filter(|text| sim.status().warnings.iter().any(|known| plain(known).ends_with(**text)));
         assert_eq!(warned.count(), warnings, "{}", sim.describe());
         let node = sim.scene.find(TARGET).unwrap().clone();
         assert_eq!(node["metadata"]["labels"]["example.com/lb"].as_str(), label);
@@ -57,7 +59,8 @@ fn post_reboot_labels_are_set_when_the_node_returns_to_service() {
         sim.run_until(phase, 0);
         event(&mut sim);
         sim.run();
-        let warned = sim.status().warnings.iter().any(|warning| warning.ends_with("--overwrite example.com/lb=on"));
+        let warned =
+            sim.status().warnings.iter().any(|warning| plain(warning).ends_with("--overwrite example.com/lb=on"));
         let found = sim.scene.find(TARGET).unwrap()["metadata"]["labels"]["example.com/lb"].clone();
         assert_eq!((found.as_str(), warned), (label, warns), "{}", sim.describe());
     }

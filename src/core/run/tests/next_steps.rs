@@ -177,7 +177,7 @@ fn the_first_step_of_every_outcome_helps() {
             let step = maintenance.next_steps().into_iter().next();
             assert!(step.is_some() || !matches!(maintenance.phase(), Held | Phase::Failed), "{row}: no next step");
             case.3(&mut sim);
-            let commands = step.iter().flat_map(|step| step.command.split(" && "));
+            let commands = step.iter().flat_map(|step| step.command.line().split(" && "));
             if commands.filter(|command| execute(&mut sim, command)).count() > 0 {
                 // Time has passed without a change, so the first step must not count as the end.
                 sim.advance();

@@ -7,6 +7,7 @@ use super::world::later;
 use crate::api::Phase::{Held, Returning, Settling, Verifying};
 use crate::api::Time;
 use crate::api::v1alpha1::{Content, MaintenanceSpec};
+use crate::command::plain;
 use crate::notification::open;
 use crate::report::delivery::{Origin, layout};
 
@@ -95,7 +96,8 @@ fn a_broken_path_is_explained_in_the_record_and_on_a_phone() {
     break_path(&mut sim);
     sim.run_until(Held, 1);
     let status = sim.status();
-    assert!(status.explanation.is_some() && status.explanation == contents(&sim)[1].explanation);
+    let shown = status.explanation.as_ref().map(|explanation| explanation.map(|part| plain(part).into_owned()));
+    assert!(shown.is_some() && shown == contents(&sim)[1].explanation);
     let origin = Origin { cluster: "home".to_owned(), ..Origin::of(&sim.scene.settings) };
     let laid_out = layout(&status.outbox[1], false, &origin);
     assert_eq!(laid_out.title, "home: worker2 needs you: it rebooted, but API server worker1 cannot reach it");

@@ -7,6 +7,7 @@ use super::table::{halt, unhalt};
 use super::world::{Scene, TARGET};
 use crate::api::v1alpha1::MaintenanceSpec;
 use crate::api::{Phase, Reason, SourceId};
+use crate::command::plain;
 use crate::drain::LabelMove;
 use crate::gates::testing::now;
 use crate::preview::{Forecast, assume_request, forecast};
@@ -242,7 +243,7 @@ fn denied_restore_leaves_a_command_and_no_cordon() {
     sim.scene.cluster.rejects_pods = true;
     sim.run();
     let command = "kubectl -n shop label pod blog-7d-old pod-template-hash=7d maint.dev/pod-template-hash-";
-    assert!(sim.status().warnings.iter().any(|warning| warning.ends_with(command)), "{}", sim.describe());
+    assert!(sim.status().warnings.iter().any(|warning| plain(warning).ends_with(command)), "{}", sim.describe());
     assert_eq!(sim.scene.node_line(), "schedulable");
 }
 

@@ -6,6 +6,7 @@ use super::simulation::{Simulation, operator_command, spec};
 use super::world::{Pods, Scene, TARGET, later};
 use crate::api::v1alpha1::MaintenanceSpec;
 use crate::api::{Phase, SourceId, names};
+use crate::command::plain;
 
 pub(super) const POD: &str =
     "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer";
@@ -158,7 +159,7 @@ pub(super) fn check(rows: &[Row]) {
             .chain(status.warnings.iter().cloned())
             .chain([status.message.clone()])
             .collect();
-        assert!(texts.iter().any(|text| text.contains(row.text)), "{name}: {texts:#?}");
+        assert!(texts.iter().any(|text| plain(text).contains(row.text)), "{name}: {texts:#?}");
         if sim.phase().is_terminal() {
             assert!(sim.done, "{name}: not done");
             sim.assert_nothing_left(name);

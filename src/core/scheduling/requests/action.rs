@@ -1,13 +1,17 @@
 //! The action of a reboot for which no user has chosen one.
 
 use crate::api::Action;
+use crate::command::Command;
 use crate::config::Settings;
 use crate::facts::{Distribution, Facts, Node};
 use crate::kured::{Flag, Flags, LockLocations, find_locks, is_gated, kured_container, sentinel_of};
 use crate::text::quoted;
+use crate::{code, command};
 
 /// The supported way to reboot Talos, which has no `systemctl`.
-pub(crate) const TALOS_REBOOT: &str = "maint run NODE --scope reboot -- talosctl reboot --nodes ADDRESS";
+pub(crate) fn talos_reboot(node: &str) -> Command {
+    command!("maint run {} --scope reboot -- talosctl reboot --nodes ADDRESS", quoted(node))
+}
 
 /// The action for a node's trigger. kured reboots only a node that has a sentinel, so maint must be able to create one.
 /// Fails if no action is available, or if it is unknown whether kured is installed.
@@ -18,12 +22,12 @@ pub fn trigger_action(facts: &Facts, settings: &Settings, node: &Node) -> Result
     match (settings.requests.action, unattended_action(facts, settings)?) {
         (None | Some(Action::Kured), Action::Kured) if has_sentinel => supported(Action::Kured),
         (None | Some(Action::Pod), _) if settings.action.pod.enabled => supported(Action::Pod),
-        (_, Action::Kured) => {
-            Err("maint cannot create kured's sentinel file: set [kured.sentinel] enabled = true and \
-             check it with `maint doctor`, or use action `pod`"
-                .to_owned())
-        }
-        _ => Err("[requests] action is `kured`, but no kured queries maint (see `maint doctor`)".to_owned()),
+        (_, Action::Kured) => Err(format!(
+            "maint cannot create kured's sentinel file: set [kured.sentinel] enabled = true and check it with {}, or \
+             use action `pod`",
+            code!("maint doctor")
+        )),
+        _ => Err(format!("[requests] action is `kured`, but no kured queries maint (see {})", code!("maint doctor"))),
     }
 }
 
@@ -38,8 +42,8 @@ pub(crate) fn unattended_action(facts: &Facts, settings: &Settings) -> Result<Ac
         LockLocations::Unreadable(why) => Err(why),
         _ if settings.action.pod.enabled => Ok(Action::Pod),
         LockLocations::NotInstalled => {
-            Err("kured is not installed and action `pod` is not enabled: set [action.pod] enabled = true, or \
-                 use maint run"
+            Err("kured is not installed and action `pod` is not enabled: set [action.pod] enabled = true, or use \
+                 `maint run`"
                 .to_owned())
         }
         LockLocations::Found(_) => {
@@ -66,7 +70,5 @@ pub(crate) fn unsupported(facts: &Facts, settings: &Settings, node: &Node, actio
         }
         Action::External => false,
     };
-    needs_systemctl.then(|| {
-        format!("Talos has no systemctl: use `{}`", TALOS_REBOOT.replacen("NODE", &quoted(&node.metadata.name), 1))
-    })
+    needs_systemctl.then(|| format!("Talos has no systemctl: use {}", talos_reboot(&node.metadata.name).code()))
 }

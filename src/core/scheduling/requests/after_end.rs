@@ -5,6 +5,7 @@ use jiff::Timestamp;
 use super::{triggers_of, unserved};
 use crate::api::names::ANNOTATION_LAST_QUERY;
 use crate::api::{Action, Document as _, LastQuery, Outcome, Phase, Trigger};
+use crate::command;
 use crate::config::Settings;
 use crate::facts::{Facts, MaintenanceSummary, Node};
 use crate::kured::backoff::{Attempt, Backoff};
@@ -67,7 +68,10 @@ impl AfterEnd {
             self.not_before.map_or_else(|| otherwise.to_owned(), |at| format!("at {}", local_time(at, settings)))
         };
         let ended = self.ended.iter().map(|name| {
-            format!("the earlier request {name} has ended too; to queue it again: maint reboot {word} --tonight")
+            format!(
+                "the earlier request {name} has ended too; to queue it again: {}",
+                command!("maint reboot {word} --tonight")
+            )
         });
         let returns = self.requesters.iter().map(|requester| match requester {
             Requester::Kured => format!("kured will ask again {} if {node} still needs a reboot", when("shortly")),
@@ -77,7 +81,7 @@ impl AfterEnd {
             Requester::User(name) => format!("the request {name} returns {} and waits for a window", when("now")),
         });
         let skip = (self.is_cancelled && !self.requesters.is_empty())
-            .then(|| format!("to keep {node} up until the next window has closed: maint skip {word}"));
+            .then(|| format!("to keep {node} up until the next window has closed: {}", command!("maint skip {word}")));
         ended.chain(returns).chain(skip).collect()
     }
 }

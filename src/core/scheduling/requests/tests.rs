@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::api::names::{ANNOTATION_PROVEN, ANNOTATION_REBOOT_REQUESTED, ANNOTATION_TRIGGERS};
+use crate::command::plain;
 use crate::facts::{FailureKind, Observation};
 use crate::gates::testing::{ago, known, node, now, valid};
 use crate::testing::settings;
@@ -172,7 +173,8 @@ fn the_end_of_a_run_says_which_requests_end_or_return() {
     };
     for (row, (runs, is_cancelled, expected)) in rows.into_iter().enumerate() {
         let found = sentences(&node("worker2"), &runs, is_cancelled).expect("the same boot");
-        let fits = found.len() == expected.len() && found.iter().zip(expected).all(|(text, part)| text.contains(part));
+        let fits =
+            found.len() == expected.len() && found.iter().zip(expected).all(|(text, part)| plain(text).contains(part));
         assert!(fits, "{row}: {found:?}");
     }
     let mut other = node("worker2");

@@ -4,6 +4,8 @@ use std::fmt;
 
 use crate::api::SourceId;
 use crate::api::names::TAINT_REBOOT_PENDING;
+use crate::command;
+use crate::command::Command;
 use crate::drain::{Eviction, LabelMove, Leftover};
 use crate::facts::{Facts, FailureKind, Observation, Pod, TaintEffect};
 use crate::scheduling::steering::TaintChange;
@@ -37,13 +39,13 @@ impl Cleanup {
     }
 
     /// The command with which a user removes the leftover.
-    pub fn command(&self) -> String {
+    pub fn command(&self) -> Command {
         match self {
             Self::Untaint(change) => {
-                format!("kubectl taint node {} {TAINT_REBOOT_PENDING}:{}-", change.node, TaintEffect::PreferNoSchedule)
+                command!("kubectl taint node {} {TAINT_REBOOT_PENDING}:{}-", change.node, TaintEffect::PreferNoSchedule)
             }
             Self::Restore(change) => change.command(),
-            Self::Evict(eviction) => format!("kubectl -n {} delete pod {}", eviction.namespace, eviction.name),
+            Self::Evict(eviction) => command!("kubectl -n {} delete pod {}", eviction.namespace, eviction.name),
         }
     }
 }

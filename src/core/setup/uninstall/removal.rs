@@ -13,6 +13,7 @@ use serde_json::json;
 use super::{cleanups, is_unfinished};
 use crate::api::NextStep;
 use crate::api::v1alpha1::{HookState, HookStatus, Maintenance};
+use crate::command::Command;
 use crate::facts::Observation;
 use crate::health::{self, Health, HealthInput, Level, Problem, ProblemKind};
 use crate::kured::lock::Entry;
@@ -20,10 +21,9 @@ use crate::kured::{LockLocation, LockLocations, find_locks, hold, queries_any_in
 use crate::run::FINALIZER;
 use crate::state::installation::Presence;
 use crate::text::quoted;
+use crate::{command, const_code};
 
 pub use node::exclusion;
-
-const GUIDE: &str = "maint explain removed-during-a-run";
 
 /// What was found.
 #[derive(Default)]
@@ -33,11 +33,11 @@ struct Findings {
     /// What maint has left.
     leftovers: Vec<String>,
     /// The commands that are safe now, in their order.
-    commands: Vec<String>,
+    commands: Vec<Command>,
 }
 
 impl Findings {
-    fn add(&mut self, leftover: String, commands: impl IntoIterator<Item = String>) {
+    fn add(&mut self, leftover: String, commands: impl IntoIterator<Item = Command>) {
         self.leftovers.push(leftover);
         self.commands.extend(commands);
     }
@@ -57,11 +57,14 @@ pub fn after_removal(input: &HealthInput<'_>, presence: &Presence) -> Option<Hea
         return Some(not_installed(input, kured));
     }
     let next = match (commands.is_empty(), obstacles.is_empty()) {
-        (true, _) => NextStep::required("Nothing can be cleaned up yet. Run `maint status` again later, or see", GUIDE),
-        (false, true) => NextStep::required("To clean up", commands.join(" && ")),
+        (true, _) => NextStep::required(
+            concat!("Nothing can be cleaned up yet. Run ", const_code!("maint status"), " again later, or see"),
+            Command::explain("removed-during-a-run"),
+        ),
+        (false, true) => NextStep::required("To clean up", Command::chain(&commands)),
         (false, false) => NextStep::required(
-            "To clean up what is safe now; `maint status` prints the rest later",
-            commands.join(" && "),
+            concat!("To clean up what is safe now; ", const_code!("maint status"), " prints the rest later"),
+            Command::chain(&commands),
         ),
     };
     let summary = "REMOVED: maint is not installed, and has not cleaned up";
@@ -78,7 +81,7 @@ pub fn after_removal(input: &HealthInput<'_>, presence: &Presence) -> Option<Hea
 fn not_installed(input: &HealthInput<'_>, kured: Option<String>) -> Health {
     let mut health = health::assess(input);
     health.problems.retain(|problem| !matches!(problem.kind, ProblemKind::NoLeader | ProblemKind::KuredNotGated));
-    let next = NextStep::required("To check the cluster before you install maint", "maint doctor --pre");
+    let next = NextStep::required("To check the cluster before you install maint", command!("maint doctor --pre"));
     let problem = Problem::new(ProblemKind::NoLeader, Level::Broken, "NOT INSTALLED: no run starts or continues", next);
     let position = health.problems.partition_point(|other| other.level > problem.level);
     health.problems.insert(position, Problem { details: Vec::from_iter(kured), ..problem });
@@ -138,7 +141,8 @@ fn find(input: &HealthInput<'_>) -> Findings {
         let lock = format!("{}/{}", location.namespace, location.name);
         for entry in entries.iter().filter(|entry| hold::is_maint_entry(entry)) {
             let holder = &entry.node_id;
-            let command = format!("{} --daemon-set {}", crate::kured::release::command(holder, false), quoted(&lock));
+            let command =
+                crate::kured::release::command(holder, false).with(&format!(" --daemon-set {}", quoted(&lock)));
             found.add(format!("{holder} holds kured's lock"), (is_known && rebooting.is_empty()).then_some(command));
         }
     }
@@ -160,16 +164,16 @@ fn locks(input: &HealthInput<'_>) -> Option<Vec<(LockLocation, Vec<Entry>)>> {
 }
 
 /// The commands that delete a run. They keep the finalizers of other programs.
-fn deletion(run: &Maintenance) -> Vec<String> {
+fn deletion(run: &Maintenance) -> Vec<Command> {
     let (name, mut commands) = (quoted(run.name()), Vec::new());
     let (own, others): (Vec<&String>, Vec<&String>) =
         run.metadata.finalizers.iter().flatten().partition(|finalizer| *finalizer == FINALIZER);
     if !own.is_empty() {
         let patch = json!({"metadata": {"finalizers": others}}).to_string();
-        commands.push(format!("kubectl patch maintenance {name} --type=merge -p {}", quoted(&patch)));
+        commands.push(command!("kubectl patch maintenance {name} --type=merge -p {}", quoted(&patch)));
     }
     if run.metadata.deletion_timestamp.is_none() {
-        commands.push(format!("kubectl delete maintenance {name} --ignore-not-found"));
+        commands.push(command!("kubectl delete maintenance {name} --ignore-not-found"));
     }
     commands
 }

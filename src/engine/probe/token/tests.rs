@@ -8,6 +8,7 @@ use super::*;
 use crate::client::{FailureClass, classify};
 use crate::runtime::Clock;
 use crate::testing::{client, env, json as result, no_response, status};
+use maint_core::command::plain;
 
 const PATH: &str = "/api/v1/namespaces/maint/serviceaccounts/maint-probe/token";
 
@@ -69,7 +70,7 @@ async fn uses_the_old_token_until_expiry_if_renewal_fails() {
     env.clock.sleep(Duration::from_secs(171)).await;
     let error = token.bearer().await.expect_err("29 s before its end").to_string();
     assert_eq!(
-        error,
+        plain(&error),
         "cannot act as service account maint/maint-probe: the permission to `impersonate` it is denied; see `maint doctor`"
     );
 }
@@ -89,7 +90,7 @@ async fn reports_token_failures_before_the_readyz_timeout() {
         assert!(env.clock.instant().duration_since(started) < Duration::from_secs(5), "{row}: too late");
         for result in many {
             let error = result.expect_err(row).to_string();
-            assert!(error.ends_with(expected), "{row}: {error}");
+            assert!(plain(&error).ends_with(expected), "{row}: {error}");
         }
         assert_eq!(*sent.lock().expect("lock"), 1, "{row}");
     }

@@ -8,6 +8,7 @@ use super::installation;
 use super::lock::{LOCK_HINT, Released};
 use crate::api::v1alpha1::WithdrawnGrant;
 use crate::api::{MessageKind, Phase, QueryOrigin, Time, after};
+use crate::command;
 use crate::config::Severity;
 use crate::facts::Node;
 use crate::kured::LockLocations;
@@ -80,7 +81,7 @@ impl Run<'_> {
         let pods = self.kured_pods().unwrap_or_default();
         let faster = pods.first().map_or_else(String::new, |pod| {
             let (namespace, name) = (&pod.metadata.namespace, &pod.metadata.name);
-            format!(", or its pod is replaced: kubectl -n {namespace} delete pod {name}")
+            format!(", or its pod is replaced: {}", command!("kubectl -n {namespace} delete pod {name}"))
         });
         format!("until kured on {node} queries maint again{faster}")
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::api::Phase;
+use crate::command;
 use crate::facts::Node;
 use crate::kured::Flag;
 use crate::run::state::Run;
@@ -34,9 +35,8 @@ pub fn leave_to_user(run: &mut Run<'_>, labels: &mut BTreeMap<String, String>) {
     if !labels.is_empty() {
         let pairs: Vec<String> = std::mem::take(labels).iter().map(|(key, value)| format!("{key}={value}")).collect();
         run.warn(format!(
-            "kured's post-reboot labels are not set; after the uncordon, run: kubectl label node {} --overwrite {}",
-            run.node_name(),
-            pairs.join(" ")
+            "kured's post-reboot labels are not set; after the uncordon, run: {}",
+            command!("kubectl label node {} --overwrite {}", run.node_name(), pairs.join(" "))
         ));
     }
 }

@@ -3,6 +3,7 @@
 //! If several DaemonSets run kured (node pools), all their locks count, because any of them can allow a reboot.
 
 use crate::api::{Phase, Time};
+use crate::const_code;
 use crate::facts::Node;
 use crate::kured::{LockLocation, LockLocations, hold};
 use crate::mutant;
@@ -10,7 +11,7 @@ use crate::run::effect::{Effect, LockChange, SetLock};
 use crate::run::state::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 
 /// Command that shows who holds kured's lock.
-pub const LOCK_HINT: &str = "see: maint lock show";
+pub const LOCK_HINT: &str = concat!("see ", const_code!("maint lock show"));
 
 /// Whether kured's lock names the target.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,6 +2,7 @@
 
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{Action, LastQuery, Phase, Time, after, names};
+use crate::command;
 use crate::facts::Node;
 use crate::run::state::Run;
 use crate::scheduling::requests;
@@ -50,7 +51,7 @@ pub fn is_requested_by_kured(run: &Run<'_>, node: Option<&Node>) -> bool {
 pub fn leftover_warning(node: &Node) -> Option<String> {
     node.metadata.annotations.contains_key(names::ANNOTATION_KURED_IN_PROGRESS).then(|| {
         let (key, name) = (names::ANNOTATION_KURED_IN_PROGRESS, &node.metadata.name);
-        format!("annotation {key} is still on the node: kubectl annotate node {name} {key}-")
+        format!("annotation {key} is still on the node: {}", command!("kubectl annotate node {name} {key}-"))
     })
 }
 

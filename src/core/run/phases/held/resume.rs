@@ -3,6 +3,7 @@
 use std::ops::ControlFlow::Continue;
 
 use crate::api::{Action, Author, Moment, Outcome, Phase, Time, after};
+use crate::code;
 use crate::facts::Node;
 use crate::run::actions::kured::commit;
 use crate::run::actions::{pod, retry};
@@ -68,7 +69,10 @@ pub fn drop_if_prevented(run: &mut Run<'_>, node: &Node) {
     if retry::hold_prevents_resume(run.input.maintenance, node, command.accept, run.input.now) {
         run.acknowledge_resume();
         let (by, node) = (command.author(), run.node_name());
-        run.warn(format!("{by} resumed the run while the node is on hold: run `maint release {node}` first"));
+        run.warn(format!(
+            "{by} resumed the run while the node is on hold: run {} first",
+            code!("maint release {node}")
+        ));
     }
 }
 

@@ -4,6 +4,7 @@ use std::ops::ControlFlow::Continue;
 
 use crate::api::v1alpha1::ActionFailure;
 use crate::api::{Action, MessageKind, Moment, Outcome, Phase, Status, Time};
+use crate::command;
 use crate::config::Severity;
 use crate::facts::Node;
 use crate::notification::Notification;
@@ -75,8 +76,8 @@ pub fn hold_on_failure(run: &mut Run<'_>, node: &Node) -> Flow {
     }
     if is_new {
         run.status.message = format!(
-            "the action ended with {failure}, which a reboot also causes: waiting for a new boot ID; to abort: maint cancel {} --accept",
-            run.name()
+            "the action ended with {failure}, which a reboot also causes: waiting for a new boot ID; to abort: {}",
+            command!("maint cancel {} --accept", run.name())
         );
         run.note(run.status.message.clone());
     }
@@ -109,7 +110,7 @@ fn retry_when_idle(run: &mut Run<'_>, node: &Node, failure: &ActionFailure, is_n
 
 fn report_kured(run: &mut Run<'_>, failure: &ActionFailure) {
     let (namespace, pod) = failure.pod.split_once('/').unwrap_or_default();
-    let (node, logs) = (run.node_name(), format!("kubectl -n {namespace} logs --previous {pod}"));
+    let (node, logs) = (run.node_name(), command!("kubectl -n {namespace} logs --previous {pod}"));
     let what = format!("kured failed with {failure} instead of rebooting {node}");
     run.status.message = format!("{what}; see: {logs}");
     run.warn(run.status.message.clone());

@@ -5,6 +5,7 @@ use super::progress::DrainState;
 use crate::api::names::{ANNOTATION_SURGE, LABEL_RELEASED};
 use crate::api::v1alpha1::{SurgeStatus, TimelineEntry};
 use crate::api::{CRD_REMEDY, Outcome, Phase, Time, after};
+use crate::const_code;
 use crate::drain::{DrainStep, DrainView, LabelMove, Leftover, SurgeWait, WaitReason, WaitingPod, surge_timeout};
 use crate::facts::Pod;
 use crate::run::actions::failure;
@@ -163,7 +164,7 @@ pub fn restore(run: &mut Run<'_>) {
         run.warn(format!("a pod could not be returned to its ReplicaSet; run: {}", change.command()));
     }
     if !is_known {
-        run.warn("pods may still be released from their ReplicaSets; run `maint doctor`");
+        run.warn(concat!("pods may still be released from their ReplicaSets; run ", const_code!("maint doctor")));
     }
     run.status.surges.clear();
     run.requeue_in(0);

@@ -3,6 +3,7 @@
 use super::job::{self, JobState};
 use crate::api::v1alpha1::{HookStage, HookState, HookStepStatus};
 use crate::api::{Outcome, Phase, Time, after, names};
+use crate::code;
 use crate::run::actions::failure;
 use crate::run::effect::{Effect, HookAttempt};
 use crate::run::state::{FAST_POLL_SECONDS, Run};
@@ -119,7 +120,7 @@ impl StepCopy {
             (JobState::Complete, _) => return self.pass(run),
             (JobState::Failed(reason), _) => job::describe_failure(run, &id, reason),
             (JobState::Missing, _) if self.stored.job_seen => "its Job was deleted".to_owned(),
-            (JobState::Missing, Some(why)) => format!("its Job was rejected (see `maint doctor`): {why}"),
+            (JobState::Missing, Some(why)) => format!("its Job was rejected (see {}): {why}", code!("maint doctor")),
             (found, _) if has_come(run, &self.stored.deadline) => job::describe_timeout(run, &id, found),
             (found, _) => {
                 self.stored.job_seen |= matches!(found, JobState::Unfinished(_));

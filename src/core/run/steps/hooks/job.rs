@@ -1,6 +1,7 @@
 //! Reads the Job of an attempt and its pods. Messages never quote a pod's output, which may contain a secret.
 
 use crate::api::names::HOOKS;
+use crate::code;
 use crate::facts::{Item, Job, Listed, Pod, TriState};
 use crate::run::state::Run;
 
@@ -55,16 +56,16 @@ pub fn has_no_live_pod(run: &Run<'_>, name: &str) -> bool {
 pub fn describe_failure(run: &Run<'_>, name: &str, reason: &str) -> String {
     let pods = pods(run, name).unwrap_or_default();
     match pods.iter().find_map(|pod| pod.diagnosis.as_ref()?.exit.as_ref()) {
-        Some(exit) => format!("exit code {}, see `kubectl -n {HOOKS} logs job/{name}`", exit.code),
-        None => format!("its Job ended with {reason}, see `kubectl -n {HOOKS} describe job {name}`"),
+        Some(exit) => format!("exit code {}, see {}", exit.code, code!("kubectl -n {HOOKS} logs job/{name}")),
+        None => format!("its Job ended with {reason}, see {}", code!("kubectl -n {HOOKS} describe job {name}")),
     }
 }
 
 pub fn describe_timeout(run: &Run<'_>, name: &str, job: JobState<'_>) -> String {
     let cause = match (job, pods(run, name).as_deref()) {
-        (JobState::Missing, _) => "its Job could not be created, see `maint doctor`".to_owned(),
+        (JobState::Missing, _) => format!("its Job could not be created, see {}", code!("maint doctor")),
         (JobState::Unreadable, _) | (_, None) => format!("cannot read the Jobs and pods in namespace {HOOKS}"),
-        (_, Some([])) => format!("its Job has no pod, see `kubectl -n {HOOKS} get events`"),
+        (_, Some([])) => format!("its Job has no pod, see {}", code!("kubectl -n {HOOKS} get events")),
         (_, Some([pod, ..])) => match pod.diagnosis.as_ref().and_then(|diagnosis| diagnosis.waiting.as_ref()) {
             Some(cause) => format!("its pod cannot start ({})", cause.reason),
             None if pod.node_name.is_none() => "no other node accepts its pod".to_owned(),

@@ -223,7 +223,7 @@ const CLOSING: &[Row] = &[
         .messages("started:info held:critical")
         .says(
             "closing kured's grant; the node stays cordoned until then: worker3 holds kured's lock on \
-             DaemonSet kube-system/kured (see: maint lock show)",
+             DaemonSet kube-system/kured (see `maint lock show`)",
         ),
     case("another holder releases the lock")
         .spec(by_kured)

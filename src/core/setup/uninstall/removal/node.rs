@@ -5,11 +5,13 @@ use serde_json::{Value, json};
 
 use crate::api::names::{ANNOTATION_EXCLUDED, ANNOTATION_OWNER, LABEL_EXCLUDED};
 use crate::api::v1alpha1::Maintenance;
+use crate::command::Command;
 use crate::facts::Node;
 use crate::monitor::{CONDITION_REASON, NodeCondition};
 use crate::run::is_verified;
 use crate::stop::Stop;
 use crate::text::quoted;
+use crate::{code, command};
 
 /// Why a reboot may be under way, given the node's unfinished runs.
 pub(super) fn why_rebooting(node: &Node, runs: &[&Maintenance], is_locked_by_kured: bool) -> Option<String> {
@@ -38,23 +40,23 @@ fn has_rebooted(run: &Maintenance, node: &Node) -> bool {
 }
 
 /// maint's exclusion of the node from load balancers, with the commands that remove it.
-pub fn exclusion(node: &Node) -> Option<(String, Vec<String>)> {
+pub fn exclusion(node: &Node) -> Option<(String, Vec<Command>)> {
     node.metadata.annotations.get(ANNOTATION_EXCLUDED)?;
     let (name, (key, _)) = (quoted(&node.metadata.name), LABEL_EXCLUDED);
-    let label = node.has_own_exclusion_label().then(|| format!("kubectl label node {name} {key}-"));
-    let commands = label.into_iter().chain([format!("kubectl annotate node {name} {ANNOTATION_EXCLUDED}-")]);
+    let label = node.has_own_exclusion_label().then(|| command!("kubectl label node {name} {key}-"));
+    let commands = label.into_iter().chain([command!("kubectl annotate node {name} {ANNOTATION_EXCLUDED}-")]);
     Some((format!("{name} is excluded from external load balancers"), commands.collect()))
 }
 
 /// Each leftover on the node, with the commands that remove it.
-pub(super) fn leftovers(node: &Node, now: Timestamp) -> Vec<(String, Vec<String>)> {
+pub(super) fn leftovers(node: &Node, now: Timestamp) -> Vec<(String, Vec<Command>)> {
     let (name, mut found) = (quoted(&node.metadata.name), Vec::from_iter(exclusion(node)));
     let has_owner = node.metadata.annotations.contains_key(ANNOTATION_OWNER);
-    let owner = has_owner.then(|| format!("kubectl annotate node {name} {ANNOTATION_OWNER}-"));
+    let owner = has_owner.then(|| command!("kubectl annotate node {name} {ANNOTATION_OWNER}-"));
     // As in a rollback, the cordon of a hold stays, and so does one that maint has handed over to a hold.
     match owner {
         Some(owner) if node.is_cordoned_by_maint() && !Stop::hold_of_cordon(node, now).is_set() => {
-            found.push((format!("{name} is cordoned by maint"), vec![format!("kubectl uncordon {name}"), owner]));
+            found.push((format!("{name} is cordoned by maint"), vec![command!("kubectl uncordon {name}"), owner]));
         }
         Some(owner) => {
             let cordon =
@@ -68,7 +70,7 @@ pub(super) fn leftovers(node: &Node, now: Timestamp) -> Vec<(String, Vec<String>
     if !kinds.is_empty() {
         let deletions: Vec<Value> = kinds.iter().map(|kind| json!({"type": kind, "$patch": "delete"})).collect();
         let patch = json!({"status": {"conditions": deletions}}).to_string();
-        let command = format!("kubectl patch node {name} --subresource=status -p {}", quoted(&patch));
+        let command = command!("kubectl patch node {name} --subresource=status -p {}", quoted(&patch));
         found.push((format!("{name} has maint's node conditions: {}", kinds.join(", ")), vec![command]));
     }
     found
@@ -79,7 +81,10 @@ pub(super) fn notes(run: &Maintenance, node: Option<&Node>) -> Vec<String> {
     let Some(node) = node else { return Vec::new() };
     let name = &node.metadata.name;
     if has_rebooted(run, node) {
-        let note = format!("{name} has rebooted and is not verified: run `maint post-check` after you have cleaned up");
+        let note = format!(
+            "{name} has rebooted and is not verified: run {} after you have cleaned up",
+            code!("maint post-check")
+        );
         return if is_verified(node) { Vec::new() } else { vec![note] };
     }
     let sentinel = run.status.as_ref().and_then(|status| status.kured.as_ref()?.sentinel.as_ref());

@@ -8,6 +8,7 @@ use crate::facts::{Facts, FailureKind, Lease};
 use crate::gates::testing::{ago, known, kured_daemon_set, node, now};
 use crate::testing::{absent, failed, pod};
 
+const GUIDE: &str = "maint explain removed-during-a-run";
 const UNTAINT: &str = "kubectl taint node worker1 maint.dev/reboot-pending:PreferNoSchedule-";
 const UNCORDON: &str = "kubectl uncordon worker2";
 const DISOWN: &str = "kubectl annotate node worker2 maint.dev/owner-";
@@ -108,7 +109,7 @@ fn problem_after(change: Change) -> Option<Problem> {
 fn check(rows: &[(&str, Change, &[&str], &str)]) {
     for (name, change, commands, detail) in rows {
         let problem = problem_after(*change).expect(name);
-        assert_eq!(problem.next.command, commands.join(" && "), "{name}");
+        assert_eq!(problem.next.command.line(), commands.join(" && "), "{name}");
         assert!(problem.details.join("\n").contains(detail), "{name}: {:#?}", problem.details);
     }
 }
