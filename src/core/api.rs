@@ -9,6 +9,7 @@ mod custom;
 mod explain;
 mod finding;
 mod gate;
+mod gate_table;
 mod lenient;
 pub mod names;
 mod next_step;
@@ -21,14 +22,15 @@ pub mod v1alpha1;
 mod verdict;
 
 pub use author::{Author, Verified};
-pub(crate) use catalog::gate_table;
-pub use catalog::{Extent, GateId, Protection, Reason};
+pub use catalog::{Extent, Property, Reason};
 pub use crds::{CRD_REMEDY, crds};
 pub use custom::{CustomId, InternedName};
 pub(crate) use explain::{Circumstances, explain_run};
 pub use finding::{Evidence, Finding, FindingPart, Status};
 pub use gate::names;
 pub use gate::{Moment, Policy, Strategy, Trigger, UnknownName};
+pub(crate) use gate_table::gate_table;
+pub use gate_table::{GateId, Protection};
 pub use lenient::Lenient;
 pub use next_step::{NextStep, accept_command, approve_command, next_steps};
 pub use owner::{

@@ -38,7 +38,7 @@ pub use breaker::BreakerSettings;
 pub use canary::Canary;
 pub use drain::{DrainRule, DrainSettings, PodSelection, Then};
 pub use election::Election;
-pub use exemption::Exemption;
+pub use exemption::{ExemptibleKind, Exemption};
 pub use hooks::{Hook, HookHttp, HookJob, HookStep, LoadBalancers};
 pub use http_auth::HttpAuth;
 pub use kured::{KuredSettings, SentinelPod};

@@ -1,7 +1,8 @@
 //! Gates are named preconditions. Each is a pure function from facts to one finding.
 //!
 //! maint evaluates all gates of a moment in the order of [`GATES`], so the user sees every problem at once. To add a
-//! gate, write its module, declare it here, and add its row and its reasons to `api/catalog.rs`.
+//! gate, write its module, declare it here, and add its row to `api/gate_table.rs` and its reasons to
+//! `api/catalog.rs`.
 
 mod alerts;
 mod attachments;

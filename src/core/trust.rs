@@ -13,11 +13,28 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::api::{SourceId, names};
+use crate::api::SourceId;
 use crate::config::Settings;
+use crate::drain::Operator;
 use crate::facts::{DaemonSet, Facts, Item, Listed, Metadata, ObjectName, Observation};
 use crate::kured::{Flag, Flags, LockLocations, container_of, find_locks};
 use candidates::{Candidate, candidates};
+
+/// The namespaces that the manifests and guides of cluster components use. They are always trusted, because a tenant
+/// cannot create or rename a namespace.
+pub fn usual_namespaces() -> impl Iterator<Item = &'static str> {
+    const OF_SYSTEM: [&str; 8] = [
+        "kube-system",
+        "kured",
+        "kube-flannel",
+        "calico-system",
+        "ovn-kubernetes",
+        "openshift-ovn-kubernetes",
+        "system-upgrade",
+        "cattle-system",
+    ];
+    OF_SYSTEM.into_iter().chain(Operator::ALL.iter().filter_map(|operator| operator.usual_namespace()))
+}
 
 pub use candidates::{Component, Stage};
 pub use evidence::{Missing, Verdict, judge};
@@ -43,7 +60,7 @@ pub(crate) fn is_trusted_by_name(namespace: &str, settings: &Settings) -> bool {
         &settings.kured.sentinel.namespace,
     ];
     namespace.is_empty()
-        || names::USUAL_NAMESPACES.contains(&namespace)
+        || usual_namespaces().any(|usual| usual == namespace)
         || configured.into_iter().chain(&settings.trusted_namespaces).any(|name| name == namespace)
 }
 

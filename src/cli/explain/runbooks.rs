@@ -11,7 +11,7 @@ const ONLY_WARNS: &str = "This is only a warning.";
 const RISK: &str = "Risk of [overriding ";
 
 macro_rules! runbooks {
-    ($($(#[$doc:meta])* $reason:ident: $extent:ident, $heals:ident, $needs:expr;)*) => {
+    ($($(#[$doc:meta])* $reason:ident: $($column:expr),+;)*) => {
         /// The page of a reason, as it is in the repository.
         const fn page_of(reason: Reason) -> &'static str {
             match reason {

@@ -6,7 +6,8 @@ mod text;
 
 use jiff::Timestamp;
 use maint_core::api::{
-    Finding, FindingPart, GateId, Moment, Reason, Remediation, SourceId, Status, Strategy, Trigger, Verdict, names,
+    Finding, FindingPart, GateId, Moment, Property, Reason, Remediation, SourceId, Status, Strategy, Trigger, Verdict,
+    names,
 };
 use maint_core::command;
 use maint_core::command::Command;
@@ -151,7 +152,7 @@ fn lasting_effects(findings: &[Finding]) -> Vec<String> {
         needs if *needs == Remediation::of(part.reason).needs => part.message.clone(),
         needs => format!("{}; needs {needs}", part.message),
     };
-    parts.filter(|part| Finding::LASTING_EFFECTS.contains(&part.reason)).map(describe).collect()
+    parts.filter(|part| part.reason.has(Property::OutlastsRun)).map(describe).collect()
 }
 
 /// The command that shows all findings of a plan.

@@ -189,22 +189,12 @@ pub struct Finding {
     #[serde(skip)]
     pub explanation: Option<Box<Explanation>>,
     /// At moment `settle`: each problem, worst first, to compare it with the start of the run. At other moments,
-    /// only the warnings among [`Finding::LASTING_EFFECTS`]. It is not stored.
+    /// only the warnings with [`Property::OutlastsRun`](super::Property). It is not stored.
     #[serde(skip)]
     pub parts: Vec<FindingPart>,
 }
 
 impl Finding {
-    /// The reasons that warn, before a run, of harm that outlasts it.
-    pub const LASTING_EFFECTS: [Reason; 6] = [
-        Reason::HostPathDataLeftBehind,
-        Reason::ImageMissingElsewhere,
-        Reason::VolumeDriverMissing,
-        Reason::PodSecurityViolated,
-        Reason::LonghornVolumeReadOnly,
-        Reason::CoreDNSReplicasColocated,
-    ];
-
     /// The command that explains the reason. `None` for a pass.
     pub fn hint(&self) -> Option<Command> {
         (self.status >= Status::Warn).then(|| Command::explain(self.reason))

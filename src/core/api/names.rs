@@ -112,22 +112,6 @@ pub const ANNOTATION_KURED_LOCK: &str = "weave.works/kured-node-lock";
 pub const ANNOTATION_KURED_IN_PROGRESS: &str = "weave.works/kured-reboot-in-progress";
 /// Labels that Flux's kustomize-controller and helm-controller put on the objects they apply.
 pub const LABELS_FLUX: [&str; 2] = ["kustomize.toolkit.fluxcd.io/name", "helm.toolkit.fluxcd.io/name"];
-/// The namespaces that the manifests and guides of cluster components use. They are always trusted, because a tenant
-/// cannot create or rename a namespace.
-pub const USUAL_NAMESPACES: [&str; 12] = [
-    "kube-system",
-    "kured",
-    "kube-flannel",
-    "calico-system",
-    "ovn-kubernetes",
-    "openshift-ovn-kubernetes",
-    "system-upgrade",
-    "cattle-system",
-    "cnpg-system",
-    "longhorn-system",
-    "rook-ceph",
-    "kubevirt",
-];
 /// Label of a control-plane node; k3s writes "true", kubeadm "".
 pub const LABEL_CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
 /// Label of an etcd member (k3s, RKE2).

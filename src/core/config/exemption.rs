@@ -12,33 +12,52 @@ pub struct Exemption {
     pub reason: String,
 }
 
-impl Exemption {
+crate::api::names! {
     /// The kinds that can be exempt. A problem of any other kind, such as a Node, stands for more than one object.
-    pub const KINDS: &'static [&'static str] = &[
-        "Backup",
-        "Cluster",
-        "DaemonSet",
-        "Deployment",
-        "HelmRelease",
-        "HorizontalPodAutoscaler",
-        "Job",
-        "Kustomization",
-        "Pod",
-        "PodDisruptionBudget",
-        "Restore",
-        "StatefulSet",
-        "SystemBackup",
-        "SystemRestore",
-        "VirtualMachineInstance",
-        "Volume",
-        "VolumeAttachment",
-    ];
+    ExemptibleKind, "kind", {
+        /// A backup of Velero, Longhorn or CloudNativePG.
+        Backup = "Backup",
+        /// A CloudNativePG cluster.
+        Cluster = "Cluster",
+        /// A DaemonSet.
+        DaemonSet = "DaemonSet",
+        /// A Deployment.
+        Deployment = "Deployment",
+        /// Flux's HelmRelease.
+        HelmRelease = "HelmRelease",
+        /// A HorizontalPodAutoscaler.
+        HorizontalPodAutoscaler = "HorizontalPodAutoscaler",
+        /// A Job.
+        Job = "Job",
+        /// Flux's Kustomization.
+        Kustomization = "Kustomization",
+        /// A Pod.
+        Pod = "Pod",
+        /// A PodDisruptionBudget.
+        PodDisruptionBudget = "PodDisruptionBudget",
+        /// Velero's Restore.
+        Restore = "Restore",
+        /// A StatefulSet.
+        StatefulSet = "StatefulSet",
+        /// Longhorn's SystemBackup.
+        SystemBackup = "SystemBackup",
+        /// Longhorn's SystemRestore.
+        SystemRestore = "SystemRestore",
+        /// KubeVirt's VirtualMachineInstance.
+        VirtualMachineInstance = "VirtualMachineInstance",
+        /// Longhorn's Volume.
+        Volume = "Volume",
+        /// A VolumeAttachment.
+        VolumeAttachment = "VolumeAttachment",
+    }
+}
 
-    /// The kind of an object that can be exempt.
-    pub fn kind_of(object: &str) -> Option<&'static str> {
+impl Exemption {
+    /// The kind and the `namespace/name` of an object that can be exempt.
+    pub fn parse_object(object: &str) -> Option<(ExemptibleKind, &str)> {
         let (kind, name) = object.split_once(' ')?;
         let is_name = !name.is_empty() && !name.contains([' ', '*']);
-        Self::KINDS.iter().copied().find(|known| *known == kind && is_name)
+        kind.parse().ok().filter(|_| is_name).map(|kind| (kind, name))
     }
 
     /// Whether a text gives a reason. A boolean does not.

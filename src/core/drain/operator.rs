@@ -2,7 +2,9 @@
 //!
 //! The drain waits for such a budget instead of treating it as permanent.
 
+use crate::api::GateId;
 use crate::facts::{OwnerReference, Pod, PodDisruptionBudget};
+use crate::meta::selector::LabelSelector;
 
 crate::api::names! {
     /// An operator that relaxes its budgets automatically.
@@ -22,23 +24,139 @@ crate::api::names! {
     }
 }
 
+/// How an operator is recognized, and what checks that it lets its pods go.
+struct Description {
+    /// The API groups of its owner kinds.
+    groups: &'static [&'static str],
+    /// The prefixes of its labels.
+    label_prefixes: &'static [&'static str],
+    /// Its budgets that allow no disruptions in a healthy cluster, if a gate of its own judges them.
+    closed_budget: Option<ClosedBudget>,
+    /// What must run for it to relax a budget, unless its own gate checks that.
+    controllers: &'static [Controller],
+    /// The namespace that its manifests use, if they name one.
+    namespace: Option<&'static str>,
+}
+
+/// A budget that allows no disruptions by design.
+struct ClosedBudget {
+    /// A label in its selector.
+    label: &'static str,
+    /// The value of that label. `None` matches any.
+    value: Option<&'static str>,
+    /// The gate that judges whether its pods can leave.
+    gate: GateId,
+}
+
+/// A component that must run for an operator to relax its budget.
+pub(crate) struct Controller {
+    pub name: &'static str,
+    /// A label of its pods, besides the usual ones with its name.
+    label: Option<(&'static str, &'static str)>,
+}
+
+impl Controller {
+    /// Each of these labels identifies its pods.
+    pub fn labels(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        ["app", "name", "app.kubernetes.io/name"].map(|key| (key, self.name)).into_iter().chain(self.label)
+    }
+
+    /// The pod's name also counts, because a chart can override its labels.
+    pub fn runs_in(&self, pod: &Pod) -> bool {
+        let has_name = pod.deployment().is_some_and(|name| name.ends_with(self.name));
+        has_name || self.labels().any(|(key, value)| pod.metadata.labels.get(key).is_some_and(|found| found == value))
+    }
+}
+
 impl Operator {
-    /// Returns the API groups of the operator's owner kinds, and its label prefixes.
-    const fn identifiers(self) -> (&'static [&'static str], &'static [&'static str]) {
+    const fn description(self) -> Description {
         match self {
-            Self::CloudNativePg => (&["postgresql.cnpg.io"], &["cnpg.io/"]),
-            Self::Longhorn => (&["longhorn.io"], &["longhorn.io/"]),
-            Self::KubeVirt => (&["kubevirt.io"], &["kubevirt.io"]),
-            Self::Rook => (&["ceph.rook.io"], &["rook.io/", "ceph_daemon_id", "rook_cluster"]),
-            Self::Strimzi => (&["kafka.strimzi.io", "core.strimzi.io"], &["strimzi.io/"]),
-            Self::Zalando => (&["acid.zalan.do"], &["spilo-role"]),
+            Self::CloudNativePg => Description {
+                groups: &["postgresql.cnpg.io"],
+                label_prefixes: &["cnpg.io/"],
+                closed_budget: Some(ClosedBudget {
+                    label: "cnpg.io/instanceRole",
+                    value: Some("primary"),
+                    gate: GateId::Databases,
+                }),
+                controllers: &[],
+                namespace: Some("cnpg-system"),
+            },
+            Self::Longhorn => Description {
+                groups: &["longhorn.io"],
+                label_prefixes: &["longhorn.io/"],
+                closed_budget: Some(ClosedBudget {
+                    label: "longhorn.io/component",
+                    value: Some("instance-manager"),
+                    gate: GateId::LonghornSystem,
+                }),
+                controllers: &[],
+                namespace: Some("longhorn-system"),
+            },
+            Self::KubeVirt => Description {
+                groups: &["kubevirt.io"],
+                label_prefixes: &["kubevirt.io"],
+                closed_budget: Some(ClosedBudget {
+                    label: "kubevirt.io/created-by",
+                    value: None,
+                    gate: GateId::VirtualMachines,
+                }),
+                controllers: &[Controller { name: "virt-controller", label: Some(("kubevirt.io", "virt-controller")) }],
+                namespace: Some("kubevirt"),
+            },
+            Self::Rook => Description {
+                groups: &["ceph.rook.io"],
+                label_prefixes: &["rook.io/", "ceph_daemon_id", "rook_cluster"],
+                closed_budget: None,
+                controllers: &[Controller { name: "rook-ceph-operator", label: None }],
+                namespace: Some("rook-ceph"),
+            },
+            Self::Strimzi => Description {
+                groups: &["kafka.strimzi.io", "core.strimzi.io"],
+                label_prefixes: &["strimzi.io/"],
+                closed_budget: None,
+                controllers: &[
+                    Controller { name: "strimzi-drain-cleaner", label: None },
+                    Controller {
+                        name: "strimzi-cluster-operator",
+                        label: Some(("strimzi.io/kind", "cluster-operator")),
+                    },
+                ],
+                namespace: None,
+            },
+            Self::Zalando => Description {
+                groups: &["acid.zalan.do"],
+                label_prefixes: &["spilo-role"],
+                closed_budget: None,
+                controllers: &[Controller { name: "postgres-operator", label: None }],
+                namespace: None,
+            },
         }
     }
 
+    /// What must run for the operator to relax a budget. It is empty if the operator's own gate checks that.
+    pub(crate) const fn controllers(self) -> &'static [Controller] {
+        self.description().controllers
+    }
+
+    /// The namespace that the operator's manifests use, if they name one.
+    pub const fn usual_namespace(self) -> Option<&'static str> {
+        self.description().namespace
+    }
+
+    /// The gate that judges a budget with this selector, if it is an operator's that allows no disruptions by design.
+    pub(super) fn gate_of_closed_budget(selector: &LabelSelector) -> Option<GateId> {
+        let mut budgets = Self::ALL.iter().filter_map(|operator| operator.description().closed_budget);
+        let selects = |budget: &ClosedBudget| {
+            selector.match_labels.get(budget.label).is_some_and(|found| budget.value.is_none_or(|value| found == value))
+        };
+        budgets.find(selects).map(|budget| budget.gate)
+    }
+
     fn matches<'k>(self, owners: &[&OwnerReference], mut keys: impl Iterator<Item = &'k String>) -> bool {
-        let (groups, prefixes) = self.identifiers();
+        let Description { groups, label_prefixes, .. } = self.description();
         owners.iter().any(|owner| groups.contains(&owner.group()))
-            || keys.any(|key| prefixes.iter().any(|prefix| key.starts_with(prefix)))
+            || keys.any(|key| label_prefixes.iter().any(|prefix| key.starts_with(prefix)))
     }
 
     /// Identifies a budget's operator by its owners, labels or selector. Longhorn's budgets have no owner.

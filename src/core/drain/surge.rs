@@ -27,7 +27,7 @@ use crate::facts::{
 };
 
 pub(super) use failed::repeated_surges;
-pub use replacement::{SurgeWait, surge_timeout};
+pub use replacement::surge_timeout;
 pub(super) use replacement::{forbidden, wait};
 pub(super) use safety::can_scale_up;
 

@@ -6,11 +6,44 @@ use jiff::Timestamp;
 use super::budgets::Refusal;
 use super::classify::UnevictableReason;
 use super::database::DatabaseWait;
-use super::surge::SurgeWait;
+use super::release::LabelMove;
 use super::waves::Wave;
+use crate::api::v1alpha1::RemainingPod;
 
 /// Maximum number of clients that a wait names.
 const MAX_NAMED_CLIENTS: usize = 5;
+
+/// What a pod that surges waits for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SurgeWait {
+    /// It must be released.
+    Release(Box<LabelMove>),
+    /// Its Deployment wants no pods any more, so its ReplicaSet must adopt and delete it.
+    Restore(Box<LabelMove>),
+    /// It is unknown whether it can surge, for this reason.
+    Unknown(String),
+    /// No replacement serves yet, for this reason.
+    Replacement(String),
+}
+
+impl SurgeWait {
+    /// The part of the message that stays the same while the pod waits for the same thing.
+    pub const fn summary(&self) -> &'static str {
+        match self {
+            Self::Release(_) | Self::Replacement(_) => RemainingPod::AWAITS_REPLACEMENT,
+            Self::Restore(_) => "is returned to its ReplicaSet, which is scaled to zero",
+            Self::Unknown(_) => RemainingPod::MAY_NOT_SURGE,
+        }
+    }
+
+    /// The rest of the message, which can be empty.
+    pub fn detail(&self) -> &str {
+        match self {
+            Self::Release(_) | Self::Restore(_) => "",
+            Self::Unknown(why) | Self::Replacement(why) => why,
+        }
+    }
+}
 
 /// A pod that must leave the node and is still there.
 #[derive(Debug, Clone, PartialEq, Eq)]

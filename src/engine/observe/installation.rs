@@ -9,6 +9,7 @@ use kube::api::GetParams;
 use maint_core::api::names;
 use maint_core::facts::{ConfigMap, DaemonSet, EndpointSlice, FailureKind, Item, Lease, Listed, Observation, Source};
 use maint_core::state::installation::{Search, Traces, bound_namespaces};
+use maint_core::trust::usual_namespaces;
 
 use super::list::{Selectors, read_parts};
 use crate::client::api;
@@ -51,7 +52,7 @@ pub async fn search(
     );
     let mut search = Search { bound, traces: Traces { states, leases, deployments }, ..Search::default() };
     if search.gap().is_some() {
-        let reads = names::USUAL_NAMESPACES.map(|name| list::<DaemonSet>(reader, clock, Some(name), None, None));
+        let reads = usual_namespaces().map(|name| list::<DaemonSet>(reader, clock, Some(name), None, None));
         search.daemon_sets = Observation::Known { value: readable(&join_all(reads).await), at: clock.now() };
     }
     if matches!(search.traces.states, Observation::Failed { kind: FailureKind::Forbidden, .. }) {

@@ -28,9 +28,14 @@ pub(super) fn exemptions(s: &Settings) -> Violations {
     let mut violations = Violations::new();
     for (index, exemption) in s.exemptions.iter().enumerate() {
         let at = |key| path(&["exemptions", &index.to_string(), key]);
-        if Exemption::kind_of(&exemption.object).is_none() {
-            violations
-                .push((at("object"), format!("is not one object of these kinds: {}", Exemption::KINDS.join(", "))));
+        if Exemption::parse_object(&exemption.object).is_none() {
+            violations.push((
+                at("object"),
+                format!(
+                    "is not one object of these kinds: {}",
+                    crate::text::list(crate::config::ExemptibleKind::ALL, usize::MAX)
+                ),
+            ));
         }
         if !Exemption::is_reason(&exemption.reason) {
             violations.push((at("reason"), "gives no reason".to_owned()));

@@ -65,20 +65,9 @@ impl BudgetSummary {
     }
 }
 
-/// Budgets that allow no disruptions in a healthy cluster: a selector label, its value (`None` matches any) and the
-/// responsible gate.
-const AT_ZERO_BY_DESIGN: &[(&str, Option<&str>, GateId)] = &[
-    ("longhorn.io/component", Some("instance-manager"), GateId::LonghornSystem),
-    ("cnpg.io/instanceRole", Some("primary"), GateId::Databases),
-    ("kubevirt.io/created-by", None, GateId::VirtualMachines),
-];
-
 fn responsible_gate(budget: &PodDisruptionBudget) -> Option<GateId> {
     let is_satisfied = budget.is_observed() && budget.current_healthy >= budget.desired_healthy;
-    let selector = budget.selector.as_ref().filter(|_| is_satisfied)?;
-    AT_ZERO_BY_DESIGN.iter().find_map(|(key, value, gate)| {
-        selector.match_labels.get(key).is_some_and(|found| value.is_none_or(|value| found == value)).then_some(*gate)
-    })
+    Operator::gate_of_closed_budget(budget.selector.as_ref().filter(|_| is_satisfied)?)
 }
 
 /// Summarizes every budget that covers a pod on the node, worst first.

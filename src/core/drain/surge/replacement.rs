@@ -4,10 +4,10 @@ use jiff::Timestamp;
 
 use super::{Surge, bypassed_budget, deployment_of, read};
 use crate::api::after;
-use crate::api::v1alpha1::RemainingPod;
 use crate::drain::guard::{is_failing, is_same_workload};
 use crate::drain::release::{LabelMove, Leftover, creates_pods};
 use crate::drain::view::{DrainView, PodEntry};
+use crate::drain::wait::SurgeWait;
 use crate::facts::{Endpoint, EndpointSlice, Facts, Node, Pod, ReplicaSet};
 use crate::text::{duration, excerpt};
 
@@ -17,38 +17,6 @@ const PROPAGATION_SECONDS: i64 = 2;
 const DEFAULT_TIMEOUT_SECONDS: i64 = 600;
 /// The least time for a replacement. It includes maint's own steps, which a Deployment's deadline does not expect.
 const MIN_TIMEOUT_SECONDS: i64 = 60;
-
-/// What a pod that surges waits for.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum SurgeWait {
-    /// It must be released.
-    Release(Box<LabelMove>),
-    /// Its Deployment wants no pods any more, so its ReplicaSet must adopt and delete it.
-    Restore(Box<LabelMove>),
-    /// It is unknown whether it can surge, for this reason.
-    Unknown(String),
-    /// No replacement serves yet, for this reason.
-    Replacement(String),
-}
-
-impl SurgeWait {
-    /// The part of the message that stays the same while the pod waits for the same thing.
-    pub const fn summary(&self) -> &'static str {
-        match self {
-            Self::Release(_) | Self::Replacement(_) => RemainingPod::AWAITS_REPLACEMENT,
-            Self::Restore(_) => "is returned to its ReplicaSet, which is scaled to zero",
-            Self::Unknown(_) => RemainingPod::MAY_NOT_SURGE,
-        }
-    }
-
-    /// The rest of the message, which can be empty.
-    pub fn detail(&self) -> &str {
-        match self {
-            Self::Release(_) | Self::Restore(_) => "",
-            Self::Unknown(why) | Self::Replacement(why) => why,
-        }
-    }
-}
 
 /// How many seconds the pod's replacement may take: as long as a pod of a rollout.
 pub fn surge_timeout(pod: &Pod, facts: &Facts, now: Timestamp) -> i64 {

@@ -1,53 +1,14 @@
 //! Checks that the operator that is expected to relax a budget will do so.
 
 use crate::api::Reason;
-use crate::drain::{BudgetSummary, DrainView, Operator, PodEntry};
+use crate::drain::{BudgetSummary, Controller, DrainView, Operator, PodEntry};
 use crate::facts::{Pod, PodDisruptionBudget};
 use crate::gates::GateInput;
 
-/// A component that must run for an operator to relax its budget.
-struct Component {
-    name: &'static str,
-    /// A label of its pods, besides the usual ones with its name.
-    label: Option<(&'static str, &'static str)>,
-}
-
-impl Component {
-    const fn named(name: &'static str) -> Self {
-        Self { name, label: None }
-    }
-
-    /// Each of these labels identifies its pods.
-    fn labels(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
-        ["app", "name", "app.kubernetes.io/name"].map(|key| (key, self.name)).into_iter().chain(self.label)
-    }
-
-    /// The pod's name also counts, because a chart can override its labels.
-    fn runs_in(&self, pod: &Pod) -> bool {
-        let has_name = pod.deployment().is_some_and(|name| name.ends_with(self.name));
-        has_name || self.labels().any(|(key, value)| pod.metadata.labels.get(key).is_some_and(|found| found == value))
-    }
-}
-
-/// Longhorn and CloudNativePG are checked by their own gates.
-const COMPONENTS: &[(Operator, Component)] = &[
-    (Operator::Zalando, Component::named("postgres-operator")),
-    (Operator::Rook, Component::named("rook-ceph-operator")),
-    (Operator::Strimzi, Component::named("strimzi-drain-cleaner")),
-    (
-        Operator::Strimzi,
-        Component { name: "strimzi-cluster-operator", label: Some(("strimzi.io/kind", "cluster-operator")) },
-    ),
-    (Operator::KubeVirt, Component { name: "virt-controller", label: Some(("kubevirt.io", "virt-controller")) }),
-];
-
-/// The name of the component whose labels or name the pod has.
+/// The name of the operator's controller whose labels or name the pod has.
 pub(crate) fn resembled_operator(pod: &Pod) -> Option<&'static str> {
-    COMPONENTS.iter().find(|(_, component)| component.runs_in(pod)).map(|(_, component)| component.name)
-}
-
-fn components(operator: Operator) -> impl Iterator<Item = &'static Component> {
-    COMPONENTS.iter().filter(move |(of, _)| *of == operator).map(|(_, component)| component)
+    let mut controllers = Operator::ALL.iter().flat_map(|operator| operator.controllers());
+    controllers.find(|controller| controller.runs_in(pod)).map(|controller| controller.name)
 }
 
 /// The namespaces and label selectors of the pods that [`obstacle`] needs for a budget that covers this pod.
@@ -56,7 +17,7 @@ pub(super) fn selections(budget: &PodDisruptionBudget, pod: &Pod) -> Vec<(String
         return Vec::new();
     }
     let Some(operator) = Operator::of_budget(budget).or_else(|| Operator::of_pod(pod)) else { return Vec::new() };
-    let labels = components(operator).flat_map(Component::labels);
+    let labels = operator.controllers().iter().flat_map(Controller::labels);
     let standbys = (operator == Operator::Zalando).then(|| (pod.metadata.namespace.clone(), String::new()));
     labels.map(|(key, value)| (String::new(), format!("{key}={value}"))).chain(standbys).collect()
 }
@@ -91,7 +52,7 @@ pub(super) fn obstacle(
 
 /// An operator in the budget's own namespace needs no trust, because it decides only about that namespace's pods.
 fn stopped_component(input: &GateInput<'_>, operator: Operator, namespace: &str) -> Option<String> {
-    components(operator).find_map(|component| {
+    operator.controllers().iter().find_map(|component| {
         let counts = |pod: &&Pod| !pod.metadata.is_untrusted || pod.metadata.namespace == namespace;
         let pods: Vec<&Pod> =
             input.facts.other_pods.valid().filter(counts).filter(|pod| component.runs_in(pod)).collect();

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use super::problem::Problem;
 use crate::api::{
-    Evidence, Finding, FindingPart, GateId, Moment, Reason, Remediation, SelfResolving, SourceId, Status,
+    Evidence, Finding, FindingPart, GateId, Moment, Property, Reason, Remediation, SelfResolving, SourceId, Status,
 };
 use crate::drain::is_only_node;
 use crate::facts::{FailureKind, Item, Listed, Observation, spec_of};
@@ -15,19 +15,6 @@ use crate::gates::GateInput;
 use crate::matrix::time_allowance;
 use crate::mutant;
 use exemptions::Exemptions;
-
-/// The problems that only another node can resolve by itself.
-const NEED_ANOTHER_NODE: [Reason; 9] = [
-    Reason::LeaderOnTarget,
-    Reason::CoreDNSReplicasColocated,
-    Reason::CoreDNSOnlyOnTarget,
-    Reason::LonghornLastReplicaOnTarget,
-    Reason::LonghornDetachedReplicaOnTarget,
-    Reason::LastReadyReplicaOnTarget,
-    Reason::NoRoomElsewhere,
-    Reason::DatabasePrimaryCannotMove,
-    Reason::VirtualMachineCannotMove,
-];
 
 /// The result of reading a source.
 #[derive(Debug)]
@@ -202,7 +189,7 @@ impl<'a> Draft<'a> {
         });
         let outlook_of = |problem: &Problem| {
             let remediation = problem.outlook.clone();
-            let lacks_node = NEED_ANOTHER_NODE.contains(&problem.reason) && is_only_node(self.input.facts);
+            let lacks_node = problem.reason.has(Property::NeedsAnotherNode) && is_only_node(self.input.facts);
             let remediation =
                 if lacks_node { remediation.with_resolution(SelfResolving::No, None) } else { remediation };
             remediation.aged(self.gate, problem.since, self.input.now)
@@ -219,7 +206,7 @@ impl<'a> Draft<'a> {
         };
         let is_part = |problem: &&Problem| {
             self.input.moment == Moment::Settle
-                || (problem.status == Status::Warn && Finding::LASTING_EFFECTS.contains(&problem.reason))
+                || (problem.status == Status::Warn && problem.reason.has(Property::OutlastsRun))
         };
         let parts = self.problems.iter().filter(is_part).map(part_of).collect();
         let mut evidence: Vec<Evidence> = self.problems.into_iter().flat_map(|problem| problem.evidence).collect();

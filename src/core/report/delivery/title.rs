@@ -2,7 +2,7 @@
 
 use super::{needs_action, urgency};
 use crate::api::v1alpha1::OutboxEntry;
-use crate::api::{Attention, MessageKind, Outcome, Reason};
+use crate::api::{Attention, MessageKind, Outcome, Property, Reason};
 use crate::config::Severity;
 use crate::text::{about, shorten, shorten_name};
 
@@ -11,22 +11,12 @@ pub const TITLE_CHARACTERS: usize = 80;
 /// Maximum characters of the cluster's name, and of any other name in a line that is too long.
 const NAME_CHARACTERS: usize = 20;
 
-/// Reasons which mean that a part of the cluster is down, even if maint has left nothing behind.
-const OUTAGES: [Reason; 6] = [
-    Reason::NodeNotReady,
-    Reason::TargetNotReady,
-    Reason::APIServerNotReady,
-    Reason::APIServerUnreachable,
-    Reason::LonghornVolumeFaulted,
-    Reason::CoreDNSNotFound,
-];
-
 /// How soon the entry needs the user.
 pub fn attention(entry: &OutboxEntry) -> Attention {
     let content = entry.content.as_ref();
     let is_outage = content.is_some_and(|content| {
         content.outcome == Outcome::OtherNodeUnavailable.as_str()
-            || OUTAGES.iter().any(|reason| content.reason == reason.as_str())
+            || content.reason.parse().is_ok_and(|reason: Reason| reason.has(Property::Outage))
     });
     let derived = match entry.kind.parse() {
         _ if urgency(entry) == Severity::Critical => Attention::Now,

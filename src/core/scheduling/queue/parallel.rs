@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::{Queue, Usage, Wait};
-use crate::api::{Phase, Reason, after};
+use crate::api::{Phase, Property, Reason, after};
 use crate::facts::MaintenanceSummary;
 use crate::scheduling::fleet::{CanaryNode, Order, Topology};
 use crate::windows::{Open, WindowState};
@@ -23,22 +23,6 @@ const WAITING_SECONDS: i64 = 300;
 const SENIORITY_SECONDS: i64 = 3_600;
 /// Up to this many requests start in the order that the forecast shows. More would delay a start while each is evaluated.
 const ORDERED_REQUESTS: usize = 10;
-
-/// The reasons that apply to many requests at once, and say nothing about one node.
-const QUEUE_REASONS: &[Reason] = &[
-    Reason::Halted,
-    Reason::PostCheckRed,
-    Reason::PostCheckRunning,
-    Reason::ObserveMode,
-    Reason::BreakerOpen,
-    Reason::OutsideWindow,
-    Reason::PoolCanaryPending,
-    Reason::PoolSoaking,
-    Reason::TooManyUnavailable,
-    Reason::ParallelRunConflict,
-    Reason::KuredLockHeld,
-    Reason::KuredLockHeldByMaint,
-];
 
 /// The state of a pool, or of the nodes without one, whose window is open.
 struct Group {
@@ -98,7 +82,7 @@ impl Queue<'_> {
 }
 
 pub(super) fn waits_in_queue(request: &MaintenanceSummary) -> bool {
-    request.blockers.iter().all(|reason| reason.parse().is_ok_and(|reason: Reason| QUEUE_REASONS.contains(&reason)))
+    request.blockers.iter().all(|reason| reason.parse().is_ok_and(|reason: Reason| reason.has(Property::HoldsQueue)))
 }
 
 impl<'q, 'a> View<'q, 'a> {

@@ -16,6 +16,7 @@ use crate::facts::{
 };
 use crate::kured::{Flag, Flags, container_of, host_of};
 use crate::text;
+use crate::trust::usual_namespaces;
 
 /// The objects of an installation that a tenant can imitate, from all namespaces that could be read. Unrelated objects
 /// are ignored.
@@ -36,7 +37,7 @@ pub struct Search {
     pub bound: BTreeSet<String>,
     /// The objects in namespaces.
     pub traces: Traces,
-    /// The DaemonSets in [`names::USUAL_NAMESPACES`]. They matter only if the search [has a gap](Search::gap).
+    /// The DaemonSets in the [`usual_namespaces`]. They matter only if the search [has a gap](Search::gap).
     pub daemon_sets: Listed<DaemonSet>,
 }
 
@@ -169,7 +170,7 @@ impl Search {
             return BTreeSet::new();
         }
         let sets =
-            self.daemon_sets.valid().filter(|set| names::USUAL_NAMESPACES.contains(&set.metadata.namespace.as_str()));
+            self.daemon_sets.valid().filter(|set| usual_namespaces().any(|usual| usual == set.metadata.namespace));
         sets.filter_map(|set| {
             let url = Flags::of(container_of(&set.containers)?, Some("node")).text(Flag::PrometheusUrl).ok()?;
             match host_of(&url).split('.').collect::<Vec<_>>().as_slice() {

@@ -4,34 +4,10 @@ use std::collections::BTreeMap;
 
 use crate::api::names::ANNOTATION_EXEMPT;
 use crate::api::{Evidence, GateId, Protection, Reason};
-use crate::config::Exemption;
+use crate::config::{ExemptibleKind, Exemption};
 use crate::facts::{Facts, Listed, Metadata, MinimalMetadata, ObjectName};
 use crate::gates::GateInput;
 use crate::text;
-
-/// Problems that would stop the drain regardless, or that take another node down.
-const PROTECTED_REASONS: &[Reason] = &[
-    Reason::DisruptionBudgetsOverlap,
-    Reason::DisruptionBudgetPermanent,
-    Reason::DisruptionBudgetExhausted,
-    Reason::StatefulSetPinned,
-    Reason::PodStuckTerminating,
-    Reason::LastReadyReplicaOnTarget,
-    Reason::RookBlocksDrain,
-    Reason::PodWithoutController,
-    Reason::ClaimBeingDeleted,
-    Reason::PodsRemaining,
-    Reason::LonghornDrainRefused,
-    Reason::LonghornManuallyAttached,
-    Reason::LonghornEngineStays,
-    Reason::DatabasePrimaryCannotMove,
-    Reason::DatabasePrimaryOnTarget,
-    Reason::DatabaseOperatorNotReady,
-    Reason::DatabaseNotReconciled,
-    Reason::VirtualMachineCannotMove,
-    Reason::VirtualMachineOnTarget,
-    Reason::UpgradeApplying,
-];
 
 /// Evidence about the parts of a Longhorn volume belongs to that volume.
 const VOLUME_PARTS: [&str; 2] = ["Replica", "Engine"];
@@ -43,7 +19,7 @@ type Annotations<'a> = BTreeMap<String, &'a str>;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Exemptions<'a> {
     /// The annotations of each kind that had a problem.
-    annotations: BTreeMap<&'static str, Annotations<'a>>,
+    annotations: BTreeMap<ExemptibleKind, Annotations<'a>>,
     /// The reason of each object whose exemption applied.
     applied: BTreeMap<String, &'a str>,
     /// Why the exemption of an object did not apply.
@@ -58,7 +34,7 @@ impl<'a> Exemptions<'a> {
         let objects: Vec<&str> = objects.filter(|object| !ObjectName::parse(object).is_some_and(is_part)).collect();
         let found: Vec<(&str, &'a str)> =
             objects.iter().filter_map(|object| Some((*object, self.reason_of(input, object)?))).collect();
-        let is_protected = gate.protection() != Protection::None || PROTECTED_REASONS.contains(&reason);
+        let is_protected = gate.protection() != Protection::None || !reason.is_exemptible();
         let refusal = if is_protected {
             "this problem cannot be exempted"
         } else if found.len() < objects.len() {
@@ -83,41 +59,40 @@ impl<'a> Exemptions<'a> {
     }
 
     fn reason_of(&mut self, input: &GateInput<'a>, object: &str) -> Option<&'a str> {
-        let kind = Exemption::kind_of(object)?;
+        let (kind, name) = Exemption::parse_object(object)?;
         if let Some(configured) = input.settings.exemptions.iter().find(|exemption| exemption.object == object) {
             return Some(&configured.reason);
         }
         let annotations = self.annotations.entry(kind).or_insert_with(|| annotations(input.facts, kind));
-        annotations.get(&ObjectName::parse(object)?.full_name()).copied()
+        annotations.get(name).copied()
     }
 }
 
 /// The annotated objects of a kind, among those that were read.
-fn annotations<'a>(facts: &'a Facts, kind: &str) -> Annotations<'a> {
+fn annotations(facts: &Facts, kind: ExemptibleKind) -> Annotations<'_> {
     macro_rules! of {
         ($($list:ident),+) => {
             [$(full(&facts.$list, |object| &object.metadata)),+].into_iter().flatten().collect()
         };
     }
     match kind {
-        "Backup" => of!(velero_backups, longhorn_backups, cnpg_backups),
-        "Cluster" => of!(cnpg_clusters),
-        "DaemonSet" => of!(daemon_sets),
-        "Deployment" => of!(deployments),
-        "HelmRelease" => full(&facts.flux_helm_releases, |object| &object.0.metadata),
-        "HorizontalPodAutoscaler" => of!(horizontal_pod_autoscalers),
-        "Job" => of!(jobs),
-        "Kustomization" => full(&facts.flux_kustomizations, |object| &object.0.metadata),
-        "Pod" => of!(target_pods, network_agent_pods),
-        "PodDisruptionBudget" => of!(pod_disruption_budgets),
-        "Restore" => of!(velero_restores),
-        "StatefulSet" => of!(stateful_sets),
-        "SystemBackup" => of!(longhorn_system_backups),
-        "SystemRestore" => of!(longhorn_system_restores),
-        "VirtualMachineInstance" => of!(virtual_machine_instances),
-        "Volume" => minimal(&facts.longhorn_volumes, |object| &object.metadata),
-        "VolumeAttachment" => minimal(&facts.volume_attachments, |object| &object.metadata),
-        _ => Annotations::new(),
+        ExemptibleKind::Backup => of!(velero_backups, longhorn_backups, cnpg_backups),
+        ExemptibleKind::Cluster => of!(cnpg_clusters),
+        ExemptibleKind::DaemonSet => of!(daemon_sets),
+        ExemptibleKind::Deployment => of!(deployments),
+        ExemptibleKind::HelmRelease => full(&facts.flux_helm_releases, |object| &object.0.metadata),
+        ExemptibleKind::HorizontalPodAutoscaler => of!(horizontal_pod_autoscalers),
+        ExemptibleKind::Job => of!(jobs),
+        ExemptibleKind::Kustomization => full(&facts.flux_kustomizations, |object| &object.0.metadata),
+        ExemptibleKind::Pod => of!(target_pods, network_agent_pods),
+        ExemptibleKind::PodDisruptionBudget => of!(pod_disruption_budgets),
+        ExemptibleKind::Restore => of!(velero_restores),
+        ExemptibleKind::StatefulSet => of!(stateful_sets),
+        ExemptibleKind::SystemBackup => of!(longhorn_system_backups),
+        ExemptibleKind::SystemRestore => of!(longhorn_system_restores),
+        ExemptibleKind::VirtualMachineInstance => of!(virtual_machine_instances),
+        ExemptibleKind::Volume => minimal(&facts.longhorn_volumes, |object| &object.metadata),
+        ExemptibleKind::VolumeAttachment => minimal(&facts.volume_attachments, |object| &object.metadata),
     }
 }
 
