@@ -10,7 +10,7 @@ use super::kured::{NODE, all_flags};
 use crate::api::{Finding, Moment, Reason, SelfResolving, Status, Trigger};
 use crate::command;
 use crate::config::{Scope, Settings};
-use crate::facts::Facts;
+use crate::facts::{Facts, MaintenanceSummary};
 use crate::gates::BatchEvaluation;
 use crate::kured::{Flags, lint_flags};
 
@@ -73,9 +73,13 @@ fn of_gates(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Vec<Obsta
         (finding.blocks() || is_predicted) && !is_passing && !covered.contains(&finding.reason)
     };
     let scale_dns = scale_dns(facts, settings);
+    // A run blocks the other nodes until it ends, which says nothing about the next night.
+    let is_run_in_flight = facts.maintenances.valid().any(MaintenanceSummary::in_flight);
+
     for (node, findings) in nodes.iter().zip(&findings) {
         for finding in findings.iter().filter(persists) {
             let Finding { status, reason, .. } = *finding;
+            let status = if is_run_in_flight && status == Status::Block { Status::Unknown } else { status };
             let command = scale_dns.clone().filter(|_| dns::SHORTAGES.contains(&reason));
             let is_same =
                 |obstacle: &&mut Obstacle| obstacle.reason == reason || Some(&obstacle.fix) == command.as_ref();
@@ -145,6 +149,18 @@ mod tests {
         let (_, key) = found[0].fix.split_once("[limits] ").expect("a key");
         case.settings.limits = Settings::parse(&format!("[limits]\n{key}"), "f").expect("settings").limits;
         assert_eq!(obstacles(&mut case.facts, &case.settings, now()), []);
+    }
+
+    #[test]
+    fn a_run_in_flight_is_not_said_to_block_every_night() {
+        let mut world = World::healthy();
+        let run = json!({"metadata": {"name": "a"}, "spec": {"nodeName": "worker3"}, "status": {"phase": "Draining"}});
+        world.set(crate::api::SourceId::Maintenances, &[run]);
+        let mut case = world.case();
+
+        let found = obstacles(&mut case.facts, &case.settings, now());
+        assert!(found.iter().any(|obstacle| obstacle.reason == Reason::TooManyUnavailable), "{found:?}");
+        assert!(found.iter().all(|obstacle| obstacle.status == Status::Unknown), "{found:?}");
     }
 
     #[test]
