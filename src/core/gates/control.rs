@@ -218,7 +218,7 @@ fn check_post_checks(input: &GateInput<'_>, draft: &mut Draft<'_>, reports: &[&M
         };
         let (status, note) = match &report.accepted_by {
             Some(by) => (Status::Warn, format!(" (accepted by {by})")),
-            None if report.routine => (Status::Warn, " (first check; no node has restarted)".to_owned()),
+            None if report.routine => (Status::Warn, " (first check)".to_owned()),
             None if !input.settings.monitor.post_check => (Status::Warn, " (post-checks are disabled)".to_owned()),
             None => (Status::Block, String::new()),
         };
