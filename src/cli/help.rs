@@ -206,11 +206,12 @@ mod tests {
             helps.push(command.render_long_help().to_string());
             helps.extend(command.get_subcommands_mut().map(|nested| nested.render_long_help().to_string()));
         }
-        let shown: Vec<&str> =
-            helps.iter().flat_map(|help| help.lines()).filter(|l| l.starts_with("  maint ")).collect();
+        let helps = helps.join("\n");
+        let helps = plain(&helps);
+        let shown: Vec<&str> = helps.lines().filter(|line| line.starts_with("  maint ")).collect();
         for example in EXAMPLES {
             let (line, _) = example.split_once("  ").expect("a purpose");
-            assert!(shown.iter().any(|example| plain(example.trim()) == line), "not shown: {line}");
+            assert!(shown.iter().any(|example| example.trim() == line), "not shown: {line}");
         }
         for line in shown {
             let words = shlex::split(line).expect("shell words");

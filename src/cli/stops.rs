@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use maint_core::api::Phase;
 use maint_core::stop::{Stop, StopEffect, Stopped, ending};
 use maint_core::text::{quoted, sanitize};
-use maint_core::{command, const_code};
+use maint_core::{code, command};
 use serde_json::{Value, json};
 
 use super::Exit;
@@ -55,6 +55,7 @@ pub fn describe_all(runs: &[Stopped]) -> String {
 /// The effect on one run.
 pub fn describe(stopped: &Stopped) -> String {
     let (run, phase) = (&stopped.run, stopped.run.phase());
+    let cancel = code!("maint cancel {}", run.name());
     let text = match (stopped.effect(), stopped.stop) {
         (StopEffect::Unknown, _) => {
             let why = match &stopped.unordered {
@@ -80,10 +81,10 @@ pub fn describe(stopped: &Stopped) -> String {
             "continues to roll back"
         }
         (StopEffect::Pauses, _) if phase == Phase::BackingOut => {
-            concat!("its rollback waits for the end of the halt, or for ", const_code!("maint cancel"))
+            return format!("its rollback waits for the end of the halt, or for {cancel}");
         }
         (StopEffect::Pauses, _) if stopped.is_handled() => {
-            concat!("paused, and the node is left as it is; ", const_code!("maint cancel"), " rolls it back")
+            return format!("paused, and the node is left as it is; {cancel} rolls it back");
         }
         (StopEffect::Pauses, _) => "not paused yet, but its action cannot start during the halt",
         (StopEffect::Ends, Stop::Hold) => {

@@ -16,21 +16,13 @@ mod tests;
 
 use std::borrow::Cow;
 use std::fmt;
-use std::ops::Range;
 
 use serde::{Serialize, Serializer};
 
+pub use crate::text::marks::places;
+use crate::text::marks::{Marked, commands, is_mark};
 use crate::text::{quoted, sanitize};
 pub use options::ClusterOptions;
-
-/// Begins a command that gets the reader's options.
-const WITH_OPTIONS: char = '\u{2061}';
-/// Begins a command that is the same for every cluster.
-const VERBATIM: char = '\u{2062}';
-/// Ends a command that is shown without its backticks.
-const END_BARE: char = '\u{2063}';
-/// Ends a command that is shown in its backticks.
-const END_CODE: char = '\u{2064}';
 
 /// A [`Command`] that reaches the cluster, from the arguments of `format!`. Quote values with `text::quoted`.
 #[macro_export]
@@ -130,25 +122,7 @@ impl PartialEq<&str> for Command {
     }
 }
 
-/// A command in a message.
-#[derive(Debug, Clone, Copy)]
-struct Marked<'a> {
-    line: &'a str,
-    takes_options: bool,
-    is_code: bool,
-}
-
 impl<'a> Marked<'a> {
-    /// The command at the start of a text, and the text after it.
-    fn at(text: &'a str) -> Option<(Self, &'a str)> {
-        let inside = text.strip_prefix([WITH_OPTIONS, VERBATIM])?.strip_prefix('`')?;
-        let (line, end) = inside.split_at(inside.find(|character| is_mark(character) || character == '\n')?);
-        let rest = end.strip_prefix([END_BARE, END_CODE])?;
-
-        let line = line.strip_suffix('`')?;
-        Some((Self { line, takes_options: text.starts_with(WITH_OPTIONS), is_code: end.starts_with(END_CODE) }, rest))
-    }
-
     fn line_with(&self, options: &ClusterOptions) -> Cow<'a, str> {
         if self.takes_options { options.add_to(self.line) } else { Cow::Borrowed(self.line) }
     }
@@ -157,32 +131,6 @@ impl<'a> Marked<'a> {
         let line = self.line_with(options);
         if self.is_code { format!("`{line}`") } else { line.into_owned() }
     }
-}
-
-impl fmt::Display for Marked<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let start = if self.takes_options { WITH_OPTIONS } else { VERBATIM };
-        let end = if self.is_code { END_CODE } else { END_BARE };
-        write!(f, "{start}`{}`{end}", self.line)
-    }
-}
-
-/// Whether a character is one of those that mark a command.
-fn is_mark(character: char) -> bool {
-    (WITH_OPTIONS..=END_CODE).contains(&character)
-}
-
-/// The commands of a message, each with its place in bytes, which includes its marks.
-fn commands(message: &str) -> impl Iterator<Item = (Range<usize>, Marked<'_>)> {
-    message.match_indices([WITH_OPTIONS, VERBATIM]).filter_map(|(start, _)| {
-        let (command, rest) = Marked::at(message.get(start..)?)?;
-        Some((start..message.len() - rest.len(), command))
-    })
-}
-
-/// Where a message has commands, in bytes. It must not be wrapped or cut there.
-pub fn places(message: &str) -> impl Iterator<Item = Range<usize>> {
-    commands(message).map(|(place, _)| place)
 }
 
 /// Replaces each command for which there is a replacement. All other text stays as it is.

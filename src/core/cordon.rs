@@ -5,12 +5,12 @@ use std::fmt;
 use jiff::Timestamp;
 
 use crate::api::names::ANNOTATION_OWNER;
-use crate::command;
 use crate::command::Command;
 use crate::facts::{Facts, MaintenanceSummary, Node};
 use crate::kured::{NodeLock, NodeLocks};
 use crate::stop::Stop;
 use crate::text::quoted;
+use crate::{code, command};
 
 /// Who set a cordon. A run owns it only if the owner annotation names the run *and* maint's field manager owns the field.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -146,8 +146,8 @@ impl CordonRemedy<'_> {
     pub fn advice(self, node: &str) -> String {
         let command = self.command(node);
         match self {
-            Self::FollowRun(_) => format!("{command} shows its progress"),
-            Self::CheckRuns => format!("{command} shows whether that run is active"),
+            Self::FollowRun(_) => format!("{} shows its progress", command.code()),
+            Self::CheckRuns => format!("{} shows whether that run is active", command.code()),
             Self::WaitForKured => {
                 format!("kured holds its lock to reboot it, so wait until kured is done (see {command})")
             }
@@ -155,7 +155,7 @@ impl CordonRemedy<'_> {
             Self::KeepHold => format!("it is on hold; when it may be used again, run {command}"),
             Self::Uncordon => format!(
                 "it accepts no pods and its storage cannot recover; run {command}, or {} to keep it cordoned",
-                command!("maint hold {} --reason TEXT", quoted(node))
+                code!("maint hold {} --reason TEXT", quoted(node))
             ),
         }
     }

@@ -1,5 +1,7 @@
 //! Text for messages: counts, durations, lists, and sanitized excerpts of text from the cluster.
 
+pub(crate) mod marks;
+
 use std::fmt::Display;
 use std::ops::Range;
 
@@ -45,7 +47,7 @@ pub fn shorten_by(text: &str, limit: usize, size: impl Fn(char) -> usize) -> Str
 
 /// The place of the command that a cut at this byte would divide.
 fn command_around(text: &str, cut: usize) -> Option<Range<usize>> {
-    crate::command::places(text).find(|place| place.start < cut && cut < place.end)
+    marks::places(text).find(|place| place.start < cut && cut < place.end)
 }
 
 /// The end of a text on one line, without control characters.

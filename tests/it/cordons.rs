@@ -141,7 +141,10 @@ fn all_commands_agree_on_a_cordon() {
             let health = assess(&input);
             let problem = health.find(ProblemKind::NodeUnavailable).expect("a problem");
             let name = if state == "held" { "by kured, outside maint" } else { owner.in_status };
-            assert!(problem.summary.contains(name) && agrees(problem.next.command.line()), "{row}, status: {problem:?}");
+            assert!(
+                problem.summary.contains(name) && agrees(problem.next.command.line()),
+                "{row}, status: {problem:?}"
+            );
         }
     }
 }

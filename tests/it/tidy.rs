@@ -305,7 +305,7 @@ fn a_users_files_are_not_part_of_the_repository() {
         fs::create_dir_all(path.parent().expect("a folder")).expect("created");
         fs::write(path, "").expect("written");
     }
-    let paths = |names: &[&str]| Vec::from_iter(names.iter().map(|name| tree.path().join(name)));
+    let paths = |names: &[&str]| names.iter().map(|name| tree.path().join(name)).collect::<Vec<_>>();
 
     // In a Git hook, variables direct every Git command to the hook's repository.
     if std::env::var_os("GIT_INDEX_FILE").or_else(|| std::env::var_os("GIT_DIR")).is_some() {

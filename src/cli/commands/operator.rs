@@ -9,7 +9,7 @@ use maint_core::api::{Action, Outcome, Phase};
 use maint_core::run::{can_retry, hold_prevents_resume};
 use maint_core::stop;
 use maint_core::text::{quoted, sanitize};
-use maint_core::{code, command, const_code};
+use maint_core::{code, command};
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 use serde_json::json;
@@ -104,13 +104,12 @@ impl Resume {
         let given = self.who.name()?;
         let maintenance = session.maintenance(&self.name).await?;
         let name = maintenance.name().to_owned();
+        let release = code!("maint release {}", quoted(&maintenance.spec.node_name));
+        let kept_by_hold =
+            format!("recorded, but the node is on hold, so the run stays Held; use {release}, then resume again");
         let mut effect = resume_effect(&maintenance, self.accept).map_err(conflict)?;
         if maintenance.phase() == Phase::Held && Box::pin(is_kept_by_hold(session, &maintenance, self.accept)).await {
-            effect = concat!(
-                "recorded, but the node is on hold, so the run stays Held; use ",
-                const_code!("maint release"),
-                ", then resume again"
-            );
+            effect = &kept_by_hold;
         }
         let author = session.author(given).await;
         let command = OperatorCommand { accept: self.accept, ..session.command(&author, &maintenance) };
@@ -169,9 +168,8 @@ fn done_effect(maintenance: &Maintenance) -> Result<&'static str, String> {
     let phase = maintenance.phase();
     if spec.action != Action::External {
         return Err(format!(
-            "action `{}` completes by itself; {} is only for action `external`",
-            spec.action,
-            code!("maint done")
+            "action `{}` completes by itself; `maint done` is only for action `external`",
+            spec.action
         ));
     }
     if let Some(command) = &spec.action_done {
@@ -188,7 +186,7 @@ fn done_effect(maintenance: &Maintenance) -> Result<&'static str, String> {
         Phase::Pending | Phase::Cordoning | Phase::Draining | Phase::Acting => Err(format!(
             "the run is {phase}: the action has not been granted yet, so the node must not be touched. If it was, run \
              {} and check the node",
-            code!("maint cancel")
+            code!("maint cancel {}", maintenance.name())
         )),
         Phase::BackingOut => Err("the run is rolling back: the action is no longer granted".to_owned()),
         Phase::Verifying | Phase::Uncordoning | Phase::Settling => {

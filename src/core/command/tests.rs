@@ -54,15 +54,24 @@ fn each_program_gets_its_own_options_as_words() {
 #[test]
 fn a_sentence_shows_its_commands_as_they_were_declared() {
     let message = format!(
-        "on hold: disk; maint status is `maint doctor`; run {} or {}; see: {}, {}",
+        "on hold: disk; maint status is `maint doctor`; run {} or {}; see: {}; {}",
         code!("maint release n1"),
         const_code!("maint unhalt"),
         command!("maint show n1"),
         Command::explain("NodeOnHold"),
     );
     let expected = "on hold: disk; maint status is `maint doctor`; run `maint --context prod release n1` or \
-        `maint --context prod unhalt`; see: maint --context prod show n1, maint explain NodeOnHold";
+        `maint --context prod unhalt`; see: maint --context prod show n1; maint explain NodeOnHold";
     assert_eq!(render(&message, &context("prod")), expected);
+}
+
+/// Pasted with its comma, the first would store the value `true,`.
+#[test]
+fn punctuation_never_joins_the_last_argument() {
+    let command = command!("kubectl annotate pod a maint.dev/evict=true");
+    for after in [", since 02:00", ")", ".", ": it"] {
+        assert_eq!(plain(&format!("{command}{after}")), format!("`{}`{after}", command.line()));
+    }
 }
 
 #[test]

@@ -249,7 +249,9 @@ fn the_first_post_check_blocks_only_after_a_recent_boot_or_a_failure() {
             let since = ago(if name == "worker2" { worker2_ready_for } else { 9_000 });
             leader.node(name)["metadata"]["annotations"] = json!({});
             let conditions = leader.node(name)["status"]["conditions"].as_array_mut().expect("conditions");
-            conditions.iter_mut().for_each(|condition| condition["lastTransitionTime"] = json!(since));
+            for condition in conditions {
+                condition["lastTransitionTime"] = json!(since);
+            }
         }
         leader
     };

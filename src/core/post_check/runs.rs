@@ -4,9 +4,9 @@ use super::checks::checked_nodes;
 use super::cordons::maintenances;
 use super::{PassResult, PostCheckInput};
 use crate::api::{Evidence, Outcome, Phase, Reason};
-use crate::command;
 use crate::gates::{Draft, GateInput, Problem};
 use crate::text::quoted;
+use crate::{code, command};
 
 /// Checks that no run on a checked node is held.
 pub(super) fn runs<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
@@ -23,7 +23,7 @@ pub(super) fn runs<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inpu
             format!("when the node may be used again, run {}", command!("maint release {}", quoted(node)))
         } else {
             let name = quoted(name);
-            format!("fix what {} reports, then run {}", command!("maint show {name}"), command!("maint resume {name}"))
+            format!("fix what {} reports, then run {}", code!("maint show {name}"), command!("maint resume {name}"))
         };
         let message = format!("run {name} on node {node} is held ({outcome}): {next}");
         let evidence = Evidence::new(format!("Maintenance {name}"), "status.phase", run.phase.as_str(), "not Held");

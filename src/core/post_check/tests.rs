@@ -87,7 +87,7 @@ fn healthy_cluster_passes_with_a_message_per_check() {
 
 #[test]
 fn a_held_run_fails_with_its_outcome_and_next_step() {
-    let resume = "fix what maint show worker2-abcde reports, then run maint resume worker2-abcde";
+    let resume = "fix what `maint show worker2-abcde` reports, then run maint resume worker2-abcde";
     let rows = [
         ("NodeDidNotReboot", true, resume),
         ("NotSettled", false, resume),
@@ -233,7 +233,7 @@ fn each_fault_is_reported_by_its_check() {
             Block,
             Reason::TargetCordonedByOther,
             "node worker2 is cordoned by kubectl-cordon: it accepts no pods and its storage cannot recover; run \
-             kubectl uncordon worker2, or maint hold worker2",
+             `kubectl uncordon worker2`, or `maint hold worker2",
         ),
         (
             "cordoned by kured, which holds its lock",
@@ -290,7 +290,7 @@ fn each_fault_is_reported_by_its_check() {
             "cordons",
             Warn,
             Reason::TargetCordonedByOther,
-            "node worker2 is cordoned by maint run worker2-abcde (Verifying): maint show worker2-abcde",
+            "node worker2 is cordoned by maint run worker2-abcde (Verifying): `maint show worker2-abcde`",
         ),
         (
             "maint's cordon, run ended",

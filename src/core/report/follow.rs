@@ -9,7 +9,7 @@ use crate::api::v1alpha1::{Maintenance, TimelineEntry};
 use crate::api::{Action, Phase, Time};
 use crate::config::RunSettings;
 use crate::text::{duration, sanitize};
-use crate::{code, command, const_code};
+use crate::{code, command};
 
 /// A line about a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -137,7 +137,8 @@ impl Follow {
             line.push_str(": evaluating the gates");
         }
         if waits_for_done(maintenance) {
-            line.push_str(concat!(", waiting for you to perform the maintenance and run ", const_code!("maint done")));
+            let done = code!("maint done {}", maintenance.name());
+            line = format!("{line}, waiting for you to perform the maintenance and run {done}");
         }
         if status.halted_since.is_some() {
             return format!("{line}, halted until {}", code!("maint unhalt"));
@@ -273,7 +274,7 @@ mod tests {
             s.drain = Some(crate::api::v1alpha1::DrainStatus { planned: 12, left: 3, waiting, ..Default::default() });
         });
         let expected = format!("+1m Draining, 9 of 12 pods evicted, 29m left: {blocked}");
-        assert_eq!(plain(&follow.live(&run, at("01:01:00"))), expected);
+        assert_eq!(follow.live(&run, at("01:01:00")), expected);
     }
 
     #[test]
@@ -284,7 +285,7 @@ mod tests {
         assert!(follow.new_lines(&run, at("01:00:01")).is_empty(), "no go yet");
         run.status.as_mut().expect("a status").phase = "Returning".into();
         assert_eq!(
-            Vec::from_iter(follow.new_lines(&run, at("01:00:02")).iter().map(|line| plain(line))),
+            follow.new_lines(&run, at("01:00:02")).iter().map(|line| plain(line)).collect::<Vec<_>>(),
             ["GO: perform the maintenance on worker2 now, then run: maint done worker2-x7k2m"]
         );
         assert!(follow.new_lines(&run, at("01:00:03")).is_empty(), "already printed");
@@ -327,7 +328,7 @@ mod tests {
             ),
         ];
         for (row, run, expected) in rows {
-            assert_eq!(follow.live(&run, at("01:01:00")), expected, "{row}");
+            assert_eq!(plain(&follow.live(&run, at("01:01:00"))), expected, "{row}");
         }
     }
 }

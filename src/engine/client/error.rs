@@ -129,7 +129,7 @@ impl ClientError {
                     Command::verbatim("maint check --from PATH")
                 )
             }
-            Self::InvalidKubeconfig { .. } => format!("inspect it with {}", Command::verbatim("kubectl config view")),
+            Self::InvalidKubeconfig { .. } => format!("inspect it with {}", command!("kubectl config view")),
             Self::UnknownContext { .. } | Self::NoContext { .. } => {
                 format!(
                     "select a context with --context, or run {}",

@@ -63,6 +63,8 @@ fn assert_reaches_the_chosen_cluster(command: &[String]) {
     for call in command.split(|word| word == "&&") {
         let words: Vec<&str> = call.iter().map(String::as_str).collect();
         match words[..] {
+            // Without a node, this is the name of a subcommand.
+            ["maint", "reboot"] => {}
             ["maint", "explain", ..] | ["maint" | "kubectl", "--context", "maint-demo", ..] => {}
             ["helm", "--kube-context", "maint-demo", ..] => {}
             ["maint" | "kubectl" | "helm", ..] => panic!("no context in {command:?}"),
@@ -78,7 +80,7 @@ fn commands_for_a_live_cluster_are_the_same_at_every_width_and_in_json() {
     for scenario in ["stuck-pod", "last-copy"] {
         let demo = Demo::start(scenario);
         let subcommands = [
-            "init --values --image maint.local/maint:1",
+            "init --values --image localhost/maint:1",
             "doctor",
             "status",
             "check",
@@ -95,12 +97,14 @@ fn commands_for_a_live_cluster_are_the_same_at_every_width_and_in_json() {
             let document = crate::support::maint_with(&arguments, &[("KUBECONFIG", &demo.kubeconfig)]).stdout;
             let mut document: Value = serde_json::from_str(&document).expect("JSON");
             // These are files, and a run's notifications were written for another reader.
-            for file in ["/values", "/config", "/maintenance/status/outbox"] {
+            for file in ["/values", "/config", "/status/outbox"] {
                 document.pointer_mut(file).map(Value::take);
             }
             found.extend(commands_of_json(&document));
 
-            found.iter().for_each(|command| assert_reaches_the_chosen_cluster(command));
+            for command in &found {
+                assert_reaches_the_chosen_cluster(command);
+            }
             programs.extend(found.into_iter().map(|command| command[0].clone()));
         }
     }

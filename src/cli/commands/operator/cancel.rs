@@ -351,14 +351,14 @@ pub(super) fn cancel_effect(maintenance: &Maintenance, accept: bool) -> Result<&
         Phase::Held if is_held_by_hook(maintenance) && accept => Ok("the run ends without the failed post-hook"),
         Phase::Held if is_held_by_hook(maintenance) => Err(format!(
             "a post-hook has failed: use {} to run it again, or --accept to skip it",
-            code!("maint resume")
+            code!("maint resume {}", maintenance.name())
         )),
         Phase::Held if accept => Ok("the node is uncordoned without verification, and the run ends Cancelled"),
         Phase::Held if is_retry_requested(maintenance) => Ok(NOT_RETRIED),
         Phase::Held => Err(format!(
             "the run is Held: cancelling uncordons the node without verification; use --accept to confirm, or {} to \
              verify again",
-            code!("maint resume")
+            code!("maint resume {}", maintenance.name())
         )),
         phase if phase.is_terminal() => Err(format!("the run has finished: {phase}")),
         Phase::Uncordoning | Phase::Settling => {

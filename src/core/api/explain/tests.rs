@@ -86,5 +86,8 @@ fn a_run_takes_the_remedy_of_the_finding_that_stopped_it() {
          resume n1-a`"
     );
     assert_eq!(of("NodeNotBack", "gone").headline, "n1 did not come back");
-    assert_eq!(of("CanaryFailed", "lost").remedy, "this needs working DNS on the node, then `maint resume n1-a`");
+    assert_eq!(
+        plain(&of("CanaryFailed", "lost").remedy),
+        "this needs working DNS on the node, then `maint resume n1-a`"
+    );
 }

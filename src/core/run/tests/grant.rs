@@ -254,8 +254,8 @@ const WITHOUT_GRANT: &[Row] = &[
         .events(&[(Pending, 0, names_target)])
         .stays_pending()
         .says(
-            "kured's lock already names the node: kured is rebooting it or left a stale lock (see: maint \
-             lock show)",
+            "kured's lock already names the node: kured is rebooting it or left a stale lock (see `maint \
+             lock show`)",
         ),
     case("a manual run times out")
         .spec(manual)

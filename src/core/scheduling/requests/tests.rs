@@ -180,7 +180,10 @@ fn the_end_of_a_run_says_which_requests_end_or_return() {
     let mut other = node("worker2");
     label(&mut other, "reboot", "1");
     let found = sentences(&other, &[manual()], true).expect("the same boot");
-    assert!(found[0].ends_with("while its trigger applies (label reboot=1)") && found[1].ends_with(skip), "{found:?}");
+    assert!(
+        found[0].ends_with("while its trigger applies (label reboot=1)") && plain(&found[1]).ends_with(skip),
+        "{found:?}"
+    );
     other["status"]["nodeInfo"]["bootID"] = json!("new");
     assert_eq!(sentences(&other, &[run(None, "Pending", "", 1)], true), None);
 }

@@ -48,8 +48,8 @@ const ALONGSIDE_KURED: &[Row] = &[
         .rolls_back("HandoverTimeout")
         .effects("add-finalizer remove-finalizer")
         .says(
-            "cannot take kured's lock: worker9 holds kured's lock on DaemonSet kube-system/kured (see: maint \
-             lock show)",
+            "cannot take kured's lock: worker9 holds kured's lock on DaemonSet kube-system/kured (see `maint \
+             lock show`)",
         ),
     case("cancelled: released")
         .setup(|scene| {
