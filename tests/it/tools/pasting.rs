@@ -80,7 +80,7 @@ fn commands_for_a_live_cluster_are_the_same_at_every_width_and_in_json() {
     for scenario in ["stuck-pod", "last-copy"] {
         let demo = Demo::start(scenario);
         let subcommands = [
-            "init --values --image localhost/maint:1",
+            "init --values --image maint.invalid/maint:1",
             "doctor",
             "status",
             "check",
