@@ -80,7 +80,7 @@ fn status(shared: &Shared, boot_id: &str, node: &Value) -> Value {
         "capacity": room, "allocatable": room,
         "nodeInfo": {
             "machineID": format!("machine-{}", shared.index), "systemUUID": format!("system-{}", shared.index), "bootID": boot_id,
-            "kernelVersion": "6.12.48+deb13-amd64", "osImage": "Debian GNU/Linux 13 (trixie)",
+            "kernelVersion": "6.8.0-85-generic", "osImage": "Ubuntu 24.04.3 LTS",
             "containerRuntimeVersion": "containerd://2.1.5-k3s1.32", "kubeletVersion": "v1.34.4+k3s1", "kubeProxyVersion": "",
             "operatingSystem": "linux", "architecture": "amd64",
         },
