@@ -208,7 +208,7 @@ fn findings(text: &mut String, title: &str, findings: &[FindingStatus], style: S
     let _ = write!(text, "\n{title}\n");
     for finding in findings {
         // A status that this version does not know is shown as unknown, never as a pass.
-        let mark = style.mark(finding.status.parse().unwrap_or(Status::Unknown));
+        let mark = style.mark(finding.status.get().unwrap_or(Status::Unknown));
         let since = finding.since.as_ref().map_or_else(String::new, |since| format!(", since {since}"));
         let sentence = format!("{} ({}): {}{since}", finding.gate, finding.reason, finding.cause());
         let _ = writeln!(text, "  {mark} {}", sanitize(&sentence));

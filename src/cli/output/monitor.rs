@@ -53,8 +53,8 @@ fn line(stored: &FindingStatus) -> CheckEntry {
     CheckEntry {
         explanation: Some(stored.explain()).filter(|explanation| !explanation.headline.is_empty()),
         id: sanitize(&stored.gate),
-        status: stored.status.parse().unwrap_or(Status::Unknown),
-        reason: stored.reason.parse().unwrap_or(Reason::ObservationMalformed),
+        status: stored.status.get().unwrap_or(Status::Unknown),
+        reason: stored.reason.get().unwrap_or(Reason::ObservationMalformed),
         message: stored.message.clone(),
         evidence: stored.evidence.iter().map(Evidence::from).collect(),
         evidence_left_out: stored.evidence_left_out.and_then(|count| count.try_into().ok()).unwrap_or(0),

@@ -29,8 +29,8 @@ impl FindingStatus {
             Some(Remediation { needs: stored.needs.clone(), heals: stored.heals.parse().ok()?, wait_ends: None })
         });
         let evidence: Vec<Evidence> = self.evidence.iter().map(Evidence::from).collect();
-        let status = self.status.parse().unwrap_or(Status::Unknown);
-        let mut general = general(status, self.reason.parse().ok(), &self.message, outlook, &evidence);
+        let status = self.status.get().unwrap_or(Status::Unknown);
+        let mut general = general(status, self.reason.known(), &self.message, outlook, &evidence);
         if general.headline.is_empty() && status >= Status::Warn {
             general.headline = format!("gate {} reports {}", self.gate, self.reason);
         }
@@ -169,8 +169,8 @@ pub(crate) fn explain_run(
 fn cause_of(status: &MaintenanceStatus, outcome: Option<Outcome>) -> Option<Explanation> {
     let mut blocking = status.findings.iter().filter(|finding| finding.blocks());
     let named = match (&status.stopped_by, outcome) {
-        (Some(by), _) => blocking.find(|finding| (&finding.gate, &finding.reason) == (&by.gate, &by.reason)),
-        (None, None) => blocking.find(|finding| finding.reason == status.outcome.as_str()),
+        (Some(by), _) => blocking.find(|finding| finding.gate == by.gate && finding.reason.as_str() == by.reason),
+        (None, None) => blocking.find(|finding| finding.reason.as_str() == status.outcome.as_str()),
         // An earlier release or its CRD has stored no field. The message names the finding.
         (
             None,

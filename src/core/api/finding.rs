@@ -80,8 +80,8 @@ impl From<&Finding> for FindingStatus {
     fn from(finding: &Finding) -> Self {
         Self {
             gate: finding.gate.as_str().to_owned(),
-            status: finding.status.as_str().to_owned(),
-            reason: finding.reason.as_str().to_owned(),
+            status: finding.status.into(),
+            reason: finding.reason.into(),
             message: finding.message.clone(),
             since: finding.since.map(Time::from),
             evidence_left_out: i64::try_from(finding.evidence_left_out).ok().filter(|count| *count > 0),
@@ -107,8 +107,8 @@ impl FindingStatus {
     pub fn parse(&self) -> Option<Finding> {
         Some(Finding {
             gate: self.gate.parse().ok()?,
-            status: self.status.parse().ok()?,
-            reason: self.reason.parse().ok()?,
+            status: self.status.known()?,
+            reason: self.reason.known()?,
             message: self.message.clone(),
             evidence: self.evidence.iter().map(Evidence::from).collect(),
             evidence_left_out: self.evidence_left_out.and_then(|count| count.try_into().ok()).unwrap_or(0),
@@ -125,19 +125,19 @@ impl FindingStatus {
 
     /// Whether the status is `block` or `unknown`.
     pub fn blocks(&self) -> bool {
-        matches!(self.status.parse(), Ok(Status::Block | Status::Unknown))
+        matches!(self.status.known(), Some(Status::Block | Status::Unknown))
     }
 
     /// Whether its message says how far some work has come.
     pub fn shows_progress(&self) -> bool {
-        self.reason == Reason::LonghornVolumeRebuilding.as_str()
+        self.reason == Reason::LonghornVolumeRebuilding
     }
 
     /// Whether it blocks until the user fixes something. A halt, a hold and the mode are the user's choice.
     pub fn needs_fix(&self) -> bool {
         let is_intended = matches!(
-            self.reason.parse(),
-            Ok(Reason::Halted | Reason::NodeOnHold | Reason::ObserveMode | Reason::ApprovalRequired)
+            self.reason.known(),
+            Some(Reason::Halted | Reason::NodeOnHold | Reason::ObserveMode | Reason::ApprovalRequired)
         );
         let persists = self.outlook.as_ref().is_some_and(|outlook| outlook.heals == super::SelfResolving::No.as_str());
         self.blocks() && persists && !is_intended

@@ -119,7 +119,7 @@ struct Subject<'a> {
 impl Subject<'_> {
     /// The gate reason that is the outcome, or else that of the first blocking finding.
     fn cause(&self) -> Option<Reason> {
-        let blocking = || self.status.findings.iter().find(|finding| finding.blocks())?.reason.parse().ok();
+        let blocking = || self.status.findings.iter().find(|finding| finding.blocks())?.reason.known();
         self.status.outcome.reason().or_else(blocking)
     }
 

@@ -559,9 +559,9 @@ pub struct FindingStatus {
     /// ID of the gate.
     pub gate: String,
     /// `not-applicable`, `pass`, `warn`, `unknown` or `block`.
-    pub status: String,
+    pub status: Lenient<super::Status>,
     /// The PascalCase reason.
-    pub reason: String,
+    pub reason: Lenient<super::Reason>,
     /// A human-readable description.
     pub message: String,
     /// When the condition started, if known. RFC 3339 UTC.

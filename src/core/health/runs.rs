@@ -133,7 +133,7 @@ pub(super) fn blocked(input: &HealthInput<'_>) -> Vec<Problem> {
     let mut by_reason: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
     for maintenance in input.maintenances.iter().filter(|maintenance| maintenance.phase() == Phase::Pending) {
         if let Some(finding) = blockers(maintenance).find(|finding| finding.needs_fix()) {
-            by_reason.entry(&finding.reason).or_default().push(maintenance);
+            by_reason.entry(finding.reason.as_str()).or_default().push(maintenance);
         }
     }
     let problem = |(reason, maintenances): (&str, Vec<&Maintenance>)| {

@@ -256,7 +256,7 @@ fn deny_for_phase(node: &str, maintenance: &Maintenance, status: &MaintenanceSta
 /// The most severe blocking finding, as `gate Reason (message)`. Findings are sorted by severity.
 fn blocking_finding(status: &MaintenanceStatus) -> Option<String> {
     let blocks = |status: &str| status == Status::Block.as_str() || status == Status::Unknown.as_str();
-    let found = status.findings.iter().find(|finding| blocks(&finding.status))?;
+    let found = status.findings.iter().find(|finding| blocks(finding.status.as_str()))?;
     Some(format!("{} {} ({})", found.gate, found.reason, found.message))
 }
 

@@ -106,7 +106,7 @@ fn failed(input: &Input<'_>, faults: &[Finding]) -> Update {
     let mut update = reports::open_or_new(input, ReportKind::Dns);
     let mut check = update.1.check.take().unwrap_or_default();
     let findings: Vec<_> = faults.iter().map(FindingStatus::from).collect();
-    let is_new = findings.iter().any(|finding| !check.told.contains(&finding.reason));
+    let is_new = findings.iter().any(|finding| !check.told.contains(&finding.reason.to_string()));
     let headline = match faults.first().map(|fault| fault.gate) {
         Some(GateId::CorednsHpa) => "the DNS autoscaler is inactive",
         _ => "cluster DNS has too few ready replicas",
@@ -119,7 +119,7 @@ fn failed(input: &Input<'_>, faults: &[Finding]) -> Update {
     let notification = if is_down { notification.attention(crate::api::Attention::Now) } else { notification };
     let notification = reports::with_failures(notification, &update, &findings.iter().collect::<Vec<_>>());
     reports::notify_failure(&mut update, notification, is_new, input);
-    check.told = findings.iter().map(|finding| finding.reason.clone()).collect();
+    check.told = findings.iter().map(|finding| finding.reason.to_string()).collect();
     if !reports::same_findings(&check.findings, &findings) {
         check.findings = findings;
     }

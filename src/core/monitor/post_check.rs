@@ -179,9 +179,9 @@ fn handle_failure(
     let meanwhile = if blocks_runs { ", and no run will start" } else { "" };
     update.1.verdict = verdict.to_string();
     update.1.message = format!("post-check ({}): {how}: {worst}. Nothing was restarted{meanwhile}", check.cause);
-    let is_new = !was_failed && failures.iter().any(|failure| !check.told.contains(&failure.reason));
+    let is_new = !was_failed && failures.iter().any(|failure| !check.told.contains(&failure.reason.to_string()));
     if is_new {
-        check.told = failures.iter().map(|failure| failure.reason.clone()).collect();
+        check.told = failures.iter().map(|failure| failure.reason.to_string()).collect();
         check.told.extend(sweep::broken_paths(input));
     }
     let severity = if blocks_runs && verdict == Verdict::Blocked { Severity::Critical } else { Severity::Warning };
@@ -199,8 +199,8 @@ fn to_finding_status(line: &CheckEntry) -> FindingStatus {
     let left_out = line.evidence.len().saturating_sub(MAX_EVIDENCE) + line.evidence_left_out;
     FindingStatus {
         gate: line.id.clone(),
-        status: line.status.to_string(),
-        reason: line.reason.to_string(),
+        status: line.status.into(),
+        reason: line.reason.into(),
         message: line.message.clone(),
         since: line.since.map(Time::from),
         evidence: line.evidence.iter().take(MAX_EVIDENCE).map(EvidenceStatus::from).collect(),

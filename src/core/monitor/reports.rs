@@ -92,8 +92,8 @@ pub(super) fn same_findings(old: &[FindingStatus], new: &[FindingStatus]) -> boo
     fn key(finding: &FindingStatus) -> (&str, &str, &str, Vec<(&String, &String)>) {
         (
             &finding.gate,
-            &finding.status,
-            &finding.reason,
+            finding.status.as_str(),
+            finding.reason.as_str(),
             finding.evidence.iter().map(|entry| (&entry.object, &entry.field)).collect(),
         )
     }

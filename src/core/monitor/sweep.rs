@@ -216,8 +216,8 @@ fn finding_status(problem: &Problem, paths: &[&PathResult]) -> FindingStatus {
     FindingStatus {
         explanation: problem.explanation.clone().map(|own| crate::api::Explanation { evidence: seen, ..own }.bounded()),
         gate: GateId::KubeletReachability.to_string(),
-        status: Status::Block.to_string(),
-        reason: problem.reason.to_string(),
+        status: Status::Block.into(),
+        reason: problem.reason.into(),
         message: problem.sentence(),
         evidence,
         evidence_left_out: i64::try_from(problem.pairs.len().saturating_sub(MAX_LISTED))

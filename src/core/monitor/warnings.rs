@@ -159,7 +159,7 @@ fn has_own_notification(input: &Input<'_>, reason: Reason) -> bool {
         [ReportKind::PostCheck, ReportKind::Sweep, ReportKind::Dns].map(|kind| reports::open(input.reports, kind));
     let mut checks = open.into_iter().flatten().filter_map(|report| report.status.as_ref()?.check.as_ref());
     matches!(reason, Reason::BreakerOpen | Reason::PostCheckRed)
-        || checks.any(|check| check.findings.iter().any(|finding| finding.reason == reason.as_str()))
+        || checks.any(|check| check.findings.iter().any(|finding| finding.reason.as_str() == reason.as_str()))
 }
 
 /// Whether the cause was announced as resolved within the last day. It then stays open while its node waits, so that a

@@ -153,8 +153,8 @@ pub fn blocking(maintenance: &Maintenance, status: &MaintenanceStatus, now: Time
     };
     let count = 1 + now.duration_since(since).as_secs().max(0) / REPEAT_SECONDS;
     let content = status.findings.iter().filter(|finding| finding.blocks()).map(|finding| EventContent {
-        reason: finding.reason.clone(),
-        action: if finding.status == Status::Block.as_str() { "GateBlocks" } else { "GateIsUnknown" },
+        reason: finding.reason.to_string(),
+        action: if finding.status == Status::Block { "GateBlocks" } else { "GateIsUnknown" },
         warning: true,
         note: format!(
             "gate {} blocks the maintenance of {}: {}",
@@ -287,7 +287,7 @@ fn halted(status: &MaintenanceStatus) -> Option<(Timestamp, String)> {
     if let Some(since) = status.halted_since.as_ref().and_then(Time::instant) {
         return Some((since, status.message.clone()));
     }
-    let finding = status.findings.iter().find(|finding| finding.reason == Reason::Halted.as_str())?;
+    let finding = status.findings.iter().find(|finding| finding.reason == Reason::Halted)?;
     let since = finding.since.as_ref().and_then(Time::instant).filter(|_| phase.is_committed())?;
     Some((since, finding.message.clone()))
 }

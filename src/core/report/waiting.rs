@@ -50,7 +50,7 @@ pub(super) fn waits(maintenance: &Maintenance, settings: Option<&RunSettings>) -
 fn of_finding(finding: &FindingStatus) -> Wait {
     let (FindingStatus { gate, reason, .. }, message) = (finding, finding.cause());
     Wait {
-        subject: Subject::Finding { gate: gate.clone(), reason: reason.clone() },
+        subject: Subject::Finding { gate: gate.clone(), reason: reason.to_string() },
         text: sanitize(&format!("waiting for {gate} ({reason}): {message}")),
         shows_progress: finding.shows_progress(),
     }

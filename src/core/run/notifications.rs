@@ -33,7 +33,7 @@ impl Run<'_> {
             .findings
             .iter()
             .find(|finding| finding.blocks())
-            .map(|finding| finding.reason.clone())
+            .map(|finding| finding.reason.to_string())
             .unwrap_or_default()
     }
 

@@ -111,7 +111,7 @@ fn log_changes(old: Option<&MaintenanceStatus>, new: &MaintenanceStatus) {
     let (before, after) = (old.map(blocking).unwrap_or_default(), blocking(new));
     for FindingStatus { gate, status, reason, message, .. } in &after {
         if !before.iter().any(|known| (&known.gate, &known.reason) == (gate, reason)) {
-            tracing::info!(gate, status, reason, detail = message, "gate blocks");
+            tracing::info!(gate, %status, %reason, detail = message, "gate blocks");
         }
     }
     for cleared in before.iter().filter(|known| after.iter().all(|finding| finding.gate != known.gate)) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::api::Time;
+use crate::api::{Lenient, Reason, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -21,8 +21,8 @@ pub struct CanaryStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ended_at: Option<Time>,
     /// `Passed`, `CanaryFailed` or `CanaryTimedOut`. Empty while the attempt is running or if it was canceled.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub reason: String,
+    #[serde(skip_serializing_if = "Lenient::is_empty")]
+    pub reason: Lenient<Reason>,
     /// A human-readable summary.
     pub message: String,
     /// The DNS query results.

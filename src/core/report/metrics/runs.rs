@@ -94,7 +94,7 @@ impl Runs {
         }
         let finding = |finding: &FindingStatus| {
             let since = finding.since.as_ref().or(status.blocked_since.as_ref()).and_then(Time::instant);
-            Some((finding.gate.parse().ok()?, finding.status.parse().ok()?, since))
+            Some((finding.gate.parse().ok()?, finding.status.known()?, since))
         };
         let findings = status.findings.iter().filter_map(finding).collect();
         let is_waiting = phase == Phase::Pending && maintenance.spec.trigger == Trigger::Unattended;
@@ -186,12 +186,12 @@ fn decision_of(phase: Phase, status: &MaintenanceStatus) -> Decision {
     }
     let Some(finding) = status.findings.iter().find(|finding| finding.blocks()) else { return ("skip", QUEUED) };
     // Another version may have stored a reason that this one does not know.
-    let reason = finding.reason.parse().unwrap_or(Reason::ObservationMalformed);
+    let reason = finding.reason.get().unwrap_or(Reason::ObservationMalformed);
     let decision = match reason {
         Reason::Halted => "halt",
         Reason::NodeOnHold | Reason::ObserveMode | Reason::ApprovalRequired => "skip",
         _ if finding.gate == GateId::Window.as_str() => "skip",
-        _ if finding.status == Status::Unknown.as_str() => "unknown",
+        _ if finding.status == Status::Unknown => "unknown",
         _ => "block",
     };
     (decision, reason.as_str())

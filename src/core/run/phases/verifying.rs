@@ -114,7 +114,7 @@ fn count_passed_sweep(run: &mut Run<'_>, node: &Node) -> Next {
     canary::require_pass(run, node)?;
     if run.was_unschedulable() {
         let waiting =
-            run.status.findings.iter().find(|finding| finding.reason == Reason::WorkloadNotRecovered.as_str());
+            run.status.findings.iter().find(|finding| finding.reason == Reason::WorkloadNotRecovered);
         if let Some(message) = waiting.map(|finding| finding.message.clone()) {
             run.warn(message);
         }

@@ -17,14 +17,14 @@ pub fn record(run: &mut Run<'_>, open: &Open, why: &str) {
         return;
     }
     // A step that could not evaluate the gates can leave the findings from before the window.
-    let is_stale = run.status.findings.iter().any(|finding| finding.reason == Reason::OutsideWindow.as_str());
+    let is_stale = run.status.findings.iter().any(|finding| finding.reason == Reason::OutsideWindow);
     let cause =
         run.status.findings.iter().filter(|finding| finding.blocks() && !is_stale).min_by_key(|finding| rank(finding));
     let mut new = WaitStatus { occurrence, ends_at: Time::from(open.ends_at), ..WaitStatus::default() };
     match cause {
         Some(finding) => {
             (new.gate, new.reason, new.message) =
-                (finding.gate.clone(), finding.reason.clone(), finding.cause().to_owned());
+                (finding.gate.clone(), finding.reason.to_string(), finding.cause().to_owned());
             new.object = finding.evidence.first().map(|evidence| evidence.object.clone()).unwrap_or_default();
             new.needs_action = needs_action(finding);
         }
@@ -34,15 +34,15 @@ pub fn record(run: &mut Run<'_>, open: &Open, why: &str) {
 }
 
 fn needs_action(finding: &FindingStatus) -> bool {
-    !matches!(finding.reason.parse(), Ok(Reason::ObserveMode | Reason::ApprovalRequired))
+    !matches!(finding.reason.get(), Ok(Reason::ObserveMode | Reason::ApprovalRequired))
         && finding.outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::No.as_str())
 }
 
 /// Orders causes before their consequences. A held node, for example, also fails the checks of paths and volumes.
 fn rank(finding: &FindingStatus) -> u8 {
-    match (finding.gate.parse(), finding.reason.parse()) {
+    match (finding.gate.parse(), finding.reason.get()) {
         (_, Ok(Reason::ObserveMode)) => 7,
-        _ if finding.status != Status::Block.as_str() => 6,
+        _ if finding.status != Status::Block => 6,
         // An approval lapses when the window is used up, which is then the cause.
         (_, Ok(Reason::ApprovalRequired)) => 4,
         (Ok(GateId::Control), _) => 0,

@@ -104,8 +104,8 @@ fn blockers(maintenance: &Maintenance, now: Timestamp) -> Option<(Moment, Vec<&'
     let (with_probes, without): (Vec<_>, Vec<_>) = status
         .findings
         .iter()
-        .filter(|finding| finding.status == Status::Block.as_str())
-        .filter(|finding| finding.reason != Reason::KuredLockNotReleased.as_str())
+        .filter(|finding| finding.status == Status::Block)
+        .filter(|finding| finding.reason != Reason::KuredLockNotReleased)
         .filter_map(|finding| gates::spec_of(finding.gate.parse().ok()?))
         .filter(|gate| ![GateId::Control, GateId::Host].contains(&gate.id) && !reads(gate, SourceId::Matrix))
         .partition(|gate| reads(gate, SourceId::ApiServers));

@@ -91,7 +91,7 @@ impl Run<'_> {
     pub fn store_overridden(&mut self) {
         for overridden in std::mem::take(&mut self.overridden) {
             let same = |known: &FindingStatus| (&known.gate, &known.reason) == (&overridden.gate, &overridden.reason);
-            self.status.baseline.retain(|known| !(same(known) && known.status == Status::Warn.as_str()));
+            self.status.baseline.retain(|known| !(same(known) && known.status == Status::Warn));
             if !self.status.baseline.iter().any(same) {
                 self.status.baseline.push(overridden);
             }

@@ -8,7 +8,7 @@
 use std::ops::ControlFlow::Continue;
 
 use crate::api::v1alpha1::{CanaryResult, CanaryStatus};
-use crate::api::{Phase, Reason, Time, after, names};
+use crate::api::{Lenient, Phase, Reason, Time, after, names};
 use crate::config::Severity;
 use crate::facts::{CanaryPod, Item, Node, Pod, PodPhase, Source as _};
 use crate::run::effect::Effect;
@@ -74,7 +74,7 @@ pub fn require_pass(run: &mut Run<'_>, node: &Node) -> Flow {
             start_attempt(run, node);
         }
         Some(canary) if canary.ended_at.is_none() => {}
-        Some(canary) if canary.reason == Reason::Passed.as_str() => return Continue(()),
+        Some(canary) if canary.reason == Reason::Passed => return Continue(()),
         Some(canary) => return hold(canary.reason.as_str(), Severity::Critical, canary.message),
     }
     run.status.message = format!("all gates passed; waiting for canary pod {}/{}", names::CANARY, pod_name(run));
@@ -118,24 +118,24 @@ pub fn evaluate(run: &mut Run<'_>) {
                 result.as_ref().map_or_else(|| format!("no result, {}", describe_pod(pod)), ToString::to_string);
             let max_lost = run.input.settings.canary.max_lost;
             if pod.phase == PodPhase::Succeeded && result.as_ref().is_some_and(|result| result.passes(max_lost)) {
-                (Reason::Passed.as_str(), format!("canary passed: {summary}"), result)
+                (Reason::Passed.into(), format!("canary passed: {summary}"), result)
             } else {
                 let cause = awaited_dns(run).map(|what| format!("; before you resume, wait for {what}"));
                 (
-                    Reason::CanaryFailed.as_str(),
+                    Reason::CanaryFailed.into(),
                     format!("canary failed: {summary}{}", cause.unwrap_or_default()),
                     result,
                 )
             }
         }
-        _ if run.input.maintenance.phase() != Phase::Verifying => ("", "canary aborted".to_owned(), None),
-        found if late => (Reason::CanaryTimedOut.as_str(), format!("canary timed out: {}", timeout_cause(found)), None),
+        _ if run.input.maintenance.phase() != Phase::Verifying => (Lenient::default(), "canary aborted".to_owned(), None),
+        found if late => (Reason::CanaryTimedOut.into(), format!("canary timed out: {}", timeout_cause(found)), None),
         _ => return,
     };
     let message = crate::text::shorten(&message.split_whitespace().collect::<Vec<_>>().join(" "), MAX_MESSAGE);
     run.note(&message);
     let ended_at = Some(Time::from(run.input.now));
-    run.status.canary = Some(CanaryStatus { ended_at, reason: reason.to_owned(), message, result, ..canary });
+    run.status.canary = Some(CanaryStatus { ended_at, reason, message, result, ..canary });
 }
 
 fn describe_pod(pod: &CanaryPod) -> String {
@@ -160,13 +160,13 @@ fn timeout_cause(found: CanaryPodState<'_>) -> String {
 /// Whether the run is Held because of its canary. Passing gates do not resolve that.
 pub fn is_holding_run(run: &Run<'_>, node: &Node) -> bool {
     current_attempt(run, node)
-        .is_some_and(|canary| canary.ended_at.is_some() && canary.reason == run.status.outcome.as_str())
+        .is_some_and(|canary| canary.ended_at.is_some() && canary.reason.as_str() == run.status.outcome.as_str())
 }
 
 /// Handles `maint resume`: a failed attempt is retried.
 pub fn resume(run: &mut Run<'_>) {
     if let Some(canary) = &mut run.status.canary {
-        canary.resumed = canary.ended_at.is_some() && canary.reason != Reason::Passed.as_str();
+        canary.resumed = canary.ended_at.is_some() && canary.reason != Reason::Passed;
     }
 }
 

@@ -285,7 +285,7 @@ fn canary_waits_while_dns_has_an_outdated_endpoint() {
         }
         // After the deadline, the canary decides.
         sim.run();
-        assert!(sim.status().canary.is_some_and(|canary| canary.reason == "Passed"), "{}", sim.describe());
+        assert!(sim.status().canary.is_some_and(|canary| canary.reason.as_str() == "Passed"), "{}", sim.describe());
     }
 }
 

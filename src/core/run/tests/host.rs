@@ -65,7 +65,7 @@ fn inhibit(sim: &mut Simulation) {
 
 fn until_blocked(sim: &mut Simulation, reason: &str) {
     for _ in 0..30 {
-        if sim.status().findings.iter().any(|finding| finding.reason == reason) {
+        if sim.status().findings.iter().any(|finding| finding.reason.as_str() == reason) {
             return;
         }
         sim.advance();

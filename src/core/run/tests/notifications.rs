@@ -177,7 +177,7 @@ fn a_request_retains_what_blocked_it_while_it_could_start() {
     for (time, finding) in [("04:59:50", "WindowTooShort"), ("05:10:00", "OutsideWindow")] {
         sim.scene.now = format!("2026-11-30T{time}Z").parse().expect("a time");
         sim.advance();
-        assert!(sim.status().findings.iter().any(|other| other.reason == finding), "{}", sim.describe());
+        assert!(sim.status().findings.iter().any(|other| other.reason.as_str() == finding), "{}", sim.describe());
         assert_eq!(sim.status().waited.as_ref(), Some(&waited));
     }
 }

@@ -39,7 +39,7 @@ fn alone(scene: &mut Scene) {
 }
 
 fn decision_of(step: &Step) -> &'static str {
-    let blocked = step.status.findings.iter().any(|finding| finding.reason == Reason::LeaderOnTarget.as_str());
+    let blocked = step.status.findings.iter().any(|finding| finding.reason == Reason::LeaderOnTarget);
     match (step.hand_over, step.effects.first(), blocked) {
         (true, None, false) => "hands over",
         (false, Some(Effect::AddFinalizer), false) => "starts",

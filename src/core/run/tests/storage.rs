@@ -46,7 +46,7 @@ fn replica_that_fails_elsewhere_keeps_the_instance_manager() {
     let finding =
         |sim: &Simulation| sim.status().findings.into_iter().find(|finding| finding.gate == "longhorn-volumes");
     let first = finding(&sim).expect("a finding");
-    assert_eq!(first.reason, "LonghornVolumeDegraded");
+    assert_eq!(first.reason.as_str(), "LonghornVolumeDegraded");
     sim.scene.now = later(sim.scene.now, 10);
     sim.advance();
     assert_eq!(finding(&sim), Some(first));

@@ -99,7 +99,7 @@ fn a_budget_is_not_permanent_while_the_surge_cannot_be_read() {
     sim.scene.cluster.unreadable.insert(SourceId::SurgeDeployments);
     sim.run_until(Phase::Pending, 3);
     let finding = sim.status().findings.into_iter().find(|finding| finding.gate == "disruption-budgets");
-    assert_eq!(finding.expect("a finding").reason, Reason::ObservationFailed.as_str());
+    assert_eq!(finding.expect("a finding").reason, Reason::ObservationFailed);
 }
 
 #[test]

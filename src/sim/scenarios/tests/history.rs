@@ -152,7 +152,10 @@ fn failures_on_the_last_page_open_the_breaker() {
         person.create_request((MAINTENANCE, TARGET), Trigger::Unattended, "reboot", "pod", false).await;
         sleep(Duration::from_secs(120)).await;
         let status = sim.maintenance().and_then(|run| run.status).expect("a status");
-        assert!(status.findings.iter().any(|finding| finding.reason == Reason::BreakerOpen.as_str()), "{status:#?}");
+        assert!(
+            status.findings.iter().any(|finding| finding.reason.as_str() == Reason::BreakerOpen.as_str()),
+            "{status:#?}"
+        );
         person.reset_breaker().await;
     }
     let configure = |settings: &mut Settings| {

@@ -37,7 +37,7 @@ fn status(sim: &Simulation, maintenance: &str) -> MaintenanceStatus {
 
 fn assert_blocked(sim: &Simulation, maintenance: &str, reason: Reason) {
     let status = status(sim, maintenance);
-    let is_blocked = status.findings.iter().any(|finding| finding.reason == reason.as_str());
+    let is_blocked = status.findings.iter().any(|finding| finding.reason.as_str() == reason.as_str());
     assert!(status.phase == Phase::Pending && is_blocked, "{maintenance}: {status:#?}");
 }
 
