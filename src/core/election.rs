@@ -31,7 +31,7 @@ use jiff::Timestamp;
 
 pub(crate) use availability::MIN_OUTAGE;
 pub use availability::{Availability, Outage};
-pub use lease::{InvalidTiming, LeaseRecord, LeaseTiming, ObservedLease, Term, Version};
+pub use lease::{InvalidTiming, LeaseRecord, LeaseTiming, ObservedLease, Term, Version, WRITE_LIMIT};
 
 /// An input to the state machine.
 #[derive(Debug, Clone)]

@@ -168,6 +168,8 @@ pub struct RunContext {
     pub term: i64,
     /// The action that takes the node down. `None` if the Maintenance has an invalid action.
     pub action: Option<Action>,
+    /// When the run was requested.
+    pub requested_at: Option<Timestamp>,
     /// When the run started.
     pub started_at: Option<Timestamp>,
     /// The boot ID before the reboot.

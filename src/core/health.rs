@@ -91,6 +91,8 @@ crate::api::names! {
         BreakerOpen = "breaker-open",
         /// No replica renews the Lease.
         NoLeader = "no-leader",
+        /// A replica leads, but does not evaluate a request.
+        RequestUntouched = "request-untouched",
         /// A replica crashes, cannot start or is not Ready.
         ReplicaUnhealthy = "replica-unhealthy",
         /// kured can reboot nodes without asking maint.

@@ -18,6 +18,7 @@ mod location;
 pub mod lock;
 pub mod metrics;
 mod node_lock;
+mod pods;
 pub mod query;
 mod redact;
 pub mod release;
@@ -44,6 +45,7 @@ pub use location::{
     LockLocation, LockLocations, container_of, find_locks, find_locks_in, kured_container, lock_annotations,
 };
 pub use node_lock::{NodeLock, NodeLocks};
+pub use pods::{drain_grace_seconds, flags_for_node};
 pub use redact::redacted;
 pub use resolver::lint_resolver;
 pub use selectors::pod_selectors;

@@ -142,6 +142,7 @@ mutants! {
     WritesAllTheTime, "writes-all-the-time", "a Maintenance is reconciled continuously and written every time";
     IgnoresBusyHost, "ignores-busy-host", "a shutdown inhibitor or a package manager does not keep a run waiting";
     IgnoresLostMount, "ignores-lost-mount", "a node is uncordoned without a mount that it had before";
+    IgnoresBlockingPods, "ignores-blocking-pods", "a pod that matches kured's blocking selector is evicted";
 }
 
 /// Whether this mutant is active.

@@ -34,7 +34,8 @@ impl Serve {
         install_crypto_provider();
         raise_open_file_limit();
         let settings = common.settings()?;
-        for warning in settings.warnings() {
+        let problems = maint_core::setup::doctor::lint_timing(&settings).into_iter().map(|problem| problem.message);
+        for warning in settings.warnings().into_iter().chain(problems) {
             tracing::warn!("{warning}");
         }
         let access = common.access().with_own_file(&settings);

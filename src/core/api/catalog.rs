@@ -178,6 +178,8 @@ macro_rules! reason_table {
         KuredLockStripped: Cluster, No, Protected, [], "the lock that was set with kubectl to be removed";
         /// maint cannot confirm that kured requested a reboot of this node.
         KuredWishUnconfirmed: Cluster, Perhaps, Protected, [], "a query that kured's address or metric confirms";
+        /// A pod on the node matches kured's `--blocking-pod-selector`.
+        KuredBlockingPod: Target, Perhaps, Protected, [OutlastsRun], "the pod to finish, or to lose that label";
         /// The Prometheus in `[kured] prometheus` has active alerts.
         KuredAlertActive: Cluster, Perhaps, Protected, [],
             "the alerts to resolve, or their names in [kured] ignore_alerts";

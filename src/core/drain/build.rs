@@ -30,6 +30,7 @@ impl<'a> DrainView<'a> {
         let daemon_sets = DaemonSets::of(&facts.daemon_sets);
         let by_kured = input.action == Some(Action::Kured);
         let workloads = Workloads::of(facts, now);
+        let kured_grace = crate::kured::drain_grace_seconds(facts, input.node);
         let mut entries = Vec::new();
         for item in items {
             let pod = match item {
@@ -39,7 +40,11 @@ impl<'a> DrainView<'a> {
             if pod.node_name.as_deref() != Some(input.node) || leave_out(pod) {
                 continue;
             }
-            let treatment = Treatment::of(pod, &input.settings.drain);
+            let mut treatment = Treatment::of(pod, &input.settings.drain);
+            if treatment.grace_seconds.is_none() && !pod.is_controlled_by("DaemonSet") {
+                // kured's own drain would give the pod this long. A shorter period than the pod's is not applied.
+                treatment.grace_seconds = kured_grace.filter(|seconds| *seconds > pod.grace_seconds);
+            }
             let disposition = match classify(pod, &treatment, &daemon_sets, &input.settings.namespace, by_kured) {
                 evict @ Disposition::Evict(_) => {
                     reason_to_leave(pod, &treatment, facts, input).map_or(evict, Disposition::Stays)

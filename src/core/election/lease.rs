@@ -57,6 +57,9 @@ pub struct ObservedLease {
     pub version: Version,
 }
 
+/// The timeout of a write. The leader sends one only while its term lasts longer than this.
+pub const WRITE_LIMIT: Duration = Duration::from_secs(8);
+
 /// Validated election timing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LeaseTiming {

@@ -4,6 +4,8 @@
 //! during a rollout or after a change that restarted nothing. The gate applies if kured is installed and is the run's
 //! action. Outside a run, that action is assumed. The alerts of `[kured] prometheus` count too.
 //!
+//! A pod that matches `--blocking-pod-selector` blocks with any action, from the start until the hand-over.
+//!
 //! At the start, kured's own drain must be able to evict the pods that maint leaves running, and maint must survive it.
 //!
 //! Gate `exclusive` reports other holders of kured's lock. This gate blocks if a deleted node leaves no free slot, or
@@ -11,6 +13,7 @@
 //! At `settle`, for any action, the run must have nothing left in any lock except its own entry.
 
 mod alerts;
+mod blocking_pods;
 mod own_drain;
 
 use std::collections::BTreeSet;
@@ -32,7 +35,7 @@ use crate::scheduling::fleet;
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Kured,
-    moments: &[Moment::Start, Moment::Handover, Moment::Settle],
+    moments: &[Moment::Start, Moment::Cordoned, Moment::Handover, Moment::Settle],
     reads: &[
         SourceId::Nodes,
         SourceId::DaemonSets,
@@ -62,6 +65,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::KuredLockUnreadable,
         Reason::KuredWishUnconfirmed,
         Reason::KuredAlertActive,
+        Reason::KuredBlockingPod,
         Reason::OwnPodCannotRestart,
         Reason::DisruptionBudgetPermanent,
     ],
@@ -72,7 +76,13 @@ pub(super) const GATE: GateSpec = GateSpec {
         unused_at: |moment| match moment {
             Moment::Start => &[],
             Moment::Settle => &[SourceId::KuredAlerts, SourceId::TargetPods, SourceId::PodDisruptionBudgets],
-            _ => &[SourceId::TargetPods, SourceId::PodDisruptionBudgets],
+            Moment::Cordoned => &[
+                SourceId::KuredPods,
+                SourceId::Maintenances,
+                SourceId::KuredAlerts,
+                SourceId::PodDisruptionBudgets,
+            ],
+            _ => &[SourceId::PodDisruptionBudgets],
         },
         ..Options::DEFAULT
     },
@@ -90,9 +100,15 @@ fn check(input: &GateInput<'_>) -> Finding {
     if installations.is_empty() {
         return draft.not_applicable(Reason::NotInstalled, "no DaemonSet runs kured");
     }
+    if input.scope.reboots {
+        blocking_pods::check(input, &mut draft);
+    }
     let acts = input.run.and_then(|run| run.action).is_none_or(|action| action == Action::Kured);
     if !acts || !input.scope.reboots {
         return draft.not_applicable(Reason::Passed, "this maintenance does not use kured");
+    }
+    if input.moment == Moment::Cordoned {
+        return draft.finish(format!("no pod on {} blocks kured", input.target));
     }
     let maintenances = installed(input, &mut draft, SourceId::Maintenances, &input.facts.maintenances);
     check_locks(input, &mut draft, &daemon_sets, maintenances.as_deref());

@@ -15,7 +15,7 @@
 //! At start and settle, a read-only file system warns, unless its PersistentVolume asks for that.
 //!
 //! A volume that lacks only the replicas of another run's node, or follows a pod that such a run evicted, is left to
-//! that run.
+//! that run. One whose replicas are all on ignored nodes that are down only warns.
 //!
 //! The gate is stateless. After it has blocked a request, `plan/stability.rs` requires it to keep passing for a time.
 //!
@@ -51,7 +51,7 @@ use super::support::batch::{AffectedIndex, Affects};
 use super::support::longhorn_settings::LonghornSettings;
 use super::support::storage::{List, NodeIndex, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::longhorn::{AttachState, Robustness, Volume};
 use view::{LonghornIndex, VolumeState};
 
@@ -207,6 +207,9 @@ fn examine<'a>(cluster: &LonghornIndex<'a>, volumes: &[&'a Volume]) -> Found {
     for volume in volumes.iter().filter(|volume| volume.metadata.deletion_timestamp.is_none()) {
         let (view, mut problems) = (VolumeState::new(cluster, volume), Vec::new());
         volume::evaluate(&view, &mut problems);
+        if !problems.is_empty() && is_only_on_nodes_away(&view) {
+            problems = problems.into_iter().map(|problem| Problem { status: Status::Warn, ..problem }).collect();
+        }
         let (excused, left): (Vec<_>, Vec<_>) =
             problems.into_iter().partition(|problem| other_runs::explains(&view, problem));
         if excused.iter().any(|problem| problem.reason == Reason::LonghornVolumeInTransition) {
@@ -219,6 +222,14 @@ fn examine<'a>(cluster: &LonghornIndex<'a>, volumes: &[&'a Volume]) -> Found {
         found.problems.extend(left);
     }
     found
+}
+
+/// Whether every replica is on an ignored node that is down, so that no run can affect the volume.
+fn is_only_on_nodes_away(view: &VolumeState<'_, '_>) -> bool {
+    let input = view.cluster.input;
+    let is_away = |node: &str| node != view.target() && input.facts.is_away(node, input.settings);
+    let replicas = view.replica_states().unwrap_or_default();
+    !replicas.is_empty() && replicas.iter().all(|state| is_away(&state.object.node))
 }
 
 /// The number of volumes in the cluster.

@@ -1,6 +1,7 @@
 //! The service itself: the halt, the leader, the replicas, and its post-checks and sweeps.
 
 use super::{HealthInput, Level, MINUTE, Problem, ProblemKind, read_error};
+use crate::api::v1alpha1::Maintenance;
 use crate::api::{NextStep, ReportKind, names};
 use crate::facts::{FailureKind, Leadership, MaintenanceReport, Observation, Pod, Restriction, UnknownHalt};
 use crate::text::{count, quoted};
@@ -12,6 +13,8 @@ const CRASH_RESTARTS: i64 = 3;
 const RECENT_EXIT_SECONDS: i64 = 10 * MINUTE;
 /// How long a replica may take to become Ready.
 const START_SECONDS: i64 = 5 * MINUTE;
+/// How long a leader may take to write the first status of a request.
+const FIRST_STATUS_SECONDS: i64 = MINUTE;
 
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     let mut problems: Vec<Problem> = input.facts.maintenance_reports.valid().filter_map(failed_check).collect();
@@ -23,7 +26,7 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
             Problem::new(ProblemKind::Halted, Level::Warning, summary, next).detail(until).since(Some(halt.since)),
         );
     }
-    problems.extend(no_leader(input));
+    problems.extend(no_leader(input).or_else(|| untouched_request(input)));
     problems.extend(input.facts.own_pods.valid().filter_map(|pod| unhealthy_replica(input, pod)));
     if let Observation::Failed { kind: FailureKind::Forbidden, .. } = input.facts.own_pods {
         let command = command!("kubectl -n {} auth can-i list pods", quoted(&input.settings.namespace));
@@ -70,6 +73,27 @@ fn no_leader(input: &HealthInput<'_>) -> Option<Problem> {
         NextStep::required("Check the replicas", command!("kubectl -n {} get pods", quoted(&input.settings.namespace)));
     let problem = Problem::new(ProblemKind::NoLeader, level, "NO LEADER: no run starts or continues", next);
     Some(problem.detail(detail).since(since))
+}
+
+/// A request without a status, although a replica leads and is not working through other requests.
+fn untouched_request(input: &HealthInput<'_>) -> Option<Problem> {
+    input.lease.known()?;
+    let entered = |run: &Maintenance| run.status.as_ref()?.step_started_at.as_ref()?.instant();
+    let is_recent = |at| !input.is_older(Some(at), FIRST_STATUS_SECONDS);
+    if input.maintenances.iter().filter_map(entered).any(is_recent) {
+        return None;
+    }
+
+    let untouched = input.maintenances.iter().filter(|run| run.status.is_none());
+    let oldest = untouched.min_by_key(|run| run.created())?;
+    let (label, value) = names::LABEL_OWN_PODS;
+    let logs = command!("kubectl -n {} logs -l {label}={value} --tail 50", quoted(&input.settings.namespace));
+    let summary = format!("STALLED: the leader has not evaluated the request for {}", oldest.spec.node_name);
+    let problem =
+        Problem::new(ProblemKind::RequestUntouched, Level::Broken, summary, NextStep::required("Read its log", logs))
+            .detail(format!("{} shows settings that keep it from writing", code!("maint doctor")))
+            .since(oldest.created());
+    input.is_older(oldest.created(), FIRST_STATUS_SECONDS).then_some(problem)
 }
 
 fn unhealthy_replica(input: &HealthInput<'_>, pod: &Pod) -> Option<Problem> {

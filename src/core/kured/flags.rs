@@ -155,6 +155,11 @@ impl Flags {
         self.values.get(&flag).map_or(Origin::Default, |(_, origin)| *origin)
     }
 
+    /// Whether the flag is known to be given, even if its value is not.
+    pub fn is_set(&self, flag: Flag) -> bool {
+        self.origin(flag) != Origin::Default
+    }
+
     /// Whether a change in kured's chart must go into `extraArgs`, which wins over `configuration`.
     pub fn needs_extra_args(&self, flag: Flag) -> bool {
         self.extra_args.contains(&flag)

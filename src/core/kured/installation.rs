@@ -49,9 +49,7 @@ pub fn lags_only_away(daemon_set: &DaemonSet, pods: &[&KuredPod], facts: &Facts,
 /// The flags in the template of the DaemonSet that owns one of these kured pods. Node pools can differ in their flags.
 pub fn template_flags(facts: &Facts, pods: &[&Pod]) -> Option<Flags> {
     pods.iter().find_map(|pod| {
-        let owner = pod.controller.as_ref()?;
-        let owns =
-            |set: &&DaemonSet| set.metadata.namespace == pod.metadata.namespace && set.metadata.name == owner.name;
+        let owns = |set: &&DaemonSet| super::pods::is_pod_of(set, pod);
         let container = facts.daemon_sets.valid().filter(owns).find_map(kured_container)?;
         Some(Flags::of(container, pod.node_name.as_deref()))
     })

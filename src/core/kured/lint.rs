@@ -48,7 +48,7 @@ impl ConfigIssue {
                     [Flag::RebootDays, Flag::StartTime, Flag::EndTime].map(|flag| flags.describe(flag));
                 format!("remove {days}, {start} and {end}, or make kured's window wider than maint's")
             }
-            Some(flag @ (Flag::BlockingPodSelector | Flag::AlertFilterRegexp)) => {
+            Some(flag @ Flag::AlertFilterRegexp) => {
                 format!("remove {}", flags.describe(flag))
             }
             Some(flag) if self.reason == Reason::KuredPeriodTooLong => {
@@ -80,11 +80,12 @@ pub fn lint_flags(flags: &Flags, node: &str, settings: &Settings, now: Timestamp
     check_version(flags, &mut issues);
     check_gated(flags, node, settings, &mut issues);
     check_period(flags, settings, &mut issues);
-    check_risky_flags(flags, settings, &mut issues);
+    check_risky_flags(flags, &mut issues);
     check_window(flags, settings, now, &mut issues);
     for flag in [Flag::PreRebootNodeLabels, Flag::PostRebootNodeLabels] {
         read(flags.labels(flag), &mut issues);
     }
+    read(flags.blocking_selectors(), &mut issues);
     for problem in flags.general_problems.iter().filter(|problem| problem.flag != ALL_FLAGS) {
         issues.push(ConfigIssue { status: Status::Warn, ..unreadable(problem) });
     }
@@ -380,7 +381,7 @@ fn check_period(flags: &Flags, settings: &Settings, issues: &mut Vec<ConfigIssue
 }
 
 /// Warns about flags that do not block a run but make it less safe.
-fn check_risky_flags(flags: &Flags, settings: &Settings, issues: &mut Vec<ConfigIssue>) {
+fn check_risky_flags(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
     let warn = |flag: Flag, description: String, expected: &str| ConfigIssue {
         status: Status::Warn,
         reason: Reason::KuredSettingRisky,
@@ -425,16 +426,6 @@ fn check_risky_flags(flags: &Flags, settings: &Settings, issues: &mut Vec<Config
             );
             issues.push(warn(flag, description, "0"));
         }
-    }
-    let selectors = read(flags.list(Flag::BlockingPodSelector), issues).unwrap_or_default();
-    if !selectors.is_empty() {
-        let description = format!(
-            "ignores a grant while pods that match {} are on its node (--blocking-pod-selector); the run \
-                 then times out after {}",
-            selectors.join(" or "),
-            crate::text::duration(settings.run.handover_timeout_seconds)
-        );
-        issues.push(warn(Flag::BlockingPodSelector, description, "none"));
     }
 }
 

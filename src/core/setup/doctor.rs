@@ -17,6 +17,7 @@ mod pools;
 mod schedule;
 mod selections;
 mod service;
+mod timing;
 mod settings;
 
 use std::collections::BTreeSet;
@@ -32,6 +33,7 @@ use crate::health::Health;
 use crate::run::Preflight;
 
 pub use access::{Access, install_access, service_access};
+pub use timing::lint_timing;
 pub use actions::{DryRun, configured_pods};
 pub use configuration::lint;
 

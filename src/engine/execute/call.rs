@@ -8,6 +8,7 @@ use kube::core::Status;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+pub use maint_core::election::WRITE_LIMIT;
 use super::WriteError;
 use crate::client::api::ApiRequest;
 use crate::client::{Exchange, send_with_retries};
@@ -15,8 +16,6 @@ use crate::leader::LeaseGuard;
 use crate::metrics::Metrics;
 use crate::runtime::Clock;
 
-/// Timeout of a write. The Lease guard must be valid for longer than this when the write is sent.
-pub const WRITE_LIMIT: Duration = Duration::from_secs(8);
 /// Maximum response size. A Maintenance is limited to 64 KiB, and a Node is a few times that.
 const BODY_LIMIT: usize = 4 * 1024 * 1024;
 /// The headers of every request, unless it has its own.

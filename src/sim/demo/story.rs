@@ -106,7 +106,7 @@ impl Story {
 
 /// Whether a request waits for the window, for another run or for the operator. Other lines show that.
 fn is_told_elsewhere(finding: &FindingStatus) -> bool {
-    matches!(finding.gate.parse(), Ok(GateId::Window | GateId::Exclusive)) || finding.reason == Reason::Halted.as_str()
+    matches!(finding.gate.parse(), Ok(GateId::Window | GateId::Exclusive)) || finding.reason == Reason::Halted
 }
 
 /// What the story says about the phase of a run, if anything.

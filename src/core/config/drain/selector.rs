@@ -86,6 +86,11 @@ fn requirement(part: &str) -> Option<(&str, &'static str, Vec<String>)> {
     if let Some((key, value)) = part.split_once("==").or_else(|| part.split_once('=')) {
         return Some((key.trim_end(), "In", vec![value.trim_start().to_owned()]));
     }
+    for (sign, operator) in [('>', "Gt"), ('<', "Lt")] {
+        if let Some((key, limit)) = part.split_once(sign) {
+            return Some((key.trim_end(), operator, vec![limit.trim_start().parse::<u64>().ok()?.to_string()]));
+        }
+    }
     match part.strip_prefix('!') {
         Some(key) => Some((key.trim_start(), "DoesNotExist", Vec::new())),
         None => Some((part, "Exists", Vec::new())),

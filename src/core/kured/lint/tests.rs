@@ -98,13 +98,7 @@ fn reports_each_bad_flag_once() {
         ("1.23.0", &["--drain-timeout=0"], Warn, KuredSettingRisky, "has no drain timeout"),
         ("1.23.0", &["--force-reboot"], Warn, KuredSettingRisky, "reboots even if its drain fails"),
         ("1.23.0", &["--lock-release-delay=30m"], Warn, KuredSettingRisky, "keeps its lock for 30m after the reboot"),
-        (
-            "1.23.0",
-            &["--blocking-pod-selector=a=b"],
-            Warn,
-            KuredSettingRisky,
-            "while pods that match a=b are on its node",
-        ),
+        ("1.23.0", &["--blocking-pod-selector=a in b"], Unknown, KuredSettingUnreadable, "is invalid"),
         (
             "1.23.0",
             &["--start-time=22:00", "--end-time=23:00"],

@@ -1,6 +1,6 @@
 //! The Draining phase: evicts the pods of the node while the gates pass.
 
-use crate::api::{Moment, Outcome, Phase};
+use crate::api::{Moment, Outcome, Phase, Reason};
 use crate::run::actions::kured::commit;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
 use crate::run::steps::drain::progress::DrainState;
@@ -19,6 +19,9 @@ pub fn step(run: &mut Run<'_>) -> Next {
     cordon::update_owner_term(run, node)?;
     let mut drained = drain::evaluate(run);
     if run.is_past_deadline() {
+        if findings.iter().any(|finding| finding.blocks() && finding.reason == Reason::KuredBlockingPod) {
+            preconditions::require_gates(run, &findings)?;
+        }
         let why = format!("timed out evicting pods: {}", drain::waiting_line(run));
         return back_out(Outcome::DrainDeadline, Phase::Failed, why);
     }

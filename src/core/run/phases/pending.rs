@@ -344,6 +344,9 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[Finding]) -> Next {
     if let Some((before, broken)) = run.matrix_line() {
         run.status.matrix = Some(MatrixStatus { before, broken, ..MatrixStatus::default() });
     }
+    for part in findings.iter().flat_map(|finding| &finding.parts).filter(|part| part.reason == Reason::KuredBlockingPod) {
+        run.warn(&part.message);
+    }
     let spec = &run.input.maintenance.spec;
     for gate_override in &spec.overrides {
         run.warn(format!(

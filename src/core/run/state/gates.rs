@@ -54,6 +54,7 @@ impl Run<'_> {
             maintenance_uid: self.uid().to_owned(),
             term: self.input.term,
             action: self.action().ok(),
+            requested_at: self.input.maintenance.created(),
             started_at: crate::notification::started_at(&self.status),
             boot_id_before: self.status.node.as_ref().map(|node| node.boot_id_before.clone()),
             addresses_before: self.status.node.as_ref().map(|node| node.addresses_before.clone()).unwrap_or_default(),

@@ -173,6 +173,10 @@ pub fn wait_while_blocked<T>(run: &mut Run<'_>, why: &str) -> Flow<T> {
     run.status.blocked_since = Some(Time::from(since));
     if now >= after(since, limit) || run.is_past_deadline() {
         let text = format!("gates did not pass within {}: {why}", crate::text::duration(limit));
+        // A pod that the user protects is no failure, so the other nodes continue.
+        if run.blocker.as_ref().is_some_and(|by| by.reason == Reason::KuredBlockingPod.as_str()) {
+            return back_out(Reason::KuredBlockingPod, Phase::Cancelled, text);
+        }
         return back_out(Outcome::HandoverTimeout, Phase::Failed, text);
     }
     run.wait(POLL_SECONDS)

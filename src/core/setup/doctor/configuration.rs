@@ -23,6 +23,7 @@ pub fn lint(settings: &Settings, now: Timestamp) -> Vec<CheckResult> {
         let message = format!("`maint serve` refuses these settings: {error}");
         results.push(CheckResult::new(Status::Block, None, message).help("remove [election] to use the defaults"));
     }
+    results.extend(super::lint_timing(settings));
     results.extend(super::schedule::lint(settings, now));
     results.extend(settings.warnings().into_iter().map(|warning| CheckResult::new(Status::Warn, None, warning)));
     results

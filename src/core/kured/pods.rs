@@ -1,0 +1,47 @@
+//! The flags with which kured protects the pods of a node. maint drains the node before kured looks at it, so maint
+//! must apply them itself.
+
+use super::{Flag, FlagProblem, Flags, kured_container};
+use crate::config::PodSelection;
+use crate::facts::{DaemonSet, Facts, Pod};
+
+/// The flags of each kured that is responsible for a node. While no pod of kured is known there, that is every kured.
+pub fn flags_for_node(facts: &Facts, node: &str) -> Vec<Flags> {
+    let mut sets: Vec<&DaemonSet> = facts.daemon_sets.valid().filter(|set| kured_container(set).is_some()).collect();
+    let runs_on_node = |set: &&DaemonSet| {
+        facts.target_pods.valid().any(|pod| pod.node_name.as_deref() == Some(node) && is_pod_of(set, pod))
+    };
+    if sets.len() > 1 && sets.iter().any(runs_on_node) {
+        sets.retain(runs_on_node);
+    }
+    sets.into_iter().filter_map(kured_container).map(|container| Flags::of(container, Some(node))).collect()
+}
+
+pub(super) fn is_pod_of(set: &DaemonSet, pod: &Pod) -> bool {
+    set.metadata.namespace == pod.metadata.namespace
+        && pod.controller.as_ref().is_some_and(|owner| owner.name == set.metadata.name)
+}
+
+impl Flags {
+    /// The selectors of `--blocking-pod-selector`. A pod blocks if it matches any of them.
+    ///
+    /// # Errors
+    /// The flag is unknown, or a selector is invalid. kured reboots no node with an invalid one.
+    pub fn blocking_selectors(&self) -> Result<Vec<PodSelection>, FlagProblem> {
+        let flag = Flag::BlockingPodSelector;
+        let parse = |text: String| {
+            text.parse().map_err(|why| FlagProblem {
+                flag: flag.as_str().to_owned(),
+                problem: format!("is invalid: {why}"),
+                value: text,
+            })
+        };
+        self.list(flag)?.into_iter().map(parse).collect()
+    }
+}
+
+/// The longest `--drain-grace-period` for the pods of a node, in seconds, if one is set.
+pub fn drain_grace_seconds(facts: &Facts, node: &str) -> Option<i64> {
+    let periods = flags_for_node(facts, node).into_iter().filter_map(|flags| flags.int(Flag::DrainGracePeriod).ok());
+    periods.max().filter(|seconds| *seconds > 0)
+}
