@@ -107,6 +107,8 @@ crate::api::names! {
         RebootOverdue = "reboot-overdue",
         /// A problem appeared during a run and still exists, such as a volume that lost a replica.
         RunLeftProblem = "run-left-problem",
+        /// A run went without a check that is enabled.
+        CheckSkipped = "check-skipped",
         /// A node keeps failing, or requests a reboot again after each run.
         NodeRepeats = "node-repeats",
         /// A reboot request waits for the backoff after the node's last run.
@@ -230,6 +232,7 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
     if problems.is_empty() {
         problems = runs::blocked(input);
     }
+    problems.extend(runs::skipped_checks(input));
     problems.extend(regressions::problems(input));
     problems.extend(kured::not_gated(input));
     problems.extend(requests::problems(input));

@@ -15,6 +15,15 @@ const STORAGE_UNITS: &[&str] = &[
     "zfs-mount.",
 ];
 
+/// The storage units that start on demand or only with saved targets, so that a healthy host can return without them.
+const ON_DEMAND_UNITS: [&str; 3] = ["rpc-statd.service", "open-iscsi.service", "iscsi.service"];
+
+/// Whether a storage unit that was active is available among these active units, itself or through its socket.
+pub fn is_available(unit: &str, active: &[String]) -> bool {
+    let name = |unit: &'_ str| unit.rsplit_once('.').map(|(name, _)| name.to_owned());
+    ON_DEMAND_UNITS.contains(&unit) || active.iter().any(|other| name(other) == name(unit))
+}
+
 /// Whether volumes depend on this systemd unit.
 pub fn is_storage_unit(unit: &str) -> bool {
     STORAGE_UNITS.iter().any(|prefix| unit.starts_with(prefix))

@@ -28,7 +28,7 @@ macro_rules! reason_table {
         /// The gate needs a live cluster and cannot be evaluated from a dump.
         NotAsked: Nothing, No, Protected, [], "a live cluster, or a dump that includes this source";
         /// Some data could not be read from the cluster.
-        ObservationFailed: Cluster, Perhaps, Exemptible, [],
+        ObservationFailed: Cluster, Perhaps, Exemptible, [OutlastsRun],
             "a reachable API and permission to read the source (in a dump: the complete list)";
         /// An object could not be parsed.
         ObservationMalformed: Cluster, Perhaps, Exemptible, [], "a valid value in the field";
@@ -534,7 +534,8 @@ enum Exemption {
 pub enum Property {
     /// Only another node can resolve it, so the user of a single node is not told to wait.
     NeedsAnotherNode,
-    /// As a warning before a run, it is about harm that outlasts the run. Even the short `check` and `plan` print it.
+    /// As a warning before a run, it is about harm that outlasts the run, or a check that was not made.
+    /// Even the short `check` and `plan` print it.
     OutlastsRun,
     /// A part of the cluster is down, so a notification needs the user now, even if maint has left nothing behind.
     Outage,

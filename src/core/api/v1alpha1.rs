@@ -20,6 +20,7 @@ mod outbox;
 mod regression;
 mod report;
 mod roll;
+mod skipped_check;
 mod stability;
 
 use crate::api::{Action, Lenient, Outcome, Phase, Strategy, Time, Trigger};
@@ -47,6 +48,7 @@ pub use report::{
     MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, ReportedRun, SkippedNode, WaitStatus, WindowSpan,
 };
 pub use roll::Roll;
+pub use skipped_check::SkippedCheck;
 pub use stability::StorageWait;
 
 /// Seconds from the first attempt until a notification is abandoned. Also the maximum age for a first attempt.
@@ -343,6 +345,9 @@ pub struct MaintenanceStatus {
     /// Problems that did not block the run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The enabled checks that the run went without. `warnings` has their messages too.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub skipped_checks: Vec<SkippedCheck>,
     /// Problems at the end of the run that are new or worse since its start. The list can be truncated.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub regressions: Vec<Regression>,

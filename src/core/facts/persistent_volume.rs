@@ -21,7 +21,7 @@ pub struct PersistentVolume {
     pub longhorn_volume: Option<String>,
     /// Whether it is a Longhorn volume with the mount option `ro`.
     pub is_mounted_read_only: bool,
-    /// `spec.hostPath.path`, if that can hold an application's data.
+    /// `spec.local.path`, or `spec.hostPath.path` if that can hold an application's data.
     pub data_path: Option<String>,
     /// The servers of a network volume.
     pub servers: Vec<VolumeServer>,
@@ -110,7 +110,10 @@ impl Source for PersistentVolume {
             csi_driver,
             longhorn_volume,
             is_mounted_read_only,
-            data_path: super::pod::host_path(&spec, None)?,
+            data_path: match spec.optional_object("local")? {
+                Some(local) => local.optional_str("path")?.map(str::to_owned),
+                None => super::pod::host_path(&spec, None)?,
+            },
             servers,
             exclusive,
             is_for_many_nodes,

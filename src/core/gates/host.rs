@@ -2,8 +2,9 @@
 //!
 //! Checks:
 //! - Cordoned and handover, if the scope reboots: no blocking shutdown inhibitor, and no package manager with its lock.
-//! - Verify: each mount that was there is back and as writable as before. A unit that was active and has failed blocks
-//!   if storage needs it, and warns otherwise. A newer kernel than the one that runs warns.
+//! - Verify: each mount that was there is back and as writable as before. One that a boot does not mount and that holds
+//!   no data of the cluster only warns. A unit that storage needs is active again, and any other one warns if it has
+//!   failed. A newer kernel than the one that runs warns, and so does an automount that has lost its device.
 //!
 //! Why: a node is Ready without its data disk, and a pod that starts there writes to the empty directory beneath it.
 //!
@@ -15,10 +16,10 @@
 #[cfg(test)]
 pub(super) mod tests;
 
-use super::{Draft, GateInput, GateSpec, Options};
-use crate::api::v1alpha1::HostReport;
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason};
-use crate::host::is_storage_unit;
+use super::{Draft, GateInput, GateSpec, Options, Problem};
+use crate::api::v1alpha1::{HostReport, HostStatus};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, Status};
+use crate::host::{is_available, is_storage_unit};
 use crate::mutant;
 use crate::text::{count, list};
 
@@ -42,6 +43,8 @@ pub(crate) const GATE: GateSpec = GateSpec {
     options: Options::DEFAULT,
 };
 
+/// After so many failed examinations in a row, the user is told that it does not resolve by itself.
+const LASTING_FAILURES: i64 = 5;
 /// The most units that a message names.
 const SHOWN_UNITS: usize = 5;
 
@@ -54,13 +57,14 @@ fn check(input: &GateInput<'_>) -> Finding {
         _ if !host.error.is_empty() => {
             let message = format!("cannot examine the host of node {node}: {}", host.error);
             let evidence = Evidence::new(format!("Node {node}"), "examination", "failed", "a report");
-            draft.unknown(Reason::HostNotExamined, message, evidence);
+            let problem = Problem::new(Status::Unknown, Reason::HostNotExamined, message, evidence);
+            draft.push(problem.lasting_if(host.failures >= LASTING_FAILURES));
             draft.finish("")
         }
         (Moment::Verify, Some(before), Some(after)) => {
-            compare_mounts(&mut draft, node, before, after);
-            compare_storage_units(&mut draft, node, before, after);
-            for (reason, message, evidence) in warnings(node, before, after, &host.reported_kernel) {
+            compare_mounts(&mut draft, node, host, before, after);
+            compare_storage_units(&mut draft, node, host, before, after);
+            for (reason, message, evidence) in warnings(node, host, before, after) {
                 draft.warn(reason, message, evidence);
             }
             draft.finish(format!("node {node} has its {} again", count(before.mounts.len(), "mount")))
@@ -90,18 +94,32 @@ fn check_idle(draft: &mut Draft<'_>, node: &str, report: &HostReport) {
     }
 }
 
-fn compare_mounts(draft: &mut Draft<'_>, node: &str, before: &HostReport, after: &HostReport) {
-    mutant!(IgnoresLostMount => return);
-    // A sorted list whose end is omitted says nothing about the later paths.
+/// The mounts that were there before and are gone. A sorted list whose end is omitted says nothing about later paths.
+fn lost_mounts<'a>(before: &'a HostReport, after: &'a HostReport) -> impl Iterator<Item = &'a String> {
     let is_listed = |path: &&String| !after.omits_mounts || after.mounts.last().is_some_and(|last| *path <= last);
-    for path in before.mounts.iter().filter(is_listed) {
-        if !after.mounts.contains(path) {
-            let message = format!("{path} is no longer mounted on node {node}");
-            draft.block(Reason::HostMountMissing, message, state_of("Mount", path, "missing", "mounted"));
-        } else if after.read_only.contains(path) && !before.read_only.contains(path) {
-            let message = format!("{path} has become read-only on node {node}");
-            draft.block(Reason::HostMountReadOnly, message, state_of("Mount", path, "read-only", "writable"));
-        }
+    before.mounts.iter().filter(is_listed).filter(|path| !after.mounts.contains(path))
+}
+
+/// Whether a boot does not mount the path, and it is known to hold no data of the cluster.
+fn is_optional(host: &HostStatus, before: &HostReport, path: &String) -> bool {
+    before.manual.contains(path) && !host.needed.contains(path)
+}
+
+fn missing(node: &str, path: &str) -> (String, Evidence) {
+    (format!("{path} is no longer mounted on node {node}"), state_of("Mount", path, "missing", "mounted"))
+}
+
+fn compare_mounts(draft: &mut Draft<'_>, node: &str, host: &HostStatus, before: &HostReport, after: &HostReport) {
+    mutant!(IgnoresLostMount => return);
+    for path in lost_mounts(before, after).filter(|path| !is_optional(host, before, path)) {
+        let (message, evidence) = missing(node, path);
+        draft.block(Reason::HostMountMissing, message, evidence);
+    }
+
+    let was_writable = |path: &&String| before.mounts.contains(path) && !before.read_only.contains(path);
+    for path in after.read_only.iter().filter(was_writable).filter(|path| !is_optional(host, before, path)) {
+        let message = format!("{path} has become read-only on node {node}");
+        draft.block(Reason::HostMountReadOnly, message, state_of("Mount", path, "read-only", "writable"));
     }
 }
 
@@ -110,7 +128,7 @@ fn once_active<'a>(before: &'a HostReport, units: &'a [String]) -> impl Iterator
     units.iter().filter(|unit| before.active.contains(unit))
 }
 
-fn compare_storage_units(draft: &mut Draft<'_>, node: &str, before: &HostReport, after: &HostReport) {
+fn compare_storage_units(draft: &mut Draft<'_>, node: &str, host: &HostStatus, before: &HostReport, after: &HostReport) {
     for unit in once_active(before, &after.failed).filter(|unit| is_storage_unit(unit)) {
         let message = format!("{unit}, which volumes need, was active on node {node} and has failed");
         draft.block(Reason::HostUnitFailed, message, state_of("Unit", unit, "failed", "active"));
@@ -119,16 +137,39 @@ fn compare_storage_units(draft: &mut Draft<'_>, node: &str, before: &HostReport,
         let message = format!("{unit}, which volumes need, has not finished starting on node {node}");
         draft.unknown(Reason::HostUnitFailed, message, state_of("Unit", unit, "starting", "active"));
     }
+
+    // systemd skips a unit whose condition fails, such as those of ZFS without its kernel module.
+    if after.omits_units && after.active.iter().all(|unit| is_storage_unit(unit)) {
+        return;
+    }
+    let has_lost_optional = lost_mounts(before, after).any(|path| is_optional(host, before, path));
+    for unit in before.active.iter().filter(|unit| is_storage_unit(unit) && !is_available(unit, &after.active)) {
+        // Whoever mounted a disk by hand may have unlocked it too.
+        let is_optional = has_lost_optional && unit.starts_with("systemd-cryptsetup@");
+        if !is_optional && !after.failed.contains(unit) && !after.starting.contains(unit) {
+            let message = format!("{unit}, which volumes need, was active on node {node} and has not started");
+            draft.block(Reason::HostUnitFailed, message, state_of("Unit", unit, "inactive", "active"));
+        }
+    }
 }
 
 /// The changes that do not keep the node cordoned. The result of the run repeats them.
 pub(crate) fn warnings(
     node: &str,
+    host: &HostStatus,
     before: &HostReport,
     after: &HostReport,
-    reported_kernel: &str,
 ) -> Vec<(Reason, String, Evidence)> {
     let mut found = Vec::new();
+    for path in lost_mounts(before, after).filter(|path| is_optional(host, before, path)) {
+        let (message, evidence) = missing(node, path);
+        found.push((Reason::HostMountMissing, message, evidence));
+    }
+    for path in after.without_device.iter().filter(|path| !before.without_device.contains(path)) {
+        let message = format!("the device of the automount {path} no longer exists on node {node}");
+        found.push((Reason::HostMountMissing, message, state_of("Mount", path, "no device", "a device")));
+    }
+
     let failed: Vec<&String> = once_active(before, &after.failed).filter(|unit| !is_storage_unit(unit)).collect();
     if !failed.is_empty() {
         let units = list(failed, SHOWN_UNITS);
@@ -136,7 +177,7 @@ pub(crate) fn warnings(
         found.push((Reason::HostUnitFailed, message, state_of("Unit", &units, "failed", "active")));
     }
     let HostReport { boot_id, kernel, newer_kernel, .. } = after;
-    if *boot_id != before.boot_id && !newer_kernel.is_empty() && newer_kernel != reported_kernel {
+    if *boot_id != before.boot_id && !newer_kernel.is_empty() && *newer_kernel != host.reported_kernel {
         let message = format!("node {node} runs kernel {kernel}, although {newer_kernel} is installed");
         let evidence = Evidence::new(format!("Node {node}"), "kernel", kernel, newer_kernel);
         found.push((Reason::NewerKernelInstalled, message, evidence));

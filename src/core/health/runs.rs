@@ -9,7 +9,7 @@ use jiff::Timestamp;
 
 use super::nodes::is_on_hold;
 use super::{DAY, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
-use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus};
+use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus, SkippedCheck};
 use crate::api::{NextStep, Phase, Time, Trigger};
 use crate::command::Command;
 use crate::config::Mode;
@@ -96,6 +96,26 @@ fn failed(input: &HealthInput<'_>, of_node: &[&Maintenance]) -> Option<Problem> 
     let is_old = input.is_older(entered(latest).or_else(|| latest.created()), DAY) && !still_waits;
     (latest.phase() == Phase::Failed && !has_rebooted && !is_old)
         .then(|| of_run(ProblemKind::RunFailed, Level::Attention, summary("FAILED", latest), latest))
+}
+
+/// The checks that a run in flight, a run of the last day or the latest successful run went without.
+pub(super) fn skipped_checks(input: &HealthInput<'_>) -> Option<Problem> {
+    let succeeded = input.maintenances.iter().filter(|run| run.phase() == Phase::Succeeded);
+    let latest = succeeded.filter_map(entered).max();
+    let counts = |run: &&Maintenance| {
+        let is_recent = entered(run) == latest || !input.is_older(entered(run), DAY);
+        run.phase().is_in_flight() || (run.phase() == Phase::Succeeded && is_recent)
+    };
+    let checks_of = |run: &Maintenance| run.status.as_ref().map(|status| status.skipped_checks.clone());
+    let mut runs: Vec<&Maintenance> = input.maintenances.iter().filter(counts).collect();
+    runs.retain(|run| checks_of(run).is_some_and(|checks| !checks.is_empty()));
+    let newest = *runs.iter().max_by_key(|run| entered(run))?;
+
+    let checks: Vec<SkippedCheck> = runs.iter().filter_map(|run| checks_of(run)).flatten().collect();
+    let summary = format!("NOT CHECKED on {}: {}", nodes_of(&runs), SkippedCheck::names(&checks));
+    let next = NextStep::optional("To find the cause", command!("maint doctor"));
+    let details = checks_of(newest).into_iter().flatten().map(|skipped| skipped.message).collect();
+    Some(Problem { details, ..Problem::new(ProblemKind::CheckSkipped, Level::Warning, summary, next) })
 }
 
 fn blockers(maintenance: &Maintenance) -> impl Iterator<Item = &FindingStatus> {

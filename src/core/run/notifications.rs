@@ -3,6 +3,7 @@
 use super::actions::kured::closing::SLOW_CLOSING;
 use super::state::{Run, Target};
 use super::steps::{hooks, host};
+use crate::api::v1alpha1::SkippedCheck;
 use crate::api::{
     Author, Circumstances, Explanation, MessageKind, NextStep, Outcome, Phase, Reason, Strategy, Time, Trigger,
     explain_run, next_steps,
@@ -198,11 +199,15 @@ impl Run<'_> {
             _ if is_accepted => (Severity::Warning, String::new()),
             number => (Severity::Warning, format!(", {}", count(number, "warning"))),
         };
+        let unchecked = match SkippedCheck::names(&status.skipped_checks) {
+            names if names.is_empty() => names,
+            names => format!(" (not checked: {names})"),
+        };
         let end_of_hold = if is_accepted { "no longer" } else { "resolved: the run was" };
         let seconds = notification::started_at(status).map(|at| self.input.now.duration_since(at).as_secs());
         let evicted = status.drain.as_ref().map(|drain| format!(", {} evicted", count(drain.evicted, "pod")));
         let matrix = status.matrix.as_ref().filter(|matrix| !matrix.after.is_empty());
-        Notification::new(MessageKind::Finished, severity, format!("{node} {verdict}{warnings}"))
+        Notification::new(MessageKind::Finished, severity, format!("{node} {verdict}{warnings}{unchecked}"))
             .lines(notification::earlier_hold(status).map(|held| format!("{end_of_hold} {held}")))
             .lines(seconds.map(|seconds| format!("took {}{}", duration(seconds), evicted.unwrap_or_default())))
             .lines(notification::kernel_change(status))

@@ -6,4 +6,5 @@ mod figures;
 pub mod findings;
 pub mod incidents;
 mod outbox;
+mod skipped_checks;
 mod timeline;

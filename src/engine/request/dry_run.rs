@@ -10,15 +10,19 @@ use maint_core::setup::doctor::DryRun;
 use serde_json::{Value, json};
 
 use super::Requests;
+use super::inspect::impersonating;
 use crate::client::api;
 use crate::execute::{WriteError, preflight_pod};
 use crate::serve::own_image::image_of;
 
 /// Text in the API server's message that distinguishes an RBAC denial from an admission denial.
 const DENIED_BY_RBAC: &str = "cannot create resource";
+/// The same for a caller that may not act as another user.
+const DENIED_IMPERSONATION: &str = "cannot impersonate";
 
 impl Requests {
-    /// Creates the pod as a dry run. The caller need not be the service, so the service's RBAC is reviewed separately.
+    /// Creates the pod as a dry run, as the service, because maint's admission policies apply only to it. A caller that
+    /// may not impersonate the service uses its own identity, and the service's RBAC is reviewed separately.
     pub async fn dry_run(&self, settings: &Settings, pod: &Preflight, node: &str) -> DryRun {
         match self.try_dry_run(settings, pod, node).await {
             Ok(result) => result,
@@ -38,7 +42,21 @@ impl Requests {
             |message: &str| service.as_ref().is_some_and(|user| message.contains(&format!("\"{user}\"")));
         let manifest = api::body(&preflight_pod::manifest(&settings, pod, "maint-doctor", node))?;
         let dry_run = PostParams { dry_run: true, field_manager: None };
-        if let Err(error) = self.calls.call(api::namespaced::<Pod>(namespace).create(&dry_run, manifest)?).await {
+        let request = api::namespaced::<Pod>(namespace).create(&dry_run, manifest)?;
+        if let Some(user) = &service {
+            match self.calls.call(impersonating(request.clone(), user)?).await {
+                Ok(_) => return Ok(DryRun::Accepted),
+                Err(WriteError::Forbidden(why)) if why.contains(DENIED_IMPERSONATION) => {
+                    // Only the policies decide about this pod, so another identity would show nothing.
+                    if *pod == Preflight::Host && !is_about_service(&why) {
+                        return Ok(DryRun::NotPermitted);
+                    }
+                }
+                Err(error) => return error.rejection().map(|why| DryRun::Rejected(why.to_owned())).ok_or(error),
+            }
+        }
+
+        if let Err(error) = self.calls.call(request).await {
             let applies = error.rejection().filter(|why| !why.contains(DENIED_BY_RBAC) || is_about_service(why));
             return applies.map(|why| DryRun::Rejected(why.to_owned())).ok_or(error);
         }

@@ -147,7 +147,7 @@ impl Requests {
     }
 }
 
-fn impersonating<B>(mut request: http::Request<B>, user: &str) -> Result<http::Request<B>, WriteError> {
+pub(super) fn impersonating<B>(mut request: http::Request<B>, user: &str) -> Result<http::Request<B>, WriteError> {
     let user = http::HeaderValue::try_from(user).map_err(http::Error::from);
     request.headers_mut().insert("impersonate-user", user.map_err(kube::core::request::Error::BuildRequest)?);
     Ok(request)

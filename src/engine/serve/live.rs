@@ -123,7 +123,7 @@ async fn run_replica(
         match own_image::read(&first_calls, &env.clock, &settings.namespace, &options.pod).await {
             Ok(image) => settings.image = Some(image),
             Err(error) if settings.lacks_own_image() => return Err(error),
-            Err(error) => tracing::info!(%error, "hosts will not be examined"),
+            Err(error) => tracing::warn!(%error, "hosts will not be examined"),
         }
     }
     let settings = Arc::new(settings);

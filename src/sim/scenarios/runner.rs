@@ -70,6 +70,9 @@ impl<'a> Setup<'a> {
         if super::inject::hosts::KINDS.iter().any(|kind| plan.conditions.contains(kind)) {
             settings.image = Some("sim.invalid/maint:1".to_owned());
         }
+        if settings.image.is_none() && settings.action.pod.enabled {
+            settings.gates.insert(maint_core::api::GateId::Host, maint_core::api::Policy::Off);
+        }
         if plan.conditions.contains(&super::inject::endpoints::KIND) {
             settings.canary.enabled = true;
             "sim.invalid/maint:1".clone_into(&mut settings.canary.image);

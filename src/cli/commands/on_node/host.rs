@@ -1,5 +1,6 @@
 //! Reads the state of the host whose namespaces the thread has entered. It changes nothing.
 
+mod mounts;
 mod parse;
 
 use std::collections::BTreeSet;
@@ -16,10 +17,12 @@ use nix::libc;
 /// The files that dpkg, apt and rpm lock while they change packages.
 const PACKAGE_LOCKS: [&str; 4] =
     ["/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock", "/var/lib/rpm/.rpm.lock", "/usr/lib/sysimage/rpm/.rpm.lock"];
+const FSTAB: &str = "/etc/fstab";
 /// Where mount units are. Transient ones are elsewhere, and are not expected to return.
-const UNIT_DIRECTORIES: [&str; 5] = [
+const UNIT_DIRECTORIES: [&str; 6] = [
     "/etc/systemd/system",
     "/run/systemd/generator",
+    "/run/systemd/generator.late",
     "/usr/local/lib/systemd/system",
     "/usr/lib/systemd/system",
     "/lib/systemd/system",
@@ -34,7 +37,7 @@ pub(super) fn examine(has_program: impl Fn(&str) -> bool) -> anyhow::Result<Host
     let unsupported = |why: &str| Ok(HostReport { unsupported: why.to_owned(), ..HostReport::default() });
     // This is the test of sd_booted(3).
     if !Path::new("/run/systemd/system").is_dir() {
-        return unsupported("it has no systemd");
+        return unsupported(HostReport::NO_SYSTEMD);
     }
     if !has_program("systemctl") {
         return unsupported("it has no systemctl in the usual directories");
@@ -43,11 +46,11 @@ pub(super) fn examine(has_program: impl Fn(&str) -> bool) -> anyhow::Result<Host
     parse::units(&output("systemctl", &LIST_UNITS)?, &mut report);
     // Without logind there are no inhibitors, and the call would start it.
     let is_active = |unit: &str| report.active.iter().any(|active| active == unit);
-    if is_active("systemd-logind.service") && is_active("dbus.socket") && has_program("busctl") {
+    if is_active("systemd-logind.service") && is_active("dbus.socket") {
         report.inhibitors = parse::inhibitors(&output("busctl", &LIST_INHIBITORS)?)?;
     }
     report.package_locks = package_locks(&PACKAGE_LOCKS)?;
-    parse::mounts(&read("/proc/1/mountinfo")?, &configured_mounts(), &mut report);
+    add_mounts(&mut report)?;
     report.kernel = read("/proc/sys/kernel/osrelease")?.trim().to_owned();
     let images = file_names("/boot");
     let installed = images.iter().filter_map(|name| name.strip_prefix("vmlinuz-"));
@@ -73,15 +76,39 @@ fn file_names(directory: &str) -> Vec<String> {
     entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect()
 }
 
-/// The paths that the host mounts by itself, according to fstab and its mount units.
-fn configured_mounts() -> BTreeSet<String> {
-    let mut paths: BTreeSet<String> = parse::fstab(&read("/etc/fstab").unwrap_or_default()).map(resolved).collect();
-    for directory in UNIT_DIRECTORIES {
-        let units =
-            file_names(directory).into_iter().filter(|name| Path::new(name).extension() == Some("mount".as_ref()));
-        paths.extend(units.filter_map(|name| parse::mount_unit(&read(&format!("{directory}/{name}")).ok()?)));
+fn add_mounts(report: &mut HostReport) -> anyhow::Result<()> {
+    let table = if Path::new(FSTAB).try_exists()? { read(FSTAB)? } else { String::new() };
+    let mut configured = mount_units();
+    for entry in mounts::fstab(&table) {
+        let point = resolved(entry.point);
+        if entry.automounted_device.is_some_and(|device| !Path::new(&device).exists()) {
+            report.without_device.push(point.clone());
+        }
+        *configured.entry(point).or_default() |= entry.is_mounted_at_boot;
     }
-    paths
+    mounts::add(&read("/proc/1/mountinfo")?, &configured, report);
+    Ok(())
+}
+
+/// The mount units. One is enabled if another unit wants or requires it, or its automount.
+fn mount_units() -> mounts::Configured {
+    let files = |suffixes: &'static [&str]| {
+        UNIT_DIRECTORIES.into_iter().flat_map(move |directory| {
+            let names = file_names(directory).into_iter();
+            let names = names.filter(move |name| suffixes.iter().any(|suffix| name.ends_with(suffix)));
+            names.map(move |name| (format!("{directory}/{name}"), name))
+        })
+    };
+    let links = files(&[".wants", ".requires"]).flat_map(|(directory, _)| file_names(&directory));
+    let enabled: BTreeSet<String> = links.map(|name| name.replace(".automount", ".mount")).collect();
+
+    let mut configured = mounts::Configured::new();
+    for (path, name) in files(&[".mount"]) {
+        if let Some(point) = read(&path).ok().and_then(|text| mounts::mount_unit(&text)) {
+            *configured.entry(point).or_default() |= enabled.contains(&name);
+        }
+    }
+    configured
 }
 
 /// Follows the symbolic links that lead to a mount point. The point itself is not accessed, because a share whose server

@@ -32,6 +32,9 @@ pub struct HostStatus {
     /// The last report after the node returned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub after: Option<HostReport>,
+    /// The mounts in `before.manual` that may hold data of the cluster. They must return like those of fstab.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub needed: Vec<String>,
     /// How often the action was repeated because the host was busy.
     pub retries: i64,
     /// The installed kernel that this run or an earlier one has warned of.
@@ -54,12 +57,18 @@ pub struct HostReport {
     /// The processes that hold the lock of a package manager, each with the lock.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub package_locks: Vec<String>,
-    /// The mounted paths from fstab and from mount units, sorted.
+    /// The mounted paths that can hold data, except those of the kubelet, container runtimes and snaps. Sorted.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub mounts: Vec<String>,
     /// Those of them that are read-only.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub read_only: Vec<String>,
+    /// Those of them that a boot does not mount: by hand, with `noauto`, or by a unit that is not enabled.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub manual: Vec<String>,
+    /// The automounts of fstab whose block device does not exist.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub without_device: Vec<String>,
     /// The active systemd units.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub active: Vec<String>,
@@ -86,6 +95,8 @@ pub struct HostReport {
 impl HostReport {
     /// The most that a kubelet retains of a termination message.
     pub const MAX_BYTES: usize = 4096;
+    /// The value of `unsupported` on a host that has nothing to examine.
+    pub const NO_SYSTEMD: &str = "it has no systemd";
     const MAX_TEXT_CHARS: usize = 120;
     /// The most inhibitors, and the most package locks.
     const MAX_HOLDERS: usize = 2;
@@ -100,6 +111,8 @@ impl HostReport {
             &mut self.package_locks,
             &mut self.mounts,
             &mut self.read_only,
+            &mut self.manual,
+            &mut self.without_device,
             &mut self.active,
             &mut self.starting,
             &mut self.failed,
@@ -121,7 +134,9 @@ impl HostReport {
         }
         let Some(last) = self.mounts.pop() else { return false };
         self.omits_mounts = true;
-        self.read_only.retain(|path| *path != last);
+        for paths in [&mut self.read_only, &mut self.manual, &mut self.without_device] {
+            paths.retain(|path| *path != last);
+        }
         true
     }
 

@@ -73,6 +73,8 @@ pub struct Disk {
     pub uuid: SharedString,
     /// `status.diskStatus.conditions`: Ready, Schedulable; none before the first report.
     pub conditions: Option<Vec<Condition>>,
+    /// `spec.disks.path`
+    pub path: SharedString,
     /// `spec.disks.tags`
     pub tags: Vec<String>,
     /// `spec.disks.diskType`: filesystem or block; empty before 1.5.
@@ -152,6 +154,7 @@ impl Source for Node {
                 eviction_requested: disk.bool("evictionRequested")?,
                 uuid: report.map_or(Ok(SharedString::default()), |report| report.shared_str("diskUUID"))?,
                 conditions: report.map(Condition::list).transpose()?,
+                path: disk.shared_str("path")?,
                 tags: disk.strings("tags")?,
                 kind: disk.shared_str("diskType")?,
                 space: report.map_or(Ok(None), |report| DiskSpace::of(&disk, report))?,

@@ -32,6 +32,8 @@ pub struct NodeContent {
     pub images: BTreeSet<String>,
     /// The host paths in which a container can write data.
     pub data_paths: BTreeSet<String>,
+    /// The host paths of its volumes that can hold data, whether or not it writes to them.
+    pub host_paths: BTreeSet<String>,
     /// The claims that no container can write to.
     pub unwritten_claims: BTreeSet<String>,
     /// It gets devices by dynamic resource allocation.
@@ -62,6 +64,7 @@ impl NodeContent {
                 }
                 continue;
             }
+            content.host_paths.extend(host_path(&volume, None)?.filter(|path| !is_system_path(Path::new(path))));
             for (_, sub_path) in mounts {
                 content
                     .data_paths

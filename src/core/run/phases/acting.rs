@@ -34,6 +34,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
         closing::is_closed(run, Some(node));
     }
     allowed?;
+    run.skip_unread(&findings);
     if run.is_past_deadline() {
         return back_out(Outcome::ActionNotStarted, Phase::Failed, timeout_message(run));
     }

@@ -4,6 +4,7 @@ use std::ops::ControlFlow::{Break, Continue};
 
 use jiff::Timestamp;
 
+use crate::run::steps::host;
 use crate::api::v1alpha1::{Limits, MatrixStatus, NodeStatus, WindowStatus};
 use crate::api::{
     Action, Finding, Lenient, Moment, Outcome, Phase, Reason, Strategy, Time, Trigger, UnknownName, after,
@@ -93,23 +94,14 @@ pub fn step(run: &mut Run<'_>) -> Next {
     run.notify_repeat();
     count_outages(run);
     let unapproved = approval::update(run, node);
-    let findings = run.findings(Moment::Start);
+    let mut findings = run.findings(Moment::Start);
+    if Run::worst(&findings).is_none() {
+        findings.extend(host::request::known_blocker(run, node));
+    }
     if let Some(window) = &unapproved {
         approval::request(run, window, &findings);
     }
-    let changed = run.store_findings(&findings);
-    stability::observe(run, &findings);
-    if let Some(worst) = Run::worst(&findings) {
-        run.blocker = Some(worst.into());
-        let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.cause());
-        // A message that contains an age would change on every poll and cause a write each time.
-        if changed || run.status.blocked_since.is_none() {
-            run.status.set_wait(&why);
-        }
-        let next = wait_while_blocked(run, &why);
-        wake_after_soak(run, &findings);
-        return next;
-    }
+    require_gates(run, &findings)?;
     let obstacle = commit::existing_lock_reason(run).or_else(|| sentinel::unconfirmed_reason(run));
     if let Some(why) = obstacle.or_else(|| unknown_members(run)) {
         run.status.set_wait(&why);
@@ -128,7 +120,28 @@ pub fn step(run: &mut Run<'_>) -> Next {
         run.emit(Effect::AddFinalizer);
         return run.wait(0);
     }
+    if let Some(finding) = host::request::require_report(run, node)? {
+        findings.push(finding);
+        require_gates(run, &findings)?;
+    }
     start(run, node, &findings)
+}
+
+/// Stores the findings, and waits while one of them blocks.
+fn require_gates(run: &mut Run<'_>, findings: &[Finding]) -> Flow {
+    let changed = run.store_findings(findings);
+    stability::observe(run, findings);
+    let Some(worst) = Run::worst(findings) else { return Continue(()) };
+
+    run.blocker = Some(worst.into());
+    let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.cause());
+    // A message that contains an age would change on every poll and cause a write each time.
+    if changed || run.status.blocked_since.is_none() {
+        run.status.set_wait(&why);
+    }
+    let next = wait_while_blocked(run, &why);
+    wake_after_soak(run, findings);
+    next
 }
 
 /// The request that this one repeats, if a user cancelled it while the leader created this one.
@@ -341,6 +354,8 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[Finding]) -> Next {
     run.status.storage_wait = None;
     run.status.baseline = findings::statuses_of(findings);
     run.store_overridden();
+    run.skip_unread(findings);
+    host::request::start(run, node);
     if let Some((before, broken)) = run.matrix_line() {
         run.status.matrix = Some(MatrixStatus { before, broken, ..MatrixStatus::default() });
     }

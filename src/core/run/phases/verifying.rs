@@ -68,6 +68,7 @@ fn uncordon_only_node(run: &mut Run<'_>, node: &Node) -> Flow {
     if run.status.cordon_off_at.is_none() {
         run.status.cordon_off_at = Some(Time::from(run.input.now));
         run.note("uncordoning the only node first, so that its pods can start");
+        host::warn_of_early_uncordon(run);
     }
     cordon::release_node(run, node, false)
 }

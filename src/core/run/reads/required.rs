@@ -10,7 +10,7 @@ use crate::run::actions::kured::request;
 use crate::run::actions::retry;
 use crate::run::state::placement;
 use crate::run::steps::drain::storage;
-use crate::run::steps::hooks;
+use crate::run::steps::{hooks, host};
 use crate::{gates, mutant};
 
 /// The sources that show whether the replacement of a released pod serves.
@@ -84,6 +84,11 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
     if phase == Phase::Pending {
         sources.extend(crate::scheduling::fleet::READS.into_iter().filter(|_| settings.is_parallel()));
         sources.extend(crate::scheduling::steering::ORDER_SOURCES.into_iter().filter(|_| settings.drain.steer));
+    }
+    // A request gets its finalizer when its turn has come, and then examines the host.
+    let has_finalizer = maintenance.metadata.finalizers.as_ref().is_some_and(|all| !all.is_empty());
+    if phase == Phase::Pending && has_finalizer && settings.action.pod.enabled && settings.image.is_some() {
+        sources.extend(host::storage::READS.into_iter().chain([SourceId::ActionPods]));
     }
     if matches!(phase, Phase::Pending | Phase::Cordoning) {
         // Nodes with primaries go last, and the cordon starts their switchovers.

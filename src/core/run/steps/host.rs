@@ -1,13 +1,18 @@
 //! Examines the node's host with a privileged pod that only reads. Gate `host` judges the reports.
 //!
-//! Cordoning, Acting and Verifying each wait for a result of their own, and repeat the examination while the gate
+//! A request, Acting and Verifying each wait for a result of their own, and repeat the examination while the gate
 //! blocks. An attempt is stored before its pod is created, and has its own pod name, so no result counts twice.
 //!
-//! If the first pod is not allowed or cannot start, or finds no systemd, the run goes on without examinations and its
-//! result says so. Any other failure is an unknown.
+//! A run goes without examinations if they are off or the host has no systemd. It also does so, with a warning, where
+//! they never worked: with the manifests or the image of an earlier release, or on a host that the pod cannot enter.
+//! Any other failure is an unknown.
+
+pub mod request;
+pub mod storage;
 
 use std::ops::ControlFlow::Continue;
 
+use crate::run::state::stops::Restriction;
 use crate::api::v1alpha1::{ActionFailure, HostReport, HostStatus, MaintenanceStatus};
 use crate::api::{Action, Finding, Moment, Outcome, Phase, Policy, Reason, Time, after};
 use crate::command::Command;
@@ -31,13 +36,17 @@ const MAX_AGE_SECONDS: i64 = RENEW_SECONDS + TIMEOUT_SECONDS;
 const MAX_FAILURES: i64 = 3;
 /// The exit code of a maint that does not know the subcommand.
 const USAGE_EXIT_CODE: i64 = 2;
+/// The denial of the admission policy of release 0.2.0, which does not know this pod.
+const UNKNOWN_STEP: &str = "a pod of maint may run only maint's own steps";
+const GATE_IS_OFF: &str = "gate host is off";
+const PODS_ARE_OFF: &str = "[action.pod] is not enabled";
 /// The message of a run that waits for a result.
 const EXAMINING: &str = "examining the host";
 
 /// How an examination has ended.
 enum Examined {
     Report(Box<HostReport>),
-    /// maint cannot examine this host, whatever its state.
+    /// This installation cannot examine this host, whatever its state.
     Impossible(String),
     Failed(String),
 }
@@ -101,10 +110,17 @@ pub fn allows_pods(run: &Run<'_>) -> bool {
     })
 }
 
+/// Warns if the only node is uncordoned although its examinations have failed.
+pub fn warn_of_early_uncordon(run: &mut Run<'_>) {
+    if active(&run.status).is_some_and(|host| !host.error.is_empty()) {
+        run.skip_check(GATE.id.as_str(), "the only node was uncordoned before its host could be examined");
+    }
+}
+
 fn needs_result(run: &Run<'_>) -> bool {
     let status = &run.status;
     match status.phase.effective() {
-        Phase::Cordoning | Phase::Verifying => true,
+        Phase::Pending | Phase::Cordoning | Phase::Verifying => true,
         Phase::Acting => status.reboots,
         Phase::Returning => status.reboots && status.action_failure.is_some() && run.action() == Ok(Action::Pod),
         Phase::Held => status.returned_at.is_some() && status.outcome != Outcome::NotSettled,
@@ -116,20 +132,48 @@ fn needs_result(run: &Run<'_>) -> bool {
 pub fn observe(run: &mut Run<'_>) {
     let Target::Found(node) = run.target() else { return };
     if run.status.host.is_none() && run.status.phase == Phase::Cordoning {
-        let (skipped, reported_kernel) = (obstacle(run, node).unwrap_or_default().to_owned(), reported_kernel(run));
-        run.status.host = Some(Box::new(HostStatus { skipped, reported_kernel, ..HostStatus::default() }));
+        initialize(run, node);
     }
-    let (now, is_halted) = (run.input.now, !run.halt().is_free());
-    let (is_needed, is_due) = (needs_result(run), is_due(run));
+
+    let (is_needed, is_halted) = (needs_result(run), !run.halt().is_free());
+    if matches!(run.halt(), Restriction::SetBy(_)) && !run.status.phase.effective().is_committed() {
+        // The user may start anything on the host during a halt.
+        forget_result(&mut run.status);
+    }
     let Some(host) = run.status.host.as_mut().filter(|host| host.skipped.is_empty()) else { return };
     if !is_needed || is_halted {
         host.started_at = None;
-    } else if host.started_at.is_none() && is_due {
+    } else if host.started_at.is_some() || is_due(run) {
+        examine(run, node);
+    }
+    if run.status.phase != Phase::Pending {
+        warn_of_skip(run);
+    }
+}
+
+fn initialize(run: &mut Run<'_>, node: &Node) {
+    let (skipped, reported_kernel) = (obstacle(run, node).unwrap_or_default().to_owned(), reported_kernel(run));
+    match &mut run.status.host {
+        // A pod's verdict stays.
+        Some(host) if host.attempt > 0 => {}
+        host => *host = Some(Box::new(HostStatus { skipped, reported_kernel, ..HostStatus::default() })),
+    }
+}
+
+/// Starts an attempt unless one is running, and stores its result if it has ended.
+fn examine(run: &mut Run<'_>, node: &Node) {
+    let now = run.input.now;
+    let Some(host) = run.status.host.as_mut() else { return };
+    if host.started_at.is_none() {
         (host.attempt, host.started_at) = (host.attempt.saturating_add(1), Some(Time::from(now)));
     }
-    let Some(started) = host.started_at.as_ref().map(Time::instant) else { return };
+
+    let started = host.started_at.as_ref().and_then(Time::instant);
     let is_late = started.is_none_or(|started| now >= after(started, TIMEOUT_SECONDS));
-    let late = || Examined::Failed(format!("its pod did not finish within {}", duration(TIMEOUT_SECONDS)));
+    let late = || {
+        let what = if node.is_ready() { "its pod did not finish" } else { "the node did not become Ready" };
+        Examined::Failed(format!("{what} within {}", duration(TIMEOUT_SECONDS)))
+    };
     if let Some(examined) = outcome(run, node).or_else(|| is_late.then(late)) {
         store(run, node, examined);
     }
@@ -139,14 +183,30 @@ pub fn observe(run: &mut Run<'_>) {
 fn obstacle(run: &Run<'_>, node: &Node) -> Option<&'static str> {
     let settings = run.input.settings;
     if GATE.policy(settings) == Policy::Off {
-        Some("gate host is off")
+        Some(GATE_IS_OFF)
     } else if !settings.action.pod.enabled {
-        Some("[action.pod] is not enabled")
+        Some(PODS_ARE_OFF)
     } else if settings.image.is_none() {
         Some("maint does not know its own image")
     } else {
         // The operator has overridden gate `target`.
         (!node.is_ready()).then_some("the node was not Ready")
+    }
+}
+
+fn skip(run: &mut Run<'_>, why: String) {
+    forget_result(&mut run.status);
+    if let Some(host) = &mut run.status.host {
+        host.skipped = why;
+    }
+}
+
+/// Warns if the run does not examine a host that it should examine.
+fn warn_of_skip(run: &mut Run<'_>) {
+    let why = run.status.host.as_ref().map(|host| host.skipped.clone()).unwrap_or_default();
+    if !["", GATE_IS_OFF, PODS_ARE_OFF, HostReport::NO_SYSTEMD].contains(&why.as_str()) {
+        let see = Command::explain(Reason::HostNotExamined).code();
+        run.skip_check(GATE.id.as_str(), format!("the host was not examined: {why}; see {see}"));
     }
 }
 
@@ -158,6 +218,10 @@ fn reported_kernel(run: &Run<'_>) -> String {
 }
 
 fn is_due(run: &Run<'_>) -> bool {
+    // A request starts its examinations itself.
+    if run.status.phase.effective() == Phase::Pending {
+        return false;
+    }
     let Some(examined) = active(&run.status).and_then(|host| host.examined_at.as_ref()?.instant()) else { return true };
     let entered = run.status.step_started_at.as_ref().and_then(Time::instant).unwrap_or(examined);
     let pause = (examined.duration_since(entered).as_secs() / 10).clamp(MIN_PAUSE_SECONDS, MAX_PAUSE_SECONDS);
@@ -191,8 +255,11 @@ fn outcome(run: &Run<'_>, node: &Node) -> Option<Examined> {
 
 fn of_failure(failure: &ActionFailure) -> Examined {
     match failure.exit_code {
+        None if failure.output.contains(UNKNOWN_STEP) => {
+            Examined::Impossible("the admission policy is of an earlier release".to_owned())
+        }
         // The codes are those of a container runtime that cannot run the program.
-        None | Some(126..=128 | 255) => Examined::Impossible(format!("its pod could not start: {failure}")),
+        None | Some(126..=128 | 255) => Examined::Failed(format!("its pod could not start: {failure}")),
         Some(USAGE_EXIT_CODE) => Examined::Impossible("the image is of an earlier release".to_owned()),
         Some(_) => Examined::Failed(format!("its pod failed with {failure}")),
     }
@@ -230,11 +297,18 @@ pub fn reconcile_pods(run: &mut Run<'_>) {
         delete_pods(run, is_in_progress(&run.status).then_some(&name));
     }
     if is_in_progress(&run.status) {
-        if matches!(run.own_pod(&name), ActionPod::Missing) {
+        if matches!(run.own_pod(&name), ActionPod::Missing) && can_start_pod(run) {
             run.emit(Effect::CreatePreflightPod { name, node: run.node_name().to_owned(), of: Preflight::Host });
         }
         run.requeue_in(FAST_POLL_SECONDS);
     }
+}
+
+/// Whether a new pod would run, and not join earlier ones that the kubelet has failed to remove.
+fn can_start_pod(run: &Run<'_>) -> bool {
+    let is_stuck = |pod: &&Pod| is_own_pod(run, pod) && !pod.is_finished();
+    matches!(run.target(), Target::Found(node) if node.is_ready())
+        && run.input.facts.action_pods.valid().find(is_stuck).is_none()
 }
 
 /// Deletes the pods of the run's examinations, except the one with this name.
@@ -257,12 +331,18 @@ pub fn blocker(run: &Run<'_>, moment: Moment) -> Option<Finding> {
 /// Adds to the result of a run what has changed on the host and did not keep the node cordoned.
 pub fn warn_of_changes(run: &mut Run<'_>) {
     let Some(host) = active(&run.status).filter(|host| host.examined_at.is_some()).cloned() else { return };
+    if !host.error.is_empty() {
+        return run.skip_check(GATE.id.as_str(), format!("the host was not examined after the run: {}", host.error));
+    }
     let (Some(before), Some(after)) = (&host.before, &host.after) else { return };
-    for (reason, message, _) in warnings(run.node_name(), before, after, &host.reported_kernel) {
+    for (reason, message, _) in warnings(run.node_name(), &host, before, after) {
         run.warn(format!("{message}; see {}", Command::explain(reason).code()));
         if let Some(host) = run.status.host.as_mut().filter(|_| reason == Reason::NewerKernelInstalled) {
             host.reported_kernel = after.newer_kernel.clone();
         }
+    }
+    if before.omits_mounts || after.omits_mounts {
+        run.skip_check(GATE.id.as_str(), "the host has too many mounts for its report, so not all were compared");
     }
     // With policy `warn`, or after `resume --accept`, the run has continued despite these.
     let finding = run.with_gate_input(Moment::Verify, GATE.check);
@@ -277,9 +357,10 @@ pub fn summary(status: &MaintenanceStatus) -> String {
     match (&host.before, &host.after) {
         _ if !host.skipped.is_empty() => format!("host not examined ({})", host.skipped),
         (Some(before), Some(after)) if host.examined_at.is_some() && host.error.is_empty() => {
-            let is_partial = [before, after].iter().any(|report| report.omits_mounts || report.omits_units);
+            let first = |is_partial| if is_partial { "only the first " } else { "" };
             let (mounts, units) = (count(before.mounts.len(), "mount"), count(before.active.len(), "unit"));
-            format!("host examined ({}{mounts}, {units})", if is_partial { "only the first " } else { "" })
+            let (of_mounts, of_units) = (before.omits_mounts || after.omits_mounts, before.omits_units || after.omits_units);
+            format!("host examined ({}{mounts}, {}{units})", first(of_mounts), first(of_units))
         }
         _ => "host not examined".to_owned(),
     }

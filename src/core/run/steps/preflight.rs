@@ -46,11 +46,15 @@ fn of_action(run: &Run<'_>) -> Option<Preflight> {
 
 /// Continues if the node may be cordoned. Otherwise a check is running, or the run backs out.
 pub fn require_pass(run: &mut Run<'_>, node: &Node) -> Flow {
+    let canary = run.input.settings.canary.enabled.then_some(Preflight::Canary);
+    let needed: Vec<Preflight> = of_action(run).into_iter().chain(canary).collect();
     // A node that is not Ready may be unable to start a pod. The operator has overridden that gate.
     if !node.is_ready() {
+        if !needed.is_empty() {
+            run.skip_check("preflight", "the run's pods were not tried before the cordon: the node was not Ready");
+        }
         return Continue(());
     }
-    let needed = of_action(run).into_iter().chain(run.input.settings.canary.enabled.then_some(Preflight::Canary));
     let mut all_pass = true;
     for of in needed {
         all_pass &= passes(run, node, of)?;

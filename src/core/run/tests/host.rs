@@ -49,6 +49,7 @@ fn examining(spec: MaintenanceSpec) -> Simulation {
     let uses_kured = spec.action == crate::api::Action::Kured;
     let mut sim = Simulation::new(spec);
     sim.scene.settings.image = Some("maint:1".to_owned());
+    sim.scene.settings.gates.remove(&crate::api::GateId::Host);
     if uses_kured {
         quiet_kured(&mut sim.scene);
     }

@@ -139,6 +139,8 @@ impl Scene {
         let mut settings = testing::unattended(Settings::default());
         settings.action.pod.enabled = true;
         settings.action.pod.image = "busybox@sha256:00".to_owned();
+        // The tests in `host` turn it on.
+        settings.gates.insert(crate::api::GateId::Host, crate::api::Policy::Off);
         let run = &mut settings.run;
         (run.start_timeout_seconds, run.handover_timeout_seconds) = (60, 60);
         (run.drain_timeout_seconds, run.return_timeout_seconds) = (100, 100);

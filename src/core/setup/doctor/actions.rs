@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{CheckResult, Family, FamilyId, Input, MAX_NAMES, read};
-use crate::api::{Reason, SourceId, Status};
+use crate::api::{Policy, Reason, SourceId, Status};
 use crate::code;
 use crate::config::Settings;
 use crate::facts::{DaemonSet, Distribution, Facts, Node};
@@ -40,7 +40,12 @@ fn sentinels(facts: &Facts) -> impl Iterator<Item = (&DaemonSet, Result<String, 
 /// The pods that this configuration lets maint create.
 pub fn configured_pods(facts: &Facts, settings: &Settings) -> BTreeSet<Preflight> {
     let paths = sentinels(facts).filter_map(|(_, path)| path.ok()).filter(|_| settings.kured.sentinel.is_enabled());
-    let others = [(settings.action.pod.enabled, Preflight::ActionPod), (settings.canary.enabled, Preflight::Canary)];
+    let examines = settings.action.pod.enabled && crate::gates::host::GATE.policy(settings) != Policy::Off;
+    let others = [
+        (settings.action.pod.enabled, Preflight::ActionPod),
+        (settings.canary.enabled, Preflight::Canary),
+        (examines, Preflight::Host),
+    ];
     paths
         .map(Preflight::Sentinel)
         .chain(others.into_iter().filter_map(|(enabled, pod)| enabled.then_some(pod)))

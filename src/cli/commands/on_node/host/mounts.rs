@@ -1,0 +1,180 @@
+//! Decides which mounts of a host hold data, and whether a boot restores them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use maint_core::api::v1alpha1::HostReport;
+
+use super::parse::unescaped;
+
+/// The file systems that hold no lasting data. Any other kind counts.
+#[rustfmt::skip]
+const VOLATILE: &[&str] = &[
+    "binfmt_misc", "bpf", "cgroup", "cgroup2", "debugfs", "devpts", "devtmpfs", "fuse.gvfsd-fuse", "fuse.lxcfs",
+    "fuse.portal", "fuse.snapfuse", "hugetlbfs", "mqueue", "nfsd", "nsfs", "proc", "ramfs", "rpc_pipefs", "squashfs",
+    "sysfs", "tmpfs", "tracefs",
+];
+/// The directories whose mounts never count. A snap has another path in each revision.
+const VIRTUAL: [&str; 5] = ["/proc/", "/sys/", "/dev/", "/snap/", "/var/lib/snapd/snap/"];
+/// The directories in which the kubelet, container runtimes and ZFS mount and unmount by themselves.
+const MANAGED: [&str; 8] = ["kubelet", "containerd", "containers", "docker", "lxd", "incus", "snap", ".zfs"];
+/// The parts of a pod's mounts, for a kubelet whose directory has another name.
+const OF_PODS: [&str; 3] = ["/kubernetes.io~", "/plugins/kubernetes.io/", "/volume-subpaths/"];
+
+/// The mount points of fstab and of the mount units, each with whether a boot mounts it.
+pub(super) type Configured = BTreeMap<String, bool>;
+
+/// An entry of fstab.
+pub(super) struct Entry {
+    pub point: String,
+    pub is_mounted_at_boot: bool,
+    /// The file of its block device, if it is an automount.
+    pub automounted_device: Option<String>,
+}
+
+/// Parses fstab.
+pub(super) fn fstab(text: &str) -> impl Iterator<Item = Entry> {
+    text.lines().filter(|line| !line.trim_start().starts_with('#')).filter_map(|line| {
+        let fields: Vec<&str> = line.split_whitespace().collect();
+        let point = fields.get(1).filter(|point| point.starts_with('/'))?;
+        let options = || fields.get(3).into_iter().flat_map(|options| options.split(','));
+        let is_automount = options().any(|option| option == "x-systemd.automount");
+        let is_manual = options().rfind(|option| matches!(*option, "auto" | "noauto")) == Some("noauto");
+        Some(Entry {
+            point: unescaped(point),
+            is_mounted_at_boot: is_automount || !is_manual,
+            automounted_device: device_file(&unescaped(fields.first()?)).filter(|_| is_automount),
+        })
+    })
+}
+
+fn device_file(source: &str) -> Option<String> {
+    match source.split_once('=') {
+        Some((tag @ ("UUID" | "LABEL" | "PARTUUID" | "PARTLABEL" | "ID"), name)) => {
+            Some(format!("/dev/disk/by-{}/{}", tag.to_lowercase(), name.trim_matches('"').replace(' ', "\\x20")))
+        }
+        _ => source.starts_with("/dev/").then(|| source.to_owned()),
+    }
+}
+
+/// The mount point of a unit file. One that systemd has generated from fstab is skipped, because it outlasts its entry.
+pub(super) fn mount_unit(text: &str) -> Option<String> {
+    let value = |key: &str| text.lines().rev().find_map(|line| line.trim().strip_prefix(key)?.trim().strip_prefix('='));
+    let point = value("Where").filter(|_| value("SourcePath") != Some("/etc/fstab"))?.trim();
+    Some(if point == "/" { point } else { point.trim_end_matches('/') }.to_owned())
+}
+
+/// A line of `mountinfo`.
+struct Mount<'a> {
+    point: String,
+    kind: &'a str,
+    /// Whether it shows only a directory of its file system.
+    is_partial: bool,
+    is_read_only: bool,
+}
+
+impl<'a> Mount<'a> {
+    fn parse(line: &'a str) -> Option<Self> {
+        let (mount, file_system) = line.split_once(" - ")?;
+        let [mount, file_system] = [mount, file_system].map(|part| part.split(' ').collect::<Vec<_>>());
+        let ([_, _, _, root, point, options, ..], [kind, _, shared_options, ..]) = (&mount[..], &file_system[..])
+        else {
+            return None;
+        };
+        let mut all = options.split(',').chain(shared_options.split(','));
+        let is_read_only = all.any(|option| matches!(option, "ro" | "emergency_ro"));
+        Some(Self { point: unescaped(point), kind, is_partial: *root != "/", is_read_only })
+    }
+
+    /// Whether a program mounts and unmounts it as it needs to. The kubelet also binds its directory to itself.
+    fn is_managed(&self, automounts: &BTreeSet<String>) -> bool {
+        let point = Path::new(&self.point);
+        let owner = if self.is_partial { Some(point) } else { point.parent() };
+        // Those names are also common for the datasets of a pool, such as /tank/docker/photos.
+        let is_in_system = ["/var/", "/opt/", "/run/"].iter().any(|root| self.point.starts_with(root));
+        let is_named = |name: &&str| owner.is_some_and(|owner| owner.iter().any(|part| part == *name));
+        MANAGED.iter().filter(is_named).any(|name| is_in_system || matches!(*name, "kubelet" | ".zfs"))
+            || OF_PODS.iter().any(|part| self.point.contains(part))
+            || (self.point.starts_with("/run/") && !self.point.starts_with("/run/media/"))
+            || (self.kind == "overlay" && self.point != "/")
+            || self.kind == "autofs"
+            || automounts.iter().any(|automount| point.starts_with(automount))
+    }
+}
+
+/// Adds the mounts that hold data. No write gets beneath an automount, so it counts as mounted and writable whether or
+/// not it is in use. ZFS mounts its datasets without fstab.
+pub(super) fn add(mountinfo: &str, configured: &Configured, report: &mut HostReport) {
+    let (mut found, mut automounts) = (BTreeMap::new(), BTreeSet::new());
+    for mount in mountinfo.lines().filter_map(Mount::parse) {
+        automounts.extend((mount.kind == "autofs").then(|| mount.point.clone()));
+        let at_boot = configured.get(&mount.point).copied();
+        let is_virtual = VOLATILE.contains(&mount.kind) || VIRTUAL.iter().any(|root| mount.point.starts_with(root));
+        if is_virtual || (at_boot.is_none() && mount.is_managed(&automounts)) {
+            continue;
+        }
+
+        let is_restored = mount.point == "/" || at_boot.unwrap_or(mount.kind == "zfs");
+        let is_read_only = mount.is_read_only && !automounts.contains(&mount.point);
+        // A later mount hides an earlier one.
+        found.insert(mount.point, (is_read_only, is_restored));
+    }
+
+    for (point, (is_read_only, is_restored)) in found {
+        report.read_only.extend(is_read_only.then(|| point.clone()));
+        report.manual.extend((!is_restored).then(|| point.clone()));
+        report.mounts.push(point);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_mount_with_data_counts_however_it_was_mounted() {
+        let table = "# /dev/a /old ext4\n/dev/b / ext4\n/dev/c none swap\nproc /proc/x proc\n\
+            nas:/x /mnt/my\\040files nfs noauto,x-systemd.automount\nLABEL=b /backup ext4 defaults,noauto 0 0";
+        let files = [
+            ("[Mount]\nWhere = /data/\n", true),
+            ("[Mount]\nWhere=/disabled\n", false),
+            ("[Mount]\nWhere=/snap/core/1\n", true),
+            ("[Unit]\nSourcePath=/etc/fstab\n[Mount]\nWhere=/old\n", true),
+        ];
+        let units = files.into_iter().filter_map(|(text, is_enabled)| Some((mount_unit(text)?, is_enabled)));
+        let configured = fstab(table).map(|entry| (entry.point, entry.is_mounted_at_boot)).chain(units).collect();
+        let mountinfo = "\
+            1 0 8:1 / / rw,relatime shared:1 - ext4 /dev/b rw,errors=remount-ro\n\
+            2 1 8:2 / /old rw - ext4 /dev/a rw\n\
+            3 1 0:3 / /mnt/my\\040files rw - autofs systemd-1 rw\n\
+            4 3 0:4 / /mnt/my\\040files ro - nfs4 nas:/x rw\n\
+            4 3 0:4 / /mnt/my\\040files/child rw - nfs4 nas:/x/child rw\n\
+            5 1 8:3 / /data rw - ext4 /dev/d rw,emergency_ro\n\
+            6 1 7:0 / /snap/core/1 ro - fuse.snapfuse snapfuse ro\n\
+            7 1 0:5 / /proc/x rw - proc proc rw\n\
+            8 1 8:4 / /var/lib/kubelet/pods/a/volumes/kubernetes.io~csi/v/mount rw - ext4 /dev/longhorn/v rw\n\
+            8 1 8:1 /var/lib/kubelet /var/lib/kubelet rw - ext4 /dev/b rw\n\
+            8 1 0:9 / /var/lib/rancher/k3s/agent/containerd/snapshots/1 rw - zfs tank/c/1 rw\n\
+            8 1 0:6 / /run/k3s/containerd/a/rootfs rw - overlay overlay rw\n\
+            9 1 0:7 / /tank rw - zfs tank rw\n\
+            9 1 0:7 / /tank/docker/photos rw - zfs tank/docker/photos rw\n\
+            9 1 0:8 / /tank/.zfs/snapshot/daily ro - zfs tank@daily ro\n\
+            9 1 8:5 / /backup rw - ext4 /dev/e rw\n\
+            9 1 8:6 / /disabled rw - xfs /dev/f rw\n\
+            9 1 8:7 / /var/lib/longhorn rw - ext4 /dev/g rw\n";
+        let mut report = HostReport::default();
+        add(mountinfo, &configured, &mut report);
+        let all = "/ /backup /data /disabled /mnt/my files /old /tank /tank/docker/photos /var/lib/longhorn";
+        assert_eq!(report.mounts.join(" "), all);
+        assert_eq!(report.manual, ["/backup", "/disabled", "/old", "/var/lib/longhorn"]);
+        assert_eq!(report.read_only, ["/data"]);
+    }
+
+    #[test]
+    fn an_automount_names_its_device() {
+        let table = "UUID=1-2 /a ext4 x-systemd.automount\n/dev/sdb /b xfs nofail,x-systemd.automount\n\
+            nas:/x /c nfs x-systemd.automount\nLABEL=d /d ext4 defaults";
+        let devices: Vec<String> = fstab(table).filter_map(|entry| entry.automounted_device).collect();
+        assert_eq!(devices, ["/dev/disk/by-uuid/1-2", "/dev/sdb"]);
+    }
+}

@@ -1,0 +1,39 @@
+//! Records the checks that a run goes without although they are enabled. Its headline and `maint status` name them.
+
+use crate::api::v1alpha1::SkippedCheck;
+use crate::api::{Finding, GateId, Reason, Status};
+use crate::facts::Observation;
+use crate::run::state::Run;
+
+const MAX_SKIPPED_CHECKS: usize = 10;
+
+impl Run<'_> {
+    pub fn skip_check(&mut self, check: &str, message: impl Into<String>) {
+        let skipped = SkippedCheck { check: check.to_owned(), message: message.into() };
+        let known = &self.status.skipped_checks;
+        if !known.contains(&skipped) && known.len() < MAX_SKIPPED_CHECKS {
+            self.warn(&skipped.message);
+            self.status.skipped_checks.push(skipped);
+        }
+    }
+
+    /// Records the failed reads that only warn in the findings with which the run continues.
+    pub fn skip_unread(&mut self, findings: &[Finding]) {
+        let has_no_alerts = matches!(self.input.facts.kured_alerts, Observation::Failed { .. });
+        for finding in findings.iter().filter(|finding| finding.status == Status::Warn) {
+            let gate = finding.gate.as_str();
+            if self.status.skipped_checks.iter().any(|skipped| skipped.check == gate) {
+                continue;
+            }
+
+            let unread = finding.parts.iter().find(|part| part.reason == Reason::ObservationFailed);
+            let is_unread = matches!(
+                finding.reason,
+                Reason::ObservationFailed | Reason::ObservationMalformed | Reason::ObservationStale
+            ) || (finding.gate == GateId::Kured && has_no_alerts);
+            if let Some(message) = unread.map(|part| &part.message).or(is_unread.then_some(&finding.message)) {
+                self.skip_check(gate, format!("gate {gate} is incomplete: {message}"));
+            }
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! Finds out which of the mounts that a boot does not restore hold data of the cluster.
+
+use std::path::Path;
+
+use crate::api::SourceId;
+use crate::facts::{Facts, Listed, Node, Observation};
+use crate::run::state::Run;
+
+/// The sources of [`note_needed_mounts`].
+pub const READS: [SourceId; 3] = [SourceId::TargetPods, SourceId::PersistentVolumes, SourceId::LonghornNodes];
+
+/// Where distributions and storage systems keep their data by default.
+const DEFAULT_DATA_PATHS: [&str; 9] = [
+    "/opt/local-path-provisioner",
+    "/var/lib/containerd",
+    "/var/lib/etcd",
+    "/var/lib/k0s",
+    "/var/lib/kubelet",
+    "/var/lib/longhorn",
+    "/var/lib/rancher",
+    "/var/lib/rook",
+    "/var/openebs",
+];
+
+/// Stores the manual mounts that are in use, and warns of them all. It must run before the drain removes the pods.
+pub fn note_needed_mounts(run: &mut Run<'_>, node: &Node) {
+    let Some(host) = run.status.host.as_mut() else { return };
+    let manual = host.before.iter().flat_map(|report| report.manual.clone()).collect::<Vec<_>>();
+    let paths = data_paths(run.input.facts, node);
+    let overlaps = |mount: &str, path: &str| Path::new(path).starts_with(mount) || Path::new(mount).starts_with(path);
+    let is_needed = |mount: &&String| paths.as_ref().is_none_or(|paths| paths.iter().any(|path| overlaps(mount, path)));
+    let needed: Vec<String> = manual.iter().filter(is_needed).cloned().collect();
+    host.needed.clone_from(&needed);
+
+    for mount in manual.iter().filter(|_| run.status.reboots).collect::<Vec<_>>() {
+        let consequence =
+            if needed.contains(mount) { "; it may hold data, so the node stays cordoned until it is back" } else { "" };
+        let name = &node.metadata.name;
+        run.warn(format!("neither fstab nor an enabled unit mounts {mount} when node {name} boots{consequence}"));
+    }
+}
+
+/// The paths on a node in which the cluster keeps data. `None` if they are not all known.
+fn data_paths<'a>(facts: &'a Facts, node: &'a Node) -> Option<Vec<&'a str>> {
+    fn is_known<T>(listed: &Listed<T>) -> bool {
+        listed.is_complete() || matches!(listed, Observation::Absent { .. })
+    }
+    if !(is_known(&facts.target_pods) && is_known(&facts.persistent_volumes) && is_known(&facts.longhorn_nodes)) {
+        return None;
+    }
+
+    let name = node.metadata.name.as_str();
+    let pods = facts.target_pods.valid().filter(|pod| pod.node_name.as_deref() == Some(name) && !pod.is_finished());
+    let of_pods = pods.flat_map(|pod| &pod.node_content.host_paths).map(String::as_str);
+    let volumes = facts.persistent_volumes.valid().filter(|volume| node.matches_any(&volume.nodes));
+    let of_volumes = volumes.filter_map(|volume| volume.data_path.as_deref());
+    let disks = facts.longhorn_nodes.valid().filter(|other| other.metadata.name == name).flat_map(|own| &own.disks);
+    let of_disks = disks.map(|disk| disk.path.as_str());
+    let directory = node.data_directory.as_ref().map(|directory| directory.path());
+
+    let all = of_pods.chain(of_volumes).chain(of_disks).chain(directory).chain(DEFAULT_DATA_PATHS);
+    Some(all.filter(|path| !path.is_empty()).collect())
+}
