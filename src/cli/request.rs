@@ -177,6 +177,8 @@ pub async fn create(
         let name = maintenance_name(&spec.node_name, &session.rng.suffix(SUFFIX_LENGTH));
         supersede(session, pending, &name).await?;
         let mut maintenance = Maintenance::new(&name, spec.clone());
+        // A request is for one boot.
+        maintenance.spec.boot_id = spec.boot_id.clone().or(Some(node.boot_id.clone())).filter(|boot| !boot.is_empty());
         maintenance.metadata.annotations =
             query.map(|query| [(names::ANNOTATION_LAST_QUERY.to_owned(), query.to_owned())].into());
         match session.requests.create(&maintenance).await {

@@ -16,6 +16,7 @@ pub mod custom;
 mod daemon_set;
 mod deployment;
 mod devices;
+mod ended_runs;
 mod endpoint_slice;
 pub mod flux;
 mod horizontal_pod_autoscaler;

@@ -143,6 +143,9 @@ mutants! {
     IgnoresBusyHost, "ignores-busy-host", "a shutdown inhibitor or a package manager does not keep a run waiting";
     IgnoresLostMount, "ignores-lost-mount", "a node is uncordoned without a mount that it had before";
     IgnoresBlockingPods, "ignores-blocking-pods", "a pod that matches kured's blocking selector is evicted";
+    ForgetsDeletedRuns, "forgets-deleted-runs", "a run no longer limits its window once its Maintenance is deleted";
+    ChecksModeOnce, "checks-mode-once", "a run continues after the mode was changed to observe";
+    StartsExpiredRequests, "starts-expired-requests", "a manual request starts after its start timeout";
 }
 
 /// Whether this mutant is active.

@@ -8,4 +8,5 @@ pub mod queue;
 pub mod repeats;
 pub mod requests;
 pub mod roll;
+pub mod start;
 pub mod steering;

@@ -12,7 +12,8 @@ use jiff::Timestamp;
 
 use crate::api::names::ANNOTATION_STOPPED;
 use crate::api::v1alpha1::Maintenance;
-use crate::api::{Action, Author, Document as _, Hold, Phase};
+use crate::api::{Action, Author, Document as _, Hold, Phase, Trigger};
+use crate::config::{Mode, Settings};
 use crate::facts::{Node, Restriction};
 use crate::mutant;
 
@@ -20,6 +21,11 @@ use crate::mutant;
 pub const LATE_CREATE_SECONDS: i64 = 60;
 /// How long a rollback waits for the evicted pods before it reports them.
 pub const RECOVERY_SECONDS: i64 = 60;
+
+/// Whether the mode forbids the action of a run with this trigger, even if the run has started.
+pub fn is_forbidden_by_mode(trigger: Trigger, settings: &Settings) -> bool {
+    trigger != Trigger::Manual && settings.mode == Mode::Observe
+}
 
 /// A command that keeps a node from rebooting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -194,6 +194,7 @@ impl Fenced for KubeFenced {
         match effect {
             Effect::AddFinalizer => self.write(guard, set_finalizer(maintenance, true)?).await,
             Effect::RemoveFinalizer => self.remove(guard, set_finalizer(maintenance, false)?).await,
+            Effect::KeepRun(changes) => self.keep_run(guard, changes).await,
             // Evictions go through `evict`, so that no response is lost.
             Effect::Evict(_) => Err(WriteError::Invalid("evictions must be sent individually".to_owned())),
             Effect::MoveLabel(change) => self.remove(guard, label_request(change)?).await,

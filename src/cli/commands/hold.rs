@@ -87,6 +87,11 @@ impl Release {
             Restriction::Unreadable { .. } => (None, format!("released {name}; removed an unreadable hold\n")),
         };
         common.print_result(&text, "Hold", json!({"node": name, "hold": null, "was": was}))?;
+        if was.as_ref().is_some_and(|hold| hold.skip)
+            && let Some(next) = super::operator::after_end::next_attempt(&session, name).await
+        {
+            terminal::stderr(&format!("note: {next}\n"))?;
+        }
         if node.is_cordoned() {
             terminal::stderr(&format!("{name} is still cordoned; {} shows who cordoned it\n", code!("maint status")))?;
         }

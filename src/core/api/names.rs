@@ -65,6 +65,8 @@ pub const CONTROL_UNHALT_KEY: &str = "unhalt";
 pub const CONTROL_HALT_KEY: &str = "halt";
 /// Key of the document {by, username, at, through} of the last `maint breaker reset` in [`CONTROL_CONFIG_MAP`].
 pub const CONTROL_BREAKER_RESET_KEY: &str = "breaker-reset";
+/// Start of the keys in [`STATE_CONFIG_MAP`] for the runs that ended recently. The UID of the Maintenance follows.
+pub const STATE_RUN_PREFIX: &str = "run.";
 /// Key in [`STATE_CONFIG_MAP`] for the circuit breaker: {failedRuns, openedAt, countsFrom}.
 pub const STATE_BREAKER_KEY: &str = "breaker";
 /// Key of the request of `maint notify test` in [`CONTROL_CONFIG_MAP`], and of its result in [`STATE_CONFIG_MAP`].

@@ -204,6 +204,9 @@ pub struct MaintenanceStatus {
     /// The node's pool, if it has one. Fixed when the run starts.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub pool: String,
+    /// For a manual request without `spec.bootID`: the boot in which the leader first saw it. It ends with that boot.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub first_seen_boot_id: String,
     /// The window in which an unattended run started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub window: Option<WindowStatus>,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::ended_runs::EndedRuns;
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Facts, Fields, Malformed, Metadata};
 use crate::api::SourceId;
@@ -14,6 +15,8 @@ pub struct ConfigMap {
     pub metadata: Metadata,
     /// `data`
     pub data: BTreeMap<String, String>,
+    /// The runs among `data`.
+    pub(super) ended_runs: EndedRuns,
 }
 
 impl Facts {
@@ -38,7 +41,8 @@ impl Source for ConfigMap {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        Ok(Self { metadata: Metadata::of(root)?, data: root.string_map("data")? })
+        let data = root.string_map("data")?;
+        Ok(Self { metadata: Metadata::of(root)?, ended_runs: EndedRuns::of(&data), data })
     }
 }
 

@@ -79,7 +79,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
         let maintenances = installed(input, &mut draft, SourceId::Maintenances, &input.facts.maintenances);
         if let (Some(nodes), Some(maintenances)) = (&nodes, maintenances) {
-            check_verified(&mut draft, nodes, &maintenances);
+            check_verified(input, &mut draft, nodes, &maintenances);
         }
         if input.trigger == Trigger::Unattended {
             check_breaker(input, &mut draft);
@@ -231,7 +231,7 @@ fn check_post_checks(input: &GateInput<'_>, draft: &mut Draft<'_>, reports: &[&M
 
 /// Warns about nodes that rebooted since they were last verified. Skips nodes under maintenance, which are about to be
 /// verified.
-fn check_verified(draft: &mut Draft<'_>, nodes: &[&Node], maintenances: &[&MaintenanceSummary]) {
+fn check_verified(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node], maintenances: &[&MaintenanceSummary]) {
     let in_flight = in_flight(maintenances);
     let field = format!("metadata.annotations[{ANNOTATION_PROVEN}]");
     let mut never = Vec::new();
@@ -246,7 +246,8 @@ fn check_verified(draft: &mut Draft<'_>, nodes: &[&Node], maintenances: &[&Maint
         if verified.boot_id != node.boot_id {
             let message = format!("node {name} has rebooted since it was last verified ({})", verified.at);
             let evidence = Evidence::new(object, field.clone(), &verified.boot_id, &node.boot_id);
-            draft.push(Problem::warn(Reason::PostCheckMissing, message, evidence));
+            let status = if awaits_post_check(input, node, &verified) { Status::Block } else { Status::Warn };
+            draft.push(Problem::new(status, Reason::PostCheckMissing, message, evidence));
         }
     }
     if !never.is_empty() {
@@ -258,6 +259,20 @@ fn check_verified(draft: &mut Draft<'_>, nodes: &[&Node], maintenances: &[&Maint
         };
         draft.push(Problem::warn(Reason::PostCheckMissing, message, never));
     }
+}
+
+/// Whether an unattended run must wait for the post-check that the leader is about to start, as it does again after a
+/// failed one was deleted.
+fn awaits_post_check(input: &GateInput<'_>, node: &Node, verified: &VerifiedBoot) -> bool {
+    let may_cover = |report: &MaintenanceReport| {
+        report.kind == ReportKind::PostCheck.as_str() && (report.is_open() || report.created >= verified.at)
+    };
+    input.run.is_some_and(|run| run.requested_at.is_some())
+        && input.trigger == Trigger::Unattended
+        && input.settings.monitor.post_check
+        && !node.is_ignored(input.settings)
+        && !node.boot_id.is_empty()
+        && !input.facts.maintenance_reports.valid().any(may_cover)
 }
 
 #[cfg(test)]

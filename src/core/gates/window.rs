@@ -7,6 +7,7 @@
 //! Source of truth: the hard stop is fixed when the run starts, like its other deadlines. Neither a configuration
 //! change nor a leader outage moves it. A blackout that is added during a run still stops it.
 
+mod deleted;
 mod pool;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,7 +30,7 @@ use crate::windows::{BlackoutPeriod, Closed, Open, WindowState, local_and_utc};
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Window,
     moments: &[Moment::Start, Moment::Cordoned, Moment::Handover],
-    reads: &[SourceId::Nodes, SourceId::Leases, SourceId::Maintenances],
+    reads: &[SourceId::Nodes, SourceId::Leases, SourceId::Maintenances, SourceId::ConfigMaps],
     reasons: &[
         Reason::OutsideWindow,
         Reason::NoWindowConfigured,
@@ -50,7 +51,7 @@ pub(super) const GATE: GateSpec = GateSpec {
 
 /// The workers whose finding at moment `start` may differ from that of the other workers.
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
-    let runs = input.facts.maintenances.valid();
+    let runs = input.facts.runs_with_deleted(input.settings);
     let mut attempts: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     let mut nodes = BTreeSet::new();
     for run in runs {
@@ -61,6 +62,7 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
             nodes.insert(run.node_name.as_str());
         }
     }
+    nodes.extend(input.facts.deleted_runs(input.settings).into_iter().flatten().map(|run| run.node_name.as_str()));
     // A node does not wait for its own soak, or for itself as the canary.
     for pool in &input.settings.pools {
         let fleet = Fleet::of(input.facts, input.settings);
@@ -200,7 +202,10 @@ fn check_time_left(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open) {
 
 /// Checks the earlier runs: whether any failed, and how many nodes were started in this window occurrence.
 fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, open: &Open) {
-    let Some(maintenances) = installed(input, draft, SourceId::Maintenances, &input.facts.maintenances) else { return };
+    let Some(mut maintenances) = installed(input, draft, SourceId::Maintenances, &input.facts.maintenances) else {
+        return;
+    };
+    deleted::add(input, draft, &mut maintenances);
     let id = open.occurrence.id();
     check_failed_runs(input, draft, open, &maintenances);
     let runs: Vec<&MaintenanceSummary> =
@@ -252,7 +257,7 @@ fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open, 
             let message = format!("{object} on {} was {what}{consequence}", maintenance.node_name);
             let evidence = Evidence::new(&object, "status.phase", what, "no failed or Held run in this window");
             draft.push(Problem::block(Reason::WindowStopped, message, evidence).since(maintenance.held_at));
-        } else if maintenance.node_name == input.target && maintenance.phase == Phase::Cancelled {
+        } else if maintenance.node_name == input.target && failures::was_cancelled_in(maintenance, &id) {
             let message =
                 format!("{object} was cancelled in window {id}{outcome}; the next attempt is in the next window");
             let evidence =

@@ -183,8 +183,14 @@ fn check_mode(query: &KuredQuery<'_>, maintenance: Option<&Maintenance>) -> Resu
     if maintenance.is_some_and(|maintenance| maintenance.spec.trigger == Trigger::Manual) {
         return Ok(());
     }
+    if crate::stop::is_forbidden_by_mode(Trigger::Unattended, query.settings) {
+        let node = query.node;
+        return Err(QueryDecision::deny(format!(
+            "observe mode: reboot request for {node} received, but no run starts automatically"
+        )));
+    }
     match query.settings.mode {
-        Mode::Auto => Ok(()),
+        Mode::Auto | Mode::Observe => Ok(()),
         // Only the leader decides whether an approval is valid, and it starts no run without one.
         Mode::Approve => {
             maintenance.filter(|maintenance| maintenance.awaits_approval()).map_or(Ok(()), |maintenance| {
@@ -196,10 +202,6 @@ fn check_mode(query: &KuredQuery<'_>, maintenance: Option<&Maintenance>) -> Resu
                 )))
             })
         }
-        Mode::Observe => Err(QueryDecision::deny(format!(
-            "observe mode: reboot request for {} received, but no run starts automatically",
-            query.node
-        ))),
     }
 }
 

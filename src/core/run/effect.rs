@@ -16,6 +16,8 @@ pub enum Effect {
     AddFinalizer,
     /// Removes the finalizer.
     RemoveFinalizer,
+    /// Keeps a finished run in `maint-state`, by setting these keys. `None` removes one.
+    KeepRun(BTreeMap<String, Option<String>>),
     /// Cordons the node and writes the owner annotation in one request, guarded by `resource_version`. On a cordoned
     /// node it only writes the annotation, either for a new term or for an existing cordon that the operator allowed.
     Cordon {
@@ -210,6 +212,7 @@ impl Effect {
         match self {
             Self::AddFinalizer => "add-finalizer",
             Self::RemoveFinalizer => "remove-finalizer",
+            Self::KeepRun(_) => "keep-run",
             Self::Cordon { .. } => "cordon",
             Self::Uncordon { .. } => "uncordon",
             Self::DropOwner { .. } => "drop-owner",

@@ -21,6 +21,11 @@ pub(super) fn counts_as_unattended(run: &MaintenanceSummary) -> bool {
     run.is_unattended_run() || (run.started && run.request.roll.is_some())
 }
 
+/// Whether a run started in this window occurrence and was cancelled. Its node then waits for the next one.
+pub(crate) fn was_cancelled_in(run: &MaintenanceSummary, occurrence: &str) -> bool {
+    run.phase == Phase::Cancelled && run.occurrence.as_deref() == Some(occurrence)
+}
+
 /// Until when a run stops the window that is open at `now`, if it does.
 pub(crate) fn stops_until(
     run: &MaintenanceSummary,

@@ -260,7 +260,7 @@ impl<'a> Fleet<'a> {
     /// The runs of a pool's nodes, in any phase.
     pub fn runs_of(&self, pool: Option<&Pool>) -> impl Iterator<Item = &'a MaintenanceSummary> {
         let name = pool.map(|pool| pool.name.as_str());
-        self.facts.maintenances.valid().filter(move |run| self.topology(&run.node_name).pool_name() == name)
+        self.facts.runs_with_deleted(self.settings).filter(move |run| self.topology(&run.node_name).pool_name() == name)
     }
 
     /// The nodes of a pool whose run succeeded less than the soak ago, each with the end of its soak.

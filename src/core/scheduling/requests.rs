@@ -25,7 +25,7 @@ use crate::kured::request;
 pub use action::trigger_action;
 pub(crate) use action::{talos_reboot, unattended_action, unsupported};
 pub(crate) use after_end::is_requested_by_kured;
-pub use after_end::{AfterEnd, returning_request};
+pub use after_end::{AfterEnd, describe_next_attempt, returning_request};
 pub(crate) use held_back::kured_silence;
 pub use held_back::{HeldBack, held_back};
 pub(crate) use triggers::uptime_limit_at;

@@ -219,7 +219,7 @@ fn has_room(facts: &Facts, settings: &Settings, fleet: &Fleet<'_>, pool: Option<
     let started = u32::try_from(fleet.started(pool, &open.occurrence.id()).len()).unwrap_or(u32::MAX);
     now <= open.latest_start
         && fleet.nodes_per_window(pool).is_none_or(|limit| started < limit)
-        && facts.maintenances.valid().all(|run| failures::stops_until(run, &open, settings, now).is_none())
+        && facts.runs_with_deleted(settings).all(|run| failures::stops_until(run, &open, settings, now).is_none())
 }
 
 /// Whether the reason keeps one node from rebooting until a user acts. Pods are safest there.

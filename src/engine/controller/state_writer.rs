@@ -204,7 +204,7 @@ impl StateWriter {
         };
         for item in maps {
             match item {
-                Item::Valid(ConfigMap { metadata, data }) if metadata.name == names::STATE_CONFIG_MAP => {
+                Item::Valid(ConfigMap { metadata, data, .. }) if metadata.name == names::STATE_CONFIG_MAP => {
                     let resource_version = Some(metadata.resource_version);
                     return Some(StoredState { resource_version, uid: metadata.uid, data });
                 }

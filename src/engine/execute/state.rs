@@ -3,8 +3,14 @@
 
 use std::collections::BTreeMap;
 
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::api::Patch;
 use maint_core::api::names;
 use serde_json::{Value, json};
+
+use super::{KubeFenced, WriteError};
+use crate::client::api::{self, patch_as, post_as};
+use crate::leader::LeaseGuard;
 
 /// A write to `maint-state`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,11 +25,36 @@ pub struct StateWrite {
 pub(super) fn body(write: &StateWrite, namespace: &str) -> Value {
     match &write.resource_version {
         Some(version) => json!({"metadata": {"resourceVersion": version}, "data": write.data}),
-        None => json!({
-            "apiVersion": "v1", "kind": "ConfigMap",
-            "metadata": {"name": names::STATE_CONFIG_MAP, "namespace": namespace},
-            "data": write.data,
-        }),
+        None => new_object(namespace, &json!(write.data)),
+    }
+}
+
+fn new_object(namespace: &str, data: &Value) -> Value {
+    json!({
+        "apiVersion": "v1", "kind": "ConfigMap",
+        "metadata": {"name": names::STATE_CONFIG_MAP, "namespace": namespace},
+        "data": data,
+    })
+}
+
+impl KubeFenced {
+    /// Changes the keys of finished runs. No other writer has those keys, so the patch needs no resourceVersion.
+    pub(super) async fn keep_run(
+        &self,
+        guard: &LeaseGuard,
+        changes: &BTreeMap<String, Option<String>>,
+    ) -> Result<(), WriteError> {
+        let namespace = &self.settings.namespace;
+        let (config_maps, patch) = (api::namespaced::<ConfigMap>(namespace), Patch::Merge(json!({"data": changes})));
+        let request = config_maps.patch(names::STATE_CONFIG_MAP, &patch_as(names::FIELD_MANAGER), &patch)?;
+        match self.write(guard, request).await {
+            Err(WriteError::NotFound(_)) => {
+                let data: BTreeMap<_, _> = changes.iter().filter(|(_, text)| text.is_some()).collect();
+                let object = api::body(&new_object(namespace, &json!(data)))?;
+                self.write(guard, config_maps.create(&post_as(names::FIELD_MANAGER), object)?).await
+            }
+            result => result,
+        }
     }
 }
 

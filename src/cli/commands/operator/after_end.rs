@@ -1,9 +1,10 @@
 //! The notes on the requests that end, continue or return when a run is cancelled.
 
-use maint_core::api::SourceId;
+use maint_core::api::{Phase, SourceId};
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::facts::Facts;
-use maint_core::scheduling::requests::AfterEnd;
+use maint_core::scheduling::requests::{AfterEnd, describe_next_attempt};
+use maint_core::scheduling::start::Starts;
 use maint_core::scheduling::roll::continues_with;
 use maint_core::text::{list, quoted, sanitize};
 use maint_core::{code, command};
@@ -11,7 +12,7 @@ use maint_core::{code, command};
 use crate::cli::cluster::Session;
 
 /// The sources of the notes.
-pub const SOURCES: &[SourceId] = &[SourceId::Nodes, SourceId::Maintenances];
+pub const SOURCES: &[SourceId] = &[SourceId::Nodes, SourceId::Maintenances, SourceId::ConfigMaps];
 /// The most nodes that a note names.
 const MAX_NODES: usize = 10;
 
@@ -21,8 +22,16 @@ pub fn notes(session: &Session, facts: &Facts, name: &str, is_cancelled: bool) -
         return vec![format!("cannot determine whether the node's request returns; see {}", code!("maint status"))];
     }
     let settings = session.leader_settings();
-    let found = AfterEnd::of(facts, settings, name, is_cancelled, session.now());
-    found.iter().flat_map(|found| found.sentences(settings)).map(|note| sanitize(&note)).collect()
+    let found = AfterEnd::of(facts, settings, name, is_cancelled, Phase::Cancelled, session.now());
+    found.iter().flat_map(AfterEnd::sentences).map(|note| sanitize(&note)).collect()
+}
+
+/// When the request of a node that was just released can start, if that is known.
+pub async fn next_attempt(session: &Session, node: &str) -> Option<String> {
+    let facts = session.facts(SOURCES).await;
+    facts.maintenances.known().and(facts.config_maps.known())?;
+    let starts = Starts { facts: &facts, settings: session.leader_settings(), ending: None, now: session.now() };
+    Some(sanitize(&describe_next_attempt(&starts, facts.nodes.named(node)?)))
 }
 
 /// The nodes with which the run's rolling reboot continues, if any.

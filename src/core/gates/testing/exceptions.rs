@@ -7,6 +7,7 @@ use crate::gates::{GateSpec, spec_of};
 
 /// A gate, a source that it only consults, and the gate that reports a problem with that source.
 const REPORTED_ELSEWHERE: &[(GateId, SourceId, GateId)] = &[
+    (GateId::Window, ConfigMaps, GateId::Control),
     (GateId::Kured, Nodes, GateId::NodesReady),
     (GateId::Kured, DaemonSets, GateId::Exclusive),
     (GateId::DisruptionBudgets, Nodes, GateId::NodesReady),
@@ -24,6 +25,7 @@ pub(super) fn reporter(gate: GateId, source: SourceId, case: &Case) -> Option<&'
 
 /// The declared sources that none of a gate's passing rows requires.
 pub(super) const NOT_REQUIRED: &[(GateId, &[SourceId])] = &[
+    (GateId::Window, &[ConfigMaps]),
     (GateId::Target, &[Maintenances, DaemonSets]),
     (GateId::Kured, &[Nodes, KuredAlerts, PodDisruptionBudgets]),
     (GateId::LonghornVolumes, &[VolumeAttachments, TargetPods, CnpgClusters, StatefulSets, PersistentVolumes]),

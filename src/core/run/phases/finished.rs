@@ -1,5 +1,7 @@
 //! Succeeded, Failed and Cancelled: the cleanup after a run.
 
+use crate::kured::backoff::Backoff;
+use crate::mutant;
 use crate::run::actions::kured::{closing, sentinel};
 use crate::run::effect::Effect;
 use crate::run::state::{ActionPod, FAST_POLL_SECONDS, Run, Target};
@@ -12,6 +14,9 @@ pub fn step(run: &mut Run<'_>) -> Next {
     if !run.has_finalizer() {
         // The finalizer is removed last, so the run either never started or is cleaned up.
         run.done = run.status.unrecovered.is_empty();
+        if run.status.node.is_none() && is_backing_off(run) {
+            keep(run);
+        }
         return stay();
     }
     match run.action_pod() {
@@ -41,6 +46,22 @@ pub fn step(run: &mut Run<'_>) -> Next {
         // The workloads would be forgotten with the Maintenance.
         return stay();
     }
+    keep(run);
     run.emit(Effect::RemoveFinalizer);
     run.wait(0)
+}
+
+/// Stores what the run means for later ones, so that deleting its Maintenance permits nothing. If that write fails,
+/// the finalizer stays.
+fn keep(run: &mut Run<'_>) {
+    mutant!(ForgetsDeletedRuns => return);
+    let changes = run.input.facts.changes_to_keep(run.input.maintenance, run.input.settings, run.input.now);
+    if !changes.is_empty() {
+        run.emit(Effect::KeepRun(changes));
+    }
+}
+
+/// Whether this request, which never started, delays the next one of its node.
+fn is_backing_off(run: &Run<'_>) -> bool {
+    matches!(run.target(), Target::Found(node) if Backoff::of(node, [run.input.maintenance], run.input.now).is_some())
 }

@@ -30,8 +30,6 @@ const CLOSED_WINDOW_POLL_SECONDS: i64 = 600;
 /// Seconds between evaluations of a blocked unattended request while a window is open. Each evaluation runs all gates,
 /// including the matrix, and most blocks take minutes to resolve. Manual requests are evaluated more often.
 const OPEN_WINDOW_POLL_SECONDS: i64 = 30;
-/// Seconds after its start timeout until a request of a roll ends although nothing blocks it. It was overlooked then.
-const LATE_TURN_SECONDS: i64 = 300;
 
 pub fn step(run: &mut Run<'_>) -> Next {
     if run.status.step_started_at.is_none() {
@@ -102,6 +100,13 @@ pub fn step(run: &mut Run<'_>) -> Next {
         approval::request(run, window, &findings);
     }
     require_gates(run, &findings)?;
+    if turn::has_expired(run) {
+        let why = match &run.input.maintenance.status {
+            Some(status) if !status.message.is_empty() => status.unlabeled_message(),
+            _ => "no leader could start it in time",
+        };
+        return wait_or_time_out(run, why);
+    }
     let obstacle = commit::existing_lock_reason(run).or_else(|| sentinel::unconfirmed_reason(run));
     if let Some(why) = obstacle.or_else(|| unknown_members(run)) {
         run.status.set_wait(&why);
@@ -181,9 +186,6 @@ fn wait_for_roll(run: &mut Run<'_>) -> Flow {
             run.requeue_in(FAST_POLL_SECONDS);
         }
         return next;
-    }
-    if run.roll().is_some() && turn::has_waited(run, turn::start_timeout(run).saturating_add(LATE_TURN_SECONDS)) {
-        return wait_or_time_out(run, "no leader could start it when its turn came");
     }
     Continue(())
 }

@@ -1,5 +1,6 @@
 //! A request of a rolling reboot while it is pending, and what the end of a run means for other requests.
 
+use crate::api::Phase;
 use crate::api::{MessageKind, NextStep, Outcome};
 use crate::command;
 use crate::config::Severity;
@@ -78,7 +79,9 @@ impl<'a> Run<'a> {
 
     fn after_end(&self, name: &str, is_cancelled: bool) -> Vec<String> {
         let (facts, settings) = (self.input.facts, self.input.settings);
-        let found = AfterEnd::of(facts, settings, name, is_cancelled, self.input.now);
-        found.map(|found| found.sentences(settings)).unwrap_or_default()
+        let has_failed = name == self.name() && self.status.phase == Phase::Failed;
+        let ends_as = if has_failed { Phase::Failed } else { Phase::Cancelled };
+        let found = AfterEnd::of(facts, settings, name, is_cancelled, ends_as, self.input.now);
+        found.map(|found| found.sentences()).unwrap_or_default()
     }
 }

@@ -78,6 +78,7 @@ pub fn check<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) -> Flow<(&'a
     run.store_findings(&findings);
     run.store_overridden();
     run.back_out_if_stopped(Some(node))?;
+    back_out_if_observing(run)?;
     pause_if_halted(run)?;
     if cordoned && !cordon::is_in_place(run, node) {
         return cordon::back_out_for_loss(node);
@@ -94,6 +95,14 @@ pub fn check<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) -> Flow<(&'a
     }
     leave_to_other_replica(run, node)?;
     Continue((node, findings))
+}
+
+fn back_out_if_observing(run: &Run<'_>) -> Flow {
+    mutant!(ChecksModeOnce => return Continue(()));
+    if crate::stop::is_forbidden_by_mode(run.trigger(), run.input.settings) {
+        return back_out(Reason::ObserveMode, Phase::Cancelled, "the mode was changed to observe");
+    }
+    Continue(())
 }
 
 fn rebooted_elsewhere<T>(run: &mut Run<'_>, node: &Node) -> Flow<T> {

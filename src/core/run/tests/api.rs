@@ -27,6 +27,17 @@ impl Scene {
                     self.maintenance = None;
                 }
             }
+            Effect::KeepRun(changes) => {
+                let maps = self.world.of(SourceId::ConfigMaps);
+                let is_state = |map: &serde_json::Value| map["metadata"]["name"] == names::STATE_CONFIG_MAP;
+                if !maps.iter().any(is_state) {
+                    maps.push(json!({"metadata": {"name": names::STATE_CONFIG_MAP, "namespace": "maint"}, "data": {}}));
+                }
+                let data = maps.iter_mut().find(|map| is_state(map)).and_then(|map| map["data"].as_object_mut());
+                let data = data.ok_or("no data")?;
+                data.extend(changes.iter().map(|(key, text)| (key.clone(), json!(text))));
+                data.retain(|_, text| !text.is_null());
+            }
             Effect::Cordon { node, resource_version, owner } => {
                 self.guard(node, resource_version)?;
                 self.cordon(node, true, names::FIELD_MANAGER);

@@ -6,11 +6,14 @@ use super::{triggers_of, unserved};
 use crate::api::names::ANNOTATION_LAST_QUERY;
 use crate::api::{Action, Document as _, LastQuery, Outcome, Phase, Trigger};
 use crate::command;
-use crate::config::Settings;
-use crate::facts::{Facts, MaintenanceSummary, Node};
+use crate::config::{Mode, Settings};
+use crate::facts::{Facts, MaintenanceSummary, Node, Restriction};
 use crate::kured::backoff::{Attempt, Backoff};
 use crate::notification::local_time;
+use crate::scheduling::start::Starts;
+use crate::scheduling::{failures, fleet};
 use crate::text::quoted;
+use crate::windows::WindowState;
 
 /// What requests the reboot of a node again.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,18 +31,22 @@ pub struct AfterEnd {
     node: String,
     is_cancelled: bool,
     requesters: Vec<Requester>,
-    /// The end of the backoff, if there is one.
-    not_before: Option<Timestamp>,
+    /// When the next run can start.
+    next_attempt: String,
     /// A user's earlier request that ends with the run.
     ended: Option<String>,
 }
 
 impl AfterEnd {
-    /// For the run `name`, which the facts may still show as unfinished. `is_cancelled` is whether a user cancelled it.
+    /// For the run `name`, which the facts may still show as unfinished. `is_cancelled` is whether a user cancelled it,
+    /// and `ends_as` is its final phase.
     /// `None` if the facts lack the run or its node, or the node has rebooted.
-    pub fn of(facts: &Facts, settings: &Settings, name: &str, is_cancelled: bool, now: Timestamp) -> Option<Self> {
+    pub fn of(facts: &Facts, settings: &Settings, name: &str, is_cancelled: bool, ends_as: Phase, now: Timestamp) -> Option<Self> {
         let mut own = facts.maintenances.valid().find(|run| run.metadata.name == name)?.clone();
         own.request.is_cancelled |= is_cancelled;
+        if !own.is_finished() {
+            (own.phase, own.step_started) = (ends_as.into(), Some(now));
+        }
         let node = facts.nodes.named(&own.node_name)?;
         if Attempt::from(&own).boot_id.is_some_and(|boot| boot != node.boot_id) {
             return None;
@@ -56,17 +63,14 @@ impl AfterEnd {
             node: own.node_name.clone(),
             is_cancelled: own.request.is_cancelled,
             requesters: by_kured.into_iter().chain(others.into_iter().flatten()).collect(),
-            not_before: Backoff::of(node, runs.iter().copied(), now).map(|backoff| backoff.until),
+            next_attempt: describe_next_attempt(&Starts { facts, settings, ending: Some(&own), now }, node),
             ended: stood.filter(|_| stands.is_none()).map(str::to_owned),
         })
     }
 
     /// One sentence for each request that ends or returns. After a cancel, the last says how to keep the node up.
-    pub fn sentences(&self, settings: &Settings) -> Vec<String> {
+    pub fn sentences(&self) -> Vec<String> {
         let (node, word) = (&self.node, quoted(&self.node));
-        let when = |otherwise: &str| {
-            self.not_before.map_or_else(|| otherwise.to_owned(), |at| format!("at {}", local_time(at, settings)))
-        };
         let ended = self.ended.iter().map(|name| {
             format!(
                 "the earlier request {name} has ended too; to queue it again: {}",
@@ -74,15 +78,45 @@ impl AfterEnd {
             )
         });
         let returns = self.requesters.iter().map(|requester| match requester {
-            Requester::Kured => format!("kured will ask again {} if {node} still needs a reboot", when("shortly")),
-            Requester::Trigger(name) => {
-                format!("the request returns {} while its trigger applies ({name})", when("now"))
-            }
-            Requester::User(name) => format!("the request {name} returns {} and waits for a window", when("now")),
+            Requester::Kured => format!("kured will ask again if {node} still needs a reboot"),
+            Requester::Trigger(name) => format!("the request returns while its trigger applies ({name})"),
+            Requester::User(name) => format!("the request {name} returns"),
         });
+        let next = (!self.requesters.is_empty()).then(|| self.next_attempt.clone());
         let skip = (self.is_cancelled && !self.requesters.is_empty())
             .then(|| format!("to keep {node} up until the next window has closed: {}", command!("maint skip {word}")));
-        ended.chain(returns).chain(skip).collect()
+        ended.chain(returns).chain(next).chain(skip).collect()
+    }
+}
+
+/// Says when the next unattended run on a node can start.
+pub fn describe_next_attempt(starts: &Starts<'_>, node: &Node) -> String {
+    let Starts { facts, settings, ending, now } = *starts;
+    let name = &node.metadata.name;
+    if settings.mode == Mode::Observe {
+        return "no run starts automatically in mode observe".to_owned();
+    }
+    if matches!(facts.halt(settings, now), Ok(Restriction::Active(halt)) if halt.until.is_none()) {
+        return "no run starts while maint is halted".to_owned();
+    }
+    if matches!(node.hold(now), Restriction::Active(hold) if hold.until.is_none()) {
+        return format!("no run starts while {name} is on hold");
+    }
+
+    let is_earlier = |run: &&MaintenanceSummary| ending.is_none_or(|own| own.metadata != run.metadata);
+    let mut runs: Vec<_> = facts.runs_with_deleted(settings).filter(is_earlier).chain(ending).collect();
+    runs.retain(|run| run.node_name == *name && run.is_finished());
+    let backoff = Backoff::of(node, runs.iter().copied(), now).map(|backoff| (backoff.until, String::new()));
+    let is_blocked = match fleet::schedule_of(facts, settings, name).state(now) {
+        WindowState::Open(open) => runs.iter().any(|run| failures::was_cancelled_in(run, &open.occurrence.id())),
+        WindowState::Closed(_) => false,
+    };
+
+    let start = starts.of_node(name, now, is_blocked, backoff);
+    match start.at {
+        Some(at) if at <= now => "the next attempt can start at once".to_owned(),
+        Some(at) => format!("the next attempt is not before {}", local_time(at, settings)),
+        None => format!("no run starts automatically: {}", start.why_never.unwrap_or_default()),
     }
 }
 

@@ -45,7 +45,7 @@ impl HeldBack {
 /// The nodes without an active Maintenance that are in a backoff, by name.
 pub fn held_back(facts: &Facts, settings: &Settings, now: Timestamp) -> BTreeMap<String, HeldBack> {
     let mut by_node: BTreeMap<&str, Vec<&MaintenanceSummary>> = BTreeMap::new();
-    for run in facts.maintenances.valid() {
+    for run in facts.runs_with_deleted(settings) {
         by_node.entry(&run.node_name).or_default().push(run);
     }
     by_node.retain(|_, runs| !runs.iter().any(|run| run.in_flight() || run.phase == Phase::Pending));

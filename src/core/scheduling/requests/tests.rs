@@ -149,13 +149,13 @@ fn the_end_of_a_run_says_which_requests_end_or_return() {
         manual
     };
     let replaced = |cause| run(cause, "Cancelled", "Superseded", 9);
-    let (kured, skip) = ("kured will ask again shortly if worker2 still needs a reboot", "maint skip worker2");
+    let (kured, skip) = ("kured will ask again if worker2 still needs a reboot", "maint skip worker2");
+    let next = "no run starts automatically in mode observe";
     // The node's runs, of which the last ends; whether a user cancelled it; and a part of each sentence.
-    let rows: [(Vec<Value>, bool, &[&str]); 9] = [
-        (vec![run(None, "Pending", "", 1)], true, &[kured, skip]),
-        (vec![run(None, "Pending", "", 0)], true, &["kured will ask again at ", skip]),
-        (vec![run(None, "BackingOut", "DrainDeadline", 1)], false, &[kured]),
-        (vec![replaced(None), manual()], true, &[kured, skip]),
+    let rows: [(Vec<Value>, bool, &[&str]); 8] = [
+        (vec![run(None, "Pending", "", 1)], true, &[kured, next, skip]),
+        (vec![run(None, "BackingOut", "DrainDeadline", 1)], false, &[kured, next]),
+        (vec![replaced(None), manual()], true, &[kured, next, skip]),
         (vec![run(None, "Cancelled", "WishWithdrawn", 9), manual()], true, &[]),
         (vec![run(Some("user"), "Pending", "", 1)], true, &[]),
         (
@@ -163,13 +163,13 @@ fn the_end_of_a_run_says_which_requests_end_or_return() {
             true,
             &["run-9 has ended too; to queue it again: maint reboot worker2"],
         ),
-        (vec![replaced(Some("user")), manual()], false, &["the request run-9 returns now"]),
+        (vec![replaced(Some("user")), manual()], false, &["the request run-9 returns", next]),
         (vec![manual()], true, &[]),
     ];
     let settings = settings(TRIGGERS);
     let sentences = |node: &Value, runs: &[Value], is_cancelled| {
         let name = runs[runs.len() - 1]["metadata"]["name"].as_str().expect("a name");
-        AfterEnd::of(&facts(node, runs), &settings, name, is_cancelled, now()).map(|end| end.sentences(&settings))
+        AfterEnd::of(&facts(node, runs), &settings, name, is_cancelled, Phase::Cancelled, now()).map(|end| end.sentences())
     };
     for (row, (runs, is_cancelled, expected)) in rows.into_iter().enumerate() {
         let found = sentences(&node("worker2"), &runs, is_cancelled).expect("the same boot");
@@ -181,7 +181,7 @@ fn the_end_of_a_run_says_which_requests_end_or_return() {
     label(&mut other, "reboot", "1");
     let found = sentences(&other, &[manual()], true).expect("the same boot");
     assert!(
-        found[0].ends_with("while its trigger applies (label reboot=1)") && plain(&found[1]).ends_with(skip),
+        found[0].ends_with("while its trigger applies (label reboot=1)") && plain(&found[2]).ends_with(skip),
         "{found:?}"
     );
     other["status"]["nodeInfo"]["bootID"] = json!("new");

@@ -143,7 +143,7 @@ impl Search {
     /// The namespaces that have any of maint's objects, however old or malformed.
     fn traced(&self) -> BTreeSet<&str> {
         let default = Settings::default().namespace;
-        let maps = self.traces.states.valid().filter(|ConfigMap { metadata, data }| {
+        let maps = self.traces.states.valid().filter(|ConfigMap { metadata, data, .. }| {
             // A dump may have nothing of the installation but its halt.
             let is_halt = metadata.name == names::CONTROL_CONFIG_MAP && data.contains_key(names::CONTROL_HALT_KEY);
             metadata.name == names::STATE_CONFIG_MAP || (is_halt && metadata.namespace == default)

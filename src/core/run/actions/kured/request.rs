@@ -1,7 +1,7 @@
 //! Whether kured requests the reboot of the node.
 
 use crate::api::v1alpha1::Maintenance;
-use crate::api::{Action, LastQuery, Phase, Time, after, names};
+use crate::api::{Action, LastQuery, Phase, Time, Trigger, after, names};
 use crate::command;
 use crate::facts::Node;
 use crate::run::state::Run;
@@ -9,8 +9,12 @@ use crate::scheduling::requests;
 
 /// Pending: why the reboot is no longer requested, if so.
 pub fn withdrawal_reason(run: &mut Run<'_>, node: &Node) -> Option<String> {
-    let requested_on = run.input.maintenance.spec.boot_id.as_ref();
-    if let Some(boot) = requested_on.filter(|boot| !boot.is_empty() && **boot != node.boot_id) {
+    let requested_on = run.input.maintenance.spec.boot_id.as_ref().filter(|boot| !boot.is_empty());
+    if requested_on.is_none() && run.trigger() == Trigger::Manual && run.status.first_seen_boot_id.is_empty() {
+        run.status.first_seen_boot_id.clone_from(&node.boot_id);
+    }
+    let seen_on = Some(&run.status.first_seen_boot_id).filter(|boot| !boot.is_empty() && !node.boot_id.is_empty());
+    if let Some(boot) = requested_on.or(seen_on).filter(|boot| **boot != node.boot_id) {
         return Some(format!("the node rebooted after the request (boot {boot} then, {} now)", node.boot_id));
     }
     if !run.uses_kured() || !run.is_kured_request() {

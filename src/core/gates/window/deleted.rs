@@ -1,0 +1,40 @@
+//! The recent runs whose Maintenance a user has deleted. They count like the others.
+
+use crate::api::names::STATE_CONFIG_MAP;
+use crate::api::{Evidence, Reason};
+use crate::code;
+use crate::facts::MaintenanceSummary;
+use crate::gates::{Draft, GateInput, Problem};
+use crate::kured::backoff::Backoff;
+use crate::text::quoted;
+
+/// Adds those runs to the listed ones. Gate `control` reports if the ConfigMaps cannot be read.
+pub(super) fn add<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, runs: &mut Vec<&'a MaintenanceSummary>) {
+    let listed = runs.len();
+    for deleted in input.facts.deleted_runs(input.settings) {
+        match deleted {
+            Ok(run) => runs.push(run),
+            Err(key) => draft.push(unreadable(input, &key)),
+        }
+    }
+
+    // A Maintenance that exists keeps the next request from being created. A deleted one cannot.
+    let is_own = |run: &&MaintenanceSummary| run.node_name == input.target && run.is_finished();
+    let Some(node) = input.facts.nodes.named(input.target).filter(|_| runs.iter().skip(listed).any(is_own)) else {
+        return;
+    };
+    if let Some(Backoff { until, last }) = Backoff::of(node, runs.iter().copied().filter(is_own), input.now) {
+        let message = format!("run {} did not reboot {}, so no other starts before {until}", last.name, input.target);
+        let evidence = Evidence::new(format!("Node {}", input.target), "backoff", "active", "ended");
+        draft.push(Problem::block(Reason::WindowTried, message, evidence).until(Some(until)));
+    }
+}
+
+fn unreadable(input: &GateInput<'_>, key: &str) -> Problem {
+    let namespace = &input.settings.namespace;
+    let patch = quoted(&serde_json::json!({"data": {key: null}}).to_string());
+    let remove = code!("kubectl -n {} patch configmap {STATE_CONFIG_MAP} -p {patch}", quoted(namespace));
+    let message = format!("cannot read {key}, a deleted run that may limit this window; to forget it, run {remove}");
+    let evidence = Evidence::new(format!("ConfigMap {namespace}/{STATE_CONFIG_MAP}"), key, "invalid", "a finished run");
+    Problem::new(crate::api::Status::Unknown, Reason::WindowStopped, message, evidence).lasting()
+}
