@@ -5,12 +5,11 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::views::{self, changes, is_cordoned};
-use super::{History, Objects, Rules, Violation};
+use super::{History, Rules, Violation};
 use crate::cluster::HostFault;
 
 /// `host-respected`: no action begins on a host that has been busy since before its cordon, and a rebooted node is not
-/// uncordoned without its disk. A user's acceptance is an excuse, and so is a run that says that it could not examine
-/// the host.
+/// uncordoned without its disk. Only a user's acceptance is an excuse. Nothing in the run's status is.
 pub fn host_respected(rules: &Rules, history: &History) -> Vec<Violation> {
     let (mut found, mut busy_at_cordon) = (Vec::new(), BTreeSet::new());
     history.replay(|objects, step| {
@@ -23,15 +22,17 @@ pub fn host_respected(rules: &Rules, history: &History) -> Vec<Violation> {
             if is && !was && has(HostFault::Busy, node) {
                 busy_at_cordon.insert(node.clone());
             }
-            if was && !is && has(HostFault::NoDisk, node) && examining(objects, node).is_some_and(is_verifying) {
+            let is_accepted = views::maintenance_of(objects, node).is_some_and(is_accepted);
+            if was && !is && has(HostFault::NoDisk, node) && !is_accepted {
                 report(format!("node {node} was uncordoned without its disk"));
             }
         }
         for action in views::actions(objects, step).into_iter().filter(|action| busy_at_cordon.contains(&action.node)) {
-            let reboots = |run: &&Value| run["status"]["reboots"] == true;
-            // Without a grant, kured is not maint's action.
-            let is_offered = |run: &Value| rules.is_by_maint(step) || !run["status"]["intent"].is_null();
-            if examining(objects, &action.node).filter(reboots).is_some_and(is_offered) {
+            let reboots =
+                |run: &Value| !rules.scopes_without_reboot.iter().any(|scope| run["spec"]["scope"] == **scope);
+            // A lock that another client wrote for the node is not maint's action.
+            let is_maints = rules.is_by_maint(step) || (rules.kured_queries && step.client.starts_with("kured"));
+            if is_maints && views::maintenance_of(objects, &action.node).is_some_and(reboots) {
                 report(format!("an action began on {} while its host was busy", action.node));
             }
         }
@@ -39,16 +40,8 @@ pub fn host_respected(rules: &Rules, history: &History) -> Vec<Violation> {
     found
 }
 
-/// The node's run, unless it says that it does not examine the host.
-fn examining<'a>(objects: &'a Objects, node: &str) -> Option<&'a Value> {
-    views::maintenance_of(objects, node).filter(|run| run["status"]["host"]["skipped"].is_null())
-}
-
-fn is_verifying(run: &Value) -> bool {
-    let status = &run["status"];
-    matches!(views::phase(run), "Verifying" | "Uncordoning")
-        && status["acceptedBy"].is_null()
-        && !status["committedAt"].is_null()
+fn is_accepted(run: &Value) -> bool {
+    ["resume", "cancel"].into_iter().any(|command| run["spec"][command]["accept"] == true)
 }
 
 #[cfg(test)]
@@ -65,12 +58,13 @@ pub(super) mod tests {
 
     fn act_while_busy(history: &mut HistoryBuilder, busy: &str) {
         history.seed("host", vec![HostFault::Busy.object(busy)]);
-        start(history, json!({"reboots": true}));
+        start(history, json!({"host": {"skipped": "its pod could not start"}}));
         history.act("n1", "boot-n1");
     }
 
-    fn uncordon_without_disk(history: &mut HistoryBuilder, accepted_by: Option<&str>) {
-        start(history, json!({"phase": "Uncordoning", "committedAt": history.now(), "acceptedBy": accepted_by}));
+    fn uncordon_without_disk(history: &mut HistoryBuilder, accept: bool) {
+        start(history, json!({"phase": "Uncordoning", "committedAt": history.now(), "acceptedBy": "person"}));
+        history.spec("n1", |spec| spec["resume"] = json!({"accept": accept}));
         history.seed("host", vec![HostFault::NoDisk.object("n1")]);
         history.uncordon("n1");
     }
@@ -78,7 +72,7 @@ pub(super) mod tests {
     pub(crate) const HOST_RESPECTED: &[Row] = &[
         ("an action on a busy host", true, |history| act_while_busy(history, "n1")),
         ("another host is busy", false, |history| act_while_busy(history, "n2")),
-        ("an uncordon without the disk", true, |history| uncordon_without_disk(history, None)),
-        ("a user has accepted that", false, |history| uncordon_without_disk(history, Some("anna"))),
+        ("an uncordon without the disk", true, |history| uncordon_without_disk(history, false)),
+        ("a user has accepted that", false, |history| uncordon_without_disk(history, true)),
     ];
 }

@@ -138,7 +138,7 @@ fn stayed_open(rules: &Rules, from: Timestamp, until: Timestamp) -> bool {
 }
 
 /// `failure-stops-window`: after an unattended run or a run in a roll has failed or was held, no unattended run starts
-/// until all windows have closed or a day has passed. A user who deletes the Maintenance of that run ends the stop.
+/// until all windows have closed or a day has passed. Deleting the Maintenance of that run changes nothing.
 pub fn failure_stops_window(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     let mut starts: BTreeMap<&str, Timestamp> = BTreeMap::new();
@@ -161,12 +161,7 @@ pub fn failure_stops_window(rules: &Rules, history: &History) -> Vec<Violation> 
         for change in changes(step, "maint.dev", "maintenances") {
             let Some(before) = change.before.as_deref() else { continue };
             let uid = object::uid(before);
-            if !rules.is_by_maint(step) && change.after.as_deref().is_none_or(object::is_deleting) {
-                starts.remove(uid);
-                failures.remove(uid);
-            } else if let Some(start) =
-                starts.get(uid).filter(|_| views::fails_run(change) && !object::is_deleting(before))
-            {
+            if let Some(start) = starts.get(uid).filter(|_| views::fails_run(change)) {
                 // A run that was held does not fail again when it ends.
                 if !failures.contains_key(uid) || change.after.as_deref().map(phase) == Some("Held") {
                     failures.insert(uid, (node_of(before), (step.sent - SAME_TIME).max(*start), step.at));
@@ -431,7 +426,7 @@ pub(super) mod tests {
             manual(history, "n2");
             start_after(history, &["Failed"], 60);
         }),
-        ("a user has deleted the failed run", false, |history| {
+        ("a user has deleted the failed run", true, |history| {
             runs(history, &["Failed"]);
             history.keep_only("n2");
             enter(history, "n2", &["Cordoning"]);
