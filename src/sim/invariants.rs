@@ -15,6 +15,7 @@ mod kured;
 mod leadership;
 mod nodes;
 mod outage;
+mod permissions;
 mod pods;
 mod recovery;
 mod remaining;
@@ -40,6 +41,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
+use maint_core::api::Strategy;
 use maint_core::config::{Hook, Mode, Pool, Scope, Settings};
 use serde_json::Value;
 
@@ -82,6 +84,8 @@ pub struct Rules {
     pub hooks: Vec<Hook>,
     /// The built-in and configured scopes in which the boot ID need not change.
     pub scopes_without_reboot: Vec<String>,
+    /// The scopes whose strategy is `cordon-only`.
+    pub scopes_without_drain: Vec<String>,
     /// Nodes that `ignore_nodes` leaves out of the count.
     pub ignored_nodes: Vec<String>,
     /// The only replica may drain its own node.
@@ -120,7 +124,8 @@ impl Default for Rules {
             max_nodes_per_window: 1,
             pools: Vec::new(),
             hooks: Vec::new(),
-            scopes_without_reboot: scopes_without_reboot(&Settings::default()),
+            scopes_without_reboot: scopes_that(&Settings::default(), |scope| !scope.reboots),
+            scopes_without_drain: scopes_that(&Settings::default(), |scope| scope.strategy != Strategy::Drain),
             ignored_nodes: Vec::new(),
             allow_self: false,
             keeps_last_replicas: true,
@@ -139,10 +144,10 @@ impl Default for Rules {
     }
 }
 
-fn scopes_without_reboot(settings: &Settings) -> Vec<String> {
+fn scopes_that(settings: &Settings, condition: fn(&Scope) -> bool) -> Vec<String> {
     let names = Scope::BUILT_IN.iter().map(|(name, ..)| *name).chain(settings.scopes.keys().map(String::as_str));
     let scopes = names.filter_map(|name| Scope::find(settings, name).ok());
-    scopes.filter(|scope| !scope.reboots).map(|scope| scope.name).collect()
+    scopes.filter(condition).map(|scope| scope.name).collect()
 }
 
 impl Rules {
@@ -156,7 +161,8 @@ impl Rules {
             max_nodes_per_window: settings.max_nodes_per_window,
             pools: settings.pools.clone(),
             hooks: settings.hooks.clone(),
-            scopes_without_reboot: scopes_without_reboot(settings),
+            scopes_without_reboot: scopes_that(settings, |scope| !scope.reboots),
+            scopes_without_drain: scopes_that(settings, |scope| scope.strategy != Strategy::Drain),
             ignored_nodes: settings.limits.ignore_nodes.clone(),
             allow_self: settings.run.allow_self,
             keeps_last_replicas: settings.drain.rules.iter().all(|rule| rule.keep_last_replica),
@@ -381,6 +387,10 @@ pub const INVARIANTS: &[Invariant] = &[
         "instances leave one at a time, a primary once another serves writes, and the operator after them",
         databases::database_in_order),
     always("S44", "canary-is-true", "no node whose network works fails its canary before the verification times out", canary::canary_is_true),
+    always("S45", "blocking-pod-stays",
+        "no unattended run evicts a pod that blocks kured", permissions::blocking_pod_stays),
+    always("S46", "start-is-true",
+        "a run starts with the strategy, reboot and window that its request demands", permissions::start_is_true),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -475,6 +485,8 @@ mod tests {
         ("no-harm-by-surge", surge::tests::NO_HARM_BY_SURGE),
         ("outage-notified", outage::tests::OUTAGE_NOTIFIED),
         ("canary-is-true", canary::tests::CANARY_IS_TRUE),
+        ("blocking-pod-stays", permissions::tests::BLOCKING_POD_STAYS),
+        ("start-is-true", permissions::tests::START_IS_TRUE),
         ("host-respected", hosts::tests::HOST_RESPECTED),
         ("database-in-order", databases::tests::DATABASE_IN_ORDER),
         ("no-leftover-release", surge::tests::NO_LEFTOVER_RELEASE),

@@ -75,6 +75,13 @@ pub enum Statement {
         /// The node.
         node: String,
     },
+    /// No unattended run evicts or acts while the mode is `observe`.
+    Observes {
+        /// From the end of the replicas with the earlier mode, until the mode is restored.
+        during: std::ops::Range<Timestamp>,
+        /// The nodes whose action had been offered.
+        except: Vec<String>,
+    },
     /// A run ends without its action.
     Ends {
         /// The UID of its Maintenance.

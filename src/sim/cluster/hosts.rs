@@ -15,6 +15,8 @@ pub enum HostFault {
     Busy,
     /// The data disk is not mounted.
     NoDisk,
+    /// The runtime cannot start the pod that examines the host.
+    NoExamination,
 }
 
 impl HostFault {
@@ -29,8 +31,8 @@ impl HostFault {
     }
 }
 
-/// The container statuses of a pod that has examined its host. `None` for any other pod.
-pub(super) fn examined_by(store: &Store, pod: &Value) -> Option<Value> {
+/// The phase and the container statuses of a pod that has examined its host. `None` for any other pod.
+pub(super) fn examined_by(store: &Store, pod: &Value) -> Option<(&'static str, Value)> {
     let node = object::text(pod, "/spec/nodeName");
     let has = |fault: HostFault| store.object(&fault.key(node)).is_some();
     let report = HostReport {
@@ -39,7 +41,11 @@ pub(super) fn examined_by(store: &Store, pod: &Value) -> Option<Value> {
         mounts: ["/"].into_iter().chain((!has(HostFault::NoDisk)).then_some("/data")).map(str::to_owned).collect(),
         ..HostReport::default()
     };
-    let state = json!({"terminated": {"exitCode": 0, "reason": "Completed", "message": report.to_json()}});
-    (pod["spec"]["containers"][0]["args"][1] == "examine-host")
-        .then(|| json!([{"name": "action", "ready": false, "restartCount": 0, "state": state}]))
+    let (phase, terminated) = if has(HostFault::NoExamination) {
+        ("Failed", json!({"exitCode": 128, "reason": "StartError"}))
+    } else {
+        ("Succeeded", json!({"exitCode": 0, "reason": "Completed", "message": report.to_json()}))
+    };
+    let statuses = json!([{"name": "action", "ready": false, "restartCount": 0, "state": {"terminated": terminated}}]);
+    (pod["spec"]["containers"][0]["args"][1] == "examine-host").then_some((phase, statuses))
 }

@@ -38,7 +38,8 @@ pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Time
     }
     if key.namespace == ACTION_NAMESPACE && pod["metadata"]["labels"]["maint.dev/action"] == "preflight" {
         object::map(&mut new, "status").insert("phase".to_owned(), json!("Succeeded"));
-        if let Some(statuses) = super::hosts::examined_by(store, pod) {
+        if let Some((phase, statuses)) = super::hosts::examined_by(store, pod) {
+            new["status"]["phase"] = json!(phase);
             new["status"]["containerStatuses"] = statuses;
         }
         return vec![Write::Put(key.clone(), new)];

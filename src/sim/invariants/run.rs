@@ -68,7 +68,7 @@ impl ScriptedController {
     }
 
     async fn cordon(&self) {
-        self.status(json!({"phase": "Cordoning", "strategy": "drain", "baseline": []})).await;
+        self.status(json!({"phase": "Cordoning", "strategy": "drain", "reboots": true, "baseline": []})).await;
         let owner = json!({"maintenance": object::uid(&self.get(MAINTENANCE).await), "term": self.term}).to_string();
         let patch = json!({"metadata": {"annotations": {"maint.dev/owner": owner}}, "spec": {"unschedulable": true}});
         self.request("PATCH", &format!("{NODE}?fieldManager=maint"), Some(patch)).await;

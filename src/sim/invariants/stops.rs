@@ -5,19 +5,36 @@ use serde_json::Value;
 
 use super::kured::acquired_by;
 use super::views::{self, acted_on, changes, node_of, outbox};
-use super::{History, Objects, Rules, Violation};
-use crate::apiserver::{Change, object};
+use super::{History, Objects, Rules, Violation, permissions};
+use crate::apiserver::{Change, ObjectKey, object};
 use crate::trace::Step;
 use crate::truth::Statement;
 
 /// `stop-is-final`: once a command has said that a node will not reboot, no action begins on it until that stop ends,
 /// and never by a run that was said to end. There is no grace period: a statement applies from the start of its command.
-pub fn stop_is_final(_: &Rules, history: &History) -> Vec<Violation> {
-    let (statements, mut found) = (&history.truth.statements, Vec::new());
+/// Mode `observe` also ends the evictions. See [`permissions::lapsed`] for the other stops.
+pub fn stop_is_final(rules: &Rules, history: &History) -> Vec<Violation> {
+    let statements = &history.truth.statements;
+    let lapsed = permissions::lapsed(rules, history).into_iter();
+    let mut found: Vec<_> = lapsed.map(|(step, what)| Violation { invariant: "stop-is-final", step, what }).collect();
     if statements.is_empty() {
         return found;
     }
     history.replay(|objects, step| {
+        let pod = objects.get(&ObjectKey::pod(&step.namespace, &step.name));
+        if let Some(pod) =
+            pod.filter(|pod| rules.is_by_maint(step) && views::is_eviction(step) && !views::is_released(pod))
+        {
+            let is_observing = |statement: &Statement| {
+                matches!(statement, Statement::Observes { during, .. } if step.sent > during.start)
+                    && forbids(statement, objects, node_of(pod), step.at)
+            };
+            if statements.iter().any(|(statement, _)| is_observing(statement)) {
+                let what = format!("pod {} was evicted in mode observe", step.name);
+                found.push(Violation { invariant: "stop-is-final", step: step.number, what });
+            }
+        }
+
         // An action pod that was created before the command also refutes that its run ends without an action.
         let reboots = history.truth.reboots.iter().filter(|(_, before)| before + 1 == step.number);
         let reboots = reboots.map(|(node, _)| (node.as_str(), false));
@@ -57,6 +74,11 @@ fn forbids(statement: &Statement, objects: &Objects, target: &str, at: Timestamp
         Statement::OnHold { reason, node } => {
             node == target && is(views::node(objects, node).and_then(|node| views::hold(node, at)), reason)
         }
+        Statement::Observes { during, except } => {
+            during.contains(&at)
+                && !except.iter().any(|node| node == target)
+                && views::maintenance_of(objects, target).is_some_and(|run| !views::is_manual(run))
+        }
         // Only another run can be the cause instead.
         Statement::Ends { uid, node } => {
             node == target && views::maintenance_of(objects, node).is_none_or(|run| object::uid(run) == uid)
@@ -71,7 +93,6 @@ pub(super) mod tests {
 
     use super::super::testing::{HistoryBuilder, Row};
     use super::*;
-    use crate::apiserver::ObjectKey;
 
     /// Starts a run on n1, and puts the node on hold for a minute.
     fn hold(history: &mut HistoryBuilder) {
@@ -116,6 +137,19 @@ pub(super) mod tests {
         ("another run after the hold", false, |history| act_after_hold(history, "uid-earlier")),
         ("the run that was said to end", true, |history| act_after_hold(history, "uid-n1")),
         ("a pod right after the halt", true, |history| act_during_halt(history, "n2")),
+        ("an eviction in mode observe", true, |history| {
+            history.start("n1");
+            let during = history.now()..history.now() + SignedDuration::from_secs(60);
+            history.truth().statements.push((Statement::Observes { during, except: Vec::new() }, 0));
+            history.wait(5);
+            history.evict("web-n1", Some("uid-web-n1"));
+        }),
+        ("a start after the start timeout", true, |history| {
+            history
+                .spec("n1", |spec| json_patch::merge(spec, &json!({"trigger": "manual", "startTimeoutSeconds": 20})));
+            history.wait(70);
+            history.start("n1");
+        }),
         ("a run that the halt named", false, |history| act_during_halt(history, "n1")),
     ];
 }

@@ -297,7 +297,8 @@ impl HistoryBuilder {
     pub fn start(&mut self, node: &str) {
         let (term, finding, client) = (self.term, self.finding.clone(), self.client.clone());
         self.record(node, |status| {
-            *status = json!({"phase": "Cordoning", "term": term, "strategy": "drain",
+            *status = json!({"phase": "Cordoning", "term": term, "strategy": "drain", "reboots": true,
+                "window": {"opening": OCCURRENCE},
                 "baseline": stored_findings(&finding)});
         });
         let owner = json!({"maintenance": format!("uid-{node}"), "term": term}).to_string();

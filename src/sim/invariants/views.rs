@@ -14,6 +14,8 @@ use crate::trace::Step;
 
 pub const OWNER: &str = "maint.dev/owner";
 pub const HOLD: &str = "maint.dev/hold";
+/// The label that kured's `--blocking-pod-selector` selects.
+pub const BLOCKING_LABEL: &str = "busy";
 pub const KURED_LOCK: &str = "weave.works/kured-node-lock";
 /// The label that holds the template hash of a released pod.
 pub const RELEASED: &str = "maint.dev/pod-template-hash";

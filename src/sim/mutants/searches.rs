@@ -97,6 +97,11 @@ pub(super) const SEARCHES: &[Search] = &[
     // The host.
     search(Mutant::IgnoresBusyHost, Sweep(Family::Plain), 265),
     search(Mutant::IgnoresLostMount, Sweep(Family::Plain), 23),
+    // Permissions.
+    search(Mutant::IgnoresBlockingPods, Sweep(Family::Kured), 1),
+    search(Mutant::ForgetsDeletedRuns, Sweep(Family::Kured), 1),
+    search(Mutant::ChecksModeOnce, Sweep(Family::Kured), 1),
+    search(Mutant::StartsExpiredRequests, Sweep(Family::Rounds), 1),
     // Leadership.
     search(Mutant::TakesAnyLease, Slow("drain"), 1),
     search(Mutant::NeverTakesOver, Crash("drain"), 6),

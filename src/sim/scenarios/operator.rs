@@ -1,5 +1,7 @@
 //! An operator who issues commands at random moments, while reads are slow or the leader changes.
 
+mod permissions;
+
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -57,7 +59,15 @@ pub(super) async fn attend_night(sim: &Simulation, action: Option<Action>) {
         return;
     }
     let mut operator = Operator::new(sim, sim.plan.seed);
+    // These moves have their own sequence, so that they change no other choice of a seed.
+    let mut random = Random::new(sim.plan.seed ^ 0x9e41_5510);
     for _ in 0..=operator.random.below(3) {
+        if random.chance(400) {
+            operator.wait_for(in_flight, MAX_POLLS.0).await;
+            let node = operator.wait_for(random.one_of(MOMENTS), MAX_POLLS.1).await;
+            let node = node.unwrap_or_else(|| super::TARGET.to_owned());
+            Box::pin(operator.withdraw_permission(&node, action.unwrap_or(Action::Pod), &mut random)).await;
+        }
         if let Some(action) = action.filter(|_| operator.random.chance(600)) {
             operator.pause(40).await;
             Box::pin(operator.request(action, &NODES)).await;

@@ -24,6 +24,7 @@ mod seeds;
 mod steering;
 mod surges;
 mod tenant;
+mod timing;
 mod transports;
 mod unattended;
 mod with_kured;

@@ -18,6 +18,7 @@ use crate::scenarios::{Simulation, TARGET};
 pub const KINDS: [FaultKind; 2] = [FaultKind::BusyHost, FaultKind::LostDisk];
 /// How long a fault waits for its phase before it is skipped.
 const MAX_WAIT: Duration = Duration::from_secs(300);
+const REFUSED_FOR: Duration = Duration::from_secs(25);
 
 /// Injects those of [`KINDS`] that the plan has, and reverts them.
 pub(super) async fn run(sim: &Simulation) {
@@ -35,7 +36,17 @@ pub(super) async fn run(sim: &Simulation) {
             inject(sim, FaultKind::LostDisk, HostFault::NoDisk, lost_for).await;
         }
     };
-    tokio::join!(biased; busy, disk);
+    // In a third of the simulations, the first examinations fail.
+    let is_refused = random.chance(333) && KINDS.into_iter().any(has);
+    let refusal = async {
+        if is_refused {
+            sim.with(|_, inner, now| inner.store.seed(HostFault::NoExamination.object(TARGET), now));
+            reaches(sim, &["Pending"], MAX_WAIT).await;
+            sleep(REFUSED_FOR).await;
+            sim.with(|_, inner, _| inner.store.remove(&HostFault::NoExamination.key(TARGET)));
+        }
+    };
+    tokio::join!(biased; refusal, busy, disk);
 }
 
 async fn goes_down(sim: &Simulation) -> bool {

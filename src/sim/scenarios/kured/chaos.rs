@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::{NODES, defaults};
 use crate::fakes::kured::settings::Settings as Flags;
 use crate::faults::{Chances, Family, FaultKind};
+use crate::invariants::views::BLOCKING_LABEL;
 use crate::random::Random;
 use crate::scenarios::inject::kured::initial_lock;
 use crate::scenarios::{Plan, Setup};
@@ -73,7 +74,9 @@ impl Chaos {
 
     /// The initial state of the simulation.
     pub fn setup(&self) -> Setup<'_> {
-        super::setup(&self.plan, self.flags.clone(), &NODES, |inner, _| {
+        let mut flags = self.flags.clone();
+        flags.pod_selectors.extend(self.plan.operator.then(|| format!("{BLOCKING_LABEL}=true")));
+        super::setup(&self.plan, flags, &NODES, |inner, _| {
             if let Some(text) = self.lock {
                 defaults::hold_lock(inner, text);
             }

@@ -54,6 +54,7 @@ pub(crate) fn daemon_set(flags: &Flags) -> Value {
     if !flags.drain_delay.is_zero() {
         args.push(format!("--drain-delay={}s", flags.drain_delay.as_secs()));
     }
+    args.extend(flags.pod_selectors.iter().map(|selector| format!("--blocking-pod-selector={selector}")));
     for (flag, labels) in [("pre", &flags.pre_labels), ("post", &flags.post_labels)] {
         args.extend(labels.iter().map(|(key, value)| format!("--{flag}-reboot-node-labels={key}={value}")));
     }
