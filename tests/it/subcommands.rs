@@ -490,7 +490,7 @@ fn a_detached_reboot_prints_its_name() {
     let expected = json!({
         "nodeName": "worker1", "scope": "reboot", "action": "external", "trigger": "manual", "requestedBy": "oidc:anna",
         "requestedByUsername": "oidc:anna",
-        "reason": "kernel", "commandWaits": false, "startTimeoutSeconds": 3600,
+        "reason": "kernel", "commandWaits": false, "startTimeoutSeconds": 3600, "bootID": "b1",
         "overrides": [{"gate": "longhorn-volumes", "reason": "backed up", "by": "oidc:anna"}],
     });
     assert_eq!(spec, &expected);

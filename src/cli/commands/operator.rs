@@ -1,6 +1,6 @@
 //! `maint done`, `maint resume` and `maint cancel`: send an operator command to a run, if its phase allows it.
 
-pub pub(super) mod after_end;
+pub mod after_end;
 mod cancel;
 
 use clap::Args;

@@ -70,7 +70,10 @@ impl Facts {
     }
 
     /// The Maintenances, and the recent runs that were deleted. Whatever limits a start must read these.
-    pub fn runs_with_deleted<'a>(&'a self, settings: &Settings) -> impl Iterator<Item = &'a MaintenanceSummary> + use<'a> {
+    pub fn runs_with_deleted<'a>(
+        &'a self,
+        settings: &Settings,
+    ) -> impl Iterator<Item = &'a MaintenanceSummary> + use<'a> {
         self.maintenances.valid().chain(self.deleted_runs(settings).into_iter().flatten())
     }
 

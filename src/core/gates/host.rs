@@ -128,7 +128,13 @@ fn once_active<'a>(before: &'a HostReport, units: &'a [String]) -> impl Iterator
     units.iter().filter(|unit| before.active.contains(unit))
 }
 
-fn compare_storage_units(draft: &mut Draft<'_>, node: &str, host: &HostStatus, before: &HostReport, after: &HostReport) {
+fn compare_storage_units(
+    draft: &mut Draft<'_>,
+    node: &str,
+    host: &HostStatus,
+    before: &HostReport,
+    after: &HostReport,
+) {
     for unit in once_active(before, &after.failed).filter(|unit| is_storage_unit(unit)) {
         let message = format!("{unit}, which volumes need, was active on node {node} and has failed");
         draft.block(Reason::HostUnitFailed, message, state_of("Unit", unit, "failed", "active"));

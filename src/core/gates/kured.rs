@@ -76,12 +76,9 @@ pub(super) const GATE: GateSpec = GateSpec {
         unused_at: |moment| match moment {
             Moment::Start => &[],
             Moment::Settle => &[SourceId::KuredAlerts, SourceId::TargetPods, SourceId::PodDisruptionBudgets],
-            Moment::Cordoned => &[
-                SourceId::KuredPods,
-                SourceId::Maintenances,
-                SourceId::KuredAlerts,
-                SourceId::PodDisruptionBudgets,
-            ],
+            Moment::Cordoned => {
+                &[SourceId::KuredPods, SourceId::Maintenances, SourceId::KuredAlerts, SourceId::PodDisruptionBudgets]
+            }
             _ => &[SourceId::PodDisruptionBudgets],
         },
         ..Options::DEFAULT

@@ -6,8 +6,8 @@ use super::Input;
 use crate::api::{Finding, GateId, Reason, Trigger};
 use crate::config::Pool;
 use crate::scheduling::requests::HeldBack;
-pub use crate::scheduling::start::{Begin, StartTime};
 use crate::scheduling::start::Starts;
+pub use crate::scheduling::start::{Begin, StartTime};
 
 fn starts<'a>(input: &Input<'a>) -> Starts<'a> {
     Starts { facts: input.facts, settings: input.settings, ending: None, now: input.now }

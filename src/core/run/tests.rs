@@ -21,6 +21,7 @@ mod kured;
 mod kured_flags;
 mod next_steps;
 mod notifications;
+mod permissions;
 mod placement;
 mod properties;
 mod queue;

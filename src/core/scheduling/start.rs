@@ -112,7 +112,13 @@ pub struct Starts<'a> {
 impl Starts<'_> {
     /// The node's first start from `at`, whatever the mode. `is_blocked` is whether the open window is closed to it,
     /// and `backoff` is the end of its backoff with a description.
-    pub fn of_node(&self, node: &str, at: Timestamp, is_blocked: bool, backoff: Option<(Timestamp, String)>) -> StartTime {
+    pub fn of_node(
+        &self,
+        node: &str,
+        at: Timestamp,
+        is_blocked: bool,
+        backoff: Option<(Timestamp, String)>,
+    ) -> StartTime {
         if self.settings.windows.is_empty() {
             return StartTime::never("no window is configured".to_owned());
         }
@@ -131,36 +137,41 @@ impl Starts<'_> {
     /// The last to end of the node's backoff, its hold and the halt, with a description.
     fn delay(&self, node: &str, backoff: Option<(Timestamp, String)>) -> Option<(Timestamp, String)> {
         let Self { facts, settings, now, .. } = *self;
-    let halt = match facts.halt(settings, now) {
-        Ok(Restriction::Active(halt)) => halt.until.map(|end| (end, format!("halted until {}", Time::from(end)))),
-        _ => None,
-    };
-    let hold = match facts.nodes.named(node).map(|node| node.hold(now)) {
-        Some(Restriction::Active(hold)) => hold.until.map(|end| (end, format!("on hold until {}", Time::from(end)))),
-        _ => None,
-    };
+        let halt = match facts.halt(settings, now) {
+            Ok(Restriction::Active(halt)) => halt.until.map(|end| (end, format!("halted until {}", Time::from(end)))),
+            _ => None,
+        };
+        let hold = match facts.nodes.named(node).map(|node| node.hold(now)) {
+            Some(Restriction::Active(hold)) => {
+                hold.until.map(|end| (end, format!("on hold until {}", Time::from(end))))
+            }
+            _ => None,
+        };
         [backoff, halt, hold].into_iter().flatten().max()
     }
 
-/// The first start in the windows that no failed or held run stops.
-pub fn after_failures(&self, pool: Option<&Pool>, at: Timestamp, blocked: bool) -> StartTime {
-    let schedule = self.settings.schedule_of(pool);
-    let mut begins = in_windows(self.settings, pool, at, blocked);
-    for _ in 0..MAX_STOPS {
-        let Some(at) = begins.at else { break };
-        let WindowState::Open(open) = schedule.state(at) else { break };
-        let stops =
-            self.facts.runs_with_deleted(self.settings).chain(self.ending).filter_map(|run| failures::stops_until(run, &open, self.settings, at));
-        let Some(until) = stops.max() else { break };
-        begins = in_windows(self.settings, pool, until, false);
-        if begins.when == Begin::Now {
-            let until = local_and_utc(until, &open.occurrence.zone);
-            let message = format!("not before {until}, because a run failed or was held; then {}", begins.message);
-            begins = StartTime { when: Begin::Window, message, ..begins };
+    /// The first start in the windows that no failed or held run stops.
+    pub fn after_failures(&self, pool: Option<&Pool>, at: Timestamp, blocked: bool) -> StartTime {
+        let schedule = self.settings.schedule_of(pool);
+        let mut begins = in_windows(self.settings, pool, at, blocked);
+        for _ in 0..MAX_STOPS {
+            let Some(at) = begins.at else { break };
+            let WindowState::Open(open) = schedule.state(at) else { break };
+            let stops = self
+                .facts
+                .runs_with_deleted(self.settings)
+                .chain(self.ending)
+                .filter_map(|run| failures::stops_until(run, &open, self.settings, at));
+            let Some(until) = stops.max() else { break };
+            begins = in_windows(self.settings, pool, until, false);
+            if begins.when == Begin::Now {
+                let until = local_and_utc(until, &open.occurrence.zone);
+                let message = format!("not before {until}, because a run failed or was held; then {}", begins.message);
+                begins = StartTime { when: Begin::Window, message, ..begins };
+            }
         }
+        begins
     }
-    begins
-}
 }
 
 fn in_windows(settings: &Settings, pool: Option<&Pool>, at: Timestamp, blocked: bool) -> StartTime {

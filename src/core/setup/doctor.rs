@@ -17,8 +17,8 @@ mod pools;
 mod schedule;
 mod selections;
 mod service;
-mod timing;
 mod settings;
+mod timing;
 
 use std::collections::BTreeSet;
 
@@ -33,9 +33,9 @@ use crate::health::Health;
 use crate::run::Preflight;
 
 pub use access::{Access, install_access, service_access};
-pub use timing::lint_timing;
 pub use actions::{DryRun, configured_pods};
 pub use configuration::lint;
+pub use timing::lint_timing;
 
 /// The input of a family of checks.
 #[derive(Debug, Clone, Copy)]

@@ -13,7 +13,7 @@ END
 wait_until 180 on_vm test -e /run/installing
 before=$(vm_boot_id)
 maint reboot "$VM" --action pod --yes --detach
-is_blocked_by PackageManagerRunning 'apt-get .PID [0-9]+. holds /var/lib/dpkg/lock-frontend' '.phase == "Cordoning"'
+is_blocked_by PackageManagerRunning 'apt-get .PID [0-9]+. holds /var/lib/dpkg/lock-frontend' '.phase == "Pending"'
 assert_equal "$(cordoned_nodes)" ""
 save_report apt before
 # An inhibitor comes between the last examination and the command, and ends while the run waits to retry.
@@ -32,7 +32,7 @@ save_report rebooted after
 before=$(vm_boot_id)
 inhibit
 on_vm touch /var/run/reboot-required
-is_blocked_by ShutdownInhibited 'backup .PID [0-9]+.: nightly copy' '.phase == "Cordoning"'
+is_blocked_by ShutdownInhibited 'backup .PID [0-9]+.: nightly copy' '.phase == "Pending"'
 assert_equal "$(cordoned_nodes)" ""
 save_report inhibitor before
 end_inhibitor

@@ -1,11 +1,11 @@
 //! The notes on the requests that end, continue or return when a run is cancelled.
 
-use maint_core::api::{Phase, SourceId};
 use maint_core::api::v1alpha1::Maintenance;
+use maint_core::api::{Phase, SourceId};
 use maint_core::facts::Facts;
 use maint_core::scheduling::requests::{AfterEnd, describe_next_attempt};
-use maint_core::scheduling::start::Starts;
 use maint_core::scheduling::roll::continues_with;
+use maint_core::scheduling::start::Starts;
 use maint_core::text::{list, quoted, sanitize};
 use maint_core::{code, command};
 

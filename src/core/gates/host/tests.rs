@@ -51,6 +51,16 @@ fn starting(case: &mut Case) {
     after(case, HostReport { starting: vec!["iscsid.service".into()], ..captured!("rebooted") });
 }
 
+/// A unit that was active is neither active nor failed after the reboot, but `socket` is active.
+fn inactive(case: &mut Case, unit: &str, socket: &str) {
+    let host = after(case, HostReport { active: vec![socket.into()], ..captured!("rebooted") });
+    host.before = Some(HostReport { active: vec![unit.into()], ..captured!("healthy") });
+}
+
+fn automount_without_device(case: &mut Case) {
+    after(case, HostReport { without_device: vec!["/mnt/a".into()], ..captured!("rebooted") });
+}
+
 fn reported_kernel(case: &mut Case) {
     let report = captured!("newer-kernel");
     let kernel = report.newer_kernel.clone();
@@ -69,6 +79,10 @@ pub(in crate::gates) fn tables() -> Vec<Table> {
         ("apt", same, |case| before(case, captured!("apt")), Block, PackageManagerRunning, "apt-get (PID "),
         ("an inhibitor, without a reboot", same, busy_without_reboot, NotApplicable, NotAsked, "nothing to check"),
         ("as before", same, |case| _ = after(case, captured!("rebooted")), Pass, Passed, "mounts again"),
+        ("ZFS is skipped", same, |case| inactive(case, "zfs-mount.service", "a"), Block, HostUnitFailed, "not started"),
+        ("a socket is enough", same, |case| inactive(case, "iscsid.service", "iscsid.socket"), Pass, Passed, "again"),
+        ("a unit on demand", same, |case| inactive(case, "rpc-statd.service", "a"), Pass, Passed, "again"),
+        ("an automount's disk", same, automount_without_device, Warn, HostMountMissing, "automount /mnt/a"),
         ("a failed examination", same, failed_examination, Unknown, HostNotExamined, "exit code 1"),
         (
             "a missing disk",

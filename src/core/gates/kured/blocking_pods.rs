@@ -58,7 +58,8 @@ fn unreadable(flags: &Flags, problem: &FlagProblem) -> Problem {
 /// Whether the user has accepted that the run ends this pod, and kured will not find it afterward.
 fn is_accepted(input: &GateInput<'_>, pod: &Pod) -> bool {
     let requested_at = input.run.and_then(|run| run.requested_at);
-    let was_shown = requested_at.is_none_or(|requested| pod.metadata.created.is_some_and(|created| created <= requested));
+    let was_shown =
+        requested_at.is_none_or(|requested| pod.metadata.created.is_some_and(|created| created <= requested));
     let remains = input.moment == Moment::Handover
         || input.strategy == Strategy::CordonOnly
         || pod.mirror

@@ -1,5 +1,6 @@
 //! Tests for gate `kured`.
 
+mod blocking_pods;
 mod own_drain;
 
 use super::GATE;

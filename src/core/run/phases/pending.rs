@@ -4,7 +4,6 @@ use std::ops::ControlFlow::{Break, Continue};
 
 use jiff::Timestamp;
 
-use crate::run::steps::host;
 use crate::api::v1alpha1::{Limits, MatrixStatus, NodeStatus, WindowStatus};
 use crate::api::{
     Action, Finding, Lenient, Moment, Outcome, Phase, Reason, Strategy, Time, Trigger, UnknownName, after,
@@ -19,6 +18,7 @@ use crate::run::queue::{approval, stability, turn, waited};
 use crate::run::record::findings;
 use crate::run::state::placement::{self, LeaderPosition};
 use crate::run::state::{self, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
+use crate::run::steps::host;
 use crate::run::transition::{Flow, Next, Transition, end, stay, stays};
 use crate::scheduling::fleet::{self, Quorums};
 use crate::scheduling::queue::{Request, Wait};
@@ -361,7 +361,9 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[Finding]) -> Next {
     if let Some((before, broken)) = run.matrix_line() {
         run.status.matrix = Some(MatrixStatus { before, broken, ..MatrixStatus::default() });
     }
-    for part in findings.iter().flat_map(|finding| &finding.parts).filter(|part| part.reason == Reason::KuredBlockingPod) {
+    for part in
+        findings.iter().flat_map(|finding| &finding.parts).filter(|part| part.reason == Reason::KuredBlockingPod)
+    {
         run.warn(&part.message);
     }
     let spec = &run.input.maintenance.spec;

@@ -114,8 +114,7 @@ fn count_passed_sweep(run: &mut Run<'_>, node: &Node) -> Next {
     host::require_result(run)?;
     canary::require_pass(run, node)?;
     if run.was_unschedulable() {
-        let waiting =
-            run.status.findings.iter().find(|finding| finding.reason == Reason::WorkloadNotRecovered);
+        let waiting = run.status.findings.iter().find(|finding| finding.reason == Reason::WorkloadNotRecovered);
         if let Some(message) = waiting.map(|finding| finding.message.clone()) {
             run.warn(message);
         }

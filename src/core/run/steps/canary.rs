@@ -121,14 +121,12 @@ pub fn evaluate(run: &mut Run<'_>) {
                 (Reason::Passed.into(), format!("canary passed: {summary}"), result)
             } else {
                 let cause = awaited_dns(run).map(|what| format!("; before you resume, wait for {what}"));
-                (
-                    Reason::CanaryFailed.into(),
-                    format!("canary failed: {summary}{}", cause.unwrap_or_default()),
-                    result,
-                )
+                (Reason::CanaryFailed.into(), format!("canary failed: {summary}{}", cause.unwrap_or_default()), result)
             }
         }
-        _ if run.input.maintenance.phase() != Phase::Verifying => (Lenient::default(), "canary aborted".to_owned(), None),
+        _ if run.input.maintenance.phase() != Phase::Verifying => {
+            (Lenient::default(), "canary aborted".to_owned(), None)
+        }
         found if late => (Reason::CanaryTimedOut.into(), format!("canary timed out: {}", timeout_cause(found)), None),
         _ => return,
     };

@@ -12,7 +12,6 @@ pub mod storage;
 
 use std::ops::ControlFlow::Continue;
 
-use crate::run::state::stops::Restriction;
 use crate::api::v1alpha1::{ActionFailure, HostReport, HostStatus, MaintenanceStatus};
 use crate::api::{Action, Finding, Moment, Outcome, Phase, Policy, Reason, Time, after};
 use crate::command::Command;
@@ -20,6 +19,7 @@ use crate::facts::{Node, Pod, PodPhase};
 use crate::gates::host::{GATE, warnings};
 use crate::run::actions::failure;
 use crate::run::effect::{Effect, Preflight};
+use crate::run::state::stops::Restriction;
 use crate::run::state::{ActionPod, FAST_POLL_SECONDS, Run, Target};
 use crate::run::transition::Flow;
 use crate::text::{count, duration};
@@ -359,7 +359,8 @@ pub fn summary(status: &MaintenanceStatus) -> String {
         (Some(before), Some(after)) if host.examined_at.is_some() && host.error.is_empty() => {
             let first = |is_partial| if is_partial { "only the first " } else { "" };
             let (mounts, units) = (count(before.mounts.len(), "mount"), count(before.active.len(), "unit"));
-            let (of_mounts, of_units) = (before.omits_mounts || after.omits_mounts, before.omits_units || after.omits_units);
+            let (of_mounts, of_units) =
+                (before.omits_mounts || after.omits_mounts, before.omits_units || after.omits_units);
             format!("host examined ({}{mounts}, {}{units})", first(of_mounts), first(of_units))
         }
         _ => "host not examined".to_owned(),

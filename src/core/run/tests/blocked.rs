@@ -34,7 +34,11 @@ fn since_is_stable_when_other_findings_appear() {
     sim.scene.now = later(sim.scene.now, 60);
     sim.scene.set_ready("worker3", false);
     sim.advance();
-    assert!(sim.status().findings.iter().any(|finding| finding.reason.as_str() == "NodeNotReady"), "{}", sim.describe());
+    assert!(
+        sim.status().findings.iter().any(|finding| finding.reason.as_str() == "NodeNotReady"),
+        "{}",
+        sim.describe()
+    );
     assert!(since < Time::from(sim.scene.now));
     assert_eq!(on_hold(&sim).since, Some(since));
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::simulation::Simulation;
 use super::table::*;
 use super::world::{Scene, TARGET};
-use crate::api::Phase::{Acting, Cordoning, Draining, Held, Returning, Verifying};
+use crate::api::Phase::{Acting, Draining, Held, Pending, Returning, Verifying};
 use crate::api::v1alpha1::{HostReport, MaintenanceSpec};
 use crate::api::{Policy, SourceId};
 use crate::run::Rejection;
@@ -16,23 +16,24 @@ pub(super) struct FakeHost {
     report: HostReport,
     /// The pod's status, if it does not report.
     status: Option<Value>,
-    is_denied: bool,
+    /// The message with which the API server refuses the pod.
+    denial: Option<&'static str>,
 }
 
 impl Default for FakeHost {
     fn default() -> Self {
         let (mounts, active) = (vec!["/".into(), "/data".into()], vec!["cron.service".into()]);
-        Self { report: HostReport { mounts, active, ..HostReport::default() }, status: None, is_denied: false }
+        Self { report: HostReport { mounts, active, ..HostReport::default() }, status: None, denial: None }
     }
 }
 
 impl Scene {
     /// The status of a new pod that examines the host.
     pub(super) fn examine_host(&mut self, pod: &str) -> Result<Value, String> {
-        let FakeHost { report, status, is_denied } = self.cluster.host.clone();
-        if is_denied {
+        let FakeHost { report, status, denial } = self.cluster.host.clone();
+        if let Some(message) = denial {
             let count = self.rejection.as_ref().map_or(0, |known| known.count) + 1;
-            self.rejection = Some(Rejection { pod: pod.to_owned(), message: "denied".to_owned(), count });
+            self.rejection = Some(Rejection { pod: pod.to_owned(), message: message.to_owned(), count });
             return Err("403".to_owned());
         }
         let boot_id = self.find(TARGET).ok_or("404")?["status"]["nodeInfo"]["bootID"].as_str().ok_or("no boot")?.into();
@@ -95,31 +96,100 @@ fn a_healthy_host_causes_no_warning() {
 }
 
 #[test]
-fn a_run_that_cannot_examine_its_host_says_so() {
-    let rows: [(fn(&mut Scene), &str); 7] = [
-        (|scene| scene.cluster.host.status = Some(ended("Failed", 128, "")), "its pod could not start: exit code 128"),
-        (|scene| scene.settings.action.pod.enabled = false, "[action.pod] is not enabled"),
-        (|scene| _ = scene.settings.gates.insert(crate::api::GateId::Host, Policy::Off), "gate host is off"),
-        (|scene| scene.settings.image = None, "maint does not know its own image"),
-        (|scene| scene.cluster.host.is_denied = true, "its pod could not start: Rejected (denied)"),
-        (|scene| scene.cluster.host.status = Some(ended("Failed", 2, "")), "the image is of an earlier release"),
-        (|scene| scene.cluster.host.report.unsupported = "it has no systemd".into(), "it has no systemd"),
+fn only_a_check_that_is_off_or_has_no_subject_is_skipped_quietly() {
+    const OLD_POLICY: &str = "a pod of maint may run only maint's own steps; apply the manifests";
+    let rows: [(fn(&mut Scene), &str, bool); 7] = [
+        (|scene| scene.settings.action.pod.enabled = false, "[action.pod] is not enabled", false),
+        (|scene| _ = scene.settings.gates.insert(crate::api::GateId::Host, Policy::Off), "gate host is off", false),
+        (|scene| scene.cluster.host.report.unsupported = "it has no systemd".into(), "it has no systemd", false),
+        (|scene| scene.settings.image = None, "maint does not know its own image", true),
+        (|scene| scene.cluster.host.denial = Some(OLD_POLICY), "the admission policy is of an earlier release", true),
+        (|scene| scene.cluster.host.status = Some(ended("Failed", 2, "")), "the image is of an earlier release", true),
+        (|scene| scene.cluster.host.report.unsupported = "cannot enter it".into(), "cannot enter it", true),
     ];
-    for (change, why) in rows {
+    for (change, why, warns) in rows {
         let mut sim = examining(manual_by_kured());
         change(&mut sim.scene);
         let text = assert_ends(&mut sim, "Succeeded Proven");
-        assert!(text.contains(&format!("host not examined ({why})")) && sim.status().warnings.is_empty(), "{text}");
+        assert!(text.contains(&format!("host not examined ({why})")), "{text}");
+        let headline = text.lines().next().expect("a headline");
+        assert_eq!(headline.contains("not checked: host"), warns, "{text}");
+        assert_eq!(sim.status().warnings.len(), usize::from(warns), "{text}");
     }
+}
+
+#[test]
+fn a_refused_examination_is_repeated_and_then_protects_the_disk() {
+    let rows: [fn(&mut FakeHost); 2] =
+        [|host| host.denial = Some("failed calling webhook"), |host| host.status = Some(ended("Failed", 128, ""))];
+    for fail in rows {
+        let mut sim = examining(reboot());
+        sim.scene.settings.run.start_timeout_seconds = 600;
+        fail(&mut sim.scene.cluster.host);
+        until_blocked(&mut sim, "HostNotExamined");
+        assert_eq!(sim.phase(), Pending);
+
+        sim.scene.cluster.host = FakeHost::default();
+        sim.run_until(Returning, 0);
+        report(&mut sim).mounts.pop();
+        sim.run_until(Held, 0);
+        assert_eq!(sim.status().outcome.as_str(), "HostMountMissing");
+    }
+}
+
+#[test]
+fn a_mount_that_no_boot_restores_holds_the_run_only_if_it_is_in_use() {
+    fn host_path(scene: &mut Scene) {
+        let volumes = json!([{"name": "media", "hostPath": {"path": "/mnt/disk/media"}}]);
+        scene.world.of(SourceId::TargetPods)[0]["spec"]["volumes"] = volumes;
+    }
+    fn local_volume(scene: &mut Scene) {
+        let volume = json!({"metadata": {"name": "a"}, "spec": {"local": {"path": "/mnt/disk/a"}}});
+        scene.world.of(SourceId::PersistentVolumes).push(volume);
+    }
+    let rows: [(&str, fn(&mut Scene), bool); 5] = [
+        ("/mnt/disk", |_| {}, false),
+        ("/mnt/dis", host_path, false),
+        ("/mnt/disk", host_path, true),
+        ("/mnt/disk", local_volume, true),
+        ("/var/lib/rancher/k3s/storage", |_| {}, true),
+    ];
+    for (path, change, is_held) in rows {
+        let mut sim = examining(reboot());
+        change(&mut sim.scene);
+        report(&mut sim).mounts.push(path.into());
+        report(&mut sim).manual.push(path.into());
+        sim.run_until(Returning, 0);
+        assert!(sim.status().warnings[0].contains(path), "{}", sim.describe());
+
+        sim.scene.cluster.host = FakeHost::default();
+        sim.run();
+        assert_eq!(sim.phase() == Held, is_held, "{path}: {}", sim.describe());
+    }
+}
+
+#[test]
+fn no_pod_is_created_on_a_node_that_is_off() {
+    let mut sim = examining(reboot());
+    sim.run_until(Returning, 0);
+    report(&mut sim).mounts.pop();
+    sim.run_until(Held, 0);
+    sim.scene.set_ready(TARGET, false);
+    let created = |sim: &Simulation| sim.effects.iter().filter(|effect| *effect == "create-preflight").count();
+    let before = created(&sim);
+    for _ in 0..200 {
+        sim.advance();
+    }
+    assert!(before > 0 && created(&sim) == before, "{:?}", sim.effects);
 }
 
 #[test]
 fn a_run_ends_although_an_older_crd_drops_its_reports() {
     let rows: [(fn(&mut Simulation), &str, &str); 2] =
-        [(|_| {}, "Succeeded Proven", "host not examined"), (inhibit, "Failed HandoverTimeout", "backup (PID 7)")];
+        [(|_| {}, "Succeeded Proven", "host not examined"), (inhibit, "Cancelled StartTimeout", "backup (PID 7)")];
     for spec in SPECS {
         for (change, end, says) in rows {
-            let mut sim = examining(spec());
+            let mut sim = examining(MaintenanceSpec { trigger: "manual".into(), ..spec() });
             change(&mut sim);
             while sim.advance() && sim.steps < 1000 {
                 let stored = sim.scene.maintenance.as_mut().and_then(|maintenance| maintenance.status.as_mut());
@@ -134,10 +204,10 @@ fn a_run_ends_although_an_older_crd_drops_its_reports() {
 #[test]
 fn an_examination_without_a_report_never_passes() {
     for status in [ended("Failed", 1, "timed out"), ended("Succeeded", 0, "{\"boo"), json!({"phase": "Running"})] {
-        let mut sim = examining(reboot());
-        sim.scene.settings.run.handover_timeout_seconds = 200;
+        let mut sim = examining(manual());
+        sim.scene.settings.run.start_timeout_seconds = 200;
         sim.scene.cluster.host.status = Some(status.clone());
-        let text = assert_ends(&mut sim, "Failed HandoverTimeout");
+        let text = assert_ends(&mut sim, "Cancelled StartTimeout");
         assert!(text.contains("cannot examine the host") && !sim.effect_line().contains("cordon"), "{text}");
 
         let mut sim = examining(reboot());
@@ -151,19 +221,21 @@ fn an_examination_without_a_report_never_passes() {
 }
 
 #[test]
-fn a_busy_host_is_not_cordoned() {
-    for (spec, ends) in [reboot, manual_by_kured].into_iter().flat_map(|spec| [(spec, true), (spec, false)]) {
+fn a_busy_host_waits_in_the_queue() {
+    for (spec, ends) in
+        [(reboot as fn() -> _, true), (manual, false), (manual_by_kured, true), (manual_by_kured, false)]
+    {
         let mut sim = examining(spec());
         inhibit(&mut sim);
         until_blocked(&mut sim, "ShutdownInhibited");
-        assert_eq!((sim.phase(), sim.scene.node_line().as_str()), (Cordoning, "schedulable"));
-        assert_eq!(sim.status().message, "the examination of the host has ended");
+        assert_eq!((sim.phase(), sim.scene.node_line().as_str()), (Pending, "schedulable"));
+        assert!(sim.status().blocked_since.is_some() && sim.messages().is_empty(), "{}", sim.describe());
         if ends {
             report(&mut sim).inhibitors.clear();
             assert_ends(&mut sim, "Succeeded Proven");
         } else {
-            let text = assert_ends(&mut sim, "Failed HandoverTimeout");
-            assert!(text.contains("backup (PID 7)") && !text.contains("maint check"), "{text}");
+            let text = assert_ends(&mut sim, "Cancelled StartTimeout");
+            assert!(text.contains("backup (PID 7)"), "{text}");
             assert!(!sim.effect_line().contains("cordon"), "{:?}", sim.effects);
         }
     }
@@ -299,11 +371,11 @@ fn a_run_that_is_held_by_another_gate_names_the_host_after_that() {
 
 #[test]
 fn a_wait_names_the_process_that_inhibits_now() {
-    let mut sim = examining(reboot());
+    let mut sim = examining(manual());
     inhibit(&mut sim);
     until_blocked(&mut sim, "ShutdownInhibited");
     report(&mut sim).inhibitors = vec!["scrub (PID 8): weekly".to_owned()];
-    assert_ends(&mut sim, "Failed HandoverTimeout");
+    assert_ends(&mut sim, "Cancelled StartTimeout");
     let findings = format!("{:?}", sim.status().findings);
     assert!(findings.contains("scrub (PID 8)") && !findings.contains("backup (PID 7)"), "{findings}");
 }

@@ -115,8 +115,9 @@ impl Simulation {
 
     /// The applied effects, with repeats collapsed. Omits the preflight pod, which has its own tests.
     pub(super) fn effect_line(&self) -> String {
+        let is_routine = |effect: &&str| effect.ends_with("-preflight") || *effect == "keep-run";
         let mut line: Vec<&str> =
-            self.effects.iter().map(String::as_str).filter(|effect| !effect.ends_with("-preflight")).collect();
+            self.effects.iter().map(String::as_str).filter(|effect| !is_routine(effect)).collect();
         line.dedup();
         line.join(" ")
     }

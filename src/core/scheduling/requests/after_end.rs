@@ -41,7 +41,14 @@ impl AfterEnd {
     /// For the run `name`, which the facts may still show as unfinished. `is_cancelled` is whether a user cancelled it,
     /// and `ends_as` is its final phase.
     /// `None` if the facts lack the run or its node, or the node has rebooted.
-    pub fn of(facts: &Facts, settings: &Settings, name: &str, is_cancelled: bool, ends_as: Phase, now: Timestamp) -> Option<Self> {
+    pub fn of(
+        facts: &Facts,
+        settings: &Settings,
+        name: &str,
+        is_cancelled: bool,
+        ends_as: Phase,
+        now: Timestamp,
+    ) -> Option<Self> {
         let mut own = facts.maintenances.valid().find(|run| run.metadata.name == name)?.clone();
         own.request.is_cancelled |= is_cancelled;
         if !own.is_finished() {

@@ -31,7 +31,8 @@ fn run_family(family: FamilyId, mutate: impl FnOnce(&mut World, &mut Facts)) -> 
     }
     let mut settings = case.settings;
     settings.action.pod.enabled = true;
-    let input = Input { dry_runs: &[(Preflight::ActionPod, DryRun::Accepted)], ..input(&facts, &settings) };
+    let dry_runs = &[(Preflight::ActionPod, DryRun::Accepted), (Preflight::Host, DryRun::Accepted)];
+    let input = Input { dry_runs, ..input(&facts, &settings) };
     let (_, results) = examine(&input).into_iter().find(|(check, _)| check.id == family).expect("the family");
     results
 }

@@ -93,7 +93,7 @@ impl<'a> Mount<'a> {
         // Those names are also common for the datasets of a pool, such as /tank/docker/photos.
         let is_in_system = ["/var/", "/opt/", "/run/"].iter().any(|root| self.point.starts_with(root));
         let is_named = |name: &&str| owner.is_some_and(|owner| owner.iter().any(|part| part == *name));
-        MANAGED.iter().filter(is_named).any(|name| is_in_system || matches!(*name, "kubelet" | ".zfs"))
+        MANAGED.into_iter().filter(is_named).any(|name| is_in_system || matches!(name, "kubelet" | ".zfs"))
             || OF_PODS.iter().any(|part| self.point.contains(part))
             || (self.point.starts_with("/run/") && !self.point.starts_with("/run/media/"))
             || (self.kind == "overlay" && self.point != "/")

@@ -156,7 +156,7 @@ fn each_remedy_of_the_doctor_removes_its_finding_and_adds_none() {
     let messages = |values: &Value| -> BTreeSet<String> {
         problems(values, &settings).into_iter().map(|result| result.message).collect()
     };
-    let removable = [(Flag::BlockingPodSelector, "app=a"), (Flag::AlertFilterRegexp, ".*"), (Flag::DrainDelay, "1m")];
+    let removable = [(Flag::ForceReboot, "true"), (Flag::AlertFilterRegexp, ".*"), (Flag::DrainDelay, "1m")];
     let [own, extra, ..] = in_each_place(&removable);
     for values in in_each_place(&WRONG).into_iter().chain([own, extra]) {
         let found = problems(&values, &settings);

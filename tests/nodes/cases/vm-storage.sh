@@ -1,0 +1,29 @@
+# A disk that fstab lacks holds the run although the first examination is refused. A `noauto` disk does not.
+on_vm sh <<'END'
+set -e
+cp /etc/fstab /etc/fstab.saved
+truncate -s 16M /var/tmp/backup.img
+mkfs.ext4 -q /var/tmp/backup.img
+mkdir -p /mnt/backup
+sed -i /longhorn/d /etc/fstab
+echo '/var/tmp/backup.img /mnt/backup ext4 loop,noauto 0 0' >>/etc/fstab
+mount /mnt/backup
+END
+kubectl -n maint-actions create quota none --hard pods=0
+before=$(vm_boot_id)
+on_vm touch /var/run/reboot-required
+is_blocked_by HostNotExamined "could not start.*quota" '.phase == "Pending"'
+assert_equal "$(cordoned_nodes)" ""
+expect 3 "cannot create the pod that examines the host" maint doctor
+kubectl -n maint-actions delete quota none
+
+wait_until 900 run_has "$VM" '.phase == "Held"'
+[[ $(vm_boot_id) != "$before" ]]
+run_has "$VM" '.outcome == "HostMountMissing" and .host.needed == ["/var/lib/longhorn"]'
+run_has "$VM" '.host.before.manual == ["/mnt/backup", "/var/lib/longhorn"]'
+assert_equal "$(cordoned_nodes)" "node/$VM"
+
+# The run warns of both mounts before the reboot, and of the one that has not returned.
+on_vm 'mv /etc/fstab.saved /etc/fstab && mount /var/lib/longhorn'
+has_succeeded 3
+run_has "$VM" '.warnings[2] | test("/mnt/backup is no longer mounted")'
