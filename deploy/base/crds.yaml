@@ -1116,6 +1116,9 @@ spec:
                   - status
                   type: object
                 type: array
+              firstSeenBootId:
+                description: "For a manual request without `spec.bootID`: the boot in which the leader first saw it. It ends with that boot."
+                type: string
               greenSince:
                 description: Since when all gates have passed in the current phase.
                 nullable: true
@@ -1357,8 +1360,15 @@ spec:
                       kernel:
                         description: The release of the running kernel.
                         type: string
+                      manual:
+                        description: "Those of them that a boot does not mount: by hand, with `noauto`, or by a unit that is not enabled."
+                        items:
+                          type: string
+                        type: array
                       mounts:
-                        description: The mounted paths from fstab and from mount units, sorted.
+                        description: >-
+                          The mounted paths that can hold data, except those of the kubelet, container
+                          runtimes and snaps. Sorted.
                         items:
                           type: string
                         type: array
@@ -1391,6 +1401,11 @@ spec:
                           Why the host cannot be examined, such as that it has no systemd. The other
                           fields are empty then.
                         type: string
+                      withoutDevice:
+                        description: The automounts of fstab whose block device does not exist.
+                        items:
+                          type: string
+                        type: array
                     type: object
                   attempt:
                     default: 0
@@ -1423,8 +1438,15 @@ spec:
                       kernel:
                         description: The release of the running kernel.
                         type: string
+                      manual:
+                        description: "Those of them that a boot does not mount: by hand, with `noauto`, or by a unit that is not enabled."
+                        items:
+                          type: string
+                        type: array
                       mounts:
-                        description: The mounted paths from fstab and from mount units, sorted.
+                        description: >-
+                          The mounted paths that can hold data, except those of the kubelet, container
+                          runtimes and snaps. Sorted.
                         items:
                           type: string
                         type: array
@@ -1457,6 +1479,11 @@ spec:
                           Why the host cannot be examined, such as that it has no systemd. The other
                           fields are empty then.
                         type: string
+                      withoutDevice:
+                        description: The automounts of fstab whose block device does not exist.
+                        items:
+                          type: string
+                        type: array
                     type: object
                   error:
                     description: Why the latest examination failed. Empty if it did not.
@@ -1470,6 +1497,13 @@ spec:
                     description: How many examinations in a row have failed.
                     format: int64
                     type: integer
+                  needed:
+                    description: >-
+                      The mounts in `before.manual` that may hold data of the cluster. They must
+                      return like those of fstab.
+                    items:
+                      type: string
+                    type: array
                   reportedKernel:
                     description: The installed kernel that this run or an earlier one has warned of.
                     type: string
@@ -2043,6 +2077,21 @@ spec:
                 description: When maint observed that the node had returned.
                 nullable: true
                 type: string
+              skippedChecks:
+                description: The enabled checks that the run went without. `warnings` has their messages too.
+                items:
+                  description: A check that is enabled, but could not be made. The run continued without it.
+                  properties:
+                    check:
+                      default: ""
+                      description: The ID of the gate, or `preflight`.
+                      type: string
+                    message:
+                      default: ""
+                      description: What was not checked, and why.
+                      type: string
+                  type: object
+                type: array
               stepStartedAt:
                 description: When the current phase started, RFC 3339 UTC.
                 nullable: true
