@@ -100,13 +100,6 @@ pub fn step(run: &mut Run<'_>) -> Next {
         approval::request(run, window, &findings);
     }
     require_gates(run, &findings)?;
-    if turn::has_expired(run) {
-        let why = match &run.input.maintenance.status {
-            Some(status) if !status.message.is_empty() => status.unlabeled_message(),
-            _ => "no leader could start it in time",
-        };
-        return wait_or_time_out(run, why);
-    }
     let obstacle = commit::existing_lock_reason(run).or_else(|| sentinel::unconfirmed_reason(run));
     if let Some(why) = obstacle.or_else(|| unknown_members(run)) {
         run.status.set_wait(&why);
@@ -120,6 +113,11 @@ pub fn step(run: &mut Run<'_>) -> Next {
     }
     if let Some(until) = stability::wait_ends(run) {
         return wait_for_storage(run, until);
+    }
+    if turn::has_expired(run) {
+        let is_examining = host::is_in_progress(&run.status);
+        let why = if is_examining { "its host is still being examined" } else { "no leader could start it in time" };
+        return wait_or_time_out(run, why);
     }
     if !run.has_finalizer() {
         run.emit(Effect::AddFinalizer);

@@ -1,7 +1,7 @@
 //! Records the checks that a run goes without although they are enabled. Its headline and `maint status` name them.
 
 use crate::api::v1alpha1::SkippedCheck;
-use crate::api::{Finding, GateId, Reason, Status};
+use crate::api::{Finding, GateId, Moment, Reason, Status};
 use crate::facts::Observation;
 use crate::run::state::Run;
 
@@ -22,7 +22,9 @@ impl Run<'_> {
         let has_no_alerts = matches!(self.input.facts.kured_alerts, Observation::Failed { .. });
         for finding in findings.iter().filter(|finding| finding.status == Status::Warn) {
             let gate = finding.gate.as_str();
-            if self.status.skipped_checks.iter().any(|skipped| skipped.check == gate) {
+            // An override turns the gate off for this run.
+            let is_off = self.is_overridden(Moment::Handover, finding);
+            if is_off || self.status.skipped_checks.iter().any(|skipped| skipped.check == gate) {
                 continue;
             }
 

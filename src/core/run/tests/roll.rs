@@ -108,7 +108,7 @@ const ROWS: &[Row] = &[
         .is_cancelled("StartTimeout")
         .effects("")
         .messages(ENDED)
-        .says("no leader could start it when its turn came"),
+        .says("no leader could start it in time"),
     case("the node reboots meanwhile")
         .spec(second)
         .setup(waiting)

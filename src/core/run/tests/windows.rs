@@ -150,7 +150,10 @@ const WINDOWS: &[Row] = &[
         .events(&[(Draining, 1, no_windows)])
         .succeeds()
         .says(" and verified"),
-    case("the mode is checked only at the start").events(&[(Cordoning, 2, observes)]).succeeds().says(" and verified"),
+    case("mode observe does not stop a committed run")
+        .events(&[(crate::api::Phase::Returning, 1, observes)])
+        .succeeds()
+        .says(" and verified"),
     case("an operator command takes precedence")
         .spec(unclaimed)
         .setup(closes)
