@@ -392,7 +392,7 @@ fn excuse_kured(findings: &mut [Finding], query: &GateInput<'_>, action: Option<
         let result = gates::spec_of(GateId::Kured).and_then(|gate| gate.evaluate(&without));
         if let (Some(finding), Some(result)) =
             (findings.iter_mut().find(|finding| finding.gate == GateId::Kured), result)
-            && result.status == Status::NotApplicable
+            && result.status != Status::Unknown
         {
             *finding = result;
         }

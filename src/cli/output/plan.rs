@@ -146,7 +146,10 @@ pub struct GatesReport {
 }
 
 fn lasting_effects(findings: &[Finding]) -> Vec<String> {
-    let parts = findings.iter().filter(|finding| finding.status == Status::Warn).flat_map(|finding| &finding.parts);
+    // A manual run evicts a blocking pod once the gate's other problems have ended.
+    let is_shown =
+        |finding: &&Finding| finding.status == Status::Warn || finding.gate == maint_core::api::GateId::Kured;
+    let parts = findings.iter().filter(is_shown).flat_map(|finding| &finding.parts);
     let describe = |part: &FindingPart| match &part.outlook.needs {
         // The general remedy of a reason adds nothing to its message.
         needs if *needs == Remediation::of(part.reason).needs => part.message.clone(),

@@ -271,6 +271,10 @@ impl Subject<'_> {
                 NextStep::required("Check the node", post_check)
             }
             Err(_) => match self.cause() {
+                // A manual retry would do what the user has ruled out.
+                Some(reason @ (Reason::KuredBlockingPod | Reason::ObserveMode)) => {
+                    NextStep::optional("For details, see", Command::explain(reason))
+                }
                 Some(reason) => retry(&format!("Follow {}", Command::explain(reason).code())),
                 None if self.status.phase == Phase::Failed => retry("Fix the cause"),
                 None => return Vec::new(),

@@ -98,7 +98,12 @@ impl Facts {
             .map(|(key, text)| {
                 let entry: Value = serde_json::from_str(text).unwrap_or_default();
                 let until = entry[KEEP_UNTIL].as_str().and_then(|text| text.parse().ok());
-                (until > Some(now), entry["status"]["phase"] != Phase::Succeeded.as_str(), until, key)
+                (
+                    until > Some(now) || self.is_of_current_boot(&entry),
+                    entry["status"]["phase"] != Phase::Succeeded.as_str(),
+                    until,
+                    key,
+                )
             })
             .collect();
         entries.sort();
@@ -107,6 +112,15 @@ impl Facts {
 
         let own = (key_of(uid), Some(entry(run, status, until).to_string()));
         dropped.map(|(.., key)| ((*key).clone(), None)).chain([own]).collect()
+    }
+}
+
+impl Facts {
+    /// Whether an entry's node has not rebooted since. Until it does, the entry keeps an earlier request from returning.
+    fn is_of_current_boot(&self, entry: &Value) -> bool {
+        let node = entry["spec"]["nodeName"].as_str().and_then(|name| self.nodes.named(name));
+        let boots = [&entry["spec"]["bootID"], &entry["status"]["node"]["bootIdBefore"]];
+        node.is_some_and(|node| boots.into_iter().any(|boot| *boot == *node.boot_id))
     }
 }
 
@@ -122,9 +136,11 @@ fn entry(run: &Maintenance, status: &MaintenanceStatus, until: Timestamp) -> Val
     let (metadata, spec) = (&run.metadata, &run.spec);
     let mut entry = json!({
         KEEP_UNTIL: Time::from(until),
-        "metadata": {"name": metadata.name, "uid": metadata.uid, "creationTimestamp": metadata.creation_timestamp},
+        "metadata": {"name": metadata.name, "uid": metadata.uid, "creationTimestamp": metadata.creation_timestamp,
+            // An entry is read only after the deletion.
+            "deletionTimestamp": status.step_started_at},
         "spec": {
-            "nodeName": spec.node_name, "trigger": spec.trigger, "scope": spec.scope, "bootID": spec.boot_id,
+            "nodeName": spec.node_name, "trigger": spec.trigger, "scope": spec.scope, "bootID": spec.boot_id.as_ref().unwrap_or(&status.first_seen_boot_id),
             "roll": spec.roll,
         },
         "status": {

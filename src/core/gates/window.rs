@@ -117,6 +117,9 @@ fn in_window<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) -> String {
             if input.moment == Moment::Start {
                 check_time_left(input, draft, &open);
                 check_earlier_runs(input, draft, &open);
+                if !draft.is_blocking() {
+                    deleted::check_backoff(input, draft);
+                }
             }
             let (occurrence, zone) = (&open.occurrence, &open.occurrence.zone);
             let time = |at| local_and_utc(at, zone);

@@ -91,7 +91,7 @@ fn untouched_request(input: &HealthInput<'_>) -> Option<Problem> {
     let summary = format!("STALLED: the leader has not evaluated the request for {}", oldest.spec.node_name);
     let problem =
         Problem::new(ProblemKind::RequestUntouched, Level::Broken, summary, NextStep::required("Read its log", logs))
-            .detail(format!("{} shows settings that keep it from writing", code!("maint doctor")))
+            .detail(format!("{} warns of times that keep it from writing", code!("maint config check FILE")))
             .since(oldest.created());
     input.is_older(oldest.created(), FIRST_STATUS_SECONDS).then_some(problem)
 }

@@ -101,6 +101,9 @@ pub struct NodeForecast {
     pub starts_if_allowed: Option<Timestamp>,
     /// The earliest start after a backoff, a hold, a halt or a window that it cannot use. `None` if a user must act.
     pub next_attempt: Option<Timestamp>,
+    /// The earliest start that the windows, the stops and the backoff allow.
+    #[serde(skip)]
+    pub not_before: Option<Timestamp>,
     /// Why it does not start.
     pub obstacle: Option<Obstacle>,
     /// What blocks it, the most lasting first. A node that starts has only blockers that are expected to end in time.
@@ -123,6 +126,7 @@ impl NodeForecast {
             starts_at: None,
             starts_if_allowed: None,
             next_attempt: None,
+            not_before: None,
             obstacle: None,
             blockers: Vec::new(),
             failed_surges: Vec::new(),
@@ -185,7 +189,7 @@ impl NodeForecast {
         let end = self.need.as_ref()?.backoff_ends?;
         Some(match self.next_attempt {
             Some(at) => format!("next attempt at {}", local(at, zone)),
-            None => format!("next attempt at {} or later", local(end, zone)),
+            None => format!("next attempt at {} or later", local(self.not_before.map_or(end, |at| at.max(end)), zone)),
         })
     }
 
@@ -305,7 +309,7 @@ fn assemble(input: &Input<'_>, candidates: &Candidates, mut outlooks: Vec<Outloo
     }
     for outlook in outlooks {
         if let Some(node) = found.get_mut(outlook.node()) {
-            node.next_attempt = outlook.next_attempt();
+            (node.next_attempt, node.not_before) = (outlook.next_attempt(), outlook.earliest());
             node.failed_surges.clone_from(&outlook.failed_surges);
             node.blockers = outlook.into_blockers();
         }

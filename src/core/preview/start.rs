@@ -26,13 +26,21 @@ pub(super) fn start_time(
         return StartTime::manual(at);
     }
     let backoff = held_back.map(|held| (held.until, held.to_string()));
+    let backoff =
+        backoff.or_else(|| findings.iter().find_map(|finding| Some((backoff_end(finding)?, finding.message.clone()))));
     starts(input).of_node(node, at, is_window_blocked(findings), backoff).in_mode(input.settings.mode, is_approved)
+}
+
+/// Gate `window` reports the backoff after a deleted run, which ends within the window.
+fn backoff_end(finding: &Finding) -> Option<Timestamp> {
+    finding.outlook.as_ref()?.wait_ends.filter(|_| finding.reason == Reason::WindowTried)
 }
 
 /// Whether the current window is closed to this node: it is full, has ended or has too little time left.
 pub(super) fn is_window_blocked(findings: &[Finding]) -> bool {
     let has_own_end = |finding: &Finding| {
         matches!(finding.reason, Reason::PoolCanaryPending | Reason::PoolSoaking | Reason::WindowStopped)
+            || backoff_end(finding).is_some()
     };
     findings.iter().any(|finding| finding.gate == GateId::Window && finding.blocks() && !has_own_end(finding))
 }

@@ -19,7 +19,7 @@ use crate::api::names::ANNOTATION_REPEATS;
 use crate::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use crate::api::{Action, Outcome, Phase, RequestCause, SourceId};
 use crate::config::Settings;
-use crate::facts::{self, Facts, Item, Node};
+use crate::facts::{self, Facts, Item, Node, Observation};
 use crate::kured::request;
 
 pub use action::trigger_action;
@@ -32,7 +32,7 @@ pub(crate) use triggers::uptime_limit_at;
 pub use triggers::{NodeTrigger, TriggerMarks, marks_to_write, spent_triggers, triggers_of};
 
 /// The sources that [`due`] and [`marks_to_write`] read.
-pub const SOURCES: &[SourceId] = &[SourceId::Nodes, SourceId::DaemonSets, SourceId::Maintenances];
+pub const SOURCES: &[SourceId] = &[SourceId::Nodes, SourceId::DaemonSets, SourceId::Maintenances, SourceId::ConfigMaps];
 
 /// A node that needs a reboot and has no active Maintenance.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,7 +62,7 @@ pub fn due<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -> Vec<Due
         return Vec::new();
     }
     let mut by_node: BTreeMap<&str, Vec<&facts::MaintenanceSummary>> = BTreeMap::new();
-    for run in facts.maintenances.valid() {
+    for run in facts.runs_with_deleted(settings) {
         by_node.entry(&run.node_name).or_default().push(run);
     }
     let of_node = |node: &'a Node| {
@@ -71,23 +71,24 @@ pub fn due<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -> Vec<Due
             return None;
         }
         let trigger = || triggers_of(node, settings, now).into_iter().next().map(Need::Trigger);
-        Some(Due { node, need: unserved(node, runs).map(Need::Unserved).or_else(trigger)? })
+        // A deleted run may have ended the request.
+        let unserved = unserved(node, runs).filter(|_| !matches!(facts.config_maps, Observation::Failed { .. }));
+        Some(Due { node, need: unserved.map(Need::Unserved).or_else(trigger)? })
     };
     facts.nodes.valid().filter_map(of_node).collect()
 }
 
-/// The user's latest request for the current boot, if it still stands. A cancel or an acceptance of it or of a later
-/// reboot ends it. So does a failure before the start, which would only repeat.
+/// The user's latest request for the current boot, if it still stands. A cancel, an acceptance or the deletion of it
+/// or of a later reboot ends it. So does a failure before the start, which would only repeat.
 fn unserved<'a>(node: &Node, runs: &[&'a facts::MaintenanceSummary]) -> Option<&'a str> {
     let of_user = runs.iter().filter(|run| run.request.cause == Some(RequestCause::User));
     let latest: &'a facts::MaintenanceSummary =
         of_user.filter(|run| run.request.boot_id == node.boot_id).max_by_key(|run| run.created).copied()?;
-    let is_closed = runs
-        .iter()
-        .filter(|run| run.created >= latest.created && run.scope == latest.scope)
-        .any(|run| run.request.is_cancelled || run.phase == Phase::Succeeded);
+    let is_closed = runs.iter().filter(|run| run.created >= latest.created && run.scope == latest.scope).any(|run| {
+        run.request.is_cancelled || run.phase == Phase::Succeeded || run.metadata.deletion_timestamp.is_some()
+    });
     let may_repeat = latest.request.has_started || latest.outcome == Outcome::Superseded;
-    (may_repeat && !is_closed && latest.metadata.deletion_timestamp.is_none()).then_some(latest.metadata.name.as_str())
+    (may_repeat && !is_closed).then_some(latest.metadata.name.as_str())
 }
 
 /// The Maintenances to create. `records` are all Maintenances, including finished ones. A node is left out while it

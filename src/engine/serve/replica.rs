@@ -233,7 +233,7 @@ impl LeaderContext {
             let _ = task.await;
         }
         if matches!(ended, ControllerEnd::HandOver | ControllerEnd::Stopped)
-            && self.env.clock.timeout(FLUSH_TIMEOUT, self.receipts(guard).flush()).await.is_err()
+            && Box::pin(self.env.clock.timeout(FLUSH_TIMEOUT, self.receipts(guard).flush())).await.is_err()
         {
             tracing::warn!("cannot record all deliveries; the next leader may repeat a notification");
         }

@@ -1,7 +1,7 @@
 //! `maint reboot` for several nodes, or for a window: selects and orders the nodes, and asks for one confirmation.
 
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
-use maint_core::api::{Phase, SourceId};
+use maint_core::api::{Phase, Reason, SourceId};
 use maint_core::config::{Scope, Settings};
 use maint_core::preview::{self};
 use maint_core::scheduling::requests::sort_for_roll;
@@ -78,7 +78,8 @@ pub(super) async fn run(
             [other] => (other.spec.node_name.clone(), "the node name"),
             all => (all.len().to_string(), "the number of nodes"),
         };
-        confirm(&prompt(&session.cluster(), spec, &targets, what), &expected, "the answer does not match")?;
+        let warnings = if args.tonight { Vec::new() } else { Box::pin(blocking_pods(session, scope, &targets)).await };
+        confirm(&prompt(&session.cluster(), spec, &targets, &warnings, what), &expected, "the answer does not match")?;
     }
     let Some(mode) = mode else { return Box::pin(tonight::queue(session, common, &targets)).await };
     // Install the handlers only now, so that Ctrl-C at the prompt exits.
@@ -105,7 +106,27 @@ async fn dry_run(session: &Session, scope: &Scope, targets: &[Target]) -> Reboot
     RebootReport::new(rows, session.now())
 }
 
-fn prompt(cluster: &str, spec: &MaintenanceSpec, targets: &[Target], what: &str) -> String {
+/// What gate `kured` says of the pods that block kured, for which these manual runs will not wait.
+async fn blocking_pods(session: &Session, scope: &Scope, targets: &[Target]) -> Vec<String> {
+    let (settings, mut found) = (session.leader_settings(), Vec::new());
+    for Target { spec, action, .. } in targets {
+        let sources = [SourceId::Nodes, SourceId::DaemonSets, SourceId::TargetPods];
+        let facts = session.facts_about(&spec.node_name, sources.into(), false).await;
+        if !facts.daemon_sets.is_complete() || !facts.target_pods.is_complete() {
+            found.push(format!("cannot determine whether a pod on {} blocks kured", spec.node_name));
+            continue;
+        }
+
+        let now = session.clock.now();
+        let input = preview::Input { facts: &facts, settings, leader: None, scope: None, manual: true, now, at: None };
+        let findings = preview::request(&input, spec, scope, action.clone()).findings;
+        let parts = findings.into_iter().flat_map(|finding| finding.parts);
+        found.extend(parts.filter(|part| part.reason == Reason::KuredBlockingPod).map(|part| part.message));
+    }
+    found
+}
+
+fn prompt(cluster: &str, spec: &MaintenanceSpec, targets: &[Target], warnings: &[String], what: &str) -> String {
     let mut lines = vec![format!("cluster   {cluster}"), format!("scope     {}", spec.scope)];
     lines.push(match targets.first().and_then(|target| target.begins.as_ref()) {
         Some(begins) => format!("starts    {}", begins.message),
@@ -118,6 +139,7 @@ fn prompt(cluster: &str, spec: &MaintenanceSpec, targets: &[Target], what: &str)
         let (node, action) = (&target.spec.node_name, &target.spec.action);
         lines.push(format!("node      {node}, action {action}{}", replaced.collect::<String>()));
     }
+    lines.extend(warnings.iter().map(|warning| format!("warning   {warning}")));
     let list = lines.iter().map(|line| sanitize(line)).collect::<Vec<_>>().join("\n  ");
     format!("Reboot of {}:\n  {list}\n\nType {what} to confirm: ", count(targets.len(), "node"))
 }

@@ -10,20 +10,22 @@ use crate::text::quoted;
 
 /// Adds those runs to the listed ones. Gate `control` reports if the ConfigMaps cannot be read.
 pub(super) fn add<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, runs: &mut Vec<&'a MaintenanceSummary>) {
-    let listed = runs.len();
     for deleted in input.facts.deleted_runs(input.settings) {
         match deleted {
             Ok(run) => runs.push(run),
             Err(key) => draft.push(unreadable(input, &key)),
         }
     }
+}
 
-    // A Maintenance that exists keeps the next request from being created. A deleted one cannot.
+/// A Maintenance that exists keeps the next request from being created during its backoff. A deleted one cannot.
+pub(super) fn check_backoff(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     let is_own = |run: &&MaintenanceSummary| run.node_name == input.target && run.is_finished();
-    let Some(node) = input.facts.nodes.named(input.target).filter(|_| runs.iter().skip(listed).any(is_own)) else {
-        return;
-    };
-    if let Some(Backoff { until, last }) = Backoff::of(node, runs.iter().copied().filter(is_own), input.now) {
+    let has_deleted = input.facts.deleted_runs(input.settings).into_iter().flatten().any(|run| is_own(&run));
+    let Some(node) = input.facts.nodes.named(input.target).filter(|_| has_deleted) else { return };
+
+    let runs = input.facts.runs_with_deleted(input.settings).filter(is_own);
+    if let Some(Backoff { until, last }) = Backoff::of(node, runs, input.now) {
         let message = format!("run {} did not reboot {}, so no other starts before {until}", last.name, input.target);
         let evidence = Evidence::new(format!("Node {}", input.target), "backoff", "active", "ended");
         draft.push(Problem::block(Reason::WindowTried, message, evidence).until(Some(until)));

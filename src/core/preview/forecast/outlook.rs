@@ -68,7 +68,7 @@ impl Evaluator {
         let kured = outlook.kured_finding(&query);
         let is_later = |finding: &Finding| outlook.window.is_some() && TIME_DEPENDENT_GATES.contains(&finding.gate);
         let findings = preview.findings.iter().filter(|finding| !is_later(finding)).map(|finding| match &kured {
-            Some(then) if then.gate == finding.gate => then,
+            Some(then) if then.gate == finding.gate && finding.reason != Reason::KuredBlockingPod => then,
             _ => finding,
         });
         let mut findings: Vec<Finding> = findings.filter(|finding| finding.blocks()).cloned().collect();
@@ -78,6 +78,7 @@ impl Evaluator {
         findings.extend(problem.map(|problem| problem_finding(&query, problem)));
         findings.extend(leader_finding(input, &query));
         findings.extend(need.and_then(|need| recorded_matrix_finding(&query, need)));
+        findings.extend(need.and_then(|need| recorded_host_finding(&query, need)));
         findings.extend(mode_finding(&query, begins.by_itself));
         for finding in findings {
             let is_of_run = self.busy_since.is_some_and(|since| may_follow_from_run(&finding, since));
@@ -170,6 +171,11 @@ impl Outlook {
     pub(super) fn is_skipped_at(&self, at: Timestamp) -> bool {
         let is_own = |blocker: &Blocker| heals(&blocker.finding) == SelfResolving::Yes;
         self.entry.earliest.is_some_and(|earliest| earliest <= at) && self.blockers.iter().any(is_own)
+    }
+
+    /// The earliest start, whatever blocks the node.
+    pub(super) const fn earliest(&self) -> Option<Timestamp> {
+        self.entry.earliest
     }
 
     /// The earliest start, if it is after the window and needs no user.
@@ -273,13 +279,27 @@ fn leader_finding(input: &Input<'_>, query: &GateInput<'_>) -> Option<Finding> {
 fn recorded_matrix_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding> {
     let gate = gates::spec_of(GateId::KubeletReachability)
         .filter(|_| matches!(query.facts.matrix, Observation::NotQueried))?;
-    let name = need.maintenance.as_deref()?;
-    let run = query.facts.maintenances.valid().find(|run| run.metadata.name == name)?;
-    let reason = *gate.reasons.iter().find(|reason| run.blockers.iter().any(|blocker| blocker == reason.as_str()))?;
+    let (name, reason) = recorded_reason(query, need, gate)?;
     let message =
         format!("the leader's probe of the kubelets blocks the request; {} has the paths", code!("maint show {name}"));
     let evidence = Evidence::new(format!("Maintenance {name}"), "status.findings", reason.as_str(), "none");
     Some(finding(query, gate.id, |draft| draft.block(reason, message, evidence)))
+}
+
+/// Only the leader examines a host.
+fn recorded_host_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding> {
+    let (name, reason) = recorded_reason(query, need, &gates::host::GATE)?;
+    let message = format!("the examination of the host blocks the request; see {}", code!("maint show {name}"));
+    let evidence = Evidence::new(format!("Maintenance {name}"), "status.findings", reason.as_str(), "none");
+    Some(finding(query, GateId::Host, |draft| draft.block(reason, message, evidence)))
+}
+
+/// The name of the request, and the reason for which its status says that this gate blocks it.
+fn recorded_reason<'a>(query: &GateInput<'_>, need: &'a Need, gate: &gates::GateSpec) -> Option<(&'a str, Reason)> {
+    let name = need.maintenance.as_deref()?;
+    let run = query.facts.maintenances.valid().find(|run| run.metadata.name == name)?;
+    let reason = gate.reasons.iter().find(|reason| run.blockers.iter().any(|blocker| blocker == reason.as_str()))?;
+    Some((name, *reason))
 }
 
 /// Outside a run, gate `control` only warns about the mode.

@@ -14,7 +14,8 @@ pub fn step(run: &mut Run<'_>) -> Next {
     if !run.has_finalizer() {
         // The finalizer is removed last, so the run either never started or is cleaned up.
         run.done = run.status.unrecovered.is_empty();
-        if run.status.node.is_none() && is_backing_off(run) {
+        // A cancel also ends the user's earlier request.
+        if run.status.node.is_none() && (run.input.maintenance.spec.cancel.is_some() || is_backing_off(run)) {
             keep(run);
         }
         return stay();

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use super::simulation::Simulation;
 use super::table::*;
 use super::world::{Pods, Scene, TARGET, later};
-use crate::api::Phase::{Acting, Cordoning, Draining, Pending};
+use crate::api::Phase::{Acting, Draining, Pending};
 use crate::api::v1alpha1::{MaintenanceSpec, Override};
 use crate::config::{Mode, Settings};
 

@@ -60,6 +60,7 @@ impl AfterEnd {
         }
         let mut runs = runs_of(facts, node);
         runs.retain(|run| run.metadata.name != name);
+        runs.extend(facts.deleted_runs(settings).into_iter().flatten().filter(|run| run.node_name == own.node_name));
         let stood = unserved(node, &runs);
         runs.push(&own);
         let stands = unserved(node, &runs);

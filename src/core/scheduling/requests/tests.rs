@@ -142,6 +142,22 @@ fn run(cause: Option<&str>, phase: &str, outcome: &str, hours: i64) -> Value {
 }
 
 #[test]
+fn deleting_the_run_that_ended_a_request_does_not_revive_it() {
+    let (node, settings) = (node("worker2"), settings(""));
+    let mut facts = facts(&node, &[run(Some("user"), "Cancelled", "Superseded", 9)]);
+    assert_eq!(due(&facts, &settings, now()).len(), 1);
+
+    let mut deleted = run(None, "Cancelled", "Cancelled", 0);
+    deleted["metadata"]["uid"] = json!("uid-deleted");
+    deleted["status"]["stepStartedAt"] = json!(crate::api::Time::from(now()));
+    let data = facts.changes_to_keep(&serde_json::from_value(deleted).expect("a run"), &settings, now());
+    let state = json!({"metadata": {"name": "maint-state", "namespace": settings.namespace}, "data": data});
+    let value = vec![<crate::facts::ConfigMap as crate::facts::Source>::item(&state)];
+    facts.config_maps = Observation::Known { value, at: now() };
+    assert_eq!(due(&facts, &settings, now()), []);
+}
+
+#[test]
 fn the_end_of_a_run_says_which_requests_end_or_return() {
     let manual = || {
         let mut manual = run(None, "Pending", "", 1);
