@@ -196,7 +196,9 @@ async fn pod_reboots(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(details.contains(&name), "{details}");
     let maintenance = maint.get_run(&name).await?;
     ensure_rebooted(&maintenance, &before, &cluster.boot_id(NODE)?, to_evict.len())?;
-    ensure!(maintenance["status"]["warnings"].is_null(), "warnings: {}", maintenance["status"]["warnings"]);
+    // The replicas of the harness run in no pod, so they have no image with which to examine the host.
+    let (status, skipped) = (&maintenance["status"], &maintenance["status"]["skippedChecks"][0]);
+    ensure!(skipped["check"] == "host" && status["warnings"] == json!([skipped["message"]]), "{}", status["warnings"]);
     ensure_released(&cluster, NODE).await?;
     ensure_cleaned_up(&cluster, &maint, &name).await?;
     let log = cluster.audit_since(&mark)?;
