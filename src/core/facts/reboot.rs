@@ -23,20 +23,20 @@ pub struct Reboot {
     pub devices_before: BTreeMap<String, i64>,
     /// `status.host.reportedKernel`
     pub reported_kernel: String,
+    /// Whether `status.host.startedAt` is set: an examination of the host is in progress.
+    pub is_examining: bool,
 }
 
 impl Reboot {
     pub(super) fn of(status: &Fields<'_>) -> Result<Self, Malformed> {
         let node = status.optional_object("node")?;
         let boot_id = |key: &str| node.as_ref().map_or(Ok(None), |node| node.optional_str(key));
-        // It only prevents a repeated warning, so an invalid one does not make the run unreadable.
-        let reported_kernel = status
-            .optional_object("host")
-            .ok()
-            .flatten()
-            .and_then(|host| host.optional_str("reportedKernel").ok().flatten().map(str::to_owned));
+        // These only prevent a repeated warning and add a read, so invalid ones do not make the run unreadable.
+        let host = status.optional_object("host").ok().flatten();
+        let of_host = |key: &str| host.as_ref()?.optional_str(key).ok().flatten();
         Ok(Self {
-            reported_kernel: reported_kernel.unwrap_or_default(),
+            reported_kernel: of_host("reportedKernel").unwrap_or_default().to_owned(),
+            is_examining: of_host("startedAt").is_some(),
             is_required: status.optional_bool("reboots")? == Some(true),
             is_committed: status.optional_str("committedAt")?.is_some(),
             // It only supplies a date.

@@ -12,7 +12,8 @@ use crate::drain::{is_only_node, is_pinned, surge_candidates};
 use crate::facts::cnpg::{self, Database};
 use crate::facts::network::is_cilium;
 use crate::facts::{
-    DaemonSet, EndpointSlice, Facts, FailClosedWebhook, MirrorPod, Node, Pod, PodSelector, VolumeServer,
+    DaemonSet, EndpointSlice, Facts, FailClosedWebhook, MaintenanceSummary, MirrorPod, Node, Pod, PodSelector,
+    VolumeServer,
 };
 use crate::gates::replacements::controllers::ATTACHER;
 use crate::gates::replacements::node_services::{is_node_service, serves_volumes};
@@ -59,6 +60,8 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         SourceId::PersistentVolumes if facts.longhorn_engines.valid().any(|engine| engine.read_only.is_some()) => {
             everything()
         }
+        // A local volume can be on a disk that no boot mounts, even while no pod uses it.
+        SourceId::PersistentVolumes if facts.maintenances.valid().any(examines_before_start) => everything(),
         SourceId::PersistentVolumes if may_strand_clients(facts, settings) => everything(),
         SourceId::PersistentVolumes if Database::all(facts).any(|one| !one.surplus_standbys().is_empty()) => {
             everything()
@@ -138,6 +141,10 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         _ => BTreeSet::new(),
     };
     selected.into_iter().collect()
+}
+
+fn examines_before_start(run: &MaintenanceSummary) -> bool {
+    !run.started && !run.is_finished() && run.reboot.is_examining
 }
 
 /// Whether a pod that was read, or a PersistentVolume, names a volume's server.

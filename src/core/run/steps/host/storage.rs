@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::api::SourceId;
-use crate::facts::{Facts, Listed, Node, Observation};
+use crate::facts::{Facts, Node, Observation};
 use crate::run::state::Run;
 
 /// The sources of [`note_needed_mounts`].
@@ -42,10 +42,10 @@ pub fn note_needed_mounts(run: &mut Run<'_>, node: &Node) {
 
 /// The paths on a node in which the cluster keeps data. `None` if they are not all known.
 fn data_paths<'a>(facts: &'a Facts, node: &'a Node) -> Option<Vec<&'a str>> {
-    fn is_known<T>(listed: &Listed<T>) -> bool {
-        listed.is_complete() || matches!(listed, Observation::Absent { .. })
-    }
-    if !(is_known(&facts.target_pods) && is_known(&facts.persistent_volumes) && is_known(&facts.longhorn_nodes)) {
+    // PersistentVolumes are left unread only if no pod on the node has a claim.
+    let has_volumes =
+        facts.persistent_volumes.is_complete() || matches!(facts.persistent_volumes, Observation::NotQueried);
+    if !(has_volumes && facts.target_pods.is_complete() && facts.longhorn_nodes.is_complete_or_absent()) {
         return None;
     }
 
