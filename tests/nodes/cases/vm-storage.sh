@@ -11,7 +11,8 @@ mount /mnt/backup
 END
 kubectl -n maint-actions create quota none --hard pods=0
 before=$(vm_boot_id)
-on_vm touch /var/run/reboot-required
+# A manual run, because an unattended one that is held would stop the window for the later cases.
+maint reboot "$VM" --action pod --wait 20m --yes --detach
 is_blocked_by HostNotExamined "could not start.*quota" '.phase == "Pending"'
 assert_equal "$(cordoned_nodes)" ""
 expect 3 "cannot create the pod that examines the host" maint doctor
