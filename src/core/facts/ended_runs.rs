@@ -113,9 +113,7 @@ impl Facts {
         let own = (key_of(uid), Some(entry(run, status, until).to_string()));
         dropped.map(|(.., key)| ((*key).clone(), None)).chain([own]).collect()
     }
-}
 
-impl Facts {
     /// Whether an entry's node has not rebooted since. Until it does, the entry keeps an earlier request from returning.
     fn is_of_current_boot(&self, entry: &Value) -> bool {
         let node = entry["spec"]["nodeName"].as_str().and_then(|name| self.nodes.named(name));
@@ -140,8 +138,8 @@ fn entry(run: &Maintenance, status: &MaintenanceStatus, until: Timestamp) -> Val
             // An entry is read only after the deletion.
             "deletionTimestamp": status.step_started_at},
         "spec": {
-            "nodeName": spec.node_name, "trigger": spec.trigger, "scope": spec.scope, "bootID": spec.boot_id.as_ref().unwrap_or(&status.first_seen_boot_id),
-            "roll": spec.roll,
+            "nodeName": spec.node_name, "trigger": spec.trigger, "scope": spec.scope, "roll": spec.roll,
+            "bootID": spec.boot_id.as_ref().unwrap_or(&status.first_seen_boot_id),
         },
         "status": {
             "phase": status.phase, "outcome": status.outcome, "reboots": status.reboots,

@@ -150,7 +150,7 @@ fn compare_storage_units(
     }
     let has_lost_optional = lost_mounts(before, after).any(|path| is_optional(host, before, path));
     for unit in before.active.iter().filter(|unit| is_storage_unit(unit) && !is_available(unit, &after.active)) {
-        // Whoever mounted a disk by hand may have unlocked it too.
+        // A disk that was mounted manually may also have been unlocked manually.
         let is_optional = has_lost_optional && unit.starts_with("systemd-cryptsetup@");
         if !is_optional && !after.failed.contains(unit) && !after.starting.contains(unit) {
             let message = format!("{unit}, which volumes need, was active on node {node} and has not started");

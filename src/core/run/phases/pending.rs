@@ -115,9 +115,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
         return wait_for_storage(run, until);
     }
     if turn::has_expired(run) {
-        let is_examining = host::is_in_progress(&run.status);
-        let why = if is_examining { "its host is still being examined" } else { "no leader could start it in time" };
-        return wait_or_time_out(run, why);
+        return wait_or_time_out(run, &expiry_cause(run));
     }
     if !run.has_finalizer() {
         run.emit(Effect::AddFinalizer);
@@ -128,6 +126,16 @@ pub fn step(run: &mut Run<'_>) -> Next {
         require_gates(run, &findings)?;
     }
     start(run, node, &findings)
+}
+
+/// Why a manual request that nothing blocks in this step has not started.
+fn expiry_cause(run: &Run<'_>) -> String {
+    let mut stored = run.input.maintenance.status.iter().flat_map(|status| &status.findings);
+    match stored.find(|finding| finding.blocks()) {
+        Some(finding) => format!("it last waited because {}", finding.message),
+        None if host::is_in_progress(&run.status) => "its host is still being examined".to_owned(),
+        None => "no leader could start it in time".to_owned(),
+    }
 }
 
 /// Stores the findings, and waits while one of them blocks.

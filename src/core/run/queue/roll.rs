@@ -1,7 +1,6 @@
 //! A request of a rolling reboot while it is pending, and what the end of a run means for other requests.
 
-use crate::api::Phase;
-use crate::api::{MessageKind, NextStep, Outcome};
+use crate::api::{MessageKind, NextStep, Outcome, Phase};
 use crate::command;
 use crate::config::Severity;
 use crate::facts::MaintenanceSummary;

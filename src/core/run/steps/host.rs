@@ -217,6 +217,11 @@ fn reported_kernel(run: &Run<'_>) -> String {
     latest.map(|other| other.reboot.reported_kernel.clone()).unwrap_or_default()
 }
 
+/// The seconds between the examinations of a host that has blocked for this long.
+fn pause_after(waited: jiff::SignedDuration) -> i64 {
+    (waited.as_secs() / 10).clamp(MIN_PAUSE_SECONDS, MAX_PAUSE_SECONDS)
+}
+
 fn is_due(run: &Run<'_>) -> bool {
     // A request starts its examinations itself.
     if run.status.phase.effective() == Phase::Pending {
@@ -224,7 +229,7 @@ fn is_due(run: &Run<'_>) -> bool {
     }
     let Some(examined) = active(&run.status).and_then(|host| host.examined_at.as_ref()?.instant()) else { return true };
     let entered = run.status.step_started_at.as_ref().and_then(Time::instant).unwrap_or(examined);
-    let pause = (examined.duration_since(entered).as_secs() / 10).clamp(MIN_PAUSE_SECONDS, MAX_PAUSE_SECONDS);
+    let pause = pause_after(examined.duration_since(entered));
     let blocks = run.status.findings.iter().any(|finding| finding.gate == GATE.id.as_str() && finding.blocks());
     match run.status.phase.effective() {
         _ if blocks => !is_newer_than(run, pause),

@@ -4,8 +4,8 @@
 use std::ops::ControlFlow::Continue;
 
 use super::{
-    EXAMINING, MAX_PAUSE_SECONDS, MIN_PAUSE_SECONDS, RENEW_SECONDS, TIMEOUT_SECONDS, active, blocker, examine,
-    forget_result, initialize, is_in_progress, is_newer_than, skip, storage, warn_of_skip,
+    EXAMINING, MAX_PAUSE_SECONDS, RENEW_SECONDS, TIMEOUT_SECONDS, active, blocker, examine, forget_result, initialize,
+    is_in_progress, is_newer_than, pause_after, skip, storage, warn_of_skip,
 };
 use crate::api::{Finding, Moment, Time};
 use crate::facts::Node;
@@ -21,8 +21,7 @@ pub fn known_blocker(run: &mut Run<'_>, node: &Node) -> Option<Finding> {
     blocker(run, Moment::Cordoned)?;
 
     let since = run.status.blocked_since.as_ref().and_then(Time::instant).unwrap_or(run.input.now);
-    let pause = (run.input.now.duration_since(since).as_secs() / 10).clamp(MIN_PAUSE_SECONDS, MAX_PAUSE_SECONDS);
-    if !is_newer_than(run, pause) {
+    if !is_newer_than(run, pause_after(run.input.now.duration_since(since))) {
         examine(run, node);
     }
     blocker(run, Moment::Cordoned)
