@@ -181,6 +181,16 @@ impl Cluster {
         })
     }
 
+    /// Adds an earlier request of `--tonight` for worker2, which a manual one has replaced.
+    pub fn superseded_request(self, name: &str) -> Self {
+        self.maintenance(name, "Cancelled").edit(&maintenance_key(name), |maintenance| {
+            maintenance["status"]["outcome"] = json!("Superseded");
+            for (field, value) in [("trigger", "unattended"), ("cause", "user"), ("bootID", "b1")] {
+                maintenance["spec"][field] = json!(value);
+            }
+        })
+    }
+
     /// Adds a Maintenance for worker2.
     pub fn maintenance(self, name: &str, phase: &str) -> Self {
         self.with(maintenance_of_worker2(name, phase))

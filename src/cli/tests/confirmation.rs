@@ -93,3 +93,16 @@ async fn halt_reports_what_the_leader_did() {
         assert_eq!(confirmation.is_ok(), !expected.contains("not "), "{text}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_cancel_that_no_leader_has_handled_is_also_stored_in_the_request_that_it_ends() {
+    let cluster = Cluster::new().superseded_request("earlier").maintenance("manual", "Pending");
+    let session = cluster.session(Settings::default());
+    let run = session.maintenance("manual").await.expect("a run");
+    let command = session.command(&session.author(Some("anna")).await, &run);
+    let stopped = session.stops().cancel(&run, &command).await.expect("stored");
+
+    let facts = session.facts(operator::after_end::SOURCES).await;
+    assert_eq!(operator::after_end::cancel_earlier_request(&session, &facts, &stopped.run).await, None);
+    assert_eq!(session.maintenance("earlier").await.expect("a run").spec.cancel, Some(command));
+}

@@ -8,6 +8,7 @@ use maint_core::scheduling::roll::continues_with;
 use maint_core::scheduling::start::Starts;
 use maint_core::text::{list, quoted, sanitize};
 use maint_core::{code, command};
+use maint_engine::request::Field;
 
 use crate::cli::cluster::Session;
 
@@ -24,6 +25,18 @@ pub fn notes(session: &Session, facts: &Facts, name: &str, is_cancelled: bool) -
     let settings = session.leader_settings();
     let found = AfterEnd::of(facts, settings, name, is_cancelled, Phase::Cancelled, session.now());
     found.iter().flat_map(AfterEnd::sentences).map(|note| sanitize(&note)).collect()
+}
+
+/// Copies the cancel of a pending run to the earlier request that ends with it. Until a leader has handled the cancel,
+/// nothing else keeps that request from returning if the run is deleted. Returns a note if the copy fails.
+pub async fn cancel_earlier_request(session: &Session, facts: &Facts, run: &Maintenance) -> Option<String> {
+    let command = run.spec.cancel.as_ref().filter(|_| run.phase() == Phase::Pending)?;
+    let end = AfterEnd::of(facts, session.leader_settings(), run.name(), true, Phase::Cancelled, session.now())?;
+    let earlier = end.ended_request()?;
+
+    let error = session.requests.send_command(earlier, Field::Cancel, command, None).await.err()?;
+    let name = run.name();
+    Some(sanitize(&format!("cannot store the cancel in {earlier} ({error}), so deleting {name} would bring it back")))
 }
 
 /// When the request of a node that was just released can start, if that is known.

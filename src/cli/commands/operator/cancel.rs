@@ -118,7 +118,8 @@ impl Cancel {
             let confirmation = if stopped.is_handled() { Ok(()) } else { confirmation.clone() };
             let exit = exit_code(stopped, effect);
             let cancelled = exit == Exit::Success && (self.accept || stopped.run.phase() != Phase::Held);
-            let notes = notes(session, &facts, &stopped.run, cancelled);
+            let mut notes = notes(session, &facts, &stopped.run, cancelled);
+            notes.extend(Box::pin(after_end::cancel_earlier_request(session, &facts, &stopped.run)).await);
             let new = notes.into_iter().filter(|note| noted.insert(note.clone()));
             let message = with_notes(describe_cancel(stopped, &confirmation, effect), new);
             let confirmed = Some(confirmation.is_ok());

@@ -76,6 +76,11 @@ impl AfterEnd {
         })
     }
 
+    /// The name of a user's earlier request that ends with the run.
+    pub fn ended_request(&self) -> Option<&str> {
+        self.ended.as_deref()
+    }
+
     /// One sentence for each request that ends or returns. After a cancel, the last says how to keep the node up.
     pub fn sentences(&self) -> Vec<String> {
         let (node, word) = (&self.node, quoted(&self.node));
