@@ -6,7 +6,7 @@ use crate::gates::recovery;
 use crate::mutant;
 use crate::run::actions::kured::commit;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
-use crate::run::steps::{cordon, hooks, preconditions, preflight};
+use crate::run::steps::{cordon, drain, hooks, preconditions, preflight};
 use crate::run::transition::{Next, back_out, enter};
 
 pub fn step(run: &mut Run<'_>) -> Next {
@@ -50,7 +50,7 @@ fn prepare_drain(run: &mut Run<'_>, node: &Node) -> Next {
     run.raise_epoch();
     mutant!(CordonOnlyEvicts => return enter(Phase::Draining, "cordoned"));
     match run.strategy() {
-        Strategy::Drain => enter(Phase::Draining, "cordoned; evicting pods"),
+        Strategy::Drain => enter(Phase::Draining, drain::EVICTING),
         Strategy::CordonOnly => enter(Phase::Acting, "cordoned; no pods will be evicted"),
     }
 }

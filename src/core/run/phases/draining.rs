@@ -9,6 +9,9 @@ use crate::run::steps::drain::{self, surge};
 use crate::run::steps::{cordon, preconditions};
 use crate::run::transition::{Next, back_out, enter, leaves, stay};
 
+/// The message of the run while a gate blocks.
+const PAUSED: &str = "cordoned; evictions are paused until the gates pass";
+
 pub fn step(run: &mut Run<'_>) -> Next {
     commit::commit_if_locked(run)?;
     let checked = preconditions::check(run, Moment::Cordoned, true);
@@ -36,7 +39,11 @@ pub fn step(run: &mut Run<'_>) -> Next {
             Recheck::Blocked(finding) => storage::report(run, &mut findings, *finding),
         }
     }
-    preconditions::require_gates(run, &findings)?;
+    let gates = preconditions::require_gates(run, &findings);
+    let message = if gates.is_continue() { drain::EVICTING } else { PAUSED };
+    message.clone_into(&mut run.status.message);
+    gates?;
+
     match drained {
         DrainState::Empty => return enter(Phase::Acting, "drained"),
         DrainState::Impossible(outcome, why) => return back_out(outcome, Phase::Failed, why),

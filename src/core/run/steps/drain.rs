@@ -23,6 +23,8 @@ use crate::run::effect::Effect;
 use crate::run::state::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use progress::DrainState;
 
+/// The message of a run whose drain may proceed.
+pub const EVICTING: &str = "cordoned; evicting pods";
 /// Maximum number of remaining pods that the status lists.
 const MAX_WAITING: usize = 20;
 /// After draining for this long, a run has observed every drain that started before it.

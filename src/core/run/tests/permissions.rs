@@ -134,3 +134,16 @@ fn a_manual_run_names_a_blocking_pod_and_continues() {
     assert_eq!(end_of(&mut sim), "Succeeded Proven", "{}", sim.describe());
     assert!(sim.status().warnings[0].contains("pod shop/web-0 matches"));
 }
+
+#[test]
+fn a_drain_says_that_it_is_paused_only_while_it_is() {
+    let mut sim = with_selector(reboot());
+    sim.run_until(Draining, 0);
+    label_pod(&mut sim, "1");
+    sim.run_until(Draining, 3);
+    assert_eq!(sim.status().message, "cordoned; evictions are paused until the gates pass");
+
+    label_pod(&mut sim, "0");
+    sim.advance();
+    assert_eq!(sim.status().message, "cordoned; evicting pods");
+}
