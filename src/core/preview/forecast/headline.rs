@@ -98,6 +98,17 @@ pub(super) fn of(
             groups.entry(fate).or_default().push(&node.node);
         }
     }
+    let sentence = |fate: Fate, names: &[&str]| {
+        let (_, one, many) = fate.words();
+        format!("{} {}.", list(names, MAX_NAMED), plural(names.len(), one, many))
+    };
+
+    // A run in flight does not belong to a window that has yet to open.
+    let is_ahead = window.is_some_and(|window| window.starts_at > input.now);
+    let running = is_ahead.then(|| groups.remove(&Fate::Running)).flatten();
+    let before = running.map(|names| sentence(Fate::Running, &names) + " ").unwrap_or_default();
+    let no_node = if before.is_empty() { "no node" } else { "no other node" };
+
     let zone = window.map_or(Zone::UTC, |window| window.time_zone.clone());
     let is_open = |at: &Timestamp| {
         let may_ask = nodes.iter().any(|node| node.expected == Expectation::NotNeeded);
@@ -106,24 +117,22 @@ pub(super) fn of(
     let kured =
         kured_silent_until(input).filter(is_open).map(|at| format!("kured asks only from {}.", local_time(at, &zone)));
     let lead = match groups.keys().next() {
-        None if kured.is_some() => Some("no request so far."),
-        None => Some("no node needs a reboot."),
-        Some(first) if *first > Fate::Maintained && !groups.contains_key(&Fate::Unknown) => Some("no node reboots."),
+        None if kured.is_some() => Some("no request so far.".to_owned()),
+        None => Some(format!("{no_node} needs a reboot.")),
+        Some(first) if *first > Fate::Maintained && !groups.contains_key(&Fate::Unknown) => {
+            Some(format!("{no_node} reboots."))
+        }
         Some(_) => None,
     };
-    let sentences = groups.iter().map(|(fate, names)| {
-        let (_, one, many) = fate.words();
-        format!("{} {}.", list(names, MAX_NAMED), plural(names.len(), one, many))
-    });
+    let sentences = groups.iter().map(|(fate, names)| sentence(*fate, names));
     let waiting = nodes.iter().filter(|node| node.expected != Expectation::NotNeeded).count();
     let queue = input.queue();
     let may_differ =
         |node: &NodeForecast| node.expected == Expectation::Starts && !queue.keeps_order(&node.node, waiting);
     let order = nodes.iter().any(may_differ).then(|| "The order in a zone can differ.".to_owned());
-    let sentences: Vec<String> =
-        lead.map(str::to_owned).into_iter().chain(sentences).chain(order).chain(kured).collect();
+    let sentences: Vec<String> = lead.into_iter().chain(sentences).chain(order).chain(kured).collect();
     let status = groups.keys().map(|fate| fate.words().0).max().unwrap_or(Status::Pass);
-    (status, format!("{when}: {}", sentences.join(" ")))
+    (status, format!("{before}{when}: {}", sentences.join(" ")))
 }
 
 /// `Tonight 02:00-05:00 CET`, `Sat 2026-12-05 02:00-05:00 CET` or `Now, until Mon 05:00 CET`.

@@ -401,3 +401,15 @@ fn a_skip_covers_the_first_window_after_a_backoff() {
         crate::preview::period_of_node(&facts, &settings, facts.nodes.named("worker1").expect("a node"), now());
     assert_eq!(json!(period.expect("a period").ends_at), skip["until"], "a repeated skip");
 }
+
+#[test]
+fn a_run_in_flight_is_not_part_of_a_later_window() {
+    let forecast = forecast_of(AUTO, |world| {
+        world.of(Maintenances).truncate(1);
+        world.of(Maintenances)[0]["status"]["phase"] = json!("Draining");
+    });
+    assert_eq!(
+        forecast.headline,
+        "worker2 is being maintained. Tonight 22:00-23:30 UTC: no other node needs a reboot."
+    );
+}
