@@ -1,4 +1,4 @@
-//! What maint knows about the operating system of a node: kernel releases, and the units that storage needs.
+//! What maint knows about the operating system of a node: kernel releases, and what storage needs.
 
 /// The units without which a node cannot attach, mount or serve volumes, as prefixes of their names.
 const STORAGE_UNITS: &[&str] = &[
@@ -17,6 +17,21 @@ const STORAGE_UNITS: &[&str] = &[
 
 /// The storage units that start on demand or only with saved targets, so that a healthy host can return without them.
 const ON_DEMAND_UNITS: [&str; 3] = ["rpc-statd.service", "open-iscsi.service", "iscsi.service"];
+
+/// Where distributions and storage systems keep their data by default.
+pub const DEFAULT_DATA_PATHS: [&str; 11] = [
+    "/opt/local-path-provisioner",
+    "/var/lib/containerd",
+    "/var/lib/etcd",
+    "/var/lib/k0s",
+    "/var/lib/kubelet",
+    "/var/lib/longhorn",
+    "/var/lib/rancher",
+    "/var/lib/rancher/k3s",
+    "/var/lib/rancher/k3s/storage",
+    "/var/lib/rook",
+    "/var/openebs",
+];
 
 /// Whether a storage unit that was active is available among these active units, itself or through its socket.
 pub fn is_available(unit: &str, active: &[String]) -> bool {

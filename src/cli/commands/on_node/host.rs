@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, ensure};
 use maint_core::api::v1alpha1::HostReport;
-use maint_core::host::newer_kernel;
+use maint_core::host::{DEFAULT_DATA_PATHS, newer_kernel};
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::libc;
 
@@ -87,7 +87,19 @@ fn add_mounts(report: &mut HostReport) -> anyhow::Result<()> {
         *configured.entry(point).or_default() |= entry.is_mounted_at_boot;
     }
     mounts::add(&read("/proc/1/mountinfo")?, &configured, report);
+    require_linked_mounts(&DEFAULT_DATA_PATHS, &mut report.manual);
     Ok(())
+}
+
+/// Removes from `manual` the mounts to which one of these paths leads through a symbolic link, so that they must return.
+/// The service compares the other paths with the mount points itself, but it cannot follow a link.
+fn require_linked_mounts(data_paths: &[&str], manual: &mut Vec<String>) {
+    for path in data_paths {
+        let real = resolved((*path).to_owned());
+        if real != *path {
+            manual.retain(|mount| !Path::new(&real).starts_with(mount));
+        }
+    }
 }
 
 /// The mount units. One is enabled if another unit wants or requires it, or its automount.
@@ -163,6 +175,18 @@ mod tests {
         // A process sees its own lock only if that belongs to the open file.
         fcntl(file.as_file(), FcntlArg::F_OFD_SETLK(&whole_file().unwrap())).expect("locked");
         assert_eq!(package_locks(&paths).unwrap(), [format!("a process holds {}", paths[1])]);
+    }
+
+    #[test]
+    fn a_manual_mount_behind_a_link_to_data_must_return() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let root = directory.path().canonicalize().unwrap().display().to_string();
+        fs::create_dir_all(format!("{root}/ssd/longhorn")).unwrap();
+        std::os::unix::fs::symlink("ssd/longhorn", format!("{root}/longhorn")).unwrap();
+
+        let mut manual = vec![format!("{root}/backup"), format!("{root}/ssd")];
+        require_linked_mounts(&[&format!("{root}/longhorn"), &format!("{root}/backup")], &mut manual);
+        assert_eq!(manual, [format!("{root}/backup")]);
     }
 
     #[test]

@@ -4,23 +4,11 @@ use std::path::Path;
 
 use crate::api::SourceId;
 use crate::facts::{Facts, Node, Observation};
+use crate::host::DEFAULT_DATA_PATHS;
 use crate::run::state::Run;
 
 /// The sources of [`note_needed_mounts`].
 pub const READS: [SourceId; 3] = [SourceId::TargetPods, SourceId::PersistentVolumes, SourceId::LonghornNodes];
-
-/// Where distributions and storage systems keep their data by default.
-const DEFAULT_DATA_PATHS: [&str; 9] = [
-    "/opt/local-path-provisioner",
-    "/var/lib/containerd",
-    "/var/lib/etcd",
-    "/var/lib/k0s",
-    "/var/lib/kubelet",
-    "/var/lib/longhorn",
-    "/var/lib/rancher",
-    "/var/lib/rook",
-    "/var/openebs",
-];
 
 /// Stores the manual mounts that are in use, and warns of them all. It must run before the drain removes the pods.
 pub fn note_needed_mounts(run: &mut Run<'_>, node: &Node) {
