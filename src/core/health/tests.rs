@@ -588,3 +588,26 @@ fn a_trigger_on_talos_has_no_action() {
     let summaries: Vec<String> = cluster.assess().problems.into_iter().map(|problem| problem.summary).collect();
     assert_eq!(summaries, ["NO ACTION can reboot worker2"]);
 }
+
+#[test]
+fn a_request_that_a_live_leader_leaves_untouched_is_broken() {
+    let problems = |age: i64| {
+        let mut cluster = Cluster::healthy();
+        *cluster.run("Pending", "", age) = Value::Null;
+        cluster.assess().problems.into_iter().map(|problem| (problem.kind, problem.level)).collect::<Vec<_>>()
+    };
+    assert_eq!(problems(5), []);
+    assert_eq!(problems(HOUR), [(ProblemKind::RequestUntouched, Level::Broken)]);
+}
+
+#[test]
+fn a_skipped_check_warns_until_a_later_run_has_made_it() {
+    let mut cluster = Cluster::healthy();
+    let summaries = |cluster: &Cluster| cluster.assess().problems.into_iter().map(|problem| problem.summary).collect();
+    cluster.run("Succeeded", "Proven", 3 * DAY)["skippedChecks"] = json!([{"check": "host", "message": "refused"}]);
+    let before: Vec<String> = summaries(&cluster);
+    assert_eq!(before, ["NOT CHECKED on worker2: host"]);
+
+    cluster.run("Succeeded", "Proven", HOUR);
+    assert_eq!(summaries(&cluster), Vec::<String>::new());
+}

@@ -230,6 +230,20 @@ fn post_checks_block_only_the_start() {
     assert_eq!(later.evaluate(&GATE).status, Pass, "checked at start only");
 }
 
+#[test]
+fn a_deleted_post_check_keeps_an_unattended_request_waiting() {
+    let mut world = World::healthy();
+    target(&mut world, with(node("worker2"), "maint.dev/proven", &json!({"bootID": "old", "at": ago(99)}).to_string()));
+    for (trigger, expected) in [(crate::api::Trigger::Unattended, Block), (crate::api::Trigger::Manual, Warn)] {
+        let mut case = world.clone().case();
+        case.settings.mode = crate::config::Mode::Auto;
+        case.trigger = trigger;
+        case.run = Some(RunContext { requested_at: Some(now()), ..RunContext::default() });
+        let finding = case.evaluate(&GATE);
+        assert_eq!((finding.status, finding.reason), (expected, PostCheckMissing), "{trigger}");
+    }
+}
+
 fn unverified_nodes() -> Table {
     let rows: &[Row] = &[
         when("another boot")

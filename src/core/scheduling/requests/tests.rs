@@ -337,3 +337,19 @@ fn invalid_triggers_are_reported_with_their_line() {
     }
     settings("requests.conditions = ['kured.dev/reboot-required']");
 }
+
+#[test]
+fn the_next_attempt_is_in_a_window_and_after_the_backoff() {
+    let next_attempt = |start: &str, runs: &[Value]| {
+        let window = format!("{{ name = 'n', days = 'mon-sun', start = '{start}', duration = '4h', zone = 'UTC' }}");
+        let settings = settings(&format!("mode = 'auto'\nwindows = [{window}]"));
+        let mut facts = facts(&node("worker2"), runs);
+        facts.config_maps = known(&[]);
+        let starts = crate::scheduling::start::Starts { facts: &facts, settings: &settings, ending: None, now: now() };
+        describe_next_attempt(&starts, facts.nodes.named("worker2").expect("the node"))
+    };
+    assert_eq!(next_attempt("00:00", &[]), "the next attempt can start at once");
+    assert!(next_attempt("03:00", &[]).contains("03:00"), "{}", next_attempt("03:00", &[]));
+    let delayed = next_attempt("00:00", &[run(None, "Cancelled", "Cancelled", 0)]);
+    assert!(delayed.contains("01:10"), "{delayed}");
+}

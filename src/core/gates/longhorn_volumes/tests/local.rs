@@ -97,3 +97,17 @@ fn what_passes_at_the_start_passes_during_and_after_the_drain() {
     }
     assert!(started > 50, "only {started} shapes can start");
 }
+
+#[test]
+fn a_volume_that_is_only_on_an_ignored_node_that_is_off_warns() {
+    for (config, expected) in [("", Block), ("limits.ignore_nodes = ['worker4']", Warn)] {
+        let mut world = world();
+        world.of(Nodes).push(node("worker4"));
+        world.switch_off_worker("worker4");
+        world.detach("own", &["worker4"]);
+
+        let mut case = world.case();
+        case.settings = settings(config);
+        assert_eq!(case.evaluate(&super::super::GATE).status, expected, "{config}");
+    }
+}
