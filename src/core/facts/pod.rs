@@ -25,6 +25,8 @@ pub use placement::{EmptyDir, Placement};
 pub use security::{SecurityLevel, SecurityPolicy, Violations};
 pub use spreading::Spreading;
 
+/// Describes a pod whose containers run, and that is not Ready.
+const UNREADY: &str = "Running, but its readiness checks do not pass";
 /// The default of `spec.terminationGracePeriodSeconds`.
 const DEFAULT_GRACE_SECONDS: i64 = 30;
 /// The API accepts any grace period. Longer ones count as ten years, so that their sums cannot overflow.
@@ -232,8 +234,12 @@ impl Pod {
                 format!("CrashLoopBackOff, exit code {}: {}", exit.code, exit.cause)
             }
             Some(Diagnosis { ended: Some(cause), .. } | Diagnosis { waiting: Some(cause), .. }) => cause.to_string(),
+            // After a power cut, every container has a last exit, which is not why it fails now.
+            Some(Diagnosis { exit: Some(exit), .. }) if exit.has_restarted && self.phase == PodPhase::Running => {
+                format!("{UNREADY}; last exit code {}: {}", exit.code, exit.cause)
+            }
             Some(Diagnosis { exit: Some(exit), .. }) => format!("last exit code {}: {}", exit.code, exit.cause),
-            _ if self.phase == PodPhase::Running => "Running, but its readiness checks do not pass".to_owned(),
+            _ if self.phase == PodPhase::Running => UNREADY.to_owned(),
             _ => format!("phase {}", self.phase),
         }
     }

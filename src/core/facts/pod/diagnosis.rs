@@ -42,6 +42,8 @@ pub struct Exit {
     pub cause: Cause,
     /// `finishedAt`
     pub at: Option<Timestamp>,
+    /// Whether the container is running again.
+    pub has_restarted: bool,
 }
 
 impl Diagnosis {
@@ -50,14 +52,16 @@ impl Diagnosis {
         let mut found =
             Self { ended: Some(Cause::of(status)?).filter(|cause| !cause.reason.is_empty()), ..Self::default() };
         for container in status.objects("initContainerStatuses")?.iter().chain(&status.objects("containerStatuses")?) {
-            for state in container.optional_object("state")?.iter().chain(&container.optional_object("lastState")?) {
-                found.add(state, is_preflight)?;
+            let current = container.object_or_empty("state")?;
+            found.add(&current, false, is_preflight)?;
+            if let Some(last) = container.optional_object("lastState")? {
+                found.add(&last, current.optional_object("running")?.is_some(), is_preflight)?;
             }
         }
         Ok((found != Self::default()).then(|| Box::new(found)))
     }
 
-    fn add(&mut self, state: &Fields<'_>, is_preflight: bool) -> Result<(), Malformed> {
+    fn add(&mut self, state: &Fields<'_>, has_restarted: bool, is_preflight: bool) -> Result<(), Malformed> {
         if let Some(waiting) = state.optional_object("waiting")?.filter(|_| self.waiting.is_none()) {
             self.waiting = Some(Cause::of(&waiting)?).filter(|cause| !STARTING.contains(&cause.reason.as_str()));
         }
@@ -66,7 +70,7 @@ impl Diagnosis {
                 (terminated.optional_i64("exitCode")?.unwrap_or(0), terminated.optional_time("finishedAt")?);
             self.ended_at = self.ended_at.max(at.filter(|_| self.ended.is_some()));
             if code != 0 && self.exit.as_ref().is_none_or(|known| at > known.at) {
-                self.exit = Some(Exit { code, cause: Cause::of(&terminated)?, at });
+                self.exit = Some(Exit { code, cause: Cause::of(&terminated)?, at, has_restarted });
             }
             if code == 0 && is_preflight {
                 self.output = Cause::of(&terminated)?.message;
@@ -88,6 +92,29 @@ impl fmt::Display for Cause {
         match crate::text::excerpt(&self.message).as_str() {
             "" => f.write_str(&self.reason),
             message => write!(f, "{} ({message})", self.reason),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use crate::facts::{Item, Pod, Source as _};
+
+    #[test]
+    fn the_last_exit_is_not_the_cause_for_a_container_that_runs_again() {
+        let rows = [
+            (json!({"running": {}}), "Running, but its readiness checks do not pass; last exit code 255: Unknown"),
+            (json!({"waiting": {"reason": "ContainerCreating"}}), "last exit code 255: Unknown"),
+        ];
+        for (state, expected) in rows {
+            let last = json!({"terminated": {"exitCode": 255, "reason": "Unknown"}});
+            let containers = json!([{"restartCount": 1, "state": state, "lastState": last}]);
+            let status = json!({"phase": "Running", "containerStatuses": containers});
+            let document = json!({"metadata": {"name": "vault-0"}, "spec": {}, "status": status});
+            let Item::Valid(pod) = Pod::item(&document) else { panic!("a valid pod") };
+            assert_eq!(pod.not_ready_reason(), expected);
         }
     }
 }
