@@ -30,7 +30,7 @@ pub struct DnsTracker {
     /// Watch events since that poll started, by slice name: the time, and the slice unless it was deleted.
     watch_events: BTreeMap<String, (Timestamp, Option<EndpointSlice>)>,
     watching: bool,
-    /// When a poll last failed.
+    /// When a poll last failed, or this leader took over the run.
     last_failure: Option<Timestamp>,
 }
 
@@ -45,6 +45,10 @@ impl DnsTracker {
         // Until the status has this term, the previous leader can still add to it.
         let current = record.status.as_ref().filter(|status| status.term == term && record.phase().is_in_flight());
         let Some(status) = current else { return };
+        if self.stats.is_none() && status.dns.is_some() {
+            // An API outage ends the leader's term, so it may be what this tracker continues after.
+            self.last_failure = Some(now);
+        }
         let stats = self.stats.get_or_insert_with(|| DnsStats::resume(status.dns.as_ref(), now));
         let Some(snapshot) = DnsSnapshot::of(facts, settings, now) else {
             self.last_failure = Some(now);

@@ -203,3 +203,9 @@ fn truncates_events_but_not_totals() {
     assert_eq!((dns.events.len(), dns.events_left_out, dns.changes, dns.zero_ready_seconds), (32, 69, 100, 50));
     assert_eq!((dns.events[0].ready, Some(&dns.events[31].at)), (Some(2), dns.counted_until.as_ref()));
 }
+
+#[test]
+fn stale_leases_after_a_change_of_leader_are_no_outage() {
+    let summary = run_script(&[(0, Poll(2)), (5_000, NewLeader), (6_000, DeadNode), (9_000, Poll(2))]).to_string();
+    assert!(summary.starts_with("DNS never seen below 2"), "{summary}");
+}
