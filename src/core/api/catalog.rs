@@ -330,6 +330,8 @@ macro_rules! reason_table {
         /// A pod can move to another node without the data in its host path.
         HostPathDataLeftBehind: Target, No, Exemptible, [OutlastsRun],
             "a node selector for its node, or a volume that follows the pod";
+        /// A pod can move to another node without its serial or USB device.
+        HostDeviceLeftBehind: Target, No, Exemptible, [OutlastsRun], "a node selector for its node";
         /// A pod shares a claim with another pod, although only one node or pod can use it.
         ClaimShared: Target, No, Exemptible, [], "a pod affinity between the pods, or a ReadWriteMany claim";
         /// A running pod violates the Pod Security level that its namespace enforces.

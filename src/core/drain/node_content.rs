@@ -1,5 +1,5 @@
-//! Finds the images and data that a pod leaves on its node. Its replacement stays where it is bound, also after the
-//! uncordon.
+//! Finds the images, data and devices that a pod leaves on its node. Its replacement stays where it is bound, also
+//! after the uncordon.
 
 use super::destination::{Destination, destinations};
 use super::obstacle::Obstacle;
@@ -52,7 +52,12 @@ pub(super) fn missing_image<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> O
     })
 }
 
-/// Whether the replacement goes to another node, and can start on none.
+/// Whether the replacement goes to another node, and is expected to work on none.
+pub(super) fn fails_elsewhere<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> bool {
+    lacks_image_elsewhere(view, entry) || host_device(view, entry).is_some()
+}
+
+/// Whether the replacement goes to another node, and none has its images.
 pub(super) fn lacks_image_elsewhere<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> bool {
     let images = images(view, entry);
     !images.is_empty()
@@ -72,4 +77,11 @@ pub(super) fn host_data<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Optio
     let paths: Vec<String> = content.data_paths.iter().chain(claimed).cloned().collect();
     let is_left = !paths.is_empty() && other_nodes(view, entry).next().is_some();
     is_left.then(|| Obstacle::HostData { paths, selector: node_selector(view) })
+}
+
+/// The API does not show which nodes have a device, and few clusters have two of a kind.
+pub(super) fn host_device<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obstacle> {
+    let paths = &entry.pod.node_content.plugged_devices;
+    let is_left = !paths.is_empty() && workload_of(entry.pod).is_some() && other_nodes(view, entry).next().is_some();
+    is_left.then(|| Obstacle::HostDevice { paths: paths.iter().cloned().collect(), selector: node_selector(view) })
 }

@@ -103,7 +103,7 @@ fn downtime(view: &DrainView<'_>, entry: &PodEntry<'_>, has_room: bool) -> Optio
         return None;
     }
     match view.destination(entry) {
-        Destination::OtherNode if super::node_content::lacks_image_elsewhere(view, entry) => None,
+        Destination::OtherNode if super::node_content::fails_elsewhere(view, entry) => None,
         Destination::OtherNode => {
             (has_room && view.workloads.replicas(entry.pod) == Some(1)).then_some(NoteKind::BrieflyDown)
         }

@@ -41,6 +41,13 @@ pub enum Obstacle {
         /// The node selector that keeps the pod on its node.
         selector: String,
     },
+    /// Its replacement can be scheduled on another node, without its serial or USB devices.
+    HostDevice {
+        /// The paths of the devices.
+        paths: Vec<String>,
+        /// The node selector that keeps the pod on its node.
+        selector: String,
+    },
     /// Another pod can take or keep a claim that only one node or pod can use.
     SharedClaim {
         /// The claim, as `namespace/name`.
@@ -92,7 +99,9 @@ impl Obstacle {
         match self {
             Self::DeletedClaim(_) | Self::DeletedVolume(_) | Self::DeletedController(_) => true,
             Self::MissingDriver { is_certain, .. } | Self::MissingImage { is_certain, .. } => *is_certain,
-            Self::HostData { .. } | Self::SharedClaim { .. } | Self::PodSecurity { .. } => false,
+            Self::HostData { .. } | Self::HostDevice { .. } | Self::SharedClaim { .. } | Self::PodSecurity { .. } => {
+                false
+            }
         }
     }
 
@@ -111,6 +120,7 @@ impl Obstacle {
             Self::HostData { paths, .. } => {
                 ("writable hostPath".to_owned(), text::list(paths, 3), "none, or a node selector")
             }
+            Self::HostDevice { paths, .. } => ("device".to_owned(), text::list(paths, 3), "none, or a node selector"),
             Self::SharedClaim { claim, other } => {
                 (format!("PersistentVolumeClaim {claim}"), format!("also used by {other}"), "not shared")
             }
@@ -128,6 +138,7 @@ impl Obstacle {
             Self::MissingDriver { .. } => Reason::VolumeDriverMissing,
             Self::MissingImage { .. } => Reason::ImageMissingElsewhere,
             Self::HostData { .. } => Reason::HostPathDataLeftBehind,
+            Self::HostDevice { .. } => Reason::HostDeviceLeftBehind,
             Self::SharedClaim { .. } => Reason::ClaimShared,
             Self::PodSecurity { .. } => Reason::PodSecurityViolated,
         }
@@ -141,6 +152,9 @@ impl Obstacle {
             }
             Self::HostData { selector, .. } => {
                 return format!("unless all nodes share that storage, give the pod the nodeSelector {selector}");
+            }
+            Self::HostDevice { selector, .. } => {
+                return format!("unless the other nodes have that device, give the pod the nodeSelector {selector}");
             }
             Self::DeletedClaim(_) => "copy the data or set the volume's reclaim policy to Retain, then delete the pod",
             Self::DeletedVolume(_) => "move the data to a new claim, or recreate the volume with reclaim policy Retain",
@@ -174,6 +188,9 @@ impl std::fmt::Display for Obstacle {
             Self::HostData { paths, .. } => {
                 let paths = text::list(paths, 3);
                 return write!(f, "can write to host path {paths}, whose data stays behind when the pod moves");
+            }
+            Self::HostDevice { paths, .. } => {
+                return write!(f, "uses device {}, which stays behind when the pod moves", text::list(paths, 3));
             }
             Self::SharedClaim { claim, other } => {
                 return write!(

@@ -35,6 +35,7 @@ impl<'v, 'a> ReplacementCheck<'v, 'a> {
         let view = self.view;
         let found = [
             node_content::host_data(view, entry),
+            node_content::host_device(view, entry),
             node_content::missing_image(view, entry),
             missing_driver(view, entry, &self.lacking_drivers),
             pod_security(view, entry.pod, false),

@@ -8,7 +8,8 @@
 //! - Handover: so does a pod that goes down with the node, if its claim is being deleted.
 //! - Start: an evicted pod warns if it violates its namespace's Pod Security level, shares a `ReadWriteOnce` claim, or
 //!   can be scheduled on a node without its CSI driver. It blocks if it can be scheduled only on such nodes.
-//! - Start: an evicted pod warns if it can move away from an image that it cannot pull, or from data in a host path.
+//! - Start: an evicted pod warns if it can move away from an image that it cannot pull, from data in a host path, or
+//!   from a serial or USB device.
 //! - Start: a pod that goes down with the node also warns if it violates its Pod Security level.
 //! - Start: a running pod that no controller would recreate blocks, unless a rule or the annotation `maint.dev/evict:
 //!   "true"` allows its eviction. A skipped pod blocks if kured drains the node, because kured skips nothing.
@@ -39,7 +40,8 @@
 //! `WebhookOnlyOnTarget.md`, `IdentityProviderOnlyOnTarget.md`, `WorkloadNotRecovered.md`,
 //! `StatefulSetDegraded.md`, `PodReturnsToNode.md`, `OwnPodCannotRestart.md`, `ClaimBeingDeleted.md`,
 //! `VolumeBeingDeleted.md`, `ControllerBeingDeleted.md`, `VolumeDriverMissing.md`, `ClaimShared.md`,
-//! `PodSecurityViolated.md`, `VolumeServerOnTarget.md`, `ImageMissingElsewhere.md`, `HostPathDataLeftBehind.md`
+//! `PodSecurityViolated.md`, `VolumeServerOnTarget.md`, `ImageMissingElsewhere.md`, `HostPathDataLeftBehind.md`,
+//! `HostDeviceLeftBehind.md`
 
 mod capacity;
 mod earlier_runs;
@@ -92,6 +94,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::VolumeDriverMissing,
         Reason::ImageMissingElsewhere,
         Reason::HostPathDataLeftBehind,
+        Reason::HostDeviceLeftBehind,
         Reason::ClaimShared,
         Reason::PodSecurityViolated,
         Reason::PodSkippedWithKured,

@@ -10,7 +10,7 @@ use crate::drain::database::switches_over;
 use crate::drain::destination::Destination;
 use crate::drain::eviction::EvictionQueue;
 use crate::drain::guard::is_replaceable;
-use crate::drain::node_content::lacks_image_elsewhere;
+use crate::drain::node_content::fails_elsewhere;
 use crate::drain::view::{DrainView, PodEntry};
 use crate::drain::workload::workload_of;
 use crate::facts::cnpg::{self, Database};
@@ -176,7 +176,7 @@ fn down_until(
             || entry.budgets.iter().any(|budget| budget.desired_healthy > 0));
     match view.destination(entry) {
         Destination::OtherNode if waits_for_replica || entry.surge.is_planned() => None,
-        Destination::OtherNode if has_room && lacks_image_elsewhere(view, entry) => Some(DownUntil::Repaired),
+        Destination::OtherNode if has_room && fails_elsewhere(view, entry) => Some(DownUntil::Repaired),
         Destination::OtherNode if has_room => Some(DownUntil::Replaced),
         Destination::OtherNode | Destination::SameNode => Some(DownUntil::NodeReturns),
         Destination::NoNode => Some(DownUntil::Repaired),

@@ -1,4 +1,4 @@
-//! The images and data that a pod expects on its node. The scheduler considers neither.
+//! The images, data and devices that a pod expects on its node. The scheduler considers none of them.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -22,6 +22,8 @@ const SYSTEM_PATHS: &[&str] = &[
     "/var/lib/docker/containers", "/var/lib/longhorn", "/var/lib/rancher/k3s/agent", "/var/lib/rook",
     "/var/lib/rancher/rke2/agent", "/var/lib/rancher/rke2/server",
 ];
+/// Prefixes of the files in `/dev` that only a node with certain hardware has, such as a Zigbee stick.
+const PLUGGED_DEVICES: &[&str] = &["ttyUSB", "ttyACM", "serial/", "bus/usb/", "usb/", "hidraw", "zigbee", "zwave"];
 /// Where removable disks are mounted.
 const MEDIA_PATH: &str = "/run/media";
 
@@ -34,6 +36,8 @@ pub struct NodeContent {
     pub data_paths: BTreeSet<String>,
     /// The host paths of its volumes that can hold data, whether or not it writes to them.
     pub host_paths: BTreeSet<String>,
+    /// The host paths of serial and USB devices.
+    pub plugged_devices: BTreeSet<String>,
     /// The claims that no container can write to.
     pub unwritten_claims: BTreeSet<String>,
     /// It gets devices by dynamic resource allocation.
@@ -64,6 +68,7 @@ impl NodeContent {
                 }
                 continue;
             }
+            content.plugged_devices.extend(plugged_device(&volume)?.map(str::to_owned));
             content.host_paths.extend(host_path(&volume, None)?.filter(|path| !is_system_path(Path::new(path))));
             for (_, sub_path) in mounts {
                 content
@@ -83,6 +88,13 @@ fn preloaded_image<'a>(container: &Fields<'a>) -> Result<Option<&'a str>, Malfor
         Some("IfNotPresent") => container.optional_str("image")?.filter(has_no_registry),
         _ => None,
     })
+}
+
+fn plugged_device<'a>(volume: &Fields<'a>) -> Result<Option<&'a str>, Malformed> {
+    let Some(host) = volume.optional_object("hostPath")? else { return Ok(None) };
+    let is_plugged =
+        |path: &&str| PLUGGED_DEVICES.iter().any(|prefix| format!("{path}/").starts_with(&format!("/dev/{prefix}")));
+    Ok(host.optional_str("path")?.filter(is_plugged))
 }
 
 /// The path of a `hostPath` volume, unless it is a socket or a device.

@@ -112,3 +112,23 @@ fn the_paths_of_the_system_hold_no_data() {
         }
     }
 }
+
+#[test]
+fn a_serial_or_usb_device_counts_if_its_pod_can_move() {
+    fn device(world: &mut World, path: &str) {
+        spec(world)["volumes"] = json!([{"name": "stick", "hostPath": {"path": path, "type": "CharDevice"}}]);
+    }
+    fn selects_its_node(world: &mut World) {
+        world.named(Nodes, "worker2")["metadata"]["labels"]["usb"] = json!("zigbee");
+        spec(world)["nodeSelector"] = json!({"usb": "zigbee"});
+    }
+    let variants: &[Variant] = &[
+        (same, Warn),
+        (|w| device(w, "/dev/serial/by-id/usb-stick"), Warn),
+        (|w| device(w, "/dev/bus/usb"), Warn),
+        (|w| device(w, "/dev/net/tun"), Pass),
+        (|w| device(w, "/dev"), Pass),
+        (selects_its_node, Pass),
+    ];
+    check_variants(|w| device(w, "/dev/ttyUSB0"), HostDeviceLeftBehind, variants);
+}
