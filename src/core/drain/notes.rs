@@ -8,10 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use super::database::commits_wait_until;
 use super::destination::Destination;
 use super::view::{DrainView, PodEntry};
 use super::warnings::loses_data;
 use super::webhooks::lost_webhooks;
+use crate::facts::cnpg::Database;
 use crate::facts::{Pod, cnpg};
 
 crate::api::names! {
@@ -23,12 +25,16 @@ crate::api::names! {
         WaitsForNode = "waits-for-node",
         /// Not even this node admits the replacements of these pods.
         MatchesNoNode = "matches-no-node",
+        /// Databases that are left with too few synchronous standbys complete no commit.
+        CommitsWait = "commits-wait",
         /// All backends of these fail-closed webhooks are on the node.
         Webhook = "webhook",
         /// Data in `emptyDir` volumes is lost.
         EmptyDir = "empty-dir",
         /// Pods that surge have no `preStop` hook, so they may exit before the proxies have dropped them.
         NoPreStop = "no-pre-stop",
+        /// Pods that surge have no readiness probe, so their replacements may be Ready before they listen.
+        NoReadinessProbe = "no-readiness-probe",
     }
 }
 
@@ -57,9 +63,13 @@ impl NoteKind {
             Self::BrieflyDown => "has one replica, and is briefly down".to_owned(),
             Self::WaitsForNode => format!("runs only on {node}, and waits for it"),
             Self::MatchesNoNode => format!("matches no node, not even {node}, and stays Pending"),
+            Self::CommitsWait => format!("lacks a synchronous standby without {node}, so its commits wait"),
             Self::Webhook => "webhook that rejects its requests until its backend runs again".to_owned(),
             Self::NoPreStop => {
                 "can lose a few requests if it exits at once, as in a rollout; a preStop sleep prevents that".to_owned()
+            }
+            Self::NoReadinessProbe => {
+                "has no readiness probe, so it is down from its eviction until its replacement listens".to_owned()
             }
             Self::EmptyDir => "loses its emptyDir data".to_owned(),
         }
@@ -77,8 +87,16 @@ pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
             let is_instance = cnpg::instance_of(entry.pod).is_some();
             add(kind, if is_instance { entry.pod.metadata.full_name() } else { workload_name(entry.pod) });
         }
+        if let Ok(Some(database)) = Database::of(view.facts, entry.pod)
+            && commits_wait_until(&database, view.node, view.facts, true, true).is_some()
+        {
+            add(NoteKind::CommitsWait, database.cluster.metadata.full_name());
+        }
         if entry.surge.is_planned() && !entry.pod.has_pre_stop {
             add(NoteKind::NoPreStop, workload_name(entry.pod));
+        }
+        if entry.surge.is_planned() && !entry.pod.has_probe && !has_ready_delay(view, entry.pod) {
+            add(NoteKind::NoReadinessProbe, workload_name(entry.pod));
         }
         if loses_data(entry.pod) {
             let names: Vec<&str> = entry.pod.placement.empty_dirs.iter().map(|dir| dir.name.as_str()).collect();
@@ -94,6 +112,13 @@ pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
         objects: objects.into_iter().collect(),
     };
     found.into_iter().map(note).collect()
+}
+
+/// Whether the pod's Deployment has `minReadySeconds`, for which a surge waits too.
+fn has_ready_delay(view: &DrainView<'_>, pod: &Pod) -> bool {
+    let mut deployments = view.facts.surge_deployments.valid().filter(|one| one.min_ready_seconds > 0);
+    deployments
+        .any(|one| one.metadata.namespace == pod.metadata.namespace && pod.deployment() == Some(&one.metadata.name))
 }
 
 fn downtime(view: &DrainView<'_>, entry: &PodEntry<'_>, has_room: bool) -> Option<NoteKind> {

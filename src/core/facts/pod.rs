@@ -55,6 +55,7 @@ impl Lenient<PodPhase> {
 
 /// A Pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Pod {
     /// Name, namespace, labels, deletion.
     pub metadata: Metadata,
@@ -99,6 +100,8 @@ pub struct Pod {
     pub network_identity: Option<NetworkIdentity>,
     /// Whether a container has a `preStop` hook.
     pub has_pre_stop: bool,
+    /// Whether a readiness or startup probe keeps it from being Ready before it serves.
+    pub has_probe: bool,
     /// The ports of the node on which it listens.
     pub host_ports: Box<[i64]>,
     /// The pod's effective requests. `None` if they cannot be parsed.
@@ -346,7 +349,10 @@ impl Source for Pod {
             volume_servers: VolumeServer::of_pod(&spec)?,
             lasting_volumes: LastingVolume::list(&spec)?,
             network_identity: NetworkIdentity::of(&metadata, &spec)?,
-            has_pre_stop: has_pre_stop(&spec)?,
+            has_pre_stop: all_servers(&spec, |container| {
+                container.object_or_empty("lifecycle")?.has_any_object(&["preStop"])
+            })?,
+            has_probe: all_servers(&spec, |container| container.has_any_object(&["readinessProbe", "startupProbe"]))?,
             host_ports: super::volume_server::host_ports(&spec)?,
             requests: Resources::requested_by(&spec).ok(),
             devices: super::devices::requested_by(&spec).unwrap_or_default(),
@@ -379,13 +385,12 @@ fn controller(fields: &Fields<'_>, metadata: &Metadata) -> Result<Option<OwnerRe
     }))
 }
 
-/// The hook of a sidecar does not delay a container that serves a port.
-fn has_pre_stop(spec: &Fields<'_>) -> Result<bool, Malformed> {
+/// Whether a container passes the test, and so does each one that has a port. The hook or probe of a sidecar says nothing
+/// about the container that serves.
+fn all_servers(spec: &Fields<'_>, test: fn(&Fields<'_>) -> Result<bool, Malformed>) -> Result<bool, Malformed> {
     let mut found = false;
     for container in spec.objects("containers")? {
-        if let Some(lifecycle) = container.optional_object("lifecycle")?
-            && lifecycle.optional_object("preStop")?.is_some()
-        {
+        if test(&container)? {
             found = true;
         } else if !container.objects("ports")?.is_empty() {
             return Ok(false);

@@ -212,3 +212,22 @@ fn surge_without_an_image_on_another_node_blocks() {
     assert!(found[0].is_certain(), "{found:?}");
     assert!(surging_workloads(&world.facts(), &world.settings, now()).is_empty());
 }
+
+#[test]
+fn the_plan_names_a_surge_whose_replacement_is_ready_before_it_listens() {
+    let rows: [(Change, bool); 5] = [
+        (|_| {}, true),
+        (|w| w.pod(json!({"spec": {"containers": [{"readinessProbe": {}}]}})), false),
+        (|w| w.pod(json!({"spec": {"containers": [{"startupProbe": {}}]}})), false),
+        (
+            |w| w.pod(json!({"spec": {"containers": [{"readinessProbe": {}}, {"ports": [{"containerPort": 80}]}]}})),
+            true,
+        ),
+        (|w| w.deployment(json!({"spec": {"minReadySeconds": 30}})), false),
+    ];
+    for (change, is_named) in rows {
+        let plan = World::new(change).plan();
+        assert!(plan.contains(SURGES), "{plan}");
+        assert_eq!(plan.contains("has no readiness probe"), is_named, "{plan}");
+    }
+}
