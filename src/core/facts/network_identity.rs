@@ -29,6 +29,8 @@ pub enum NetworkIdentity {
     Address,
     /// It is on a network of Multus, whose definition can have a static address.
     Attachment,
+    /// A container keeps the state of Tailscale, which includes its node key, in a Secret with a fixed name.
+    Tailscale,
     /// `spec.hostNetwork`
     HostNetwork,
     /// `spec.hostname` or `spec.hostnameOverride`
@@ -36,6 +38,9 @@ pub enum NetworkIdentity {
 }
 
 impl NetworkIdentity {
+    /// The variable that names the Secret with the state of Tailscale.
+    pub const TAILSCALE_SECRET: &str = "TS_KUBE_SECRET";
+
     /// Whether this annotation of a pod is read.
     pub fn reads(annotation: &str) -> bool {
         ADDRESSES.contains(&annotation) || NETWORKS.contains(&annotation)
@@ -48,6 +53,8 @@ impl NetworkIdentity {
             Some(Self::Address)
         } else if !networks.is_empty() {
             Some(Self::Attachment)
+        } else if has_tailscale_state(spec)? {
+            Some(Self::Tailscale)
         } else if spec.optional_bool("hostNetwork")? == Some(true) {
             Some(Self::HostNetwork)
         } else {
@@ -68,10 +75,25 @@ impl std::fmt::Display for NetworkIdentity {
         f.write_str(match self {
             Self::Address => "has a fixed IP or MAC address",
             Self::Attachment => "may have a fixed address on a Multus network",
+            Self::Tailscale => "has a fixed Tailscale identity",
             Self::HostNetwork => "uses the network of its node",
             Self::HostName => "has a fixed host name",
         })
     }
+}
+
+/// A name that refers to another variable, such as `$(POD_NAME)`, differs between pods.
+fn has_tailscale_state(spec: &Fields<'_>) -> Result<bool, Malformed> {
+    for container in spec.objects("initContainers")?.iter().chain(&spec.objects("containers")?) {
+        for variable in container.objects("env")? {
+            if variable.optional_str("name")? == Some(NetworkIdentity::TAILSCALE_SECRET)
+                && variable.optional_str("value")?.is_some_and(|name| !name.is_empty() && !name.contains("$("))
+            {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
 }
 
 fn annotations<'a>(metadata: &Fields<'a>, keys: &[&str]) -> Result<Vec<&'a str>, Malformed> {

@@ -38,7 +38,18 @@ pub fn reduced(spec: &SourceSpec, object: &Value) -> Value {
     saved["apiVersion"] = json!(spec.api_version());
     saved["kind"] = json!(spec.kind);
     if spec.is_same_kind(&Pod::SPEC) {
-        containers(saved.get_mut("spec"), |_| Container::default());
+        containers(saved.get_mut("spec"), |container| {
+            let env = container.env.iter().filter(|(name, _)| name == NetworkIdentity::TAILSCALE_SECRET);
+            Container { env: env.cloned().collect(), ..Container::default() }
+        });
+        for container in entries(saved.pointer_mut("/spec/initContainers")) {
+            if let Some(env) = container.get_mut("env").and_then(Value::as_array_mut) {
+                // An entry without a text as its name is malformed and must stay so.
+                env.retain(|variable| {
+                    variable["name"].as_str().is_none_or(|name| name == NetworkIdentity::TAILSCALE_SECRET)
+                });
+            }
+        }
         // A termination message can be the end of the container's log.
         for list in ["/status/containerStatuses", "/status/initContainerStatuses"] {
             for status in entries(saved.pointer_mut(list)) {

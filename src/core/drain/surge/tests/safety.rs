@@ -43,6 +43,10 @@ impl World {
         self.pod(json!({"metadata": {"annotations": {key: value}}}));
     }
 
+    fn tailscale(&mut self, list: &str, secret: &str) {
+        self.pod(json!({"spec": {list: [{"env": [{"name": "TS_KUBE_SECRET", "value": secret}]}]}}));
+    }
+
     fn max_unavailable(&mut self, value: Value) {
         self.deployment(json!({"spec": {"strategy": {"rollingUpdate": {"maxUnavailable": value}}}}));
     }
@@ -125,6 +129,10 @@ fn pod_needs_no_fixed_identity_and_a_rollout_that_waits() {
         ("requested from it", |w| w.deployment(json!({"spec": {"template": {"metadata": {"annotations": {OVN: "10.0.0.53"}}}}})), ADDRESS, ADDRESS),
         ("the host network", |w| w.pod(json!({"spec": {"hostNetwork": true}})), "network of its node", SURGES),
         ("a host name", |w| w.pod(json!({"spec": {"hostname": "web"}})), "fixed host name", SURGES),
+        ("Tailscale", |w| w.tailscale("containers", "state"), "a fixed Tailscale identity", SURGES),
+        ("as a sidecar", |w| w.tailscale("initContainers", "state"), "a fixed Tailscale identity", SURGES),
+        ("without a state", |w| w.tailscale("containers", ""), SURGES, SURGES),
+        ("with a state for each pod", |w| w.tailscale("containers", "ts-$(POD_NAME)"), SURGES, SURGES),
         ("maxUnavailable 0", |w| w.max_unavailable(json!(0)), SURGES, SURGES),
         ("maxUnavailable 99%", |w| w.max_unavailable(json!("99%")), SURGES, SURGES),
         ("maxUnavailable 1", |w| w.max_unavailable(json!(1)), STOPS_FIRST, SURGES),
