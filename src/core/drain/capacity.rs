@@ -1,4 +1,4 @@
-//! Estimates whether pods fit on the other nodes, by their requests and scheduling constraints.
+//! Estimates whether pods fit on the other nodes, by their number, requests and scheduling constraints.
 
 use std::cmp::Reverse;
 
@@ -21,20 +21,42 @@ pub(super) fn with_requests(pod: &Pod) -> Option<(&Pod, Resources)> {
     pod.requests.filter(|requests| *requests != Resources::default()).map(|requests| (pod, requests))
 }
 
+/// What is left of a node.
+#[derive(Debug, Clone, Copy)]
+struct Room {
+    resources: Resources,
+    pods: u64,
+}
+
+impl Room {
+    fn of(node: &Node) -> Option<Self> {
+        Some(Self { resources: node.allocatable?, pods: node.max_pods.unwrap_or(u64::MAX) })
+    }
+
+    const fn can_fit(self, requests: Resources) -> bool {
+        self.pods > 0 && self.resources.can_fit(requests)
+    }
+
+    fn take(&mut self, requests: Resources) {
+        self.resources = self.resources.combine(requests, u64::saturating_sub);
+        self.pods = self.pods.saturating_sub(1);
+    }
+}
+
 /// The other Ready, schedulable nodes with their unrequested resources.
 #[derive(Debug, Clone)]
-pub struct FreeCapacity<'a>(std::collections::BTreeMap<&'a str, (&'a Node, Resources)>);
+pub struct FreeCapacity<'a>(std::collections::BTreeMap<&'a str, (&'a Node, Room)>);
 
 impl<'a> FreeCapacity<'a> {
     /// The capacity of empty nodes. `None` if that of one is unknown.
     pub fn of(nodes: impl IntoIterator<Item = &'a Node>, target: &str) -> Option<Self> {
         let others = nodes.into_iter().filter(|node| is_destination(node, target));
-        let free = others.map(|node| Some((node.metadata.name.as_str(), (node, node.allocatable?))));
+        let free = others.map(|node| Some((node.metadata.name.as_str(), (node, Room::of(node)?))));
         free.collect::<Option<_>>().map(Self)
     }
 
     /// What the pods of the other nodes leave free. `None` if that is unknown or not checked.
-    pub(super) fn observed(view: &DrainView<'a>) -> Option<Self> {
+    pub fn observed(view: &DrainView<'a>) -> Option<Self> {
         let facts = view.facts;
         facts.other_pods.known().filter(|_| view.checks_capacity)?;
         Self::of(facts.nodes.valid(), view.node)?.without(facts.other_pods.valid())
@@ -45,7 +67,7 @@ impl<'a> FreeCapacity<'a> {
         for pod in pods {
             let node = pod.node_name.as_deref().filter(|_| !pod.is_finished());
             if let Some((_, left)) = node.and_then(|node| self.0.get_mut(node)) {
-                *left = left.combine(pod.requests?, u64::saturating_sub);
+                left.take(pod.requests?);
             }
         }
         Some(self)
@@ -68,11 +90,23 @@ impl<'a> FreeCapacity<'a> {
             let constraints = Constraints::of(pod, facts);
             let nodes = self.0.values_mut().filter(|(node, _)| may_use(pod, node));
             let fitting = nodes.filter(|(node, left)| constraints.allow(node, Taints::All) && left.can_fit(requests));
-            let Some((_, left)) = fitting.min_by_key(|(_, left)| left.bytes) else { return true };
-            *left = left.combine(requests, u64::saturating_sub);
+            let Some((_, left)) = fitting.min_by_key(|(_, left)| left.resources.bytes) else { return true };
+            left.take(requests);
             false
         });
         pods
+    }
+
+    /// The pod with its requests, if its room is in question. One without requests needs only a place among the pods of
+    /// a node that admits it.
+    pub fn demand<'p>(&self, pod: &'p Pod, facts: &Facts) -> Option<(&'p Pod, Resources)> {
+        with_requests(pod).or_else(|| Some(pod).zip(pod.requests).filter(|_| self.admits(pod, facts)))
+    }
+
+    /// Whether a node that admits the pod has the resources for it, even if it may run no more pods.
+    pub fn has_resources_for(&self, pod: &Pod, requests: Resources, facts: &Facts) -> bool {
+        let constraints = Constraints::of(pod, facts);
+        self.0.values().any(|(node, left)| constraints.allow(node, Taints::All) && left.resources.can_fit(requests))
     }
 
     /// Whether a node admits the pod, regardless of its requests.

@@ -54,6 +54,8 @@ pub struct Node {
     pub pod_cidrs: Vec<String>,
     /// `status.allocatable`. `None` if it is missing or invalid.
     pub allocatable: Option<Resources>,
+    /// `status.allocatable.pods`. `None` if it is missing or invalid.
+    pub max_pods: Option<u64>,
     /// Its extended resources and huge pages. Empty if they are invalid.
     pub devices: Devices,
     /// The manager that owns `spec.unschedulable` (`metadata.managedFields`), if the document shows it.
@@ -280,6 +282,7 @@ impl Source for Node {
             external_ips: addresses(&status, "ExternalIP")?,
             pod_cidrs: spec.strings("podCIDRs")?,
             allocatable: status.object("allocatable").and_then(|all| Resources::of(&all)).ok(),
+            max_pods: status.object("allocatable").ok().and_then(|all| super::resources::pod_limit(&all)),
             devices: Devices::of(&status).unwrap_or_default(),
             unschedulable_manager: unschedulable_manager(&root.object("metadata")?)?,
             local_images: LocalImages::of(&status),

@@ -74,6 +74,11 @@ pub(super) fn parse_quantity(text: &str, scale: f64) -> Option<u64> {
     (value >= 0.0).then(|| value.round() as u64)
 }
 
+/// The number of pods in a node's ResourceList, if it is valid.
+pub(super) fn pod_limit(list: &Fields<'_>) -> Option<u64> {
+    parse_quantity(&list.optional_int_or_string("pods").ok()??, 1.0)
+}
+
 fn requests(of: &Fields<'_>) -> Result<Resources, Malformed> {
     of.optional_object("resources")?.map_or(Ok(Resources::default()), |resources| resource_list(&resources, "requests"))
 }

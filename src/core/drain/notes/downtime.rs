@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use crate::drain::capacity::{FreeCapacity, with_requests};
+use crate::drain::capacity::FreeCapacity;
 use crate::drain::classify::Disposition;
 use crate::drain::database::switches_over;
 use crate::drain::destination::Destination;
@@ -137,7 +137,7 @@ pub(super) fn without_room<'a>(view: &'a DrainView<'_>) -> BTreeSet<&'a String> 
     let Some(mut free) = FreeCapacity::observed(view) else { return found };
     for surges in [true, false] {
         let moving = view.to_evict().filter(|entry| entry.surge.is_planned() == surges && entry.pod.would_move());
-        let pods = moving.filter_map(|entry| with_requests(entry.pod)).collect();
+        let pods = moving.filter_map(|entry| free.demand(entry.pod, view.facts)).collect();
         found.extend(free.place(pods, view.facts).into_iter().map(|(pod, _)| &pod.metadata.uid));
     }
     found

@@ -32,7 +32,7 @@ pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: 
     for entry in view.to_evict().filter(|entry| view.destination(entry) == Destination::SameNode) {
         moving.retain(|pod| !std::ptr::eq(*pod, entry.pod));
     }
-    capacity::check(draft, input, moving).is_some()
+    capacity::check(draft, input, view, moving).is_some()
 }
 
 /// Reads a complete list, or adds a warning. As with policy `warn`, an unknown is no more severe than the worst known

@@ -192,3 +192,18 @@ fn capacity_on_other_nodes() {
         assert!(finding.message.ends_with("capacity on other nodes was not checked"), "{finding:?}");
     }
 }
+
+#[test]
+fn a_pod_without_requests_needs_a_node_below_its_limit_of_pods() {
+    let mut world = world();
+    let mut other = pod("c");
+    other["spec"]["nodeName"] = json!("worker1");
+    world.of(OtherPods).push(other);
+    for (node, pods) in world.of(Nodes).iter_mut().zip(["1", "9", "0"]) {
+        node["status"]["allocatable"] = json!({"cpu": "2", "memory": "3Gi", "pods": pods});
+    }
+
+    let fixes = [(Nodes, "/status/allocatable/pods", json!("2")), (OtherPods, "/status/phase", json!("Failed"))];
+    warns(&world, "", Reason::NoRoomElsewhere, &fixes);
+    assert!(evaluate(&world, "").message.ends_with("because they reach their limit of pods"));
+}
