@@ -1,8 +1,9 @@
 //! Checks Longhorn's nodes and their disks.
 
-use super::system::{Selection, System, not_true};
+use super::scheduler::Scheduler;
+use super::system::{Selection, System, label, not_true};
 use crate::api::{Evidence, Moment, Reason, Status};
-use crate::facts::longhorn::{Disk, Node};
+use crate::facts::longhorn::{Disk, Node, Replica, Volume};
 use crate::gates::Problem;
 
 pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
@@ -120,16 +121,34 @@ fn evicting(system: &System<'_>, member: &Node) -> Option<Problem> {
     let name = &member.metadata.name;
     let here = || system.replicas_on(name).iter();
     let from_disk = |disk: &&Disk| disk.eviction_requested && here().any(|replica| disk.may_hold(replica));
-    let (field, from, count) = if member.eviction_requested && here().next().is_some() {
-        ("spec.evictionRequested".to_owned(), name.clone(), here().count())
+    let (field, from, replicas): (_, _, Vec<&Replica>) = if member.eviction_requested && here().next().is_some() {
+        ("spec.evictionRequested".to_owned(), name.clone(), here().copied().collect())
     } else if member.auto_evicting {
-        ("status.autoEvicting".to_owned(), name.clone(), here().count())
+        ("status.autoEvicting".to_owned(), name.clone(), here().copied().collect())
     } else {
         let disk = member.disks.iter().find(from_disk)?;
-        let count = here().filter(|replica| disk.may_hold(replica)).count();
-        (format!("spec.disks[{}].evictionRequested", disk.name), format!("disk {} on {name}", disk.name), count)
+        let on_disk = here().copied().filter(|replica| disk.may_hold(replica)).collect();
+        (format!("spec.disks[{}].evictionRequested", disk.name), format!("disk {} on {name}", disk.name), on_disk)
     };
-    let message = format!("Longhorn is evicting replicas from {from} ({count} remaining)");
+
+    let message = format!("Longhorn is evicting replicas from {from} ({} remaining)", replicas.len());
     let evidence = Evidence::new(object(member), field, "true", "false, or no replicas remaining");
-    Some(Problem::block(Reason::LonghornEvicting, message, evidence))
+    // The drain policy withdraws its own request at the uncordon.
+    let is_requested = member.eviction_requested || !member.auto_evicting;
+    let Some(volume) = replicas.iter().filter(|_| is_requested).find_map(|replica| stranded(system, replica)) else {
+        return Some(Problem::block(Reason::LonghornEvicting, message, evidence));
+    };
+    let message = format!("{message}, but no other node or disk can take that of volume {}", label(volume));
+    let needs = format!("the eviction request of {from} to be withdrawn, or another node or disk");
+    Some(Problem::block(Reason::LonghornEvicting, message, evidence).needs(needs).lasting())
+}
+
+/// The volume of an evicted replica, if it has too few others and Longhorn can schedule no more.
+fn stranded<'a>(system: &System<'a>, replica: &Replica) -> Option<&'a Volume> {
+    let volume = system.volume(&replica.volume)?;
+    let others = system.replicas_of(volume).iter().filter(|other| other.metadata.name != replica.metadata.name);
+    let placed = others.filter(|other| !other.node.is_empty() && other.failed_at.is_none());
+    let locations: Vec<_> = placed.map(|other| (other.node.as_str(), other.disk.as_str())).collect();
+    let has_enough = i64::try_from(locations.len()).is_ok_and(|count| count >= volume.number_of_replicas);
+    (!has_enough && Scheduler::new(system).place(volume, &locations, true).is_err()).then_some(volume)
 }

@@ -187,7 +187,9 @@ fn rebuilding(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -> Vec<
 pub(super) fn pending_eviction(view: &VolumeState<'_, '_>, state: &ReplicaState<'_>) -> Problem {
     let what = format!("has a replica that is marked for eviction: {}", format_locations(view, std::iter::once(state)));
     let evidence = view.evidence(format!("{} evictionRequested", state.object.metadata.name), "true", "false");
+    // Whether the replica has anywhere to go is for gate `longhorn-system` to say.
     view.block(Reason::LonghornVolumeRebuilding, &what, evidence)
+        .with_outlook(Remediation::of(Reason::LonghornEvicting))
 }
 
 fn rebuild_problem(view: &VolumeState<'_, '_>, engine: &Engine, name: &str, seen_as: &str) -> Problem {

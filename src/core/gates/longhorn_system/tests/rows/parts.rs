@@ -91,7 +91,8 @@ pub(super) const MEMBERS: &[Row] = &[
         start,
         Block,
         LonghornEvicting,
-        "Longhorn is evicting replicas from worker3 (3 remaining)",
+        "Longhorn is evicting replicas from worker3 (3 remaining), but no other node or disk can take that of volume \
+         pvc-a (media/pvc-a)",
     ),
     (
         "a disk is being emptied",
@@ -99,7 +100,8 @@ pub(super) const MEMBERS: &[Row] = &[
         start,
         Block,
         LonghornEvicting,
-        "Longhorn is evicting replicas from disk default on worker3 (3 remaining)",
+        "Longhorn is evicting replicas from disk default on worker3 (3 remaining), but no other node or disk can take \
+         that of volume pvc-a (media/pvc-a)",
     ),
     (
         "a policy empties a node by itself",
