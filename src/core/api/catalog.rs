@@ -375,7 +375,7 @@ macro_rules! reason_table {
         ControlLoopDown: Cluster, Perhaps, Exemptible, [], "a running scheduler and controller manager";
         /// A webhook that fails closed and intercepts pods has no ready backend.
         WebhookUnavailable: Cluster, Perhaps, Exemptible, [], "a ready webhook backend, or the webhook to be removed";
-        /// A CSI plugin, DNS cache or Service proxy is not Ready on a node.
+        /// A CSI plugin, DNS cache, Service proxy or load balancer is not Ready on a node.
         NodeServiceNotReady: Cluster, Perhaps, Exemptible, [], "a Ready pod of the DaemonSet on that node";
         /// The API server rejects the new pods of a ReplicaSet that has a pod on the target.
         PodCreationRejected: Cluster, No, Exemptible, [], "a pod template that admission accepts";

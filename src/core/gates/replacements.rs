@@ -5,6 +5,7 @@
 //! - Start: no fail-closed webhook would reject the replacements, now or once its own pods are evicted. The nodes that
 //!   can receive the replacements have the storage, DNS and network services that they need. The ReplicaSets of the
 //!   evicted pods can create pods, and Longhorn's attacher runs.
+//! - Start of any reboot, as a warning: another node has a Ready pod of kube-vip or of MetalLB's speaker.
 //! - Settle and post-check: the same for any pod on any node. A failure that existed at the start only warns.
 //!
 //! Why: running pods need none of these, so a cluster looks healthy without them until the first eviction
@@ -20,6 +21,7 @@
 //! `NodeServiceNotReady.md`, `PodCreationRejected.md`
 
 mod admission;
+mod announcers;
 mod control_loops;
 pub(super) mod controllers;
 pub(super) mod node_services;
@@ -88,6 +90,9 @@ enum Pods<'p, 'a> {
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Replacements, input);
+    if input.moment == Moment::Start && input.scope.reboots {
+        announcers::check(&mut draft, input);
+    }
     if input.strategy == Strategy::CordonOnly {
         return draft.not_applicable(Reason::Passed, "cordon-only evicts no pods, so none needs a replacement");
     }
@@ -118,6 +123,7 @@ fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> 
     let mut scratch = Draft::new(GateId::Replacements, no_target);
     let is_uniform = admission::read(&mut scratch, no_target).is_empty()
         && node_services::read(&mut scratch, no_target).is_empty()
+        && announcers::down_to_one(no_target.facts).next().is_none()
         && Failing::read(&mut scratch, no_target).is_empty();
     is_uniform.then(|| vec![check(no_target); inputs.len()])
 }

@@ -431,3 +431,30 @@ pub(in crate::gates) fn tables() -> Vec<Table> {
         controllers_of_single_pods(),
     ]
 }
+
+#[test]
+fn the_last_ready_pod_that_announces_addresses_warns() {
+    let rows = [
+        ("ghcr.io/kube-vip/kube-vip:v0.8.9", 1, "True", Warn),
+        ("quay.io/metallb/speaker:v0.15.2", 1, "True", Warn),
+        ("ghcr.io/kube-vip/kube-vip:v0.8.9", 2, "True", Pass),
+        ("ghcr.io/kube-vip/kube-vip:v0.8.9", 1, "False", Pass),
+        ("example.com/exporter:1", 1, "True", Pass),
+    ];
+    for (image, ready, is_ready_here, expected) in rows {
+        let mut world = world();
+        world.of(DaemonSets).push(json!({
+            "metadata": {"name": "vip", "namespace": "kube-system", "uid": "vip"},
+            "spec": {"template": {"spec": {"containers": [{"name": "vip", "image": image}]}}},
+            "status": {"desiredNumberScheduled": 3, "numberReady": ready},
+        }));
+        let owner = json!({"kind": "DaemonSet", "name": "vip", "uid": "vip", "controller": true});
+        world.of(TargetPods).push(json!({
+            "metadata": {"name": "vip-a", "namespace": "kube-system", "ownerReferences": [owner]},
+            "spec": {"nodeName": "worker2"},
+            "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": is_ready_here}]},
+        }));
+        let finding = world.case().evaluate(&GATE);
+        assert_eq!(finding.status, expected, "{image} {ready} {is_ready_here}: {}", finding.message);
+    }
+}

@@ -1,0 +1,30 @@
+//! Warns if the node has the last Ready pod of a DaemonSet that announces addresses, such as that of the API.
+
+use crate::api::{Evidence, Reason};
+use crate::facts::{DaemonSet, Facts};
+use crate::gates::{Draft, GateInput};
+
+/// Parts of the image names of kube-vip and of MetalLB's speaker.
+const IMAGES: [&str; 3] = ["kube-vip", "metallb/speaker", "metallb-speaker"];
+
+/// The announcing DaemonSets of which one pod is Ready, although there should be more.
+pub(super) fn down_to_one(facts: &Facts) -> impl Iterator<Item = &DaemonSet> {
+    let announces = |set: &&DaemonSet| {
+        set.containers.iter().any(|container| IMAGES.iter().any(|image| container.image.contains(image)))
+    };
+    facts.daemon_sets.valid().filter(|set| set.ready == 1 && set.lacks_pods()).filter(announces)
+}
+
+pub(super) fn check(draft: &mut Draft<'_>, input: &GateInput<'_>) {
+    let target = input.target;
+    for set in down_to_one(input.facts) {
+        if set.pods_by_node(input.facts.target_pods.valid()).get(target).is_some_and(|pod| pod.is_ready()) {
+            let object = format!("DaemonSet {}", set.metadata.full_name());
+            let message = format!(
+                "{object} is Ready only on {target}, so the addresses that it announces are unreachable during the reboot"
+            );
+            let evidence = Evidence::new(object, format!("Ready pods outside {target}"), "0", ">= 1");
+            draft.warn(Reason::NodeServiceNotReady, message, evidence);
+        }
+    }
+}
