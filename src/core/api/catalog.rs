@@ -392,10 +392,14 @@ macro_rules! reason_table {
         DatabasePrimaryOnTarget: Target, Perhaps, Protected, [], "a switchover to another node";
         /// A PostgreSQL cluster is unavailable while the node is down.
         DatabaseGoesDown: Target, No, Exemptible, [], "an instance on another node";
-        /// The CloudNativePG operator has no Ready pod, and the target has a PostgreSQL instance.
-        DatabaseOperatorNotReady: Target, Perhaps, Protected, [], "a Ready pod of the CloudNativePG operator";
+        /// The CloudNativePG operator or its plugin has no Ready pod, and the target has a PostgreSQL instance.
+        DatabaseOperatorNotReady: Target, Perhaps, Protected, [], "a Ready pod of the CloudNativePG operator and its plugins";
         /// Reconciliation is disabled for a PostgreSQL cluster with an instance on the target.
         DatabaseNotReconciled: Target, No, Protected, [], "the annotation cnpg.io/reconciliationLoop to be removed";
+        /// A PostgreSQL cluster cannot archive its WAL.
+        DatabaseArchivingFails: Target, Perhaps, Exemptible, [], "a WAL archive that accepts files again";
+        /// A PostgreSQL standby is on an earlier timeline than its primary.
+        DatabaseStandbyDiverged: Target, Perhaps, Exemptible, [], "the standby to follow its primary, or a new one";
 
         // network-agent
         /// A node's network agent is not Ready, or missing.

@@ -75,6 +75,8 @@ macro_rules! source_table {
         CnpgPods = "cnpg-pods", cnpg_pods: Pod, CNPG, Dependent, Required;
         /// The ReplicaSets of the CloudNativePG operator. Read only if a CloudNativePG cluster exists.
         CnpgOperators = "cnpg-operators", cnpg_operators: ReplicaSet, CNPG_OPERATORS, FollowUp, Required;
+        /// The EndpointSlices of CloudNativePG's plugins. Read only if a CloudNativePG cluster uses a plugin.
+        CnpgPlugins = "cnpg-plugins", cnpg_plugins: EndpointSlice, OF_CNPG_PLUGINS, FollowUp, Optional;
         /// PersistentVolumes. Read only if a request examines its host, a pod on the target has a claim or may serve
         /// one, a CSI plugin lacks pods, or a Longhorn volume is read-only.
         PersistentVolumes = "persistent-volumes", persistent_volumes: PersistentVolume, SPEC, FollowUp, Required;

@@ -114,7 +114,7 @@ impl<'a> DrainView<'a> {
         };
         postponed::order(&mut view);
         servers::order(&mut view.entries, facts, input.node);
-        database::order(&mut view.entries);
+        database::order(&mut view.entries, facts);
         view.entries.sort_by(|a, b| sort_key(a).cmp(&sort_key(b)));
         surge::assess(&mut view, input);
         Ok(view)

@@ -1,11 +1,12 @@
 //! The order in which a CloudNativePG database leaves a node: its standbys one at a time, then the former primary once
-//! another instance serves writes, then the operator.
+//! another instance serves writes, then the operator and its plugins.
 //!
 //! The cordon makes the operator switch over, but not while a standby shares the primary's node
 //! (`setPrimaryOnSchedulableNode`). Budgets do not ensure this order: they can be disabled, and none selects the former
 //! primary during the switchover. An evicted primary refuses new connections until its last one closes, and only the
 //! operator recreates an instance and labels the new primary for the Service.
 
+mod commits;
 mod successor;
 #[cfg(test)]
 mod tests;
@@ -18,13 +19,14 @@ use super::view::{DrainView, PodEntry, current};
 use super::waves::{Wave, WaveKind};
 use crate::api::SourceId;
 use crate::facts::cnpg::{self, Cluster, Database};
-use crate::facts::{Observation, Pod, PodPhase, Source as _};
+use crate::facts::{Facts, Observation, Pod, PodPhase, Source as _};
 use crate::mutant;
+pub use commits::commits_wait_until;
 pub use successor::has_successor;
 use successor::{is_fit, may_take_over};
 
 /// The sources of the waits.
-pub const DATABASE_READS: [SourceId; 2] = [SourceId::CnpgClusters, SourceId::CnpgPods];
+pub const DATABASE_READS: [SourceId; 3] = [SourceId::CnpgClusters, SourceId::CnpgPods, SourceId::CnpgPlugins];
 
 /// The assumed time in seconds for an instance without clients to stop. Its grace period is 30 minutes by default.
 const STOP_SECONDS: i64 = 30;
@@ -77,19 +79,25 @@ pub(super) fn cluster_of_instance(pod: &Pod) -> Option<String> {
 }
 
 /// Whether the pod's eviction depends on [`DATABASE_READS`].
-pub(super) fn is_ordered(pod: &Pod) -> bool {
-    is_instance(pod) || cnpg::is_operator(&pod.metadata)
+pub(super) fn is_ordered(pod: &Pod, facts: &Facts) -> bool {
+    is_instance(pod) || cnpg::is_part_of_operator(pod, facts) || unknown_plugins(facts).is_some()
+}
+
+/// Why it is unknown which pods are plugins, if a cluster has one.
+fn unknown_plugins(facts: &Facts) -> Option<&str> {
+    let Observation::Failed { detail, .. } = &facts.cnpg_plugins else { return None };
+    facts.cnpg_clusters.valid().any(|cluster| !cluster.plugins.is_empty()).then_some(detail)
 }
 
 fn is_instance(pod: &Pod) -> bool {
     cnpg::instance_of(pod).is_some()
 }
 
-/// Moves the operator to a wave after that of the last instance.
-pub(super) fn order(entries: &mut [PodEntry<'_>]) {
+/// Moves the operator and its plugins to a wave after that of the last instance.
+pub(super) fn order(entries: &mut [PodEntry<'_>], facts: &Facts) {
     let last = entries.iter().filter(|entry| is_instance(entry.pod)).filter_map(PodEntry::wave).max();
     let Some(last) = last else { return };
-    for entry in entries.iter_mut().filter(|entry| cnpg::is_operator(&entry.pod.metadata)) {
+    for entry in entries.iter_mut().filter(|entry| cnpg::is_part_of_operator(entry.pod, facts)) {
         if let Disposition::Evict(wave) = &mut entry.disposition {
             *wave = (*wave).max(Wave { kind: WaveKind::DatabaseOperator, ..last });
         }
@@ -104,11 +112,11 @@ pub(super) fn wait(view: &DrainView<'_>, pod: &Pod, now: Timestamp) -> Option<Da
             Err(source) => Some(unreadable(view, now).unwrap_or_else(|| malformed(source))),
             Ok(database) => unreadable(view, now).or_else(|| instance_wait(view, pod, &database?)),
         }
-    } else if cnpg::is_operator(&pod.metadata) && pod.is_ready() {
+    } else if cnpg::is_part_of_operator(pod, view.facts) && pod.is_ready() {
         mutant!(EvictsOperatorEarly => return None);
         unreadable(view, now).or_else(|| operator_wait(view).map(DatabaseWait::Operator))
     } else {
-        None
+        unknown_plugins(view.facts).map(|why| DatabaseWait::Unknown(format!("cannot read their plugins: {why}")))
     }
 }
 

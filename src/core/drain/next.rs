@@ -111,7 +111,7 @@ pub fn next_step(view: &DrainView<'_>, history: &EvictionHistory, now: Timestamp
     let is_drained = to_evict.is_empty();
     waits.extend(view.returned().filter_map(|entry| Some((entry, queues.check_returned(entry, is_drained)?))));
     let reasons: Vec<_> = waits.iter().map(|(entry, why)| (*entry, why)).collect();
-    found.triggers = DrainTriggers::of(&reasons);
+    found.triggers = DrainTriggers::of(&reasons, view.facts);
     found.dead_ends = dead_end::find(view, &reasons, now);
     for (entry, why) in waits {
         found.wake_at = earliest(found.wake_at, wake_time(&why));

@@ -9,6 +9,7 @@ use super::surge;
 use super::surge_state::Surge;
 use super::view::PodEntry;
 use super::wait::WaitReason;
+use crate::facts::Facts;
 
 /// What a drain is waiting for. Other changes to pods or budgets cannot affect the next eviction.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -53,7 +54,7 @@ impl DrainTriggers {
     }
 
     /// Derives the triggers from the remaining pods and their wait reasons.
-    pub(super) fn of(waiting: &[(&PodEntry<'_>, &WaitReason)]) -> Self {
+    pub(super) fn of(waiting: &[(&PodEntry<'_>, &WaitReason)], facts: &Facts) -> Self {
         let storage = waiting.iter().all(|(entry, why)| entry.operator == Some(Operator::Longhorn) && why.is_budget());
         let mut triggers = Self { all_leaving: true, storage: storage && !waiting.is_empty(), ..Self::default() };
         // The current wave. The next one can start once its pods are gone.
@@ -66,7 +67,7 @@ impl DrainTriggers {
             // An eviction that fails is sent again.
             if !entry.pod.is_terminating() {
                 triggers.replicas |= of_a_set || entry.pod.is_controlled_by("ReplicaSet");
-                triggers.databases |= database::is_ordered(entry.pod);
+                triggers.databases |= database::is_ordered(entry.pod, facts);
                 triggers.claims |= entry.pod.placement.lasting_claims().next().is_some();
             }
             if why.is_leaving() {

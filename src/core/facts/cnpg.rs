@@ -1,7 +1,7 @@
 //! CloudNativePG clusters (`postgresql.cnpg.io/v1`).
 //!
-//! Fields with `omitempty` default to zero or empty, as documented on each field. Every such default blocks a run
-//! instead of allowing it.
+//! Fields with `omitempty` default to zero or empty, as documented on each field. Unless it stands for a feature
+//! that is not in use, such a default blocks a run instead of allowing it.
 
 mod database;
 
@@ -10,10 +10,12 @@ use jiff::Timestamp;
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, TriState};
 use crate::api::SourceId;
-pub use database::{Database, cluster_of, has_primary_role, instance_of, is_operator, role};
+pub use database::{Database, cluster_of, has_primary_role, instance_of, is_operator, is_part_of_operator, role};
 
 /// The operator's label `app.kubernetes.io/name`.
 pub const OPERATOR: &str = "cloudnative-pg";
+/// The label with which a Service, and so its EndpointSlices, names the plugin that it serves.
+pub const PLUGIN_LABEL: &str = "cnpg.io/pluginName";
 /// The default of `spec.smartShutdownTimeout`.
 const DEFAULT_SMART_SHUTDOWN_SECONDS: i64 = 180;
 
@@ -48,6 +50,12 @@ pub struct Cluster {
     pub target_since: Option<Timestamp>,
     /// `spec.smartShutdownTimeout`: how long a stopping instance waits for its clients, while it refuses new ones.
     pub smart_shutdown_seconds: i64,
+    /// How many of its own standbys must acknowledge each commit, according to `spec.postgresql.synchronous`.
+    pub required_standbys: i64,
+    /// The names of the enabled `spec.plugins`.
+    pub plugins: Vec<String>,
+    /// The instances that report an earlier timeline than `status.timelineID`.
+    pub on_earlier_timeline: Vec<String>,
     /// `status.conditions`
     pub conditions: Vec<Condition>,
 }
@@ -59,6 +67,12 @@ impl Cluster {
     /// Returns the status of the Ready condition, if present.
     pub fn ready(&self) -> Option<TriState> {
         self.conditions.iter().find(|condition| condition.kind == "Ready").map(|condition| condition.status)
+    }
+
+    /// The condition `ContinuousArchiving`, if the last attempt to archive a WAL file has failed.
+    pub fn archiving_failure(&self) -> Option<&Condition> {
+        let has_failed = |one: &&Condition| one.kind == "ContinuousArchiving" && one.status == TriState::False;
+        self.conditions.iter().find(has_failed)
     }
 
     /// Whether a switchover or a failover is in progress.
@@ -122,8 +136,43 @@ impl Source for Cluster {
             current_since: time("currentPrimaryTimestamp"),
             target_since: time("targetPrimaryTimestamp"),
             smart_shutdown_seconds: smart_shutdown.unwrap_or(DEFAULT_SMART_SHUTDOWN_SECONDS).max(0),
+            required_standbys: required_standbys(&spec)?,
+            plugins: plugins(&spec)?,
+            on_earlier_timeline: status.map_or_else(|| Ok(Vec::new()), on_earlier_timeline)?,
             conditions: status.map_or_else(|| Ok(Vec::new()), Condition::list)?,
             metadata,
         })
     }
+}
+
+/// With `dataDurability: preferred`, and with the older `minSyncReplicas`, the operator requires only the standbys that
+/// are Ready. Standbys outside the cluster are assumed to be up.
+fn required_standbys(spec: &Fields<'_>) -> Result<i64, Malformed> {
+    let Some(synchronous) = spec.object_or_empty("postgresql")?.optional_object("synchronous")? else { return Ok(0) };
+    if synchronous.optional_str("dataDurability")? == Some("preferred") {
+        return Ok(0);
+    }
+    let external = synchronous.strings("standbyNamesPre")?.len() + synchronous.strings("standbyNamesPost")?.len();
+    Ok(synchronous.i64("number")?.saturating_sub(i64::try_from(external).unwrap_or(i64::MAX)).max(0))
+}
+
+fn plugins(spec: &Fields<'_>) -> Result<Vec<String>, Malformed> {
+    let mut names = Vec::new();
+    for plugin in spec.objects("plugins")? {
+        if plugin.optional_bool("enabled")? != Some(false) {
+            names.push(plugin.str("name")?.to_owned());
+        }
+    }
+    Ok(names)
+}
+
+fn on_earlier_timeline(status: &Fields<'_>) -> Result<Vec<String>, Malformed> {
+    let (current, mut names) = (status.optional_i64("timelineID")?, Vec::new());
+    for (name, state) in status.members("instancesReportedState")? {
+        // An instance that has not reported has no timeline.
+        if state.optional_i64("timeLineID")?.zip(current).is_some_and(|(own, current)| own < current) {
+            names.push(name.to_owned());
+        }
+    }
+    Ok(names)
 }

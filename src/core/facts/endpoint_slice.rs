@@ -42,6 +42,8 @@ impl EndpointSlice {
     pub const OF_VOLUMES: SourceSpec = SourceSpec { id: SourceId::VolumeEndpoints, ..Self::OF_WEBHOOKS };
     /// The source for the slices that may list the replacement of a released pod.
     pub const OF_SURGES: SourceSpec = SourceSpec { id: SourceId::SurgeEndpoints, ..Self::OF_WEBHOOKS };
+    /// The source for the slices of CloudNativePG's plugins.
+    pub const OF_CNPG_PLUGINS: SourceSpec = SourceSpec { id: SourceId::CnpgPlugins, ..Self::OF_WEBHOOKS };
     /// Selects the slices that Kubernetes does not derive from a Service's selector.
     pub const WITHOUT_SELECTOR: &'static str =
         "endpointslice.kubernetes.io/managed-by!=endpointslice-controller.k8s.io";

@@ -3,12 +3,15 @@
 //! Checks, for each CloudNativePG cluster:
 //! - start: all instances are ready, the cluster is Ready, and there is no switchover or fencing. A primary on the
 //!   target needs a Ready instance on another Ready, schedulable node, or standbys that the drain moves to one. A
-//!   cluster without an instance on the target only warns. An instance on the target needs a running operator. Disabled
-//!   reconciliation blocks the drain of a primary, and warns for any other instance on the target.
+//!   cluster without an instance on the target only warns. An instance on the target needs a running operator, with the
+//!   cluster's plugins. Disabled reconciliation blocks the drain of a primary, and warns for any other instance on the
+//!   target. See `replication` for synchronous standbys, WAL archiving and timelines.
 //! - handover: there is no switchover, no primary is on the target, and at most one instance is not ready. With
 //!   strategy cordon-only, or for a single instance without a budget, only the switchover is checked.
 //! - settle: all instances are ready and there is no switchover. A problem that is no worse than at the start only
 //!   warns.
+//!
+//! An instance is ready only if both the status of its cluster and its pod say so.
 //!
 //! Hibernated clusters without pods are skipped. For each database in `[[databases]]`, all pods must be Ready at start
 //! and settle, and one must be Ready on another node at handover after a drain.
@@ -31,6 +34,7 @@
 mod cluster;
 mod labeled;
 pub(super) mod operator;
+mod replication;
 #[cfg(test)]
 pub(super) mod tests;
 
@@ -54,6 +58,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::CnpgClusters,
         SourceId::CnpgPods,
         SourceId::CnpgOperators,
+        SourceId::CnpgPlugins,
         SourceId::DatabasePods,
         SourceId::PersistentVolumes,
     ],
@@ -65,6 +70,8 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::DatabaseGoesDown,
         Reason::DatabaseOperatorNotReady,
         Reason::DatabaseNotReconciled,
+        Reason::DatabaseArchivingFails,
+        Reason::DatabaseStandbyDiverged,
     ],
     default_policy: Policy::Require,
     doc: "CloudNativePG clusters and label-selected databases are healthy; a primary on the node can switch over",
@@ -73,7 +80,11 @@ pub(super) const GATE: GateSpec = GateSpec {
 };
 
 fn unused_at(moment: Moment) -> &'static [SourceId] {
-    if moment == Moment::Start { &[] } else { &[SourceId::CnpgOperators, SourceId::PersistentVolumes] }
+    if moment == Moment::Start {
+        &[]
+    } else {
+        &[SourceId::CnpgOperators, SourceId::CnpgPlugins, SourceId::PersistentVolumes]
+    }
 }
 
 /// The workers whose finding at moment `start` may differ from that of the other workers.
@@ -81,7 +92,11 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let mut apart = BTreeSet::new();
     for source in GATE.reads {
         let pods = match source {
-            SourceId::Nodes | SourceId::CnpgClusters | SourceId::CnpgOperators | SourceId::PersistentVolumes => {
+            SourceId::Nodes
+            | SourceId::CnpgClusters
+            | SourceId::CnpgOperators
+            | SourceId::CnpgPlugins
+            | SourceId::PersistentVolumes => {
                 continue;
             }
             SourceId::CnpgPods => &input.facts.cnpg_pods,
@@ -119,6 +134,7 @@ fn check(input: &GateInput<'_>) -> Finding {
             Affects::of(pod.metadata.namespace.is_empty(), [pod.metadata.namespace.as_str()])
         });
         let (other_runs, mut needs_operator) = (OtherRuns::of(input), false);
+        let mut plugins = BTreeSet::new();
         for cluster in clusters.iter().filter(|cluster| cluster.metadata.deletion_timestamp.is_none()) {
             let check = ClusterCheck::new(input, &by_namespace.of(&cluster.metadata.namespace), cluster);
             let is_theirs = other_runs.members(&cnpg_group(&cluster.metadata.namespace, &cluster.metadata.name)) > 0;
@@ -126,10 +142,13 @@ fn check(input: &GateInput<'_>) -> Finding {
                 continue;
             }
             check.check(&mut draft);
-            needs_operator |= check.has_instance_on_target();
+            if check.has_instance_on_target() {
+                needs_operator = true;
+                plugins.extend(&cluster.plugins);
+            }
         }
         if needs_operator && input.moment == Moment::Start {
-            operator::check(&mut draft, input);
+            operator::check(&mut draft, input, &plugins);
             require_readable(&mut draft, SourceId::PersistentVolumes, &input.facts.persistent_volumes);
         }
     }

@@ -106,6 +106,9 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         SourceId::CnpgOperators if facts.cnpg_clusters.valid().next().is_some() => {
             BTreeSet::from([(String::new(), format!("app.kubernetes.io/name={}", cnpg::OPERATOR))])
         }
+        SourceId::CnpgPlugins if facts.cnpg_clusters.valid().any(|cluster| !cluster.plugins.is_empty()) => {
+            BTreeSet::from([(String::new(), cnpg::PLUGIN_LABEL.to_owned())])
+        }
         SourceId::ReplicaPods => {
             // Concurrent drains also count the pods of StatefulSets.
             let members = pods().filter(|pod| settings.is_parallel() && pod.is_controlled_by("StatefulSet"));

@@ -97,9 +97,17 @@ impl World {
         self
     }
 
+    fn plugin(mut self) -> Self {
+        self.pods.push(pod_document("plugin", json!({})));
+        self
+    }
+
     fn inspect<T>(&self, inspect: impl FnOnce(&DrainView<'_>) -> T) -> T {
         let failed = Observation::Failed { kind: FailureKind::Timeout, detail: "timed out".to_owned(), at: now() };
+        let slice = json!({"metadata": {"name": "s", "namespace": "shop", "labels": {cnpg::PLUGIN_LABEL: "barman"}},
+            "endpoints": [{"targetRef": {"name": "plugin"}}]});
         let facts = Facts {
+            cnpg_plugins: known(&[slice]),
             cnpg_clusters: known(std::slice::from_ref(&self.cluster)),
             cnpg_pods: if self.is_readable { known(&self.pods) } else { failed },
             ..testing::Cluster { pods: self.pods.clone(), ..Default::default() }.facts(now())
@@ -250,5 +258,33 @@ fn the_report_names_a_standby_whose_deletion_spreads_the_instances() {
     for (row, world, expected) in rows {
         let found = world.inspect(|view| crate::report::shared_nodes(view.facts).next());
         assert_eq!(found.as_deref().map(plain).as_deref(), expected, "{row}");
+    }
+}
+
+#[test]
+fn a_plugin_stays_as_long_as_the_operator_would() {
+    let states: [fn(World) -> World; 3] = [
+        World::switching,
+        |world| world.switched().without("db-1"),
+        |world| world.switched().with("db-1", json!({"spec": {"nodeName": "n2"}})),
+    ];
+    for (state, goes) in states.into_iter().zip([false, false, true]) {
+        let step = state(World::on(&["n1", "n2"])).plugin().step();
+        assert_eq!(step.contains("plugin goes"), goes, "{step}");
+    }
+}
+
+#[test]
+fn the_plan_lists_a_database_whose_commits_wait_for_the_standby_on_the_node() {
+    for (is_pinned, expected) in
+        [(false, crate::drain::DownUntil::Replaced), (true, crate::drain::DownUntil::NodeReturns)]
+    {
+        let mut world = World::on(&["n2", "n1"]);
+        world.cluster["spec"]["postgresql"] = json!({"synchronous": {"number": 1}});
+        let world = if is_pinned { world.pinned("db-2") } else { world };
+        let down = world.inspect(|view| expected_downtime(view, true, true));
+        assert_eq!(down.iter().map(|one| (one.name.as_str(), one.until)).collect::<Vec<_>>(), [("db", expected)]);
+        let plan = world.inspect(|view| DrainPlan::of(view, 600));
+        assert!(plan.notes.iter().any(|note| note.kind == crate::drain::NoteKind::CommitsWait));
     }
 }

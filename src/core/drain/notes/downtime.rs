@@ -6,8 +6,9 @@ use serde::Serialize;
 
 use crate::drain::capacity::FreeCapacity;
 use crate::drain::classify::Disposition;
-use crate::drain::database::switches_over;
+use crate::drain::database::{commits_wait_until, switches_over};
 use crate::drain::destination::Destination;
+use crate::drain::down_until::DownUntil;
 use crate::drain::eviction::EvictionQueue;
 use crate::drain::guard::is_replaceable;
 use crate::drain::node_content::fails_elsewhere;
@@ -15,35 +16,6 @@ use crate::drain::view::{DrainView, PodEntry};
 use crate::drain::workload::workload_of;
 use crate::facts::cnpg::{self, Database};
 use crate::facts::{Facts, Listed, Pod};
-
-crate::api::names! {
-    /// Until when a workload has no Ready pod, shortest first.
-    DownUntil, "end of the downtime", {
-        /// Another instance of a database has become the primary.
-        SwitchedOver = "switched-over",
-        /// A replacement is Ready on another node.
-        Replaced = "replaced",
-        /// The node returns.
-        NodeReturns = "node-returns",
-        /// A user intervenes, because no controller recreates the pod or it can start on no node.
-        Repaired = "repaired",
-        /// It is unknown whether the workload has a Ready pod on another node.
-        Unknown = "unknown",
-    }
-}
-
-impl DownUntil {
-    /// A description that precedes the workloads.
-    pub const fn label(self) -> &'static str {
-        match self {
-            Self::SwitchedOver => "refuses writes during a switchover",
-            Self::Replaced => "briefly down",
-            Self::NodeReturns => "down until the node returns",
-            Self::Repaired => "down until you intervene",
-            Self::Unknown => "may be down",
-        }
-    }
-}
 
 /// A workload that is expected to have no Ready pod during a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -66,8 +38,8 @@ pub fn ready_daemon_pods(pod: &Pod, facts: &Facts) -> Option<i64> {
     sets.find(|set| set.metadata.name == owner.name).map(|set| set.ready)
 }
 
-/// Returns the workloads that have a Ready pod now and will have none, by namespace and name. In a database, only the
-/// primary counts. `evicts` is false for strategy cordon-only.
+/// Returns the workloads that have a Ready pod now and will have none, by namespace and name. In a database, the
+/// primary and the standbys that commits wait for count. `evicts` is false for strategy cordon-only.
 pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> Vec<ExpectedDowntime> {
     fn key_of(pod: &Pod) -> Option<(&str, &str, &str)> {
         workload_of(pod).map(|(kind, name)| (pod.metadata.namespace.as_str(), name, kind))
@@ -96,6 +68,8 @@ pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> V
                     Some(false) => until_of(entry),
                     None => Some(DownUntil::Unknown),
                 });
+            let waits = |database| commits_wait_until(database, view.node, view.facts, evicts, reboots);
+            let until = until.max(of_database.as_ref().ok().and_then(waits));
             databases.extend(until.map(|until| (key, until)));
             continue;
         }

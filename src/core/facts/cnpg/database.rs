@@ -38,6 +38,15 @@ pub fn is_operator(metadata: &Metadata) -> bool {
     metadata.labels.get("app.kubernetes.io/name").is_some_and(|name| name == super::OPERATOR)
 }
 
+/// Whether the pod runs the operator or one of its plugins. The operator reconciles no cluster whose plugin is down.
+pub fn is_part_of_operator(pod: &Pod, facts: &Facts) -> bool {
+    let slices = facts.cnpg_plugins.valid().filter(|slice| {
+        slice.metadata.namespace == pod.metadata.namespace && slice.metadata.labels.contains_key(super::PLUGIN_LABEL)
+    });
+    let mut names = slices.flat_map(|slice| &slice.endpoints).filter_map(|endpoint| endpoint.target_name.as_ref());
+    is_operator(&pod.metadata) || names.any(|name| *name == pod.metadata.name)
+}
+
 /// A cluster and its instances.
 #[derive(Debug, Clone)]
 pub struct Database<'a> {
@@ -119,6 +128,22 @@ impl<'a> Database<'a> {
     /// Whether a standby shares the primary's node. The operator does not switch over until it has left.
     pub fn has_standby_beside_primary(&self) -> bool {
         self.standbys().any(|pod| pod.node_name.as_deref().is_some_and(|node| self.has_primary_on(node)))
+    }
+
+    /// Whether commits wait because too few of the standbys that pass this test are Ready.
+    pub fn lacks_synchronous_standbys(&self, is_up: impl Fn(&Pod) -> bool) -> bool {
+        let ready: i64 = self.standbys().map(|pod| i64::from(pod.is_ready() && is_up(pod))).sum();
+        ready < self.cluster.required_standbys
+    }
+
+    /// The number of ready instances. The status is stale while the operator is down, so it never outweighs a pod that
+    /// is not Ready.
+    pub fn ready_instances(&self) -> i64 {
+        let (reported, listed) =
+            (self.cluster.ready_instances, i64::try_from(self.instances.len()).unwrap_or(i64::MAX));
+        let unready: i64 = self.instances.iter().map(|pod| i64::from(!pod.is_ready())).sum();
+        // Gate `databases` reports a status that counts more instances than there are pods.
+        reported.min(listed.max(reported) - unready)
     }
 
     /// Whether every instance has a pod.

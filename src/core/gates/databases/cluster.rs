@@ -1,5 +1,6 @@
 //! Checks one CloudNativePG cluster at one moment.
 
+use super::replication;
 use crate::api::names::LABELS_FLUX;
 use crate::api::{Evidence, GateId, Moment, Reason, Status, Strategy};
 use crate::command;
@@ -19,7 +20,8 @@ const SHORT_SHUTDOWN_SECONDS: i64 = 15;
 /// What the gate reported when the run started. A block in it was overridden or exempted.
 pub(crate) fn baseline(input: &GateInput<'_>) -> DatabaseBaseline {
     let mut found = DatabaseBaseline::default();
-    for then in evidence_of(input, GateId::Databases) {
+    for then in evidence_of(input, GateId::Databases).filter(|then| !replication::FIELDS.contains(&then.field.as_str()))
+    {
         let clusters = if then.wanted == CANDIDATE { &mut found.outages } else { &mut found.failing };
         clusters.extend(then.object.strip_prefix(KIND).map(str::to_owned));
     }
@@ -77,6 +79,7 @@ impl<'a> ClusterCheck<'a> {
                 self.check_instances(draft, self.cluster.instances, Status::Block);
             }
         }
+        replication::check(draft, self.input, &self.database, &self.object);
     }
 
     fn check_start(&self, draft: &mut Draft<'_>) {
@@ -198,8 +201,10 @@ impl<'a> ClusterCheck<'a> {
     /// Checks the number of ready instances. Also checks the Ready condition if all instances are required.
     fn check_instances(&self, draft: &mut Draft<'_>, wanted: i64, status: Status) {
         let (cluster, name) = (self.cluster, self.name());
-        if cluster.ready_instances < wanted {
-            let (ready, phase) = (cluster.ready_instances, or_none(&cluster.phase));
+        let ready = self.database.ready_instances();
+        if ready < wanted {
+            let is_stale = ready < cluster.ready_instances;
+            let phase = if is_stale { "its status has not caught up with its pods" } else { or_none(&cluster.phase) };
             let instances = crate::text::count(wanted, "instance");
             let message = format!("PostgreSQL cluster {name} has {ready} of {instances} ready ({phase})");
             let evidence = Evidence::new(&self.object, "status.readyInstances", ready.to_string(), wanted.to_string());

@@ -1,5 +1,7 @@
 //! Tests for gate `databases`.
 
+mod replication;
+
 use super::GATE;
 use crate::gates::testing::prelude::*;
 
@@ -472,7 +474,13 @@ fn preexisting_problem_warns_unless_worse() {
 }
 
 pub(in crate::gates) fn tables() -> Vec<Table> {
-    vec![Table::new(three, &[HEALTHY, UNHEALTHY].concat()), operators(), reconciliation(), pinned_instances()]
+    vec![
+        Table::new(three, &[HEALTHY, UNHEALTHY].concat()),
+        operators(),
+        reconciliation(),
+        pinned_instances(),
+        replication::table(),
+    ]
 }
 
 #[test]

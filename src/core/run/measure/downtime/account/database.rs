@@ -1,4 +1,5 @@
-//! Counts the time in which a CloudNativePG cluster has no primary that accepts writes.
+//! Counts the time in which a CloudNativePG cluster has no primary that accepts writes, or whose commits wait for a
+//! synchronous standby.
 //!
 //! The Cluster's status shows when a switchover began and when the new primary was promoted. Clients follow the labels,
 //! which change some seconds after each and have no time, so only the lists show when they did.
@@ -26,6 +27,8 @@ pub(super) struct Primary {
     labeled_at: Timestamp,
     /// It failed before the operator replaced it, which is not a switchover.
     has_failed: bool,
+    /// Its commits wait for a synchronous standby.
+    waits: bool,
 }
 
 /// A cluster at one time.
@@ -68,19 +71,25 @@ impl Account {
             return;
         }
         let ready = serving.map(|pod| last_transition(pod).unwrap_or(at).max(returned.unwrap_or(Timestamp::MIN)));
+        // A standby on the node appears Ready during the reboot.
+        let is_up = |pod: &Pod| !matches!(reboot, Reboot::Started) || pod.node_name.as_deref() != Some(target);
+        let waits = database.lacks_synchronous_standbys(is_up);
         let primary = serving.zip(ready).map(|(pod, ready)| Primary {
             name: pod.metadata.name.clone(),
             uid: pod.metadata.uid.clone(),
             since: ready.max(database.cluster.current_since.unwrap_or(ready)),
             labeled_at: at,
             has_failed: false,
+            waits,
         });
         let has_served_throughout = !self.is_down
             && primary.as_ref().is_some_and(|new| match &self.primary {
                 Some(old) => (&old.uid, old.since) == (&new.uid, new.since),
                 None => new.since <= self.until,
             });
-        if !has_served_throughout {
+        if has_served_throughout {
+            self.count_waiting_commits(waits, at);
+        } else {
             self.note_switchover(&database);
             // A pod that became Ready after its promotion already had the label.
             let regained =
@@ -90,6 +99,16 @@ impl Account {
         }
         (self.until, self.is_down) = (at, primary.is_none());
         self.primary = primary.or(self.primary.take());
+    }
+
+    /// Counts the time since the last read in which the same primary waited for a standby. `waits` is its state now.
+    fn count_waiting_commits(&mut self, waits: bool, at: Timestamp) {
+        let time = at.duration_since(self.until);
+        match (self.primary.as_ref().is_some_and(|primary| primary.waits), waits) {
+            (false, false) => {}
+            (true, true) if time <= MAX_UNOBSERVED => self.down = self.down.saturating_add(time),
+            _ => self.estimate(time),
+        }
     }
 
     /// Counts an outage. Its beginning, if known, and its end each lie between two times.

@@ -8,6 +8,7 @@ struct State {
     pods: Vec<Value>,
     target: (&'static str, i64),
     current: (&'static str, i64),
+    required_standbys: i64,
 }
 
 fn instance(mut pod: Value, role: &str) -> Value {
@@ -16,7 +17,12 @@ fn instance(mut pod: Value, role: &str) -> Value {
 }
 
 fn state(roles: [&str; 2], target: (&'static str, i64), current: (&'static str, i64)) -> State {
-    State { pods: vec![instance(old("a"), roles[0]), instance(old("b"), roles[1])], target, current }
+    State {
+        pods: vec![instance(old("a"), roles[0]), instance(old("b"), roles[1])],
+        target,
+        current,
+        required_standbys: 0,
+    }
 }
 
 const FIRST: (&str, i64) = ("a", -1_000);
@@ -42,8 +48,9 @@ fn switched() -> State {
     state(["replica", "primary"], ("b", 2), ("b", 9))
 }
 
-fn facts_of(second: i64, State { pods, target, current }: &State) -> Facts {
-    let cluster = json!({"metadata": {"name": "db", "namespace": "shop"}, "spec": {"instances": 2}, "status": {
+fn facts_of(second: i64, State { pods, target, current, required_standbys }: &State) -> Facts {
+    let spec = json!({"instances": 2, "postgresql": {"synchronous": {"number": required_standbys}}});
+    let cluster = json!({"metadata": {"name": "db", "namespace": "shop"}, "spec": spec, "status": {
         "targetPrimary": target.0, "targetPrimaryTimestamp": at(target.1).to_string(),
         "currentPrimary": current.0, "currentPrimaryTimestamp": at(current.1).to_string()}});
     Facts { cnpg_clusters: known(&[cluster], second), cnpg_pods: known(pods, second), ..facts(second, pods) }
@@ -65,8 +72,9 @@ fn measure(reads: &[(i64, State)], event: Option<Event>) -> String {
 #[test]
 fn a_database_is_down_until_its_new_primary_has_the_label() {
     let start = || (1, healthy());
-    let failed = |target| State { pods: vec![instance(pod("a", false, 2), "primary")], target, current: FIRST };
-    let recovered = State { pods: vec![instance(old("b"), "primary")], target: ("b", 6), current: ("b", 9) };
+    let failed = |target| State { pods: vec![instance(pod("a", false, 2), "primary")], target, ..healthy() };
+    let recovered =
+        State { pods: vec![instance(old("b"), "primary")], target: ("b", 6), current: ("b", 9), ..healthy() };
     let standby_gone = State { pods: vec![instance(old("a"), "primary")], ..healthy() };
     let rows = [
         ("no change", vec![start(), (500, standby_gone)], NONE),
@@ -102,4 +110,11 @@ fn a_database_is_down_until_its_new_primary_has_the_label() {
     let reads = [start(), (5, switching()), (11, switched())];
     assert_eq!(measure(&reads, Some(NewLeader)), "7s (switchover)");
     assert_eq!(measure(&[start(), (40, healthy())], Some(Commit)), "unknown (at most 39s)", "it stays on the target");
+}
+
+#[test]
+fn a_database_is_down_while_its_commits_wait_for_a_standby() {
+    let whole = || State { required_standbys: 1, ..healthy() };
+    let alone = || State { pods: vec![instance(old("a"), "primary")], ..whole() };
+    assert_eq!(measure(&[(1, whole()), (3, alone()), (13, alone()), (15, whole())], None), "12s");
 }
