@@ -12,6 +12,7 @@ use crate::facts::{Facts, Node, Pod};
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::reading::require_readable;
 use crate::gates::recovery::{self, Key, Workload};
+use crate::gates::working::{is_live, is_working};
 use crate::gates::{Draft, GateInput, Problem};
 use crate::text::{count, list};
 
@@ -71,8 +72,8 @@ fn read_dump<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTre
 
 /// Reports a workload that lacks Ready pods. Returns true instead if that is not due to the boot of a checked node.
 fn is_excused(draft: &mut Draft<'_>, input: &GateInput<'_>, object: &str, workload: &Workload<'_>) -> bool {
-    let is_live = |pod: &Pod| !pod.is_finished() && !pod.is_terminating();
-    let (ready, desired) = (workload.count(Pod::is_ready), workload.desired.unwrap_or_else(|| workload.count(is_live)));
+    let works = |pod: &Pod| is_working(pod, input.now);
+    let (ready, desired) = (workload.count(works), workload.desired.unwrap_or_else(|| workload.count(is_live)));
     if ready >= desired {
         return false;
     }
@@ -82,7 +83,7 @@ fn is_excused(draft: &mut Draft<'_>, input: &GateInput<'_>, object: &str, worklo
             || onset::is_unrelated(input.facts, pod, input.now)
     };
     let (old, new): (Vec<&Pod>, Vec<&Pod>) =
-        workload.pods.iter().copied().filter(|pod| is_live(pod) && !pod.is_ready()).partition(|pod| is_old(pod));
+        workload.pods.iter().copied().filter(|pod| is_live(pod) && !works(pod)).partition(|pod| is_old(pod));
     if usize::try_from(desired - ready).is_ok_and(|missing| missing <= old.len()) {
         return true;
     }
@@ -90,12 +91,12 @@ fn is_excused(draft: &mut Draft<'_>, input: &GateInput<'_>, object: &str, worklo
         let node = node_of(pod).filter(|node| !node.is_ignored(input.settings))?;
         let is_at_boot =
             || onset::at(node, pod, input.now) == Onset::AtBoot || onset::has_not_started_since(input.facts, node, pod);
-        let has_failed = is_live(pod) && !pod.is_ready() && is_at_boot();
+        let has_failed = is_live(pod) && !works(pod) && is_at_boot();
         (has_failed || new.iter().any(|successor| onset::was_lost_at(node, pod, successor))).then_some(node)
     };
     let cause = match new.as_slice() {
-        [] => workload.shortfall_cause(),
-        _ => Workload { pods: new.clone(), ..*workload }.shortfall_cause(),
+        [] => workload.shortfall_cause(works),
+        _ => Workload { pods: new.clone(), ..*workload }.shortfall_cause(works),
     };
     let is_superseded = |node: &Node| onset::is_superseded(input.facts, input.settings, node, input.now);
     let (status, message) = match workload.pods.iter().filter_map(broken_by).min_by_key(|node| is_superseded(node)) {

@@ -42,6 +42,8 @@ pub struct Exit {
     pub cause: Cause,
     /// `finishedAt`
     pub at: Option<Timestamp>,
+    /// `startedAt`
+    pub started: Option<Timestamp>,
     /// Whether the container is running again.
     pub has_restarted: bool,
 }
@@ -70,7 +72,8 @@ impl Diagnosis {
                 (terminated.optional_i64("exitCode")?.unwrap_or(0), terminated.optional_time("finishedAt")?);
             self.ended_at = self.ended_at.max(at.filter(|_| self.ended.is_some()));
             if code != 0 && self.exit.as_ref().is_none_or(|known| at > known.at) {
-                self.exit = Some(Exit { code, cause: Cause::of(&terminated)?, at, has_restarted });
+                let started = terminated.optional_time("startedAt")?;
+                self.exit = Some(Exit { code, cause: Cause::of(&terminated)?, at, started, has_restarted });
             }
             if code == 0 && is_preflight {
                 self.output = Cause::of(&terminated)?.message;

@@ -8,8 +8,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use jiff::Timestamp;
-
+use super::working::{self, Crash, STABLE_SECONDS, has_worked, is_live, is_stable, is_working, readiness_changed};
 use crate::api::v1alpha1::WorkloadStatus;
 use crate::api::{Evidence, GateId, Policy, Reason, SourceId, after};
 use crate::drain::is_failing;
@@ -28,10 +27,6 @@ const SCALED_KINDS: [&str; 3] = ["Deployment", "ReplicaSet", "StatefulSet"];
 
 /// Maximum number of a workload's unready pods on other nodes that a run stores.
 const MAX_UNREADY_ELSEWHERE: usize = 10;
-/// The kubelet forgets a container's crashes after it has run for this long.
-const CRASH_SECONDS: i64 = 600;
-/// How long a pod that has just crashed must be Ready. Without a probe, a crash loop is Ready at each start.
-const STABLE_SECONDS: i64 = 30;
 
 /// Namespace, kind and name of a controller.
 pub(crate) type Key<'a> = (&'a str, &'a str, &'a str);
@@ -50,11 +45,13 @@ impl Workload<'_> {
         self.pods.iter().map(|pod| i64::from(counts(pod))).sum()
     }
 
-    pub fn shortfall_cause(&self) -> String {
-        let failing = self.pods.iter().filter(|pod| !pod.is_ready());
-        match (self.create_failure, failing.min_by_key(|pod| (pod.is_finished(), pod.is_terminating()))) {
+    /// Why too few pods pass the test.
+    pub fn shortfall_cause(&self, works: impl Fn(&Pod) -> bool) -> String {
+        let failing = self.pods.iter().filter(|pod| !works(pod));
+        match (self.create_failure, failing.min_by_key(|pod| (pod.is_finished(), pod.is_terminating(), pod.is_ready())))
+        {
             (Some(message), _) => format!("its pods cannot be created ({})", excerpt(message)),
-            (None, Some(pod)) => format!("pod {}: {}", pod.metadata.name, pod.not_ready_reason()),
+            (None, Some(pod)) => format!("pod {}: {}", pod.metadata.name, working::describe(pod)),
             (None, None) => "its controller has created no replacement".to_owned(),
         }
     }
@@ -84,29 +81,6 @@ pub(crate) fn key_of_pod<'a>(pod: &'a Pod, facts: &'a Facts) -> Option<Key<'a>> 
     let set =
         facts.replica_sets.valid().find(|set| set.metadata.namespace == namespace && set.metadata.name == owner.name);
     set.map(key_of).or_else(|| Some((namespace, "Deployment", pod.deployment()?)))
-}
-
-pub(crate) fn is_live(pod: &Pod) -> bool {
-    !pod.is_terminating() && !pod.is_finished()
-}
-
-fn readiness_changed(pod: &Pod) -> Option<Timestamp> {
-    pod.conditions.iter().find(|condition| condition.kind == "Ready")?.last_transition
-}
-
-/// Whether a container has crashed shortly before this time, or since.
-fn has_crashed(pod: &Pod, at: Timestamp) -> bool {
-    pod.diagnosis.as_ref().and_then(|diagnosis| diagnosis.exit.as_ref()?.at) > Some(after(at, -CRASH_SECONDS))
-}
-
-/// Whether a pod is Ready, or was so after the run `started` and is not in a crash loop.
-pub(crate) fn is_working(pod: &Pod, started: Option<Timestamp>) -> bool {
-    let was_ready = readiness_changed(pod).zip(started).is_some_and(|(changed, started)| {
-        // The condition of a pod that was never Ready is as old as the pod's start.
-        let has_changed = pod.started.is_some_and(|first| changed > after(first, 1));
-        changed >= started && has_changed && !(pod.restarts > 1 && has_crashed(pod, changed))
-    });
-    pod.is_ready() || (is_live(pod) && was_ready)
 }
 
 /// A controller that is being deleted creates no pods.
@@ -166,7 +140,7 @@ pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadStatus>, Str
     let is_starting =
         |pod: &Pod| !(pod.is_ready() || pod.is_terminating() || pod.is_finished() || is_failing(pod, input.now));
     let started = input.run.and_then(|run| run.started_at);
-    let counts = |pod: &Pod| pod.is_ready() || (is_affected(&pod) && is_working(pod, started));
+    let counts = |pod: &Pod| is_working(pod, input.now) || (is_affected(&pod) && has_worked(pod, started, input.now));
     let to_status = |((namespace, kind, name), workload): (Key<'_>, Workload<'_>)| {
         // The replacements of other runs' pods count as Ready. Otherwise they would later stand in for this run's.
         let returning = workload
@@ -194,7 +168,7 @@ pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadStatus>, Str
 }
 
 /// Whether a pod is not Ready because of another run: it is on that run's node, or was created after this run's drain.
-fn is_of_other_run(input: &GateInput<'_>, other_runs: &OtherRuns<'_>, pod: &Pod) -> bool {
+pub(super) fn is_of_other_run(input: &GateInput<'_>, other_runs: &OtherRuns<'_>, pod: &Pod) -> bool {
     let node = pod.node_name.as_deref().unwrap_or_default();
     // A ReplicaSet replaces a pod as soon as it terminates.
     let is_replaced = pod.is_finished() || (pod.is_terminating() && !pod.is_controlled_by("StatefulSet"));
@@ -236,9 +210,9 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     let other_runs = OtherRuns::of(input);
     for recorded in &run.workloads {
         let workload = workloads.remove(&recorded.key()).unwrap_or_default();
-        let ready = workload.count(Pod::is_ready);
+        let ready = workload.count(|pod| has_recovered(input, pod));
         let Some(expected) = unmet_count(input, &other_runs, recorded, &workload, ready) else { continue };
-        let message = describe(recorded, &workload, ready, expected);
+        let message = describe(input, recorded, &workload, ready, expected);
         let evidence = Evidence::new(recorded.to_string(), "Ready pods", ready.to_string(), format!(">= {expected}"));
         // A node that was cordoned before the run stays cordoned, so a pod that needs it cannot come back.
         if run.was_unschedulable && ready + workload.count(|pod| pod.unschedulable().is_some()) >= expected {
@@ -247,6 +221,13 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
             draft.block(Reason::WorkloadNotRecovered, message, evidence);
         }
     }
+}
+
+/// Whether a pod counts toward the recovery of its workload. An exit on the node before its return is no crash.
+pub(crate) fn has_recovered(input: &GateInput<'_>, pod: &Pod) -> bool {
+    let returned = input.run.and_then(|run| run.returned_at).filter(|_| pod.node_name.as_deref() == Some(input.target));
+    let was_stopped = Crash::of(pod).is_some_and(|crash| Some(crash.at) <= returned);
+    is_stable(pod, input.now) || (was_stopped && pod.is_ready())
 }
 
 /// The Ready pods that a workload must have, if `ready` are too few.
@@ -260,19 +241,21 @@ fn unmet_count(
     let desired =
         workload.desired.unwrap_or(if SCALED_KINDS.contains(&recorded.kind.as_str()) { 0 } else { recorded.ready });
     // A pod that was unready at the cordon does not stand in for an evicted one.
-    let healed = workload.count(|pod| pod.is_ready() && recorded.unready.contains(&pod.metadata.uid));
+    let healed = workload.count(|pod| has_recovered(input, pod) && recorded.unready.contains(&pod.metadata.uid));
     let expected = desired.min(recorded.ready.saturating_add(healed));
     let theirs =
         workload.count(|pod| is_of_other_run(input, other_runs, pod)).min(other_runs.members(&recorded.to_string()));
     (ready + theirs < expected).then_some(expected)
 }
 
-fn describe(recorded: &WorkloadStatus, workload: &Workload<'_>, ready: i64, expected: i64) -> String {
-    let cause = if workload.count(Pod::is_ready) >= expected {
-        "a pod has crashed, and has only just become Ready".to_owned()
-    } else {
-        workload.shortfall_cause()
-    };
+fn describe(
+    input: &GateInput<'_>,
+    recorded: &WorkloadStatus,
+    workload: &Workload<'_>,
+    ready: i64,
+    expected: i64,
+) -> String {
+    let cause = workload.shortfall_cause(|pod| has_recovered(input, pod));
     format!("{recorded} has not recovered ({ready}/{expected} Ready): {cause}")
 }
 
@@ -302,17 +285,12 @@ pub(crate) fn left_down(input: &GateInput<'_>) -> Vec<Shortfall> {
         return expected.map(|recorded| shortfall(recorded, message(recorded), false)).collect();
     };
     let other_runs = OtherRuns::of(input);
-    let may_crash_again = |pod: &Pod| {
-        pod.restarts > 0
-            && has_crashed(pod, input.now)
-            && readiness_changed(pod) > Some(after(input.now, -STABLE_SECONDS))
-    };
     let found = expected.filter_map(|recorded| {
         let workload = workloads.remove(&recorded.key()).unwrap_or_default();
-        let ready = workload.count(|pod| pod.is_ready() && !may_crash_again(pod));
+        let ready = workload.count(|pod| has_recovered(input, pod));
         let expected = unmet_count(input, &other_runs, recorded, &workload, ready)?;
         (!is_untouched(input.target, run, recorded, &workload))
-            .then(|| shortfall(recorded, describe(recorded, &workload, ready, expected), true))
+            .then(|| shortfall(recorded, describe(input, recorded, &workload, ready, expected), true))
     });
     found.collect()
 }

@@ -9,6 +9,7 @@ use crate::api::{GateId, MessageKind, Moment, Outcome, Phase, Reason, Remediatio
 use crate::config::Severity;
 use crate::facts::Pod;
 use crate::gates::recovery::{self, Shortfall};
+use crate::gates::working;
 use crate::mutant;
 use crate::notification::{self, Notification, started_at};
 use crate::run::effect::Effect;
@@ -39,7 +40,7 @@ pub fn join(run: &mut Run<'_>) {
     let started = started_at(&run.status);
     for pod in run.input.facts.target_pods.valid() {
         let (uid, is_evicted) = (&pod.metadata.uid, evicted.contains(&pod.metadata.uid));
-        let is_working = recovery::is_working(pod, started);
+        let is_working = working::has_worked(pod, started, run.input.now);
         if let Some(workload) = run.status.workloads.iter_mut().find(|workload| workload.unready.contains(uid)) {
             if is_working && (is_evicted || hands_over) {
                 workload.unready.retain(|unready| unready != uid);
@@ -56,7 +57,7 @@ pub fn join(run: &mut Run<'_>) {
 
 /// The workload of a pod that came to the node after the cordon, if the run does not have it yet.
 fn new_workload(run: &Run<'_>, pod: &Pod) -> Option<WorkloadStatus> {
-    let owner = pod.controller.as_ref().filter(|_| recovery::is_replaced(pod) && recovery::is_live(pod))?;
+    let owner = pod.controller.as_ref().filter(|_| recovery::is_replaced(pod) && working::is_live(pod))?;
     let (namespace, kind, name) = recovery::key_of_pod(pod, run.input.facts)?;
     let is_it = |known: &WorkloadStatus| {
         known.namespace == namespace && [(kind, name), (&owner.kind, &owner.name)].contains(&(&known.kind, &known.name))

@@ -50,6 +50,10 @@ fn break_one(world: &mut World) {
         json!({"phase": "Pending", "containerStatuses": [{"restartCount": 0, "state": state}]});
 }
 
+fn crash_loop(world: &mut World) {
+    world.of(WorkloadPods)[0]["status"] = working::tests::crashed(3, 12, 5);
+}
+
 fn leave_one_unscheduled(world: &mut World) {
     let condition =
         json!({"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "no memory"});
@@ -77,7 +81,7 @@ fn exceed_quota(world: &mut World) {
 
 #[test]
 fn requires_the_previous_or_desired_ready_count() {
-    let rows: [(&str, fn(&mut World), fn(&mut World), Option<&str>); 14] = [
+    let rows: [(&str, fn(&mut World), fn(&mut World), Option<&str>); 16] = [
         ("recovered", unchanged, unchanged, None),
         (
             "a replacement fails",
@@ -87,6 +91,8 @@ fn requires_the_previous_or_desired_ready_count() {
         ),
         ("no room", unchanged, leave_one_unscheduled, Some("pod a: Unschedulable (no memory)")),
         ("no pod can be created", unchanged, exceed_quota, Some("its pods cannot be created (quota)")),
+        ("Ready between two crashes", unchanged, crash_loop, Some("(2/3 Ready): pod a: Ready only since it crashed")),
+        ("in a crash loop before", crash_loop, break_one, None),
         ("broken before", break_one, unchanged, None),
         ("broken before and worse now", break_one, lose_one, Some("(1/2 Ready)")),
         (
@@ -167,7 +173,7 @@ fn an_unready_pod_counts_only_if_it_worked_during_the_run() {
             "conditions": [{"type": "Ready", "status": "False", "lastTransitionTime": ago(unready)}],
             "containerStatuses": [{"restartCount": restarts, "lastState": last}]});
         let pods = known::<Pod>(&[document]);
-        let found = is_working(pods.valid().next().unwrap(), ago(10).parse().ok());
+        let found = has_worked(pods.valid().next().unwrap(), ago(10).parse().ok(), crate::testing::now());
         assert_eq!(found, expected, "{age} {unready} {restarts}");
     }
 }
