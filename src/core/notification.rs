@@ -221,7 +221,20 @@ pub(crate) fn started_at(status: &MaintenanceStatus) -> Option<Timestamp> {
     cordoning.or_else(|| started().map(|entry| &entry.created_at))?.instant()
 }
 
+impl MaintenanceStatus {
+    /// The content of the latest notification that the run is held.
+    pub(crate) fn last_hold(&self) -> Option<&Content> {
+        self.outbox.iter().rfind(|entry| entry.kind == MessageKind::Held.as_str())?.content.as_ref()
+    }
+}
+
 impl Maintenance {
+    /// Whether the run was held, and is now checking its node or the cluster again. A user can still accept it.
+    pub fn has_left_hold(&self) -> bool {
+        matches!(self.phase(), Phase::Verifying | Phase::Uncordoning | Phase::Settling)
+            && self.status.as_ref().is_some_and(|status| status.held_at.is_some())
+    }
+
     /// The duration of the run, from its start until its end or `now`. The wait of its request does not count. `None`
     /// if it has not started.
     pub fn run_seconds(&self, now: Timestamp) -> Option<i64> {
@@ -243,8 +256,6 @@ pub(crate) fn kernel_change(status: &MaintenanceStatus) -> Option<String> {
 /// `held (NodeNotBack)`, if the run was ever held.
 pub(crate) fn earlier_hold(status: &MaintenanceStatus) -> Option<String> {
     let was_held = status.held_at.is_some() || status.timeline.iter().any(|entry| entry.phase == Phase::Held);
-    let entry = status.outbox.iter().rfind(|entry| entry.kind == MessageKind::Held.as_str());
-    let outcome = entry.and_then(|entry| entry.content.as_ref()).map(|content| &content.outcome);
-    let outcome = outcome.filter(|outcome| !outcome.is_empty());
+    let outcome = status.last_hold().map(|content| &content.outcome).filter(|outcome| !outcome.is_empty());
     was_held.then(|| outcome.map_or_else(|| "held".to_owned(), |outcome| format!("held ({outcome})")))
 }

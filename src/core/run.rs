@@ -11,7 +11,8 @@
 //! Ambiguous cases take the safe option (`runbooks/decisions/0005-rules-of-a-run.md`):
 //! - *Clocks.* An operator command applies until it is acknowledged (`heardResume`, `heardCancel`), regardless of its
 //!   timestamp. A `resume` outside Held and Verifying is acknowledged and ignored, so that it cannot take effect hours
-//!   later. `cancel --accept` applies only in Held, and while the run waits for a failed or external action.
+//!   later. `cancel --accept` applies only in Held, and while the run waits for a failed or external action. A run that
+//!   has left a hold returns to it for an `--accept`.
 //! - *Halt.* An unreadable halt blocks every effect, also in BackingOut, and does not pause deadlines. After commit, a
 //!   halt also defers writes of the owner and `proven` annotations. No halt keeps a released pod from being restored.
 //! - *Hold.* A hold, even an unreadable one, keeps the cordon during any rollback and under `cancel --accept`. A skip

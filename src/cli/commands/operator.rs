@@ -222,6 +222,9 @@ fn resume_effect(maintenance: &Maintenance, accept: bool) -> Result<&'static str
             Ok("accepted; maint cannot repeat an external action, so the run continues only if you reboot the node")
         }
         Phase::Held => Ok("accepted; the node is verified again, and the run continues if it passes"),
+        _ if accept && maintenance.has_left_hold() => {
+            Ok("accepted; the run continues as if verification had passed, and this is recorded")
+        }
         _ if accept && !maintenance.unrecovered().is_empty() => {
             Ok("accepted; once the leader has recorded this, no node waits for the workloads that the run left down")
         }
@@ -284,6 +287,16 @@ mod tests {
             ];
             let shown: String = results.map(|accepted| if accepted { 'o' } else { 'x' }).iter().collect();
             assert_eq!(shown, expected, "{phase}");
+        }
+    }
+
+    #[test]
+    fn a_run_that_has_left_a_hold_can_still_be_accepted() {
+        for phase in ["Verifying", "Uncordoning", "Settling"] {
+            let mut run = maintenance(phase);
+            run.status.as_mut().expect("a status").held_at = Some("2026-11-30T01:00:00Z".into());
+            assert!(resume_effect(&run, true).is_ok() && cancel_effect(&run, true).is_ok(), "{phase}");
+            assert!(resume_effect(&run, false).is_err(), "{phase}");
         }
     }
 

@@ -65,8 +65,17 @@ fn unfinished(maintenance: &Maintenance) -> Option<Problem> {
         Phase::Returning if maintenance.next_steps().iter().any(|step| step.required) => {
             Some(of_run(ProblemKind::WaitsForUser, Level::Warning, format!("WAITING for you on {node}"), maintenance))
         }
-        _ => None,
+        _ => held_cause_returned(maintenance),
     }
+}
+
+/// A run that has left its hold, and that the same cause blocks again.
+fn held_cause_returned(maintenance: &Maintenance) -> Option<Problem> {
+    let hold = maintenance.status.as_ref().filter(|_| maintenance.has_left_hold())?.last_hold()?;
+    let finding = blockers(maintenance).find(|finding| finding.reason.as_str() == hold.reason)?;
+    let summary = format!("STILL FAILING {}: {}", maintenance.spec.node_name, finding.reason);
+    let next = NextStep::required("Fix the cause; see", Command::explain(&finding.reason));
+    Some(Problem::new(ProblemKind::RunHeld, Level::Attention, summary, next).detail(&finding.message))
 }
 
 /// The workloads that a finished run has left down.

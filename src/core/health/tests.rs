@@ -611,3 +611,19 @@ fn a_skipped_check_warns_until_a_later_run_has_made_it() {
     cluster.run("Succeeded", "Proven", HOUR);
     assert_eq!(summaries(&cluster), Vec::<String>::new());
 }
+
+#[test]
+fn a_run_that_has_left_its_hold_needs_attention_while_the_same_cause_blocks() {
+    for (reason, expected) in [("WorkloadNotRecovered", vec![Level::Attention]), ("LonghornVolumeRebuilding", vec![])] {
+        let mut cluster = Cluster::healthy();
+        let status = cluster.run("Settling", "", 60);
+        status["heldAt"] = json!(ago(600));
+        status["findings"] = json!([{"gate": "g", "status": "block", "reason": reason, "message": ""}]);
+        status["outbox"] = json!([{
+            "id": "1", "kind": "held", "severity": "critical", "text": "", "createdAt": ago(600),
+            "content": {"reason": "WorkloadNotRecovered"},
+        }]);
+        let problems = cluster.assess().problems.into_iter().filter(|problem| problem.kind == ProblemKind::RunHeld);
+        assert_eq!(problems.map(|problem| problem.level).collect::<Vec<_>>(), expected, "{reason}");
+    }
+}

@@ -5,7 +5,7 @@ use std::ops::ControlFlow::Continue;
 use super::actions::retry;
 use super::state::{Run, Target};
 use super::transition::{Flow, enter};
-use crate::api::{Action, Author, Phase};
+use crate::api::{Action, Author, Outcome, Phase};
 use crate::code;
 
 impl Run<'_> {
@@ -13,6 +13,7 @@ impl Run<'_> {
     pub fn acknowledge_inapplicable_commands(&mut self, phase: Phase) {
         if let Some(command) = self.new_resume()
             && !matches!(phase, Phase::Held | Phase::Verifying)
+            && !(command.accept && self.input.maintenance.has_left_hold())
         {
             self.acknowledge_resume();
             if phase.is_in_flight() {
@@ -34,12 +35,27 @@ impl Run<'_> {
         enter(Phase::Held, format!("{} cancelled the retry of the action", command.author()))
     }
 
+    /// Returns a run that has left a hold to Held, if a user has accepted it meanwhile. Verifying itself handles the
+    /// acceptance of a node that has yet to be uncordoned.
+    pub fn return_to_hold_if_accepted(&mut self) -> Flow {
+        let was_unsettled = self.status.last_hold().is_some_and(|hold| hold.outcome == Outcome::NotSettled.as_str());
+        let is_unsettled = was_unsettled || self.status.phase == Phase::Settling;
+        let mut commands = self.new_cancel().into_iter().chain(self.new_resume().filter(|_| is_unsettled));
+        let Some(command) = commands.find(|command| command.accept && self.input.maintenance.has_left_hold()) else {
+            return Continue(());
+        };
+
+        self.status.outcome = if is_unsettled { Outcome::NotSettled } else { Outcome::NotVerified }.into();
+        enter(Phase::Held, format!("{} accepted the run while it was checked again", command.author()))
+    }
+
     /// Acknowledges a cancel that comes after commit, unless the phase handles it.
     pub fn acknowledge_late_cancel(&mut self, phase: Phase) {
         let Some(command) = self.new_cancel().filter(|_| phase.is_committed()) else { return };
         match (phase, command.accept) {
             // The Held phase handles it.
             (Phase::Held, true) => return,
+            (_, true) if self.input.maintenance.has_left_hold() => return,
             (Phase::Returning, true) if retry::can_abort(self.input.maintenance) && !self.has_rebooted() => return,
             (Phase::Held, false) => self.warn(format!(
                 "{} cancelled the run while it was held: the node is left unchanged until {}",

@@ -3,7 +3,7 @@
 use super::actions::kured::closing::SLOW_CLOSING;
 use super::state::{Run, Target};
 use super::steps::{hooks, host};
-use crate::api::v1alpha1::SkippedCheck;
+use crate::api::v1alpha1::{Content, SkippedCheck};
 use crate::api::{
     Author, Circumstances, Explanation, MessageKind, NextStep, Outcome, Phase, Reason, Strategy, Time, Trigger,
     explain_run, next_steps,
@@ -147,11 +147,26 @@ impl Run<'_> {
         let hooks = hooks::outstanding(&self.status).join(", ");
         let hooks = (!hooks.is_empty()).then(|| format!("These post-hooks run only when the run continues: {hooks}"));
         let explanation = self.store_explanation(rebuilds.into_iter().chain(hooks).collect()).unwrap_or_default();
+        if self.repeats_open_hold() {
+            return;
+        }
+
         let held = self
             .explained(MessageKind::Held, severity, explanation)
             .needs_action(true)
             .resolves(self.open_notifications(MessageKind::Held).chain(self.open_notifications(MessageKind::Go)));
         self.notify(held);
+    }
+
+    /// Whether the user already has an open notification of this cause, so that its reminders are enough. A resume since
+    /// then gets an answer.
+    fn repeats_open_hold(&self) -> bool {
+        let resumed = self.status.heard_resume.as_ref().and_then(|command| command.at.instant());
+        self.open_notifications(MessageKind::Held).last().is_some_and(|entry| {
+            let is_same =
+                |content: &Content| content.outcome == self.status.outcome.as_str() && content.reason == self.cause();
+            entry.content.as_ref().is_some_and(is_same) && resumed < entry.created_at.instant()
+        })
     }
 
     /// Reports the result, which resolves every open notification of the run.

@@ -354,7 +354,9 @@ pub(super) fn cancel_effect(maintenance: &Maintenance, accept: bool) -> Result<&
             "a post-hook has failed: use {} to run it again, or --accept to skip it",
             code!("maint resume {}", maintenance.name())
         )),
-        Phase::Held if accept => Ok("the node is uncordoned without verification, and the run ends Cancelled"),
+        _ if accept && (phase == Phase::Held || maintenance.has_left_hold()) => {
+            Ok("the node is uncordoned without verification, and the run ends Cancelled")
+        }
         Phase::Held if is_retry_requested(maintenance) => Ok(NOT_RETRIED),
         Phase::Held => Err(format!(
             "the run is Held: cancelling uncordons the node without verification; use --accept to confirm, or {} to \

@@ -6,7 +6,7 @@ mod cancel;
 mod post_hook;
 mod resume;
 
-use crate::api::{Finding, GateId, Moment, Outcome, Phase, SelfResolving, Status};
+use crate::api::{Finding, GateId, Moment, Outcome, Phase, SelfResolving, Status, Time, after};
 use crate::config::WhenHealed;
 use crate::gates;
 use crate::mutant;
@@ -33,6 +33,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
     let findings = run.findings(if unsettled { Moment::Settle } else { Moment::Verify });
     run.store_findings(&findings);
     verification::note_matrix(run);
+    let has_soaked = soak(run, &findings);
     // No halt delays these two, because they only keep the action from starting later.
     resume::drop_if_prevented(run, node);
     pod::delete_unfinished(run, node)?;
@@ -63,7 +64,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
             verification::record_return(run, node);
             return enter(Phase::Verifying, "the node is back");
         }
-        if was_back && verification::all_pass(&findings) && !canary::is_holding_run(run, node) {
+        if was_back && has_soaked && !canary::is_holding_run(run, node) {
             return enter(Phase::Verifying, "the failed gates now pass: verifying again");
         }
         // Verification holds the run again for what is left, with its own advice. It also uncordons the only node, whose
@@ -73,6 +74,16 @@ pub fn step(run: &mut Run<'_>) -> Next {
         }
     }
     run.wait(POLL_SECONDS)
+}
+
+/// Notes since when the gates have passed, and returns whether that is long enough. One good sample of a gate that flaps
+/// must not end the hold.
+fn soak(run: &mut Run<'_>, findings: &[Finding]) -> bool {
+    let now = run.input.now;
+    let since = run.status.healthy_since.as_ref().and_then(Time::instant).unwrap_or(now);
+    let passes = run.status.returned_at.is_some() && verification::all_pass(findings);
+    run.status.healthy_since = passes.then(|| Time::from(since));
+    passes && now >= after(since, run.settings().settle_for_seconds)
 }
 
 /// Whether the finding that holds the run has ended, and another one blocks. `findings` are the current ones.

@@ -1,12 +1,12 @@
 //! A run ends only when the workloads that it evicted have recovered.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::simulation::Simulation;
+use super::simulation::{Simulation, operator_command};
 use super::table::*;
 use super::world::Scene;
-use crate::api::Phase::{Draining, Failed, Held, Succeeded};
-use crate::api::{GateId, Policy, SourceId};
+use crate::api::Phase::{Cancelled, Draining, Failed, Held, Settling, Succeeded, Verifying};
+use crate::api::{GateId, MessageKind, Phase, Policy, SourceId, after};
 use crate::run::required_facts;
 
 #[test]
@@ -57,4 +57,79 @@ fn a_pod_that_came_after_the_cordon_joins_when_the_node_goes_down() {
     sim.advance();
     let late = sim.status().workloads.into_iter().find(|workload| workload.name == "late");
     assert_eq!(late.map(|workload| workload.ready), Some(1), "{}", sim.describe());
+}
+
+/// A run that has just cordoned the node of `shop/web`, and the pods of that workload.
+fn draining() -> (Simulation, Vec<Value>) {
+    let mut sim = Simulation::new(manual());
+    let world = &mut sim.scene.world;
+    *world.of(SourceId::WorkloadPods) = world.of(SourceId::TargetPods).clone();
+    let set = json!({"metadata": {"name": "web", "namespace": "shop"}, "spec": {"replicas": 2}, "status": {}});
+    world.of(SourceId::ReplicaSets).push(set);
+    let pods = world.of(SourceId::WorkloadPods).clone();
+    sim.run_until(Draining, 0);
+    (sim, pods)
+}
+
+/// The same run once it is held, because the workload has no pods.
+fn held() -> (Simulation, Vec<Value>) {
+    let (mut sim, pods) = draining();
+    set_pods(&mut sim, &[]);
+    sim.run_until(Held, 0);
+    (sim, pods)
+}
+
+fn set_pods(sim: &mut Simulation, pods: &[Value]) {
+    sim.scene.world.set(SourceId::WorkloadPods, pods);
+}
+
+fn advance_for(sim: &mut Simulation, seconds: i64) {
+    let end = after(sim.scene.now, seconds);
+    while sim.scene.now < end {
+        sim.advance();
+    }
+}
+
+/// The headlines of one kind, without reminders.
+fn headlines(sim: &Simulation, kind: MessageKind) -> Vec<String> {
+    let contents =
+        sim.status().outbox.into_iter().filter(|entry| entry.kind == kind.as_str()).filter_map(|entry| entry.content);
+    contents.filter(|content| !content.reminder).map(|content| content.headline).collect()
+}
+
+#[test]
+fn a_hold_ends_only_after_a_soak_and_its_cause_is_not_announced_twice() {
+    let (mut sim, pods) = held();
+    for _ in 0..3 {
+        set_pods(&mut sim, &pods);
+        advance_for(&mut sim, 12);
+        assert_eq!(sim.phase(), Held);
+        set_pods(&mut sim, &[]);
+        advance_for(&mut sim, 60);
+    }
+
+    set_pods(&mut sim, &pods);
+    sim.run_until(Settling, 0);
+    set_pods(&mut sim, &[]);
+    sim.run_until(Held, 1);
+    assert_eq!(headlines(&sim, MessageKind::Held).len(), 1, "{}", sim.describe());
+}
+
+#[test]
+fn a_run_that_has_left_its_hold_can_be_accepted() {
+    let rows: [(Phase, Phase); 4] =
+        [(Verifying, Succeeded), (Settling, Succeeded), (Verifying, Cancelled), (Settling, Cancelled)];
+    for (phase, end) in rows {
+        let (mut sim, pods) = held();
+        set_pods(&mut sim, &pods);
+        sim.run_until(phase, 0);
+        set_pods(&mut sim, &[]);
+        sim.edit_spec(|spec| {
+            *(if end == Succeeded { &mut spec.resume } else { &mut spec.cancel }) = operator_command(true)
+        });
+
+        sim.run_until(end, 0);
+        assert_eq!(sim.status().outcome.as_str(), "AcceptedUnproven", "{phase}");
+        assert!(sim.status().message.contains("not recovered: ReplicaSet shop/web"), "{}", sim.describe());
+    }
 }
