@@ -80,7 +80,7 @@ use actions::kured::{labels, not_rebooted};
 use record::{conditions, incidents};
 use state::{Run, Target};
 use steps::drain::surge;
-use steps::{canary, denial, hooks, host, workloads};
+use steps::{canary, denial, hooks, host, outages, workloads};
 use transition::hold;
 
 pub(crate) use actions::kured::request::is_grant_requested_again;
@@ -173,6 +173,7 @@ pub fn step_with_forecast(input: &StepInput<'_>, expected: Option<&ExpectedRun>)
         run.keep_lock(node);
     }
     workloads::join(&mut run);
+    outages::report(&mut run);
     canary::clean_up(&mut run);
     surge::restore(&mut run);
     hooks::delete_failed_jobs(&mut run);

@@ -10,9 +10,10 @@ use jiff::Timestamp;
 use super::nodes::is_on_hold;
 use super::{DAY, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
 use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus, SkippedCheck};
-use crate::api::{NextStep, Phase, Time, Trigger};
+use crate::api::{MessageKind, NextStep, Phase, Reason, Time, Trigger};
 use crate::command::Command;
 use crate::config::Mode;
+use crate::notification;
 use crate::scheduling::backlog::FirstRequests;
 use crate::scheduling::fleet;
 use crate::text::{about, count, list, quoted};
@@ -25,6 +26,7 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     }
     let mut problems: Vec<Problem> = input.maintenances.iter().filter_map(unfinished).collect();
     problems.extend(by_node.values().filter_map(|maintenances| failed(input, maintenances)));
+    problems.extend(input.maintenances.iter().filter_map(outage));
     problems.extend(input.maintenances.iter().filter_map(unrecovered));
     problems.extend(overdue(input));
     problems
@@ -76,6 +78,18 @@ fn held_cause_returned(maintenance: &Maintenance) -> Option<Problem> {
     let summary = format!("STILL FAILING {}: {}", maintenance.spec.node_name, finding.reason);
     let next = NextStep::required("Fix the cause; see", Command::explain(&finding.reason));
     Some(Problem::new(ProblemKind::RunHeld, Level::Attention, summary, next).detail(&finding.message))
+}
+
+/// The workloads of a run in flight that are down with a lasting error.
+fn outage(maintenance: &Maintenance) -> Option<Problem> {
+    let (status, reason) = (maintenance.status.as_ref()?, Reason::WorkloadNotRecovered);
+    let incidents = notification::open(&status.outbox).filter(|entry| entry.kind == MessageKind::Incident.as_str());
+    let latest =
+        incidents.filter_map(|entry| entry.content.as_ref()).rfind(|content| content.reason == reason.as_str());
+    let content = latest.filter(|_| maintenance.phase().is_in_flight())?;
+
+    let next = NextStep::required("For the remedies, see", Command::explain(reason));
+    Some(Problem::new(ProblemKind::RunLeftProblem, Level::Attention, format!("DOWN: {}", content.headline), next))
 }
 
 /// The workloads that a finished run has left down.

@@ -83,6 +83,15 @@ pub(crate) fn key_of_pod<'a>(pod: &'a Pod, facts: &'a Facts) -> Option<Key<'a>> 
     set.map(key_of).or_else(|| Some((namespace, "Deployment", pod.deployment()?)))
 }
 
+/// Whether the pod is one of a recorded workload. That can also be a ReplicaSet, whose owner was unknown at the time.
+pub(crate) fn belongs_to(pod: &Pod, recorded: &WorkloadStatus, facts: &Facts) -> bool {
+    let direct = pod
+        .controller
+        .as_ref()
+        .map(|owner| (pod.metadata.namespace.as_str(), owner.kind.as_str(), owner.name.as_str()));
+    direct == Some(recorded.key()) || key_of_pod(pod, facts) == Some(recorded.key())
+}
+
 /// A controller that is being deleted creates no pods.
 const fn desired(controller: &Metadata, replicas: i64) -> i64 {
     if controller.deletion_timestamp.is_some() { 0 } else { replicas }

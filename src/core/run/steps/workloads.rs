@@ -57,12 +57,10 @@ pub fn join(run: &mut Run<'_>) {
 
 /// The workload of a pod that came to the node after the cordon, if the run does not have it yet.
 fn new_workload(run: &Run<'_>, pod: &Pod) -> Option<WorkloadStatus> {
-    let owner = pod.controller.as_ref().filter(|_| recovery::is_replaced(pod) && working::is_live(pod))?;
-    let (namespace, kind, name) = recovery::key_of_pod(pod, run.input.facts)?;
-    let is_it = |known: &WorkloadStatus| {
-        known.namespace == namespace && [(kind, name), (&owner.kind, &owner.name)].contains(&(&known.kind, &known.name))
-    };
-    (!run.status.workloads.iter().any(is_it)).then(|| WorkloadStatus {
+    let facts = run.input.facts;
+    let (namespace, kind, name) =
+        recovery::key_of_pod(pod, facts).filter(|_| recovery::is_replaced(pod) && working::is_live(pod))?;
+    (!run.status.workloads.iter().any(|known| recovery::belongs_to(pod, known, facts))).then(|| WorkloadStatus {
         kind: kind.to_owned(),
         namespace: namespace.to_owned(),
         name: name.to_owned(),

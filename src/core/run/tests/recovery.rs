@@ -133,3 +133,41 @@ fn a_run_that_has_left_its_hold_can_be_accepted() {
         assert!(sim.status().message.contains("not recovered: ReplicaSet shop/web"), "{}", sim.describe());
     }
 }
+
+/// A pod that has just replaced this one on another node, and waits for this reason.
+fn replacement(sim: &Simulation, pod: &Value, reason: &str) -> Value {
+    let (mut pod, now) = (pod.clone(), sim.scene.now.to_string());
+    pod["metadata"]["creationTimestamp"] = json!(now);
+    pod["spec"]["nodeName"] = json!("worker1");
+    let container = json!({"restartCount": 0, "state": {"waiting": {"reason": reason}}});
+    pod["status"] = json!({"phase": "Pending", "containerStatuses": [container]});
+    pod
+}
+
+#[test]
+fn a_lasting_error_of_a_replacement_is_reported_while_the_node_is_down() {
+    let rows = [
+        ("ImagePullBackOff", false, true),
+        ("CrashLoopBackOff", false, true),
+        ("ContainerCreating", false, false),
+        ("ImagePullBackOff", true, false),
+    ];
+    for (reason, has_other_replica, is_reported) in rows {
+        let (mut sim, pods) = draining();
+        sim.scene.cluster.away_for = Some(400);
+        let mut current = vec![replacement(&sim, &pods[0], reason)];
+        current.extend(has_other_replica.then(|| pods[1].clone()));
+        set_pods(&mut sim, &current);
+
+        advance_for(&mut sim, 60);
+        assert_eq!(headlines(&sim, MessageKind::Incident), [""; 0], "{reason}");
+        advance_for(&mut sim, 120);
+        let expected = Vec::from_iter(is_reported.then_some("shop/web is down since the drain of worker2"));
+        assert_eq!(headlines(&sim, MessageKind::Incident), expected, "{reason}");
+        assert_eq!(sim.phase(), Phase::Returning);
+
+        set_pods(&mut sim, &pods);
+        advance_for(&mut sim, 20);
+        assert_eq!(crate::notification::open(&sim.status().outbox).count(), 0, "{}", sim.describe());
+    }
+}

@@ -1,0 +1,156 @@
+//! Notifies as soon as a workload of the run is down and its replacement reports an error that will not pass.
+//!
+//! It needs no reads of its own: the measurement of downtime lists the pods while a workload has no Ready one.
+
+use jiff::Timestamp;
+
+use crate::api::v1alpha1::{OutboxEntry, WorkloadStatus};
+use crate::api::{MessageKind, NextStep, Reason, after};
+use crate::command::Command;
+use crate::config::Severity;
+use crate::facts::Pod;
+use crate::gates::recovery;
+use crate::gates::working::{self, Crash};
+use crate::notification::{Notification, started_at};
+use crate::run::state::Run;
+use crate::text::{list, plural};
+
+/// The reason of the notification.
+const REASON: Reason = Reason::WorkloadNotRecovered;
+/// How long a replacement exists before its error counts as lasting. The kubelet has tried several times by then.
+const LASTING_SECONDS: i64 = 90;
+/// How long a pod may still crash after what it depends on has returned.
+const RECONNECT_SECONDS: i64 = 30;
+/// The most workloads that a notification describes, and that its headline names.
+const MAX_DESCRIBED: usize = 10;
+const MAX_IN_HEADLINE: usize = 3;
+
+/// What keeps a replacement from working.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Fault {
+    Image,
+    Configuration,
+    Crash,
+}
+
+impl Fault {
+    fn of(pod: &Pod, now: Timestamp) -> Option<Self> {
+        let waiting = pod.diagnosis.as_ref()?.waiting.as_ref().map(|cause| cause.reason.as_str());
+        match waiting {
+            Some("ErrImagePull" | "ImagePullBackOff" | "ErrImageNeverPull" | "InvalidImageName") => Some(Self::Image),
+            Some("CreateContainerConfigError" | "CreateContainerError") => Some(Self::Configuration),
+            Some("CrashLoopBackOff") => Some(Self::Crash),
+            _ => working::is_in_crash_loop(pod, now).then_some(Self::Crash),
+        }
+    }
+
+    fn remedy(self, node: &str) -> String {
+        match self {
+            Self::Image => format!(
+                "make the image available; if {node} still has it and the policy is not Always, delete the pod after the \
+                 uncordon, so that it can return there"
+            ),
+            Self::Configuration => "restore the Secret, ConfigMap or setting that the error names".to_owned(),
+            Self::Crash => "find the cause of the crash in the log of the previous container".to_owned(),
+        }
+    }
+}
+
+/// A workload that worked before the run, with its current pods.
+struct Tracked<'a> {
+    recorded: &'a WorkloadStatus,
+    pods: Vec<&'a Pod>,
+}
+
+/// Notifies of new outages, and of the end of all.
+pub fn report(run: &mut Run<'_>) {
+    let (facts, now) = (run.input.facts, run.input.now);
+    if !run.status.phase.effective().is_in_flight() || run.status.drain.is_none() || !facts.workload_pods.is_complete()
+    {
+        return;
+    }
+    let recorded = run.status.workloads.clone();
+    let all: Vec<Tracked<'_>> = recorded.iter().filter(|one| one.ready > 0).map(|one| track(run, one)).collect();
+    let open = run.open_for(MessageKind::Incident, REASON.as_str());
+
+    let down = || all.iter().filter(|one| !one.pods.iter().any(|pod| working::is_stable(pod, now)));
+    if !open.is_empty() && !down().any(|one| is_named(&open, one.recorded)) {
+        let headline = format!("the workloads that were down after the drain of {} are back", run.node_name());
+        let back = Notification::new(MessageKind::Incident, Severity::Info, headline).reason(REASON.as_str());
+        return run.notify(back.resolves(&open));
+    }
+
+    let failing: Vec<_> = down().filter_map(|one| Some((one.recorded, lasting_fault(run, one, &all)?))).collect();
+    if failing.iter().take(MAX_DESCRIBED).any(|(workload, _)| !is_named(&open, workload)) {
+        // An earlier notification stays open, so that no workload is announced twice.
+        let notification = describe(run.node_name(), &failing);
+        run.notify(notification);
+    }
+}
+
+fn track<'a>(run: &Run<'a>, recorded: &'a WorkloadStatus) -> Tracked<'a> {
+    let facts = run.input.facts;
+    let candidates = facts.workload_pods.valid().filter(|pod| pod.metadata.namespace == recorded.namespace);
+    let pods = candidates.filter(|pod| working::is_live(pod) && recovery::belongs_to(pod, recorded, facts));
+    Tracked { recorded, pods: pods.collect() }
+}
+
+fn is_named(open: &[OutboxEntry], workload: &WorkloadStatus) -> bool {
+    let mut lines = open.iter().filter_map(|entry| entry.content.as_ref()).flat_map(|content| &content.lines);
+    lines.any(|line| line.starts_with(&format!("{workload}: ")))
+}
+
+/// A replacement with its fault, once that is not expected to pass.
+fn lasting_fault<'a>(run: &Run<'_>, own: &Tracked<'a>, all: &[Tracked<'a>]) -> Option<(&'a Pod, Fault)> {
+    let (started, now) = (started_at(&run.status), run.input.now);
+    let is_old_enough =
+        |pod: &&Pod| pod.arrived().is_some_and(|at| Some(at) >= started && now >= after(at, LASTING_SECONDS));
+    let needs_returned = || dependencies_returned(run, all.iter().filter(|other| other.recorded != own.recorded));
+
+    own.pods.iter().copied().filter(is_old_enough).find_map(|pod| {
+        let fault = Fault::of(pod, now)?;
+        let is_explained = fault == Fault::Crash
+            && needs_returned()
+                .is_none_or(|at| Crash::of(pod).is_some_and(|crash| crash.at < after(at, RECONNECT_SECONDS)));
+        (!is_explained).then_some((pod, fault))
+    })
+}
+
+/// When the last thing returned whose absence can make a healthy application crash: the API, or a workload that had to
+/// wait for the node. `None` while such a workload is still waiting.
+fn dependencies_returned<'t, 'a: 't>(
+    run: &Run<'_>,
+    others: impl Iterator<Item = &'t Tracked<'a>>,
+) -> Option<Timestamp> {
+    let outages = run.status.incidents.iter().filter_map(|incident| incident.ended_at.as_ref()?.instant());
+    let mut latest = outages.max().unwrap_or(Timestamp::UNIX_EPOCH);
+    for pod in others.flat_map(|other| &other.pods) {
+        let is_here = pod.node_name.as_deref() == Some(run.node_name());
+        if pod.unschedulable().is_some() || (is_here && !pod.is_ready() && Fault::of(pod, run.input.now).is_none()) {
+            return None;
+        }
+        latest = latest.max(working::readiness_changed(pod).filter(|_| is_here && pod.is_ready()).unwrap_or(latest));
+    }
+    Some(latest)
+}
+
+fn describe(node: &str, failing: &[(&WorkloadStatus, (&Pod, Fault))]) -> Notification {
+    let name = |(workload, _): &(&WorkloadStatus, _)| format!("{}/{}", workload.namespace, workload.name);
+    let (names, verb) = (list(failing.iter().map(name), MAX_IN_HEADLINE), plural(failing.len(), "is", "are"));
+    let (described, others) = failing.split_at(failing.len().min(MAX_DESCRIBED));
+    let causes = described
+        .iter()
+        .map(|(workload, (pod, _))| format!("{workload}: pod {}: {}", pod.metadata.name, working::describe(pod)));
+    let faults: std::collections::BTreeSet<Fault> = failing.iter().map(|(_, (_, fault))| *fault).collect();
+
+    Notification::new(
+        MessageKind::Incident,
+        Severity::Critical,
+        format!("{names} {verb} down since the drain of {node}"),
+    )
+    .lines(causes)
+    .lines((!others.is_empty()).then(|| format!("also down: {}", list(others.iter().map(name), MAX_DESCRIBED))))
+    .lines(faults.into_iter().map(|fault| fault.remedy(node)))
+    .reason(REASON.as_str())
+    .next_step(NextStep::required("For more, see", Command::explain(REASON)))
+}
