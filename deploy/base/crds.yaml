@@ -1791,6 +1791,25 @@ spec:
                   late, even after a cancellation.
                 nullable: true
                 type: string
+              otherWorkloads:
+                description: >-
+                  The other workloads that are failing. Absent if the run does not compare them,
+                  as in a large cluster.
+                nullable: true
+                properties:
+                  failingBefore:
+                    description: Those that lacked working pods at the cordon.
+                    items:
+                      type: string
+                    type: array
+                  newlyFailing:
+                    description: >-
+                      Those that worked at the cordon, and not at the end of the run. The list can be
+                      truncated.
+                    items:
+                      type: string
+                    type: array
+                type: object
               outbox:
                 description: Notifications, queued in the same write as the change that they report.
                 items:

@@ -16,6 +16,7 @@ mod explanation;
 mod hook;
 mod host;
 mod incident;
+mod other_workloads;
 mod outbox;
 mod regression;
 mod report;
@@ -42,6 +43,7 @@ pub use explanation::Explanation;
 pub use hook::{HeldFrom, HookStage, HookState, HookStatus, HookStepStatus};
 pub use host::{HostReport, HostStatus};
 pub use incident::{Incident, IncidentKind};
+pub use other_workloads::OtherWorkloads;
 pub use outbox::{Attention, Content, OutboxEntry, PendingDelivery};
 pub use regression::Regression;
 pub use report::{
@@ -309,6 +311,9 @@ pub struct MaintenanceStatus {
     /// The workloads that a finished run has left down. No run starts until each is back, or `resume` accepts them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unrecovered: Vec<Regression>,
+    /// The other workloads that are failing. Absent if the run does not compare them, as in a large cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub other_workloads: Option<Box<OtherWorkloads>>,
     /// Details of a failed action or preflight check.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub action_failure: Option<ActionFailure>,

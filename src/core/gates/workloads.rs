@@ -43,6 +43,7 @@
 //! `PodSecurityViolated.md`, `VolumeServerOnTarget.md`, `ImageMissingElsewhere.md`, `HostPathDataLeftBehind.md`,
 //! `HostDeviceLeftBehind.md`
 
+pub(crate) mod bystanders;
 mod capacity;
 mod earlier_runs;
 mod impact;

@@ -118,7 +118,8 @@ impl<'a> Results<'a> {
             let mut phases = status.timeline.iter().map(|entry| entry.phase.effective());
             status.downtime.is_some() || phases.any(|phase| phase.is_in_flight() && !is_early(phase))
         });
-        DowntimeStatus::total(statuses.map(|status| status.downtime.as_ref())).map(|all| all.truncated(MAX_WORKLOADS))
+        DowntimeStatus::total(statuses.map(crate::api::v1alpha1::MaintenanceStatus::reported_downtime))
+            .map(|all| all.truncated(MAX_WORKLOADS))
     }
 
     fn verdict(&self, mode: Mode) -> WindowVerdict {

@@ -1,5 +1,7 @@
 //! The notifications about the start, the go, the hold and the end of a run, and their reminders.
 
+use jiff::Timestamp;
+
 use super::actions::kured::closing::SLOW_CLOSING;
 use super::state::{Run, Target};
 use super::steps::{hooks, host};
@@ -15,10 +17,12 @@ use crate::facts::longhorn::Robustness;
 use crate::facts::{Item, Observation};
 use crate::notification::{self, Notification};
 use crate::scheduling::repeats::Repeats;
-use crate::text::{count, duration};
+use crate::text::{count, duration, list, plural};
 
 /// Seconds until the first reminder of a go, which is valid only for the return timeout.
 const GO_REMINDER_SECONDS: i64 = 600;
+/// The most workloads that a headline names.
+const MAX_IN_HEADLINE: usize = 3;
 
 impl Run<'_> {
     fn next_step(&self) -> Option<NextStep> {
@@ -147,26 +151,26 @@ impl Run<'_> {
         let hooks = hooks::outstanding(&self.status).join(", ");
         let hooks = (!hooks.is_empty()).then(|| format!("These post-hooks run only when the run continues: {hooks}"));
         let explanation = self.store_explanation(rebuilds.into_iter().chain(hooks).collect()).unwrap_or_default();
-        if self.repeats_open_hold() {
-            return;
-        }
 
-        let held = self
+        let mut held = self
             .explained(MessageKind::Held, severity, explanation)
             .needs_action(true)
             .resolves(self.open_notifications(MessageKind::Held).chain(self.open_notifications(MessageKind::Go)));
+        if let Some(since) = self.repeated_hold_since() {
+            held = held.reminder(since, self.input.now);
+        }
         self.notify(held);
     }
 
-    /// Whether the user already has an open notification of this cause, so that its reminders are enough. A resume since
-    /// then gets an answer.
-    fn repeats_open_hold(&self) -> bool {
+    /// When the user was first told of this cause, if the run has only been held for it since. A resume gets a new
+    /// notification as its answer.
+    fn repeated_hold_since(&self) -> Option<Timestamp> {
         let resumed = self.status.heard_resume.as_ref().and_then(|command| command.at.instant());
-        self.open_notifications(MessageKind::Held).last().is_some_and(|entry| {
-            let is_same =
-                |content: &Content| content.outcome == self.status.outcome.as_str() && content.reason == self.cause();
-            entry.content.as_ref().is_some_and(is_same) && resumed < entry.created_at.instant()
-        })
+        let is_same =
+            |content: &Content| content.outcome == self.status.outcome.as_str() && content.reason == self.cause();
+        let holds = self.status.outbox.iter().rev().filter(|entry| entry.kind == MessageKind::Held.as_str());
+        let repeated = holds.take_while(|entry| entry.content.as_ref().is_some_and(is_same));
+        repeated.filter_map(|entry| entry.created_at.instant()).filter(|at| resumed < Some(*at)).last()
     }
 
     /// Reports the result, which resolves every open notification of the run.
@@ -209,7 +213,12 @@ impl Run<'_> {
             _ if status.reboots => "is rebooted and verified",
             _ => "is maintained and verified",
         };
+        let broken = status.newly_failing();
         let (severity, warnings) = match status.warnings.len() {
+            _ if !broken.is_empty() => {
+                let verb = plural(broken.len(), "is", "are");
+                (Severity::Warning, format!(", but {} {verb} failing", list(broken, MAX_IN_HEADLINE)))
+            }
             0 => (Severity::Info, String::new()),
             _ if is_accepted => (Severity::Warning, String::new()),
             number => (Severity::Warning, format!(", {}", count(number, "warning"))),
@@ -223,13 +232,14 @@ impl Run<'_> {
         let evicted = status.drain.as_ref().map(|drain| format!(", {} evicted", count(drain.evicted, "pod")));
         let matrix = status.matrix.as_ref().filter(|matrix| !matrix.after.is_empty());
         Notification::new(MessageKind::Finished, severity, format!("{node} {verdict}{warnings}{unchecked}"))
+            .needs_action(!broken.is_empty())
             .lines(notification::earlier_hold(status).map(|held| format!("{end_of_hold} {held}")))
             .lines(seconds.map(|seconds| format!("took {}{}", duration(seconds), evicted.unwrap_or_default())))
             .lines(notification::kernel_change(status))
             .lines(matrix.map(|matrix| format!("matrix {} -> {}", matrix.before, matrix.after)))
             .lines(status.dns.as_ref().map(ToString::to_string))
             .line(host::summary(status))
-            .downtime(status.downtime.as_ref())
+            .downtime(status.reported_downtime())
             .lines(status.canary.as_ref().map(|canary| canary.message.clone()).filter(|message| !message.is_empty()))
     }
 

@@ -66,7 +66,7 @@ fn database_blocks_only_the_nodes_of_its_pods_or_can_be_exempted() {
     for (name, mut world, expected) in [
         ("never reconciled", database(&Value::Null, &[]), [Warn, Pass]),
         ("never reconciled, with a pod on the target", database(&Value::Null, &[here()]), [Block, Block]),
-        ("a pod that is not scheduled", database(&healthy, &[member(json!({}), "Pending")]), [Pass, Pass]),
+        ("a pod that is not scheduled", database(&healthy, &[member(json!({}), "Pending")]), [Warn, Pass]),
         ("a running pod whose node is unknown", database(&healthy, &[member(json!({}), "Running")]), [Block, Block]),
     ] {
         let findings = [&databases::GATE, &backups::GATE].map(|gate: &GateSpec| world.case().evaluate(gate));

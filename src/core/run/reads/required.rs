@@ -187,7 +187,7 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
             || !status.unrecovered.is_empty()
             || unsettled
             || (stays_cordoned && matches!(phase, Phase::Verifying | Phase::Uncordoning | Phase::Held));
-        is_due && !status.workloads.is_empty()
+        is_due && (!status.workloads.is_empty() || status.other_workloads.is_some())
     });
     if phase == Phase::Cordoning || checks_recovery {
         sources.extend(gates::recovery::READS);

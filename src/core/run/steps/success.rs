@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow::Continue;
 
-use super::{cordon, hooks, host};
+use super::{cordon, hooks, host, other_workloads};
 use crate::api::v1alpha1::DowntimeStatus;
 use crate::api::{Outcome, Phase};
 use crate::facts::Node;
@@ -36,6 +36,7 @@ pub fn succeed(run: &mut Run<'_>) -> Next {
     };
     run.end_downtime();
     host::warn_of_changes(run);
+    other_workloads::compare(run);
     end(Phase::Succeeded, outcome, summary(run))
 }
 
@@ -65,7 +66,7 @@ fn summary(run: &Run<'_>) -> String {
     }
     parts.push(host::summary(&run.status));
     parts.extend(run.status.canary.iter().map(|canary| canary.message.clone()));
-    parts.extend(run.status.downtime.as_ref().and_then(DowntimeStatus::summary));
+    parts.extend(run.status.reported_downtime().and_then(DowntimeStatus::summary));
     parts.join(", ")
 }
 

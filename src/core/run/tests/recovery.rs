@@ -62,6 +62,8 @@ fn a_pod_that_came_after_the_cordon_joins_when_the_node_goes_down() {
 /// A run that has just cordoned the node of `shop/web`, and the pods of that workload.
 fn draining() -> (Simulation, Vec<Value>) {
     let mut sim = Simulation::new(manual());
+    let waits = &mut sim.scene.settings.run;
+    (waits.settle_for_seconds, waits.return_timeout_seconds) = (60, 1200);
     let world = &mut sim.scene.world;
     *world.of(SourceId::WorkloadPods) = world.of(SourceId::TargetPods).clone();
     let set = json!({"metadata": {"name": "web", "namespace": "shop"}, "spec": {"replicas": 2}, "status": {}});
@@ -125,7 +127,7 @@ fn a_run_that_has_left_its_hold_can_be_accepted() {
         sim.run_until(phase, 0);
         set_pods(&mut sim, &[]);
         sim.edit_spec(|spec| {
-            *(if end == Succeeded { &mut spec.resume } else { &mut spec.cancel }) = operator_command(true)
+            *(if end == Succeeded { &mut spec.resume } else { &mut spec.cancel }) = operator_command(true);
         });
 
         sim.run_until(end, 0);
@@ -169,5 +171,35 @@ fn a_lasting_error_of_a_replacement_is_reported_while_the_node_is_down() {
         set_pods(&mut sim, &pods);
         advance_for(&mut sim, 20);
         assert_eq!(crate::notification::open(&sim.status().outbox).count(), 0, "{}", sim.describe());
+    }
+}
+
+#[test]
+fn a_workload_elsewhere_that_the_run_breaks_is_in_the_headline_and_holds_nothing() {
+    let client = |is_ready: bool, created: &str| {
+        json!({
+            "metadata": {"name": "client-0", "namespace": "shop", "creationTimestamp": created,
+                "ownerReferences": [{"kind": "Client", "name": "client", "controller": true}]},
+            "spec": {"nodeName": "worker1", "restartPolicy": "Always"},
+            "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": if is_ready { "True" } else { "False" }}]},
+        })
+    };
+    let (old, new) = ("2026-01-01T00:00:00Z", "2027-01-01T00:00:00Z");
+    let rows = [
+        ("it does not reconnect", client(true, old), client(false, old), ", but shop/client is failing"),
+        ("it was failing before", client(false, old), client(false, old), ""),
+        ("a rollout", client(true, old), client(false, new), ""),
+    ];
+    for (row, before, after, expected) in rows {
+        let mut sim = Simulation::new(manual());
+        set_pods(&mut sim, &[before]);
+        sim.run_until(Draining, 0);
+        set_pods(&mut sim, &[after]);
+        sim.run_until(Succeeded, 0);
+        assert_eq!(
+            headlines(&sim, MessageKind::Finished),
+            [format!("worker2 is rebooted and verified{expected}")],
+            "{row}"
+        );
     }
 }
