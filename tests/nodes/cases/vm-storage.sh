@@ -9,10 +9,13 @@ sed -i /longhorn/d /etc/fstab
 echo '/var/tmp/backup.img /mnt/backup ext4 loop,noauto 0 0' >>/etc/fstab
 mount /mnt/backup
 END
-kubectl -n maint-actions create quota none --hard pods=0
 before=$(vm_boot_id)
-# A manual run, because an unattended one that is held would stop the window for the later cases.
+# A manual run, because an unattended one that is held would stop the window for the later cases. The command refuses a
+# request whose pod is not admitted, so the quota follows it.
+maint halt --reason quota
 maint reboot "$VM" --action pod --wait 20m --yes --detach
+kubectl -n maint-actions create quota none --hard pods=0
+maint unhalt
 is_blocked_by HostNotExamined "could not start.*quota" '.phase == "Pending"'
 assert_equal "$(cordoned_nodes)" ""
 expect 3 "cannot create the pod that examines the host" maint doctor
