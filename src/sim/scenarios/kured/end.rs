@@ -214,7 +214,8 @@ impl KuredSimulation {
                 let finalized = maintenance.metadata.finalizers.as_ref().is_none_or(Vec::is_empty)
                     || self.is_blocked_by_unreadable_lock(maintenance);
                 match phase.as_str() {
-                    "Pending" => true,
+                    // A request has no status until a leader has evaluated it.
+                    "Pending" => maintenance.status.is_some(),
                     "Held" => notified,
                     _ => phase.is_terminal() && notified && finalized,
                 }
