@@ -77,7 +77,7 @@ pub fn timing() -> cluster::Settings {
 /// maint's settings for a scenario: the defaults with shorter waits.
 pub fn settings(scenario: &Scenario) -> Settings {
     let mut settings = quick(Settings::default());
-    settings.action.pod = PodAction { enabled: true, image: "sim@sha256:00".to_owned(), ..PodAction::default() };
+    settings.action.pod = pod_action();
     // These scenarios compare the result of one run. The kured and rounds families enable the monitor.
     (settings.monitor.post_check, settings.monitor.sweep_seconds) = (false, 0);
     (scenario.configure)(&mut settings);
@@ -92,4 +92,9 @@ pub(super) const fn quick(mut settings: Settings) -> Settings {
     settings.run.sweep_interval_seconds = 10;
     settings.run.settle_for_seconds = 10;
     settings
+}
+
+/// The settings that allow privileged pods.
+pub fn pod_action() -> PodAction {
+    PodAction { enabled: true, image: "sim@sha256:00".to_owned(), ..PodAction::default() }
 }

@@ -69,6 +69,10 @@ impl<'a> Setup<'a> {
         settings.drain.steer |= plan.steers;
         if super::inject::hosts::KINDS.iter().any(|kind| plan.conditions.contains(kind)) {
             settings.image = Some("sim.invalid/maint:1".to_owned());
+            // Nights with kured otherwise have no privileged pods, which turns the examination off.
+            if !settings.action.pod.enabled {
+                settings.action.pod = defaults::pod_action();
+            }
         }
         if settings.image.is_none() && settings.action.pod.enabled {
             settings.gates.insert(maint_core::api::GateId::Host, maint_core::api::Policy::Off);

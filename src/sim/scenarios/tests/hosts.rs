@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::batch::{self, SimulationCase};
+use crate::faults::Family;
 use crate::scenarios::inject::hosts;
 
 /// Few seeds draw both faults.
@@ -20,4 +21,26 @@ fn seeds_pass_with_both_faults() {
     }
     assert!(failed.is_empty(), "{failed:#?}");
     assert!(sample::is_small() || hosts::KINDS.iter().all(|kind| hits.contains(kind)), "{hits:?}");
+}
+
+/// Takes the nights with kured and a fault of the host from `MAINT_SIM_SEEDS` seeds, starting at `MAINT_SIM_FIRST`.
+#[test]
+fn nights_with_kured_respect_the_host() {
+    let first = env_number("MAINT_SIM_FIRST", 9_301_424);
+    let has_fault = |seed: &u64| {
+        let case = SimulationCase::of(*seed);
+        matches!(case.family, Family::Kured | Family::Rounds)
+            && hosts::KINDS.iter().any(|kind| case.kinds.contains(kind))
+    };
+    let seeds: Vec<u64> = (first..first + env_number("MAINT_SIM_SEEDS", 1)).filter(has_fault).collect();
+    assert!(!seeds.is_empty(), "no seed has such a night");
+
+    let failed = sample::map_in_parallel(seeds.into_iter(), |seed| {
+        let outcome = batch::simulate(Transport::Typed, &SimulationCase::of(seed), false).expect("a runtime");
+        let failures: Vec<_> =
+            outcome.failures.iter().map(|failure| format!("{}: {}", failure.rule, failure.what)).collect();
+        println!("seed {seed}: {failures:?}");
+        failures
+    });
+    assert_eq!(failed.concat(), [""; 0]);
 }
