@@ -79,7 +79,7 @@ impl<'a> ClusterCheck<'a> {
                 self.check_instances(draft, self.cluster.instances, Status::Block);
             }
         }
-        replication::check(draft, self.input, &self.database, &self.object);
+        replication::check(draft, self.input, &self.database, &self.object, self.may_have_primary_on_target());
     }
 
     fn check_start(&self, draft: &mut Draft<'_>) {
@@ -87,8 +87,7 @@ impl<'a> ClusterCheck<'a> {
         let status = if here { Status::Block } else { Status::Warn };
         self.check_transition(draft, status);
         self.check_instances(draft, self.cluster.instances, status);
-        let has_primary =
-            self.database.instances.iter().any(|pod| self.may_be_on_target(pod) && self.database.is_primary(pod));
+        let has_primary = self.may_have_primary_on_target();
         if here && self.cluster.reconciliation_disabled {
             self.report_not_reconciled(draft, has_primary);
         }
@@ -162,6 +161,10 @@ impl<'a> ClusterCheck<'a> {
     /// Whether an instance may be on the target.
     pub(super) fn has_instance_on_target(&self) -> bool {
         self.database.instances.iter().any(|pod| self.may_be_on_target(pod))
+    }
+
+    fn may_have_primary_on_target(&self) -> bool {
+        self.database.instances.iter().any(|pod| self.may_be_on_target(pod) && self.database.is_primary(pod))
     }
 
     /// Reports a switchover, fencing or hibernation in progress.

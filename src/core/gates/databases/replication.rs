@@ -18,13 +18,18 @@ pub(super) const FIELDS: [&str; 3] = [SYNCHRONOUS, ARCHIVING, TIMELINES];
 /// follows within five minutes by default.
 const RESTARTPOINT_SECONDS: i64 = 1800;
 
-/// `object` names the cluster in evidence.
-pub(super) fn check(draft: &mut Draft<'_>, input: &GateInput<'_>, database: &Database<'_>, object: &str) {
+/// `object` names the cluster in evidence. `has_primary` is whether its primary may be on the target.
+pub(super) fn check(
+    draft: &mut Draft<'_>,
+    input: &GateInput<'_>,
+    database: &Database<'_>,
+    object: &str,
+    has_primary: bool,
+) {
     let is_start = input.moment == Moment::Start;
     let evicts = input.strategy == Strategy::Drain;
-    let switches_over = is_start
-        && database.has_primary_on(input.target)
-        && has_successor(database, input.target, input.facts, input.settings, evicts);
+    let switches_over =
+        is_start && has_primary && has_successor(database, input.target, input.facts, input.settings, evicts);
 
     if input.moment != Moment::Handover {
         draft.extend(failing_archive(database, object, switches_over));

@@ -36,7 +36,7 @@ pub(super) const NOT_REQUIRED: &[(GateId, &[SourceId])] = &[
     (GateId::Workloads, &[ValidatingWebhooks, MutatingWebhooks, WebhookEndpoints, OtherPods]),
     (GateId::Workloads, &[VolumeServices, VolumeEndpoints, Jobs, Namespaces]),
     (GateId::Replacements, &[PodDisruptionBudgets, WebhookServices, ReplicaSets, OtherPods]),
-    (GateId::Databases, &[DatabasePods, PersistentVolumes, CnpgPlugins]),
+    (GateId::Databases, &[CnpgPlugins, DatabasePods, PersistentVolumes]),
     (GateId::Gitops, &[Nodes, DaemonSets]),
 ];
 
@@ -398,8 +398,6 @@ pub(super) const OPTIONAL: &[Optional] = &[
             "status.conditions* deleted",
         ],
     ),
-    // A cluster that has never archived has no such condition.
-    (GateId::Databases, CnpgClusters, &["the archive fails"], &["status.conditions.1 deleted"]),
     (
         GateId::Databases,
         CnpgPods,
