@@ -3,7 +3,7 @@
 use std::ops::ControlFlow::Break;
 
 use super::state::Run;
-use super::steps::{host, regressions, workloads};
+use super::steps::{host, other_workloads, regressions, workloads};
 use super::transition::{Flow, Transition};
 use crate::api::v1alpha1::HeldFrom;
 use crate::api::{Lenient, Outcome, Phase, Time, after};
@@ -114,6 +114,10 @@ impl Run<'_> {
 
     fn end(&mut self, phase: Phase, outcome: Lenient<Outcome>, why: String) {
         self.end_downtime();
+        if phase != Phase::Succeeded {
+            // A successful run has compared them for its summary.
+            other_workloads::compare(self);
+        }
         let unrecovered = workloads::conclude(self);
         let new_problems = regressions::record(self);
         if self.status.phase != Phase::BackingOut {

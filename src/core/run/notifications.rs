@@ -4,7 +4,8 @@ use jiff::Timestamp;
 
 use super::actions::kured::closing::SLOW_CLOSING;
 use super::state::{Run, Target};
-use super::steps::{hooks, host};
+use super::steps::workloads::MAX_IN_HEADLINE;
+use super::steps::{hooks, host, workloads};
 use crate::api::v1alpha1::{Content, SkippedCheck};
 use crate::api::{
     Author, Circumstances, Explanation, MessageKind, NextStep, Outcome, Phase, Reason, Strategy, Time, Trigger,
@@ -21,8 +22,6 @@ use crate::text::{count, duration, list, plural};
 
 /// Seconds until the first reminder of a go, which is valid only for the return timeout.
 const GO_REMINDER_SECONDS: i64 = 600;
-/// The most workloads that a headline names.
-const MAX_IN_HEADLINE: usize = 3;
 
 impl Run<'_> {
     fn next_step(&self) -> Option<NextStep> {
@@ -188,12 +187,16 @@ impl Run<'_> {
                 .lines(self.other_requests()),
             _ => self.not_maintained(why),
         };
+        if phase != Phase::Succeeded {
+            ended.content.headline.push_str(&self.harm());
+        }
+        ended = ended.lines(workloads::failing_before(&self.status));
         ended = ended.lines(self.status.warnings.iter().map(|warning| format!("warning: {warning}")));
         // A cordon that is left keeps workloads and storage off the node.
         let is_left_cordoned = self.status.node.as_ref().is_some_and(|node| !node.was_unschedulable)
             && self.status.outcome != Outcome::NodeOnHold
             && matches!(self.target(), Target::Found(node) if node.unschedulable);
-        ended.content.needs_action |= is_left_cordoned;
+        ended.content.needs_action |= is_left_cordoned || !self.status.newly_failing().is_empty();
         ended = match self.next_step() {
             _ if is_explained && self.status.unrecovered.is_empty() => ended,
             Some(step) => ended.next_step(step),
@@ -202,6 +205,23 @@ impl Run<'_> {
         };
         let ended = ended.resolves(notification::open(&self.status.outbox));
         self.notify(ended);
+    }
+
+    /// The end of the headline of a run that has not succeeded: the workloads that worked before it, and do not now.
+    fn harm(&self) -> String {
+        let mut harm = String::new();
+        if !self.status.unrecovered.is_empty() {
+            let names = list(self.status.unrecovered.iter().map(|workload| &workload.object), MAX_IN_HEADLINE);
+            harm.extend(["; waiting for ", &names, " to recover"]);
+        }
+        harm.extend(self.newly_failing().map(|failing| format!("; {failing}")));
+        harm
+    }
+
+    fn newly_failing(&self) -> Option<String> {
+        let broken = self.status.newly_failing();
+        let verb = plural(broken.len(), "is", "are");
+        (!broken.is_empty()).then(|| format!("{} {verb} failing", list(broken, MAX_IN_HEADLINE)))
     }
 
     fn succeeded(&self) -> Notification {
@@ -213,15 +233,12 @@ impl Run<'_> {
             _ if status.reboots => "is rebooted and verified",
             _ => "is maintained and verified",
         };
-        let broken = status.newly_failing();
-        let (severity, warnings) = match status.warnings.len() {
-            _ if !broken.is_empty() => {
-                let verb = plural(broken.len(), "is", "are");
-                (Severity::Warning, format!(", but {} {verb} failing", list(broken, MAX_IN_HEADLINE)))
-            }
-            0 => (Severity::Info, String::new()),
+        let broken = self.newly_failing();
+        let (severity, warnings) = match (&broken, status.warnings.len()) {
+            (Some(failing), _) => (Severity::Warning, format!(", but {failing}")),
+            (None, 0) => (Severity::Info, String::new()),
             _ if is_accepted => (Severity::Warning, String::new()),
-            number => (Severity::Warning, format!(", {}", count(number, "warning"))),
+            (None, number) => (Severity::Warning, format!(", {}", count(number, "warning"))),
         };
         let unchecked = match SkippedCheck::names(&status.skipped_checks) {
             names if names.is_empty() => names,
@@ -232,7 +249,6 @@ impl Run<'_> {
         let evicted = status.drain.as_ref().map(|drain| format!(", {} evicted", count(drain.evicted, "pod")));
         let matrix = status.matrix.as_ref().filter(|matrix| !matrix.after.is_empty());
         Notification::new(MessageKind::Finished, severity, format!("{node} {verdict}{warnings}{unchecked}"))
-            .needs_action(!broken.is_empty())
             .lines(notification::earlier_hold(status).map(|held| format!("{end_of_hold} {held}")))
             .lines(seconds.map(|seconds| format!("took {}{}", duration(seconds), evicted.unwrap_or_default())))
             .lines(notification::kernel_change(status))

@@ -1,7 +1,7 @@
 //! Finds the failing workloads that a run has not moved, such as a client that does not reconnect to its database.
 
 use super::recovery::{self, Key, Workload};
-use super::working::{is_live, is_working};
+use super::working::{has_worked, is_live, is_working};
 use crate::api::GateId;
 use crate::facts::Pod;
 use crate::gates::support::other_pods::is_small_cluster;
@@ -18,17 +18,34 @@ pub(crate) struct Failing {
     pub has_older_pod: bool,
 }
 
-/// The failing workloads of the entire cluster, except those of the run. `None` unless all pods were read, as they are
-/// only in a small cluster.
-pub(crate) fn failing(input: &GateInput<'_>) -> Option<Vec<Failing>> {
-    let run = input.run.filter(|_| is_small_cluster(input.facts, input.settings))?;
+/// Whether all pods are read, as they are only in a small cluster.
+pub(crate) fn are_compared(input: &GateInput<'_>) -> bool {
+    is_small_cluster(input.facts, input.settings)
+}
+
+/// The workloads that were failing when the run started. A pod that broke since then, as a client does when the cordon
+/// moves its database, has worked.
+pub(crate) fn failing_before(input: &GateInput<'_>) -> Option<Vec<Failing>> {
+    let started = input.run?.started_at;
+    failing(input, |pod| has_worked(pod, started, input.now))
+}
+
+/// The workloads that are failing now.
+pub(crate) fn failing_now(input: &GateInput<'_>) -> Option<Vec<Failing>> {
+    failing(input, |pod| is_working(pod, input.now))
+}
+
+/// The workloads of the entire cluster with too few pods that count, except those of the run. `None` if they could not
+/// be read.
+fn failing(input: &GateInput<'_>, counts: impl Fn(&Pod) -> bool) -> Option<Vec<Failing>> {
+    let run = input.run?;
     let mut workloads = recovery::read(&mut Draft::new(GateId::Workloads, input), input)?;
     for recorded in &run.workloads {
         workloads.remove(&recorded.key());
     }
 
     let other_runs = OtherRuns::of(input);
-    let works = |pod: &Pod| is_working(pod, input.now) || recovery::is_of_other_run(input, &other_runs, pod);
+    let works = |pod: &Pod| counts(pod) || recovery::is_of_other_run(input, &other_runs, pod);
     let is_older = |pod: &Pod| is_live(pod) && !works(pod) && pod.metadata.created < run.started_at;
     let describe = |((namespace, kind, name), workload): (Key<'_>, Workload<'_>)| {
         let (ready, desired) = (workload.count(works), workload.desired.unwrap_or_else(|| workload.count(is_live)));

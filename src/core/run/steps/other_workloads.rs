@@ -12,23 +12,40 @@ const MAX_STORED: usize = 100;
 /// The most workloads that get a warning of their own.
 const MAX_WARNED: usize = 5;
 
-/// Stores those that are failing at the cordon.
+/// The name of this check, if a run goes without it.
+const CHECK: &str = "other workloads";
+
+/// Runs at the cordon: stores those that were failing before the run.
 pub fn record(run: &mut Run<'_>) {
-    let failing = run.with_gate_input(Moment::Cordoned, bystanders::failing).filter(|all| all.len() <= MAX_STORED);
-    run.status.other_workloads = failing.map(|all| {
-        let failing_before = all.into_iter().map(|one| one.name).collect();
-        Box::new(OtherWorkloads { failing_before, newly_failing: Vec::new() })
-    });
+    if !run.with_gate_input(Moment::Cordoned, bystanders::are_compared) {
+        return;
+    }
+
+    match run.with_gate_input(Moment::Cordoned, bystanders::failing_before) {
+        None => skip(run, "their pods or controllers could not be read at the cordon"),
+        Some(all) if all.len() > MAX_STORED => skip(run, &format!("more than {MAX_STORED} were failing before")),
+        Some(all) => {
+            let failing_before = all.into_iter().map(|one| one.name).collect();
+            run.status.other_workloads = Some(Box::new(OtherWorkloads { failing_before, newly_failing: Vec::new() }));
+        }
+    }
 }
 
-/// Stores those that have begun to fail since, and warns of them.
+/// Runs at the end, whatever the result: stores those that have begun to fail since, and warns of them.
 pub fn compare(run: &mut Run<'_>) {
-    let mut failing = run.with_gate_input(Moment::Settle, bystanders::failing).unwrap_or_default();
+    let failing = run.with_gate_input(Moment::Settle, bystanders::failing_now);
     let Some(stored) = &mut run.status.other_workloads else { return };
+    let Some(mut failing) = failing else {
+        return skip(run, "their pods or controllers were not read at the end");
+    };
+
     failing.retain(|one| one.has_older_pod && !stored.failing_before.contains(&one.name));
     stored.newly_failing = failing.iter().take(MAX_STORED).map(|one| one.name.clone()).collect();
-
     for one in failing.iter().take(MAX_WARNED) {
         run.warn(format!("not moved, but failing since the start of the run: {}", one.message));
     }
+}
+
+fn skip(run: &mut Run<'_>, why: &str) {
+    run.skip_check(CHECK, format!("the workloads of the other nodes were not compared: {why}"));
 }

@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow::Continue;
 
-use super::{cordon, hooks, host, other_workloads};
+use super::{cordon, hooks, host, other_workloads, workloads};
 use crate::api::v1alpha1::DowntimeStatus;
 use crate::api::{Outcome, Phase};
 use crate::facts::Node;
@@ -67,6 +67,7 @@ fn summary(run: &Run<'_>) -> String {
     parts.push(host::summary(&run.status));
     parts.extend(run.status.canary.iter().map(|canary| canary.message.clone()));
     parts.extend(run.status.reported_downtime().and_then(DowntimeStatus::summary));
+    parts.extend(workloads::failing_before(&run.status));
     parts.join(", ")
 }
 

@@ -4,7 +4,7 @@
 //! stored in `status.unrecovered`, which keeps other runs from starting. The leader then only removes entries, so a
 //! workload that breaks again later is not blamed on the run.
 
-use crate::api::v1alpha1::{Regression, WorkloadStatus};
+use crate::api::v1alpha1::{MaintenanceStatus, Regression, WorkloadStatus};
 use crate::api::{GateId, MessageKind, Moment, Outcome, Phase, Reason, Remediation, Time, after};
 use crate::config::Severity;
 use crate::facts::Pod;
@@ -23,6 +23,8 @@ const SLOW_POLL_SECONDS: i64 = 60;
 /// Maximum number of workloads that get a warning of their own, and that one message names.
 const MAX_WARNED: usize = 5;
 const MAX_NAMED: usize = 10;
+/// Maximum number of workloads that a headline names.
+pub const MAX_IN_HEADLINE: usize = 3;
 
 /// Adds the working pods that this step takes down to what must recover, unless they were counted at the cordon.
 pub fn join(run: &mut Run<'_>) {
@@ -66,6 +68,13 @@ fn new_workload(run: &Run<'_>, pod: &Pod) -> Option<WorkloadStatus> {
         name: name.to_owned(),
         ..WorkloadStatus::default()
     })
+}
+
+/// Names the workloads of the node that had no working pod before the run, so that its result says nothing of them.
+pub fn failing_before(status: &MaintenanceStatus) -> Option<String> {
+    let failing = status.workloads.iter().filter(|workload| workload.ready == 0);
+    let names = list(failing.map(|workload| format!("{}/{}", workload.namespace, workload.name)), MAX_NAMED);
+    (!names.is_empty()).then(|| format!("not working before the run, and so not waited for: {names}"))
 }
 
 /// The workloads that the run has taken pods from and that are not back.

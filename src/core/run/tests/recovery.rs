@@ -203,3 +203,40 @@ fn a_workload_elsewhere_that_the_run_breaks_is_in_the_headline_and_holds_nothing
         );
     }
 }
+
+#[test]
+fn a_result_names_the_workloads_that_were_not_waited_for() {
+    let mut sim = Simulation::new(manual());
+    let world = &mut sim.scene.world;
+    for pod in world.of(SourceId::TargetPods) {
+        pod["status"]["conditions"] = json!([{"type": "Ready", "status": "False"}]);
+    }
+    *world.of(SourceId::WorkloadPods) = world.of(SourceId::TargetPods).clone();
+
+    sim.run_until(Succeeded, 0);
+    assert!(sim.status().message.ends_with("not waited for: shop/web"), "{}", sim.describe());
+}
+
+#[test]
+fn other_workloads_that_cannot_be_read_are_a_check_that_was_not_made() {
+    let mut sim = Simulation::new(manual());
+    sim.run_until(Settling, 0);
+    sim.scene.settings.gates.insert(GateId::Workloads, Policy::Off);
+    sim.scene.cluster.unreadable.insert(SourceId::WorkloadPods);
+
+    sim.run_until(Succeeded, 0);
+    let headline = headlines(&sim, MessageKind::Finished).concat();
+    assert!(headline.ends_with("(not checked: other workloads)"), "{headline}");
+}
+
+#[test]
+fn the_headline_of_a_rollback_names_what_it_has_left_down() {
+    let (mut sim, _) = draining();
+    sim.advance();
+    set_pods(&mut sim, &[]);
+    sim.edit_spec(|spec| spec.cancel = operator_command(false));
+
+    sim.run_until(Cancelled, 0);
+    let headline = headlines(&sim, MessageKind::BackedOut).concat();
+    assert!(headline.ends_with("; waiting for ReplicaSet shop/web to recover"), "{headline}");
+}
