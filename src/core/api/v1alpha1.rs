@@ -308,6 +308,9 @@ pub struct MaintenanceStatus {
     /// The workloads that had a pod on the node when it was cordoned or drained. Each must recover.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub workloads: Vec<WorkloadStatus>,
+    /// Those of them that are down with a lasting error, as `Kind namespace/name`. Each has been notified.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub outages: Vec<String>,
     /// The workloads that a finished run has left down. No run starts until each is back, or `resume` accepts them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unrecovered: Vec<Regression>,

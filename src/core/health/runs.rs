@@ -82,14 +82,14 @@ fn held_cause_returned(maintenance: &Maintenance) -> Option<Problem> {
 
 /// The workloads of a run in flight that are down with a lasting error.
 fn outage(maintenance: &Maintenance) -> Option<Problem> {
-    let (status, reason) = (maintenance.status.as_ref()?, Reason::WorkloadNotRecovered);
-    let incidents = notification::open(&status.outbox).filter(|entry| entry.kind == MessageKind::Incident.as_str());
-    let latest =
-        incidents.filter_map(|entry| entry.content.as_ref()).rfind(|content| content.reason == reason.as_str());
-    let content = latest.filter(|_| maintenance.phase().is_in_flight())?;
-
-    let next = NextStep::required("For the remedies, see", Command::explain(reason));
-    Some(Problem::new(ProblemKind::RunLeftProblem, Level::Attention, format!("DOWN: {}", content.headline), next))
+    let status = maintenance.status.as_ref().filter(|status| !status.outages.is_empty())?;
+    let (node, names) = (&maintenance.spec.node_name, crate::text::list(&status.outages, 5));
+    let summary = format!("DOWN since the drain of {node}: {names}");
+    let next = NextStep::required("For the remedies, see", Command::explain(Reason::WorkloadNotRecovered));
+    maintenance
+        .phase()
+        .is_in_flight()
+        .then(|| Problem::new(ProblemKind::RunLeftProblem, Level::Attention, summary, next))
 }
 
 /// The workloads that a finished run has left down.

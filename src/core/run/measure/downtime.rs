@@ -2,7 +2,7 @@
 //! informational and affects no decision.
 //!
 //! The leader measures in memory, and the figures are stored with the next other change of the status. The pods of other
-//! nodes are read only while a workload has no known Ready pod, and at the end of the run.
+//! nodes are read only while a workload has no known Ready pod, now and then after that, and at the end of the run.
 
 mod account;
 
@@ -12,7 +12,7 @@ use account::{Account, DatabaseSighting, Listing, Reboot, Sighting};
 use jiff::Timestamp;
 
 use crate::api::v1alpha1::{DowntimeStatus, Maintenance, MaintenanceStatus, WorkloadDowntime};
-use crate::api::{Phase, SourceId, Time};
+use crate::api::{Phase, SourceId, Time, after};
 use crate::config::Settings;
 use crate::drain::{DATABASE_READS, EvictionHistory, EvictionResponse, workload_of};
 use crate::facts::cnpg::{Cluster, Database};
@@ -23,6 +23,8 @@ use crate::gates::follow_up::selections;
 pub const MAX_MEASURED: usize = 110;
 /// Maximum number of workloads in the result of a run.
 const MAX_LISTED: usize = 50;
+/// How often a workload that was down is checked again, because its replacement may crash after it became Ready.
+const RECHECK_SECONDS: i64 = 30;
 /// The kind of a CloudNativePG cluster. Other operators use it too.
 pub const DATABASE_KIND: &str = Cluster::SPEC.kind;
 
@@ -46,6 +48,8 @@ pub struct DowntimeTracker {
     left_out: i64,
     /// The measured workload of each ReplicaSet. `None` until the ReplicaSets were read.
     owners: Option<BTreeMap<Key, Key>>,
+    /// When the pods of the workloads were last listed, and whether that is [`RECHECK_SECONDS`] ago.
+    listed: Option<(Timestamp, bool)>,
 }
 
 impl DowntimeTracker {
@@ -65,9 +69,14 @@ impl DowntimeTracker {
             if account.is_some_and(Account::is_database) {
                 continue;
             }
+            let is_rechecked = self.listed.is_some_and(|(_, is_old)| is_old)
+                && account.is_some_and(|account| account.record().is_affected());
             if is_local(&workload.kind) {
                 sources.insert(SourceId::TargetPods);
-            } else if may_end || !account.is_some_and(|account| account.has_ready_pod(!phase.is_committed())) {
+            } else if may_end
+                || is_rechecked
+                || !account.is_some_and(|account| account.has_ready_pod(!phase.is_committed()))
+            {
                 // The Maintenances supply the namespaces to list.
                 sources.extend([SourceId::WorkloadPods, SourceId::Maintenances]);
                 sources.extend(self.owners.is_none().then_some(SourceId::ReplicaSets));
@@ -88,6 +97,9 @@ impl DowntimeTracker {
         // Until the status has this term, the previous leader can still add to it.
         let Some((status, stored)) = measured(maintenance).filter(|(status, _)| status.term == term) else { return };
         self.left_out = stored.workloads_left_out;
+        let listed_at = facts.workload_pods.at().or(self.listed.map(|(at, _)| at)).unwrap_or(now);
+        self.listed = Some((listed_at, now >= after(listed_at, RECHECK_SECONDS)));
+
         let accounts = self.accounts.get_or_insert_default();
         for one in &stored.workloads {
             accounts.entry(key(&one.namespace, &one.kind, &one.name)).or_insert_with(|| {

@@ -185,6 +185,7 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
         let is_due = matches!(phase, Phase::Settling | Phase::BackingOut)
             || (phase == Phase::Held && maintenance.spec.cancel.is_some())
             || !status.unrecovered.is_empty()
+            || (phase.is_in_flight() && !status.outages.is_empty())
             || unsettled
             || (stays_cordoned && matches!(phase, Phase::Verifying | Phase::Uncordoning | Phase::Held));
         is_due && (!status.workloads.is_empty() || status.other_workloads.is_some())

@@ -1,11 +1,13 @@
 //! Notifies as soon as a workload of the run is down and its replacement reports an error that will not pass.
 //!
-//! It needs no reads of its own: the measurement of downtime lists the pods while a workload has no Ready one.
+//! It needs no reads of its own: the measurement of downtime lists the pods while a workload has no Ready one,
+//! and now and then afterward.
 
 use jiff::Timestamp;
 
-use crate::api::v1alpha1::{OutboxEntry, WorkloadStatus};
-use crate::api::{MessageKind, NextStep, Reason, after};
+use super::workloads::MAX_IN_HEADLINE;
+use crate::api::v1alpha1::WorkloadStatus;
+use crate::api::{MessageKind, Moment, NextStep, Reason, after};
 use crate::command::Command;
 use crate::config::Severity;
 use crate::facts::Pod;
@@ -21,9 +23,8 @@ const REASON: Reason = Reason::WorkloadNotRecovered;
 const LASTING_SECONDS: i64 = 90;
 /// How long a pod may still crash after what it depends on has returned.
 const RECONNECT_SECONDS: i64 = 30;
-/// The most workloads that a notification describes, and that its headline names.
+/// The most workloads that a notification describes.
 const MAX_DESCRIBED: usize = 10;
-const MAX_IN_HEADLINE: usize = 3;
 
 /// What keeps a replacement from working.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,27 +65,43 @@ struct Tracked<'a> {
 
 /// Notifies of new outages, and of the end of all.
 pub fn report(run: &mut Run<'_>) {
-    let (facts, now) = (run.input.facts, run.input.now);
-    if !run.status.phase.effective().is_in_flight() || run.status.drain.is_none() || !facts.workload_pods.is_complete()
-    {
+    let is_due = run.status.phase.effective().is_in_flight() && run.status.drain.is_some();
+    if !is_due || !run.input.facts.workload_pods.is_complete() {
         return;
     }
     let recorded = run.status.workloads.clone();
     let all: Vec<Tracked<'_>> = recorded.iter().filter(|one| one.ready > 0).map(|one| track(run, one)).collect();
-    let open = run.open_for(MessageKind::Incident, REASON.as_str());
+    let down: Vec<&Tracked<'_>> = run.with_gate_input(Moment::Settle, |input| {
+        all.iter().filter(|one| !one.pods.iter().any(|pod| recovery::has_recovered(input, pod))).collect()
+    });
 
-    let down = || all.iter().filter(|one| !one.pods.iter().any(|pod| working::is_stable(pod, now)));
-    if !open.is_empty() && !down().any(|one| is_named(&open, one.recorded)) {
-        let headline = format!("the workloads that were down after the drain of {} are back", run.node_name());
-        let back = Notification::new(MessageKind::Incident, Severity::Info, headline).reason(REASON.as_str());
-        return run.notify(back.resolves(&open));
+    if !run.status.outages.is_empty() {
+        forget_ended(run, &down);
     }
 
-    let failing: Vec<_> = down().filter_map(|one| Some((one.recorded, lasting_fault(run, one, &all)?))).collect();
-    if failing.iter().take(MAX_DESCRIBED).any(|(workload, _)| !is_named(&open, workload)) {
-        // An earlier notification stays open, so that no workload is announced twice.
+    let failing: Vec<_> = down.iter().filter_map(|one| Some((one.recorded, lasting_fault(run, one, &all)?))).collect();
+    let names = failing.iter().map(|(workload, _)| workload.to_string());
+    let new: Vec<String> = names.filter(|name| !run.status.outages.contains(name)).collect();
+    if !new.is_empty() {
+        run.status.outages.extend(new);
         let notification = describe(run.node_name(), &failing);
         run.notify(notification);
+    }
+}
+
+/// Removes the outages of workloads that have a working pod again or need none, and notifies if none is left.
+fn forget_ended(run: &mut Run<'_>, down: &[&Tracked<'_>]) {
+    let missing = run.with_gate_input(Moment::Settle, recovery::left_down);
+    run.status.outages.retain(|name| {
+        down.iter().any(|one| one.recorded.to_string() == *name) && missing.iter().any(|one| one.object == *name)
+    });
+
+    if run.status.outages.is_empty() {
+        let headline =
+            format!("the workloads that failed after the drain of {} are back or no longer required", run.node_name());
+        let back = Notification::new(MessageKind::Incident, Severity::Info, headline).reason(REASON.as_str());
+        let open = run.open_for(MessageKind::Incident, REASON.as_str());
+        run.notify(back.resolves(&open));
     }
 }
 
@@ -93,11 +110,6 @@ fn track<'a>(run: &Run<'a>, recorded: &'a WorkloadStatus) -> Tracked<'a> {
     let candidates = facts.workload_pods.valid().filter(|pod| pod.metadata.namespace == recorded.namespace);
     let pods = candidates.filter(|pod| working::is_live(pod) && recovery::belongs_to(pod, recorded, facts));
     Tracked { recorded, pods: pods.collect() }
-}
-
-fn is_named(open: &[OutboxEntry], workload: &WorkloadStatus) -> bool {
-    let mut lines = open.iter().filter_map(|entry| entry.content.as_ref()).flat_map(|content| &content.lines);
-    lines.any(|line| line.starts_with(&format!("{workload}: ")))
 }
 
 /// A replacement with its fault, once that is not expected to pass.

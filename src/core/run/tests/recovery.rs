@@ -240,3 +240,24 @@ fn the_headline_of_a_rollback_names_what_it_has_left_down() {
     let headline = headlines(&sim, MessageKind::BackedOut).concat();
     assert!(headline.ends_with("; waiting for ReplicaSet shop/web to recover"), "{headline}");
 }
+
+#[test]
+fn an_outage_ends_when_its_workload_is_scaled_to_zero() {
+    let (mut sim, pods) = draining();
+    sim.scene.cluster.away_for = Some(400);
+    let current = [replacement(&sim, &pods[0], "ImagePullBackOff")];
+    set_pods(&mut sim, &current);
+    advance_for(&mut sim, 180);
+
+    // The remedy deletes the pod, which is no recovery.
+    set_pods(&mut sim, &[]);
+    advance_for(&mut sim, 20);
+    assert_eq!(sim.status().outages, ["ReplicaSet shop/web"]);
+
+    for set in sim.scene.world.of(SourceId::ReplicaSets) {
+        set["spec"]["replicas"] = json!(0);
+    }
+    advance_for(&mut sim, 20);
+    assert_eq!(sim.status().outages, [""; 0]);
+    assert_eq!(crate::notification::open(&sim.status().outbox).count(), 0, "{}", sim.describe());
+}
