@@ -70,6 +70,8 @@ mod state;
 mod steps;
 mod transition;
 
+use std::ops::ControlFlow;
+
 use jiff::Timestamp;
 
 use crate::api::v1alpha1::{Maintenance, MaintenanceStatus};
@@ -85,7 +87,7 @@ use transition::hold;
 
 pub(crate) use actions::kured::request::is_grant_requested_again;
 pub use actions::retry::{can_abort, can_retry, hold_prevents_resume, is_retry_due, is_retry_requested};
-pub use effect::{Effect, HookAttempt, LockChange, NodeCleanup, Preflight, SetLock};
+pub use effect::{Effect, HookAttempt, LockChange, NodeCleanup, PodRole, Preflight, SetLock};
 pub use heartbeat::version_after_heartbeat;
 pub use input::{ExpectedRun, FINALIZER, HookResponse, LeaderPlacement, Rejection, StepInput, Turn};
 pub use measure::dns;
@@ -150,37 +152,60 @@ pub fn step_with_forecast(input: &StepInput<'_>, expected: Option<&ExpectedRun>)
     }
     run.status.term = input.term;
     run.status.observed_generation = input.maintenance.metadata.generation.unwrap_or_default();
+
+    observe(&mut run, phase);
+    if advance(&mut run, phase).is_continue() {
+        clean_up(&mut run);
+        denial::report(&mut run);
+        run.remind();
+    }
+    run.finish()
+}
+
+/// Stores measurements, and the results of pods and hooks. This is first, so that the phase decides on them.
+fn observe(run: &mut Run<'_>, phase: Phase) {
     run.store_dns();
     run.store_downtime();
-    incidents::record(&mut run, phase);
-    labels::store(&mut run, phase);
-    canary::evaluate(&mut run);
-    host::observe(&mut run);
-    hooks::evaluate(&mut run);
+    incidents::record(run, phase);
+    labels::store(run, phase);
+    canary::evaluate(run);
+    host::observe(run);
+    hooks::evaluate(run);
+}
+
+/// Handles commands, steps the phase, and then does what follows from its decision. Breaks if the status is unusable.
+fn advance(run: &mut Run<'_>, phase: Phase) -> ControlFlow<()> {
     run.acknowledge_inapplicable_commands(phase);
     let cancelled = run.cancel_retry();
     run.apply(cancelled);
     run.acknowledge_late_cancel(phase);
+
     if phase.is_committed() && phase != Phase::Held && run.boot_id_before().is_empty() {
         let why = "the node's boot ID is missing from the Maintenance status";
         run.apply::<()>(hold(Outcome::NotVerified, Severity::Critical, why));
-        return run.finish();
+        return ControlFlow::Break(());
     }
-    let next = phases::step(&mut run, phase);
+    let next = phases::step(run, phase);
     run.apply(next);
-    not_rebooted::uncordon(&mut run, phase);
+
+    not_rebooted::uncordon(run, phase);
     if let Target::Found(node) = run.target() {
         run.keep_lock(node);
     }
-    workloads::join(&mut run);
-    outages::report(&mut run);
-    canary::clean_up(&mut run);
-    surge::restore(&mut run);
-    hooks::delete_failed_jobs(&mut run);
-    host::reconcile_pods(&mut run);
-    denial::report(&mut run);
-    run.remind();
-    run.finish()
+    workloads::join(run);
+    outages::report(run);
+    surge::restore(run);
+    ControlFlow::Continue(())
+}
+
+/// Reconciles the pods and Jobs of the run with its status. This is last, because a failed effect drops the later ones.
+fn clean_up(run: &mut Run<'_>) {
+    if run.enters_phase() {
+        return;
+    }
+    canary::clean_up(run);
+    hooks::delete_failed_jobs(run);
+    host::reconcile_pods(run);
 }
 
 impl Run<'_> {

@@ -89,10 +89,6 @@ impl KubeFenced {
             other => other,
         }
     }
-
-    async fn delete_pod(&self, guard: &LeaseGuard, namespace: &str, name: &str, uid: &str) -> Result<(), WriteError> {
-        self.remove(guard, api::namespaced::<Pod>(namespace).delete(name, &api::if_uid(uid).grace_period(5))?).await
-    }
 }
 
 /// Builds the pod or Job that an effect creates, and returns it with its collection. The admission policies in
@@ -206,14 +202,10 @@ impl Fenced for KubeFenced {
                 let (objects, object) = creation(&self.settings, maintenance, effect)?;
                 self.create(guard, objects, object).await
             }
-            Effect::DeleteActionPod { name, uid } => {
-                self.delete_pod(guard, &self.settings.action.pod.namespace, name, uid).await
+            Effect::DeletePod { namespace, name, uid, .. } => {
+                let options = api::if_uid(uid).grace_period(5);
+                self.remove(guard, api::namespaced::<Pod>(namespace).delete(name, &options)?).await
             }
-            Effect::DeleteSentinelPod { name, uid } => {
-                self.delete_pod(guard, &self.settings.kured.sentinel.namespace, name, uid).await
-            }
-            Effect::DeletePreflightPod { namespace, name, uid } => self.delete_pod(guard, namespace, name, uid).await,
-            Effect::DeleteCanaryPod { name, uid } => self.delete_pod(guard, names::CANARY, name, uid).await,
             Effect::DeleteHookJob { name, uid } => {
                 // By default, the pods of a deleted Job keep running.
                 let options =

@@ -59,9 +59,13 @@ pub enum Effect {
         /// The pod acts on this boot ID only.
         boot_id: String,
     },
-    /// Deletes the action pod.
-    DeleteActionPod {
-        /// Name of the pod.
+    /// Deletes a pod of the run.
+    DeletePod {
+        /// What the pod is for.
+        role: PodRole,
+        /// Its namespace.
+        namespace: String,
+        /// Its name.
         name: String,
         /// Its uid.
         uid: String,
@@ -79,13 +83,6 @@ pub enum Effect {
         /// The boot ID on which to create the file. `None` removes the file.
         wanted_on: Option<String>,
     },
-    /// Deletes a sentinel pod.
-    DeleteSentinelPod {
-        /// Name of the pod.
-        name: String,
-        /// Its uid.
-        uid: String,
-    },
     /// Creates a pod that checks what another pod of the run needs, and changes nothing.
     CreatePreflightPod {
         /// Name of the pod.
@@ -95,15 +92,6 @@ pub enum Effect {
         /// The pod that it stands in for.
         of: Preflight,
     },
-    /// Deletes the preflight pod.
-    DeletePreflightPod {
-        /// Its namespace.
-        namespace: String,
-        /// Name of the pod.
-        name: String,
-        /// Its uid.
-        uid: String,
-    },
     /// Creates the canary pod, named after the Maintenance.
     CreateCanaryPod {
         /// Name of the pod.
@@ -112,13 +100,6 @@ pub enum Effect {
         node: String,
         /// Identifies the Maintenance and the attempt.
         mark: String,
-    },
-    /// Deletes the canary pod.
-    DeleteCanaryPod {
-        /// Name of the pod.
-        name: String,
-        /// Its uid.
-        uid: String,
     },
     /// Creates the Job of a hook, named after the attempt.
     CreateHookJob(HookAttempt),
@@ -160,6 +141,20 @@ pub enum Effect {
         /// When it was verified.
         at: Timestamp,
     },
+}
+
+crate::api::names! {
+    /// What a pod of a run is for. The text names its deletion in logs and metrics.
+    PodRole, "role of a pod", {
+        /// It runs the action.
+        Action = "delete-action-pod",
+        /// It creates or removes kured's sentinel.
+        Sentinel = "delete-sentinel-pod",
+        /// It is a [`Preflight`] pod.
+        Preflight = "delete-preflight",
+        /// It is the canary.
+        Canary = "delete-canary",
+    }
 }
 
 /// What changes on a node together with the removal of the owner annotation.
@@ -220,14 +215,11 @@ impl Effect {
             Self::MoveLabel(LabelMove { releases: true, .. }) => "release-pod",
             Self::MoveLabel(LabelMove { releases: false, .. }) => "restore-pod",
             Self::CreateActionPod { .. } => "create-action-pod",
-            Self::DeleteActionPod { .. } => "delete-action-pod",
+            Self::DeletePod { role, .. } => role.as_str(),
             Self::CreateSentinelPod { wanted_on: Some(_), .. } => "create-sentinel",
             Self::CreateSentinelPod { wanted_on: None, .. } => "remove-sentinel",
-            Self::DeleteSentinelPod { .. } => "delete-sentinel-pod",
             Self::CreatePreflightPod { .. } => "create-preflight",
-            Self::DeletePreflightPod { .. } => "delete-preflight",
             Self::CreateCanaryPod { .. } => "create-canary",
-            Self::DeleteCanaryPod { .. } => "delete-canary",
             Self::CreateHookJob(_) => "create-hook-job",
             Self::DeleteHookJob { .. } => "delete-hook-job",
             Self::CallHook(_) => "call-hook",

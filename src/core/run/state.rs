@@ -3,6 +3,7 @@
 mod deadline;
 mod gates;
 pub mod placement;
+mod pods;
 pub mod stops;
 
 use std::ops::ControlFlow::Continue;
@@ -17,9 +18,11 @@ use crate::api::v1alpha1::{FindingStatus, MaintenanceStatus, Roll, StoppedBy};
 use crate::api::{Action, Finding, Moment, Outcome, Phase, Strategy, Trigger, after};
 use crate::config::{RunSettings, Scope};
 use crate::drain::DrainTriggers;
-use crate::facts::{Item, Listed, MaintenanceSummary, Node, Observation, Pod, Source as _};
+use crate::facts::{Item, Listed, MaintenanceSummary, Node, Observation, Source as _};
 use crate::mutant;
 use crate::scheduling::queue::Wait;
+
+pub use pods::OwnPod;
 
 /// Default poll interval of a run, in seconds.
 pub const POLL_SECONDS: i64 = 10;
@@ -53,17 +56,6 @@ pub enum Target<'a> {
     Gone,
     /// The nodes could not be read, so nothing is decided.
     Unknown,
-}
-
-/// The state of an action, sentinel or preflight pod.
-#[derive(Clone, Copy)]
-pub enum ActionPod<'a> {
-    /// The pod is unreadable or malformed.
-    Unreadable,
-    /// The pod does not exist.
-    Missing,
-    /// The pod exists.
-    Found(&'a Pod),
 }
 
 impl<'a> Run<'a> {
@@ -187,30 +179,6 @@ impl<'a> Run<'a> {
             // Write nothing while the node's state is unknown. Deadlines are not paused.
             Target::Unknown => self.wait(FAST_POLL_SECONDS),
         }
-    }
-
-    /// The action pod of this run.
-    pub fn action_pod(&self) -> ActionPod<'a> {
-        if self.action() == Ok(Action::Pod) { self.own_pod(&self.action_pod_name()) } else { ActionPod::Missing }
-    }
-
-    /// An action, sentinel or preflight pod, by name.
-    pub fn own_pod(&self, name: &str) -> ActionPod<'a> {
-        if matches!(self.input.facts.action_pods, Observation::Absent { .. }) {
-            return ActionPod::Missing;
-        }
-        let pods = self.current(&self.input.facts.action_pods, Pod::ACTIONS.max_age_seconds);
-        let Some(pods) = pods else { return ActionPod::Unreadable };
-        let found = pods.iter().find_map(|item| match item {
-            Item::Valid(pod) if pod.metadata.name == name => Some(ActionPod::Found(pod)),
-            Item::Malformed(malformed) if malformed.object.is_named(name) => Some(ActionPod::Unreadable),
-            _ => None,
-        });
-        found.unwrap_or(ActionPod::Missing)
-    }
-
-    pub fn action_pod_name(&self) -> String {
-        format!("maint-{}", self.name())
     }
 
     /// Whether the boot ID changed since the run started. An empty ID on either side does not count.

@@ -31,7 +31,12 @@ async fn requests_carry_their_precondition_and_field_manager() {
     let (namespace, name, key) = ("ops".into(), "kured".into(), "k".into());
     for effect in [
         Effect::RemoveFinalizer,
-        Effect::DeletePreflightPod { namespace: "ops".into(), name: "p".into(), uid: "u".into() },
+        Effect::DeletePod {
+            role: maint_core::run::PodRole::Preflight,
+            namespace: "ops".into(),
+            name: "p".into(),
+            uid: "u".into(),
+        },
         Effect::DeleteHookJob { name: "j".into(), uid: "u".into() },
         Effect::SetLock(SetLock { namespace, name, key, before: None, after: None, why: LockChange::Take }),
     ] {

@@ -6,7 +6,7 @@ use crate::api::v1alpha1::ActionFailure;
 use crate::api::{Outcome, Phase, after};
 use crate::facts::{Cause, Diagnosis, Pod, PodPhase};
 use crate::run::effect::Preflight;
-use crate::run::state::{ActionPod, Run};
+use crate::run::state::{OwnPod, Run};
 use crate::run::transition::{Flow, back_out};
 use crate::text::{quoted, tail};
 use crate::{code, const_code};
@@ -52,10 +52,10 @@ pub fn final_rejection<'a>(run: &Run<'a>, name: &str) -> Option<&'a str> {
 }
 
 /// Before commit: the failure of a pod that was rejected, cannot start or has failed.
-pub fn before_commit(run: &Run<'_>, pod: ActionPod<'_>, name: &str) -> Option<ActionFailure> {
+pub fn before_commit(run: &Run<'_>, pod: OwnPod<'_>, name: &str) -> Option<ActionFailure> {
     match (pod, final_rejection(run, name)) {
-        (ActionPod::Found(pod), _) => of_pod(run, pod),
-        (ActionPod::Missing, Some(message)) => {
+        (OwnPod::Found(pod), _) => of_pod(run, pod),
+        (OwnPod::Missing, Some(message)) => {
             let output = tail(message, OUTPUT_CHARS);
             Some(ActionFailure { reason: REJECTED.to_owned(), output, ..ActionFailure::default() })
         }

@@ -6,20 +6,20 @@ use super::{failure, intent};
 use crate::api::{Lenient, Outcome, Phase, Time};
 use crate::facts::{Node, Pod, PodPhase};
 use crate::mutant;
-use crate::run::effect::Effect;
-use crate::run::state::{ActionPod, FAST_POLL_SECONDS, Run};
+use crate::run::effect::{Effect, PodRole};
+use crate::run::state::{FAST_POLL_SECONDS, OwnPod, Run};
 use crate::run::transition::{Flow, Next, back_out, commit};
 
 /// Acting: commits the run once its pod exists.
 pub fn commit_if_created(run: &mut Run<'_>) -> Flow {
     match run.action_pod() {
-        ActionPod::Unreadable => run.wait(FAST_POLL_SECONDS),
-        ActionPod::Found(_) if run.status.offered_at.is_some() => commit("the action pod was created"),
-        ActionPod::Found(pod) => {
+        OwnPod::Unreadable => run.wait(FAST_POLL_SECONDS),
+        OwnPod::Found(_) if run.status.offered_at.is_some() => commit("the action pod was created"),
+        OwnPod::Found(pod) => {
             let why = format!("pod {} already exists and was not created by this run", pod.metadata.full_name());
             back_out(Outcome::ActionNotStarted, Phase::Failed, why)
         }
-        ActionPod::Missing => Continue(()),
+        OwnPod::Missing => Continue(()),
     }
 }
 
@@ -47,8 +47,8 @@ pub fn delete_unfinished(run: &mut Run<'_>, node: &Node) -> Flow {
     match run.action_pod() {
         // The pod acts only on the boot that it was created for.
         _ if run.has_new_boot(node) => return Continue(()),
-        ActionPod::Found(pod) if may_act(pod) && !pod.is_terminating() => delete(run, pod),
-        ActionPod::Unreadable => {}
+        OwnPod::Found(pod) if may_act(pod) && !pod.is_terminating() => run.delete_pod(PodRole::Action, &pod.metadata),
+        OwnPod::Unreadable => {}
         _ => return Continue(()),
     }
     run.wait(FAST_POLL_SECONDS)
@@ -57,9 +57,9 @@ pub fn delete_unfinished(run: &mut Run<'_>, node: &Node) -> Flow {
 /// Deletes the action pod. Once it is gone, voids the commit and continues.
 pub fn void_commit(run: &mut Run<'_>) -> Flow {
     match run.action_pod() {
-        ActionPod::Found(pod) if !pod.is_terminating() => delete(run, pod),
-        ActionPod::Found(_) | ActionPod::Unreadable => {}
-        ActionPod::Missing => {
+        OwnPod::Found(pod) if !pod.is_terminating() => run.delete_pod(PodRole::Action, &pod.metadata),
+        OwnPod::Found(_) | OwnPod::Unreadable => {}
+        OwnPod::Missing => {
             let status = &mut run.status;
             (status.committed_at, status.offered_at, status.intent, status.action_failure) = (None, None, None, None);
             status.outcome = Lenient::default();
@@ -67,8 +67,4 @@ pub fn void_commit(run: &mut Run<'_>) -> Flow {
         }
     }
     run.wait(FAST_POLL_SECONDS)
-}
-
-fn delete(run: &mut Run<'_>, pod: &Pod) {
-    run.emit(Effect::DeleteActionPod { name: pod.metadata.name.clone(), uid: pod.metadata.uid.clone() });
 }

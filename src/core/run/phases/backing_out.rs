@@ -12,9 +12,9 @@ use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::config::Severity;
 use crate::facts::Node;
 use crate::run::actions::kured::{closing, commit};
-use crate::run::effect::Effect;
+use crate::run::effect::{Effect, PodRole};
 use crate::run::state::stops::Restriction;
-use crate::run::state::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
+use crate::run::state::{FAST_POLL_SECONDS, OwnPod, POLL_SECONDS, Run, Target};
 use crate::run::steps::{cordon, hooks, workloads};
 use crate::run::transition::{Flow, Next, commit, end, stay};
 use crate::stop::{self, LATE_CREATE_SECONDS};
@@ -63,12 +63,12 @@ pub fn step(run: &mut Run<'_>) -> Next {
         }
         // If the node is gone, only the action pod needs cleanup.
         None => match run.action_pod() {
-            ActionPod::Unreadable => return run.wait(FAST_POLL_SECONDS),
-            ActionPod::Found(pod) => {
-                run.emit(Effect::DeleteActionPod { name: pod.metadata.name.clone(), uid: pod.metadata.uid.clone() });
+            OwnPod::Unreadable => return run.wait(FAST_POLL_SECONDS),
+            OwnPod::Found(pod) => {
+                run.delete_pod(PodRole::Action, &pod.metadata);
                 return run.wait(FAST_POLL_SECONDS);
             }
-            ActionPod::Missing => {}
+            OwnPod::Missing => {}
         },
     }
     finish(run, node)
@@ -142,8 +142,8 @@ fn commit_if_action_started(run: &mut Run<'_>) -> Flow {
         return Continue(());
     }
     match (run.action(), run.action_pod()) {
-        (Ok(Action::Pod), ActionPod::Unreadable) => run.wait(FAST_POLL_SECONDS),
-        (Ok(Action::Pod), ActionPod::Found(_)) => commit("the action pod was created before the rollback took effect"),
+        (Ok(Action::Pod), OwnPod::Unreadable) => run.wait(FAST_POLL_SECONDS),
+        (Ok(Action::Pod), OwnPod::Found(_)) => commit("the action pod was created before the rollback took effect"),
         (Ok(Action::External), _) if run.was_claimed() => {
             commit("the command was claimed before the rollback took effect")
         }

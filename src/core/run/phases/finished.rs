@@ -3,8 +3,8 @@
 use crate::kured::backoff::Backoff;
 use crate::mutant;
 use crate::run::actions::kured::{closing, sentinel};
-use crate::run::effect::Effect;
-use crate::run::state::{ActionPod, FAST_POLL_SECONDS, Run, Target};
+use crate::run::effect::{Effect, PodRole};
+use crate::run::state::{FAST_POLL_SECONDS, OwnPod, Run, Target};
 use crate::run::steps::{canary, preflight, workloads};
 use crate::run::transition::{Next, stay};
 
@@ -22,11 +22,9 @@ pub fn step(run: &mut Run<'_>) -> Next {
     }
     match run.action_pod() {
         // It is unknown whether a pod is left.
-        ActionPod::Unreadable => return run.wait(FAST_POLL_SECONDS),
-        ActionPod::Found(pod) if pod.metadata.deletion_timestamp.is_none() => {
-            run.emit(Effect::DeleteActionPod { name: pod.metadata.name.clone(), uid: pod.metadata.uid.clone() });
-        }
-        ActionPod::Found(_) | ActionPod::Missing => {}
+        OwnPod::Unreadable => return run.wait(FAST_POLL_SECONDS),
+        OwnPod::Found(pod) => run.delete_pod(PodRole::Action, &pod.metadata),
+        OwnPod::Missing => {}
     }
     let node = match run.target() {
         Target::Found(node) => Some(node),

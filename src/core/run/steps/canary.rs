@@ -10,9 +10,9 @@ use std::ops::ControlFlow::Continue;
 use crate::api::v1alpha1::{CanaryResult, CanaryStatus};
 use crate::api::{Lenient, Phase, Reason, Time, after, names};
 use crate::config::Severity;
-use crate::facts::{CanaryPod, Item, Node, Pod, PodPhase, Source as _};
-use crate::run::effect::Effect;
-use crate::run::state::{FAST_POLL_SECONDS, Run};
+use crate::facts::{CanaryPod, Node, Pod, PodPhase};
+use crate::run::effect::{Effect, PodRole};
+use crate::run::state::{FAST_POLL_SECONDS, OwnPod, Run};
 use crate::run::transition::{Flow, hold};
 use crate::stop::LATE_CREATE_SECONDS;
 
@@ -40,19 +40,14 @@ fn mark(run: &Run<'_>) -> String {
 }
 
 fn find<'a>(run: &Run<'a>) -> CanaryPodState<'a> {
-    let Some(pods) = run.current(&run.input.facts.canary_pods, CanaryPod::SPEC.max_age_seconds) else {
-        return CanaryPodState::Unreadable;
-    };
-    let name = pod_name(run);
-    let found = pods.iter().find_map(|item| match item {
-        Item::Valid(pod) if pod.metadata.name == name => {
-            let latest = pod.metadata.annotations.get(names::ANNOTATION_CANARY) == Some(&mark(run));
-            Some(if latest { CanaryPodState::Latest(pod) } else { CanaryPodState::Earlier(pod) })
+    match run.unprivileged_pod(&pod_name(run)) {
+        OwnPod::Unreadable => CanaryPodState::Unreadable,
+        OwnPod::Missing => CanaryPodState::Missing,
+        OwnPod::Found(pod) if pod.metadata.annotations.get(names::ANNOTATION_CANARY) == Some(&mark(run)) => {
+            CanaryPodState::Latest(pod)
         }
-        Item::Malformed(malformed) if malformed.object.is_named(&name) => Some(CanaryPodState::Unreadable),
-        _ => None,
-    });
-    found.unwrap_or(CanaryPodState::Missing)
+        OwnPod::Found(pod) => CanaryPodState::Earlier(pod),
+    }
 }
 
 /// The attempt that is valid for the node's current boot.
@@ -175,18 +170,16 @@ fn delete(run: &mut Run<'_>) -> bool {
         CanaryPodState::Unreadable => false,
         CanaryPodState::Latest(_) if running => false,
         CanaryPodState::Latest(pod) | CanaryPodState::Earlier(pod) if pod.metadata.deletion_timestamp.is_none() => {
-            run.emit(Effect::DeleteCanaryPod { name: pod.metadata.name.clone(), uid: pod.metadata.uid.clone() });
+            run.delete_pod(PodRole::Canary, &pod.metadata);
             false
         }
         _ => true,
     }
 }
 
-/// Runs last in a step, so that a failed deletion does not block other effects.
+/// Deletes the pod of an attempt that has ended.
 pub fn clean_up(run: &mut Run<'_>) {
-    let phase = run.input.maintenance.phase();
-    // A step that enters a phase does nothing else.
-    if run.status.canary.is_some() && phase.is_in_flight() && run.status.phase == phase && run.halt().is_free() {
+    if run.status.canary.is_some() && run.input.maintenance.phase().is_in_flight() && run.halt().is_free() {
         delete(run);
     }
 }

@@ -18,9 +18,9 @@ use crate::command::Command;
 use crate::facts::{Node, Pod, PodPhase};
 use crate::gates::host::{GATE, warnings};
 use crate::run::actions::failure;
-use crate::run::effect::{Effect, Preflight};
+use crate::run::effect::{Effect, PodRole, Preflight};
 use crate::run::state::stops::Restriction;
-use crate::run::state::{ActionPod, FAST_POLL_SECONDS, Run, Target};
+use crate::run::state::{FAST_POLL_SECONDS, OwnPod, Run, Target};
 use crate::run::transition::Flow;
 use crate::text::{count, duration};
 
@@ -128,7 +128,7 @@ fn needs_result(run: &Run<'_>) -> bool {
     }
 }
 
-/// Runs first in a step: starts an examination that is due, and stores the result of one that has ended.
+/// Starts an examination that is due, and stores the result of one that has ended.
 pub fn observe(run: &mut Run<'_>) {
     let Target::Found(node) = run.target() else { return };
     if run.status.host.is_none() && run.status.phase == Phase::Cordoning {
@@ -245,7 +245,7 @@ fn outcome(run: &Run<'_>, node: &Node) -> Option<Examined> {
     if let Some(failure) = failure::before_commit(run, found, &name) {
         return Some(of_failure(&failure));
     }
-    let ActionPod::Found(pod) = found else { return None };
+    let OwnPod::Found(pod) = found else { return None };
     if pod.phase != PodPhase::Succeeded {
         return None;
     }
@@ -291,10 +291,9 @@ fn store(run: &mut Run<'_>, node: &Node, examined: Examined) {
     host.examined_at = Some(Time::from(now));
 }
 
-/// Runs last in a step: creates the pod of the running attempt, and deletes those whose result is stored.
+/// Creates the pod of the running attempt, and deletes those whose result is stored.
 pub fn reconcile_pods(run: &mut Run<'_>) {
-    // A step that enters a phase does nothing else.
-    if !is_enabled(&run.status) || run.status.phase != run.input.maintenance.phase() || !needs_result(run) {
+    if !is_enabled(&run.status) || !needs_result(run) {
         return;
     }
     let name = pod_name(run);
@@ -302,7 +301,7 @@ pub fn reconcile_pods(run: &mut Run<'_>) {
         delete_pods(run, is_in_progress(&run.status).then_some(&name));
     }
     if is_in_progress(&run.status) {
-        if matches!(run.own_pod(&name), ActionPod::Missing) && can_start_pod(run) {
+        if matches!(run.own_pod(&name), OwnPod::Missing) && can_start_pod(run) {
             run.emit(Effect::CreatePreflightPod { name, node: run.node_name().to_owned(), of: Preflight::Host });
         }
         run.requeue_in(FAST_POLL_SECONDS);
@@ -319,10 +318,8 @@ fn can_start_pod(run: &Run<'_>) -> bool {
 /// Deletes the pods of the run's examinations, except the one with this name.
 pub fn delete_pods(run: &mut Run<'_>, except: Option<&str>) {
     for pod in run.input.facts.action_pods.valid() {
-        let metadata = &pod.metadata;
-        if is_own_pod(run, pod) && !pod.is_terminating() && except != Some(&metadata.name) {
-            let (namespace, name, uid) = (metadata.namespace.clone(), metadata.name.clone(), metadata.uid.clone());
-            run.emit(Effect::DeletePreflightPod { namespace, name, uid });
+        if is_own_pod(run, pod) && except != Some(&pod.metadata.name) {
+            run.delete_pod(PodRole::Preflight, &pod.metadata);
         }
     }
 }

@@ -9,11 +9,11 @@ use std::ops::ControlFlow::Continue;
 
 use super::host;
 use crate::api::{Action, Outcome, Phase, names};
-use crate::facts::{CanaryPod, Metadata, Node, Pod, PodPhase, Source as _};
+use crate::facts::{Node, Pod, PodPhase};
 use crate::run::actions::failure;
 use crate::run::actions::kured::{request, sentinel};
-use crate::run::effect::{Effect, Preflight};
-use crate::run::state::{ActionPod, FAST_POLL_SECONDS, Run};
+use crate::run::effect::{Effect, PodRole, Preflight};
+use crate::run::state::{FAST_POLL_SECONDS, OwnPod, Run};
 use crate::run::transition::{Flow, back_out, stay};
 use image::PodImage;
 
@@ -82,12 +82,12 @@ fn passes(run: &mut Run<'_>, node: &Node, of: Preflight) -> Flow<bool> {
     }
     let pod = format!("preflight pod {}/{name}", of.namespace(settings));
     match found {
-        ActionPod::Found(pod) if pod.phase == PodPhase::Succeeded => return Continue(true),
+        OwnPod::Found(pod) if pod.phase == PodPhase::Succeeded => return Continue(true),
         _ if run.is_past_deadline() => {
             return back_out(Outcome::ActionNotStarted, Phase::Failed, format!("{pod} did not finish in time"));
         }
-        ActionPod::Missing => run.emit(Effect::CreatePreflightPod { name, node: node.metadata.name.clone(), of }),
-        ActionPod::Found(_) | ActionPod::Unreadable => {}
+        OwnPod::Missing => run.emit(Effect::CreatePreflightPod { name, node: node.metadata.name.clone(), of }),
+        OwnPod::Found(_) | OwnPod::Unreadable => {}
     }
     run.status.message = format!("waiting for {pod}");
     run.requeue_in(FAST_POLL_SECONDS);
@@ -95,32 +95,28 @@ fn passes(run: &mut Run<'_>, node: &Node, of: Preflight) -> Flow<bool> {
 }
 
 /// Finds a pod among those of the target, which each step before the cordon reads again.
-fn in_canary_namespace<'a>(run: &Run<'a>, name: &str) -> ActionPod<'a> {
-    let pods = &run.input.facts.target_pods;
-    if run.current(pods, Pod::ON_TARGET.max_age_seconds).is_none() {
-        return ActionPod::Unreadable;
-    }
-    let found = pods.valid().find(|pod| pod.metadata.namespace == names::CANARY && pod.metadata.name == name);
-    found.map_or(ActionPod::Missing, ActionPod::Found)
+fn in_canary_namespace<'a>(run: &Run<'a>, name: &str) -> OwnPod<'a> {
+    let is_it = |pod: &Pod| pod.metadata.namespace == names::CANARY && pod.metadata.name == name;
+    run.find_pod(&run.input.facts.target_pods, Pod::ON_TARGET.max_age_seconds, name, is_it)
 }
 
 /// Deletes the pods of a run that has ended. False if the pods could not be read.
 pub fn clean_up(run: &mut Run<'_>) -> bool {
     let of_action = match run.own_pod(&action_pod_name(run)) {
-        ActionPod::Unreadable if run.action() != Ok(Action::External) || run.input.settings.action.pod.enabled => {
+        OwnPod::Unreadable if run.action() != Ok(Action::External) || run.input.settings.action.pod.enabled => {
             return false;
         }
-        ActionPod::Found(pod) => Some(&pod.metadata),
-        ActionPod::Unreadable | ActionPod::Missing => None,
+        OwnPod::Found(pod) => Some(&pod.metadata),
+        OwnPod::Unreadable | OwnPod::Missing => None,
     };
-    let (canaries, name) = (&run.input.facts.canary_pods, canary_pod_name(run));
-    if run.input.settings.canary.enabled && run.current(canaries, CanaryPod::SPEC.max_age_seconds).is_none() {
-        return false;
-    }
-    let of_canary = canaries.valid().map(|pod| &pod.metadata).find(|pod| pod.name == name);
-    for pod in of_action.into_iter().chain(of_canary).filter(|pod| pod.deletion_timestamp.is_none()) {
-        let Metadata { namespace, name, uid, .. } = pod.clone();
-        run.emit(Effect::DeletePreflightPod { namespace, name, uid });
+    let of_canary = match run.unprivileged_pod(&canary_pod_name(run)) {
+        OwnPod::Unreadable if run.input.settings.canary.enabled => return false,
+        OwnPod::Found(pod) => Some(&pod.metadata),
+        OwnPod::Unreadable | OwnPod::Missing => None,
+    };
+
+    for pod in of_action.into_iter().chain(of_canary) {
+        run.delete_pod(PodRole::Preflight, pod);
     }
     host::delete_pods(run, None);
     true

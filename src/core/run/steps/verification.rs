@@ -6,7 +6,7 @@ use crate::api::v1alpha1::MatrixStatus;
 use crate::api::{Action, Author, Finding, GateId, Phase, Time};
 use crate::facts::{Node, PodPhase};
 use crate::mutant;
-use crate::run::state::{ActionPod, Run};
+use crate::run::state::{OwnPod, Run};
 use crate::run::transition::{Flow, Next, enter};
 
 /// Records the node's return.
@@ -28,7 +28,7 @@ pub fn is_back(run: &Run<'_>, node: &Node) -> bool {
 fn has_succeeded(run: &Run<'_>) -> bool {
     match run.action() {
         Ok(Action::External) => run.input.maintenance.spec.action_done.as_ref().is_some_and(|done| !done.failed),
-        Ok(Action::Pod) => matches!(run.action_pod(), ActionPod::Found(pod) if pod.phase == PodPhase::Succeeded),
+        Ok(Action::Pod) => matches!(run.action_pod(), OwnPod::Found(pod) if pod.phase == PodPhase::Succeeded),
         Ok(Action::Kured) | Err(_) => false,
     }
 }

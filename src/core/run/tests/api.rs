@@ -5,6 +5,7 @@ use serde_json::json;
 use super::world::{Pods, Scene, Scheduled, UID, later};
 use crate::api::{SourceId, names};
 use crate::drain::{Eviction, EvictionResponse, EvictionResult};
+use crate::run::PodRole;
 use crate::run::{Effect, FINALIZER, LockChange, NodeCleanup, Rejection};
 
 impl Scene {
@@ -85,13 +86,13 @@ impl Scene {
                 self.world.of(if is_canary { SourceId::CanaryPods } else { SourceId::ActionPods }).push(pod.clone());
                 self.world.of(SourceId::TargetPods).push(pod);
             }
-            Effect::DeleteSentinelPod { uid, .. } | Effect::DeletePreflightPod { uid, .. } => {
+            Effect::DeletePod { role: PodRole::Sentinel | PodRole::Preflight, uid, .. } => {
                 for source in [SourceId::ActionPods, SourceId::CanaryPods, SourceId::TargetPods] {
                     self.world.of(source).retain(|pod| pod["metadata"]["uid"] != json!(uid));
                 }
             }
             Effect::CreateCanaryPod { name, mark, .. } => self.create_canary(name, mark)?,
-            Effect::DeleteCanaryPod { uid, .. } => self.delete_canary(uid),
+            Effect::DeletePod { role: PodRole::Canary, uid, .. } => self.delete_canary(uid),
             Effect::CreateHookJob(attempt) => self.create_hook_job(attempt),
             Effect::DeleteHookJob { name, .. } => self.delete_hook_job(name),
             Effect::CallHook(attempt) => self.call_hook(attempt),
@@ -123,7 +124,7 @@ impl Scene {
                 }
             }
             Effect::CreateActionPod { name, node, boot_id } => self.create_action_pod(name, node, boot_id),
-            Effect::DeleteActionPod { uid, .. } => {
+            Effect::DeletePod { role: PodRole::Action, uid, .. } => {
                 self.world.of(SourceId::ActionPods).retain(|pod| pod["metadata"]["uid"] != json!(uid));
             }
         }

@@ -8,6 +8,7 @@ use crate::api::{Action, Author, Document, LastQuery, Phase, SourceId, Time, nam
 use crate::drain::EvictionHistory;
 use crate::facts::Facts;
 use crate::run::DowntimeTracker;
+use crate::run::PodRole;
 use crate::run::dns::DnsTracker;
 use crate::run::{Effect, FINALIZER, Step, StepInput, step};
 
@@ -320,8 +321,8 @@ impl Simulation {
         }
         // A finished pod of the canary or of an examination is deleted in addition to a step's other effects.
         let is_additional = |effect: &&Effect| match effect {
-            Effect::DeletePreflightPod { name, .. } => name.contains("-host-"),
-            other => matches!(other, Effect::DeleteCanaryPod { .. }),
+            Effect::DeletePod { role: PodRole::Preflight, name, .. } => name.contains("-host-"),
+            other => matches!(other, Effect::DeletePod { role: PodRole::Canary, .. }),
         };
         let own = |step: &Step| -> Vec<Effect> {
             step.effects.iter().filter(|effect| !is_additional(effect)).cloned().collect()

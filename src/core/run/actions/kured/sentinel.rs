@@ -14,8 +14,8 @@ use crate::facts::{DaemonSet, Node, Pod, PodPhase};
 use crate::kured::{LockLocations, kured_container, sentinel_of};
 use crate::notification::Notification;
 use crate::run::actions::failure;
-use crate::run::effect::Effect;
-use crate::run::state::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run};
+use crate::run::effect::{Effect, PodRole};
+use crate::run::state::{FAST_POLL_SECONDS, OwnPod, POLL_SECONDS, Run};
 use crate::run::transition::{Flow, back_out};
 use crate::stop::LATE_CREATE_SECONDS;
 
@@ -27,7 +27,7 @@ impl<'a> Run<'a> {
         format!("maint-{}-sentinel{}", self.name(), if remove { "-off" } else { "" })
     }
 
-    fn sentinel_pod(&self, remove: bool) -> ActionPod<'a> {
+    fn sentinel_pod(&self, remove: bool) -> OwnPod<'a> {
         self.own_pod(&self.sentinel_pod_name(remove))
     }
 
@@ -37,12 +37,6 @@ impl<'a> Run<'a> {
 
     fn mark(&self) -> String {
         format!("maint {}", self.uid())
-    }
-
-    fn delete_sentinel_pod(&mut self, pod: &Pod) {
-        if pod.metadata.deletion_timestamp.is_none() {
-            self.emit(Effect::DeleteSentinelPod { name: pod.metadata.name.clone(), uid: pod.metadata.uid.clone() });
-        }
     }
 }
 
@@ -116,12 +110,12 @@ pub fn ensure_created(run: &mut Run<'_>, node: &Node) -> Flow {
     };
     failure::back_out_on_failure(run, &run.sentinel_pod_name(false), "kured's sentinel could not be created")?;
     match run.sentinel_pod(false) {
-        ActionPod::Unreadable => {}
-        ActionPod::Found(pod) if pod.phase == PodPhase::Succeeded => return Continue(()),
-        ActionPod::Found(_) => {
+        OwnPod::Unreadable => {}
+        OwnPod::Found(pod) if pod.phase == PodPhase::Succeeded => return Continue(()),
+        OwnPod::Found(_) => {
             run.status.message = format!("creating kured's sentinel {} on the node", sentinel.path);
         }
-        ActionPod::Missing => {
+        OwnPod::Missing => {
             run.emit(Effect::CreateSentinelPod {
                 name: run.sentinel_pod_name(false),
                 node: run.node_name().to_owned(),
@@ -138,7 +132,7 @@ pub fn ensure_created(run: &mut Run<'_>, node: &Node) -> Flow {
 pub fn ensure_removed(run: &mut Run<'_>, node: Option<&Node>) -> bool {
     let Some(sentinel) = run.status.kured.as_ref().and_then(|kured| kured.sentinel.clone()) else { return true };
     let (create_pod, remove_pod) = (run.sentinel_pod(false), run.sentinel_pod(true));
-    if matches!(create_pod, ActionPod::Unreadable) || matches!(remove_pod, ActionPod::Unreadable) {
+    if matches!(create_pod, OwnPod::Unreadable) || matches!(remove_pod, OwnPod::Unreadable) {
         run.requeue_in(FAST_POLL_SECONDS);
         return false;
     }
@@ -159,8 +153,8 @@ pub fn ensure_removed(run: &mut Run<'_>, node: Option<&Node>) -> bool {
     }
     let mut left = false;
     for pod in [create_pod, remove_pod] {
-        if let ActionPod::Found(pod) = pod {
-            run.delete_sentinel_pod(pod);
+        if let OwnPod::Found(pod) = pod {
+            run.delete_pod(PodRole::Sentinel, &pod.metadata);
             left = true;
         }
     }
@@ -170,15 +164,15 @@ pub fn ensure_removed(run: &mut Run<'_>, node: Option<&Node>) -> bool {
     !left
 }
 
-fn remove_file(run: &mut Run<'_>, sentinel: &Sentinel, create_pod: &ActionPod<'_>, remove_pod: &ActionPod<'_>) {
+fn remove_file(run: &mut Run<'_>, sentinel: &Sentinel, create_pod: &OwnPod<'_>, remove_pod: &OwnPod<'_>) {
     run.set_pending_cleanup(&format!("removing kured's sentinel {} from the node", sentinel.path));
     run.requeue_in(FAST_POLL_SECONDS);
-    if let ActionPod::Found(pod) = create_pod {
+    if let OwnPod::Found(pod) = create_pod {
         // Delete this pod first, or it could create the file again.
-        return run.delete_sentinel_pod(pod);
+        return run.delete_pod(PodRole::Sentinel, &pod.metadata);
     }
     match remove_pod {
-        ActionPod::Found(pod) if pod.is_finished() => {
+        OwnPod::Found(pod) if pod.is_finished() => {
             if pod.phase == PodPhase::Failed {
                 let (node, name) = (run.node_name(), &pod.metadata.name);
                 let text = format!(
@@ -197,8 +191,8 @@ fn remove_file(run: &mut Run<'_>, sentinel: &Sentinel, create_pod: &ActionPod<'_
             }
             run.set_pending_cleanup("");
         }
-        ActionPod::Found(_) | ActionPod::Unreadable => {}
-        ActionPod::Missing => {
+        OwnPod::Found(_) | OwnPod::Unreadable => {}
+        OwnPod::Missing => {
             let since = run.status.step_started_at.as_ref().and_then(Time::instant);
             if since.is_some_and(|since| run.input.now < after(since, LATE_CREATE_SECONDS)) {
                 // The pod that creates the file may still appear.

@@ -9,7 +9,7 @@ use crate::config::Severity;
 use crate::facts::Node;
 use crate::notification::Notification;
 use crate::run::actions::{failure, pod};
-use crate::run::state::{ActionPod, Run};
+use crate::run::state::{OwnPod, Run};
 use crate::run::steps::host;
 use crate::run::transition::{Flow, enter, hold};
 use crate::stop;
@@ -22,7 +22,7 @@ const KURED_FATAL: i64 = 1;
 /// After commit: the failure that the action reports, if any.
 fn reported(run: &Run<'_>) -> Option<ActionFailure> {
     match (run.action().ok()?, run.action_pod()) {
-        (Action::Pod, ActionPod::Found(pod)) => failure::of_pod(run, pod),
+        (Action::Pod, OwnPod::Found(pod)) => failure::of_pod(run, pod),
         (Action::Pod, _) => None,
         (Action::External, _) => {
             let spec = &run.input.maintenance.spec;

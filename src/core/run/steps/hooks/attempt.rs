@@ -172,7 +172,7 @@ fn report(run: &mut Run<'_>, message: String) {
     }
 }
 
-/// Records the results of the attempts in progress. Runs first in every step, also under a halt.
+/// Records the results of the attempts in progress. A halt does not stop this.
 pub fn evaluate(run: &mut Run<'_>) {
     if !run.input.maintenance.phase().is_in_flight() {
         return;
@@ -268,11 +268,9 @@ pub fn reset_failed(run: &mut Run<'_>) {
     }
 }
 
-/// Deletes the Jobs that must stop, also under a halt. Runs last in a step, so that a failure blocks no other effect.
+/// Deletes the Jobs that must stop, also under a halt.
 pub fn delete_failed_jobs(run: &mut Run<'_>) {
-    let phase = run.input.maintenance.phase();
-    // A step that enters a phase does nothing else.
-    if !phase.is_in_flight() || run.status.phase != phase {
+    if !run.input.maintenance.phase().is_in_flight() {
         return;
     }
     for step in StepCopy::all(run).into_iter().filter(|step| step.stored.state() == HookState::Stopping) {
