@@ -1810,6 +1810,13 @@ spec:
                       type: string
                     type: array
                 type: object
+              outages:
+                description: >-
+                  Those of them that are down with a lasting error, as `Kind namespace/name`.
+                  Each has been notified.
+                items:
+                  type: string
+                type: array
               outbox:
                 description: Notifications, queued in the same write as the change that they report.
                 items:
@@ -2048,6 +2055,63 @@ spec:
               pool:
                 description: The node's pool, if it has one. Fixed when the run starts.
                 type: string
+              prePull:
+                description: The images that were pulled before the cordon, if any.
+                nullable: true
+                properties:
+                  attempts:
+                    default: 0
+                    description: The number of attempts so far.
+                    format: int64
+                    type: integer
+                  pulls:
+                    description: The pulls that are in progress or have ended recently.
+                    items:
+                      description: The pull of one image onto one node.
+                      properties:
+                        always:
+                          default: false
+                          description: Whether the pull policy is `Always`.
+                          type: boolean
+                        attempt:
+                          description: The attempt in progress, which names its pod.
+                          format: int64
+                          nullable: true
+                          type: integer
+                        endedAt:
+                          description: When the last attempt ended.
+                          nullable: true
+                          type: string
+                        error:
+                          description: Why it failed.
+                          type: string
+                        failures:
+                          default: 0
+                          description: The number of failures in a row.
+                          format: uint32
+                          minimum: 0.0
+                          type: integer
+                        image:
+                          default: ""
+                          description: The image.
+                          type: string
+                        node:
+                          default: ""
+                          description: The node.
+                          type: string
+                        retryAt:
+                          description: The earliest time for the next attempt after a failure.
+                          nullable: true
+                          type: string
+                      type: object
+                    type: array
+                  startedAt:
+                    description: >-
+                      When the first of the pulls that follow each other started. They have one time
+                      limit.
+                    nullable: true
+                    type: string
+                type: object
               primaries:
                 description: >-
                   How many databases with a standby have their primary on an unattended request's

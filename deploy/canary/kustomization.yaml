@@ -1,4 +1,4 @@
-# Optional: the namespace for the canary, an unprivileged pod that tests a node after its reboot. See ../base/README.md.
+# Optional: the namespace for maint's unprivileged pods: the canary, and those that pull images. See ../base/README.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -8,7 +8,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: maint
 rules:
-  # the canary; this namespace admits restricted pods only
+  # the canary and the pods that pull images; this namespace admits restricted pods only
   - apiGroups: [""]
     resources: [pods]
     verbs: [create, delete]

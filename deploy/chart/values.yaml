@@ -61,6 +61,11 @@ hooks:
 surge:
   enabled: false
 
+# Before a drain, pulls the images of the pods that will be down onto the other nodes, with unprivileged pods in the
+# namespace maint-canary. See runbooks/guide/drain.md.
+prePull:
+  enabled: false
+
 # Steers evicted pods to nodes that have already rebooted, by a PreferNoSchedule taint on those that still wait.
 steering:
   enabled: false

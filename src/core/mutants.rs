@@ -112,6 +112,9 @@ mutants! {
     IgnoresHalt, "ignores-halt", "a halt is ignored before commit";
     // Workloads.
     CountsOnlyAtCordon, "counts-only-at-cordon", "a pod that was unready at the cordon need not come back";
+    SkipsPrePull, "skips-pre-pull", "a run starts before the images of its pods are on the other nodes";
+    TrustsOneReady, "trusts-one-ready", "a pod counts as recovered whenever it is Ready between two crashes";
+    IgnoresOtherWorkloads, "ignores-other-workloads", "a result omits a workload that broke on another node";
     ForgetsWorkloads, "forgets-workloads", "a rollback forgets the workloads that its drain took down";
     // Hooks.
     SkipsPreHooks, "skips-pre-hooks", "the drain does not wait for the pre-hooks";

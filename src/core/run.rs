@@ -82,7 +82,7 @@ use actions::kured::{labels, not_rebooted};
 use record::{conditions, incidents};
 use state::{Run, Target};
 use steps::drain::surge;
-use steps::{canary, denial, hooks, host, outages, workloads};
+use steps::{canary, denial, hooks, host, outages, pre_pull, workloads};
 use transition::hold;
 
 pub(crate) use actions::kured::request::is_grant_requested_again;
@@ -99,6 +99,7 @@ pub use reads::waits::{QueueWait, blocker_sources, is_still_blocked, queue_wait}
 pub use record::api_outage::{OngoingOutage, OutageNotices, RunInFlight};
 pub use state::placement::declines_lease;
 pub use steps::canary::CANARY_REASONS;
+pub use steps::pre_pull::PULL_SECONDS;
 pub use steps::preflight::image::PodImage;
 
 /// Whether a run has finished, is cleaned up and waits for no workload.
@@ -170,6 +171,7 @@ fn observe(run: &mut Run<'_>, phase: Phase) {
     labels::store(run, phase);
     canary::evaluate(run);
     host::observe(run);
+    pre_pull::observe(run);
     hooks::evaluate(run);
 }
 
@@ -206,6 +208,7 @@ fn clean_up(run: &mut Run<'_>) {
     canary::clean_up(run);
     hooks::delete_failed_jobs(run);
     host::reconcile_pods(run);
+    pre_pull::clean_up(run);
 }
 
 impl Run<'_> {

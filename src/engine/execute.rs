@@ -15,6 +15,7 @@ mod pages;
 mod pod;
 mod port;
 pub(crate) mod preflight_pod;
+mod pull_pod;
 mod report;
 mod sentinel_pod;
 mod state;

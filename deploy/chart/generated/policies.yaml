@@ -177,7 +177,7 @@ spec:
   policyName: maint-kured-lock
   validationActions: [Deny]
 ---
-# The form and the privileges of action, sentinel, preflight and canary pods.
+# The form and the privileges of action, sentinel, preflight and canary pods, and of those that pull an image.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -295,7 +295,7 @@ spec:
       expression: >-
         object.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') == 'maint' &&
         !has(object.metadata.finalizers) && size(variables.pod.containers) == 1 &&
-        variables.kind in ['action', 'sentinel', 'maint-canary'] &&
+        variables.kind in ['action', 'sentinel', 'maint-canary', 'pull'] &&
         variables.pod.restartPolicy == 'Never' && has(variables.pod.activeDeadlineSeconds) &&
         variables.container.terminationMessagePath == '/dev/termination-log' &&
         !variables.pod.?automountServiceAccountToken.orValue(true) &&
@@ -317,10 +317,18 @@ spec:
         !variables.pod.?hostPID.orValue(false) && !variables.security.?privileged.orValue(false) &&
         !variables.security.?allowPrivilegeEscalation.orValue(true) && !has(variables.security.procMount) &&
         variables.security.?capabilities.orValue({}) == {'drop': ['ALL']})
+    # This pod may have any image. Its command is a directory, but another runtime may ignore the command.
+    - reason: Forbidden
+      message: >-
+        a pod that pulls an image may have no pull secret or runtime class; exclude this namespace from the webhook that
+        adds it, and remove the pull secrets of its default service account
+      expression: >-
+        variables.kind != 'pull' || !has(variables.pod.imagePullSecrets) && !has(variables.pod.runtimeClassName)
     - reason: Forbidden
       message: a pod of maint may run only maint's own steps; apply the manifests of the release that runs
       expression: >-
-        size(variables.command) > 0
+        variables.kind == 'pull' ? variables.command == ['/'] && size(variables.args) == 0
+        : size(variables.command) > 0
         ? size(variables.args) == 0 && size(variables.command) >= 4 && variables.command[0] == '/bin/sh' &&
         variables.command[1] == '-c' && variables.command[3] == 'maint' &&
         (variables.kind == 'action' && variables.command[2] in variables.actionScripts ||
@@ -557,7 +565,7 @@ spec:
                 .map(quotes, word.substring(quotes == 3 && word.charAt(3) == '\n' ? 4 : quotes, size(word) - quotes))
                 .map(inner, !word.startsWith('"') ? inner : inner.split(r'\\').map(part,
                   part.replace(r'\"', '"').replace(r'\n', '\n').replace(r'\t', '\t').replace(r'\r', '\r')).join('\\'))[0]))
-          + ['action', 'sentinel', 'maint-canary', 'hook'].map(name, ['[container]', name])
+          + ['action', 'sentinel', 'maint-canary', 'pull', 'hook'].map(name, ['[container]', name])
           + [['command'], ['command', 'systemctl', 'reboot'], ['env_from_secrets'], ['service_account']])
     # Escapes that `allowed` does not decode. With one of them, commands and variables are not compared.
     - name: hasRareEscapes
@@ -580,7 +588,8 @@ spec:
     - name: needed
       expression: |-
         [['[container]', string(variables.container.name)]] +
-        (variables.hasOwnImage || dyn(variables.imagePrefixes).exists(prefix, variables.container.image.startsWith(prefix))
+        (variables.hasOwnImage || variables.container.name == 'pull' ||
+          dyn(variables.imagePrefixes).exists(prefix, variables.container.image.startsWith(prefix))
           ? [] : [['image', string(variables.container.image)]]) +
         (variables.container.name != 'action' || variables.hasRareEscapes ||
           variables.words == ['on-node', 'examine-host', '--'] ? [] :

@@ -44,9 +44,12 @@
 {{- if $values.canary.enabled }}
   {{- $_ := set $config "canary" (dict "enabled" true) }}
 {{- end }}
-{{- /* `helm upgrade --reuse-values` from a release without `steering` and `surge` has neither. */}}
+{{- /* `helm upgrade --reuse-values` from a release without `steering`, `prePull` and `surge` has none of them. */}}
 {{- if ($values.steering).enabled }}
   {{- $_ := set $config "drain" (dict "steer" true) }}
+{{- end }}
+{{- if ($values.prePull).enabled }}
+  {{- $_ := set $config "drain" (set ($config.drain | default dict) "pre_pull" true) }}
 {{- end }}
 {{- $file := fromToml $values.configToml }}
 {{- with $file.Error }}
@@ -61,6 +64,9 @@
 {{- end }}
 {{- if and (dig "canary" "enabled" false $config) (not $values.canary.enabled) }}
   {{- fail "the configuration enables the canary, which needs its namespace: set canary.enabled=true" }}
+{{- end }}
+{{- if and (dig "drain" "pre_pull" false $config) (not ($values.prePull).enabled) }}
+  {{- fail "the configuration enables drain.pre_pull, which needs its namespace: set prePull.enabled=true" }}
 {{- end }}
 {{- range $hook := $config.hooks | default list }}
   {{- if and (or (dig "pre" "job" false $hook) (dig "post" "job" false $hook)) (not $values.hooks.enabled) }}

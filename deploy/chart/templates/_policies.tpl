@@ -42,6 +42,9 @@ it would do again for the new release.
   {{- with $pod.image | default $config.image }}{{ $group = append $group (list "image" .) }}{{ end }}
   {{- $groups = append $groups $group }}
 {{- end }}
+{{- if dig "drain" "pre_pull" false . }}
+  {{- $groups = append $groups (list (list "[container]" "pull")) }}
+{{- end }}
 {{- range $hook := .hooks }}
   {{- range $job := list (dig "pre" "job" dict $hook) (dig "post" "job" dict $hook) | compact }}
     {{- $group := list (list "[container]" "hook") (list "image" ($job.image | default "")) (list "service_account" $job.service_account | compact) }}

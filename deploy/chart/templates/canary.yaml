@@ -1,5 +1,7 @@
-{{- if .Values.canary.enabled }}
+{{- if or .Values.canary.enabled (.Values.prePull).enabled }}
 {{ include "maint.namespace" (list $ "maint-canary" "restricted") }}
+{{- end }}
+{{- if .Values.canary.enabled }}
 ---
 apiVersion: v1
 kind: ServiceAccount

@@ -3,7 +3,8 @@ The generated roles of each enabled part, moved to the chosen namespaces. Roles 
 namespace are merged, as when maint shares kured's namespace.
 */}}
 {{- $values := .Values }}
-{{- $parts := dict "base" true "actions" $values.actions.enabled "canary" $values.canary.enabled
+{{- $parts := dict "base" true "actions" $values.actions.enabled
+      "canary" (or $values.canary.enabled ($values.prePull).enabled)
       "hooks" $values.hooks.enabled "kured" $values.kured.enabled "pod-log" $values.podLog.enabled
       "probe-token" ($values.probeToken).enabled "surge" ($values.surge).enabled }}
 {{- $namespaces := dict "maint" .Release.Namespace "maint-actions" $values.actions.namespace

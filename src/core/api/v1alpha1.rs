@@ -18,6 +18,7 @@ mod host;
 mod incident;
 mod other_workloads;
 mod outbox;
+mod pre_pull;
 mod regression;
 mod report;
 mod roll;
@@ -45,6 +46,7 @@ pub use host::{HostReport, HostStatus};
 pub use incident::{Incident, IncidentKind};
 pub use other_workloads::OtherWorkloads;
 pub use outbox::{Attention, Content, OutboxEntry, PendingDelivery};
+pub use pre_pull::{PrePullStatus, PullStatus};
 pub use regression::Regression;
 pub use report::{
     MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, ReportedRun, SkippedNode, WaitStatus, WindowSpan,
@@ -299,6 +301,9 @@ pub struct MaintenanceStatus {
     /// The latest findings that did not pass, worst first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<FindingStatus>,
+    /// The images that were pulled before the cordon, if any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pre_pull: Option<Box<PrePullStatus>>,
     /// Progress of the drain.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub drain: Option<DrainStatus>,

@@ -13,6 +13,9 @@ pub struct DrainSettings {
     /// Steers replacement pods away from the nodes that still wait for their reboot, and lets pods affect the order.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub steer: bool,
+    /// Before the cordon, pulls the images of the pods that will be down onto the nodes that can receive them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub pre_pull: bool,
     /// The first rule that selects a pod applies.
     pub rules: Vec<DrainRule>,
 }

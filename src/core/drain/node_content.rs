@@ -8,7 +8,7 @@ use super::workload::workload_of;
 use crate::facts::{HOST_NAME, ImageName, Node};
 
 /// The other nodes that the replacement can go to. There are none if it must follow a pod that waits for this node.
-fn other_nodes<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> impl Iterator<Item = &'a Node> {
+pub(super) fn other_nodes<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> impl Iterator<Item = &'a Node> {
     let pod = entry.pod;
     let waits = |entry: &PodEntry<'_>| view.destination(entry) != Destination::OtherNode;
     let follows = |other: &PodEntry<'_>| {

@@ -25,6 +25,10 @@ crate::api::names! {
         WaitsForNode = "waits-for-node",
         /// Not even this node admits the replacements of these pods.
         MatchesNoNode = "matches-no-node",
+        /// The images of these workloads are pulled before the cordon.
+        PulledFirst = "pulled-first",
+        /// The images of these workloads are not, because their pods have pull secrets.
+        NotPulledFirst = "not-pulled-first",
         /// Databases that are left with too few synchronous standbys complete no commit.
         CommitsWait = "commits-wait",
         /// All backends of these fail-closed webhooks are on the node.
@@ -63,6 +67,8 @@ impl NoteKind {
             Self::BrieflyDown => "has one replica, and is briefly down".to_owned(),
             Self::WaitsForNode => format!("runs only on {node}, and waits for it"),
             Self::MatchesNoNode => format!("matches no node, not even {node}, and stays Pending"),
+            Self::PulledFirst => format!("has its images pulled before the cordon; if that fails, {node} waits"),
+            Self::NotPulledFirst => "has a pull secret, so its images are not pulled before the cordon".to_owned(),
             Self::CommitsWait => format!("lacks a synchronous standby without {node}, so its commits wait"),
             Self::Webhook => "webhook that rejects its requests until its backend runs again".to_owned(),
             Self::NoPreStop => {
@@ -102,6 +108,10 @@ pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
             let names: Vec<&str> = entry.pod.placement.empty_dirs.iter().map(|dir| dir.name.as_str()).collect();
             add(NoteKind::EmptyDir, format!("{} ({})", workload_name(entry.pod), names.join(", ")));
         }
+    }
+    for pod in view.settings.drain.pre_pull.then(|| super::pulls::pods_that_pull(view)).unwrap_or_default() {
+        let kind = if pod.node_content.has_pull_secrets { NoteKind::NotPulledFirst } else { NoteKind::PulledFirst };
+        add(kind, workload_name(pod));
     }
     for lost in lost_webhooks(view) {
         add(NoteKind::Webhook, lost.webhook.name.clone());

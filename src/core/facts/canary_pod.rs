@@ -1,7 +1,7 @@
-//! Canary pods, with their phase and termination message.
+//! The pods in the canary's namespace, with their phase and termination message.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed, Metadata, Pod, PodPhase};
+use super::{Diagnosis, Fields, Malformed, Metadata, Pod, PodPhase};
 use crate::api::{Lenient, SourceId, names};
 
 /// A pod in the canary's namespace.
@@ -15,6 +15,8 @@ pub struct CanaryPod {
     pub output: String,
     /// The reasons and messages of the pod and its container, which explain why it is waiting or has ended.
     pub reasons: Vec<String>,
+    /// The same by cause, for a pod that pulls an image.
+    pub diagnosis: Option<Box<Diagnosis>>,
 }
 
 impl Source for CanaryPod {
@@ -48,6 +50,7 @@ impl Source for CanaryPod {
             phase: status.optional_str("phase")?.unwrap_or_default().into(),
             output: output.unwrap_or_default().to_owned(),
             reasons,
+            diagnosis: Diagnosis::of(&status, false)?,
         })
     }
 }

@@ -10,6 +10,7 @@
 //!   can be scheduled on a node without its CSI driver. It blocks if it can be scheduled only on such nodes.
 //! - Start: an evicted pod warns if it can move away from an image that it cannot pull, from data in a host path, or
 //!   from a serial or USB device.
+//! - Start of a request: an image that could not be pulled in advance blocks.
 //! - Start: a pod that goes down with the node also warns if it violates its Pod Security level.
 //! - Start: a running pod that no controller would recreate blocks, unless a rule or the annotation `maint.dev/evict:
 //!   "true"` allows its eviction. A skipped pod blocks if kured drains the node, because kured skips nothing.
@@ -41,7 +42,7 @@
 //! `StatefulSetDegraded.md`, `PodReturnsToNode.md`, `OwnPodCannotRestart.md`, `ClaimBeingDeleted.md`,
 //! `VolumeBeingDeleted.md`, `ControllerBeingDeleted.md`, `VolumeDriverMissing.md`, `ClaimShared.md`,
 //! `PodSecurityViolated.md`, `VolumeServerOnTarget.md`, `ImageMissingElsewhere.md`, `HostPathDataLeftBehind.md`,
-//! `HostDeviceLeftBehind.md`
+//! `HostDeviceLeftBehind.md`, `ImagePullFailed.md`
 
 pub(crate) mod bystanders;
 mod capacity;
@@ -50,6 +51,7 @@ mod impact;
 mod left_running;
 mod members;
 mod obstacles;
+pub(crate) mod pulls;
 pub(crate) mod recovery;
 #[cfg(test)]
 pub(super) mod tests;
@@ -95,6 +97,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::ControllerBeingDeleted,
         Reason::VolumeDriverMissing,
         Reason::ImageMissingElsewhere,
+        Reason::ImagePullFailed,
         Reason::HostPathDataLeftBehind,
         Reason::HostDeviceLeftBehind,
         Reason::ClaimShared,

@@ -177,6 +177,13 @@ pub enum Preflight {
     Canary,
     /// The pod of action `pod` in maint's own image, which examines the host.
     Host,
+    /// A user's pod, of which it only pulls an image.
+    Pull {
+        /// The image.
+        image: String,
+        /// Whether the pull policy is `Always`.
+        is_always: bool,
+    },
 }
 
 impl Preflight {
@@ -185,7 +192,7 @@ impl Preflight {
         match self {
             Self::ActionPod | Self::Host => &settings.action.pod.namespace,
             Self::Sentinel(_) => &settings.kured.sentinel.namespace,
-            Self::Canary => crate::api::names::CANARY,
+            Self::Canary | Self::Pull { .. } => crate::api::names::CANARY,
         }
     }
 }

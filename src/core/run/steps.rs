@@ -8,6 +8,7 @@ pub mod hooks;
 pub mod host;
 pub mod other_workloads;
 pub mod outages;
+pub mod pre_pull;
 pub mod preconditions;
 pub mod preflight;
 pub mod regressions;

@@ -23,6 +23,7 @@ mod next_steps;
 mod notifications;
 mod permissions;
 mod placement;
+mod pre_pull;
 mod properties;
 mod queue;
 mod reads;

@@ -212,12 +212,12 @@ const SERVICE_ACTIONS: &[Row] = &[(
     "action pods; permission to create pods here is equivalent to root on every node",
 )];
 
-/// The canary pod, which has no permissions itself.
+/// The canary and the pods that pull images, which have no permissions themselves.
 const SERVICE_CANARY: &[Row] = &[(
     RbacScope::Namespace(names::CANARY),
     all("", "pods"),
     &["create", "delete"],
-    "the canary; this namespace admits restricted pods only",
+    "the canary and the pods that pull images; this namespace admits restricted pods only",
 )];
 
 /// The Jobs of hooks.

@@ -1,6 +1,6 @@
 //! The canary pod. It has no privileges, token or volumes, and reports its result in its termination message.
 
-use k8s_openapi::api::core::v1::{Container, Pod, PodSecurityContext, PodSpec};
+use k8s_openapi::api::core::v1::{Container, Pod, PodSpec};
 use maint_core::api::names;
 use maint_core::config::Settings;
 
@@ -8,8 +8,6 @@ use super::pod;
 
 /// Seconds between the run's timeout and the pod's deadline. The run uses this time to record why the pod was stuck.
 const SPARE_SECONDS: i64 = 60;
-/// The user of maint's image.
-const USER: i64 = 65532;
 const RESULT_FILE: &str = "/dev/termination-log";
 
 /// Builds the pod. It sets `nodeName`, because the scheduler would not place a pod on a cordoned node.
@@ -44,13 +42,7 @@ pub(super) fn manifest(settings: &Settings, name: &str, node: &str, mark: &str) 
         service_account_name: Some(names::CANARY.into()),
         enable_service_links: Some(false),
         active_deadline_seconds: Some(canary.timeout_seconds + SPARE_SECONDS),
-        security_context: Some(PodSecurityContext {
-            run_as_non_root: Some(true),
-            run_as_user: Some(USER),
-            run_as_group: Some(USER),
-            seccomp_profile: Some(pod::default_seccomp()),
-            ..PodSecurityContext::default()
-        }),
+        security_context: Some(pod::unprivileged()),
         ..PodSpec::default()
     };
     pod::on_node(node, metadata, container, spec)

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{
-    Capabilities, Container, EnvVar, Pod, PodSpec, ResourceRequirements, SeccompProfile, SecurityContext, Toleration,
+    Capabilities, Container, EnvVar, Pod, PodSecurityContext, PodSpec, ResourceRequirements, SeccompProfile,
+    SecurityContext, Toleration,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::core::ObjectMeta;
@@ -88,6 +89,18 @@ pub(super) fn restricted() -> SecurityContext {
         read_only_root_filesystem: Some(true),
         capabilities: Some(Capabilities { drop: Some(strings(&["ALL"])), add: None }),
         ..SecurityContext::default()
+    }
+}
+
+/// The user of maint's image, and the default seccomp profile.
+pub(super) fn unprivileged() -> PodSecurityContext {
+    const USER: i64 = 65532;
+    PodSecurityContext {
+        run_as_non_root: Some(true),
+        run_as_user: Some(USER),
+        run_as_group: Some(USER),
+        seccomp_profile: Some(default_seccomp()),
+        ..PodSecurityContext::default()
     }
 }
 

@@ -1,11 +1,12 @@
-//! The preflight pod. It is the action pod, the sentinel pod or the canary with a program that only checks.
+//! The preflight pod. It is the action pod, the sentinel pod or the canary with a program that only checks, or it only
+//! pulls an image.
 
 use k8s_openapi::api::core::v1::Pod;
 use maint_core::config::Settings;
 use maint_core::run::Preflight;
 
 use super::pod::{Program, strings};
-use super::{action_pod, canary_pod, sentinel_pod};
+use super::{action_pod, canary_pod, pull_pod, sentinel_pod};
 
 /// Checks that the command exists on the host. Exit code 127 means that the host has no shell for the check.
 const FIND_COMMAND: &str = r#"command -v nsenter >/dev/null || { echo "the image has no nsenter"; exit 1; }
@@ -30,6 +31,7 @@ pub(crate) fn manifest(settings: &Settings, of: &Preflight, name: &str, node: &s
             let program = Program { subcommand: "examine-host", script: "" };
             action_pod::privileged(settings, name, node, program.container("action", settings, "", &[], &[]))
         }
+        Preflight::Pull { image, is_always } => pull_pod::manifest(name, node, image, *is_always),
         Preflight::Canary => {
             let mut pod = canary_pod::manifest(settings, name, node, "");
             // This shows that the image runs. It sends no query, and every release of maint understands it.

@@ -95,6 +95,7 @@ fn effects(uid: &str) -> Vec<Effect> {
     let deadline = jiff::Timestamp::MAX;
     let hook =
         |stage, result| Effect::CreateHookJob(HookAttempt { hook: "flag".into(), stage, id: name(), result, deadline });
+    let pull = Preflight::Pull { image: "registry.example/shop:1".to_owned(), is_always: true };
     vec![
         Effect::CreateActionPod { name: name(), node: node(), boot_id: uid.to_owned() },
         sentinel(Some(uid.to_owned())),
@@ -104,6 +105,7 @@ fn effects(uid: &str) -> Vec<Effect> {
         Effect::CreatePreflightPod { name: name(), node: node(), of: Preflight::ActionPod },
         Effect::CreatePreflightPod { name: name(), node: node(), of: Preflight::Sentinel(path()) },
         Effect::CreatePreflightPod { name: name(), node: node(), of: Preflight::Canary },
+        Effect::CreatePreflightPod { name: name(), node: node(), of: pull },
         Effect::CreateCanaryPod { name: name(), node: node(), mark: format!("{uid}/1") },
         hook(HookStage::Pre, ""),
         hook(HookStage::Post, "rolled-back"),
@@ -132,7 +134,12 @@ fn attempts(variant: &str, is_chart: bool, maintenance: &Maintenance) -> Result<
     let mut created = Vec::new();
     for effect in effects(maintenance.metadata.uid.as_deref().context("no UID")?) {
         let (objects, object) = creation(&settings, maintenance, &effect)?;
-        created.push((effect.as_str(), format!("POST {}", objects.url_path), object));
+        let is_pull = matches!(effect, Effect::CreatePreflightPod { of: Preflight::Pull { .. }, .. });
+        created.push((
+            if is_pull { "create-pull" } else { effect.as_str() },
+            format!("POST {}", objects.url_path),
+            object,
+        ));
     }
     let mut all = Vec::new();
     for writes in serde_saphyr::from_str::<Vec<Writes>>(&fixture("writes.yaml")?)? {

@@ -40,6 +40,7 @@ pub(super) fn pods() -> Vec<Value> {
         preflight(Preflight::Sentinel(SENTINEL.to_owned())),
         Effect::CreateCanaryPod { name: name(), node: node(), mark: "u/1".to_owned() },
         preflight(Preflight::Canary),
+        preflight(Preflight::Pull { image: "shop:1".to_owned(), is_always: false }),
     ];
     let (maintenance, mut pods) = (Maintenance::new("run", MaintenanceSpec::default()), Vec::new());
     for image in ["", "busybox:1.37"] {

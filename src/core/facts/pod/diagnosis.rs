@@ -50,7 +50,7 @@ pub struct Exit {
 
 impl Diagnosis {
     /// Reads a pod's `status`. Most pods have nothing to report.
-    pub(super) fn of(status: &Fields<'_>, is_preflight: bool) -> Result<Option<Box<Self>>, Malformed> {
+    pub(in crate::facts) fn of(status: &Fields<'_>, is_preflight: bool) -> Result<Option<Box<Self>>, Malformed> {
         let mut found =
             Self { ended: Some(Cause::of(status)?).filter(|cause| !cause.reason.is_empty()), ..Self::default() };
         for container in status.objects("initContainerStatuses")?.iter().chain(&status.objects("containerStatuses")?) {
@@ -84,6 +84,20 @@ impl Diagnosis {
 }
 
 impl Cause {
+    /// Whether a container waits with this reason because the kubelet cannot get its image
+    /// (`pkg/kubelet/images/types.go`, and the errors of the CRI).
+    pub fn is_about_image(reason: &str) -> bool {
+        matches!(
+            reason,
+            "ErrImagePull"
+                | "ImagePullBackOff"
+                | "ErrImageNeverPull"
+                | "InvalidImageName"
+                | "RegistryUnavailable"
+                | "SignatureValidationFailed"
+        )
+    }
+
     fn of(fields: &Fields<'_>) -> Result<Self, Malformed> {
         let text = |key| Ok(fields.optional_str(key)?.unwrap_or_default().to_owned());
         Ok(Self { reason: text("reason")?, message: text("message")? })

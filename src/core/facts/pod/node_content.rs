@@ -1,6 +1,6 @@
 //! The images, data and devices that a pod expects on its node. The scheduler considers none of them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use crate::facts::{Fields, ImageName, Malformed, Shared};
@@ -32,6 +32,10 @@ const MEDIA_PATH: &str = "/run/media";
 pub struct NodeContent {
     /// The images that the kubelet may not pull, or that no registry has.
     pub images: BTreeSet<String>,
+    /// The other images, which the kubelet pulls, and whether it does so at every start of their container.
+    pub pulled_images: BTreeMap<String, bool>,
+    /// It has `imagePullSecrets`, of its own or from its service account.
+    pub has_pull_secrets: bool,
     /// The host paths in which a container can write data.
     pub data_paths: BTreeSet<String>,
     /// The host paths of its volumes that can hold data, whether or not it writes to them.
@@ -47,11 +51,15 @@ pub struct NodeContent {
 impl NodeContent {
     /// Reads a pod's `spec`.
     pub(super) fn of(spec: &Fields<'_>) -> Result<Shared<Self>, Malformed> {
-        let mut content = Self { has_resource_claims: !spec.objects("resourceClaims")?.is_empty(), ..Self::default() };
+        let mut content = Self {
+            has_resource_claims: !spec.objects("resourceClaims")?.is_empty(),
+            has_pull_secrets: !spec.objects("imagePullSecrets")?.is_empty(),
+            ..Self::default()
+        };
         // The volume and the `subPath` of each writable mount.
         let mut written = Vec::new();
         for container in spec.objects("initContainers")?.iter().chain(&spec.objects("containers")?) {
-            content.images.extend(preloaded_image(container)?.map(str::to_owned));
+            content.add_image(container)?;
             for mount in container.objects("volumeMounts")? {
                 if mount.optional_bool("readOnly")? != Some(true) {
                     let sub_path = mount.optional_str("subPath")?.or(mount.optional_str("subPathExpr")?);
@@ -78,16 +86,22 @@ impl NodeContent {
         }
         Ok(content.into())
     }
-}
 
-fn preloaded_image<'a>(container: &Fields<'a>) -> Result<Option<&'a str>, Malformed> {
-    // Podman and Buildah give an image without a registry the host `localhost`.
-    let has_no_registry = |name: &&str| name.starts_with("localhost/") || ImageName::of(name).is_local();
-    Ok(match container.optional_str("imagePullPolicy")? {
-        Some("Never") => container.optional_str("image")?,
-        Some("IfNotPresent") => container.optional_str("image")?.filter(has_no_registry),
-        _ => None,
-    })
+    fn add_image(&mut self, container: &Fields<'_>) -> Result<(), Malformed> {
+        let Some(image) = container.optional_str("image")? else { return Ok(()) };
+        // Podman and Buildah give an image without a registry the host `localhost`.
+        let has_no_registry = image.starts_with("localhost/") || ImageName::of(image).is_local();
+
+        match container.optional_str("imagePullPolicy")? {
+            Some("Never") => drop(self.images.insert(image.to_owned())),
+            Some("IfNotPresent") if has_no_registry => drop(self.images.insert(image.to_owned())),
+            policy => {
+                let is_always = policy.map_or_else(|| ImageName::of(image).is_latest(), |policy| policy == "Always");
+                *self.pulled_images.entry(image.to_owned()).or_default() |= is_always;
+            }
+        }
+        Ok(())
+    }
 }
 
 fn plugged_device<'a>(volume: &Fields<'a>) -> Result<Option<&'a str>, Malformed> {

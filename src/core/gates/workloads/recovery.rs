@@ -234,6 +234,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
 
 /// Whether a pod counts toward the recovery of its workload. An exit on the node before its return is no crash.
 pub(crate) fn has_recovered(input: &GateInput<'_>, pod: &Pod) -> bool {
+    crate::mutant!(TrustsOneReady => return pod.is_ready());
     let returned = input.run.and_then(|run| run.returned_at).filter(|_| pod.node_name.as_deref() == Some(input.target));
     let was_stopped = Crash::of(pod).is_some_and(|crash| Some(crash.at) <= returned);
     is_stable(pod, input.now) || (was_stopped && pod.is_ready())

@@ -75,7 +75,7 @@ pub fn remedy(of: &Preflight, failure: &ActionFailure, node: &str) -> Option<Str
         Preflight::ActionPod if failure.exit_code.is_some() => {
             Some("if this node needs another reboot command, set [action.pod] command, such as [\"reboot\"]".to_owned())
         }
-        Preflight::ActionPod | Preflight::Canary | Preflight::Host => {
+        Preflight::ActionPod | Preflight::Canary | Preflight::Host | Preflight::Pull { .. } => {
             let (namespace, _) = failure.pod.split_once('/')?;
             Some(format!("see {}", code!("kubectl -n {} get events", quoted(namespace))))
         }

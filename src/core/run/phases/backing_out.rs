@@ -12,7 +12,7 @@ use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::config::Severity;
 use crate::facts::Node;
 use crate::run::actions::kured::{closing, commit};
-use crate::run::effect::{Effect, PodRole};
+use crate::run::effect::PodRole;
 use crate::run::state::stops::Restriction;
 use crate::run::state::{FAST_POLL_SECONDS, OwnPod, POLL_SECONDS, Run, Target};
 use crate::run::steps::{cordon, hooks, workloads};

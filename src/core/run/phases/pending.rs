@@ -18,7 +18,7 @@ use crate::run::queue::{approval, stability, turn, waited};
 use crate::run::record::findings;
 use crate::run::state::placement::{self, LeaderPosition};
 use crate::run::state::{self, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
-use crate::run::steps::host;
+use crate::run::steps::{host, pre_pull};
 use crate::run::transition::{Flow, Next, Transition, end, stay, stays};
 use crate::scheduling::fleet::{self, Quorums};
 use crate::scheduling::queue::{Request, Wait};
@@ -94,7 +94,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
     let unapproved = approval::update(run, node);
     let mut findings = run.findings(Moment::Start);
     if Run::worst(&findings).is_none() {
-        findings.extend(host::request::known_blocker(run, node));
+        findings.extend(host::request::known_blocker(run, node).or_else(|| pre_pull::known_blocker(run)));
     }
     if let Some(window) = &unapproved {
         approval::request(run, window, &findings);
@@ -121,6 +121,8 @@ pub fn step(run: &mut Run<'_>) -> Next {
         run.emit(Effect::AddFinalizer);
         return run.wait(0);
     }
+    // The pulls are first, because a report of the host is valid for less than a minute.
+    pre_pull::require_images(run)?;
     if let Some(finding) = host::request::require_report(run, node)? {
         findings.push(finding);
         require_gates(run, &findings)?;
@@ -133,6 +135,7 @@ fn expiry_cause(run: &Run<'_>) -> String {
     let mut stored = run.input.maintenance.status.iter().flat_map(|status| &status.findings);
     match stored.find(|finding| finding.blocks()) {
         Some(finding) => format!("it last waited because {}", finding.message),
+        None if pre_pull::is_in_progress(&run.status) => "its images are still being pulled".to_owned(),
         None if host::is_in_progress(&run.status) => "its host is still being examined".to_owned(),
         None => "no leader could start it in time".to_owned(),
     }
@@ -364,6 +367,7 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[Finding]) -> Next {
     run.store_overridden();
     run.skip_unread(findings);
     host::request::start(run, node);
+    pre_pull::warn(run);
     if let Some((before, broken)) = run.matrix_line() {
         run.status.matrix = Some(MatrixStatus { before, broken, ..MatrixStatus::default() });
     }

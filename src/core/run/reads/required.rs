@@ -90,6 +90,14 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
     if phase == Phase::Pending && has_finalizer && settings.action.pod.enabled && settings.image.is_some() {
         sources.extend(host::storage::READS.into_iter().chain([SourceId::ActionPods]));
     }
+    let has_pulled = maintenance.status.as_ref().is_some_and(|status| status.pre_pull.is_some());
+    if phase == Phase::Pending && has_finalizer && settings.drain.pre_pull {
+        sources.insert(SourceId::CanaryPods);
+    }
+    if has_pulled && (matches!(phase, Phase::Pending | Phase::Cordoning) || phase.is_terminal()) {
+        // Shows the pods that are left to delete.
+        sources.insert(SourceId::CanaryPods);
+    }
     if matches!(phase, Phase::Pending | Phase::Cordoning) {
         // Nodes with primaries go last, and the cordon starts their switchovers.
         sources.extend(DATABASE_READS);

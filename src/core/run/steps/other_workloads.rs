@@ -33,6 +33,7 @@ pub fn record(run: &mut Run<'_>) {
 
 /// Runs at the end, whatever the result: stores those that have begun to fail since, and warns of them.
 pub fn compare(run: &mut Run<'_>) {
+    crate::mutant!(IgnoresOtherWorkloads => return);
     let failing = run.with_gate_input(Moment::Settle, bystanders::failing_now);
     let Some(stored) = &mut run.status.other_workloads else { return };
     let Some(mut failing) = failing else {

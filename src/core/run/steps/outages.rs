@@ -10,7 +10,7 @@ use crate::api::v1alpha1::WorkloadStatus;
 use crate::api::{MessageKind, Moment, NextStep, Reason, after};
 use crate::command::Command;
 use crate::config::Severity;
-use crate::facts::Pod;
+use crate::facts::{Cause, Pod};
 use crate::gates::recovery;
 use crate::gates::working::{self, Crash};
 use crate::notification::{Notification, started_at};
@@ -38,7 +38,7 @@ impl Fault {
     fn of(pod: &Pod, now: Timestamp) -> Option<Self> {
         let waiting = pod.diagnosis.as_ref()?.waiting.as_ref().map(|cause| cause.reason.as_str());
         match waiting {
-            Some("ErrImagePull" | "ImagePullBackOff" | "ErrImageNeverPull" | "InvalidImageName") => Some(Self::Image),
+            Some(reason) if Cause::is_about_image(reason) => Some(Self::Image),
             Some("CreateContainerConfigError" | "CreateContainerError") => Some(Self::Configuration),
             Some("CrashLoopBackOff") => Some(Self::Crash),
             _ => working::is_in_crash_loop(pod, now).then_some(Self::Crash),

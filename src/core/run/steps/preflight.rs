@@ -7,18 +7,15 @@ pub mod image;
 
 use std::ops::ControlFlow::Continue;
 
-use super::host;
+use super::{host, pre_pull};
 use crate::api::{Action, Outcome, Phase, names};
-use crate::facts::{Node, Pod, PodPhase};
+use crate::facts::{Cause, Node, Pod, PodPhase};
 use crate::run::actions::failure;
 use crate::run::actions::kured::{request, sentinel};
 use crate::run::effect::{Effect, PodRole, Preflight};
 use crate::run::state::{FAST_POLL_SECONDS, OwnPod, Run};
 use crate::run::transition::{Flow, back_out, stay};
 use image::PodImage;
-
-/// The kubelet's reasons for an image that it cannot get (`pkg/kubelet/images/types.go`).
-const NO_IMAGE: &[&str] = &["ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull"];
 
 fn action_pod_name(run: &Run<'_>) -> String {
     format!("maint-{}-preflight", run.name())
@@ -30,7 +27,9 @@ fn canary_pod_name(run: &Run<'_>) -> String {
 
 /// Whether this is one of the run's preflight pods.
 pub fn is_own_pod(run: &Run<'_>, pod: &Pod) -> bool {
-    [action_pod_name(run), canary_pod_name(run)].contains(&pod.metadata.name) || host::is_own_pod(run, pod)
+    [action_pod_name(run), canary_pod_name(run)].contains(&pod.metadata.name)
+        || host::is_own_pod(run, pod)
+        || pre_pull::is_own_pod(run, &pod.metadata)
 }
 
 /// The pod that the action will need, if any.
@@ -74,7 +73,7 @@ fn passes(run: &mut Run<'_>, node: &Node, of: Preflight) -> Flow<bool> {
         (name, found, "action")
     };
     if let Some(failure) = failure::before_commit(run, found, &name) {
-        let image = PodImage::of(&of, settings).filter(|_| NO_IMAGE.contains(&failure.reason.as_str()));
+        let image = PodImage::of(&of, settings).filter(|_| Cause::is_about_image(&failure.reason));
         let remedy = image.map(|image| image.remedy(node));
         let remedy = remedy.or_else(|| failure::remedy(&of, &failure, &node.metadata.name));
         let summary = format!("the preflight check of the {subject} failed before the cordon");
@@ -119,5 +118,5 @@ pub fn clean_up(run: &mut Run<'_>) -> bool {
         run.delete_pod(PodRole::Preflight, pod);
     }
     host::delete_pods(run, None);
-    true
+    pre_pull::delete_pods(run)
 }

@@ -5,8 +5,8 @@ use serde_json::json;
 use super::world::{Pods, Scene, Scheduled, UID, later};
 use crate::api::{SourceId, names};
 use crate::drain::{Eviction, EvictionResponse, EvictionResult};
-use crate::run::PodRole;
 use crate::run::{Effect, FINALIZER, LockChange, NodeCleanup, Rejection};
+use crate::run::{PodRole, Preflight};
 
 impl Scene {
     /// Applies an effect as the API server would.
@@ -75,16 +75,19 @@ impl Scene {
                 self.create_sentinel_pod(name, path, wanted_on.as_deref());
             }
             Effect::CreatePreflightPod { name, node, of } => {
-                let is_host = *of == crate::run::Preflight::Host;
-                let status = if is_host { self.examine_host(name)? } else { self.cluster.preflight_status.clone() };
+                let status = match of {
+                    Preflight::Host => self.examine_host(name)?,
+                    Preflight::Pull { .. } => self.cluster.pull_status.clone(),
+                    _ => self.cluster.preflight_status.clone(),
+                };
                 let pod = json!({
                     "metadata": {"name": name, "namespace": of.namespace(&self.settings), "uid": format!("uid-{name}"),
                         "creationTimestamp": self.now, "labels": {"maint.dev/action": "preflight"}},
                     "spec": {"nodeName": node}, "status": status,
                 });
-                let is_canary = *of == crate::run::Preflight::Canary;
+                let is_canary = of.namespace(&self.settings) == names::CANARY;
                 self.world.of(if is_canary { SourceId::CanaryPods } else { SourceId::ActionPods }).push(pod.clone());
-                self.world.of(SourceId::TargetPods).push(pod);
+                self.world.of(SourceId::TargetPods).extend((node == super::world::TARGET).then_some(pod));
             }
             Effect::DeletePod { role: PodRole::Sentinel | PodRole::Preflight, uid, .. } => {
                 for source in [SourceId::ActionPods, SourceId::CanaryPods, SourceId::TargetPods] {

@@ -319,9 +319,11 @@ impl Simulation {
         for text in is.outbox.iter().map(|entry| &entry.text).chain([&is.message]).chain(&is.warnings) {
             assert!(!text.ends_with(['.', ':', ' ', ',']) && !text.contains("  ") && !text.contains("..."), "`{text}`");
         }
-        // A finished pod of the canary or of an examination is deleted in addition to a step's other effects.
+        // A finished pod of the canary, an examination or a pull is deleted in addition to a step's other effects.
         let is_additional = |effect: &&Effect| match effect {
-            Effect::DeletePod { role: PodRole::Preflight, name, .. } => name.contains("-host-"),
+            Effect::DeletePod { role: PodRole::Preflight, name, .. } => {
+                name.contains("-host-") || name.contains("-pull-")
+            }
             other => matches!(other, Effect::DeletePod { role: PodRole::Canary, .. }),
         };
         let own = |step: &Step| -> Vec<Effect> {

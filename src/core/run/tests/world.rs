@@ -44,6 +44,8 @@ pub(super) struct Cluster {
     /// The status of an action pod that fails.
     pub failed_status: Value,
     pub preflight_status: Value,
+    /// The status of a new pod that pulls an image.
+    pub pull_status: Value,
     pub host: super::host::FakeHost,
     pub rejects_pods: bool,
     pub unreadable: BTreeSet<SourceId>,
@@ -65,6 +67,7 @@ impl Default for Cluster {
             action_fails: false,
             failed_status: json!({"phase": "Failed"}),
             preflight_status: json!({"phase": "Succeeded"}),
+            pull_status: super::pre_pull::pulled(),
             host: super::host::FakeHost::default(),
             rejects_pods: false,
             unreadable: BTreeSet::new(),

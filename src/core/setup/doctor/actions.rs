@@ -41,10 +41,12 @@ fn sentinels(facts: &Facts) -> impl Iterator<Item = (&DaemonSet, Result<String, 
 pub fn configured_pods(facts: &Facts, settings: &Settings) -> BTreeSet<Preflight> {
     let paths = sentinels(facts).filter_map(|(_, path)| path.ok()).filter(|_| settings.kured.sentinel.is_enabled());
     let examines = settings.action.pod.enabled && crate::gates::host::GATE.policy(settings) != Policy::Off;
+    let example_image = settings.image.clone().unwrap_or_else(|| "registry.k8s.io/pause:3.10".to_owned());
     let others = [
         (settings.action.pod.enabled, Preflight::ActionPod),
         (settings.canary.enabled, Preflight::Canary),
         (examines, Preflight::Host),
+        (crate::gates::pulls::are_enabled(settings), Preflight::Pull { image: example_image, is_always: false }),
     ];
     paths
         .map(Preflight::Sentinel)
@@ -128,8 +130,13 @@ fn check_pod(input: &Input<'_>, pod: &Preflight) -> CheckResult {
         Preflight::Sentinel(path) => format!("the pod for kured's sentinel {path}"),
         Preflight::Canary => "the canary".to_owned(),
         Preflight::Host => "the pod that examines the host".to_owned(),
+        Preflight::Pull { .. } => "the pod that pulls an image".to_owned(),
     };
-    let part = if *pod == Preflight::Canary { "canary" } else { "actions" };
+    let (value, part) = match pod {
+        Preflight::Canary => ("canary", "canary"),
+        Preflight::Pull { .. } => ("prePull", "canary"),
+        Preflight::ActionPod | Preflight::Sentinel(_) | Preflight::Host => ("actions", "actions"),
+    };
     match input.dry_runs.iter().find(|(tried, _)| tried == pod).map(|(_, result)| result) {
         None => CheckResult::not_applicable(format!("{name} can only be checked in a live cluster")),
         Some(DryRun::Accepted) => CheckResult::pass(format!(
@@ -137,7 +144,7 @@ fn check_pod(input: &Input<'_>, pod: &Preflight) -> CheckResult {
         )),
         Some(DryRun::Rejected(why)) => {
             CheckResult::new(Status::Block, None, format!("maint cannot create {name}: {why}")).help(format!(
-                "set the chart's {part}.enabled or apply deploy/{part}, and exempt namespace {namespace} from \
+                "set the chart's {value}.enabled or apply deploy/{part}, and exempt namespace {namespace} from \
                      admission policies"
             ))
         }

@@ -76,6 +76,11 @@ pub fn values(input: &ValuesInput<'_>) -> Values {
          own PreferNoSchedule taint on nodes.",
         "steering:\n  enabled: true",
     );
+    file.add(
+        "Pulls the images of the pods that will be down before their node is drained. It lets maint create \
+         unprivileged pods in the namespace maint-canary.",
+        "prePull:\n  enabled: true",
+    );
     let has_surge = input.installed.is_some_and(|settings| settings.drain.has_surge());
     file.add_surge(has_surge, SurgeOffer::of(&input.init, &file.config.settings, input.installed));
     file.add_monitoring(input);

@@ -10,7 +10,7 @@ use super::request;
 use crate::api::v1alpha1::Sentinel;
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, Trigger, after};
 use crate::config::Severity;
-use crate::facts::{DaemonSet, Node, Pod, PodPhase};
+use crate::facts::{DaemonSet, Node, PodPhase};
 use crate::kured::{LockLocations, kured_container, sentinel_of};
 use crate::notification::Notification;
 use crate::run::actions::failure;

@@ -18,13 +18,14 @@ pub struct PodImage<'a> {
 }
 
 impl<'a> PodImage<'a> {
-    /// `None` if the pod uses maint's own image, and these settings do not name it.
+    /// `None` if the pod has a user's image, or maint's own and these settings do not name it.
     pub fn of(pod: &Preflight, settings: &'a Settings) -> Option<Self> {
         let (configured, description) = match pod {
             Preflight::ActionPod => (&settings.action.pod.image, "the action pod"),
             Preflight::Sentinel(_) => (&settings.kured.sentinel.image, "the pod for kured's sentinel"),
             Preflight::Canary => (&settings.canary.image, "the canary"),
             Preflight::Host => (settings.image.as_ref()?, "the pod that examines the host"),
+            Preflight::Pull { .. } => return None,
         };
         let name = [Some(configured), settings.image.as_ref()].into_iter().flatten().find(|name| !name.is_empty())?;
         let stop_pulling = if *pod == Preflight::Canary {

@@ -1,0 +1,53 @@
+//! The stored state of the images that a request pulls before its cordon.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::api::Time;
+
+/// The pulls of a request.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct PrePullStatus {
+    /// The number of attempts so far.
+    pub attempts: i64,
+    /// When the first of the pulls that follow each other started. They have one time limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub started_at: Option<Time>,
+    /// The pulls that are in progress or have ended recently.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub pulls: Vec<PullStatus>,
+}
+
+/// The pull of one image onto one node.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct PullStatus {
+    /// The image.
+    pub image: String,
+    /// The node.
+    pub node: String,
+    /// Whether the pull policy is `Always`.
+    pub always: bool,
+    /// The attempt in progress, which names its pod.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub attempt: Option<i64>,
+    /// When the last attempt ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ended_at: Option<Time>,
+    /// Why it failed.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub error: String,
+    /// The number of failures in a row.
+    pub failures: u32,
+    /// The earliest time for the next attempt after a failure.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retry_at: Option<Time>,
+}
+
+impl PullStatus {
+    /// Whether the last attempt that ended has failed.
+    pub const fn has_failed(&self) -> bool {
+        !self.error.is_empty()
+    }
+}

@@ -1,0 +1,98 @@
+//! Finds the images that must be pulled before a workload that a run takes down can start again.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::classify::Disposition;
+use super::down_until::DownUntil;
+use super::guard::is_failing;
+use super::node_content::other_nodes;
+use super::notes::downtime::expected_downtime;
+use super::view::{DrainView, PodEntry};
+use super::workload::workload_of;
+use crate::api::v1alpha1::PullStatus;
+use crate::facts::{ImageName, Node, Pod, PodPhase, Taint, TriState};
+
+/// The most nodes onto which the images of one pod are pulled. On any other, the pull at least proved the image's name.
+const MAX_NODES: usize = 3;
+
+/// An image that a node will have to pull.
+#[derive(Debug, Clone)]
+pub struct NeededPull<'a> {
+    /// The image.
+    pub image: &'a str,
+    /// The node.
+    pub node: &'a str,
+    /// Whether the pull policy is `Always`.
+    pub is_always: bool,
+    /// The pods that need it.
+    pub pods: Vec<&'a Pod>,
+}
+
+impl NeededPull<'_> {
+    /// Whether that is the state of this pull.
+    pub fn is(&self, stored: &PullStatus) -> bool {
+        (self.image, self.node, self.is_always) == (stored.image.as_str(), stored.node.as_str(), stored.always)
+    }
+}
+
+/// The pulls for the pods whose workloads will be down, except those with pull secrets, which maint may not read.
+pub fn needed_pulls<'a>(view: &DrainView<'a>, evicts: bool, reboots: bool) -> Vec<NeededPull<'a>> {
+    let mut found: BTreeMap<_, Vec<&Pod>> = BTreeMap::new();
+    for entry in going_down(view, evicts, reboots).filter(|entry| !entry.pod.node_content.has_pull_secrets) {
+        for pull in pulls_of(view, entry, evicts) {
+            found.entry(pull).or_default().push(entry.pod);
+        }
+    }
+    found.into_iter().map(|((image, node, is_always), pods)| NeededPull { image, node, is_always, pods }).collect()
+}
+
+/// The pods that would have to pull an image after a drain and a reboot.
+pub(super) fn pods_that_pull<'a>(view: &DrainView<'a>) -> Vec<&'a Pod> {
+    let pulling = going_down(view, true, true).filter(|entry| !pulls_of(view, entry, true).is_empty());
+    pulling.map(|entry| entry.pod).collect()
+}
+
+/// The Ready pods of the workloads that have none until one starts again. A workload's only pod also counts while it is
+/// briefly unready.
+fn going_down<'v, 'a>(view: &'v DrainView<'a>, evicts: bool, reboots: bool) -> impl Iterator<Item = &'v PodEntry<'a>> {
+    let down: BTreeSet<(String, String, String)> = expected_downtime(view, evicts, reboots)
+        .into_iter()
+        .filter(|one| matches!(one.until, DownUntil::Replaced | DownUntil::NodeReturns | DownUntil::Unknown))
+        .map(|one| (one.namespace, one.kind, one.name))
+        .collect();
+
+    view.entries.iter().filter(move |entry| {
+        let key = |(kind, name): (&str, &str)| (entry.pod.metadata.namespace.clone(), kind.to_owned(), name.to_owned());
+        workload_of(entry.pod).is_some_and(|workload| match entry.pod.is_ready() {
+            true => down.contains(&key(workload)),
+            false => is_briefly_unready(view, entry.pod) && view.workloads.replicas(entry.pod) == Some(1),
+        })
+    })
+}
+
+fn is_briefly_unready(view: &DrainView<'_>, pod: &Pod) -> bool {
+    pod.phase == PodPhase::Running && !pod.is_terminating() && !is_failing(pod, view.pods_at)
+}
+
+/// The image, the node and the policy of each pull for one pod.
+fn pulls_of<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, evicts: bool) -> Vec<(&'a str, &'a str, bool)> {
+    let is_evicted = evicts && !matches!(entry.disposition, Disposition::Stays(_));
+    let mut nodes: Vec<&Node> = other_nodes(view, entry).filter(|_| is_evicted).collect();
+    if nodes.is_empty() {
+        // It starts again on its own node, which has its images. With policy `Always`, it still needs the registry.
+        nodes.extend(view.facts.nodes.named(view.node));
+    }
+
+    nodes.retain(|node| node.condition("DiskPressure").is_none_or(|condition| condition.status != TriState::True));
+    // The scheduler prefers the nodes that do not wait for a reboot.
+    nodes.sort_by_key(|node| (node.taints.iter().any(Taint::is_reboot_pending), &node.metadata.name));
+    nodes.truncate(MAX_NODES);
+
+    let mut pulls = Vec::new();
+    for (image, is_always) in &entry.pod.node_content.pulled_images {
+        let is_listed = |node: &Node| node.local_images.as_ref()?.size_of(&ImageName::of(image));
+        let lacks = |node: &&&Node| *is_always || (node.metadata.name != view.node && is_listed(node).is_none());
+        pulls.extend(nodes.iter().filter(lacks).map(|node| (image.as_str(), node.metadata.name.as_str(), *is_always)));
+    }
+    pulls
+}

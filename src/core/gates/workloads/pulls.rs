@@ -1,0 +1,54 @@
+//! Judges the pulls that a request has made before its cordon. Only the request has their results.
+
+use super::GATE;
+use super::working::is_in_crash_loop;
+use crate::api::v1alpha1::PullStatus;
+use crate::api::{Evidence, Finding, GateId, Policy, Reason, Strategy};
+use crate::config::Settings;
+use crate::drain::{NeededPull, needed_pulls};
+use crate::gates::support::drain::classify_pods;
+use crate::gates::{Draft, GateInput};
+
+/// Whether requests pull images.
+pub(crate) fn are_enabled(settings: &Settings) -> bool {
+    settings.drain.pre_pull && GATE.policy(settings) != Policy::Off
+}
+
+/// The pulls that the run needs now. `None` if the pods of its node are unknown.
+pub(crate) fn needed<'a>(input: &'a GateInput<'a>) -> Option<Vec<NeededPull<'a>>> {
+    let view = classify_pods(&mut Draft::new(GateId::Workloads, input), input)?;
+    let mut needed = needed_pulls(&view, input.strategy == Strategy::Drain, input.scope.reboots);
+
+    // What was broken before the run blocks nothing.
+    for pull in &mut needed {
+        pull.pods.retain(|pod| !is_in_crash_loop(pod, input.now));
+    }
+    needed.retain(|pull| !pull.pods.is_empty());
+    Some(needed)
+}
+
+/// Blocks for each pod with a needed pull that has failed, and names the first such pull.
+pub(crate) fn check<'a>(input: &'a GateInput<'a>, needed: &[NeededPull<'_>], stored: &[PullStatus]) -> Finding {
+    let mut draft = Draft::new(GateId::Workloads, input);
+    let mut reported = Vec::new();
+    for pull in needed {
+        let Some(failed) = stored.iter().find(|stored| pull.is(stored) && stored.has_failed()) else { continue };
+        for pod in pull.pods.iter().map(|pod| pod.metadata.full_name()) {
+            if reported.contains(&pod) {
+                continue;
+            }
+
+            // A pinned pod with policy `Always` needs the registry as well.
+            let other = if pull.is_always { "give it the policy IfNotPresent and pin it" } else { "pin the pod" };
+            let message = format!(
+                "image {} of pod {pod} cannot be pulled onto {}; fix the image, {other} to {}, or exempt it. The cause: {}",
+                pull.image, pull.node, input.target, failed.error
+            );
+            let evidence =
+                Evidence::new(format!("Pod {pod}"), format!("pull of {}", pull.image), "failed", "succeeded");
+            draft.block(Reason::ImagePullFailed, message, evidence);
+            reported.push(pod);
+        }
+    }
+    GATE.apply_policy(input.settings, draft.finish("no pull has failed"))
+}

@@ -1,0 +1,76 @@
+//! The result of one pull, and the pause after a failure.
+//!
+//! The pod's command cannot be executed. The kubelet pulls before it creates a container, so the error about that
+//! command proves the pull.
+
+use jiff::Timestamp;
+
+use super::PULL_SECONDS;
+use crate::api::v1alpha1::PullStatus;
+use crate::api::{Time, after};
+use crate::facts::{CanaryPod, Cause, Diagnosis};
+use crate::run::actions::failure;
+use crate::run::state::{OwnPod, Run};
+use crate::text::{duration, tail};
+
+/// The reasons of a container that has its image, and could not be created or started. Runtimes differ in which they use.
+const PULLED: [&str; 4] = ["StartError", "ContainerCannotRun", "CreateContainerError", "RunContainerError"];
+/// The pause after the first failure. It grows fourfold, up to the longest one.
+const FIRST_PAUSE_SECONDS: i64 = 60;
+const MAX_PAUSE_SECONDS: i64 = 3600;
+/// What the error of a runtime contains if the registry limits its rate. That gets the longest pause at once.
+const RATE_LIMITED: [&str; 2] = ["toomanyrequests", "too many requests"];
+/// The characters of an error that are kept. A runtime puts the cause at the end.
+const ERROR_CHARS: usize = 200;
+
+/// How the attempt with this pod has ended, if it has.
+pub(super) fn result(run: &Run<'_>, name: &str, is_late: bool) -> Option<Result<(), String>> {
+    let timed_out = |what| is_late.then(|| Err(format!("{what} within the {} for all pulls", duration(PULL_SECONDS))));
+    match (run.unprivileged_pod(name), failure::final_rejection(run, name)) {
+        (OwnPod::Found(pod), _) => of_pod(pod).or_else(|| timed_out("the pull did not finish")),
+        (OwnPod::Missing, Some(message)) => Some(Err(format!("its pod was rejected: {}", tail(message, ERROR_CHARS)))),
+        (OwnPod::Missing, None) => timed_out("its pod was not created"),
+        (OwnPod::Unreadable, _) => timed_out("its pod could not be read"),
+    }
+}
+
+fn of_pod(pod: &CanaryPod) -> Option<Result<(), String>> {
+    let Diagnosis { ended, waiting, exit, .. } = pod.diagnosis.as_deref().cloned().unwrap_or_default();
+    let exit = exit.map(|exit| exit.cause);
+    if exit.iter().chain(&waiting).any(|cause| PULLED.contains(&cause.reason.as_str())) {
+        return Some(Ok(()));
+    }
+    // A kubelet that has no room for one more pod would reject the replacement too.
+    if ended.as_ref().is_some_and(|cause| cause.reason == "OutOfpods") {
+        return Some(Ok(()));
+    }
+
+    let describe = |cause: Cause| match cause.message.trim() {
+        "" => cause.reason,
+        message => format!("{} ({})", cause.reason, tail(message, ERROR_CHARS)),
+    };
+    match waiting.filter(|cause| Cause::is_about_image(&cause.reason)) {
+        Some(cause) => Some(Err(describe(cause))),
+        None if pod.phase.is_finished() => {
+            Some(Err(format!("its pod ended with {}", ended.or(exit).map_or_else(|| "no reason".to_owned(), describe))))
+        }
+        None => None,
+    }
+}
+
+pub(super) fn store(pull: &mut PullStatus, result: Result<(), String>, now: Timestamp) {
+    pull.attempt = None;
+    pull.ended_at = Some(Time::from(now));
+    pull.error = result.err().unwrap_or_default();
+    pull.failures = if pull.has_failed() { pull.failures.saturating_add(1) } else { 0 };
+    pull.retry_at = pull.has_failed().then(|| Time::from(after(now, pause(pull))));
+}
+
+fn pause(failed: &PullStatus) -> i64 {
+    let error = failed.error.to_lowercase();
+    if RATE_LIMITED.iter().any(|sign| error.contains(sign)) {
+        return MAX_PAUSE_SECONDS;
+    }
+    let factor = 4_i64.saturating_pow(failed.failures.saturating_sub(1));
+    FIRST_PAUSE_SECONDS.saturating_mul(factor).min(MAX_PAUSE_SECONDS)
+}

@@ -1,0 +1,198 @@
+//! Requests that pull images before their cordon.
+
+use serde_json::{Value, json};
+
+use super::simulation::{Simulation, operator_command};
+use super::table::*;
+use super::world::{Scene, TARGET};
+use crate::api::Phase::{Cancelled, Cordoning, Pending, Succeeded};
+use crate::api::v1alpha1::PullStatus;
+use crate::api::{GateId, Policy, Reason, SourceId, after, names};
+
+const IMAGE: &str = "registry.example/notes:1";
+
+fn status(phase: &str, state: Value) -> Value {
+    json!({"phase": phase, "containerStatuses": [{"name": "pull", "restartCount": 0, "state": state}]})
+}
+
+/// The status that containerd gives the pod once it has the image.
+pub(super) fn pulled() -> Value {
+    status("Failed", json!({"terminated": {"exitCode": 128, "reason": "StartError"}}))
+}
+
+fn waiting(reason: &str, message: &str) -> Value {
+    status("Pending", json!({"waiting": {"reason": reason, "message": message}}))
+}
+
+/// A request for a node that has the only pod of `shop/notes`.
+fn pulling() -> Simulation {
+    let mut sim = Simulation::new(manual());
+    sim.scene.settings.drain.pre_pull = true;
+    sim.scene.settings.run.start_timeout_seconds = 6000;
+
+    let world = &mut sim.scene.world;
+    let mut pod = world.of(SourceId::TargetPods)[0].clone();
+    pod["metadata"] = json!({"name": "notes-a", "namespace": "shop", "uid": "uid-notes-a", "ownerReferences":
+        [{"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "notes", "uid": "uid-notes", "controller": true}]});
+    pod["spec"]["containers"] = json!([{"name": "main", "image": IMAGE, "imagePullPolicy": "IfNotPresent"}]);
+    world.of(SourceId::WorkloadPods).push(pod.clone());
+    world.of(SourceId::TargetPods).push(pod);
+    world
+        .of(SourceId::ReplicaSets)
+        .push(json!({"metadata": {"name": "notes", "namespace": "shop", "uid": "uid-notes"},
+        "spec": {"replicas": 1}, "status": {"replicas": 1, "readyReplicas": 1}}));
+    sim
+}
+
+fn notes(scene: &mut Scene) -> &mut Value {
+    scene.world.named(SourceId::TargetPods, "notes-a")
+}
+
+fn pin(scene: &mut Scene) {
+    scene.find(TARGET).unwrap()["metadata"]["labels"]["disk"] = json!("ssd");
+    notes(scene)["spec"]["nodeSelector"] = json!({"disk": "ssd"});
+}
+
+fn pull_always(scene: &mut Scene) {
+    notes(scene)["spec"]["containers"][0]["imagePullPolicy"] = json!("Always");
+}
+
+fn list_on_worker1(scene: &mut Scene) {
+    scene.find("worker1").unwrap()["status"]["images"] = json!([{"names": [IMAGE], "sizeBytes": 1}]);
+}
+
+fn pulls(sim: &Simulation) -> Vec<PullStatus> {
+    sim.status().pre_pull.map(|state| state.pulls).unwrap_or_default()
+}
+
+fn attempts(sim: &Simulation) -> i64 {
+    sim.status().pre_pull.map_or(0, |state| state.attempts)
+}
+
+fn advance_for(sim: &mut Simulation, seconds: i64) {
+    let end = after(sim.scene.now, seconds);
+    while sim.scene.now < end {
+        sim.advance();
+    }
+}
+
+/// A request whose pulls have failed with this error.
+fn failed(message: &str) -> Simulation {
+    let mut sim = pulling();
+    sim.scene.cluster.pull_status = waiting("ErrImagePull", message);
+    advance_for(&mut sim, 20);
+    sim
+}
+
+#[test]
+fn an_image_is_pulled_wherever_its_pod_may_have_to_pull_it() {
+    let rows: [(&str, &[fn(&mut Scene)], &[&str]); 10] = [
+        ("only its own node has it", &[], &["worker1", "worker3"]),
+        ("one node lists it", &[list_on_worker1], &["worker3"]),
+        ("it is always pulled", &[list_on_worker1, pull_always], &["worker1", "worker3"]),
+        ("pinned", &[pin], &[]),
+        ("pinned, and always pulled", &[pin, pull_always], &[TARGET]),
+        ("a pull secret", &[|scene| notes(scene)["spec"]["imagePullSecrets"] = json!([{"name": "a"}])], &[]),
+        ("never pulled", &[|scene| notes(scene)["spec"]["containers"][0]["imagePullPolicy"] = json!("Never")], &[]),
+        ("turned off", &[|scene| scene.settings.drain.pre_pull = false], &[]),
+        (
+            "a replica elsewhere",
+            &[|scene| {
+                let set = scene.world.named(SourceId::ReplicaSets, "notes");
+                (set["spec"]["replicas"], set["status"]["readyReplicas"]) = (json!(2), json!(2));
+            }],
+            &[],
+        ),
+        (
+            "briefly unready",
+            &[|scene| {
+                let unready = json!([{"type": "Ready", "status": "False", "lastTransitionTime": scene.now}]);
+                notes(scene)["status"]["conditions"] = unready;
+            }],
+            &["worker1", "worker3"],
+        ),
+    ];
+    for (row, changes, expected) in rows {
+        let mut sim = pulling();
+        for change in changes {
+            change(&mut sim.scene);
+        }
+        sim.run_until(Cordoning, 0);
+        assert_eq!(pulls(&sim).iter().map(|pull| pull.node.as_str()).collect::<Vec<_>>(), expected, "{row}");
+    }
+}
+
+#[test]
+fn a_request_waits_for_a_slow_pull_and_leaves_no_pod() {
+    let mut sim = pulling();
+    sim.scene.cluster.pull_status = waiting("ContainerCreating", "");
+    advance_for(&mut sim, 600);
+    assert_eq!(sim.status().message, format!("waits: pulling {IMAGE} before the cordon"));
+
+    for pod in sim.scene.world.of(SourceId::CanaryPods) {
+        pod["status"] = pulled();
+    }
+    sim.run();
+    assert_eq!((sim.phase(), attempts(&sim)), (Succeeded, 2), "{}", sim.describe());
+    assert_eq!(*sim.scene.world.of(SourceId::CanaryPods), [Value::Null; 0]);
+}
+
+#[test]
+fn only_a_known_result_counts_as_a_pull() {
+    let deadline = json!({"terminated": {"exitCode": 137, "reason": "ContainerStatusUnknown"}});
+    let rows = [
+        (pulled(), true),
+        (waiting("CreateContainerError", "is a directory"), true),
+        (waiting("ImagePullBackOff", ""), false),
+        (waiting("ContainerCreating", ""), false),
+        (status("Failed", deadline), false),
+        (json!({"phase": "Succeeded"}), false),
+    ];
+    for (status, starts) in rows {
+        let mut sim = pulling();
+        sim.scene.cluster.pull_status = status.clone();
+        advance_for(&mut sim, if starts { 20 } else { 1230 });
+        let is_blocked = sim.status().findings.iter().any(|finding| finding.reason == Reason::ImagePullFailed);
+        assert_eq!((sim.phase() != Pending, is_blocked), (starts, !starts), "{status}: {}", sim.describe());
+    }
+}
+
+#[test]
+fn a_failed_pull_is_repeated_on_one_node_after_growing_pauses() {
+    for (error, retries) in [("not found", 3), ("429 Too Many Requests", 0)] {
+        let mut sim = failed(error);
+        assert!(sim.status().blocked_since.is_some() && sim.status().message.contains(IMAGE), "{}", sim.describe());
+        assert_eq!(*sim.scene.world.of(SourceId::CanaryPods), [Value::Null; 0]);
+
+        advance_for(&mut sim, 3000);
+        assert_eq!((sim.phase(), attempts(&sim)), (Pending, 2 + retries), "{error}");
+    }
+}
+
+#[test]
+fn each_remedy_lets_the_request_start() {
+    let rows: [(&str, fn(&mut Scene), bool); 5] = [
+        ("the image is back", |scene| scene.cluster.pull_status = pulled(), false),
+        ("pinned", pin, false),
+        ("exempt", |scene| notes(scene)["metadata"]["annotations"] = json!({names::ANNOTATION_EXEMPT: "a toy"}), true),
+        ("the gate only warns", |scene| drop(scene.settings.gates.insert(GateId::Workloads, Policy::Warn)), true),
+        ("turned off", |scene| scene.settings.drain.pre_pull = false, false),
+    ];
+    for (row, remedy, warns) in rows {
+        let mut sim = failed("not found");
+        remedy(&mut sim.scene);
+        sim.run_until(Cordoning, 0);
+        assert_eq!(sim.status().warnings.iter().any(|warning| warning.contains(IMAGE)), warns, "{row}");
+    }
+}
+
+#[test]
+fn a_cancel_ends_the_pulls() {
+    let mut sim = pulling();
+    sim.scene.cluster.pull_status = waiting("ContainerCreating", "");
+    advance_for(&mut sim, 20);
+    sim.edit_spec(|spec| spec.cancel = operator_command(false));
+
+    sim.run();
+    assert_eq!((sim.phase(), sim.scene.world.of(SourceId::CanaryPods).len()), (Cancelled, 0));
+}
