@@ -8,10 +8,12 @@ mod autoscaler;
 mod canary;
 mod cnpg;
 mod controllers;
+mod crashes;
 mod deployments;
 pub mod fixture;
 mod garbage;
 mod hosts;
+mod images;
 pub(crate) mod jobs;
 pub mod longhorn;
 mod nodes;
@@ -32,6 +34,8 @@ use serde_json::Value;
 
 pub(crate) use deployments::{HASH_LABEL, controller_uid, template_hash};
 pub use hosts::HostFault;
+pub use images::LARGE_IMAGE;
+pub(crate) use images::has_large_image;
 pub(crate) use nodes::next_kernel;
 pub use settings::{Outage, Settings};
 
@@ -88,6 +92,8 @@ pub enum ClusterEvent {
     Schedule,
     /// A pod with this uid becomes Ready.
     Start(ObjectKey, String),
+    /// The container of the pod with this UID crashes.
+    Crash(ObjectKey, String),
     /// The pod with this UID terminates.
     Stop(ObjectKey, String),
     /// The finalizers of the pod with this UID are removed.
@@ -154,6 +160,8 @@ pub struct State {
     pub acting: BTreeMap<String, ObjectKey>,
     /// By node, the content of the sentinel file that a pod has created.
     pub sentinels: BTreeMap<String, String>,
+    /// By node, when its pull of [`LARGE_IMAGE`] began.
+    pub pulls: BTreeMap<String, Timestamp>,
     /// The random source for names and boot IDs.
     pub random: Random,
     /// The Longhorn model, if active. Without it, Longhorn objects stay as the scenario sets them.
@@ -181,6 +189,7 @@ impl World {
             servers_down: BTreeSet::new(),
             acting: BTreeMap::new(),
             sentinels: BTreeMap::new(),
+            pulls: BTreeMap::new(),
             random: Random::new(seed),
             longhorn: None,
             longhorn_published: None,
@@ -436,6 +445,7 @@ fn fire(state: &mut State, store: &Store, due: &ClusterEvent, now: Timestamp) ->
         ClusterEvent::Taints(node) => nodes::taints(store, node, now),
         ClusterEvent::Schedule => scheduler::schedule(store, now),
         ClusterEvent::Start(key, uid) => pods::start(state, store, key, uid, now),
+        ClusterEvent::Crash(key, uid) => crashes::crash(state, store, key, uid, now),
         ClusterEvent::Stop(key, uid) => pods::stop(state, store, key, uid),
         ClusterEvent::Free(key, uid) => pods::remove_finalizers(store, key, uid),
         ClusterEvent::Operator(key) => operator::reconcile(store, key),

@@ -11,6 +11,7 @@ mod fleet;
 mod handover;
 mod hooks;
 mod hosts;
+mod images;
 mod kured;
 mod leadership;
 mod nodes;
@@ -92,6 +93,8 @@ pub struct Rules {
     pub allow_self: bool,
     /// No drain rule turns the last-replica guard off.
     pub keeps_last_replicas: bool,
+    /// `[drain] pre_pull`
+    pub pre_pulls: bool,
     /// Every kured queries maint before it reboots, and nothing else reboots a node.
     pub kured_queries: bool,
     /// How long maint may take to notice that a third party made a node unavailable: the age of its facts plus the
@@ -129,6 +132,7 @@ impl Default for Rules {
             ignored_nodes: Vec::new(),
             allow_self: false,
             keeps_last_replicas: true,
+            pre_pulls: false,
             kured_queries: false,
             notice: SignedDuration::ZERO,
             service_prefix: "maint".to_owned(),
@@ -165,6 +169,7 @@ impl Rules {
             scopes_without_drain: scopes_that(settings, |scope| scope.strategy != Strategy::Drain),
             ignored_nodes: settings.limits.ignore_nodes.clone(),
             allow_self: settings.run.allow_self,
+            pre_pulls: settings.drain.pre_pull,
             keeps_last_replicas: settings.drain.rules.iter().all(|rule| rule.keep_last_replica),
             occurrences: occurrences
                 .map(|occurrence| Occurrence {
@@ -391,6 +396,8 @@ pub const INVARIANTS: &[Invariant] = &[
         "no unattended run evicts a pod that blocks kured", permissions::blocking_pod_stays),
     always("S46", "start-is-true",
         "a run starts with the strategy, reboot and window that its request demands", permissions::start_is_true),
+    always("S47", "pull-before-evict",
+        "with pre_pull, a drain starts only if the other nodes have the image of a pod that will be down", images::pull_before_evict),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -487,6 +494,7 @@ mod tests {
         ("canary-is-true", canary::tests::CANARY_IS_TRUE),
         ("blocking-pod-stays", permissions::tests::BLOCKING_POD_STAYS),
         ("start-is-true", permissions::tests::START_IS_TRUE),
+        ("pull-before-evict", images::tests::PULL_BEFORE_EVICT),
         ("host-respected", hosts::tests::HOST_RESPECTED),
         ("database-in-order", databases::tests::DATABASE_IN_ORDER),
         ("no-leftover-release", surge::tests::NO_LEFTOVER_RELEASE),

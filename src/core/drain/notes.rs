@@ -109,7 +109,8 @@ pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
             add(NoteKind::EmptyDir, format!("{} ({})", workload_name(entry.pod), names.join(", ")));
         }
     }
-    for pod in view.settings.drain.pre_pull.then(|| super::pulls::pods_that_pull(view)).unwrap_or_default() {
+    let pulling = if view.settings.drain.pre_pull { super::pulls::pods_that_pull(view) } else { Vec::new() };
+    for pod in pulling {
         let kind = if pod.node_content.has_pull_secrets { NoteKind::NotPulledFirst } else { NoteKind::PulledFirst };
         add(kind, workload_name(pod));
     }

@@ -6,17 +6,17 @@ use serde_json::{Value, json};
 
 use super::{
     ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE, ClusterEvent, NODE_SERVICE, Outage, STUCK_ANNOTATION, State,
-    Write, longhorn, nodes,
+    Write, crashes, images, longhorn, nodes,
 };
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, Store, object};
 
-fn same_pod<'a>(store: &'a Store, key: &ObjectKey, uid: &str) -> Option<&'a Value> {
+pub(super) fn same_pod<'a>(store: &'a Store, key: &ObjectKey, uid: &str) -> Option<&'a Value> {
     store.object(key).map(AsRef::as_ref).filter(|pod| object::uid(pod) == uid)
 }
 
 /// Makes a pod Ready if its node is up, its volume is attached there, and the node's services work.
-pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Timestamp) -> Vec<Write> {
+pub fn start(state: &mut State, store: &Store, key: &ObjectKey, uid: &str, now: Timestamp) -> Vec<Write> {
     let Some(pod) = same_pod(store, key, uid) else { return Vec::new() };
     let node = object::text(pod, "/spec/nodeName");
     let ended = matches!(object::text(pod, "/status/phase"), "Succeeded" | "Failed");
@@ -31,9 +31,13 @@ pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Time
     if lacks_service || is_broken || volume.is_some_and(|volume| volume.attached_to() != Some(node)) {
         return vec![Write::Later(state.settings.start, ClusterEvent::Start(key.clone(), uid.to_owned()))];
     }
+    if let Some(writes) = images::pull(state, store, key, pod, now) {
+        return writes;
+    }
+
     let mut new = pod.clone();
     if key.namespace == maint_core::api::names::CANARY {
-        new["status"] = super::canary::finished(store);
+        new["status"] = images::failed_to_start(pod).unwrap_or_else(|| super::canary::finished(store));
         return vec![Write::Put(key.clone(), new)];
     }
     if key.namespace == ACTION_NAMESPACE && pod["metadata"]["labels"]["maint.dev/action"] == "preflight" {
@@ -48,6 +52,8 @@ pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Time
         object::set_condition(&mut new, kind, "True", "", "", now);
     }
     let restarts = pod.at("/status/containerStatuses/0/restartCount").and_then(Value::as_i64).unwrap_or(0);
+    let has_crashed = object::text(pod, "/status/containerStatuses/0/state/waiting/reason") == "CrashLoopBackOff";
+    let restarts = restarts + i64::from(has_crashed);
     let status = object::map(&mut new, "status");
     status.insert("phase".to_owned(), json!("Running"));
     status.entry("startTime").or_insert_with(|| json!(object::seconds(now)));
@@ -59,7 +65,13 @@ pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Time
         json!([{"name": "main", "ready": true, "started": true, "restartCount": restarts,
             "state": {"running": {"startedAt": object::seconds(now)}}}]),
     );
+    if has_crashed {
+        new["status"]["containerStatuses"][0]["lastState"] = pod["status"]["containerStatuses"][0]["lastState"].clone();
+    }
+
     let mut writes = vec![Write::Put(key.clone(), new)];
+    let crash = |lifetime| Write::Later(lifetime, ClusterEvent::Crash(key.clone(), uid.to_owned()));
+    writes.extend(crashes::lifetime(state, pod).map(crash));
     let acts = object::annotation(pod, ACTION_ANNOTATION) == Some("true") || is_sentinel_pod(pod);
     if key.namespace == ACTION_NAMESPACE && acts {
         writes.push(Write::Later(state.settings.action, ClusterEvent::Act(key.clone(), uid.to_owned())));

@@ -65,6 +65,10 @@ pub struct Settings {
     pub outage: Option<Outage>,
     /// The `app` label of the pods that cannot start.
     pub broken_application: Option<&'static str>,
+    /// The `app` label of the pods that crash, and for how long each start of one is Ready.
+    pub crashing_application: Option<(&'static str, Duration)>,
+    /// How long a node needs to pull [`super::LARGE_IMAGE`]. `None` if the registry does not have it.
+    pub pull: Option<Duration>,
 }
 
 impl Default for Settings {
@@ -93,6 +97,8 @@ impl Default for Settings {
             reboot_does_nothing: false,
             outage: None,
             broken_application: None,
+            crashing_application: None,
+            pull: Some(Duration::ZERO),
         }
     }
 }

@@ -198,6 +198,11 @@ catalog! {
     LostDisk, "lost-disk", Condition, [Plain, Drains, Kured, Rounds], "the target returns without a disk, until a user mounts it";
     LonghornUpgrade, "longhorn-upgrade", Condition, [Plain, Drains, Rounds], "Longhorn upgrades the instance manager of a node";
     LaggingEndpoint, "lagging-endpoint", Condition, [Plain, Drains], "a DNS endpoint keeps an outdated address while the target is verified";
+    CrashLoop, "crash-loop", Condition, [Plain, Drains, Kured, Rounds], "the replacement of a workload's only pod is Ready for seconds at each start";
+    SlowPull, "slow-pull", Condition, [Plain, Drains, Kured, Rounds], "the other nodes need a minute to pull the image of a workload's only pod";
+    FailingPull, "failing-pull", Condition, [Plain, Drains, Kured, Rounds], "the registry lacks that image for minutes";
+    StuckClient, "stuck-client", Condition, [Plain, Drains, Kured, Rounds], "a pod on another node breaks at the target's cordon, and stays broken";
+    FlappingGate, "flapping-gate", Condition, [Plain, Drains], "the CoreDNS autoscaler works only for moments while the run settles";
 }
 
 impl FaultKind {

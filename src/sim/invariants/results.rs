@@ -27,8 +27,9 @@ const LIST_AGE: SignedDuration = SignedDuration::from_secs(15);
 /// The error in seconds that each outage and each leader adds. The API has whole seconds, and figures are rounded up.
 const ROUNDING: i64 = 2;
 
-/// `result-is-true`: a workload that a run evicted is back when the run ends, or else the result, the notification and
-/// the health verdict name it, and no other run starts. The time without a Ready pod is within the reported range.
+/// `result-is-true`: a workload that a run evicted works when the run ends, or else the result, the headline and the
+/// health verdict name it, and no other run starts. The headline also names any other workload that has stopped working.
+/// The time without a Ready pod is within the reported range.
 pub fn result_is_true(rules: &Rules, history: &History) -> Vec<Violation> {
     let pods = Availability::of(history);
     let (mut runs, mut found) = (BTreeMap::<String, Run<'_>>::new(), Vec::new());
@@ -72,7 +73,7 @@ fn follow<'a>(
         let known = if rules.max_unavailable > 1 { step.sent - LIST_AGE } else { step.at };
         let ended = runs.values_mut().filter(|run| run.ended.is_some_and(|ended| ended <= known));
         return ended
-            .flat_map(|run| run.missing(objects, step))
+            .flat_map(|run| run.missing(rules, objects, step))
             .map(|name| format!("started while {name} was down"))
             .collect();
     }
@@ -84,22 +85,39 @@ fn follow<'a>(
     let mut wrong = Vec::new();
     if run.ended.is_none() {
         run.ended = Some(step.at);
-        wrong.extend(run.missing(objects, step).iter().filter_map(|name| omission(maintenance, name)));
+        wrong.extend(run.missing(rules, objects, step).iter().filter_map(|name| omission(maintenance, name)));
+        let unnamed = run.broken_elsewhere(objects, step).into_iter().filter(|name| !headline_names(maintenance, name));
+        wrong.extend(unnamed.map(|name| format!("ended while {name} was broken, and says: {}", headline(maintenance))));
         wrong.extend(run.false_downtime(maintenance, step));
     }
-    if ["resume", "cancel"].iter().any(|command| maintenance["spec"][command]["accept"] == true) {
+    if is_accepted(maintenance) {
         run.losses.clear();
     }
-    let hidden = run.missing(objects, step).into_iter().filter(|name| !health_names(maintenance, name, step.at));
+    let hidden = run.missing(rules, objects, step).into_iter().filter(|name| !health_names(maintenance, name, step.at));
     wrong.extend(hidden.map(|name| format!("left {name} down, and the health verdict does not name it")));
     wrong
+}
+
+fn headline(maintenance: &Value) -> &str {
+    views::outbox(maintenance).last().map_or("", |entry| object::text(entry, "/content/headline"))
+}
+
+/// A headline counts the workloads beyond the third.
+fn headline_names(maintenance: &Value, name: &str) -> bool {
+    headline(maintenance).contains(name) || headline(maintenance).contains(" more")
 }
 
 fn omission(maintenance: &Value, name: &str) -> Option<String> {
     let result = object::text(maintenance, "/status/message");
     let notification = views::outbox(maintenance).last().map_or("", |entry| object::text(entry, "/text"));
-    let text = [result, notification].into_iter().find(|text| !text.contains(name))?;
+    // A user who accepts a hold has been told.
+    let headline = (!is_accepted(maintenance) && !headline_names(maintenance, name)).then(|| headline(maintenance));
+    let text = [result, notification].into_iter().find(|text| !text.contains(name)).or(headline)?;
     Some(format!("left {name} down, and says: {text}"))
+}
+
+fn is_accepted(maintenance: &Value) -> bool {
+    ["resume", "cancel"].iter().any(|command| maintenance["spec"][command]["accept"] == true)
 }
 
 /// Whether `maint status` names the workload because of this run.
@@ -132,6 +150,9 @@ struct Run<'a> {
     started: Timestamp,
     /// When the run left Cordoning, which starts its measurement.
     cordoned: Option<Timestamp>,
+    /// The step in which it entered Draining or Acting, and the workloads that had a pod on the node then.
+    drain_step: Option<u64>,
+    at_cordon: BTreeSet<Workload<'a>>,
     ended: Option<Timestamp>,
     terms: BTreeSet<i64>,
     losses: Vec<Loss<'a>>,
@@ -148,6 +169,8 @@ impl<'a> Run<'a> {
             first_step: step.number,
             started: step.at,
             cordoned: None,
+            drain_step: None,
+            at_cordon: BTreeSet::new(),
             ended: None,
             terms: BTreeSet::new(),
             losses: Vec::new(),
@@ -168,9 +191,17 @@ impl<'a> Run<'a> {
         if phase != "Cordoning" {
             self.cordoned.get_or_insert(step.at);
         }
-        if self.stayed.is_none() && matches!(phase, "Returning" | "Verifying") {
+
+        let pods = self.pods;
+        let workloads_here = || {
             let here = views::all(objects, "", "pods").filter(|(_, pod)| node_of(pod) == node_of(maintenance));
-            self.stayed = Some(here.filter_map(|(_, pod)| self.pods.workload_of(pod)).collect());
+            here.filter_map(|(_, pod)| pods.workload_of(pod)).collect()
+        };
+        if self.drain_step.is_none() && matches!(phase, "Draining" | "Acting") {
+            (self.drain_step, self.at_cordon) = (Some(step.number), workloads_here());
+        }
+        if self.stayed.is_none() && matches!(phase, "Returning" | "Verifying") {
+            self.stayed = Some(workloads_here());
         }
     }
 
@@ -191,12 +222,40 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// The workloads that have not been back since an eviction.
-    fn missing(&mut self, objects: &Objects, step: &Step) -> BTreeSet<String> {
+    /// The workloads that lost a pod to an eviction, and have not been found working at a check since.
+    fn missing(&mut self, rules: &Rules, objects: &Objects, step: &Step) -> BTreeSet<String> {
+        // Another run may have taken the pods of a workload that was back.
+        let since = if rules.max_unavailable > 1 { self.started } else { step.sent - LIST_AGE };
         self.losses.retain(|loss| {
-            self.pods.most_ready(loss.workload, loss.step, step.number) < loss.ready.min(loss.workload.desired(objects))
+            let working = self.pods.most_working(loss.workload, (loss.step, step.number), since);
+            working < loss.ready.min(loss.workload.desired(objects))
         });
         self.losses.iter().map(|loss| loss.workload.to_string()).collect()
+    }
+
+    /// The workloads that the run has not moved, that were complete until its drain, and whose pod from that time has
+    /// since been unready for too long to overlook.
+    fn broken_elsewhere(&self, objects: &Objects, step: &Step) -> Vec<String> {
+        let Some(drain_step) = self.drain_step else { return Vec::new() };
+        let has_old_pod = |workload| {
+            views::all(objects, "", "pods").any(|(_, pod)| {
+                self.pods.workload_of(pod) == Some(workload)
+                    && !object::is_deleting(pod)
+                    && object::time(pod, "/metadata/creationTimestamp") < Some(self.started - LIST_AGE)
+                    && views::node(objects, node_of(pod)).is_some_and(|node| !views::is_unavailable(node))
+            })
+        };
+        let is_broken = |workload: &Workload<'a>| {
+            let desired = workload.desired(objects);
+            desired > 0
+                && [self.first_step, drain_step].iter().all(|step| self.pods.ready(*workload, *step) >= desired)
+                && self.pods.most_working(*workload, (drain_step, step.number), step.sent - LIST_AGE) == 0
+                && has_old_pod(*workload)
+        };
+
+        let is_moved = |workload: &Workload<'a>| self.evicted.contains(workload) || self.at_cordon.contains(workload);
+        let others = self.pods.workloads().filter(|workload| !is_moved(workload));
+        others.filter(is_broken).map(|workload| workload.to_string()).collect()
     }
 
     /// The figures of a complete measurement that the pods contradict.

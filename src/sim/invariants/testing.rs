@@ -101,6 +101,7 @@ impl HistoryBuilder {
         };
         let settings = Settings::parse(super::fleet::tests::POOLS, "test").expect("settings");
         let rules = Rules {
+            pre_pulls: true,
             max_nodes_per_window: 2,
             pools: settings.pools,
             hooks: settings.hooks,

@@ -3,6 +3,7 @@
 //! This module has the effects that work in any cluster. `kured` and `round` add those that need their family's
 //! cluster. Each family draws its own intervals and targets.
 
+pub(crate) mod applications;
 pub mod conditions;
 pub mod endpoints;
 pub mod hosts;
@@ -117,11 +118,7 @@ pub(super) async fn inject(sim: &Simulation, kind: FaultKind, random: &mut Rando
             let state = |on| json!(if on { "degraded" } else { "healthy" });
             during(duration, |on| edit(&key, &|volume| volume["status"]["robustness"] = state(on))).await;
         }
-        FaultKind::AutoscalerInert => {
-            let key = ObjectKey::new("autoscaling", "horizontalpodautoscalers", "kube-system", "coredns");
-            let active = |on| json!(if on { "False" } else { "True" });
-            during(duration, |on| edit(&key, &|scaler| scaler["status"]["conditions"][1]["status"] = active(on))).await;
-        }
+        FaultKind::AutoscalerInert => during(duration, |on| set_autoscaler_inert(sim, on)).await,
         _ => {}
     }
 }
@@ -135,6 +132,12 @@ async fn during(duration: Duration, switch: impl Fn(bool)) {
 
 async fn cut(sim: &Simulation, server: usize, how: Cut, duration: Duration) {
     during(duration, |on| sim.cluster.cut(server, if on { how } else { Cut::No })).await;
+}
+
+fn set_autoscaler_inert(sim: &Simulation, is_inert: bool) {
+    let key = ObjectKey::new("autoscaling", "horizontalpodautoscalers", "kube-system", "coredns");
+    let is_active = json!(if is_inert { "False" } else { "True" });
+    sim.with(|_, inner, _| inner.store.edit(&key, |scaler| scaler["status"]["conditions"][1]["status"] = is_active));
 }
 
 fn set_ready(sim: &Simulation, server: usize, ready: bool) {

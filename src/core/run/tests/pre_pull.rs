@@ -175,7 +175,7 @@ fn each_remedy_lets_the_request_start() {
         ("the image is back", |scene| scene.cluster.pull_status = pulled(), false),
         ("pinned", pin, false),
         ("exempt", |scene| notes(scene)["metadata"]["annotations"] = json!({names::ANNOTATION_EXEMPT: "a toy"}), true),
-        ("the gate only warns", |scene| drop(scene.settings.gates.insert(GateId::Workloads, Policy::Warn)), true),
+        ("the gate only warns", |scene| scene.settings.gates.extend([(GateId::Workloads, Policy::Warn)]), true),
         ("turned off", |scene| scene.settings.drain.pre_pull = false, false),
     ];
     for (row, remedy, warns) in rows {

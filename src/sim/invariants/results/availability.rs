@@ -65,11 +65,20 @@ struct Level {
     ready: i64,
 }
 
+/// A start of a pod that was Ready between two crashes.
+struct Interlude {
+    first_step: u64,
+    last_step: u64,
+}
+
 #[derive(Default)]
 pub(super) struct Availability<'a> {
     /// By UID, for the pods that were ever Ready. A released pod keeps its workload.
     owners: BTreeMap<&'a str, Workload<'a>>,
     levels: BTreeMap<Workload<'a>, Vec<Level>>,
+    /// By UID, the step in which a pod last became Ready.
+    became_ready: BTreeMap<&'a str, u64>,
+    interludes: BTreeMap<Workload<'a>, Vec<Interlude>>,
 }
 
 impl<'a> Availability<'a> {
@@ -81,7 +90,10 @@ impl<'a> Availability<'a> {
         for step in &history.steps {
             for change in changes(step, "", "pods") {
                 match [&change.before, &change.after].map(|pod| pod.as_deref().filter(|pod| is_serving(pod))) {
-                    [Some(pod), None] => found.add(pod, -1, step.number, step.at),
+                    [Some(pod), None] => {
+                        found.add(pod, -1, step.number, step.at);
+                        found.note_crash(pod, change.after.as_deref(), step.number);
+                    }
                     [None, Some(pod)] => found.add(pod, 1, step.number, step.at),
                     // A pod that became Ready without an owner counts from its adoption.
                     [Some(_), Some(pod)] if found.workload_of(pod).is_none() => found.add(pod, 1, step.number, step.at),
@@ -95,8 +107,26 @@ impl<'a> Availability<'a> {
     fn add(&mut self, pod: &'a Value, pods: i64, step: u64, at: Timestamp) {
         let Some(workload) = self.workload_of(pod).or_else(|| Workload::of(pod)) else { return };
         self.owners.insert(object::uid(pod), workload);
+        if pods > 0 {
+            self.became_ready.insert(object::uid(pod), step);
+        }
         let levels = self.levels.entry(workload).or_default();
         levels.push(Level { step, at, ready: levels.last().map_or(0, |level| level.ready) + pods });
+    }
+
+    /// Records the Ready period that has just ended, if it lies between two crashes.
+    fn note_crash(&mut self, before: &'a Value, after: Option<&Value>, step: u64) {
+        let last_crash = |pod: &Value| object::time(pod, "/status/containerStatuses/0/lastState/terminated/finishedAt");
+        let has_crashed_again = last_crash(before).is_some() && after.and_then(last_crash) > last_crash(before);
+        if let Some(workload) = self.workload_of(before).filter(|_| has_crashed_again) {
+            let first_step = self.became_ready.get(object::uid(before)).copied().unwrap_or_default();
+            self.interludes.entry(workload).or_default().push(Interlude { first_step, last_step: step - 1 });
+        }
+    }
+
+    /// All workloads that ever had a Ready pod.
+    pub fn workloads(&self) -> impl Iterator<Item = Workload<'a>> {
+        self.levels.keys().copied()
     }
 
     /// The workload of a pod that was ever Ready.
@@ -113,10 +143,20 @@ impl<'a> Availability<'a> {
         self.levels(workload).iter().rfind(|level| level.step <= step).map_or(0, |level| level.ready)
     }
 
-    /// The most Ready pods after any step from `first` to `last`.
-    pub fn most_ready(&self, workload: Workload<'a>, first: u64, last: u64) -> i64 {
-        let later = self.levels(workload).iter().filter(|level| first < level.step && level.step <= last);
-        later.map(|level| level.ready).fold(self.ready(workload, first), i64::max)
+    /// The most working pods after any step from `first` to `last`, and not before `since`. A pod that is Ready between
+    /// two crashes does not work.
+    pub fn most_working(&self, workload: Workload<'a>, (first, last): (u64, u64), since: Timestamp) -> i64 {
+        let levels = self.levels(workload);
+        let first =
+            levels.iter().rfind(|level| level.at < since).map_or(first, |level| level.step.max(first)).min(last);
+        let later = levels.iter().map(|level| level.step).filter(|step| first < *step && *step <= last);
+
+        let working = |step| {
+            let interludes = self.interludes.get(&workload).into_iter().flatten();
+            let crashing = interludes.map(|one| i64::from((one.first_step..=one.last_step).contains(&step)));
+            self.ready(workload, step) - crashing.sum::<i64>()
+        };
+        later.map(working).fold(working(first), i64::max)
     }
 
     /// The length of each period without a Ready pod between two times.

@@ -14,22 +14,30 @@ fn pod(name: &str, node: &str, ready: &str) -> Value {
         "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": ready}]}})
 }
 
-/// Evicts the only pod of a StatefulSet, and waits for a minute.
-fn evict(history: &mut HistoryBuilder, ready: &str) {
-    let set = json!({"apiVersion": "apps/v1", "kind": "StatefulSet",
-        "metadata": {"name": "db", "namespace": "default"}, "spec": {"replicas": 1}});
-    history.seed("world", vec![set, pod("db-0", "n1", ready)]);
+fn stateful_set() -> Value {
+    json!({"apiVersion": "apps/v1", "kind": "StatefulSet",
+        "metadata": {"name": "db", "namespace": "default"}, "spec": {"replicas": 1}})
+}
+
+fn start_drain(history: &mut HistoryBuilder) {
     history
         .spec("n1", |spec| *spec = json!({"nodeName": "n1", "scope": "reboot", "action": "pod", "trigger": "manual"}));
     history.start("n1");
     history.record("n1", |status| status["phase"] = json!("Draining"));
+}
+
+/// Evicts the only pod of a StatefulSet, and waits for a minute.
+fn evict(history: &mut HistoryBuilder, ready: &str) {
+    history.seed("world", vec![stateful_set(), pod("db-0", "n1", ready)]);
+    start_drain(history);
     history.evict("db-0", None);
     history.wait(60);
 }
 
 /// Ends the run with these texts in its result, its notification and its list of workloads.
 fn end(history: &mut HistoryBuilder, [result, notification, listed]: [&str; 3]) {
-    let entry = json!({"id": "a", "kind": "backed-out", "severity": "warning", "createdAt": "", "text": notification});
+    let entry = json!({"id": "a", "kind": "backed-out", "severity": "warning", "createdAt": "", "text": notification,
+        "content": {"headline": notification.lines().next()}});
     history.record("n1", |status| {
         *status = json!({"phase": "Cancelled", "message": result, "outbox": [entry], "unrecovered": [{"message": listed}]});
     });
@@ -50,11 +58,65 @@ fn report(history: &mut HistoryBuilder, seconds: i64, unknown: i64) {
     });
 }
 
+/// The replacement is Ready for one step, 20 seconds before the run ends.
+fn flicker(history: &mut HistoryBuilder, ready_again: bool) {
+    evict(history, "True");
+    history.seed("world", vec![pod("db-1", "n2", "True")]);
+    set_ready(history, "db-1", "False");
+    history.wait(20);
+    if ready_again {
+        set_ready(history, "db-1", "True");
+    }
+    end(history, [""; 3]);
+}
+
+fn set_ready(history: &mut HistoryBuilder, pod: &str, status: &str) {
+    history.change_pod("world", pod, |pod| pod["status"]["conditions"][0]["status"] = json!(status));
+}
+
+/// The run ends while the replacement is Ready after a crash, which may repeat.
+fn end_after_crash(history: &mut HistoryBuilder, crashes_again: bool) {
+    let crash = |history: &mut HistoryBuilder| {
+        let exit = json!([{"lastState": {"terminated": {"finishedAt": history.now()}}}]);
+        history.change_pod("world", "db-1", |pod| {
+            pod["status"]["conditions"][0]["status"] = json!("False");
+            pod["status"]["containerStatuses"] = exit;
+        });
+        history.wait(20);
+    };
+    evict(history, "True");
+    history.seed("world", vec![pod("db-1", "n2", "True")]);
+    crash(history);
+    set_ready(history, "db-1", "True");
+    end(history, [""; 3]);
+    history.wait(10);
+    if crashes_again {
+        crash(history);
+    }
+}
+
+/// The only pod of the StatefulSet is on another node, and breaks during the drain.
+fn break_elsewhere(history: &mut HistoryBuilder, notification: &str) {
+    history.seed("world", vec![stateful_set(), pod("db-0", "n2", "True")]);
+    history.wait(60);
+    start_drain(history);
+    set_ready(history, "db-0", "False");
+    history.wait(60);
+    end(history, ["", notification, ""]);
+}
+
 pub const RESULT_IS_TRUE: &[Row] = &[
     ("named everywhere", false, |history| leave_down(history, [NAMED; 3])),
     ("not in the result", true, |history| leave_down(history, ["", NAMED, NAMED])),
     ("not in the notification", true, |history| leave_down(history, [NAMED, "", NAMED])),
     ("not in the health verdict", true, |history| leave_down(history, [NAMED, NAMED, ""])),
+    ("not in the headline", true, |history| leave_down(history, [NAMED, &format!("done\n{NAMED}"), NAMED])),
+    ("Ready for one step", true, |history| flicker(history, false)),
+    ("Ready again at the end", false, |history| flicker(history, true)),
+    ("Ready between two crashes", true, |history| end_after_crash(history, true)),
+    ("Ready after its last crash", false, |history| end_after_crash(history, false)),
+    ("broken elsewhere, and in the headline", false, |history| break_elsewhere(history, NAMED)),
+    ("broken elsewhere, and in a later line", true, |history| break_elsewhere(history, &format!("done\n{NAMED}"))),
     ("forgotten later", true, |history| {
         leave_down(history, [NAMED; 3]);
         end(history, [NAMED, NAMED, ""]);

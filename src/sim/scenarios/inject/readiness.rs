@@ -31,19 +31,22 @@ const MAX_WAIT: Duration = Duration::from_secs(300);
 
 /// Adds [`FRAGILE`] with one pod on the target. If it `is_late`, it leaves only after a pod that is slow to stop.
 pub fn prepare(inner: &mut Inner, is_late: bool, now: Timestamp) {
-    let [mut fragile, mut slow] = [FRAGILE, "lingering"].map(|name| {
-        let mut deployment = fixture::application("default", name, &json!({"app": name}), 1).swap_remove(0);
-        let field = json!({"key": "metadata.name", "operator": "In", "values": [TARGET]});
-        deployment["spec"]["template"]["spec"]["affinity"] = json!({"nodeAffinity":
-            {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "preference": {"matchFields": [field]}}]}});
-        deployment
-    });
+    let [mut fragile, mut slow] = [FRAGILE, "lingering"].map(|name| on_node(name, TARGET));
     if is_late {
         fragile["spec"]["template"]["spec"]["priorityClassName"] = json!("system-cluster-critical");
         object::annotate(&mut slow["spec"]["template"], STOP_ANNOTATION, "25");
         inner.store.seed(slow, now);
     }
     inner.store.seed(fragile, now);
+}
+
+/// A Deployment whose only pod prefers this node.
+pub(super) fn on_node(name: &str, node: &str) -> Value {
+    let mut deployment = fixture::application("default", name, &json!({"app": name}), 1).swap_remove(0);
+    let field = json!({"key": "metadata.name", "operator": "In", "values": [node]});
+    deployment["spec"]["template"]["spec"]["affinity"] = json!({"nodeAffinity":
+        {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "preference": {"matchFields": [field]}}]}});
+    deployment
 }
 
 /// Injects those of [`KINDS`] that the plan has, and reverts them.
@@ -93,9 +96,13 @@ pub fn set_broken(sim: &Simulation, is_broken: bool) {
 
 /// Lets the readiness probe of the running pods of [`FRAGILE`] fail, or pass again.
 pub fn set_probe(sim: &Simulation, passes: bool) {
+    set_probe_of(sim, FRAGILE, passes);
+}
+
+pub(super) fn set_probe_of(sim: &Simulation, application: &str, passes: bool) {
     let changes = |pod: &&Arc<Value>| {
         let fails = object::condition(pod, "Ready").is_some_and(|condition| condition["reason"] == PROBE_FAILS);
-        label(pod, "app") == Some(FRAGILE) && if passes { fails } else { object::is_true(pod, "Ready") }
+        label(pod, "app") == Some(application) && if passes { fails } else { object::is_true(pod, "Ready") }
     };
     let (status, reason) = if passes { ("True", "Passes") } else { ("False", PROBE_FAILS) };
     sim.with(|_, inner, now| {

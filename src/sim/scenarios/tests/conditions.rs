@@ -114,3 +114,24 @@ fn forged_queries_start_no_run() {
         result.details()
     );
 }
+
+/// The last status of a drain with this fault.
+fn status_after(kind: FaultKind) -> maint_core::api::v1alpha1::MaintenanceStatus {
+    let result = drain(&Plan { seed: 1, conditions: vec![kind], ..Plan::default() });
+    assert_eq!(result.end.phase, "Succeeded", "{}", details(&result));
+    result.maintenance().and_then(|maintenance| maintenance.status).expect("a status")
+}
+
+#[test]
+fn a_slow_or_failing_pull_adds_no_downtime() {
+    for kind in [FaultKind::SlowPull, FaultKind::FailingPull] {
+        let downtime = status_after(kind).downtime.expect("figures");
+        let large = downtime.affected().find(|workload| workload.name == "large").expect("a short outage");
+        assert!(large.seconds + large.unknown_seconds < 15, "{}: {large:?}", kind.name());
+    }
+}
+
+#[test]
+fn a_client_that_does_not_reconnect_is_named() {
+    assert_eq!(status_after(FaultKind::StuckClient).newly_failing(), ["default/client"]);
+}

@@ -1,0 +1,48 @@
+//! Containers that crash soon after each start, with the kubelet's back-off. They have no probe, so each start is Ready.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use serde_json::{Value, json};
+
+use super::pods::same_pod;
+use super::{ClusterEvent, State, Write};
+use crate::apiserver::object::At as _;
+use crate::apiserver::{ObjectKey, Store, object};
+
+/// The kubelet restarts at once after the first crash. It then waits this long, and twice as long each time.
+const FIRST_BACK_OFF: Duration = Duration::from_secs(10);
+const MAX_BACK_OFF: Duration = Duration::from_secs(300);
+/// How long the kubelet needs to notice an exit.
+const RELIST: Duration = Duration::from_secs(1);
+
+/// How long a start of this pod lasts, if it crashes.
+pub(super) fn lifetime(state: &State, pod: &Value) -> Option<Duration> {
+    let (application, lifetime) = state.settings.crashing_application?;
+    (pod["metadata"]["labels"]["app"] == application).then_some(lifetime)
+}
+
+/// Ends the running container, unless the application has been repaired.
+pub(super) fn crash(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Timestamp) -> Vec<Write> {
+    let Some(pod) = same_pod(store, key, uid).filter(|pod| lifetime(state, pod).is_some()) else { return Vec::new() };
+    let Some(started) = pod.at("/status/containerStatuses/0/state/running/startedAt") else { return Vec::new() };
+    if state.down.contains(object::text(pod, "/spec/nodeName")) || object::is_deleting(pod) {
+        return Vec::new();
+    }
+
+    let mut new = pod.clone();
+    for kind in ["ContainersReady", "Ready"] {
+        object::set_condition(&mut new, kind, "False", "ContainersNotReady", "", now);
+    }
+    let container = &mut new["status"]["containerStatuses"][0];
+    container["ready"] = json!(false);
+    container["state"] = json!({"waiting": {"reason": "CrashLoopBackOff"}});
+    container["lastState"] = json!({"terminated":
+        {"exitCode": 1, "reason": "Error", "startedAt": started, "finishedAt": object::seconds(now)}});
+
+    let pause = match container["restartCount"].as_u64().unwrap_or(0) {
+        0 => RELIST,
+        restarts => (FIRST_BACK_OFF * (1 << (restarts - 1).min(5))).min(MAX_BACK_OFF),
+    };
+    vec![Write::Put(key.clone(), new), Write::Later(pause, ClusterEvent::Start(key.clone(), uid.to_owned()))]
+}
