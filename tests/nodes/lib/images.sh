@@ -1,4 +1,4 @@
-# Container images, packed like maint's own and imported into each node's containerd. There is no registry.
+# Container images, packed like maint's own and imported into each node's containerd.
 
 needs_loader() { [[ $(readelf --program-headers "$1" 2>/dev/null) == *INTERP* ]]; }
 

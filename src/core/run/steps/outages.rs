@@ -48,8 +48,8 @@ impl Fault {
     fn remedy(self, node: &str) -> String {
         match self {
             Self::Image => format!(
-                "make the image available; if {node} still has it and the policy is not Always, delete the pod after the \
-                 uncordon, so that it can return there"
+                "make the image available; or, if {node} still has it and the policy is not Always, pin the workload to \
+                 {node} with a nodeSelector and delete the pod"
             ),
             Self::Configuration => "restore the Secret, ConfigMap or setting that the error names".to_owned(),
             Self::Crash => "find the cause of the crash in the log of the previous container".to_owned(),
