@@ -11,6 +11,7 @@
 
 mod cases;
 mod fleets;
+mod permissions;
 mod searches;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -121,7 +122,7 @@ impl Source {
                 crate::sample::block_on(scenarios::simulate(Transport::Typed, named(name), &plan)).violations
             }
             Self::Kured(name) => {
-                let own = cases::KURED.iter().find(|scenario| scenario.name == name);
+                let own = cases::KURED.iter().chain(permissions::KURED).find(|scenario| scenario.name == name);
                 let scenario =
                     own.or_else(|| kured::Scenario::named(name)).unwrap_or_else(|| panic!("no scenario {name}"));
                 crate::sample::block_on(kured::simulate(Transport::Typed, scenario, &plain)).violations
@@ -161,6 +162,7 @@ fn named(name: &str) -> &'static Scenario {
     let own = cases::SCENARIOS
         .iter()
         .chain(fleets::SCENARIOS)
+        .chain(permissions::SCENARIOS)
         .chain(scenarios::stops::SCENARIOS)
         .find(|scenario| scenario.name == name);
     own.or_else(|| Scenario::named(name)).unwrap_or_else(|| panic!("no scenario {name}"))
@@ -248,7 +250,7 @@ fn every_planted_mutant_has_one_search() {
 #[test]
 fn scenarios_pass_without_a_planted_mutant() {
     plant(None);
-    for scenario in cases::SCENARIOS.iter().chain(fleets::SCENARIOS) {
+    for scenario in cases::SCENARIOS.iter().chain(fleets::SCENARIOS).chain(permissions::SCENARIOS) {
         let result = crate::sample::block_on(scenarios::simulate(
             Transport::Typed,
             scenario,
@@ -260,7 +262,7 @@ fn scenarios_pass_without_a_planted_mutant() {
         assert_eq!((end.boots, end.unschedulable), (scenario.boots, scenario.cordoned), "{name}");
         assert_eq!(result.violations, Vec::new(), "{name}: {}", result.details());
     }
-    for scenario in cases::KURED {
+    for scenario in cases::KURED.iter().chain(permissions::KURED) {
         let plan = Plan { seed: 1, ..Plan::default() };
         let result = crate::sample::block_on(kured::simulate(Transport::Typed, scenario, &plan));
         let found = scenario.differences(&result);

@@ -15,7 +15,7 @@ mod hooks;
 pub mod inject;
 pub mod kured;
 pub mod one_server;
-mod operator;
+pub(crate) mod operator;
 mod people;
 pub mod query_service;
 mod recoveries;

@@ -101,10 +101,10 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::IgnoresBusyHost, Sweep(Family::Plain), 265),
     search(Mutant::IgnoresLostMount, Sweep(Family::Plain), 23),
     // Permissions.
-    search(Mutant::IgnoresBlockingPods, Sweep(Family::Kured), 1),
-    search(Mutant::ForgetsDeletedRuns, Sweep(Family::Kured), 1),
-    search(Mutant::ChecksModeOnce, Sweep(Family::Kured), 1),
-    search(Mutant::StartsExpiredRequests, Sweep(Family::Rounds), 1),
+    search(Mutant::IgnoresBlockingPods, Kured("blocking-pod"), 1),
+    search(Mutant::ForgetsDeletedRuns, Kured("deleted-in-drain"), 1),
+    search(Mutant::ChecksModeOnce, Plain("observe-in-drain"), 1),
+    search(Mutant::StartsExpiredRequests, Plain("expires-without-leader"), 1),
     // Leadership.
     search(Mutant::TakesAnyLease, Slow("drain"), 1),
     search(Mutant::NeverTakesOver, Crash("drain"), 6),

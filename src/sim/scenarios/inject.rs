@@ -184,7 +184,7 @@ async fn hold(sim: &Simulation, node: &str, duration: Duration) {
     person.set_node_hold(node, false).await;
 }
 
-pub(super) fn kill_replicas(sim: &Simulation) {
+pub(crate) fn kill_replicas(sim: &Simulation) {
     for name in REPLICAS {
         sim.cluster.lock().faults.stop(name);
     }

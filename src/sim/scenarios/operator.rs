@@ -36,7 +36,7 @@ const MOMENTS: [fn(&Value) -> bool; 8] = [
 ];
 
 /// The operator of one simulation.
-pub(super) struct Operator<'a> {
+pub(crate) struct Operator<'a> {
     sim: &'a Simulation,
     person: Person<'a>,
     random: Random,
@@ -78,7 +78,7 @@ pub(super) async fn attend_night(sim: &Simulation, action: Option<Action>) {
 }
 
 impl<'a> Operator<'a> {
-    pub(super) fn new(sim: &'a Simulation, seed: u64) -> Self {
+    pub(crate) fn new(sim: &'a Simulation, seed: u64) -> Self {
         let random = Random::new(seed ^ 0x0be2_a702);
         Self { sim, person: Person::new(sim, "person"), random, roll: Vec::new(), held: Vec::new() }
     }

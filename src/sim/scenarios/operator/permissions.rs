@@ -32,7 +32,7 @@ impl Operator<'_> {
             1 => self.observe(duration).await,
             2 => self.move_window(duration).await,
             3 => self.request_without_leader(action, random).await,
-            _ => self.protect_pods(node, duration * 4).await,
+            _ => self.protect_pods(duration * 4).await,
         }
     }
 
@@ -44,7 +44,8 @@ impl Operator<'_> {
         }
     }
 
-    async fn observe(&self, duration: Duration) {
+    /// Sets mode `observe` for this long after a new process leads.
+    pub(crate) async fn observe(&self, duration: Duration) {
         // kured may already hold a grant, and a pod's creation may be in transit.
         let offered = round::maintenances(self.sim).into_iter().filter(|run| !run["status"]["offeredAt"].is_null());
         let except = offered.map(|run| node_of(&run).to_owned()).collect();
@@ -107,16 +108,16 @@ impl Operator<'_> {
         }
     }
 
-    /// Gives the applications of a node the label that blocks kured.
-    async fn protect_pods(&self, node: &str, duration: Duration) {
+    /// Gives the applications the label that blocks kured. Those of all nodes, because a drain is over in seconds.
+    async fn protect_pods(&self, duration: Duration) {
         if self.sim.kureds.is_none() {
             return;
         }
         let label = |value: Value| {
             self.sim.with(|_, inner, _| {
                 let pods = inner.store.all("", "pods").filter(|pod| object::namespace(pod) == "default");
-                let on_node = pods.filter(|pod| node_of(pod) == node && pod["metadata"]["labels"].is_object());
-                let keys: Vec<ObjectKey> = on_node.map(|pod| ObjectKey::pod("default", object::name(pod))).collect();
+                let labeled = pods.filter(|pod| pod["metadata"]["labels"].is_object());
+                let keys: Vec<ObjectKey> = labeled.map(|pod| ObjectKey::pod("default", object::name(pod))).collect();
                 let patch = json!({"metadata": {"labels": {BLOCKING_LABEL: value}}});
                 for key in keys {
                     inner.store.edit(&key, |pod| json_patch::merge(pod, &patch));
