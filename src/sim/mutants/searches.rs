@@ -75,9 +75,9 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::LeavesTheTaint, Sweep(Family::Kured), 1),
     search(Mutant::CountsOnlyAtCordon, Plain("unready-at-cordon"), 1),
     search(Mutant::ForgetsWorkloads, Plain("cancelled-while-down"), 1),
-    search(Mutant::SkipsPrePull, Sweep(Family::Plain), 1),
-    search(Mutant::TrustsOneReady, Sweep(Family::Plain), 1),
-    search(Mutant::IgnoresOtherWorkloads, Sweep(Family::Plain), 1),
+    search(Mutant::SkipsPrePull, Sweep(Family::Plain), 7),
+    search(Mutant::TrustsOneReady, Sweep(Family::Plain), 174),
+    search(Mutant::IgnoresOtherWorkloads, Sweep(Family::Plain), 52),
     // After commit.
     search(Mutant::RedTunnelPasses, Plain("held"), 1),
     search(Mutant::IgnoresDnsEndpoints, Sweep(Family::Plain), 628),
