@@ -320,10 +320,11 @@ spec:
     # This pod may have any image. Its command is a directory, but another runtime may ignore the command.
     - reason: Forbidden
       message: >-
-        a pod that pulls an image may have no pull secret or runtime class; exclude this namespace from the webhook that
-        adds it, and remove the pull secrets of its default service account
+        a pod that pulls an image must be in maint-canary, without a pull secret or runtime class; exclude that namespace
+        from the webhook that adds one, and remove the pull secrets of its default service account
       expression: >-
-        variables.kind != 'pull' || !has(variables.pod.imagePullSecrets) && !has(variables.pod.runtimeClassName)
+        variables.kind != 'pull' ||
+        request.namespace == 'maint-canary' && !has(variables.pod.imagePullSecrets) && !has(variables.pod.runtimeClassName)
     - reason: Forbidden
       message: a pod of maint may run only maint's own steps; apply the manifests of the release that runs
       expression: >-

@@ -69,7 +69,7 @@ pub(crate) use operator::Controller;
 pub use operator::Operator;
 pub use pinning::{ReturnCause, is_only_node, is_pinned};
 pub use plan::{DrainPlan, PlannedPod, PlannedWave, StayingPod, UnevictablePod};
-pub use pulls::{NeededPull, needed_pulls};
+pub use pulls::{MAX_PULLING_NODES, NeededPull, needed_pulls};
 pub use release::{LEFTOVER_READS, LabelMove, Leftover, leftovers};
 pub use replacement::ReplacementCheck;
 pub use returns::{BudgetConflict, budget_conflict, cordon_cutoff, cutoff};

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::v1alpha1::{Maintenance, MaintenanceSpec, MaintenanceStatus, Regression};
+use super::v1alpha1::{FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus, Regression};
 use super::{Action, GateId, Outcome, Phase, Reason};
 use crate::command::Command;
 use crate::text::quoted;
@@ -256,10 +256,14 @@ impl Subject<'_> {
                 retry(concat!("Fix the cause (", const_code!("maint doctor"), " checks the setup)"))
             }
             Ok(Outcome::HandoverTimeout | Outcome::StartTimeout | Outcome::OtherNodeUnavailable) => {
-                // Only a run examines the host.
-                let mut blocking = self.status.findings.iter().filter(|finding| finding.blocks());
-                match blocking.find(|finding| finding.gate == GateId::Host.as_str()) {
+                // Only a run examines the host and pulls images.
+                let is_of_run = |finding: &&FindingStatus| {
+                    finding.gate == GateId::Host.as_str() || finding.reason == Reason::ImagePullFailed
+                };
+                let is_pulling = self.status.pre_pull.as_ref().is_some_and(|state| !state.unfinished().is_empty());
+                match self.status.findings.iter().filter(|finding| finding.blocks()).find(is_of_run) {
                     Some(finding) => retry(&format!("Follow {}", Command::explain(&finding.reason).code())),
+                    None if is_pulling && self.status.node.is_none() => retry("Give the pull a longer --wait"),
                     None => retry(&format!("Fix what {} reports", code!("maint check {node}"))),
                 }
             }

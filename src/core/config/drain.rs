@@ -4,6 +4,8 @@ mod selector;
 
 use serde::{Deserialize, Serialize};
 
+use crate::api::{GateId, Policy};
+
 pub use selector::PodSelection;
 
 /// How nodes are drained.
@@ -51,6 +53,13 @@ pub struct DrainRule {
     /// Starts the replacement of a Deployment's only pod on another node before the pod is evicted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub surge: bool,
+}
+
+impl super::Settings {
+    /// Whether requests pull images before their cordon. Gate `workloads` judges the results.
+    pub fn pre_pulls(&self) -> bool {
+        self.drain.pre_pull && self.gates.get(&GateId::Workloads) != Some(&Policy::Off)
+    }
 }
 
 impl DrainSettings {

@@ -67,7 +67,7 @@ impl NoteKind {
             Self::BrieflyDown => "has one replica, and is briefly down".to_owned(),
             Self::WaitsForNode => format!("runs only on {node}, and waits for it"),
             Self::MatchesNoNode => format!("matches no node, not even {node}, and stays Pending"),
-            Self::PulledFirst => format!("has its images pulled before the cordon; if that fails, {node} waits"),
+            Self::PulledFirst => "has its images pulled before the cordon".to_owned(),
             Self::NotPulledFirst => "has a pull secret, so its images are not pulled before the cordon".to_owned(),
             Self::CommitsWait => format!("lacks a synchronous standby without {node}, so its commits wait"),
             Self::Webhook => "webhook that rejects its requests until its backend runs again".to_owned(),
@@ -109,7 +109,7 @@ pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
             add(NoteKind::EmptyDir, format!("{} ({})", workload_name(entry.pod), names.join(", ")));
         }
     }
-    let pulling = if view.settings.drain.pre_pull { super::pulls::pods_that_pull(view) } else { Vec::new() };
+    let pulling = if view.settings.pre_pulls() { super::pulls::pods_that_pull(view) } else { Vec::new() };
     for pod in pulling {
         let kind = if pod.node_content.has_pull_secrets { NoteKind::NotPulledFirst } else { NoteKind::PulledFirst };
         add(kind, workload_name(pod));

@@ -12,8 +12,8 @@ use super::workload::workload_of;
 use crate::api::v1alpha1::PullStatus;
 use crate::facts::{ImageName, Node, Pod, PodPhase, Taint, TriState};
 
-/// The most nodes onto which the images of one pod are pulled. On any other, the pull at least proved the image's name.
-const MAX_NODES: usize = 3;
+/// The most nodes onto which an image is pulled. For any other, those pulls prove that the registry has the image.
+pub const MAX_PULLING_NODES: usize = 3;
 
 /// An image that a node will have to pull.
 #[derive(Debug, Clone)]
@@ -80,19 +80,19 @@ fn pulls_of<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, evicts: bool) -> Vec
     let mut nodes: Vec<&Node> = other_nodes(view, entry).filter(|_| is_evicted).collect();
     if nodes.is_empty() {
         // It starts again on its own node, which has its images. With policy `Always`, it still needs the registry.
-        nodes.extend(view.facts.nodes.named(view.node));
+        nodes.extend(view.facts.nodes.named(view.node).filter(|node| node.is_ready()));
     }
 
     nodes.retain(|node| node.condition("DiskPressure").is_none_or(|condition| condition.status != TriState::True));
     // The scheduler prefers the nodes that do not wait for a reboot.
     nodes.sort_by_key(|node| (node.taints.iter().any(Taint::is_reboot_pending), &node.metadata.name));
-    nodes.truncate(MAX_NODES);
 
     let mut pulls = Vec::new();
     for (image, is_always) in &entry.pod.node_content.pulled_images {
         let is_listed = |node: &Node| node.local_images.as_ref()?.size_of(&ImageName::of(image));
         let lacks = |node: &&&Node| *is_always || (node.metadata.name != view.node && is_listed(node).is_none());
-        pulls.extend(nodes.iter().filter(lacks).map(|node| (image.as_str(), node.metadata.name.as_str(), *is_always)));
+        let chosen = nodes.iter().filter(lacks).take(MAX_PULLING_NODES);
+        pulls.extend(chosen.map(|node| (image.as_str(), node.metadata.name.as_str(), *is_always)));
     }
     pulls
 }

@@ -1,5 +1,7 @@
 //! The stored state of the images that a request pulls before its cordon.
 
+use std::collections::BTreeSet;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -38,11 +40,21 @@ pub struct PullStatus {
     /// Why it failed.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub error: String,
+    /// Whether it pulled nothing, because the node had no room for a pod.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub node_was_full: bool,
     /// The number of failures in a row.
     pub failures: u32,
     /// The earliest time for the next attempt after a failure.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retry_at: Option<Time>,
+}
+
+impl PrePullStatus {
+    /// The images whose pull has started and has no result.
+    pub fn unfinished(&self) -> BTreeSet<&str> {
+        self.pulls.iter().filter(|pull| pull.attempt.is_some()).map(|pull| pull.image.as_str()).collect()
+    }
 }
 
 impl PullStatus {

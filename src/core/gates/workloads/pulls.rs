@@ -3,16 +3,10 @@
 use super::GATE;
 use super::working::is_in_crash_loop;
 use crate::api::v1alpha1::PullStatus;
-use crate::api::{Evidence, Finding, GateId, Policy, Reason, Strategy};
-use crate::config::Settings;
+use crate::api::{Evidence, Finding, GateId, Reason, Strategy};
 use crate::drain::{NeededPull, needed_pulls};
 use crate::gates::support::drain::classify_pods;
 use crate::gates::{Draft, GateInput};
-
-/// Whether requests pull images.
-pub(crate) fn are_enabled(settings: &Settings) -> bool {
-    settings.drain.pre_pull && GATE.policy(settings) != Policy::Off
-}
 
 /// The pulls that the run needs now. `None` if the pods of its node are unknown.
 pub(crate) fn needed<'a>(input: &'a GateInput<'a>) -> Option<Vec<NeededPull<'a>>> {
@@ -41,7 +35,7 @@ pub(crate) fn check<'a>(input: &'a GateInput<'a>, needed: &[NeededPull<'_>], sto
             // A pinned pod with policy `Always` needs the registry as well.
             let other = if pull.is_always { "give it the policy IfNotPresent and pin it" } else { "pin the pod" };
             let message = format!(
-                "image {} of pod {pod} cannot be pulled onto {}; fix the image, {other} to {}, or exempt it. The cause: {}",
+                "image {} of pod {pod} was not pulled onto {}; fix the cause, {other} to {}, or exempt it. The cause: {}",
                 pull.image, pull.node, input.target, failed.error
             );
             let evidence =

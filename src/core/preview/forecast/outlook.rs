@@ -79,6 +79,7 @@ impl Evaluator {
         findings.extend(leader_finding(input, &query));
         findings.extend(need.and_then(|need| recorded_matrix_finding(&query, need)));
         findings.extend(need.and_then(|need| recorded_host_finding(&query, need)));
+        findings.extend(need.and_then(|need| recorded_pull_finding(&query, need)));
         findings.extend(mode_finding(&query, begins.by_itself));
         for finding in findings {
             let is_of_run = self.busy_since.is_some_and(|since| may_follow_from_run(&finding, since));
@@ -279,7 +280,7 @@ fn leader_finding(input: &Input<'_>, query: &GateInput<'_>) -> Option<Finding> {
 fn recorded_matrix_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding> {
     let gate = gates::spec_of(GateId::KubeletReachability)
         .filter(|_| matches!(query.facts.matrix, Observation::NotQueried))?;
-    let (name, reason) = recorded_reason(query, need, gate)?;
+    let (name, reason) = recorded_reason(query, need, gate.reasons)?;
     let message =
         format!("the leader's probe of the kubelets blocks the request; {} has the paths", code!("maint show {name}"));
     let evidence = Evidence::new(format!("Maintenance {name}"), "status.findings", reason.as_str(), "none");
@@ -288,17 +289,25 @@ fn recorded_matrix_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding
 
 /// Only the leader examines a host.
 fn recorded_host_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding> {
-    let (name, reason) = recorded_reason(query, need, &gates::host::GATE)?;
+    let (name, reason) = recorded_reason(query, need, gates::host::GATE.reasons)?;
     let message = format!("the examination of the host blocks the request; see {}", code!("maint show {name}"));
     let evidence = Evidence::new(format!("Maintenance {name}"), "status.findings", reason.as_str(), "none");
     Some(finding(query, GateId::Host, |draft| draft.block(reason, message, evidence)))
 }
 
-/// The name of the request, and the reason for which its status says that this gate blocks it.
-fn recorded_reason<'a>(query: &GateInput<'_>, need: &'a Need, gate: &gates::GateSpec) -> Option<(&'a str, Reason)> {
+/// Only the leader pulls images.
+fn recorded_pull_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding> {
+    let (name, reason) = recorded_reason(query, need, &[Reason::ImagePullFailed])?;
+    let message = format!("an image of its pods was not pulled; see {}", code!("maint show {name}"));
+    let evidence = Evidence::new(format!("Maintenance {name}"), "status.findings", reason.as_str(), "none");
+    Some(finding(query, GateId::Workloads, |draft| draft.block(reason, message, evidence)))
+}
+
+/// The name of the request, and the first of these reasons for which its status says that it is blocked.
+fn recorded_reason<'a>(query: &GateInput<'_>, need: &'a Need, reasons: &[Reason]) -> Option<(&'a str, Reason)> {
     let name = need.maintenance.as_deref()?;
     let run = query.facts.maintenances.valid().find(|run| run.metadata.name == name)?;
-    let reason = gate.reasons.iter().find(|reason| run.blockers.iter().any(|blocker| blocker == reason.as_str()))?;
+    let reason = reasons.iter().find(|reason| run.blockers.iter().any(|blocker| blocker == reason.as_str()))?;
     Some((name, *reason))
 }
 

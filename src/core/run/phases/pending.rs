@@ -135,7 +135,10 @@ fn expiry_cause(run: &Run<'_>) -> String {
     let mut stored = run.input.maintenance.status.iter().flat_map(|status| &status.findings);
     match stored.find(|finding| finding.blocks()) {
         Some(finding) => format!("it last waited because {}", finding.message),
-        None if pre_pull::is_in_progress(&run.status) => "its images are still being pulled".to_owned(),
+        None if pre_pull::is_in_progress(&run.status) => {
+            let images = run.status.pre_pull.iter().flat_map(|state| state.unfinished());
+            format!("the pull of {} has not finished", crate::text::list(images, 3))
+        }
         None if host::is_in_progress(&run.status) => "its host is still being examined".to_owned(),
         None => "no leader could start it in time".to_owned(),
     }

@@ -91,7 +91,7 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
         sources.extend(host::storage::READS.into_iter().chain([SourceId::ActionPods]));
     }
     let has_pulled = maintenance.status.as_ref().is_some_and(|status| status.pre_pull.is_some());
-    if phase == Phase::Pending && has_finalizer && settings.drain.pre_pull {
+    if phase == Phase::Pending && has_finalizer && settings.pre_pulls() {
         sources.insert(SourceId::CanaryPods);
     }
     if has_pulled && (matches!(phase, Phase::Pending | Phase::Cordoning) || phase.is_terminal()) {

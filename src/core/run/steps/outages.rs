@@ -93,7 +93,8 @@ pub fn report(run: &mut Run<'_>) {
 fn forget_ended(run: &mut Run<'_>, down: &[&Tracked<'_>]) {
     let missing = run.with_gate_input(Moment::Settle, recovery::left_down);
     run.status.outages.retain(|name| {
-        down.iter().any(|one| one.recorded.to_string() == *name) && missing.iter().any(|one| one.object == *name)
+        let is_required = missing.iter().any(|one| one.object == *name);
+        down.iter().any(|one| one.recorded.to_string() == *name && (is_required || !one.pods.is_empty()))
     });
 
     if run.status.outages.is_empty() {

@@ -7,12 +7,14 @@
 
 mod attempt;
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow::Continue;
 
 use jiff::Timestamp;
 
 use crate::api::v1alpha1::{MaintenanceStatus, PrePullStatus, PullStatus};
-use crate::api::{Finding, Moment, Phase, Status, Time, after};
+use crate::api::{Finding, GateId, Moment, Phase, Status, Time, after};
+use crate::drain::MAX_PULLING_NODES;
 use crate::facts::{CanaryPod, Metadata, Source as _};
 use crate::gates::pulls;
 use crate::mutant;
@@ -32,6 +34,8 @@ const MAX_NAME_BYTES: usize = 512;
 const VALID_SECONDS: i64 = 1800;
 /// How long after its retry was due a failure is forgotten, as when the window has closed.
 const FORGET_SECONDS: i64 = 3600;
+/// The most images that a message names.
+const MAX_NAMED: usize = 3;
 /// The name of this check, if a run goes without it.
 const CHECK: &str = "pre-pull";
 
@@ -39,12 +43,16 @@ const CHECK: &str = "pre-pull";
 struct Assessment {
     /// The finding about the failed pulls that are still needed, if any.
     finding: Option<Finding>,
-    /// Whether that finding keeps the request from starting.
-    blocks: bool,
     /// Every needed pull, with its state.
     pulls: Vec<PullStatus>,
     /// The needed pulls that exceed the limits.
     left_out: usize,
+}
+
+/// An override of the gate also skips the pulls, so that a user need not wait for one that hangs.
+fn is_enabled(run: &Run<'_>) -> bool {
+    let mut overrides = run.input.maintenance.spec.overrides.iter();
+    run.input.settings.pre_pulls() && !overrides.any(|overridden| overridden.gate == GateId::Workloads.as_str())
 }
 
 fn stored(status: &MaintenanceStatus) -> &[PullStatus] {
@@ -91,12 +99,15 @@ fn assess(run: &Run<'_>) -> Option<Assessment> {
     let known = stored(&run.status);
     run.with_gate_input(Moment::Start, |input| {
         let mut needed = pulls::needed(input)?;
+        // A node lists an image once it has pulled it, which must not bring the turn of one more node.
+        let tried = |image| known.iter().filter(|known| known.image == image && !known.has_failed()).count();
+        needed.retain(|pull| known.iter().any(|known| pull.is(known)) || tried(pull.image) < MAX_PULLING_NODES);
+
         let all = needed.len();
         needed.retain(|pull| pull.image.len() <= MAX_NAME_BYTES);
         needed.truncate(MAX_PULLS);
 
         let finding = Some(pulls::check(input, &needed, known)).filter(|finding| finding.status != Status::Pass);
-        let blocks = finding.as_ref().is_some_and(|found| found.blocks() && !run.is_overridden(Moment::Start, found));
         let pulls = needed.iter().map(|pull| {
             known.iter().find(|known| pull.is(known)).cloned().unwrap_or_else(|| PullStatus {
                 image: pull.image.to_owned(),
@@ -105,30 +116,31 @@ fn assess(run: &Run<'_>) -> Option<Assessment> {
                 ..PullStatus::default()
             })
         });
-        Some(Assessment { finding, blocks, pulls: pulls.collect(), left_out: all - needed.len() })
+        Some(Assessment { finding, pulls: pulls.collect(), left_out: all - needed.len() })
     })
 }
 
 /// The failed pulls that keep the request waiting. Repeats those that are due, on one node for each image. The other
 /// gates must pass, so that nothing is pulled while the request could not start anyway.
 pub fn known_blocker(run: &mut Run<'_>) -> Option<Finding> {
-    if !pulls::are_enabled(run.input.settings) || !stored(&run.status).iter().any(PullStatus::has_failed) {
+    if !is_enabled(run) || !stored(&run.status).iter().any(PullStatus::has_failed) {
         return None;
     }
-    let Assessment { finding, pulls, .. } = assess(run).filter(|assessment| assessment.blocks)?;
+    let Assessment { finding, pulls, .. } = assess(run)?;
+    let finding = finding.filter(Finding::blocks)?;
 
     let (now, mut due) = (run.input.now, pulls.clone());
     due.retain(PullStatus::has_failed);
     due.dedup_by(|one, earlier| one.image == earlier.image);
     due.retain(|pull| pull.attempt.is_none() && has_come(pull.retry_at.as_ref(), 0, now));
     start(run, &pulls, &due);
-    finding
+    Some(finding)
 }
 
 /// Continues once every needed image is pulled, or its failure does not block. [`known_blocker`] must have found nothing.
 pub fn require_images(run: &mut Run<'_>) -> Flow {
     mutant!(SkipsPrePull => return Continue(()));
-    if !pulls::are_enabled(run.input.settings) {
+    if !is_enabled(run) {
         return Continue(());
     }
     let Some(Assessment { pulls, .. }) = assess(run) else { return Continue(()) };
@@ -142,7 +154,7 @@ pub fn require_images(run: &mut Run<'_>) -> Flow {
 
     let mut images: Vec<&str> = open.iter().map(|pull| pull.image.as_str()).collect();
     images.dedup();
-    run.status.set_wait(&format!("pulling {} before the cordon", list(images, 3)));
+    run.status.set_wait(&format!("pulling {} before the cordon", list(images, MAX_NAMED)));
     run.wait(POLL_SECONDS)
 }
 
@@ -185,15 +197,20 @@ fn start(run: &mut Run<'_>, needed: &[PullStatus], due: &[PullStatus]) {
 
 /// Runs when the request starts: warns of the images that it goes without.
 pub fn warn(run: &mut Run<'_>) {
-    if !pulls::are_enabled(run.input.settings) {
+    if !is_enabled(run) {
         return;
     }
-    let Some(Assessment { finding, left_out, .. }) = assess(run) else {
+    let Some(Assessment { finding, pulls, left_out }) = assess(run) else {
         return run.skip_check(CHECK, "no image was pulled before the cordon: the pods of the node could not be read");
     };
 
     if let Some(finding) = finding {
         run.warn(finding.message);
+    }
+    let is_pulled = |image: &String| pulls.iter().any(|pull| pull.image == *image && !pull.node_was_full);
+    let untried: BTreeSet<&String> = pulls.iter().map(|pull| &pull.image).filter(|image| !is_pulled(image)).collect();
+    if !untried.is_empty() {
+        run.skip_check(CHECK, format!("no node had room for a pod to pull {}", list(untried, MAX_NAMED)));
     }
     if left_out > 0 {
         run.skip_check(CHECK, format!("{} did not fit the limits, and were left out", count(left_out, "pull")));

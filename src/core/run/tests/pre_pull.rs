@@ -8,6 +8,7 @@ use super::world::{Scene, TARGET};
 use crate::api::Phase::{Cancelled, Cordoning, Pending, Succeeded};
 use crate::api::v1alpha1::PullStatus;
 use crate::api::{GateId, Policy, Reason, SourceId, after, names};
+use crate::drain::{DrainInput, DrainView, needed_pulls};
 
 const IMAGE: &str = "registry.example/notes:1";
 
@@ -195,4 +196,44 @@ fn a_cancel_ends_the_pulls() {
 
     sim.run();
     assert_eq!((sim.phase(), sim.scene.world.of(SourceId::CanaryPods).len()), (Cancelled, 0));
+}
+
+#[test]
+fn a_node_beyond_those_that_have_the_image_pulls_it() {
+    let mut sim = pulling();
+    for name in ["worker4", "worker5"] {
+        let mut node = sim.scene.find("worker3").unwrap().clone();
+        node["metadata"]["name"] = json!(name);
+        sim.scene.world.of(SourceId::Nodes).push(node);
+    }
+    for name in ["worker1", "worker3", "worker4"] {
+        sim.scene.find(name).unwrap()["status"]["images"] = json!([{"names": [IMAGE]}]);
+    }
+
+    let facts = sim.scene.facts();
+    let input =
+        DrainInput { node: TARGET, settings: &sim.scene.settings, action: None, cutoff: None, now: sim.scene.now };
+    let view = DrainView::of(&facts, &input, |_| false).unwrap();
+    assert_eq!(needed_pulls(&view, true, true).iter().map(|pull| pull.node).collect::<Vec<_>>(), ["worker5"]);
+}
+
+#[test]
+fn full_nodes_delay_nothing_and_prove_nothing() {
+    let mut sim = pulling();
+    sim.scene.cluster.pull_status = json!({"phase": "Failed", "reason": "OutOfpods"});
+    sim.run_until(Cordoning, 0);
+    assert_eq!(sim.status().warnings, [format!("no node had room for a pod to pull {IMAGE}")]);
+}
+
+#[test]
+fn a_request_that_times_out_says_which_pull_it_waited_for() {
+    for (status, advice) in [("ContainerCreating", "a longer --wait"), ("ErrImagePull", "explain ImagePullFailed")] {
+        let mut sim = pulling();
+        sim.scene.settings.run.start_timeout_seconds = 40;
+        sim.scene.cluster.pull_status = waiting(status, "");
+        sim.run_until(Cancelled, 0);
+
+        let text = sim.status().outbox.last().unwrap().text.clone();
+        assert!(text.contains(IMAGE) && text.contains(advice), "{text}");
+    }
 }

@@ -61,7 +61,7 @@ pub fn service_access(facts: &Facts, settings: &Settings) -> BTreeSet<Access> {
         let objects: Vec<(&str, &str)> = match permission.component {
             DeployComponent::Kured => locks.iter().map(|lock| (lock.namespace.as_str(), lock.name.as_str())).collect(),
             DeployComponent::PodLog if reads_logs => vec![(settings.matrix.pod_log_namespace.as_str(), name)],
-            DeployComponent::Canary if settings.canary.enabled || settings.drain.pre_pull => vec![(namespace, name)],
+            DeployComponent::Canary if settings.canary.enabled || settings.pre_pulls() => vec![(namespace, name)],
             DeployComponent::Hooks if settings.has_job_hooks() => vec![(namespace, name)],
             DeployComponent::Surge if settings.drain.has_surge() => vec![(namespace, name)],
             DeployComponent::Base if !(permission.account == Account::Probe && reads_logs) => vec![(namespace, name)],

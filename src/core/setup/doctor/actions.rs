@@ -46,7 +46,7 @@ pub fn configured_pods(facts: &Facts, settings: &Settings) -> BTreeSet<Preflight
         (settings.action.pod.enabled, Preflight::ActionPod),
         (settings.canary.enabled, Preflight::Canary),
         (examines, Preflight::Host),
-        (crate::gates::pulls::are_enabled(settings), Preflight::Pull { image: example_image, is_always: false }),
+        (settings.pre_pulls(), Preflight::Pull { image: example_image, is_always: false }),
     ];
     paths
         .map(Preflight::Sentinel)

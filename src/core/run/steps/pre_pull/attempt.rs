@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use super::PULL_SECONDS;
 use crate::api::v1alpha1::PullStatus;
 use crate::api::{Time, after};
-use crate::facts::{CanaryPod, Cause, Diagnosis};
+use crate::facts::{CanaryPod, Cause, Diagnosis, PodPhase};
 use crate::run::actions::failure;
 use crate::run::state::{OwnPod, Run};
 use crate::text::{duration, tail};
@@ -23,26 +23,38 @@ const RATE_LIMITED: [&str; 2] = ["toomanyrequests", "too many requests"];
 /// The characters of an error that are kept. A runtime puts the cause at the end.
 const ERROR_CHARS: usize = 200;
 
+/// How an attempt has ended.
+pub(super) enum Ended {
+    Pulled,
+    /// The kubelet has no room for one more pod, and would reject the replacement too.
+    NodeIsFull,
+    Failed(String),
+}
+
 /// How the attempt with this pod has ended, if it has.
-pub(super) fn result(run: &Run<'_>, name: &str, is_late: bool) -> Option<Result<(), String>> {
-    let timed_out = |what| is_late.then(|| Err(format!("{what} within the {} for all pulls", duration(PULL_SECONDS))));
+pub(super) fn result(run: &Run<'_>, name: &str, is_late: bool) -> Option<Ended> {
+    let timed_out =
+        |what| is_late.then(|| Ended::Failed(format!("{what} within the {} for all pulls", duration(PULL_SECONDS))));
     match (run.unprivileged_pod(name), failure::final_rejection(run, name)) {
         (OwnPod::Found(pod), _) => of_pod(pod).or_else(|| timed_out("the pull did not finish")),
-        (OwnPod::Missing, Some(message)) => Some(Err(format!("its pod was rejected: {}", tail(message, ERROR_CHARS)))),
+        (OwnPod::Missing, Some(message)) => {
+            Some(Ended::Failed(format!("its pod was rejected: {}", tail(message, ERROR_CHARS))))
+        }
         (OwnPod::Missing, None) => timed_out("its pod was not created"),
         (OwnPod::Unreadable, _) => timed_out("its pod could not be read"),
     }
 }
 
-fn of_pod(pod: &CanaryPod) -> Option<Result<(), String>> {
+fn of_pod(pod: &CanaryPod) -> Option<Ended> {
     let Diagnosis { ended, waiting, exit, .. } = pod.diagnosis.as_deref().cloned().unwrap_or_default();
     let exit = exit.map(|exit| exit.cause);
-    if exit.iter().chain(&waiting).any(|cause| PULLED.contains(&cause.reason.as_str())) {
-        return Some(Ok(()));
+    // A runtime that ignores the command must not keep the pod running.
+    let is_running = pod.phase == PodPhase::Running;
+    if is_running || exit.iter().chain(&waiting).any(|cause| PULLED.contains(&cause.reason.as_str())) {
+        return Some(Ended::Pulled);
     }
-    // A kubelet that has no room for one more pod would reject the replacement too.
     if ended.as_ref().is_some_and(|cause| cause.reason == "OutOfpods") {
-        return Some(Ok(()));
+        return Some(Ended::NodeIsFull);
     }
 
     let describe = |cause: Cause| match cause.message.trim() {
@@ -50,18 +62,23 @@ fn of_pod(pod: &CanaryPod) -> Option<Result<(), String>> {
         message => format!("{} ({})", cause.reason, tail(message, ERROR_CHARS)),
     };
     match waiting.filter(|cause| Cause::is_about_image(&cause.reason)) {
-        Some(cause) => Some(Err(describe(cause))),
-        None if pod.phase.is_finished() => {
-            Some(Err(format!("its pod ended with {}", ended.or(exit).map_or_else(|| "no reason".to_owned(), describe))))
-        }
+        Some(cause) => Some(Ended::Failed(describe(cause))),
+        None if pod.phase.is_finished() => Some(Ended::Failed(format!(
+            "its pod ended with {}",
+            ended.or(exit).map_or_else(|| "no reason".to_owned(), describe)
+        ))),
         None => None,
     }
 }
 
-pub(super) fn store(pull: &mut PullStatus, result: Result<(), String>, now: Timestamp) {
+pub(super) fn store(pull: &mut PullStatus, ended: Ended, now: Timestamp) {
     pull.attempt = None;
     pull.ended_at = Some(Time::from(now));
-    pull.error = result.err().unwrap_or_default();
+    pull.node_was_full = matches!(ended, Ended::NodeIsFull);
+    pull.error = match ended {
+        Ended::Failed(error) => error,
+        Ended::Pulled | Ended::NodeIsFull => String::new(),
+    };
     pull.failures = if pull.has_failed() { pull.failures.saturating_add(1) } else { 0 };
     pull.retry_at = pull.has_failed().then(|| Time::from(after(now, pause(pull))));
 }
