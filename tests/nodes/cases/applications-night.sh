@@ -20,8 +20,7 @@ started=$EPOCHSECONDS
 before=$(boot_id worker2)
 on worker2 touch /var/run/reboot-required
 wait_until 400 run_has worker2 '.phase == "Pending" and any(.findings[]?; .reason == "ImagePullFailed")'
-maint status | tee "$RECORDING/status" || true
-grep -q "$REGISTRY/withdrawn:1" "$RECORDING/status"
+expect 0 "$REGISTRY/withdrawn:1" maint show "$(run_name worker2)"
 
 on worker3 touch /var/run/reboot-required
 wait_until 300 notified "worker3 is being maintained"
