@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use maint_core::api::Phase;
 use maint_core::api::v1alpha1::Maintenance;
+use maint_core::api::{Outcome, Phase};
+use maint_engine::request::Field;
 use serde_json::json;
 
 use super::end::{finding_lines, timeline_lines};
@@ -15,6 +16,7 @@ use crate::apiserver::http::Inner;
 use crate::clock::sleep;
 use crate::cluster::{self, World, fixture};
 use crate::faults::FaultKind;
+use crate::invariants::views::boot_id;
 use crate::random::Random;
 
 /// `return_timeout_seconds`
@@ -132,6 +134,9 @@ pub(super) async fn simulate_with(
             Person::new(&sim, "person").request("reboot", "pod", false).await;
         }
         sleep(plan.chaos).await;
+        if shape.by_kured {
+            accept_if_not_rebooted(&sim).await;
+        }
         until(|| !is_down() && runs(&sim).iter().any(|run| run.phase().is_terminal())).await;
         sleep(REST).await;
         until(|| runs(&sim).iter().all(|run| run.phase().is_terminal() || run.phase() == Phase::Pending)).await;
@@ -145,6 +150,20 @@ pub(super) async fn simulate_with(
         }
     };
     Box::pin(sim.run(script, |_| OneServerEnd { shape, runs: runs(&sim) })).await
+}
+
+/// Faults can make kured fail both its drain and the release of its lock. The run is then rightly held for a user.
+async fn accept_if_not_rebooted(sim: &Simulation) {
+    until(|| runs(sim).iter().any(|run| run.phase().is_terminal() || run.phase() == Phase::Held)).await;
+
+    let node = sim.object(&ObjectKey::node(TARGET));
+    let is_first_boot = node.is_some_and(|node| boot_id(&node) == format!("boot-of-{TARGET}"));
+    let has_stayed_up = is_first_boot && !sim.with(|world, _, _| world.is_down(TARGET));
+    let is_waiting =
+        |run: &&Maintenance| run.status.as_ref().is_some_and(|status| status.outcome == Outcome::NodeDidNotReboot);
+    for run in runs(sim).iter().filter(|run| has_stayed_up && is_waiting(run)) {
+        Person::new(sim, "person").send_to(run.name(), Field::Cancel, true).await;
+    }
 }
 
 async fn until(condition: impl Fn() -> bool) {

@@ -158,6 +158,17 @@ impl<'a> Operator<'a> {
     /// Removes the cordons that were left because of a hold, as maint advises.
     pub(super) async fn uncordon(&mut self) {
         for name in std::mem::take(&mut self.held) {
+            // A manual run may have started on the cordoned node meanwhile, and it leaves that cordon.
+            let is_waited_for = |run: &Value| {
+                in_flight(run) && node_of(run) == name && run["status"]["node"]["wasUnschedulable"] == true
+            };
+            for _ in 0..MAX_POLLS.0 {
+                if self.find(is_waited_for).is_none() {
+                    break;
+                }
+                sleep(8 * POLL_INTERVAL).await;
+            }
+
             let node = self.sim.object(&ObjectKey::node(&name));
             if node.is_some_and(|node| views::is_cordoned(&node) && views::owner(&node).is_none()) {
                 self.person.set_cordon(&name, false).await;
