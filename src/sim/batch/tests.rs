@@ -139,3 +139,18 @@ fn a_release_ends_while_the_api_is_away() {
     let outcome = simulate(Transport::Api, &SimulationCase::of(21), false).expect("a runtime");
     assert_eq!((outcome.case.family, outcome.failures), (Family::OneServer, Vec::new()), "{}", outcome.details);
 }
+
+#[test]
+fn rare_nights_pass() {
+    let rows = [
+        (9_403_506, "kured fails its drain and keeps its lock"),
+        (9_403_869, "a primary dies just before the cordon, and its downtime is reported"),
+    ];
+    for (seed, row) in crate::sample::thin(rows, 2, 0) {
+        let drawn = SimulationCase::of(seed);
+        let case =
+            crate::scenarios::inject::applications::KINDS.into_iter().fold(drawn, |case, kind| case.without(kind));
+        let outcome = simulate(Transport::Typed, &case, false).expect("a runtime");
+        assert_eq!(outcome.failures, Vec::new(), "{row}: {}", outcome.details);
+    }
+}

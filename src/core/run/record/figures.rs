@@ -30,6 +30,8 @@ impl Run<'_> {
         let measured = std::mem::replace(&mut self.status.downtime, written.downtime.clone());
         let down = |downtime: &DowntimeStatus| downtime.affected().filter(|workload| workload.still_down).count();
         if self.status != *written
+            // The measurement of a database begins with the cordon, which changes nothing else.
+            || (measured.is_some() && written.downtime.is_none())
             || counted.as_ref().map(counters) != written.dns.as_ref().map(counters)
             || (written.phase == Phase::Held && measured.as_ref().map(down) != written.downtime.as_ref().map(down))
         {
