@@ -327,7 +327,7 @@ macro_rules! reason_table {
         /// A pod can move to a node that lacks an image that it cannot pull.
         ImageMissingElsewhere: Target, No, Exemptible, [OutlastsRun],
             "the image on those nodes, or a node selector that avoids them";
-        /// An image could not be pulled onto a node on which its pod may have to start.
+        /// An image could not be pulled before the drain.
         ImagePullFailed: Target, Perhaps, Exemptible, [],
             "the image to be available, the pod to be pinned to a node that has it, or an exemption";
         /// A pod can move to another node without the data in its host path.

@@ -40,6 +40,8 @@ pub struct MaintenanceSummary {
     pub blocked: bool,
     /// For a pending run, the reasons of the findings that block it.
     pub blockers: Vec<String>,
+    /// For a pending run, the message of its finding about a failed pull.
+    pub pull_failure: Option<String>,
     /// `status.podsWithOutage` of a pending run.
     pub pods_with_outage: Option<i64>,
     /// `status.primaries` of a pending run.
@@ -93,6 +95,11 @@ fn finding_start(finding: &Fields<'_>) -> Option<((String, String, String), Time
 fn blocker(finding: &Fields<'_>) -> Option<String> {
     let blocks = matches!(finding.str("status").ok()?.parse(), Ok(Status::Block | Status::Unknown));
     blocks.then_some(finding.str("reason").ok()?.to_owned())
+}
+
+fn pull_failure(finding: &Fields<'_>) -> Option<String> {
+    blocker(finding).filter(|reason| reason == crate::api::Reason::ImagePullFailed.as_str())?;
+    finding.str("message").ok().map(str::to_owned)
 }
 
 /// Reads `node.members` of a status.
@@ -190,6 +197,7 @@ impl Source for MaintenanceSummary {
             strategy: spec.optional_str("strategy")?.map(Lenient::from),
             blocked: status.optional_time("blockedSince")?.is_some(),
             blockers: findings.iter().filter_map(blocker).collect(),
+            pull_failure: findings.iter().find_map(pull_failure),
             // These only affect the order, so an invalid one does not make the run unreadable.
             pods_with_outage: waiting.and_then(|status| status.optional_i64("podsWithOutage").ok()?),
             primaries: waiting.and_then(|status| status.optional_i64("primaries").ok()?).unwrap_or(0),

@@ -297,8 +297,8 @@ fn recorded_host_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding> 
 
 /// Only the leader pulls images.
 fn recorded_pull_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding> {
-    let (name, reason) = recorded_reason(query, need, &[Reason::ImagePullFailed])?;
-    let message = format!("an image of its pods was not pulled; see {}", code!("maint show {name}"));
+    let (name, reason) = (need.maintenance.as_deref()?, Reason::ImagePullFailed);
+    let message = query.facts.maintenances.valid().find(|run| run.metadata.name == name)?.pull_failure.clone()?;
     let evidence = Evidence::new(format!("Maintenance {name}"), "status.findings", reason.as_str(), "none");
     Some(finding(query, GateId::Workloads, |draft| draft.block(reason, message, evidence)))
 }
