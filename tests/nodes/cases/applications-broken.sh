@@ -13,7 +13,7 @@ on worker1 touch /var/run/reboot-required
 wait_until 300 first_crash crashing
 crashed=$(first_crash crashing)
 wait_until 400 notified "down since the drain of worker1.*Deployment night/crashing: "
-limited_figure applications.told_seconds $((EPOCHSECONDS - crashed)) s
+limited_figure applications.told_seconds $((EPOCHSECONDS - crashed)) s 180
 wait_until 120 notified "night/configured: .*restore the Secret, ConfigMap or setting"
 wait_until 120 notified "night/private: .*pin the workload to worker1"
 expect 5 "DOWN.*night/crashing" maint status
@@ -29,4 +29,4 @@ are_available crashing configured private
 wait_until 60 notified "are back or no longer required"
 
 kubectl delete namespace night
-((${#MISSED[@]} == 0)) || fail "missed: ${MISSED[*]}"
+check_limits

@@ -26,7 +26,7 @@ on worker3 touch /var/run/reboot-required
 wait_until 300 notified "worker3 is being maintained"
 wait_for_phase worker3 Settling
 assert_equal "$(boot_id worker2)" "$before"
-limited_figure applications.withdrawn.down_seconds "$(down_seconds withdrawn "$started" $((EPOCHSECONDS - 2)))" s
+limited_figure applications.withdrawn.down_seconds "$(down_seconds withdrawn "$started" $((EPOCHSECONDS - 2)))" s 0
 push_image withdrawn
 kubectl -n night rollout restart deployment/rolling
 
@@ -36,10 +36,10 @@ kubectl -n night rollout restart deployment/rolling
 wait_for_phase worker2 Succeeded
 wait_until 60 notified "worker2 is rebooted and verified"
 has_rebooted worker2 "$before"
-cold_ratio applications warm cold "$started"
+cold_ratio applications warm cold "$started" 1.2
 alarms
-limited_figure applications.false_alarms "$(alarms | wc -l)" messages
+limited_figure applications.false_alarms "$(alarms | wc -l)" messages 0
 
 wait_until 60 expect 0 "No resources" kubectl -n maint-canary get pods
 kubectl delete namespace night
-((${#MISSED[@]} == 0)) || fail "missed: ${MISSED[*]}"
+check_limits

@@ -15,7 +15,7 @@ stop_recording
 restart_operator
 wait_for_databases
 
-limited_figure operator.gap.seconds "$(longest_gap "$started_at" "$ended_at")" s "$START_SECONDS"
+limited_figure database.operator.gap.seconds "$(longest_gap "$started_at" "$ended_at")" s "$START_SECONDS"
 print_run_figures operator. "$started_at" "$node"
 check_limits
 

@@ -80,17 +80,10 @@ first_change() { jq -es "map($1) | index(true)" "$RECORDING/databases.jsonl" || 
 promotion_of() { first_change ".state.database == \"$1\" and .state.role == \"primary\" and .name != \"$2\""; }
 eviction_of() { first_change ".name == \"$1\" and .state.stopping"; }
 
-# limited_figure NAME VALUE UNIT LIMIT: a miss fails the case in check_limits, so that all figures are printed first.
-limited_figure() {
-  figure "database.$1" "$2" "$3"
-  [[ $(jq -n "$2 <= $4") == true ]] || MISSED+=("database.$1=$2 (at most $4)")
-}
-check_limits() { ((${#MISSED[@]} == 0)) || fail "figures exceed their limits: ${MISSED[*]}"; }
-
 # print_run_figures PREFIX FROM NODE...: the figures of the latest runs on these nodes, after the recording has stopped.
 print_run_figures() {
-  limited_figure "$1lost_commits" "$(lost_commits)" commits 0
-  limited_figure "$1failovers" "$(failovers)" failovers 0
-  limited_figure "$1switchovers" "$(most_switchovers "$2")" switchovers 1
-  limited_figure "$1reported.error_seconds" "$(reported_error "${@:3}")" s 3
+  limited_figure "database.$1lost_commits" "$(lost_commits)" commits 0
+  limited_figure "database.$1failovers" "$(failovers)" failovers 0
+  limited_figure "database.$1switchovers" "$(most_switchovers "$2")" switchovers 1
+  limited_figure "database.$1reported.error_seconds" "$(reported_error "${@:3}")" s 3
 }

@@ -3,9 +3,6 @@
 # A night that exceeds one of these fails case `versus`.
 declare -rA VERSUS_LIMITS=([versus.single.down_seconds]=0 [versus.budgeted.down_seconds]=0 [versus.pair.down_seconds]=0
   [versus.volume.moves]=1 [versus.volume.first_node.moves]=2)
-# A figure that exceeds one of these fails its case.
-declare -rA APPLICATION_LIMITS=([applications.cold.ratio]=1.2 [applications.withdrawn.down_seconds]=0
-  [applications.told_seconds]=180 [applications.false_alarms]=0)
 # These depend on the machine's speed, so a miss is only printed.
 declare -rA VERSUS_TARGETS=([versus.broken.write.down_seconds]=5 [versus.pinned.ratio]=1.1 [versus.idle.seconds_per_node]=5)
 # The limits that this case has exceeded.
@@ -19,11 +16,12 @@ figure() {
   [[ $(jq -n "$2 > ${VERSUS_TARGETS[$1]:-infinite}") == false ]] || echo "missed: $1 should be at most ${VERSUS_TARGETS[$1]}"
 }
 
-# limited_figure NAME VALUE UNIT
+# limited_figure NAME VALUE UNIT LIMIT: a miss fails the case in check_limits, so that all figures are printed first.
 limited_figure() {
-  figure "$@"
-  [[ $(jq -n "$2 > ${APPLICATION_LIMITS[$1]:-infinite}") == false ]] || MISSED+=("$1=$2")
+  figure "$1" "$2" "$3"
+  [[ $(jq -n "$2 <= $4") == true ]] || MISSED+=("$1=$2 (at most $4)")
 }
+check_limits() { ((${#MISSED[@]} == 0)) || fail "figures exceed their limits: ${MISSED[*]}"; }
 
 # sample NAME VALUE UNIT: the value of one night.
 sample() {
