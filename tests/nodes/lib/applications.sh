@@ -68,7 +68,7 @@ cold_ratio() {
 }
 
 # The headlines that the webhook has received during this case, unless they only inform.
-alarms() { notifications | jq -r 'select(.path == "/webhook").body | select(.severity != "info").text | split("\n")[0]'; }
+alarms() { notifications | jq -r 'select(.path == "/webhook").body.data | select(.severity != "info").headline'; }
 
 # first_crash APP: when the container of the application's pod first exited. It must not have restarted twice yet.
 first_crash() {
