@@ -9,13 +9,20 @@ use super::{History, Rules, Violation};
 use crate::cluster::HostFault;
 
 /// `host-respected`: no action begins on a host that has been busy since before its cordon, and a rebooted node is not
-/// uncordoned without its disk. Only a user's acceptance is an excuse. Nothing in the run's status is.
+/// uncordoned without its disk. Only a user's acceptance is an excuse, or a Node that was registered without that disk.
+/// Nothing in the run's status is.
 pub fn host_respected(rules: &Rules, history: &History) -> Vec<Violation> {
     let (mut found, mut busy_at_cordon) = (Vec::new(), BTreeSet::new());
+    // A new Node may be another machine, so its mounts cannot be compared with those of the deleted one.
+    let mut registered_without_disk = BTreeSet::new();
     history.replay(|objects, step| {
         let has = |fault: HostFault, node: &str| objects.contains_key(&fault.key(node));
         let mut report = |what| found.push(Violation { invariant: "host-respected", step: step.number, what });
         busy_at_cordon.retain(|node: &String| has(HostFault::Busy, node));
+        let registered = changes(step, "", "nodes").filter(|change| change.before.is_none());
+        registered_without_disk.extend(registered.map(|change| change.key.name.clone()));
+        registered_without_disk.retain(|node: &String| has(HostFault::NoDisk, node));
+
         for change in changes(step, "", "nodes").filter(|_| rules.is_by_maint(step)) {
             let node = &change.key.name;
             let [was, is] = [&change.before, &change.after].map(|node| node.as_deref().is_some_and(is_cordoned));
@@ -23,7 +30,7 @@ pub fn host_respected(rules: &Rules, history: &History) -> Vec<Violation> {
                 busy_at_cordon.insert(node.clone());
             }
             let is_accepted = views::maintenance_of(objects, node).is_some_and(is_accepted);
-            if was && !is && has(HostFault::NoDisk, node) && !is_accepted {
+            if was && !is && has(HostFault::NoDisk, node) && !is_accepted && !registered_without_disk.contains(node) {
                 report(format!("node {node} was uncordoned without its disk"));
             }
         }
@@ -50,6 +57,7 @@ pub(super) mod tests {
 
     use super::super::testing::{HistoryBuilder, Row};
     use super::*;
+    use crate::apiserver::ObjectKey;
 
     fn start(history: &mut HistoryBuilder, status: Value) {
         history.start("n1");
@@ -69,10 +77,25 @@ pub(super) mod tests {
         history.uncordon("n1");
     }
 
+    fn replace_node(history: &mut HistoryBuilder) {
+        history.remove("outside", &ObjectKey::node("n1"));
+        let node = crate::cluster::fixture::node("n1", "10.0.0.1", true, "boot-n1", history.now());
+        history.seed("world", vec![node]);
+    }
+
     pub(crate) const HOST_RESPECTED: &[Row] = &[
         ("an action on a busy host", true, |history| act_while_busy(history, "n1")),
         ("another host is busy", false, |history| act_while_busy(history, "n2")),
         ("an uncordon without the disk", true, |history| uncordon_without_disk(history, false)),
+        ("a new Node that never had the disk", false, |history| {
+            history.seed("host", vec![HostFault::NoDisk.object("n1")]);
+            replace_node(history);
+            uncordon_without_disk(history, false);
+        }),
+        ("a new Node that loses it", true, |history| {
+            replace_node(history);
+            uncordon_without_disk(history, false);
+        }),
         ("a user has accepted that", false, |history| uncordon_without_disk(history, true)),
     ];
 }
