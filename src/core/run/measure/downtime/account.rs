@@ -108,6 +108,12 @@ fn last_transition(pod: &Pod) -> Option<Timestamp> {
     pod.conditions.iter().find(|condition| condition.kind == "Ready")?.last_transition
 }
 
+/// Whether a container has restarted since this time. The pod's condition then shows only the last of its changes.
+fn has_restarted_since(pod: &Pod, since: Timestamp) -> bool {
+    let exit = pod.diagnosis.as_ref().and_then(|diagnosis| diagnosis.exit.as_ref());
+    exit.is_some_and(|exit| (if exit.has_restarted { exit.at } else { exit.started }) > Some(after(since, 1)))
+}
+
 /// When the pod's deletion was requested, rounded down to a second.
 fn requested_deletion(pod: &Pod) -> Option<Timestamp> {
     let grace = pod.deletion_grace_seconds.unwrap_or(pod.grace_seconds);
@@ -165,7 +171,9 @@ impl Account {
             let own = self.periods.range_mut((uid.clone(), returned)..=(uid.clone(), Timestamp::MAX));
             let latest = own.map(|(_, period)| period).next_back().filter(|period| period.until <= at);
             let ended = deleted.into_iter().chain(last_transition(pod).map(|ended| ended.min(now))).min();
-            if let Some((period, ended)) = latest.zip(ended) {
+            if let Some((period, ended)) =
+                latest.zip(ended).filter(|(period, _)| !has_restarted_since(pod, period.from))
+            {
                 period.end(ended);
             }
             return;

@@ -42,6 +42,14 @@ fn with_time(mut pod: Value, part: &str, field: &str, second: i64) -> Value {
     pod
 }
 
+/// A pod whose container last ran between these times.
+fn crashed(name: &str, started: i64, finished: i64) -> Value {
+    let mut pod = pod(name, false, finished);
+    let exit = json!({"exitCode": 1, "startedAt": at(started), "finishedAt": at(finished)});
+    pod["status"]["containerStatuses"] = json!([{"restartCount": 1, "lastState": {"terminated": exit}}]);
+    pod
+}
+
 fn deleted(mut pod: Value, second: i64) -> Value {
     pod["metadata"]["deletionGracePeriodSeconds"] = json!(30);
     with_time(pod, "metadata", "deletionTimestamp", second + 30)
@@ -210,6 +218,11 @@ fn time_is_counted_as_ready_down_or_unknown() {
             "still down at the end",
             vec![start(), gone(), Read(30, vec![pod("b", false, 2)])],
             "shop/web 28s and still down when last observed",
+        ),
+        (
+            "two crashes between two reads",
+            vec![start(), gone(), Read(20, vec![ready("b", 14)]), Read(45, vec![crashed("b", 40, 44)])],
+            "shop/web 12s to 37s and still down when last observed",
         ),
         ("a new leader during the outage", vec![start(), gone(), NewLeader, back()], "shop/web 12s"),
         (
