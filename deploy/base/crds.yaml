@@ -2099,6 +2099,9 @@ spec:
                           default: ""
                           description: The node.
                           type: string
+                        nodeWasFull:
+                          description: Whether it pulled nothing, because the node had no room for a pod.
+                          type: boolean
                         retryAt:
                           description: The earliest time for the next attempt after a failure.
                           nullable: true
