@@ -227,7 +227,7 @@ fn full_nodes_delay_nothing_and_prove_nothing() {
 
 #[test]
 fn a_request_that_times_out_says_which_pull_it_waited_for() {
-    for (status, advice) in [("ContainerCreating", "a longer --wait"), ("ErrImagePull", "explain ImagePullFailed")] {
+    for (status, advice) in [("ContainerCreating", "a longer --wait"), ("ErrImagePull", "the pod to be pinned")] {
         let mut sim = pulling();
         sim.scene.settings.run.start_timeout_seconds = 40;
         sim.scene.cluster.pull_status = waiting(status, "");
