@@ -9,19 +9,18 @@ use super::{History, Rules, Violation};
 use crate::cluster::HostFault;
 
 /// `host-respected`: no action begins on a host that has been busy since before its cordon, and a rebooted node is not
-/// uncordoned without its disk. Only a user's acceptance is an excuse, or a Node that was registered without that disk.
+/// uncordoned without its disk. Only a user's acceptance is an excuse, or a new Node that no run saw with that disk.
 /// Nothing in the run's status is.
 pub fn host_respected(rules: &Rules, history: &History) -> Vec<Violation> {
     let (mut found, mut busy_at_cordon) = (Vec::new(), BTreeSet::new());
     // A new Node may be another machine, so its mounts cannot be compared with those of the deleted one.
-    let mut registered_without_disk = BTreeSet::new();
+    let mut never_seen_with_disk = BTreeSet::new();
     history.replay(|objects, step| {
         let has = |fault: HostFault, node: &str| objects.contains_key(&fault.key(node));
         let mut report = |what| found.push(Violation { invariant: "host-respected", step: step.number, what });
         busy_at_cordon.retain(|node: &String| has(HostFault::Busy, node));
         let registered = changes(step, "", "nodes").filter(|change| change.before.is_none());
-        registered_without_disk.extend(registered.map(|change| change.key.name.clone()));
-        registered_without_disk.retain(|node: &String| has(HostFault::NoDisk, node));
+        never_seen_with_disk.extend(registered.map(|change| change.key.name.clone()));
 
         for change in changes(step, "", "nodes").filter(|_| rules.is_by_maint(step)) {
             let node = &change.key.name;
@@ -29,8 +28,11 @@ pub fn host_respected(rules: &Rules, history: &History) -> Vec<Violation> {
             if is && !was && has(HostFault::Busy, node) {
                 busy_at_cordon.insert(node.clone());
             }
+            if is && !was && !has(HostFault::NoDisk, node) {
+                never_seen_with_disk.remove(node);
+            }
             let is_accepted = views::maintenance_of(objects, node).is_some_and(is_accepted);
-            if was && !is && has(HostFault::NoDisk, node) && !is_accepted && !registered_without_disk.contains(node) {
+            if was && !is && has(HostFault::NoDisk, node) && !is_accepted && !never_seen_with_disk.contains(node) {
                 report(format!("node {node} was uncordoned without its disk"));
             }
         }
