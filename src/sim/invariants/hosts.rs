@@ -31,7 +31,7 @@ pub fn host_respected(rules: &Rules, history: &History) -> Vec<Violation> {
             if is && !was && !has(HostFault::NoDisk, node) {
                 never_seen_with_disk.remove(node);
             }
-            let is_accepted = views::maintenance_of(objects, node).is_some_and(is_accepted);
+            let is_accepted = views::maintenance_of(objects, node).is_some_and(views::is_accepted);
             if was && !is && has(HostFault::NoDisk, node) && !is_accepted && !never_seen_with_disk.contains(node) {
                 report(format!("node {node} was uncordoned without its disk"));
             }
@@ -47,10 +47,6 @@ pub fn host_respected(rules: &Rules, history: &History) -> Vec<Violation> {
         }
     });
     found
-}
-
-fn is_accepted(run: &Value) -> bool {
-    ["resume", "cancel"].into_iter().any(|command| run["spec"][command]["accept"] == true)
 }
 
 #[cfg(test)]

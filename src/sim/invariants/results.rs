@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use super::databases::serves_writes;
 use super::recovery::is_serving;
-use super::views::{self, changes, in_flight, node_of};
+use super::views::{self, changes, in_flight, is_accepted, node_of};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{Change, object};
@@ -102,9 +102,10 @@ fn headline(maintenance: &Value) -> &str {
     views::outbox(maintenance).last().map_or("", |entry| object::text(entry, "/content/headline"))
 }
 
-/// A headline counts the workloads beyond the third.
+/// A headline counts the workloads beyond the third. The notification's text must then have the name.
 fn headline_names(maintenance: &Value, name: &str) -> bool {
-    headline(maintenance).contains(name) || headline(maintenance).contains(" more")
+    let text = views::outbox(maintenance).last().map_or("", |entry| object::text(entry, "/text"));
+    headline(maintenance).contains(name) || (headline(maintenance).contains(" more") && text.contains(name))
 }
 
 fn omission(maintenance: &Value, name: &str) -> Option<String> {
@@ -114,10 +115,6 @@ fn omission(maintenance: &Value, name: &str) -> Option<String> {
     let headline = (!is_accepted(maintenance) && !headline_names(maintenance, name)).then(|| headline(maintenance));
     let text = [result, notification].into_iter().find(|text| !text.contains(name)).or(headline)?;
     Some(format!("left {name} down, and says: {text}"))
-}
-
-fn is_accepted(maintenance: &Value) -> bool {
-    ["resume", "cancel"].iter().any(|command| maintenance["spec"][command]["accept"] == true)
 }
 
 /// Whether `maint status` names the workload because of this run.

@@ -297,3 +297,8 @@ pub fn halts(step: &Step) -> bool {
 pub fn has_own_pods(namespace: &str) -> bool {
     [ACTION_NAMESPACE, maint_core::api::names::CANARY].contains(&namespace)
 }
+
+/// Whether a user has accepted the hold of a run.
+pub fn is_accepted(maintenance: &Value) -> bool {
+    ["resume", "cancel"].iter().any(|command| maintenance["spec"][command]["accept"] == true)
+}
