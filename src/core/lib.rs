@@ -41,6 +41,7 @@ mod testing;
 pub mod text;
 pub mod trust;
 pub mod windows;
+mod working;
 
 /// The workspace's time library. Kubernetes timestamps decode into its types.
 pub use jiff;

@@ -11,8 +11,9 @@ use super::view::{DrainView, PodEntry};
 use super::workload::workload_of;
 use crate::api::v1alpha1::PullStatus;
 use crate::facts::{ImageName, Node, Pod, PodPhase, Taint, TriState};
+use crate::working::is_in_crash_loop;
 
-/// The most nodes onto which an image is pulled. For any other, those pulls prove that the registry has the image.
+/// The most nodes onto which an image is pulled. The scheduler may still choose another.
 pub const MAX_PULLING_NODES: usize = 3;
 
 /// An image that a node will have to pull.
@@ -31,7 +32,7 @@ pub struct NeededPull<'a> {
 impl NeededPull<'_> {
     /// Whether that is the state of this pull.
     pub fn is(&self, stored: &PullStatus) -> bool {
-        (self.image, self.node, self.is_always) == (stored.image.as_str(), stored.node.as_str(), stored.always)
+        (self.image, self.node, self.is_always) == stored.key()
     }
 }
 
@@ -53,7 +54,7 @@ pub(super) fn pods_that_pull<'a>(view: &DrainView<'a>) -> Vec<&'a Pod> {
 }
 
 /// The Ready pods of the workloads that have none until one starts again. A workload's only pod also counts while it is
-/// briefly unready.
+/// briefly unready. One in a crash loop never does: what was broken before the run blocks nothing.
 fn going_down<'v, 'a>(view: &'v DrainView<'a>, evicts: bool, reboots: bool) -> impl Iterator<Item = &'v PodEntry<'a>> {
     let down: BTreeSet<(String, String, String)> = expected_downtime(view, evicts, reboots)
         .into_iter()
@@ -61,7 +62,7 @@ fn going_down<'v, 'a>(view: &'v DrainView<'a>, evicts: bool, reboots: bool) -> i
         .map(|one| (one.namespace, one.kind, one.name))
         .collect();
 
-    view.entries.iter().filter(move |entry| {
+    view.entries.iter().filter(|entry| !is_in_crash_loop(entry.pod, view.pods_at)).filter(move |entry| {
         let key = |(kind, name): (&str, &str)| (entry.pod.metadata.namespace.clone(), kind.to_owned(), name.to_owned());
         workload_of(entry.pod).is_some_and(|workload| match entry.pod.is_ready() {
             true => down.contains(&key(workload)),
@@ -77,13 +78,13 @@ fn is_briefly_unready(view: &DrainView<'_>, pod: &Pod) -> bool {
 /// The image, the node and the policy of each pull for one pod.
 fn pulls_of<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, evicts: bool) -> Vec<(&'a str, &'a str, bool)> {
     let is_evicted = evicts && !matches!(entry.disposition, Disposition::Stays(_));
-    let mut nodes: Vec<&Node> = other_nodes(view, entry).filter(|_| is_evicted).collect();
+    let has_space = |node: &&Node| node.condition("DiskPressure").is_none_or(|found| found.status != TriState::True);
+    let mut nodes: Vec<&Node> = other_nodes(view, entry).filter(|node| is_evicted && has_space(node)).collect();
     if nodes.is_empty() {
         // It starts again on its own node, which has its images. With policy `Always`, it still needs the registry.
-        nodes.extend(view.facts.nodes.named(view.node).filter(|node| node.is_ready()));
+        nodes.extend(view.facts.nodes.named(view.node).filter(|node| node.is_ready() && has_space(node)));
     }
 
-    nodes.retain(|node| node.condition("DiskPressure").is_none_or(|condition| condition.status != TriState::True));
     // The scheduler prefers the nodes that do not wait for a reboot.
     nodes.sort_by_key(|node| (node.taints.iter().any(Taint::is_reboot_pending), &node.metadata.name));
 

@@ -56,7 +56,6 @@ pub(crate) mod recovery;
 #[cfg(test)]
 pub(super) mod tests;
 mod volume_servers;
-pub(crate) mod working;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -12,9 +12,9 @@ use crate::facts::{Facts, Node, Pod};
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::reading::require_readable;
 use crate::gates::recovery::{self, Key, Workload};
-use crate::gates::working::{is_live, is_working};
 use crate::gates::{Draft, GateInput, Problem};
 use crate::text::{count, list};
+use crate::working::{is_live, is_working};
 
 pub(super) fn pods<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
     if checks::checked_nodes(draft, input).is_none() {

@@ -58,6 +58,11 @@ impl PrePullStatus {
 }
 
 impl PullStatus {
+    /// What identifies the pull: the image, the node and the policy.
+    pub fn key(&self) -> (&str, &str, bool) {
+        (&self.image, &self.node, self.always)
+    }
+
     /// Whether the last attempt that ended has failed.
     pub const fn has_failed(&self) -> bool {
         !self.error.is_empty()

@@ -1,12 +1,12 @@
 //! Finds the failing workloads that a run has not moved, such as a client that does not reconnect to its database.
 
 use super::recovery::{self, Key, Workload};
-use super::working::{has_worked, is_live, is_working};
 use crate::api::GateId;
 use crate::facts::Pod;
 use crate::gates::support::other_pods::is_small_cluster;
 use crate::gates::support::parallel::OtherRuns;
 use crate::gates::{Draft, GateInput};
+use crate::working::{has_worked, is_live, is_working};
 
 /// A workload with too few working pods.
 pub(crate) struct Failing {

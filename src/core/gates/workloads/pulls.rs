@@ -1,7 +1,6 @@
 //! Judges the pulls that a request has made before its cordon. Only the request has their results.
 
 use super::GATE;
-use super::working::is_in_crash_loop;
 use crate::api::v1alpha1::PullStatus;
 use crate::api::{Evidence, Finding, GateId, Reason, Strategy};
 use crate::drain::{NeededPull, needed_pulls};
@@ -11,14 +10,7 @@ use crate::gates::{Draft, GateInput};
 /// The pulls that the run needs now. `None` if the pods of its node are unknown.
 pub(crate) fn needed<'a>(input: &'a GateInput<'a>) -> Option<Vec<NeededPull<'a>>> {
     let view = classify_pods(&mut Draft::new(GateId::Workloads, input), input)?;
-    let mut needed = needed_pulls(&view, input.strategy == Strategy::Drain, input.scope.reboots);
-
-    // What was broken before the run blocks nothing.
-    for pull in &mut needed {
-        pull.pods.retain(|pod| !is_in_crash_loop(pod, input.now));
-    }
-    needed.retain(|pull| !pull.pods.is_empty());
-    Some(needed)
+    Some(needed_pulls(&view, input.strategy == Strategy::Drain, input.scope.reboots))
 }
 
 /// Blocks for each pod with a needed pull that has failed, and names the first such pull.

@@ -8,7 +8,6 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use super::working::{self, Crash, STABLE_SECONDS, has_worked, is_live, is_stable, is_working, readiness_changed};
 use crate::api::v1alpha1::WorkloadStatus;
 use crate::api::{Evidence, GateId, Policy, Reason, SourceId, after};
 use crate::drain::is_failing;
@@ -17,6 +16,7 @@ use crate::gates::support::listing::read_built_in;
 use crate::gates::support::parallel::OtherRuns;
 use crate::gates::{Draft, GateInput, RunContext};
 use crate::text::excerpt;
+use crate::working::{self, Crash, STABLE_SECONDS, has_worked, is_live, is_stable, is_working, readiness_changed};
 
 /// The sources needed to record and check a run's workloads. The Maintenances supply the namespaces to list.
 pub(crate) const READS: [SourceId; 4] =

@@ -1,7 +1,7 @@
 //! Notifies as soon as a workload of the run is down and its replacement reports an error that will not pass.
 //!
-//! It needs no reads of its own: the measurement of downtime lists the pods while a workload has no Ready one,
-//! and now and then afterward.
+//! It uses the pods that the measurement of downtime lists: at each step while a workload has no Ready one, and now and
+//! then afterward.
 
 use jiff::Timestamp;
 
@@ -12,10 +12,10 @@ use crate::command::Command;
 use crate::config::Severity;
 use crate::facts::{Cause, Pod};
 use crate::gates::recovery;
-use crate::gates::working::{self, Crash};
 use crate::notification::{Notification, started_at};
 use crate::run::state::Run;
 use crate::text::{list, plural};
+use crate::working::{self, Crash};
 
 /// The reason of the notification.
 const REASON: Reason = Reason::WorkloadNotRecovered;

@@ -14,7 +14,7 @@ use jiff::Timestamp;
 
 use crate::api::v1alpha1::{MaintenanceStatus, PrePullStatus, PullStatus};
 use crate::api::{Finding, GateId, Moment, Phase, Status, Time, after};
-use crate::drain::MAX_PULLING_NODES;
+use crate::drain::{MAX_PULLING_NODES, NeededPull};
 use crate::facts::{CanaryPod, Metadata, Source as _};
 use crate::gates::pulls;
 use crate::mutant;
@@ -59,10 +59,6 @@ fn stored(status: &MaintenanceStatus) -> &[PullStatus] {
     status.pre_pull.as_ref().map_or(&[], |state| &state.pulls)
 }
 
-fn is_same(one: &PullStatus, other: &PullStatus) -> bool {
-    (&one.image, &one.node, one.always) == (&other.image, &other.node, other.always)
-}
-
 /// Whether a time has come. One that is missing or invalid has.
 fn has_come(time: Option<&Time>, seconds: i64, now: Timestamp) -> bool {
     time.and_then(Time::instant).is_none_or(|time| now >= after(time, seconds))
@@ -100,8 +96,11 @@ fn assess(run: &Run<'_>) -> Option<Assessment> {
     run.with_gate_input(Moment::Start, |input| {
         let mut needed = pulls::needed(input)?;
         // A node lists an image once it has pulled it, which must not bring the turn of one more node.
-        let tried = |image| known.iter().filter(|known| known.image == image && !known.has_failed()).count();
-        needed.retain(|pull| known.iter().any(|known| pull.is(known)) || tried(pull.image) < MAX_PULLING_NODES);
+        let tried = |pull: &NeededPull<'_>| {
+            let same = known.iter().filter(|known| known.image == pull.image && known.always == pull.is_always);
+            same.filter(|known| !known.has_failed() && !known.node_was_full).count()
+        };
+        needed.retain(|pull| known.iter().any(|known| pull.is(known)) || tried(pull) < MAX_PULLING_NODES);
 
         let all = needed.len();
         needed.retain(|pull| pull.image.len() <= MAX_NAME_BYTES);
@@ -164,7 +163,7 @@ fn start(run: &mut Run<'_>, needed: &[PullStatus], due: &[PullStatus]) {
         return;
     }
     let mut state: Box<PrePullStatus> = run.status.pre_pull.take().unwrap_or_default();
-    let is_needed = |pull: &PullStatus| needed.iter().any(|needed| is_same(needed, pull));
+    let is_needed = |pull: &PullStatus| needed.iter().any(|needed| needed.key() == pull.key());
     let was_in_progress = run.input.maintenance.status.as_ref().is_some_and(is_in_progress);
 
     // A failure keeps its pause while its node is briefly no destination.
@@ -180,7 +179,7 @@ fn start(run: &mut Run<'_>, needed: &[PullStatus], due: &[PullStatus]) {
             state.started_at = Some(Time::from(run.input.now));
         }
         state.attempts = state.attempts.saturating_add(1);
-        state.pulls.retain(|other| !is_same(other, pull));
+        state.pulls.retain(|other| other.key() != pull.key());
         state.pulls.push(PullStatus { attempt: Some(state.attempts), ..pull.clone() });
     }
 

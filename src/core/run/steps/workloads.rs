@@ -9,13 +9,13 @@ use crate::api::{GateId, MessageKind, Moment, Outcome, Phase, Reason, Remediatio
 use crate::config::Severity;
 use crate::facts::Pod;
 use crate::gates::recovery::{self, Shortfall};
-use crate::gates::working;
 use crate::mutant;
 use crate::notification::{self, Notification, started_at};
 use crate::run::effect::Effect;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
 use crate::stop::RECOVERY_SECONDS;
 use crate::text::list;
+use crate::working;
 
 /// The time after the end of a run from which its workloads are polled less often, and that interval.
 const RECENT_SECONDS: i64 = 600;

@@ -30,7 +30,7 @@ fn one_dns(scene: &mut Scene) {
     scene.world.of(SourceId::DnsPods).truncate(1);
 }
 
-fn override_gate(gate: &str) -> Vec<Override> {
+pub(super) fn override_gate(gate: &str) -> Vec<Override> {
     vec![Override { gate: gate.into(), reason: "no DNS here".into(), by: "anna".into() }]
 }
 

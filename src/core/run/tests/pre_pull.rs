@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::before_commit::override_gate;
 use super::simulation::{Simulation, operator_command};
 use super::table::*;
 use super::world::{Scene, TARGET};
@@ -62,6 +63,20 @@ fn list_on_worker1(scene: &mut Scene) {
     scene.find("worker1").unwrap()["status"]["images"] = json!([{"names": [IMAGE], "sizeBytes": 1}]);
 }
 
+fn fill_disk(scene: &mut Scene, node: &str) {
+    let conditions = scene.find(node).unwrap()["status"]["conditions"].as_array_mut().unwrap();
+    conditions.retain(|condition| condition["type"] != "DiskPressure");
+    conditions.push(json!({"type": "DiskPressure", "status": "True"}));
+}
+
+fn crash_loop(scene: &mut Scene) {
+    let mut status = crate::working::tests::crashed(3, 12, 5);
+    status["conditions"][0]["lastTransitionTime"] = json!(after(scene.now, -5));
+    let exit = &mut status["containerStatuses"][0]["lastState"]["terminated"];
+    (exit["startedAt"], exit["finishedAt"]) = (json!(after(scene.now, -27)), json!(after(scene.now, -15)));
+    notes(scene)["status"] = status;
+}
+
 fn pulls(sim: &Simulation) -> Vec<PullStatus> {
     sim.status().pre_pull.map(|state| state.pulls).unwrap_or_default()
 }
@@ -87,12 +102,19 @@ fn failed(message: &str) -> Simulation {
 
 #[test]
 fn an_image_is_pulled_wherever_its_pod_may_have_to_pull_it() {
-    let rows: [(&str, &[fn(&mut Scene)], &[&str]); 10] = [
+    let rows: [(&str, &[fn(&mut Scene)], &[&str]); 13] = [
         ("only its own node has it", &[], &["worker1", "worker3"]),
         ("one node lists it", &[list_on_worker1], &["worker3"]),
         ("it is always pulled", &[list_on_worker1, pull_always], &["worker1", "worker3"]),
         ("pinned", &[pin], &[]),
         ("pinned, and always pulled", &[pin, pull_always], &[TARGET]),
+        ("one node is under disk pressure", &[|scene| fill_disk(scene, "worker1")], &["worker3"]),
+        (
+            "no other node accepts it, and it is always pulled",
+            &[|scene| fill_disk(scene, "worker1"), |scene| fill_disk(scene, "worker3"), pull_always],
+            &[TARGET],
+        ),
+        ("in a crash loop", &[crash_loop], &[]),
         ("a pull secret", &[|scene| notes(scene)["spec"]["imagePullSecrets"] = json!([{"name": "a"}])], &[]),
         ("never pulled", &[|scene| notes(scene)["spec"]["containers"][0]["imagePullPolicy"] = json!("Never")], &[]),
         ("turned off", &[|scene| scene.settings.drain.pre_pull = false], &[]),
@@ -236,4 +258,21 @@ fn a_request_that_times_out_says_which_pull_it_waited_for() {
         let text = sim.status().outbox.last().unwrap().text.clone();
         assert!(text.contains(IMAGE) && text.contains(advice), "{text}");
     }
+}
+
+#[test]
+fn an_override_of_the_gate_skips_the_pulls() {
+    let mut sim = pulling();
+    sim.edit_spec(|spec| spec.overrides = override_gate(GateId::Workloads.as_str()));
+    sim.run_until(Cordoning, 0);
+    assert_eq!(attempts(&sim), 0);
+}
+
+#[test]
+fn a_pod_that_admission_rejects_is_a_failed_pull() {
+    let mut sim = pulling();
+    sim.scene.cluster.rejects_pods = true;
+    advance_for(&mut sim, 120);
+    assert_eq!(sim.phase(), Pending);
+    assert!(sim.status().message.contains("its pod was rejected"), "{}", sim.describe());
 }

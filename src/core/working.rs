@@ -12,7 +12,7 @@ use crate::facts::Pod;
 /// How long a crash counts. The kubelet also forgets it after a container has run for this long.
 const CRASH_SECONDS: i64 = 600;
 /// The least time for which a pod that has crashed must be Ready again.
-pub(super) const STABLE_SECONDS: i64 = 30;
+pub(crate) const STABLE_SECONDS: i64 = 30;
 /// The reason of an exit that the runtime did not observe, because its node went down.
 const NODE_WENT_DOWN: &str = "Unknown";
 
