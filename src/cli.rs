@@ -209,6 +209,10 @@ enum Command {
     /// Resume maintenance after a halt
     #[command(alias = "unpause")]
     Unhalt(author::Requester),
+    /// Stop all applications and databases, so that the nodes can be switched off
+    Shutdown(commands::shutdown::Shutdown),
+    /// End a shutdown now, so that the applications start
+    Start,
     /// Show or reset the circuit breaker, which stops unattended runs after failures
     #[command(subcommand)]
     Breaker(commands::breaker::Breaker),
@@ -298,6 +302,8 @@ async fn dispatch(cli: &Cli) -> anyhow::Result<Exit> {
         Command::Windows(windows) => windows.run(&cli.common).await,
         Command::Halt(halt) => Box::pin(halt.run(&cli.common)).await,
         Command::Unhalt(who) => Box::pin(halt::unhalt(who, &cli.common)).await,
+        Command::Shutdown(shutdown) => Box::pin(shutdown.run(&cli.common)).await,
+        Command::Start => Box::pin(commands::shutdown::start(&cli.common)).await,
         Command::Breaker(breaker) => Box::pin(breaker.run(&cli.common)).await,
         Command::Skip(skip) => Box::pin(skip.run(&cli.common)).await,
         Command::Hold(hold) => Box::pin(hold.run(&cli.common)).await,
@@ -330,6 +336,7 @@ impl Cli {
             self.verb,
             Command::Halt(_)
                 | Command::Unhalt(_)
+                | Command::Start
                 | Command::Breaker(commands::breaker::Breaker::Reset(_))
                 | Command::Notify(_)
                 | Command::PreDelete(_)

@@ -2511,6 +2511,9 @@ spec:
                 description: The state of a post-check or sweep.
                 nullable: true
                 properties:
+                  afterShutdown:
+                    description: The post-check follows the end of a shutdown.
+                    type: boolean
                   allNodes:
                     default: false
                     description: All nodes are checked, not only the control plane and the nodes in `boots`.

@@ -21,7 +21,7 @@ use maint_engine::execute::{KubeReports, ReportList, WriteError};
 use maint_engine::observe::{History, KubeReader, Observer, was_unauthorized};
 use maint_engine::ports::{Observe as _, Wanted};
 use maint_engine::probe::ProbeServers;
-use maint_engine::request::{Requests, Stops};
+use maint_engine::request::{Requests, Shutdowns, Stops};
 use maint_engine::runtime::{Clock, Rng};
 
 use super::live::observe_when_ready;
@@ -66,6 +66,9 @@ impl Permission {
     pub const LOCK: Self = Self { verb: "patch", resource: "daemonsets.apps" };
     /// Read kured's DaemonSet.
     pub const DAEMON_SETS: Self = Self { verb: "list", resource: "daemonsets.apps" };
+    /// End a shutdown.
+    pub const START: Self =
+        Self { verb: "delete", resource: "validatingadmissionpolicybindings.admissionregistration.k8s.io" };
     /// Read nodes.
     pub const NODES: Self = Self { verb: "list", resource: "nodes" };
 
@@ -160,6 +163,11 @@ impl Session {
     /// Stops runs.
     pub const fn stops(&self) -> Stops<'_> {
         Stops { requests: &self.requests, maintenances: &self.maintenances }
+    }
+
+    /// Shuts the cluster down and starts it.
+    pub const fn shutdowns(&self) -> Shutdowns<'_> {
+        Shutdowns { stops: self.stops(), observe: &self.observer, settings: &self.settings }
     }
 
     /// Watches one Maintenance.

@@ -26,6 +26,7 @@ pub mod report;
 pub mod run;
 pub mod serve;
 pub mod show;
+pub mod shutdown;
 pub mod skip;
 pub mod snapshot;
 pub mod status;

@@ -56,7 +56,8 @@ pub async fn confirm_stops(session: &Session, runs: &mut [Stopped]) -> Result<()
     runs.iter().all(Stopped::is_handled).then_some(()).ok_or(Unconfirmed::TimedOut)
 }
 
-async fn leader(session: &Session) -> Result<(), Unconfirmed> {
+/// Fails unless a replica holds the Lease.
+pub async fn leader(session: &Session) -> Result<(), Unconfirmed> {
     match session.lease().await {
         Observation::Known { value, .. } if value.leader(&session.settings, session.now()) != Leadership::Vacant => {
             Ok(())

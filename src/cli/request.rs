@@ -138,7 +138,7 @@ impl RequestArgs {
         }
         let summary = output::plan_summary(&report, Style { color: common.colors_stderr(), ..common.style() });
         let prompt = prompt(&session.cluster(), spec, scope, pending, &summary);
-        confirm(&prompt, &spec.node_name, "the name does not match the node")?;
+        confirm(&prompt, &spec.node_name, "the name does not match the node; no run was requested")?;
         Ok(None)
     }
 }
@@ -307,7 +307,7 @@ pub fn confirm(prompt: &str, expected: &str, mismatch: &str) -> anyhow::Result<(
     if response.trim() == expected {
         return Ok(());
     }
-    Err(Failure::usage(format!("{mismatch}; no run was requested")).into())
+    Err(Failure::usage(mismatch).into())
 }
 
 fn prompt(cluster: &str, spec: &MaintenanceSpec, scope: &Scope, pending: &[Maintenance], summary: &str) -> String {

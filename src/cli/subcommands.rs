@@ -5,6 +5,7 @@ pub const GROUPS: &[(&str, &[&str])] = &[
     ("See what is happening", &["status", "show", "history", "report", "windows"]),
     ("Check a cluster (read-only)", &["check", "plan", "doctor", "matrix", "post-check", "explain", "snapshot"]),
     ("Maintain a node", &["reboot", "run", "approve", "done", "resume", "cancel"]),
+    ("Power the cluster off and on", &["shutdown", "start"]),
     ("Pause and protect", &["halt", "unhalt", "skip", "hold", "release", "breaker", "lock"]),
     ("Set up", &["init", "config", "notify", "crds", "completion", "version"]),
     ("Try it without a cluster", &["demo", "sim"]),

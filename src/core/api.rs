@@ -15,6 +15,7 @@ pub mod names;
 mod next_step;
 mod owner;
 mod phase;
+mod power;
 mod remediation;
 mod source;
 mod time;
@@ -37,6 +38,7 @@ pub use owner::{
     Document, Halt, Hold, LastQuery, Owner, QueryOrigin, Unhalt, UnreadableDocument, VerifiedBoot, is_expired,
 };
 pub use phase::{Action, MessageKind, Outcome, Phase};
+pub use power::{Shutdown, WorkingPods, WorkingRecord};
 pub use remediation::{Remediation, SelfResolving};
 pub use source::SourceId;
 pub(crate) use source::source_table;

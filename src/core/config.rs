@@ -23,6 +23,7 @@ mod retention;
 mod rules;
 mod run;
 mod scope;
+mod shutdown;
 mod window;
 mod workloads;
 
@@ -51,6 +52,7 @@ pub use requests::RequestSettings;
 pub use retention::Retention;
 pub use run::{RunSettings, WhenHealed};
 pub use scope::{Scope, ScopeSettings};
+pub use shutdown::ShutdownSettings;
 pub(crate) use window::spelling::{kured_time, kured_weekday};
 pub use window::{Blackout, BlackoutDate, Cron, Day, Mode, Ordinal, TimeOfDay, Weekday, Window, WindowDuration, Zone};
 pub use workloads::{Database, Workloads};
@@ -137,6 +139,8 @@ pub struct Settings {
     pub breaker: BreakerSettings,
     /// How long the history is kept.
     pub retention: Retention,
+    /// `[shutdown]`
+    pub shutdown: ShutdownSettings,
     /// Leader election timing.
     pub election: Election,
     /// Notification receivers.
@@ -190,6 +194,7 @@ impl Default for Settings {
             monitor: MonitorSettings::default(),
             breaker: BreakerSettings::default(),
             retention: Retention::default(),
+            shutdown: ShutdownSettings::default(),
             election: Election::default(),
             notify: Notify::default(),
             gates: BTreeMap::new(),

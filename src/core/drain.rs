@@ -75,6 +75,7 @@ pub use replacement::ReplacementCheck;
 pub use returns::{BudgetConflict, budget_conflict, cordon_cutoff, cutoff};
 pub use rules::{SurgeRule, Treatment, TreatmentSource};
 pub use servers::remote_clients;
+pub(crate) use servers::{precedes, volume_clients};
 pub use surge::{SURGE_READS, surge_candidates, surge_timeout, surging_workloads};
 pub use surge_state::{NoSurge, Risk, Surge};
 pub use triggers::DrainTriggers;

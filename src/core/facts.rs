@@ -49,6 +49,7 @@ mod request;
 mod resources;
 mod restriction;
 mod service;
+mod shutdown_policy;
 mod source;
 mod stateful_set;
 mod trace;
@@ -95,6 +96,7 @@ pub use request::Request;
 pub use resources::Resources;
 pub use restriction::{Restriction, UnknownHalt};
 pub use service::Service;
+pub use shutdown_policy::ShutdownPolicy;
 pub use source::{InDump, LiveRead, Namespaces, Source, SourceSpec, spec_of};
 pub use stateful_set::StatefulSet;
 pub use trace::fields_read;
@@ -124,6 +126,8 @@ macro_rules! declare_facts {
             pub alerts: Listed<Alert>,
             /// Pending and firing alerts, if `[kured] prometheus` is set.
             pub kured_alerts: Listed<Alert>,
+            /// The policy of a shutdown. It is read only during one, and is absent if it does not exist.
+            pub shutdown_policy: Observation<ShutdownPolicy>,
             /// The results of the custom gates.
             pub custom: custom::CustomResults,
             /// When the leader ran the queries whose results replace the observer's own, by gate and node. The node is

@@ -304,7 +304,12 @@ mod tests {
     #[test]
     fn every_gate_is_registered_and_every_reason_has_a_gate() {
         assert_eq!(GATES.iter().map(|gate| gate.id).collect::<Vec<_>>(), GateId::ALL.to_vec());
-        let others = [crate::run::CANARY_REASONS, crate::setup::REASONS, &[Reason::RunHeld]].concat();
+        let others = [
+            crate::run::CANARY_REASONS,
+            crate::setup::REASONS,
+            &[Reason::RunHeld, Reason::ClusterShutDown, Reason::UncleanStop],
+        ]
+        .concat();
         for reason in Reason::ALL.iter().filter(|reason| !others.contains(reason)) {
             let owners = GATES.iter().filter(|gate| gate.reasons.contains(reason)).count();
             let common = usize::from(COMMON_REASONS.contains(reason) || custom::REASONS.contains(reason));

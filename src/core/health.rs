@@ -77,6 +77,8 @@ crate::api::names! {
     ProblemKind, "problem", {
         /// maint is not installed any more, and has left a cordon, a run or something else.
         Removed = "removed",
+        /// `maint shutdown` keeps the applications from starting.
+        ShutDown = "shut-down",
         /// A run is held.
         RunHeld = "run-held",
         /// A node's latest run failed.

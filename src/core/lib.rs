@@ -34,6 +34,7 @@ pub mod report;
 pub mod run;
 pub mod scheduling;
 pub mod setup;
+pub mod shutdown;
 pub mod state;
 pub mod stop;
 #[cfg(test)]

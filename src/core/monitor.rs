@@ -4,7 +4,7 @@
 //! `post_check` drives the report from running to failed or clear, and `boots` then sets `maint.dev/proven`. `sweep`
 //! reports broken and recovered paths, `halts` announces a halt and its end, `breaker` does so for the circuit breaker,
 //! `dns` checks cluster DNS, `warnings` reports what will stop a reboot in the next window, and `conditions` derives
-//! the node conditions.
+//! the node conditions. `working` records the workloads for a later post-check, and `shutdown` ends a shutdown.
 //!
 //! State that must survive a leader change is stored in the reports. [`MonitorState`] holds the rest between polls, so
 //! a new leader observes for longer. See `runbooks/decisions/0024-between-runs.md`.
@@ -21,20 +21,22 @@ mod post_check;
 mod reboots;
 mod reports;
 pub mod retention;
+mod shutdown;
 mod sweep;
 #[cfg(test)]
 mod tests;
 mod warnings;
+mod working;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jiff::Timestamp;
 
 use crate::api::v1alpha1::{MaintenanceReport, MaintenanceReportStatus};
-use crate::api::{Finding, GateId, Phase, Reason, ReportKind, SourceId};
+use crate::api::{Finding, GateId, Phase, Reason, ReportKind, SourceId, names};
 use crate::config::Settings;
-use crate::facts::Facts;
+use crate::facts::{Facts, ShutdownPolicy};
 use crate::gates::NO_NODE;
 use crate::post_check::{PostCheckInput, evaluate_at_settle, sources};
 use crate::preview::Forecast;
@@ -52,6 +54,8 @@ const BASE_SOURCES: [SourceId; 5] =
     [SourceId::Nodes, SourceId::ApiServers, SourceId::Maintenances, SourceId::ConfigMaps, SourceId::DaemonSets];
 /// Poll interval in seconds while a result is pending.
 const FAST_POLL_SECONDS: i64 = 10;
+/// Poll interval in seconds while applications wait for the end of a shutdown.
+const START_POLL_SECONDS: i64 = 3;
 /// Upper limit, in seconds, to which cluster size extends the poll interval.
 const MAX_SCALED_POLL_SECONDS: i64 = 600;
 
@@ -71,7 +75,7 @@ pub struct Input<'a> {
 }
 
 /// The effects of one poll. The monitor cannot cordon, uncordon or restart anything.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Default)]
 pub struct Step {
     /// Reports with their desired status. A report without a UID must be created first.
     pub reports: Vec<(MaintenanceReport, MaintenanceReportStatus)>,
@@ -79,6 +83,10 @@ pub struct Step {
     pub verified_boots: Vec<VerifiedBoot>,
     /// The state of the circuit breaker to persist.
     pub breaker: Option<crate::scheduling::breaker::Update>,
+    /// Other keys to persist in `maint-state`. A later poll repeats a write that fails.
+    pub state: BTreeMap<&'static str, String>,
+    /// The policy of a shutdown to remove, after the reports are written.
+    pub lift: Option<ShutdownPolicy>,
     /// A report to delete.
     pub expired: Option<MaintenanceReport>,
     /// The `kubelet-reachability` finding for a sweep, used to track when a failure started.
@@ -102,6 +110,7 @@ pub struct MonitorState {
     sweeps: sweep::Sweeps,
     dns: dns::DnsChecks,
     warnings: warnings::Warnings,
+    samples: working::Samples,
 }
 
 impl MonitorState {
@@ -113,6 +122,12 @@ impl MonitorState {
         now: Timestamp,
     ) -> BTreeSet<SourceId> {
         let mut required = BTreeSet::from(BASE_SOURCES);
+        required.extend(self.samples.sources(now));
+        if open(reports, ReportKind::Shutdown).is_some() {
+            required.extend(crate::shutdown::release::SOURCES);
+            return required;
+        }
+
         required.extend(self.dns.sources(settings, now));
         if open(reports, ReportKind::PostCheck).is_some() {
             required.extend(sources(settings));
@@ -126,6 +141,15 @@ impl MonitorState {
     /// Evaluates one poll. The returned state is valid only after the step's reports are written.
     pub fn step(&self, input: &Input<'_>) -> (Step, Self) {
         let mut next = self.clone();
+        let shutdown = shutdown::step(input);
+        // Without the ConfigMaps, an open report is the only sign of a shutdown.
+        let may_be_shut_down = open(input.reports, ReportKind::Shutdown).is_some() && !shutdown::has_just_ended(input);
+        if may_be_shut_down || input.facts.shutdown(input.settings).is_set() {
+            (next.settling, next.samples) = (None, working::Samples::default());
+            next.sweeps.interrupted();
+            return (during_shutdown(input, shutdown), next);
+        }
+
         next.kured_locks.observe(input);
         let causes = causes::find(input, &mut next.outages, &next.kured_locks);
         let checked = post_check::step(input, &causes, &mut next.settling);
@@ -134,6 +158,12 @@ impl MonitorState {
         let verified_boots = boots::to_annotate(input);
         let (breaker, breaker_report) = breaker::step(input);
         let (wants_forecast, resolved) = next.warnings.step(input);
+        let is_checking = checked.as_ref().is_some_and(|(report, status)| {
+            acceptance(report)
+                .is_none_or(|accepted| status.check.as_ref().is_some_and(|check| check.round != accepted.round))
+        });
+        let record = next.samples.step(input, is_checking);
+
         let is_pending =
             next.settling.is_some() || checked.as_ref().is_some_and(|(_, status)| !reports::is_failed(status));
         let interval = if next.outages.has_new_miss(&self.outages) {
@@ -142,19 +172,16 @@ impl MonitorState {
             input.poll_interval(is_pending || !verified_boots.is_empty())
         };
         let seconds = next.sweeps.due_in(input.settings, input.now).map_or(interval, |sweep| sweep.min(interval));
-        let is_changed = |(report, status): &reports::Update| report.status.as_ref() != Some(status);
-        let stamped = |(report, status)| (report, reports::stamp_status(status, input));
         let step = Step {
-            reports: checked
-                .into_iter()
-                .chain(swept)
-                .chain(halts::step(input))
-                .chain(breaker_report)
-                .chain(dns_report.flatten())
-                .chain(resolved)
-                .filter(is_changed)
-                .map(stamped)
+            reports: reports::changed(
+                input,
+                [checked, shutdown.report, swept, halts::step(input), breaker_report, dns_report.flatten(), resolved],
+            ),
+            state: record
+                .iter()
+                .map(|record| (names::STATE_WORKING_KEY, serde_json::json!(record).to_string()))
                 .collect(),
+            lift: None,
             verified_boots,
             breaker,
             expired: reports::expired(input).cloned(),
@@ -194,6 +221,24 @@ impl MonitorState {
             self.outages.record_no_response(now);
         }
         Duration::from_secs(if self.outages.has_new_miss(&before) { 1 } else { FAST_POLL_SECONDS.unsigned_abs() })
+    }
+}
+
+/// The other checks would report what the user has stopped, or the nodes that are still booting.
+fn during_shutdown(input: &Input<'_>, effects: shutdown::Effects) -> Step {
+    let is_ending = effects.lift.is_some() || effects.ended.is_some();
+    let seconds = match (is_ending, effects.is_starting) {
+        (true, _) => 1,
+        (false, true) => input.poll_interval(true).min(START_POLL_SECONDS.max(input.node_count() / 10)),
+        (false, false) => input.poll_interval(true),
+    };
+    Step {
+        reports: reports::changed(input, [effects.report, halts::step(input)]),
+        state: effects.ended.iter().map(|since| (names::STATE_SHUTDOWN_ENDED_KEY, since.to_string())).collect(),
+        lift: effects.lift,
+        conditions: conditions::changes(input),
+        next_poll_in: Duration::from_secs(seconds.max(1).unsigned_abs()),
+        ..Step::default()
     }
 }
 

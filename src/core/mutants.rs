@@ -113,6 +113,8 @@ mutants! {
     // Workloads.
     CountsOnlyAtCordon, "counts-only-at-cordon", "a pod that was unready at the cordon need not come back";
     SkipsPrePull, "skips-pre-pull", "a run starts before the images of its pods are on the other nodes";
+    IgnoresRecord, "ignores-record", "a post-check does not know which workloads worked before the boot";
+    SkipsDetach, "skips-detach", "a shutdown succeeds as soon as it has sent its deletions";
     TrustsOneReady, "trusts-one-ready", "a pod counts as recovered whenever it is Ready between two crashes";
     IgnoresOtherWorkloads, "ignores-other-workloads", "a result omits a workload that broke on another node";
     ForgetsWorkloads, "forgets-workloads", "a rollback forgets the workloads that its drain took down";

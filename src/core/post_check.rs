@@ -2,19 +2,23 @@
 //! nothing.
 //!
 //! It evaluates the gates of moment `settle` without a target node, and also checks DaemonSets, other workloads, devices,
-//! held runs, cordons, clocks and unverified boots.
+//! held runs, cordons, clocks, unverified boots, outdated statuses, the effects of an unclean stop, and the shutdown.
 //!
 //! Three gates are skipped: `control` (a planned power-off starts with a halt), `kured` (`maint doctor` checks its
 //! setup) and `workloads` (it needs data from a run).
 
+mod boot;
 mod checks;
 mod cordons;
 mod devices;
 mod onset;
 mod pods;
+mod record;
 mod runs;
+mod statuses;
 #[cfg(test)]
 mod tests;
+mod unclean;
 mod wait;
 
 use std::collections::BTreeSet;
@@ -22,18 +26,28 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, Verdict};
+use crate::api::{
+    Evidence, Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, Verdict, WorkingPods,
+};
 use crate::command::Command;
 use crate::config::custom::CustomGate;
 use crate::config::{Scope, Settings};
 use crate::facts::{Facts, FailureKind, Observation};
 use crate::gates::{Draft, GATES, GateInput, GateSpec, NO_NODE, custom, replenishment_ends, spec_of};
 
+pub(crate) use boot::is_ready_in_this_boot;
 pub(crate) use checks::SHOWN;
+pub(crate) use record::stored as stored_record;
+pub(crate) use statuses::unready_longhorn;
+pub use unclean::Damage;
 pub use wait::{Next, Wait};
 
 /// The reasons that a post-check reports and no gate does.
-pub const REASONS: &[Reason] = &[Reason::RunHeld];
+pub const REASONS: &[Reason] = &[Reason::RunHeld, Reason::ClusterShutDown, Reason::UncleanStop];
+
+/// The sources that [`working_pods`] reads.
+pub const WORKLOAD_SOURCES: [SourceId; 4] =
+    [SourceId::Nodes, SourceId::WorkloadPods, SourceId::ReplicaSets, SourceId::StatefulSets];
 
 /// The input of a post-check.
 #[derive(Debug, Clone, Copy)]
@@ -86,6 +100,8 @@ pub struct PostCheck {
     pub lines: Vec<CheckEntry>,
     /// The sources that this input cannot provide. They do not affect the verdict.
     pub skipped: Vec<SourceId>,
+    /// What an unclean stop has done. It belongs in the headline, whatever the verdict.
+    pub damage: Damage,
 }
 
 impl PostCheck {
@@ -99,9 +115,11 @@ impl PostCheck {
         }
     }
 
-    /// The warnings about workloads and devices that a boot may have cost.
+    /// The warnings about workloads, devices and writes that a boot may have cost.
     pub fn possible_losses(&self) -> impl Iterator<Item = &CheckEntry> {
-        self.lines.iter().filter(|line| line.status == Status::Warn && [PODS, DEVICES].contains(&line.id.as_str()))
+        self.lines
+            .iter()
+            .filter(|line| line.status == Status::Warn && [UNCLEAN_STOP, PODS, DEVICES].contains(&line.id.as_str()))
     }
 
     /// Summarizes the blocking results, as in `2 block, 1 unknown: nodes-ready (NodeNotReady): ...`. `None` if there
@@ -139,6 +157,8 @@ impl From<String> for PassResult {
 
 const PODS: &str = "pods";
 const DEVICES: &str = "devices";
+const UNCLEAN_STOP: &str = "unclean-stop";
+const SHUTDOWN: &str = "shutdown";
 
 /// The additional checks, which follow the gates in the output.
 const EXTRA_CHECKS: &[ExtraCheck] = &[
@@ -172,11 +192,29 @@ const EXTRA_CHECKS: &[ExtraCheck] = &[
     },
     ExtraCheck { id: "clocks", reads: &[SourceId::Nodes, SourceId::Leases], evaluate: checks::clocks },
     ExtraCheck { id: "boots", reads: &[SourceId::Nodes], evaluate: checks::boots },
+    ExtraCheck {
+        id: "statuses",
+        reads: &[SourceId::Nodes, SourceId::WorkloadPods, SourceId::LonghornInstanceManagers, SourceId::CnpgClusters],
+        evaluate: statuses::statuses,
+    },
+    ExtraCheck {
+        id: UNCLEAN_STOP,
+        reads: &[
+            SourceId::Nodes,
+            SourceId::WorkloadPods,
+            SourceId::LonghornVolumes,
+            SourceId::CnpgClusters,
+            SourceId::CnpgPods,
+        ],
+        evaluate: unclean::unclean_stop,
+    },
+    ExtraCheck { id: SHUTDOWN, reads: &[SourceId::ConfigMaps], evaluate: checks::shutdown },
 ];
 
 /// Failures of these checks are listed first, because each can cause all later ones. For example, no volume rebuilds on
 /// a cordoned node, and no DNS pod starts without its network.
 const CAUSES: &[&str] = &[
+    SHUTDOWN,
     "nodes",
     "nodes-ready",
     "control-plane",
@@ -222,11 +260,23 @@ pub fn examine(request: &PostCheckInput<'_>) -> PostCheck {
     let mut lines: Vec<CheckEntry> = gates().filter_map(|gate| gate_result(gate, request, &input)).collect();
     lines.extend(custom_gates(&settings).map(|gate| line(gate.id.as_str(), custom::evaluate_gate(gate, &input))));
     lines.extend(EXTRA_CHECKS.iter().map(|check| extra_check_result(check, request, &input)));
+    // The stopped applications and databases would fail the other checks.
+    if lines.iter().any(|line| line.reason == Reason::ClusterShutDown) {
+        lines.retain(|line| CAUSES.contains(&line.id.as_str()));
+    }
+
     let verdict = worst(&lines);
     // The sort is stable, so equal results stay in table order.
     let depth = |line: &CheckEntry| CAUSES.iter().position(|id| *id == line.id && line.status >= Status::Unknown);
     lines.sort_by_key(|line| (std::cmp::Reverse(line.status), depth(line).unwrap_or(CAUSES.len())));
-    PostCheck { verdict, lines, skipped: skipped_sources(request) }
+    PostCheck { verdict, lines, skipped: skipped_sources(request), damage: Damage::of(&input) }
+}
+
+/// Counts the working pods of all workloads, for a later post-check. `None` if they could not be read.
+pub(crate) fn working_pods(facts: &Facts, settings: &Settings, now: Timestamp) -> Option<WorkingPods> {
+    let (request, scope) = (PostCheckInput { facts, settings, nodes: &[], is_dump: false, now }, power_off());
+    let input = gate_input(&request, settings, &scope);
+    pods::count_working(&mut Draft::new(GateId::Workloads, &input), &input)
 }
 
 /// Evaluates one gate at moment `settle`. Returns `None` if the gate is off.

@@ -13,8 +13,6 @@ use crate::facts::Pod;
 const CRASH_SECONDS: i64 = 600;
 /// The least time for which a pod that has crashed must be Ready again.
 pub(crate) const STABLE_SECONDS: i64 = 30;
-/// The reason of an exit that the runtime did not observe, because its node went down.
-const NODE_WENT_DOWN: &str = "Unknown";
 
 /// The latest crash of a pod's containers.
 #[derive(Debug, Clone, Copy)]
@@ -26,7 +24,7 @@ pub(crate) struct Crash {
 
 impl Crash {
     pub(crate) fn of(pod: &Pod) -> Option<Self> {
-        let exit = pod.diagnosis.as_ref()?.exit.as_ref().filter(|exit| exit.cause.reason != NODE_WENT_DOWN)?;
+        let exit = pod.diagnosis.as_ref()?.exit.as_ref().filter(|exit| !exit.is_by_node())?;
         let at = exit.at?;
         // A container that could not be started has the epoch as its start time.
         let started = exit.started.filter(|started| *started > Timestamp::UNIX_EPOCH).unwrap_or(at);

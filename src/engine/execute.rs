@@ -18,6 +18,7 @@ pub(crate) mod preflight_pod;
 mod pull_pod;
 mod report;
 mod sentinel_pod;
+pub(crate) mod shutdown_policy;
 mod state;
 
 use std::sync::Arc;

@@ -2,13 +2,14 @@
 //! node.
 //!
 //! These writes need no lease and cannot change a cordon, a pod or a Maintenance's status. The leader manages kured's
-//! lock. The exceptions are the operator command that removes a holder, by compare-and-swap, and the cleanup before
-//! maint is uninstalled.
+//! lock. The exceptions are the operator command that removes a holder, by compare-and-swap, the cleanup before
+//! maint is uninstalled, and a shutdown, which needs an administrator.
 
 mod cleanup;
 mod dry_run;
 mod events;
 mod inspect;
+mod shutdown;
 mod stops;
 
 use std::sync::Arc;
@@ -28,6 +29,7 @@ use crate::client::api::{self, patch_as, post_as};
 use crate::execute::{Calls, KubeCalls, WriteError, decode, lock_request};
 use crate::runtime::Clock;
 
+pub use shutdown::{Outcome, Shutdowns};
 pub use stops::{LEADER_TIMEOUT, Stops};
 
 /// The field manager of a user's writes.

@@ -56,7 +56,7 @@ fn arguments(line: &str, server: &str, config: &str) -> Vec<String> {
         arguments.push(value.to_owned());
     }
     let extra: &[&str] = match arguments[0].as_str() {
-        "reboot" | "run" if !has("--dry-run") => &["--dry-run"],
+        "reboot" | "run" | "shutdown" if !has("--dry-run") => &["--dry-run"],
         "post-check" if !has("--timeout") && !has("--from") => &["--timeout", "0s"],
         _ => &[],
     };

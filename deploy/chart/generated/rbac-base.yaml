@@ -132,6 +132,11 @@ rules:
   - apiGroups: [maint.dev]
     resources: [maintenancereports]
     verbs: [delete]
+  # let pods start after a shutdown
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [validatingadmissionpolicybindings]
+    resourceNames: [maint-shutdown]
+    verbs: [get, delete]
   # the command line finds maint's namespace in this binding
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [clusterrolebindings]

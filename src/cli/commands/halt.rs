@@ -97,6 +97,14 @@ pub async fn unhalt(who: &Requester, common: &Common) -> anyhow::Result<Exit> {
         Some(Restriction::Unreadable { .. }) => (None, "resumed; removed an unreadable halt\n".to_owned()),
         None => (None, "resumed; the previous halt state could not be read\n".to_owned()),
     };
+
+    let is_shut_down = session.facts(&[SourceId::ConfigMaps]).await.shutdown(&session.settings).is_set();
+    let text = match is_shut_down {
+        true => {
+            format!("no halt is set, but the cluster is shut down, and no run starts until {}\n", code!("maint start"))
+        }
+        false => text,
+    };
     common.print_result(&text, "Halt", json!({"halt": null, "was": was}))?;
     Ok(Exit::Success)
 }
@@ -122,7 +130,7 @@ async fn write(session: &Session, halt: &mut HaltDocument) -> anyhow::Result<()>
 
 /// Returns `None` if it is unknown whether maint is halted.
 async fn current_halt(session: &Session) -> Option<Restriction<HaltDocument>> {
-    session.facts(&[SourceId::ConfigMaps]).await.halt(&session.settings, session.now()).ok()
+    session.facts(&[SourceId::ConfigMaps]).await.user_halt(&session.settings, session.now()).ok()
 }
 
 /// Whether a run can reach its action after the halt without waiting for a window to open.

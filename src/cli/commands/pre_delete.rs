@@ -63,7 +63,7 @@ impl PreDelete {
 /// Reads the halt and the runs, and performs one step.
 async fn advance(session: &Session, author: &Author) -> anyhow::Result<Progress> {
     let facts = session.facts(&[SourceId::ConfigMaps]).await;
-    let halt = facts.halt(&session.settings, session.now()).map_err(|unknown| anyhow!("{unknown}"))?;
+    let halt = facts.user_halt(&session.settings, session.now()).map_err(|unknown| anyhow!("{unknown}"))?;
     let mut maintenances = Vec::new();
     let mut keep = |page: Vec<Maintenance>| maintenances.extend(page.into_iter().filter(|run| !run::is_complete(run)));
     let malformed = match session.maintenances.visit(None, &mut keep).await {

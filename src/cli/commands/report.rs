@@ -88,6 +88,7 @@ impl Report {
                 (kind, format!("the service has run no post-check; to run one: {}", command!("maint post-check")))
             }
             Ok(kind @ ReportKind::Halt) => (kind, "the service has reported no halt".to_owned()),
+            Ok(kind @ ReportKind::Shutdown) => (kind, "the service has reported no shutdown".to_owned()),
             Ok(kind @ ReportKind::Dns) => (kind, "the service has reported no DNS fault".to_owned()),
             Ok(kind @ ReportKind::Breaker) => (kind, "the service has reported no open circuit breaker".to_owned()),
             Ok(kind @ ReportKind::Forecast) => (

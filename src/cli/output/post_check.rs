@@ -54,6 +54,9 @@ pub struct PostCheckReport {
     /// Sources that this input does not provide. They do not affect the verdict.
     #[serde(rename = "notAsked")]
     pub not_queried: Vec<SkippedSource>,
+    /// The volumes that faulted and the databases that failed over at an unclean stop, as a sentence.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unclean_stop: Option<String>,
 }
 
 const fn is_passing(status: Status) -> bool {
@@ -70,7 +73,7 @@ impl PostCheckReport {
         now: Timestamp,
         generated_at: Timestamp,
     ) -> Self {
-        let PostCheck { verdict, lines, skipped: not_queried } = check;
+        let PostCheck { verdict, lines, skipped: not_queried, damage } = check;
         Self {
             header: Header::new("PostCheckReport", generated_at),
             now,
@@ -79,6 +82,7 @@ impl PostCheckReport {
             nodes,
             waited,
             lines,
+            unclean_stop: damage.describe(usize::MAX),
             not_queried: not_queried
                 .into_iter()
                 .filter_map(|source| SkippedSource::of(source, Moment::Settle))
@@ -108,7 +112,8 @@ impl PostCheckReport {
                 (Status::Pass, "CLEAR", format!("{passed} passed{stable}"))
             }
         };
-        (status, label, summary + &tally.warnings())
+        let unclean_stop = self.unclean_stop.as_ref().map_or_else(String::new, |warning| format!("; {warning}"));
+        (status, label, summary + &tally.warnings() + &unclean_stop)
     }
 
     fn context(&self) -> String {

@@ -481,6 +481,10 @@ macro_rules! reason_table {
         /// A run on a checked node is held.
         RunHeld: Cluster, Perhaps, Protected, [],
             concat!("the run's cause to be fixed, then ", const_code!("maint resume"));
+        /// `maint shutdown` keeps the applications from starting.
+        ClusterShutDown: Cluster, Perhaps, Protected, [], concat!("the nodes to boot, or ", const_code!("maint start"));
+        /// A volume faulted or a database failed over, because nodes went down under running pods.
+        UncleanStop: Cluster, No, Protected, [], "a look at the latest data of the applications";
 
         // Canary (not a gate)
         /// The canary lost too many DNS queries, or ended without a result.

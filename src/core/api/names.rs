@@ -65,6 +65,16 @@ pub const CONTROL_UNHALT_KEY: &str = "unhalt";
 pub const CONTROL_HALT_KEY: &str = "halt";
 /// Key of the document {by, username, at, through} of the last `maint breaker reset` in [`CONTROL_CONFIG_MAP`].
 pub const CONTROL_BREAKER_RESET_KEY: &str = "breaker-reset";
+/// Key of the last `maint shutdown` in [`CONTROL_CONFIG_MAP`], see [`super::Shutdown`].
+pub const CONTROL_SHUTDOWN_KEY: &str = "shutdown";
+/// Key in [`STATE_CONFIG_MAP`] for the start time of the last shutdown that the service has ended.
+pub const STATE_SHUTDOWN_ENDED_KEY: &str = "shutdown-ended";
+/// Key in [`STATE_CONFIG_MAP`] for the workloads that work, see [`super::WorkingRecord`].
+pub const STATE_WORKING_KEY: &str = "working";
+/// The ValidatingAdmissionPolicy that keeps pods from being scheduled during a shutdown, and its binding.
+pub const SHUTDOWN_POLICY: &str = "maint-shutdown";
+/// Annotation of that binding: the start time of its shutdown.
+pub const ANNOTATION_SHUTDOWN: &str = "maint.dev/shutdown";
 /// Start of the keys in [`STATE_CONFIG_MAP`] for the runs that ended recently. The UID of the Maintenance follows.
 pub const STATE_RUN_PREFIX: &str = "run.";
 /// Key in [`STATE_CONFIG_MAP`] for the circuit breaker: {failedRuns, openedAt, countsFrom}.

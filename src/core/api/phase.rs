@@ -158,6 +158,8 @@ names! {
         Repeat = "repeat",
         /// A lasting blocker will keep a node from rebooting in the next window, or has ended.
         Forecast = "forecast",
+        /// The cluster is shut down, or its applications did not start as planned.
+        Shutdown = "shutdown",
     }
 }
 

@@ -168,6 +168,7 @@ pub(super) const RULES: &[Rule] = &[
                 (path(&["kured", "sentinel", "namespace"]), &s.kured.sentinel.namespace),
             ]
             .into_iter()
+            .chain(s.shutdown.spare_namespaces.iter().map(|name| (path(&["shutdown", "spare_namespaces"]), name)))
             .chain(s.trusted_namespaces.iter().map(|name| (path(&["trusted_namespaces"]), name)))
             .filter(|(_, name)| !is_dns_label(name))
             .map(|(path, name)| (path, format!("is `{name}`, which is not a valid namespace")))

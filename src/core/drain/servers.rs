@@ -20,7 +20,8 @@ const SHARE_MANAGER_LABEL: &str = "longhorn.io/share-manager";
 pub(super) fn order(entries: &mut [PodEntry<'_>], facts: &Facts, node: &str) {
     // The positions of a client and its server. They form no cycle.
     let mut ordered: Vec<(usize, usize)> = Vec::new();
-    for (client, server) in pairs(entries, facts, node) {
+    let pods: Vec<&Pod> = entries.iter().map(|entry| entry.pod).collect();
+    for (client, server) in volume_clients(&pods, facts, node) {
         let leaves_first = can_precede(&entries[client], &entries[server]) && !precedes(&ordered, server, client);
         if leaves_first {
             ordered.push((client, server));
@@ -60,9 +61,9 @@ pub(super) fn unknown_clients(view: &DrainView<'_>, pod: &Pod) -> Option<String>
     others.any(|other| !other.placement.claims.is_empty() || !other.volume_servers.is_empty()).then(|| why.clone())
 }
 
-/// The positions of each client and its server.
-fn pairs(entries: &[PodEntry<'_>], facts: &Facts, node: &str) -> BTreeSet<(usize, usize)> {
-    let running = || entries.iter().map(|entry| entry.pod).enumerate().filter(|(_, pod)| !pod.is_finished());
+/// The positions of each client and its server among the pods. The servers are taken to be on the node.
+pub(crate) fn volume_clients(pods: &[&Pod], facts: &Facts, node: &str) -> BTreeSet<(usize, usize)> {
+    let running = || pods.iter().copied().enumerate().filter(|(_, pod)| !pod.is_finished());
     let shares: Vec<(usize, &String)> =
         running().filter_map(|(at, pod)| Some((at, pod.metadata.labels.get(SHARE_MANAGER_LABEL)?))).collect();
     let is_served = |volume: &&PersistentVolume| !volume.servers.is_empty() || !shares.is_empty();
@@ -190,7 +191,7 @@ fn can_precede(client: &PodEntry<'_>, server: &PodEntry<'_>) -> bool {
 }
 
 /// Whether a chain of clients and their servers leads from one pod to another.
-fn precedes(ordered: &[(usize, usize)], from: usize, to: usize) -> bool {
+pub(crate) fn precedes(ordered: &[(usize, usize)], from: usize, to: usize) -> bool {
     let (mut seen, mut open) = (BTreeSet::from([from]), vec![from]);
     while let Some(pod) = open.pop() {
         open.extend(

@@ -88,6 +88,8 @@ pub struct Volume {
     pub current_node: SharedString,
     /// `status.lastDegradedAt`
     pub last_degraded_at: Option<Timestamp>,
+    /// `status.remountRequestedAt`: when Longhorn last attached the volume again after a fault.
+    pub remount_requested_at: Option<Box<Timestamp>>,
     /// `status.switchoverState` (1.12); empty when idle.
     pub switchover_state: SharedString,
     /// `status.shareState` of a shared (rwx) volume: running, starting, stopping, stopped, error or unknown; empty for others.
@@ -151,6 +153,7 @@ impl Source for Volume {
             robustness: status.str("robustness")?.into(),
             current_node: status.shared_str("currentNodeID")?,
             last_degraded_at: status.optional_time("lastDegradedAt")?,
+            remount_requested_at: status.optional_time("remountRequestedAt")?.map(Box::new),
             switchover_state: status.shared_str("switchoverState")?,
             share_state: status.shared_str("shareState")?,
             restore_required: status.bool("restoreRequired")?,

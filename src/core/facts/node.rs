@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Devices, Fields, Item, Listed, LocalImages, Malformed, Metadata, Resources, Shared, TriState};
-use crate::api::{Document, Lenient, Owner, SourceId, names};
+use crate::api::{Document, Lenient, Owner, SourceId, VerifiedBoot, names};
 use crate::config::Settings;
 use crate::meta::selector::LabelSelector;
 
@@ -128,6 +128,11 @@ impl Node {
     /// The owner annotation, if it is present and valid.
     pub fn owner(&self) -> Option<Owner> {
         self.metadata.annotations.get(names::ANNOTATION_OWNER).and_then(|text| Owner::parse(text).ok())
+    }
+
+    /// The boot that a run or a post-check verified last, if the annotation is present and valid.
+    pub fn verified_boot(&self) -> Option<VerifiedBoot> {
+        VerifiedBoot::parse(self.metadata.annotations.get(names::ANNOTATION_PROVEN)?).ok()
     }
 
     /// Taint that accompanies `spec.unschedulable` (node lifecycle controller).

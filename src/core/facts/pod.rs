@@ -67,6 +67,8 @@ pub struct Pod {
     pub conditions: Vec<Condition>,
     /// `status.startTime`, when the kubelet first saw the pod.
     pub started: Option<Timestamp>,
+    /// When the oldest of its running containers started.
+    pub running_since: Option<Timestamp>,
     /// The controlling `ownerReference`; none for a bare pod. A [released](Self::released_hash) pod still has its
     /// ReplicaSet here, without a UID.
     pub controller: Option<OwnerReference>,
@@ -334,6 +336,7 @@ impl Source for Pod {
             phase: status.optional_str("phase")?.unwrap_or_default().into(),
             conditions: Condition::list(&status)?,
             started: status.optional_time("startTime")?,
+            running_since: running_since(&status)?,
             controller: controller(&metadata, &own)?,
             restarts: restarts(&status)?,
             ips: ips(&status)?,
@@ -402,6 +405,14 @@ fn all_servers(spec: &Fields<'_>, test: fn(&Fields<'_>) -> Result<bool, Malforme
 fn restarts(status: &Fields<'_>) -> Result<i64, Malformed> {
     let statuses = status.objects("containerStatuses")?;
     statuses.iter().try_fold(0_i64, |sum, status| Ok(sum.saturating_add(status.i64("restartCount")?)))
+}
+
+fn running_since(status: &Fields<'_>) -> Result<Option<Timestamp>, Malformed> {
+    let mut starts = Vec::new();
+    for container in status.objects("containerStatuses")? {
+        starts.extend(container.object_or_empty("state")?.object_or_empty("running")?.optional_time("startedAt")?);
+    }
+    Ok(starts.into_iter().min())
 }
 
 fn ips(status: &Fields<'_>) -> Result<Vec<String>, Malformed> {

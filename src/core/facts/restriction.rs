@@ -1,9 +1,11 @@
-//! The halt and a node's hold. One that cannot be read never counts as absent.
+//! The halt, the shutdown and a node's hold. One that cannot be read never counts as absent.
 
 use jiff::Timestamp;
 
 use super::{Facts, Item, Malformed, Node};
-use crate::api::{Document, Halt, Hold, UnreadableDocument, is_expired, names};
+use crate::api::{Document, Halt, Hold, Shutdown, UnreadableDocument, is_expired, names};
+use crate::command;
+use crate::command::Command;
 use crate::config::Settings;
 
 /// The state of the halt or of a hold.
@@ -34,6 +36,14 @@ impl<T: Document> Restriction<T> {
         }
     }
 
+    /// The document, also if it has expired.
+    pub const fn document(&self) -> Option<&T> {
+        match self {
+            Self::Active(document) | Self::Expired(document) => Some(document),
+            Self::None | Self::Unreadable { .. } => None,
+        }
+    }
+
     /// Whether it is active or unreadable.
     pub const fn is_set(&self) -> bool {
         matches!(self, Self::Active(_) | Self::Unreadable { .. })
@@ -52,9 +62,39 @@ pub enum UnknownHalt<'a> {
 }
 
 impl Facts {
-    /// The state of the halt.
+    /// The state of the halt that applies: that of a shutdown, or else a user's.
     /// Fails if a halt may be set although none was found.
     pub fn halt(&self, settings: &Settings, now: Timestamp) -> Result<Restriction<Halt>, UnknownHalt<'_>> {
+        match self.shutdown(settings) {
+            Restriction::Active(shutdown) => Ok(Restriction::Active(shutdown.halt())),
+            Restriction::Unreadable { text, error } => Ok(Restriction::Unreadable { text, error }),
+            Restriction::None | Restriction::Expired(_) => self.user_halt(settings, now),
+        }
+    }
+
+    /// The state of the last shutdown, as far as the ConfigMaps were read. It is expired once it has ended.
+    pub fn shutdown(&self, settings: &Settings) -> Restriction<Shutdown> {
+        let text = |map, key| self.config_map(settings, map)?.data.get(key);
+        let Some(stored) = text(names::CONTROL_CONFIG_MAP, names::CONTROL_SHUTDOWN_KEY) else {
+            return Restriction::None;
+        };
+
+        let ended = text(names::STATE_CONFIG_MAP, names::STATE_SHUTDOWN_ENDED_KEY).and_then(|time| time.parse().ok());
+        match Shutdown::parse(stored) {
+            Ok(shutdown) if shutdown.has_ended || ended == Some(shutdown.since) => Restriction::Expired(shutdown),
+            Ok(shutdown) => Restriction::Active(shutdown),
+            Err(error) => Restriction::Unreadable { text: stored.clone(), error },
+        }
+    }
+
+    /// The command that ends the halt that applies.
+    pub fn unhalt_command(&self, settings: &Settings) -> Command {
+        if self.shutdown(settings).is_set() { command!("maint start") } else { command!("maint unhalt") }
+    }
+
+    /// The state of the halt that `maint halt` sets.
+    /// Fails if it may be set although none was found.
+    pub fn user_halt(&self, settings: &Settings, now: Timestamp) -> Result<Restriction<Halt>, UnknownHalt<'_>> {
         let items = self.config_maps.known().ok_or(UnknownHalt::NotListed)?;
         let text =
             self.config_map(settings, names::CONTROL_CONFIG_MAP).and_then(|map| map.data.get(names::CONTROL_HALT_KEY));

@@ -107,7 +107,10 @@ fn check_halt<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     let field = format!("data.{CONTROL_HALT_KEY}");
     let Some(halt) = active(draft, &object, &field, halt) else { return };
     mutant!(IgnoresHalt => return);
-    let end = halt.until.map_or_else(|| format!("until {}", code!("maint unhalt")), |until| format!("until {until}"));
+    let end = halt.until.map_or_else(
+        || format!("until {}", input.facts.unhalt_command(input.settings).code()),
+        |until| format!("until {until}"),
+    );
     let message = format!(
         "{} halted maint at {} {end}: {}; {}",
         halt.author(),

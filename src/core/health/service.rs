@@ -18,7 +18,8 @@ const FIRST_STATUS_SECONDS: i64 = MINUTE;
 
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     let mut problems: Vec<Problem> = input.facts.maintenance_reports.valid().filter_map(failed_check).collect();
-    if let Ok(Restriction::Active(halt)) = input.facts.halt(input.settings, input.now) {
+    problems.extend(shut_down(input));
+    if let Ok(Restriction::Active(halt)) = input.facts.user_halt(input.settings, input.now) {
         let summary = format!("HALTED by {}: {}", halt.author(), halt.reason);
         let next = NextStep::optional("To continue", command!("maint unhalt"));
         let until = halt.until.map(|until| format!("until {until}")).unwrap_or_default();
@@ -37,6 +38,15 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     problems
 }
 
+fn shut_down(input: &HealthInput<'_>) -> Option<Problem> {
+    let Restriction::Active(shutdown) = input.facts.shutdown(input.settings) else { return None };
+    let summary = format!("SHUT DOWN by {}: applications may not start", shutdown.author());
+    let next = NextStep::required("To start them now", command!("maint start"));
+
+    let problem = Problem::new(ProblemKind::ShutDown, Level::Broken, summary, next).since(Some(shutdown.since));
+    Some(problem.detail(format!("without maint: {}", crate::shutdown::policy::lift_command())))
+}
+
 /// Why the halt cannot be read, if so. maint then acts as if it were halted.
 pub(super) fn halt_error(input: &HealthInput<'_>) -> Option<String> {
     match input.facts.halt(input.settings, input.now) {
@@ -44,7 +54,7 @@ pub(super) fn halt_error(input: &HealthInput<'_>) -> Option<String> {
             let (namespace, name) = (&input.settings.namespace, names::CONTROL_CONFIG_MAP);
             Some(format!(
                 "halt: ConfigMap {namespace}/{name} {error}; treated as halted until {}",
-                code!("maint unhalt")
+                input.facts.unhalt_command(input.settings).code()
             ))
         }
         Ok(_) => None,

@@ -156,9 +156,10 @@ fn check_halt(query: &KuredQuery<'_>) -> Result<(), QueryDecision> {
     Err(match query.facts.halt(query.settings, query.now) {
         Ok(Restriction::None | Restriction::Expired(_)) => return Ok(()),
         Ok(Restriction::Active(halt)) => QueryDecision::deny(format!("halted by {}: {}", halt.author(), halt.reason)),
-        Ok(Restriction::Unreadable { error, .. }) => {
-            QueryDecision::error(format!("ConfigMap {CONTROL_CONFIG_MAP}: halt {error}; run {}", code!("maint unhalt")))
-        }
+        Ok(Restriction::Unreadable { error, .. }) => QueryDecision::error(format!(
+            "ConfigMap {CONTROL_CONFIG_MAP}: halt {error}; run {}",
+            query.facts.unhalt_command(query.settings).code()
+        )),
         Err(UnknownHalt::Malformed(malformed)) => QueryDecision::error(malformed.to_string()),
         Err(unknown) => QueryDecision::error(unknown.to_string()),
     })

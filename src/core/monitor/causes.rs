@@ -7,13 +7,14 @@ use jiff::Timestamp;
 use super::boots::Boots;
 use super::outages::Outages;
 use super::reboots::{self, KuredLocks, Reboot};
-use super::{Input, reports};
+use super::{Input, reports, shutdown};
 use crate::api::names::ANNOTATION_PROVEN;
 use crate::api::{CheckStatus, Phase, ReportKind, after};
 use crate::facts::{MaintenanceSummary, Node};
 use crate::matrix::Readiness;
 use crate::post_check::SHOWN;
 use crate::run::is_verified;
+use crate::shutdown::release;
 
 /// Nodes and Maintenances are read concurrently. For this many seconds, a Maintenance may show success before its Node
 /// shows the annotation.
@@ -30,20 +31,22 @@ pub(super) struct Causes<'a> {
     pub new: Vec<&'a Node>,
     /// API servers that were down and are ready again.
     pub servers: Vec<&'a str>,
+    /// Whether a shutdown has ended.
+    pub after_shutdown: bool,
     /// Whether `booted` and `new` include every node that is not ignored.
     every_node: bool,
 }
 
 impl Causes<'_> {
-    /// Whether a node or an API server went down and returned.
+    /// Whether a node, an API server or the applications went down and returned.
     pub(super) fn has_restart(&self) -> bool {
-        !self.booted.is_empty() || !self.servers.is_empty()
+        self.after_shutdown || !self.booted.is_empty() || !self.servers.is_empty()
     }
 
     /// Whether all nodes must be checked. A worker's boot affects only its own paths, but an API server's start affects
     /// the paths to every node.
     pub(super) fn affects_all_nodes(&self) -> bool {
-        self.every_node || !self.servers.is_empty() || self.nodes().any(Node::is_control_plane)
+        self.after_shutdown || self.every_node || !self.servers.is_empty() || self.nodes().any(Node::is_control_plane)
     }
 
     /// Whether maint was just installed in a cluster whose nodes have all been Ready for longer than a post-check of
@@ -62,6 +65,9 @@ impl Causes<'_> {
 
     /// Describes the causes, and the reboots outside maint that `check` has recorded. Empty if there are none.
     pub(super) fn describe(&self, check: &CheckStatus) -> String {
+        if check.after_shutdown && check.rebooted.is_empty() {
+            return "the end of a shutdown".to_owned();
+        }
         if self.every_node && self.new.is_empty() && check.rebooted_by_kured.is_empty() {
             return "every node booted".to_owned();
         }
@@ -91,8 +97,9 @@ pub(super) fn find<'a>(input: &Input<'a>, outages: &mut Outages, locks: &KuredLo
         return Causes::default();
     }
     outages.observe(input.facts, input.now);
+    let after_shutdown = shutdown::has_just_ended(input);
     if input.facts.maintenances.known().is_none() {
-        return Causes::default();
+        return Causes { after_shutdown, ..Causes::default() };
     }
     let checks = reports::of_kind(input.reports, ReportKind::PostCheck);
     let known =
@@ -125,10 +132,17 @@ pub(super) fn find<'a>(input: &Input<'a>, outages: &mut Outages, locks: &KuredLo
         runs.entry(&run.node_name).or_default().push(run);
     }
     let runs_of = |node: &Node| runs.get(node.metadata.name.as_str()).map_or(&[][..], Vec::as_slice);
-    let outside =
-        booted.iter().copied().filter_map(|node| reboots::outside_maint(node, runs_of(node), locks)).collect();
+    let unplanned = booted.iter().copied().filter(|node| !follows_shutdown(node, input));
+    let outside = unplanned.filter_map(|node| reboots::outside_maint(node, runs_of(node), locks)).collect();
     let due = booted.len() + new.len();
-    Causes { booted, outside, new, servers, every_node: due > 0 && due == counted().count() }
+    Causes { booted, outside, new, servers, after_shutdown, every_node: due > 0 && due == counted().count() }
+}
+
+/// Whether no boot of the node has been verified since the last shutdown.
+fn follows_shutdown(node: &Node, input: &Input<'_>) -> bool {
+    input.facts.shutdown(input.settings).document().is_some_and(|shutdown| {
+        release::has_booted(shutdown, node) && node.verified_boot().is_none_or(|verified| verified.at < shutdown.since)
+    })
 }
 
 /// When a run last succeeded, by node.

@@ -14,7 +14,7 @@ use crate::text::duration;
 /// The update of the halt's report, if the halt has started, changed or ended.
 pub(super) fn step(input: &Input<'_>) -> Option<Update> {
     // A halt that may exist is neither announced nor ended.
-    match input.facts.halt(input.settings, input.now).ok()? {
+    match input.facts.user_halt(input.settings, input.now).ok()? {
         Restriction::Expired(_) => ended(input, |_| "the halt expired".to_owned()),
         Restriction::Active(halt) => started(input, &Ok(halt)),
         Restriction::Unreadable { error, .. } => started(input, &Err(error)),

@@ -8,7 +8,9 @@ use super::causes::Causes;
 use super::reports::{self, Update, acceptance, is_failed};
 use super::{Input, reboots, sweep};
 use crate::api::v1alpha1::{EvidenceStatus, FindingStatus, OutboxEntry, RemediationStatus};
-use crate::api::{CheckStatus, GateId, MessageKind, NextStep, Policy, ReportKind, SelfResolving, Time, Verdict, after};
+use crate::api::{
+    Attention, CheckStatus, GateId, MessageKind, NextStep, Policy, ReportKind, SelfResolving, Time, Verdict, after,
+};
 use crate::command;
 use crate::config::Severity;
 use crate::kured::{Gating, gating};
@@ -65,6 +67,10 @@ fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Op
     let mut check = before.unwrap_or_default();
     let was_routine = check.routine;
     reboots::record(&mut check, &causes.outside);
+    if causes.after_shutdown {
+        // The time that an earlier round had left ran out while the cluster was off.
+        (check.after_shutdown, check.deadline) = (true, None);
+    }
     let cause = Some(causes.describe(&check)).filter(|sentence| !sentence.is_empty());
     // A report without a cause was created by a user, or by a leader that died between its two writes.
     check.all_nodes |= causes.affects_all_nodes() || (check.round == 0 && report.metadata.uid.is_some());
@@ -102,7 +108,7 @@ fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckStatus, hea
         check.findings.clone_from(&findings);
     }
     if found.verdict != Verdict::Clear {
-        handle_failure(input, update, check, found.verdict, &findings);
+        handle_failure(input, update, check, &found, &findings);
         return None;
     }
     let (since, settle) = (healthy_since.unwrap_or(input.now).min(input.now), input.settings.run.settle_for_seconds);
@@ -117,10 +123,18 @@ fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckStatus, hea
     update.1.verdict = Verdict::Clear.to_string();
     let period = crate::text::duration(settle);
     update.1.message = format!("post-check ({}): all checks passed for {period}{paths}", check.cause);
+    update.1.message.extend(found.damage.headline().map(|warning| format!("; {warning}")));
     (check.findings, check.deadline) = (findings, None);
     if !check.routine || !update.1.outbox.is_empty() {
         let had_failed = !update.1.outbox.is_empty();
-        let passed = Notification::new(MessageKind::PostCheck, Severity::Info, headline("post-check passed", check))
+        let headline = headline("post-check passed", check, &found);
+        let passed = match found.damage.headline() {
+            Some(_) => Notification::new(MessageKind::PostCheck, Severity::Warning, headline)
+                .needs_action(true)
+                .attention(Attention::Tomorrow),
+            None => Notification::new(MessageKind::PostCheck, Severity::Info, headline),
+        };
+        let passed = passed
             .lines(had_failed.then(|| "resolved: the post-check had failed".to_owned()))
             .line(format!("trigger: {}", check.cause))
             .line(format!("all checks passed for {period}{paths}"))
@@ -130,9 +144,11 @@ fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckStatus, hea
     None
 }
 
-/// The result, followed by the reboots outside maint.
-fn headline(result: &str, check: &CheckStatus) -> String {
-    reboots::headline(check).map_or_else(|| result.to_owned(), |reboots| format!("{result}; {reboots}"))
+/// The result, followed by what an unclean stop has done and by the cause of the boots.
+fn headline(result: &str, check: &CheckStatus, found: &PostCheck) -> String {
+    let started = check.after_shutdown.then(|| "the shutdown has ended".to_owned());
+    let parts = [Some(result.to_owned()), found.damage.headline(), started, reboots::headline(check)];
+    parts.into_iter().flatten().collect::<Vec<_>>().join("; ")
 }
 
 /// Adds the remedy if kured rebooted a node and can do so again.
@@ -161,9 +177,10 @@ fn handle_failure(
     input: &Input<'_>,
     update: &mut Update,
     check: &mut CheckStatus,
-    verdict: Verdict,
+    found: &PostCheck,
     all: &[FindingStatus],
 ) {
+    let verdict = found.verdict;
     let failures: Vec<&FindingStatus> = all.iter().filter(|finding| finding.blocks()).collect();
     let worst = failures.first().map_or_else(String::new, |failure| format!("{} ({})", failure.gate, failure.reason));
     let was_failed = is_failed(&update.1);
@@ -186,11 +203,14 @@ fn handle_failure(
     }
     let severity = if blocks_runs && verdict == Verdict::Blocked { Severity::Critical } else { Severity::Warning };
     let gate = failures.first().map_or("", |failure| failure.gate.as_str());
-    let failed =
-        Notification::new(MessageKind::PostCheck, severity, headline(&format!("post-check {how}: {gate}"), check))
-            .line(format!("trigger: {}", check.cause))
-            .line(format!("maint restarted nothing{meanwhile}"))
-            .needs_action(acceptance(&update.0).is_none());
+    let failed = Notification::new(
+        MessageKind::PostCheck,
+        severity,
+        headline(&format!("post-check {how}: {gate}"), check, found),
+    )
+    .line(format!("trigger: {}", check.cause))
+    .line(format!("maint restarted nothing{meanwhile}"))
+    .needs_action(acceptance(&update.0).is_none());
     let failed = reports::with_failures(failed, update, &failures);
     reports::notify_failure(update, failed, is_new, input);
 }

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::Input;
-use crate::api::names::ANNOTATION_PROVEN;
-use crate::api::{CheckStatus, Document as _, VerifiedBoot};
+use crate::api::CheckStatus;
 use crate::facts::{MaintenanceSummary, Node};
 use crate::kured::NodeLocks;
 use crate::post_check::SHOWN;
@@ -37,7 +36,7 @@ impl KuredLocks {
     fn explains(&self, node: &Node) -> bool {
         let name = &node.metadata.name;
         let taken = self.current.get(name).or_else(|| self.previous.get(name));
-        taken.is_some_and(|taken| verified(node).is_none_or(|boot| boot.at < *taken))
+        taken.is_some_and(|taken| node.verified_boot().is_none_or(|boot| boot.at < *taken))
     }
 }
 
@@ -47,17 +46,13 @@ pub(super) struct Reboot<'a> {
     by_kured: bool,
 }
 
-fn verified(node: &Node) -> Option<VerifiedBoot> {
-    VerifiedBoot::parse(node.metadata.annotations.get(ANNOTATION_PROVEN)?).ok()
-}
-
 /// Describes the node's current boot, unless a run may have caused it and then ended without verifying it.
 pub(super) fn outside_maint<'a>(
     node: &'a Node,
     runs: &[&MaintenanceSummary],
     locks: &KuredLocks,
 ) -> Option<Reboot<'a>> {
-    let last_verified = verified(node);
+    let last_verified = node.verified_boot();
     let may_be_cause = |run: &&MaintenanceSummary| {
         let reboot = &run.reboot;
         let is_next_boot = last_verified.as_ref().is_none_or(|boot| boot.boot_id == reboot.boot_id_before);

@@ -11,13 +11,14 @@ use crate::command;
 use crate::notification::{self, Notification};
 
 /// The kinds of report that the monitor writes.
-const KINDS: [ReportKind; 6] = [
+const KINDS: [ReportKind; 7] = [
     ReportKind::PostCheck,
     ReportKind::Sweep,
     ReportKind::Halt,
     ReportKind::Dns,
     ReportKind::Breaker,
     ReportKind::Forecast,
+    ReportKind::Shutdown,
 ];
 /// Number of clear reports to retain per kind. A cluster with node churn creates one every few minutes.
 const MAX_RETAINED: usize = 20;
@@ -80,6 +81,12 @@ pub(super) fn name_after((report, _): &mut Update, kind: ReportKind, since: Time
     if report.metadata.uid.is_none() && input.reports.iter().all(|report| report.metadata.name != name) {
         report.metadata.name = name;
     }
+}
+
+/// The updates that change a status, ready to be written.
+pub(super) fn changed(input: &Input<'_>, updates: impl IntoIterator<Item = Option<Update>>) -> Vec<Update> {
+    let changed = updates.into_iter().flatten().filter(|(report, status)| report.status.as_ref() != Some(status));
+    changed.map(|(report, status)| (report, stamp_status(status, input))).collect()
 }
 
 pub(super) fn stamp_status(status: MaintenanceReportStatus, input: &Input<'_>) -> MaintenanceReportStatus {

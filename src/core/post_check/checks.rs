@@ -1,11 +1,13 @@
-//! The additional checks that are not gates: named nodes, DaemonSets, clocks and boots.
+//! The additional checks that are not gates: the shutdown, named nodes, DaemonSets, clocks and boots.
 
+use super::boot::{BootTimes, is_ready_in_this_boot};
 use super::onset::{self, Onset};
 use super::{PassResult, PostCheckInput};
-use crate::api::names::ANNOTATION_PROVEN;
+use crate::api::names::{ANNOTATION_PROVEN, CONTROL_CONFIG_MAP, CONTROL_SHUTDOWN_KEY};
 use crate::api::{Evidence, Policy, Reason, SourceId, Status, VerifiedBoot};
-use crate::facts::{DaemonSet, Lease, Node};
-use crate::gates::reading::{document, required};
+use crate::code;
+use crate::facts::{DaemonSet, Facts, Lease, Node, Restriction};
+use crate::gates::reading::{document, require_readable, required};
 use crate::gates::{Draft, GateInput, Problem, clocks as compared, nodes as nodes_of};
 
 /// Maximum number of names in a message.
@@ -23,6 +25,29 @@ pub(super) fn checked_nodes<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>)
 pub(super) fn severity(input: &GateInput<'_>) -> Status {
     let policy = crate::gates::spec_of(crate::api::GateId::Workloads).map(|gate| gate.policy(input.settings));
     if policy == Some(Policy::Require) { Status::Block } else { Status::Warn }
+}
+
+/// Checks that no shutdown keeps the applications from starting.
+pub(super) fn shutdown<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
+    // Dumps need not have maint's ConfigMaps.
+    require_readable(draft, SourceId::ConfigMaps, &input.facts.config_maps);
+    let (object, field) = (format!("ConfigMap {CONTROL_CONFIG_MAP}"), format!("data.{CONTROL_SHUTDOWN_KEY}"));
+    let evidence = |value: &str| Evidence::new(&object, &field, value, "absent or ended");
+    let start = code!("maint start");
+
+    match input.facts.shutdown(input.settings) {
+        Restriction::Active(shutdown) => {
+            let message =
+                format!("{} has shut the cluster down; {start} lets its applications start now", shutdown.author());
+            draft.push(Problem::block(Reason::ClusterShutDown, message, evidence("active")).since(shutdown.since));
+        }
+        Restriction::Unreadable { error, .. } => {
+            let message = format!("the cluster may be shut down: {field} {error}; {start} removes it");
+            draft.unknown(Reason::ObservationMalformed, message, evidence("unreadable"));
+        }
+        Restriction::None | Restriction::Expired(_) => {}
+    }
+    "the cluster is not known to be shut down".to_owned().into()
 }
 
 /// Checks that the named nodes exist and that the cluster has at least one node.
@@ -66,10 +91,12 @@ pub(super) fn daemon_sets<'a>(
     // Each ignored node that is not Ready excuses one missing pod per DaemonSet. The counts allow no finer check.
     let is_away = |node: &&Node| !node.is_ready() && node.is_ignored(input.settings);
     let excused = i64::try_from(request.facts.nodes.valid().filter(is_away).count()).unwrap_or(0);
+    let boots = BootTimes::of(request.facts);
     for set in &all {
+        let set = &DaemonSet { ready: ready_pods(set, request.facts), ..(*set).clone() };
         let is_unrelated = set.lacks_pods() && set.metadata.namespace != input.settings.longhorn.namespace;
         let onsets = if is_unrelated {
-            onset::of_daemon_set(request.facts, input.settings, set, request.now)
+            onset::of_daemon_set(request.facts, &boots, input.settings, set, request.now)
         } else {
             Vec::new()
         };
@@ -85,6 +112,14 @@ pub(super) fn daemon_sets<'a>(
     let pods: i64 = all.iter().map(|set| set.ready).sum();
     let (sets, pods) = (crate::text::count(all.len(), "DaemonSet"), crate::text::count(pods, "pod"));
     format!("{sets} Ready on every scheduled node ({pods})").into()
+}
+
+/// The status of a DaemonSet lags behind its pods, so it never outweighs one that is not Ready in this boot.
+fn ready_pods(set: &DaemonSet, facts: &Facts) -> i64 {
+    let pods = set.pods_by_node(facts.workload_pods.valid());
+    let listed = i64::try_from(pods.len()).unwrap_or(i64::MAX);
+    let unready: i64 = pods.values().map(|pod| i64::from(!is_ready_in_this_boot(pod, facts))).sum();
+    set.ready.min(listed.max(set.ready) - unready)
 }
 
 fn daemon_set(draft: &mut Draft<'_>, set: &DaemonSet, severity: Status, note: &str) {

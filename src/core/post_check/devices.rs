@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::boot::BootTimes;
 use super::{PassResult, PostCheckInput, SHOWN, checks, onset};
 use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::{Constraints, MaintenanceSummary, Node, Pod, PodPhase, Taints};
@@ -15,7 +16,7 @@ pub(super) fn devices<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: 
     let Some(mut nodes) = checks::checked_nodes(draft, input) else { return String::new().into() };
     nodes.retain(|node| node.is_ready());
     require_readable(draft, SourceId::Maintenances, &input.facts.maintenances);
-    let runs = last_runs(input);
+    let (runs, boots) = (last_runs(input), BootTimes::of(input.facts));
     let zeroes = nodes.iter().flat_map(|node| node.devices.listed()).filter(|device| device.allocatable == 0);
     let zeroes: BTreeSet<&str> = zeroes.map(|device| device.name.as_str()).collect();
     // The pod can be much older than the boot, because the node can have been down for any length of time.
@@ -25,7 +26,7 @@ pub(super) fn devices<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: 
         !pod.devices.is_empty()
             && !pod.is_ready()
             && (pod.phase == PodPhase::Pending || pod.phase == PodPhase::Running || onset::is_rejected(pod))
-            && (may_wait_for_node(pod) || !onset::is_unrelated(input.facts, pod, input.now))
+            && (may_wait_for_node(pod) || !onset::is_unrelated(input.facts, &boots, pod, input.now))
     };
     // Check `pods` reports a failure to read them.
     let waiting: Vec<&Pod> = input.facts.workload_pods.valid().filter(is_waiting).collect();

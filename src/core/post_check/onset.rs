@@ -1,9 +1,10 @@
 //! Tells pods that a boot broke from those that were failing regardless of it.
 //!
-//! The API has no boot time, so the time at which a node became Ready stands in for it.
+//! This is an estimate from the times in their statuses, for the workloads of which there is no record.
 
 use jiff::Timestamp;
 
+use super::boot::BootTimes;
 use crate::config::Settings;
 use crate::facts::{DaemonSet, Facts, Metadata, Node, Pod, PodPhase, TriState};
 
@@ -44,9 +45,9 @@ pub(super) enum Onset {
 pub(super) const UNKNOWN: &str = "whether this predates the last boot is unknown";
 
 /// Relates a pod that is not Ready to the last boot of this node.
-pub(super) fn at(node: &Node, pod: &Pod, now: Timestamp) -> Onset {
+pub(super) fn at(boots: &BootTimes<'_>, node: &Node, pod: &Pod, now: Timestamp) -> Onset {
     // A pod that has ended does not say when the kubelet rejected it.
-    let Some(booted) = booted(node).filter(|_| !pod.is_finished()) else { return Onset::Unknown };
+    let Some(booted) = boots.get(node).filter(|_| !pod.is_finished()) else { return Onset::Unknown };
     let minutes = now.duration_since(booted).as_mins().max(0);
     // A crashing container without a readiness probe is briefly Ready after each restart, which resets the time.
     if pod.restarts > OLD_RESTARTS + minutes {
@@ -71,9 +72,9 @@ pub(super) fn at(node: &Node, pod: &Pod, now: Timestamp) -> Onset {
 
 /// Whether no boot explains why the pod is not Ready. An unscheduled pod may be waiting for any node that it names, or
 /// for any node at all.
-pub(super) fn is_unrelated(facts: &Facts, pod: &Pod, now: Timestamp) -> bool {
+pub(super) fn is_unrelated(facts: &Facts, boots: &BootTimes<'_>, pod: &Pod, now: Timestamp) -> bool {
     let named = if pod.node_name.is_some() { pod.node_name.as_slice() } else { pod.placement.pinned_to.as_slice() };
-    let is_old = |node: &Node| at(node, pod, now) == Onset::Unrelated;
+    let is_old = |node: &Node| at(boots, node, pod, now) == Onset::Unrelated;
     match named {
         [] => facts.nodes.valid().filter(|node| node.is_ready()).all(is_old),
         names => names.iter().all(|name| facts.nodes.named(name).is_some_and(is_old)),
@@ -81,14 +82,14 @@ pub(super) fn is_unrelated(facts: &Facts, pod: &Pod, now: Timestamp) -> bool {
 }
 
 /// Whether `successor` has failed since the boot of a node that had `pod` before, and has rejected it.
-pub(super) fn was_lost_at(node: &Node, pod: &Pod, successor: &Pod) -> bool {
+pub(super) fn was_lost_at(boots: &BootTimes<'_>, node: &Node, pod: &Pod, successor: &Pod) -> bool {
     let is_at = |booted| predates(pod, booted) && successor.metadata.created.is_some_and(|at| is_near(at, booted));
-    is_rejected(pod) && booted(node).is_some_and(|booted| is_at(booted) && !is_from_other_shutdown(pod, booted))
+    is_rejected(pod) && boots.get(node).is_some_and(|booted| is_at(booted) && !is_from_other_shutdown(pod, booted))
 }
 
 /// Whether the pod was created at this node's boot and has never been Ready, while its Deployment was available with
 /// the same template until then. A pod that was Ready for a moment has reset the time of the Deployment's condition.
-pub(super) fn has_not_started_since(facts: &Facts, node: &Node, pod: &Pod) -> bool {
+pub(super) fn has_not_started_since(facts: &Facts, boots: &BootTimes<'_>, node: &Node, pod: &Pod) -> bool {
     let is_named = |metadata: &Metadata, name: Option<&str>| {
         metadata.namespace == pod.metadata.namespace && Some(metadata.name.as_str()) == name
     };
@@ -96,7 +97,7 @@ pub(super) fn has_not_started_since(facts: &Facts, node: &Node, pod: &Pod) -> bo
     let template = facts.replica_sets.valid().find(|set| is_named(&set.metadata, owner));
     let deployment = facts.workload_deployments.valid().find(|found| is_named(&found.metadata, pod.deployment()));
     let (Some(booted), Some(created), Some(rolled_out), Some(since)) = (
-        booted(node),
+        boots.get(node),
         pod.metadata.created,
         template.and_then(|set| set.metadata.created),
         deployment.and_then(|deployment| deployment.unavailable_since),
@@ -112,20 +113,35 @@ pub(super) fn has_not_started_since(facts: &Facts, node: &Node, pod: &Pod) -> bo
 /// Whether a shutdown ended the pod, and nothing shows that it was the one before this boot. The times of a pod that
 /// was rejected at admission say nothing, because its containers can have finished long before.
 fn is_from_other_shutdown(pod: &Pod, booted: Timestamp) -> bool {
+    was_shut_down(pod) && !was_shut_down_before(pod, booted)
+}
+
+fn was_shut_down(pod: &Pod) -> bool {
+    let cause = pod.diagnosis.as_ref().and_then(|diagnosis| diagnosis.ended.as_ref());
+    cause.is_some_and(|cause| SHUTDOWN_REASONS.contains(&cause.reason.as_str()))
+}
+
+/// Whether the kubelet ended the pod at the shutdown before this boot.
+pub(super) fn was_shut_down_before(pod: &Pod, booted: Timestamp) -> bool {
     let is_before = |at: Timestamp| (-OLD_SECONDS..=AFTER_BOOT_SECONDS).contains(&at.duration_since(booted).as_secs());
-    pod.diagnosis.as_ref().is_some_and(|diagnosis| {
-        diagnosis.ended.as_ref().is_some_and(|cause| SHUTDOWN_REASONS.contains(&cause.reason.as_str()))
-            && !diagnosis.ended_at.or_else(|| failing_since(pod)).is_some_and(is_before)
-    })
+    let ended = pod.diagnosis.as_ref().and_then(|diagnosis| diagnosis.ended_at);
+    was_shut_down(pod) && ended.or_else(|| failing_since(pod)).is_some_and(is_before)
 }
 
 /// Whether the node's boot is old, and another checked node has booted since, rather than with it. What such a
 /// boot broke only warns.
-pub(super) fn is_superseded(facts: &Facts, settings: &Settings, node: &Node, now: Timestamp) -> bool {
-    let mut boots = facts.nodes.valid().filter(|other| !other.is_ignored(settings)).filter_map(booted);
-    booted(node).is_some_and(|at| {
+pub(super) fn is_superseded(
+    facts: &Facts,
+    boots: &BootTimes<'_>,
+    settings: &Settings,
+    node: &Node,
+    now: Timestamp,
+) -> bool {
+    let mut others =
+        facts.nodes.valid().filter(|other| !other.is_ignored(settings)).filter_map(|other| boots.get(other));
+    boots.get(node).is_some_and(|at| {
         now.duration_since(at).as_secs() > OLD_SECONDS
-            && boots.any(|other| other.duration_since(at).as_secs() > AFTER_BOOT_SECONDS)
+            && others.any(|other| other.duration_since(at).as_secs() > AFTER_BOOT_SECONDS)
     })
 }
 
@@ -138,7 +154,13 @@ pub(super) fn is_rejected(pod: &Pod) -> bool {
 }
 
 /// The onset of each failing pod of a DaemonSet.
-pub(super) fn of_daemon_set(facts: &Facts, settings: &Settings, set: &DaemonSet, now: Timestamp) -> Vec<Onset> {
+pub(super) fn of_daemon_set(
+    facts: &Facts,
+    boots: &BootTimes<'_>,
+    settings: &Settings,
+    set: &DaemonSet,
+    now: Timestamp,
+) -> Vec<Onset> {
     let has_never_run = |pod: &Pod| {
         let created = pod.metadata.created.zip(set.metadata.created);
         pod.unschedulable().is_some()
@@ -147,19 +169,15 @@ pub(super) fn of_daemon_set(facts: &Facts, settings: &Settings, set: &DaemonSet,
     let failing = set.pods_by_node(facts.daemon_pods.valid()).into_iter().filter(|(_, pod)| !pod.is_ready());
     let onset = |(name, pod): (&str, &Pod)| {
         let node = facts.nodes.named(name).filter(|node| node.is_ready())?;
-        let is_old =
-            booted(node).is_some_and(|at| has_failed_near(pod, at)) && is_superseded(facts, settings, node, now);
-        Some(match at(node, pod, now) {
+        let is_old = boots.get(node).is_some_and(|at| has_failed_near(pod, at))
+            && is_superseded(facts, boots, settings, node, now);
+        Some(match at(boots, node, pod, now) {
             _ if has_never_run(pod) => Onset::Unrelated,
             Onset::AtBoot | Onset::Unknown if is_old => Onset::MayBeOld,
             onset => onset,
         })
     };
     failing.filter_map(onset).collect()
-}
-
-fn booted(node: &Node) -> Option<Timestamp> {
-    node.condition("Ready").filter(|_| node.is_ready())?.last_transition
 }
 
 fn is_near(time: Timestamp, booted: Timestamp) -> bool {

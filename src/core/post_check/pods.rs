@@ -1,13 +1,15 @@
 //! Check `pods`: the workloads and the pods without a controller have survived the boots.
 //!
-//! A workload that a boot has broken blocks. One that was failing regardless of it is only named, and any other that
-//! lacks Ready pods warns. DaemonSets and static pods have their own checks.
+//! A workload blocks if it worked before a boot and does not now, according to a record or to the times of its pods. One
+//! that was failing regardless of the boot is only named, and any other that lacks Ready pods warns.
+//! DaemonSets and static pods have their own checks.
 
 use std::collections::BTreeMap;
 
+use super::boot::{BootTimes, is_outdated};
 use super::onset::{self, Onset};
-use super::{PassResult, PostCheckInput, SHOWN, checks};
-use crate::api::{Evidence, Reason, SourceId, Status};
+use super::{PassResult, PostCheckInput, SHOWN, checks, record};
+use crate::api::{Evidence, Reason, SourceId, Status, WorkingPods};
 use crate::facts::{Facts, Node, Pod};
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::reading::require_readable;
@@ -15,6 +17,12 @@ use crate::gates::recovery::{self, Key, Workload};
 use crate::gates::{Draft, GateInput, Problem};
 use crate::text::{count, list};
 use crate::working::{is_live, is_working};
+
+/// What is known of the time before the boots.
+struct Before<'a> {
+    boots: BootTimes<'a>,
+    record: Option<WorkingPods>,
+}
 
 pub(super) fn pods<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
     if checks::checked_nodes(draft, input).is_none() {
@@ -26,23 +34,15 @@ pub(super) fn pods<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inpu
     require_readable(draft, SourceId::WorkloadDeployments, &input.facts.workload_deployments);
     let read = if request.is_dump { read_dump(draft, input) } else { recovery::read(draft, input) };
     let Some(workloads) = read else { return String::new().into() };
-    let controlled = workloads
-        .into_iter()
-        .map(|((namespace, kind, name), workload)| (format!("{kind} {namespace}/{name}"), workload));
-    let is_bare = |pod: &&Pod| pod.controller.is_none() && !pod.mirror && pod.restarts_always && !pod.is_terminating();
-    let bare = input.facts.workload_pods.valid().filter(is_bare);
-    let bare = bare.filter(|pod| !pod.is_finished() || onset::is_rejected(pod)).map(|pod| {
-        (
-            format!("Pod {}", pod.metadata.full_name()),
-            Workload { pods: vec![pod], desired: Some(1), create_failure: None },
-        )
-    });
+
+    let before = Before { boots: BootTimes::of(input.facts), record: record::before_boot(input.facts, input.settings) };
     let mut excused = Vec::new();
-    for (object, workload) in controlled.chain(bare) {
-        if is_excused(draft, input, &object, &workload) {
+    for (object, workload) in with_bare_pods(workloads, input.facts) {
+        if is_excused(draft, input, &before, &object, &workload) {
             excused.push(object);
         }
     }
+
     let has_controllers = input.facts.replica_sets.known().is_some() && input.facts.stateful_sets.known().is_some();
     let note =
         if has_controllers { "" } else { "; only existing pods were checked, because the dump lacks controllers" };
@@ -54,6 +54,33 @@ pub(super) fn pods<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inpu
         }
     }
     .into()
+}
+
+/// Counts the working pods of all workloads for a record. `None` if they could not be read, as in a large cluster.
+pub(super) fn count_working<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<WorkingPods> {
+    let workloads = recovery::read(draft, input).filter(|_| is_small_cluster(input.facts, input.settings))?;
+    let count = |(object, workload): (String, Workload<'_>)| {
+        let working = workload.count(|pod| is_working(pod, input.now));
+        (object, working.min(workload.desired.unwrap_or(working)))
+    };
+    Some(WorkingPods::new(with_bare_pods(workloads, input.facts).map(count)))
+}
+
+/// Names the workloads, and adds each long-running pod without a controller as one.
+fn with_bare_pods<'a>(
+    workloads: BTreeMap<Key<'a>, Workload<'a>>,
+    facts: &'a Facts,
+) -> impl Iterator<Item = (String, Workload<'a>)> {
+    let controlled = workloads
+        .into_iter()
+        .map(|((namespace, kind, name), workload)| (format!("{kind} {namespace}/{name}"), workload));
+
+    let is_bare = |pod: &&Pod| pod.controller.is_none() && !pod.mirror && pod.restarts_always && !pod.is_terminating();
+    let bare = facts.workload_pods.valid().filter(is_bare).filter(|pod| !pod.is_finished() || onset::is_rejected(pod));
+    controlled.chain(bare.map(|pod| {
+        let workload = Workload { pods: vec![pod], desired: Some(1), create_failure: None };
+        (format!("Pod {}", pod.metadata.full_name()), workload)
+    }))
 }
 
 /// Reads the workloads of a dump, which need not have their controllers or all pods.
@@ -71,45 +98,80 @@ fn read_dump<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTre
 }
 
 /// Reports a workload that lacks Ready pods. Returns true instead if that is not due to the boot of a checked node.
-fn is_excused(draft: &mut Draft<'_>, input: &GateInput<'_>, object: &str, workload: &Workload<'_>) -> bool {
-    let works = |pod: &Pod| is_working(pod, input.now);
+fn is_excused(
+    draft: &mut Draft<'_>,
+    input: &GateInput<'_>,
+    before: &Before<'_>,
+    object: &str,
+    workload: &Workload<'_>,
+) -> bool {
+    let (facts, boots) = (input.facts, &before.boots);
+    let works = |pod: &Pod| is_working(pod, input.now) && !is_outdated(pod, facts);
     let (ready, desired) = (workload.count(works), workload.desired.unwrap_or_else(|| workload.count(is_live)));
     if ready >= desired {
         return false;
     }
-    let node_of = |pod: &Pod| input.facts.nodes.named(pod.node_name.as_deref()?);
-    let is_old = |pod: &Pod| {
-        node_of(pod).is_some_and(|node| node.is_ignored(input.settings))
-            || onset::is_unrelated(input.facts, pod, input.now)
+    let mut report = |status, message: String| {
+        let evidence = Evidence::new(object, "Ready pods", ready.to_string(), format!(">= {desired}"));
+        draft.push(Problem::new(status, Reason::WorkloadNotRecovered, message, evidence));
+        false
     };
+
+    let node_of = |pod: &Pod| facts.nodes.named(pod.node_name.as_deref()?);
+    let is_unchecked = |pod: &Pod| node_of(pod).is_some_and(|node| node.is_ignored(input.settings));
+    let is_failing = |pod: &Pod| is_live(pod) && !works(pod);
+    let worked = before.record.as_ref().map_or(0, |record| record.of(object)).min(desired);
+    if ready + workload.count(|pod| is_failing(pod) && is_unchecked(pod)) < worked {
+        let cause = cause(workload, facts, works);
+        let message =
+            format!("{object} worked before the boot or shutdown and does not now ({ready}/{desired} Ready): {cause}");
+        return report(checks::severity(input), message);
+    }
+
+    let is_old = |pod: &Pod| is_unchecked(pod) || onset::is_unrelated(facts, boots, pod, input.now);
     let (old, new): (Vec<&Pod>, Vec<&Pod>) =
-        workload.pods.iter().copied().filter(|pod| is_live(pod) && !works(pod)).partition(|pod| is_old(pod));
+        workload.pods.iter().copied().filter(|pod| is_failing(pod)).partition(|pod| is_old(pod));
     if usize::try_from(desired - ready).is_ok_and(|missing| missing <= old.len()) {
         return true;
     }
+
     let broken_by = |pod: &&Pod| -> Option<&Node> {
         let node = node_of(pod).filter(|node| !node.is_ignored(input.settings))?;
-        let is_at_boot =
-            || onset::at(node, pod, input.now) == Onset::AtBoot || onset::has_not_started_since(input.facts, node, pod);
-        let has_failed = is_live(pod) && !works(pod) && is_at_boot();
-        (has_failed || new.iter().any(|successor| onset::was_lost_at(node, pod, successor))).then_some(node)
+        let is_at_boot = || {
+            is_outdated(pod, facts)
+                || onset::at(boots, node, pod, input.now) == Onset::AtBoot
+                || onset::has_not_started_since(facts, boots, node, pod)
+        };
+        let was_lost = || new.iter().any(|successor| onset::was_lost_at(boots, node, pod, successor));
+        ((is_failing(pod) && is_at_boot()) || was_lost()).then_some(node)
     };
     let cause = match new.as_slice() {
-        [] => workload.shortfall_cause(works),
-        _ => Workload { pods: new.clone(), ..*workload }.shortfall_cause(works),
+        [] => cause(workload, facts, works),
+        _ => cause(&Workload { pods: new.clone(), ..*workload }, facts, works),
     };
-    let is_superseded = |node: &Node| onset::is_superseded(input.facts, input.settings, node, input.now);
-    let (status, message) = match workload.pods.iter().filter_map(broken_by).min_by_key(|node| is_superseded(node)) {
-        Some(node) => (
-            if is_superseded(node) { Status::Warn } else { checks::severity(input) },
-            format!(
-                "{object} has not recovered from the boot of {} ({ready}/{desired} Ready): {cause}",
-                node.metadata.name
-            ),
-        ),
-        None => (Status::Warn, format!("{object} lacks pods ({ready}/{desired} Ready): {cause}; {}", onset::UNKNOWN)),
-    };
-    let evidence = Evidence::new(object, "Ready pods", ready.to_string(), format!(">= {desired}"));
-    draft.push(Problem::new(status, Reason::WorkloadNotRecovered, message, evidence));
-    false
+    let is_superseded = |node: &Node| onset::is_superseded(facts, boots, input.settings, node, input.now);
+    match workload.pods.iter().filter_map(broken_by).min_by_key(|node| is_superseded(node)) {
+        Some(node) => {
+            let status = if is_superseded(node) { Status::Warn } else { checks::severity(input) };
+            let node = &node.metadata.name;
+            report(
+                status,
+                format!("{object} has not recovered from the boot of {node} ({ready}/{desired} Ready): {cause}"),
+            )
+        }
+        None => {
+            let why = if before.record.is_none() { " without a record of the service" } else { "" };
+            report(
+                Status::Warn,
+                format!("{object} lacks pods ({ready}/{desired} Ready): {cause}; {}{why}", onset::UNKNOWN),
+            )
+        }
+    }
+}
+
+fn cause(workload: &Workload<'_>, facts: &Facts, works: impl Fn(&Pod) -> bool) -> String {
+    match workload.pods.iter().find(|pod| pod.is_ready() && is_outdated(pod, facts)) {
+        Some(pod) => format!("pod {}: its status is from an earlier boot", pod.metadata.name),
+        None => workload.shortfall_cause(works),
+    }
 }

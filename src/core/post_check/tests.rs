@@ -1,6 +1,7 @@
 //! Table tests of the post-check. Each row introduces one fault into a healthy cluster.
 
 mod losses;
+mod power_cycle;
 
 use std::collections::BTreeSet;
 

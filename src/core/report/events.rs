@@ -213,7 +213,15 @@ pub fn of_report(before: &MaintenanceReport, report: &MaintenanceReport, at: Tim
         return None;
     }
     let (reason, warning) = match (report.spec.kind.parse().ok()?, verdict) {
-        (ReportKind::Window | ReportKind::Halt | ReportKind::Dns | ReportKind::Breaker | ReportKind::Forecast, _) => {
+        (
+            ReportKind::Window
+            | ReportKind::Halt
+            | ReportKind::Dns
+            | ReportKind::Breaker
+            | ReportKind::Forecast
+            | ReportKind::Shutdown,
+            _,
+        ) => {
             return None;
         }
         (ReportKind::PostCheck, None) => (EventReason::PostCheckStarted, false),

@@ -177,6 +177,12 @@ const SERVICE: &[Row] = &[
     (CLUSTER, all(names::GROUP, "maintenancereports/status"), &["update"], "reports and post-checks"),
     (CLUSTER, all(names::GROUP, "maintenances"), &["delete"], "delete finished runs, only if [retention] is set"),
     (CLUSTER, all(names::GROUP, "maintenancereports"), &["delete"], "delete old reports"),
+    (
+        CLUSTER,
+        named("admissionregistration.k8s.io", "validatingadmissionpolicybindings", &[names::SHUTDOWN_POLICY]),
+        &["get", "delete"],
+        "let pods start after a shutdown",
+    ),
     (IN_OWN, all(COORDINATION, "leases"), &["create"], "the leader's Lease; RBAC cannot restrict create by name"),
     (IN_OWN, named(COORDINATION, "leases", &[names::LEASE]), &["get", "update"], "the leader's Lease"),
     (IN_OWN, all("", "configmaps"), &["create"], "maint-state; RBAC cannot restrict create by name"),

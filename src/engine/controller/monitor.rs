@@ -6,8 +6,9 @@ use std::time::Duration;
 use maint_core::api::v1alpha1::{MaintenanceReport, MaintenanceReportStatus};
 use maint_core::api::{CRD_REMEDY, Moment, names};
 use maint_core::config::Settings;
+use maint_core::facts::Facts;
 use maint_core::monitor::retention;
-use maint_core::monitor::{self, Input, MonitorState, VerifiedBoot};
+use maint_core::monitor::{self, Input, MonitorState, Step, VerifiedBoot};
 use maint_core::report::events;
 use maint_core::report::metrics;
 use maint_core::run::LeaderPlacement;
@@ -129,7 +130,10 @@ impl Monitor {
         let (ReportContext { clock, guard, .. }, settings) = (&self.context, &*self.settings);
         let reports = self.reports(outboxes).await?;
         let sources = memory.required_sources(&reports, settings, clock.now());
-        let facts = self.ports.observe.observe(&Wanted { sources, target: None, all_paths: true }).await;
+        let mut facts = self.ports.observe.observe(&Wanted { sources, target: None, all_paths: true }).await;
+        if facts.shutdown(settings).is_set() {
+            facts.shutdown_policy = self.context.reports.shutdown_policy(clock.now()).await;
+        }
         self.sinks.steering.on_nodes(&facts);
         let now = clock.now();
         let input = Input { facts: &facts, reports: &reports, settings, term: guard.term().0, now };
@@ -162,6 +166,7 @@ impl Monitor {
             self.write(report, status).await?;
         }
         *memory = next;
+        Box::pin(self.store_and_lift(&step, &facts)).await;
         if !step.reports.is_empty() {
             self.reports(outboxes).await?;
         }
@@ -183,6 +188,30 @@ impl Monitor {
             }
         }
         Ok(if has_conflict || !is_stored { step.next_poll_in.min(CONFLICT_DELAY) } else { step.next_poll_in })
+    }
+
+    /// Performs the writes that the next poll repeats if they fail.
+    async fn store_and_lift(&self, step: &Step, facts: &Facts) {
+        let ReportContext { reports, guard, .. } = &self.context;
+        if !step.state.is_empty() {
+            let stored = facts.config_map(&self.settings, names::STATE_CONFIG_MAP);
+            let resource_version = stored.map(|map| map.metadata.resource_version.clone());
+            match self.ports.fenced.write_state(guard, &StateWrite { resource_version, data: step.state.clone() }).await
+            {
+                Ok(()) | Err(WriteError::Conflict(_)) => {}
+                Err(error) => {
+                    tracing::warn!(category = error.category(), %error, "failed to store the monitor's state");
+                }
+            }
+        }
+
+        let Some(policy) = &step.lift else { return };
+        match reports.lift(guard, policy).await {
+            Ok(()) => tracing::info!("removed the policy of the shutdown"),
+            Err(error) => {
+                tracing::warn!(category = error.category(), %error, "failed to remove the policy of the shutdown");
+            }
+        }
     }
 
     /// Returns whether the stored circuit breaker is up to date.

@@ -1,4 +1,5 @@
-//! The leader's writes between runs: reports, verified boots, node conditions and the removal of expired runs.
+//! The leader's writes between runs: reports, verified boots, node conditions, the end of a shutdown and the removal of
+//! expired runs.
 
 use std::sync::Arc;
 
@@ -9,13 +10,16 @@ use kube::core::Request;
 use maint_core::api::names::FIELD_MANAGER;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, MaintenanceReportStatus};
 use maint_core::drain::LabelMove;
-use maint_core::facts::Metadata;
+use maint_core::facts::{Metadata, Observation, ShutdownPolicy};
 use maint_core::history::thin_reports;
+use maint_core::jiff::Timestamp;
 use maint_core::monitor::{ConditionChange, VerifiedBoot};
 use maint_core::scheduling::requests::TriggerMarks;
 use serde_json::Value;
 
-use super::{Calls, KubeCalls, WriteError, decode, fenced, label_request, node, read_page, visit_pages};
+use super::{
+    Calls, KubeCalls, WriteError, decode, fenced, label_request, node, read_page, shutdown_policy, visit_pages,
+};
 use crate::client::api::{self, patch_as, post_as};
 use crate::leader::LeaseGuard;
 use crate::runtime::Clock;
@@ -89,6 +93,12 @@ pub trait Reports: Send + Sync {
     /// Restores a released pod, guarded by its uid and resourceVersion.
     fn restore_pod<'a>(&'a self, guard: &'a LeaseGuard, change: &'a LabelMove)
     -> BoxFuture<'a, Result<(), WriteError>>;
+
+    /// Reads the policy of a shutdown.
+    fn shutdown_policy(&self, now: Timestamp) -> BoxFuture<'_, Observation<ShutdownPolicy>>;
+
+    /// Removes that policy, guarded by its resourceVersion.
+    fn lift<'a>(&'a self, guard: &'a LeaseGuard, policy: &'a ShutdownPolicy) -> BoxFuture<'a, Result<(), WriteError>>;
 
     /// Deletes a finished Maintenance, guarded by its uid.
     fn delete_run<'a>(&'a self, guard: &'a LeaseGuard, run: &'a Metadata) -> BoxFuture<'a, Result<(), WriteError>>;
@@ -226,6 +236,16 @@ impl Reports for KubeReports {
         change: &'a LabelMove,
     ) -> BoxFuture<'a, Result<(), WriteError>> {
         Box::pin(async move { fenced(&*self.calls, guard, label_request(change)?).await.map(drop) })
+    }
+
+    fn shutdown_policy(&self, now: Timestamp) -> BoxFuture<'_, Observation<ShutdownPolicy>> {
+        Box::pin(shutdown_policy::read(&*self.calls, now))
+    }
+
+    fn lift<'a>(&'a self, guard: &'a LeaseGuard, policy: &'a ShutdownPolicy) -> BoxFuture<'a, Result<(), WriteError>> {
+        Box::pin(async move {
+            fenced(&*self.calls, guard, shutdown_policy::lift_request(Some(&policy.resource_version))?).await.map(drop)
+        })
     }
 
     fn delete_run<'a>(&'a self, guard: &'a LeaseGuard, run: &'a Metadata) -> BoxFuture<'a, Result<(), WriteError>> {

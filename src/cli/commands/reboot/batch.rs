@@ -79,7 +79,11 @@ pub(super) async fn run(
             all => (all.len().to_string(), "the number of nodes"),
         };
         let warnings = if args.tonight { Vec::new() } else { Box::pin(blocking_pods(session, scope, &targets)).await };
-        confirm(&prompt(&session.cluster(), spec, &targets, &warnings, what), &expected, "the answer does not match")?;
+        confirm(
+            &prompt(&session.cluster(), spec, &targets, &warnings, what),
+            &expected,
+            "the answer does not match; no run was requested",
+        )?;
     }
     let Some(mode) = mode else { return Box::pin(tonight::queue(session, common, &targets)).await };
     // Install the handlers only now, so that Ctrl-C at the prompt exits.

@@ -28,7 +28,7 @@ fn line(id: &str, status: Status, reason: Reason, message: &str) -> CheckEntry {
 }
 
 fn report(verdict: Verdict, lines: Vec<CheckEntry>, waited: WaitSummary) -> PostCheckReport {
-    let check = PostCheck { verdict, lines, skipped: vec![] };
+    let check = PostCheck { verdict, lines, skipped: vec![], damage: maint_core::post_check::Damage::default() };
     let source =
         Origin { kind: "live", name: "context k3s (https://10.0.0.1:6443/)".to_owned(), clock: Clock::Machine };
     PostCheckReport::new(check, source, vec![], waited, now(), now())

@@ -23,6 +23,8 @@ names! {
         Breaker = "breaker",
         /// Lasting blockers that keep nodes from rebooting in the next window, tracked until they end.
         Forecast = "forecast",
+        /// A shutdown, from `maint shutdown` until pods may start again.
+        Shutdown = "shutdown",
     }
 }
 
@@ -42,6 +44,9 @@ pub struct CheckStatus {
     pub all_nodes: bool,
     /// Workers joined or maint was installed, and nothing has restarted. The post-check blocks no run and sends no notification if it passes.
     pub routine: bool,
+    /// The post-check follows the end of a shutdown.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub after_shutdown: bool,
     /// The boots that count as verified once the post-check is clear. They are stored as digests of node name and boot
     /// ID so that thousands fit.
     #[serde(skip_serializing_if = "Vec::is_empty")]

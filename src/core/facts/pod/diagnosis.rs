@@ -48,6 +48,13 @@ pub struct Exit {
     pub has_restarted: bool,
 }
 
+impl Exit {
+    /// Whether the runtime did not observe the exit, because the node went down. It dates such an exit at its own start.
+    pub fn is_by_node(&self) -> bool {
+        self.cause.reason == "Unknown"
+    }
+}
+
 impl Diagnosis {
     /// Reads a pod's `status`. Most pods have nothing to report.
     pub(in crate::facts) fn of(status: &Fields<'_>, is_preflight: bool) -> Result<Option<Box<Self>>, Malformed> {

@@ -1,0 +1,116 @@
+//! The plan of a shutdown.
+
+use maint_core::api::{Status, Verdict};
+use maint_core::config::Settings;
+use maint_core::facts::Facts;
+use maint_core::jiff::Timestamp;
+use maint_core::shutdown::{Plan, Remaining};
+use maint_core::text::{count, list, sanitize};
+use serde::Serialize;
+
+use super::check::Origin;
+use super::header::Header;
+use super::text::push;
+use crate::cli::terminal::Style;
+use crate::cli::time::machine_clock;
+
+/// The most pods of a wave that the text names.
+const MAX_NAMES: usize = 8;
+
+/// What `maint shutdown` would do. Changes within `maint.dev/v1` are additive.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ShutdownPlanReport {
+    #[serde(flatten)]
+    pub header: Header,
+    /// The time of the facts.
+    pub now: Timestamp,
+    /// Where they came from.
+    pub source: Origin,
+    /// Clear if the shutdown is expected to succeed.
+    pub verdict: Verdict,
+    waves: Vec<Wave>,
+    spared: Vec<Spared>,
+    remaining: Vec<Remaining>,
+    warnings: Vec<String>,
+    unread: Vec<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+struct Wave {
+    name: String,
+    pods: Vec<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+struct Spared {
+    namespace: String,
+    reason: &'static str,
+}
+
+impl ShutdownPlanReport {
+    /// Builds the report.
+    pub fn new(plan: &Plan<'_>, facts: &Facts, settings: &Settings, source: Origin, now: Timestamp) -> Self {
+        let waves = plan.waves.iter().map(|wave| Wave {
+            name: wave.to_string(),
+            pods: wave.pods.iter().map(|pod| pod.metadata.full_name()).collect(),
+        });
+        let has_pods = |namespace: &String| facts.target_pods.valid().any(|pod| pod.metadata.namespace == *namespace);
+        let spared = plan
+            .spared
+            .iter()
+            .filter(|(namespace, _)| has_pods(namespace))
+            .map(|(namespace, reason)| Spared { namespace: namespace.clone(), reason });
+        Self {
+            header: Header::new("ShutdownPlan", machine_clock()),
+            now,
+            source,
+            verdict: plan.verdict(),
+            waves: waves.collect(),
+            spared: spared.collect(),
+            remaining: plan.remaining.clone(),
+            warnings: plan.warnings(facts, settings),
+            unread: plan.unread.iter().map(ToString::to_string).collect(),
+        }
+    }
+}
+
+/// Renders the plan as text.
+pub fn shutdown_plan(report: &ShutdownPlanReport, style: Style) -> String {
+    let pods = count(report.waves.iter().map(|wave| wave.pods.len()).sum::<usize>(), "pod");
+    let (status, label, summary) = match report.verdict {
+        Verdict::Clear => (Status::Pass, "CLEAR", format!("a shutdown would stop {pods}")),
+        Verdict::Blocked => {
+            (Status::Block, "BLOCKED", format!("a shutdown would stop {pods}, but not everything that holds data"))
+        }
+        Verdict::Unknown => (Status::Unknown, "UNKNOWN", "not everything could be read".to_owned()),
+    };
+    let mut text = String::new();
+    push(&mut text, &format!("{} {summary}", style.status(status, label)));
+    push(&mut text, &format!("  {}", style.dim(&sanitize(&report.source.describe(report.now)))));
+
+    let mut section = |title: &str, lines: Vec<String>| {
+        if !lines.is_empty() {
+            push(&mut text, &format!("\n{title}"));
+        }
+        for line in lines {
+            push(&mut text, &format!("  {}", sanitize(&line)));
+        }
+    };
+    let remaining =
+        |holds_data| report.remaining.iter().filter(move |one| one.holds_data == holds_data).map(ToString::to_string);
+    let waves = report
+        .waves
+        .iter()
+        .zip(1..)
+        .map(|(wave, number)| format!("{number}. {}: {}", wave.name, list(&wave.pods, MAX_NAMES)));
+    let spared = report.spared.iter().map(|one| format!("{} ({})", one.namespace, one.reason));
+
+    section("Deleted in this order, also despite disruption budgets:", waves.collect());
+    section("Spared namespaces:", vec![list(spared, usize::MAX)]);
+    section("Not stopped, and holds data:", remaining(true).collect());
+    section("Not stopped:", remaining(false).collect());
+    section("Not read:", report.unread.clone());
+    section("Warnings:", report.warnings.clone());
+    text
+}

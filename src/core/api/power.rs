@@ -1,0 +1,105 @@
+//! The documents that outlast a power cycle: the workloads that worked before it, and the shutdown.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::{Author, Document, Halt};
+use crate::text::hash;
+
+/// The number of working pods of each workload. The keys are digests of kind and name, because every step of a run reads
+/// maint's ConfigMaps.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct WorkingPods(BTreeMap<String, i64>);
+
+impl WorkingPods {
+    /// The most workloads that are stored.
+    const MAX: usize = 2_000;
+
+    /// Takes each workload as `Deployment shop/web`, with its number.
+    pub fn new(workloads: impl IntoIterator<Item = (String, i64)>) -> Self {
+        let working = workloads.into_iter().filter(|(_, pods)| *pods > 0).take(Self::MAX);
+        Self(working.map(|(workload, pods)| (digest(&workload), pods)).collect())
+    }
+
+    /// The number for a workload, or 0 if it is not stored.
+    pub fn of(&self, workload: &str) -> i64 {
+        self.0.get(&digest(workload)).copied().unwrap_or(0)
+    }
+
+    /// The higher number of both for each workload.
+    #[must_use]
+    pub fn merged(mut self, other: &Self) -> Self {
+        for (workload, pods) in &other.0 {
+            if self.0.len() < Self::MAX || self.0.contains_key(workload) {
+                let known = self.0.entry(workload.clone()).or_default();
+                *known = (*known).max(*pods);
+            }
+        }
+        self
+    }
+}
+
+fn digest(workload: &str) -> String {
+    format!("{:012x}", hash(workload) & 0xffff_ffff_ffff)
+}
+
+/// Key `working` of ConfigMap `maint-state`: what worked while the nodes were on these boots.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct WorkingRecord {
+    /// When the record last changed.
+    pub at: Timestamp,
+    /// The boot ID of each node.
+    pub boots: BTreeMap<String, String>,
+    /// The workloads.
+    pub workloads: WorkingPods,
+}
+
+impl Document for WorkingRecord {
+    const KIND: &'static str = "working";
+}
+
+/// Key `shutdown` of ConfigMap `maint-control`: the last `maint shutdown`. It halts maint until it has ended, and then
+/// stays for the post-check.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Shutdown {
+    /// The user who ran the command. No admission policy verifies the name.
+    pub by: String,
+    /// When it started. It also identifies the shutdown, so each one has a later time than the last.
+    pub since: Timestamp,
+    /// The boot ID of each node that is expected to return with another.
+    pub boots: BTreeMap<String, String>,
+    /// The workloads that worked before.
+    #[serde(default)]
+    pub workloads: WorkingPods,
+    /// By node, the databases whose primary can only start there.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub pinned_databases: BTreeMap<String, Vec<String>>,
+    /// Whether the policy has been created. From then on, its removal ends the shutdown.
+    #[serde(default)]
+    pub has_policy: bool,
+    /// Set by `maint start`. The service cannot write this document, and stores `since` in `maint-state` instead.
+    #[serde(default)]
+    pub has_ended: bool,
+}
+
+impl Shutdown {
+    /// Who ran the command.
+    pub fn author(&self) -> Author {
+        Author::new(&self.by, None)
+    }
+
+    /// The halt that the shutdown implies.
+    pub fn halt(&self) -> Halt {
+        let reason = "the cluster is shut down".to_owned();
+        Halt { by: self.by.clone(), username: None, reason, since: self.since, until: None }
+    }
+}
+
+impl Document for Shutdown {
+    const KIND: &'static str = "shutdown";
+}

@@ -1,0 +1,25 @@
+//! The binding of the admission policy that keeps pods from being scheduled during a shutdown.
+
+use jiff::Timestamp;
+
+use super::{Fields, Malformed, Metadata};
+use crate::api::names;
+
+/// The ValidatingAdmissionPolicyBinding [`names::SHUTDOWN_POLICY`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ShutdownPolicy {
+    /// `metadata.resourceVersion`
+    pub resource_version: String,
+    /// The start time of the shutdown that wrote it last.
+    pub since: Option<Timestamp>,
+}
+
+impl ShutdownPolicy {
+    /// Decodes the binding.
+    /// Fails if its metadata is invalid.
+    pub fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
+        let Metadata { resource_version, annotations, .. } = Metadata::of(root)?;
+        let since = annotations.get(names::ANNOTATION_SHUTDOWN).and_then(|time| time.parse().ok());
+        Ok(Self { resource_version, since })
+    }
+}

@@ -1,0 +1,160 @@
+//! Lets pods start after a shutdown, and sees to it that the cluster never stays stopped unnoticed.
+//!
+//! One poll removes the policy, a later one finds it gone and stores the end, and the next closes the report and starts the
+//! post-check. So the removal of the policy by a user has the same effect, and a new leader can continue anywhere.
+
+use super::Input;
+use super::reports::{self, Update};
+use crate::api::{MessageKind, NextStep, Reason, ReportKind, Shutdown, Time, Verdict, after};
+use crate::command;
+use crate::config::Severity;
+use crate::facts::{Observation, Restriction, ShutdownPolicy};
+use crate::notification::{self, Notification};
+use crate::shutdown::{policy, release};
+use crate::text::{duration, list};
+
+/// How long after the first new boot pods start even if a node or the storage is missing.
+const RELEASE_SECONDS: i64 = 600;
+/// How long after that the policy must be gone.
+const LIFT_SECONDS: i64 = 60;
+/// How long after the shutdown the user is told that no node has rebooted.
+const REMINDER_SECONDS: i64 = 1_800;
+/// The most databases that a notification names.
+const MAX_NAMES: usize = 10;
+
+/// What one poll does about the shutdown.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Effects {
+    pub report: Option<Update>,
+    /// The policy to remove.
+    pub lift: Option<ShutdownPolicy>,
+    /// The shutdown whose end must be stored.
+    pub ended: Option<jiff::Timestamp>,
+    /// Whether a node has booted, so that the next poll should come soon.
+    pub is_starting: bool,
+}
+
+/// Whether a shutdown has ended that no post-check has followed yet.
+pub(super) fn has_just_ended(input: &Input<'_>) -> bool {
+    input.facts.config_maps.is_complete()
+        && !input.facts.shutdown(input.settings).is_set()
+        && reports::open(input.reports, ReportKind::Shutdown).is_some()
+}
+
+pub(super) fn step(input: &Input<'_>) -> Effects {
+    match input.facts.shutdown(input.settings) {
+        Restriction::Active(shutdown) if input.facts.nodes.known().is_some() => active(input, &shutdown),
+        Restriction::Unreadable { error, .. } => {
+            let mut update = reports::open_or_new(input, ReportKind::Shutdown);
+            (update.1.verdict, update.1.message) = (Verdict::Unknown.to_string(), format!("the shutdown {error}"));
+            let cause = update.1.message.clone();
+            alert(input, &mut update, "the cluster may be shut down", cause);
+            Effects { report: Some(update), ..Effects::default() }
+        }
+        ended => {
+            Effects { report: has_just_ended(input).then(|| close(input, ended.document())), ..Effects::default() }
+        }
+    }
+}
+
+fn active(input: &Input<'_>, shutdown: &Shutdown) -> Effects {
+    let Input { facts, settings, now, .. } = *input;
+    let is_starting = facts.nodes.valid().any(|node| release::has_booted(shutdown, node));
+    let awaited = release::awaited(shutdown, facts, settings);
+
+    let mut update = reports::open_or_new(input, ReportKind::Shutdown);
+    reports::name_after(&mut update, ReportKind::Shutdown, shutdown.since, input);
+    let is_new = update.1.check.is_none();
+    let check = update.1.check.get_or_insert_default();
+    let deadline = check.deadline.as_ref().and_then(Time::instant).unwrap_or_else(|| after(now, RELEASE_SECONDS));
+    check.deadline = is_starting.then(|| Time::from(deadline));
+
+    let is_due = is_starting && (awaited.is_none() || now >= deadline);
+    let is_lifted = matches!(facts.shutdown_policy, Observation::Absent { .. }) && (shutdown.has_policy || is_due);
+    if is_lifted {
+        return Effects { ended: Some(shutdown.since), report: Some(update), is_starting: true, lift: None };
+    }
+
+    // The cause is what pods start without, if the deadline is why they do.
+    check.cause = awaited.clone().filter(|_| is_due).unwrap_or_default();
+    update.1.verdict = Verdict::Blocked.to_string();
+    update.1.message = match awaited.filter(|_| is_starting) {
+        Some(awaited) => {
+            format!("shut down by {}; waiting for {awaited}, at most until {deadline:.0}", shutdown.author())
+        }
+        None => format!("shut down by {}", shutdown.author()),
+    };
+
+    if is_starting && now >= after(deadline, LIFT_SECONDS) {
+        let cause = "the nodes have booted, but the service cannot remove the policy; check its permissions".to_owned();
+        alert(input, &mut update, "applications cannot start", cause);
+    } else if !is_starting && now >= after(shutdown.since, REMINDER_SECONDS) {
+        let age = duration(now.duration_since(shutdown.since).as_secs());
+        let cause = format!("{} began a shutdown {age} ago, and no node has reported a new boot", shutdown.author());
+        alert(input, &mut update, "the cluster is still shut down", cause);
+    } else if is_new && !is_starting {
+        let began = Notification::new(MessageKind::Shutdown, Severity::Info, "the cluster is being shut down")
+            .line(format!("requested by {}", shutdown.author()))
+            .line("after the power-on, maint lets the applications start")
+            .next_step(NextStep::optional("To start them now", command!("maint start")));
+        reports::queue(&mut update, began, input);
+    }
+
+    // A later shutdown may have taken the policy over since the facts were read.
+    let lift = facts.shutdown_policy.known().filter(|policy| is_due && policy.since <= Some(shutdown.since)).cloned();
+    Effects { report: Some(update), lift, ended: None, is_starting }
+}
+
+/// Tells the user once, and then reminds.
+fn alert(input: &Input<'_>, update: &mut Update, headline: &str, cause: String) {
+    let told = &mut update.1.check.get_or_insert_default().told;
+    let is_new = told.iter().all(|known| known != headline);
+    *told = vec![headline.to_owned()];
+
+    let alert = Notification::new(MessageKind::Shutdown, Severity::Critical, headline)
+        .line(cause)
+        .line(format!("without maint: {}", policy::lift_command()))
+        .reason(Reason::ClusterShutDown.as_str())
+        .needs_action(true)
+        .next_step(NextStep::required("To start the applications", command!("maint start")));
+    reports::notify_failure(update, alert, is_new, input);
+}
+
+/// The post-check sends the message of a start that went as planned.
+fn close(input: &Input<'_>, shutdown: Option<&Shutdown>) -> Update {
+    let mut update = reports::open_or_new(input, ReportKind::Shutdown);
+    let check = update.1.check.get_or_insert_default();
+    let without = Some(std::mem::take(&mut check.cause)).filter(|cause| !cause.is_empty());
+    check.deadline = None;
+    update.1.verdict = Verdict::Clear.to_string();
+    update.1.message = "the shutdown has ended, and applications may start".to_owned();
+
+    let is_expected = notification::open(&update.1.outbox).next().is_some() || !input.settings.monitor.post_check;
+    let notification = match without {
+        Some(awaited) => {
+            let waited = format!("maint waited {} for {awaited}", duration(RELEASE_SECONDS));
+            update.1.message = format!("{}; {waited}", update.1.message);
+            Notification::new(
+                MessageKind::Shutdown,
+                Severity::Warning,
+                "applications start, but the cluster is incomplete",
+            )
+            .line(waited)
+            .lines(shutdown.and_then(|shutdown| stranded_databases(input, shutdown)))
+            .next_step(NextStep::optional("Details", command!("maint post-check --timeout 0s")))
+        }
+        None if is_expected => Notification::new(MessageKind::Shutdown, Severity::Info, "the shutdown has ended"),
+        None => return update,
+    };
+    reports::queue(&mut update, notification, input);
+    update
+}
+
+/// The operator creates the primary first, so the other instances wait for it.
+fn stranded_databases(input: &Input<'_>, shutdown: &Shutdown) -> Option<String> {
+    let is_off = |node: &&str| input.facts.nodes.named(node).is_some_and(|node| !release::has_booted(shutdown, node));
+    let missing = release::missing_nodes(shutdown, input.facts).into_iter().filter(is_off);
+    let names = list(missing.filter_map(|node| shutdown.pinned_databases.get(node)).flatten(), MAX_NAMES);
+    (!names.is_empty())
+        .then(|| format!("a database cannot start while the node of its primary's volume is off: {names}"))
+}

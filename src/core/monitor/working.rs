@@ -1,0 +1,66 @@
+//! Keeps a record of the workloads that work, from which a post-check knows what a boot has broken.
+//!
+//! The record stands still from the first sign of a stop until a post-check has passed or was accepted.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+
+use super::Input;
+use crate::api::{SourceId, WorkingPods, WorkingRecord, after};
+use crate::gates::other_pods::is_small_cluster;
+use crate::post_check::{WORKLOAD_SOURCES, stored_record, working_pods};
+
+/// The time between two samples.
+const SAMPLE_SECONDS: i64 = 300;
+
+/// The samples of one leader.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Samples {
+    /// When the next one is due. `None` while the record stands still.
+    due: Option<Timestamp>,
+    last: Option<WorkingPods>,
+    /// What the record should have, with the boots of that sample.
+    wanted: Option<(BTreeMap<String, String>, WorkingPods)>,
+}
+
+impl Samples {
+    pub(super) fn sources(&self, now: Timestamp) -> &'static [SourceId] {
+        if self.due.is_some_and(|due| now >= due) { &WORKLOAD_SOURCES } else { &[] }
+    }
+
+    /// The record to store, if it has changed. `is_checking` is whether a post-check or a shutdown still needs it.
+    pub(super) fn step(&mut self, input: &Input<'_>, is_checking: bool) -> Option<WorkingRecord> {
+        let Input { facts, settings, now, .. } = *input;
+        let nodes = || facts.nodes.valid().filter(|node| !node.is_ignored(settings));
+        let is_steady = settings.monitor.post_check
+            && is_small_cluster(facts, settings)
+            && facts.config_maps.is_complete()
+            && facts.maintenances.known().is_some()
+            && input.in_flight().is_empty()
+            && nodes().all(crate::facts::Node::is_ready);
+        if is_checking || !is_steady {
+            *self = Self::default();
+            return None;
+        }
+
+        let stored = stored_record(facts, settings);
+        let due = self.due.get_or_insert(now);
+        if let Some(sample) = working_pods(facts, settings, now).filter(|_| now >= *due) {
+            *due = after(now, SAMPLE_SECONDS);
+            // A workload leaves the record at its second failing sample, because the first may be a part of the stop.
+            let earlier = self.last.replace(sample.clone()).or_else(|| Some(stored.as_ref()?.workloads.clone()));
+            let boots = nodes().map(|node| (node.metadata.name.clone(), node.boot_id.clone())).collect();
+            self.wanted = Some((boots, sample.merged(&earlier.unwrap_or_default())));
+        }
+
+        // The record replaces that of a shutdown by being later.
+        let shutdown = facts.shutdown(settings).document().map(|shutdown| shutdown.since);
+        let (boots, workloads) = self.wanted.clone()?;
+        let is_current = stored.is_some_and(|stored| {
+            (&stored.boots, &stored.workloads) == (&boots, &workloads) && Some(stored.at) > shutdown
+        });
+        let at = shutdown.map_or(now, |since| now.max(after(since, 1)));
+        (!is_current).then_some(WorkingRecord { at, boots, workloads })
+    }
+}

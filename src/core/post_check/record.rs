@@ -1,0 +1,29 @@
+//! Reads what the service and `maint shutdown` recorded of the workloads before a boot.
+
+use crate::api::{Document as _, WorkingPods, WorkingRecord, names};
+use crate::config::Settings;
+use crate::facts::{Facts, Node};
+
+/// The service's record. One that cannot be parsed is replaced by the next.
+pub(crate) fn stored(facts: &Facts, settings: &Settings) -> Option<WorkingRecord> {
+    let text = facts.config_map(settings, names::STATE_CONFIG_MAP)?.data.get(names::STATE_WORKING_KEY)?;
+    WorkingRecord::parse(text).ok()
+}
+
+/// The workloads that worked before the last boot of a checked node, or before a shutdown. `None` without a record from
+/// that time.
+pub(super) fn before_boot(facts: &Facts, settings: &Settings) -> Option<WorkingPods> {
+    crate::mutant!(IgnoresRecord => return None);
+    let (record, shutdown) = (stored(facts, settings), facts.shutdown(settings));
+    let shutdown = shutdown.document().filter(|shutdown| record.as_ref().is_none_or(|own| own.at <= shutdown.since));
+
+    let is_from_earlier_boot = |record: &WorkingRecord| {
+        let has_booted = |node: &Node| record.boots.get(&node.metadata.name).is_some_and(|boot| *boot != node.boot_id);
+        facts.nodes.valid().any(|node| !node.is_ignored(settings) && has_booted(node))
+    };
+    let of_service = record.filter(is_from_earlier_boot).map(|record| record.workloads);
+    match shutdown {
+        Some(shutdown) => Some(of_service.unwrap_or_default().merged(&shutdown.workloads)),
+        None => of_service,
+    }
+}
