@@ -81,6 +81,14 @@ fn pulls(sim: &Simulation) -> Vec<PullStatus> {
     sim.status().pre_pull.map(|state| state.pulls).unwrap_or_default()
 }
 
+fn pulling_nodes(sim: &mut Simulation) -> Vec<String> {
+    let facts = sim.scene.facts();
+    let input =
+        DrainInput { node: TARGET, settings: &sim.scene.settings, action: None, cutoff: None, now: sim.scene.now };
+    let view = DrainView::of(&facts, &input, |_| false).unwrap();
+    needed_pulls(&view, true, true).iter().map(|pull| pull.node.to_owned()).collect()
+}
+
 fn attempts(sim: &Simulation) -> i64 {
     sim.status().pre_pull.map_or(0, |state| state.attempts)
 }
@@ -102,18 +110,12 @@ fn failed(message: &str) -> Simulation {
 
 #[test]
 fn an_image_is_pulled_wherever_its_pod_may_have_to_pull_it() {
-    let rows: [(&str, &[fn(&mut Scene)], &[&str]); 13] = [
+    let rows: [(&str, &[fn(&mut Scene)], &[&str]); 11] = [
         ("only its own node has it", &[], &["worker1", "worker3"]),
         ("one node lists it", &[list_on_worker1], &["worker3"]),
         ("it is always pulled", &[list_on_worker1, pull_always], &["worker1", "worker3"]),
         ("pinned", &[pin], &[]),
         ("pinned, and always pulled", &[pin, pull_always], &[TARGET]),
-        ("one node is under disk pressure", &[|scene| fill_disk(scene, "worker1")], &["worker3"]),
-        (
-            "no other node accepts it, and it is always pulled",
-            &[|scene| fill_disk(scene, "worker1"), |scene| fill_disk(scene, "worker3"), pull_always],
-            &[TARGET],
-        ),
         ("in a crash loop", &[crash_loop], &[]),
         ("a pull secret", &[|scene| notes(scene)["spec"]["imagePullSecrets"] = json!([{"name": "a"}])], &[]),
         ("never pulled", &[|scene| notes(scene)["spec"]["containers"][0]["imagePullPolicy"] = json!("Never")], &[]),
@@ -232,11 +234,17 @@ fn a_node_beyond_those_that_have_the_image_pulls_it() {
         sim.scene.find(name).unwrap()["status"]["images"] = json!([{"names": [IMAGE]}]);
     }
 
-    let facts = sim.scene.facts();
-    let input =
-        DrainInput { node: TARGET, settings: &sim.scene.settings, action: None, cutoff: None, now: sim.scene.now };
-    let view = DrainView::of(&facts, &input, |_| false).unwrap();
-    assert_eq!(needed_pulls(&view, true, true).iter().map(|pull| pull.node).collect::<Vec<_>>(), ["worker5"]);
+    assert_eq!(pulling_nodes(&mut sim), ["worker5"]);
+}
+
+#[test]
+fn a_node_under_disk_pressure_pulls_nothing() {
+    let mut sim = pulling();
+    pull_always(&mut sim.scene);
+    fill_disk(&mut sim.scene, "worker1");
+    assert_eq!(pulling_nodes(&mut sim), ["worker3"]);
+    fill_disk(&mut sim.scene, "worker3");
+    assert_eq!(pulling_nodes(&mut sim), [TARGET]);
 }
 
 #[test]
