@@ -3,6 +3,7 @@
 //! Its responses match kube-apiserver 1.34.4; `crate::conformance` runs the same checks against both. It is
 //! deterministic: every write receives the current time, and names and UIDs come from one seed.
 
+pub mod binding;
 mod delete;
 mod discovery;
 pub mod dispatch;

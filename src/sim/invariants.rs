@@ -18,7 +18,8 @@ mod nodes;
 mod outage;
 mod permissions;
 mod pods;
-mod recovery;
+mod power;
+pub(crate) mod recovery;
 mod remaining;
 mod reporting;
 mod rest;
@@ -398,6 +399,10 @@ pub const INVARIANTS: &[Invariant] = &[
         "a run starts with the strategy, reboot and window that its request demands", permissions::start_is_true),
     always("S47", "pull-before-evict",
         "with pre_pull, a drain starts only if the other nodes have the image of a pod that will be down", images::pull_before_evict),
+    always("S48", "post-check-is-true",
+        "after a power-on, a post-check passes only if the workloads are back, and names the volumes that faulted", power::post_check_is_true),
+    always("S49", "shutdown-is-clean",
+        "a shutdown succeeds only if no volume is attached and no application or database runs", power::shutdown_is_clean),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -495,6 +500,8 @@ mod tests {
         ("blocking-pod-stays", permissions::tests::BLOCKING_POD_STAYS),
         ("start-is-true", permissions::tests::START_IS_TRUE),
         ("pull-before-evict", images::tests::PULL_BEFORE_EVICT),
+        ("post-check-is-true", power::tests::POST_CHECK_IS_TRUE),
+        ("shutdown-is-clean", power::tests::SHUTDOWN_IS_CLEAN),
         ("host-respected", hosts::tests::HOST_RESPECTED),
         ("database-in-order", databases::tests::DATABASE_IN_ORDER),
         ("no-leftover-release", surge::tests::NO_LEFTOVER_RELEASE),

@@ -51,6 +51,8 @@ enum Source {
     KuredRandom,
     /// The simulations of one family in `maint sim`.
     Sweep(Family),
+    /// A power cycle of the entire cluster, with or without a shutdown.
+    PowerCycle(bool),
     /// The year of a cluster, from the first to the last of these months.
     Year(Site, i8, i8),
 }
@@ -97,7 +99,7 @@ impl Source {
     /// The maximum number of seeds per mutant.
     const fn max_seeds(self) -> u64 {
         match self {
-            Self::Plain(_) | Self::Kured(_) | Self::Year(..) => MAX_SCENARIO_SEEDS,
+            Self::Plain(_) | Self::Kured(_) | Self::PowerCycle(_) | Self::Year(..) => MAX_SCENARIO_SEEDS,
             Self::Crash(_) => MAX_WRITES,
             Self::Slow(_) | Self::KuredRandom | Self::Sweep(_) => MAX_RANDOM_SEEDS,
         }
@@ -130,6 +132,7 @@ impl Source {
             Self::KuredRandom => {
                 crate::sample::block_on(kured::simulate_random(Transport::Typed, &Chaos::of(seed))).violations
             }
+            Self::PowerCycle(is_orderly) => scenarios::round::shutdown::break_in_cycle(seed, is_orderly).violations,
             Self::Year(site, first, last) => {
                 let days = date(YEAR, first, 1)..=date(YEAR, last, 1).last_of_month();
                 let period = Period { days, has_whole_days: false };

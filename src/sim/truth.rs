@@ -82,6 +82,8 @@ pub enum Statement {
         /// The nodes whose action had been offered.
         except: Vec<String>,
     },
+    /// The nodes can be switched off in any order.
+    Stopped,
     /// A run ends without its action.
     Ends {
         /// The UID of its Maintenance.

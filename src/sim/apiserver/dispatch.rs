@@ -81,6 +81,11 @@ pub fn perform(store: &mut Store, request: &Request, view: &ServerView) -> Resul
         ("get", "status") if call.kind.status => call.get(store),
         ("create", "") if name.is_empty() => call.create(store),
         ("create", "eviction") if resource == "pods" => return call.evict(store),
+        // The scheduler writes to the store, so this is a dry run for a pod that does not exist.
+        ("create", "binding") if resource == "pods" => Err(match super::binding::denial(store, namespace) {
+            Some(message) => StatusError::new(403, "Forbidden", &message),
+            None => StatusError::new(404, "NotFound", format!("pods \"{name}\" not found")),
+        }),
         ("update", "") => call.update(store, Part::Main),
         ("update", "status") if call.kind.status => call.update(store, Part::Status),
         ("patch", "") => call.patch(store, Part::Main),

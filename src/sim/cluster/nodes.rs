@@ -200,7 +200,14 @@ fn restarted(pod: &Value, now: Timestamp) -> Value {
     let statuses = object::map(&mut new, "status").get_mut("containerStatuses").and_then(Value::as_array_mut);
     for status in statuses.into_iter().flatten() {
         let count = status.get("restartCount").and_then(Value::as_i64).unwrap_or(0);
+        // The runtime finds the container gone when it starts.
+        let exit = json!({"exitCode": 255, "reason": "Unknown", "startedAt": status["state"]["running"]["startedAt"],
+            "finishedAt": object::seconds(now)});
         if let Some(status) = status.as_object_mut() {
+            if !exit["startedAt"].is_null() {
+                status.insert("lastState".to_owned(), json!({"terminated": exit}));
+                status.insert("state".to_owned(), json!({"waiting": {"reason": "ContainerCreating"}}));
+            }
             status.insert("restartCount".to_owned(), json!(count + 1));
             status.insert("ready".to_owned(), json!(false));
         }
@@ -212,6 +219,11 @@ fn restarted(pod: &Value, now: Timestamp) -> Value {
 /// become unready.
 pub fn monitor(state: &State, store: &Store, now: Timestamp) -> Vec<Write> {
     let mut writes = vec![Write::Later(state.settings.monitor_period, ClusterEvent::Monitor)];
+    // When all nodes are off, so is this controller, and they stay Ready.
+    if store.all("", "nodes").all(|node| state.down.contains(object::name(node))) {
+        return writes;
+    }
+
     // Renew the leases of the control loops, if the cluster has them.
     for (name, outage) in
         [("kube-controller-manager", Outage::ControllerManager), ("kube-scheduler", Outage::Scheduler)]

@@ -35,6 +35,9 @@ pub fn triggered_events(
         ("batch", "jobs") if key.namespace == HOOKS => vec![(settings.reaction, ClusterEvent::Job(key.clone()))],
         ("postgresql.cnpg.io", "clusters") => vec![(settings.reaction, ClusterEvent::Database(key.clone()))],
         ("policy", "poddisruptionbudgets") => vec![(settings.budget_lag, ClusterEvent::Budgets)],
+        ("admissionregistration.k8s.io", "validatingadmissionpolicybindings") => {
+            vec![(settings.reaction, ClusterEvent::Schedule)]
+        }
         ("", "services") => vec![(settings.slice_lag, ClusterEvent::Slices)],
         _ => Vec::new(),
     }

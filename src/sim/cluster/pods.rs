@@ -65,7 +65,7 @@ pub fn start(state: &mut State, store: &Store, key: &ObjectKey, uid: &str, now: 
         json!([{"name": "main", "ready": true, "started": true, "restartCount": restarts,
             "state": {"running": {"startedAt": object::seconds(now)}}}]),
     );
-    if has_crashed {
+    if has_crashed || object::text(pod, "/status/containerStatuses/0/lastState/terminated/reason") == "Unknown" {
         new["status"]["containerStatuses"][0]["lastState"] = pod["status"]["containerStatuses"][0]["lastState"].clone();
     }
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::Write;
 use crate::apiserver::object::At as _;
 use crate::apiserver::select::Labels;
-use crate::apiserver::{ObjectKey, Store, object};
+use crate::apiserver::{ObjectKey, Store, binding, object};
 use scores::Candidate;
 
 const CORDON: &str = "node.kubernetes.io/unschedulable";
@@ -79,7 +79,9 @@ pub fn schedule(store: &Store, now: Timestamp) -> Vec<Write> {
         let names = candidates.iter().map(|candidate| object::name(candidate.node));
         let best = scores::of(pod, &candidates).into_iter().map(Reverse).zip(names).min();
         let mut new = Value::clone(pod);
-        if let Some((_, name)) = best {
+        if let Some(message) = binding::denial(store, object::namespace(pod)) {
+            object::set_condition(&mut new, "PodScheduled", "False", "SchedulerError", &message, now);
+        } else if let Some((_, name)) = best {
             placed.push((pod, name));
             object::map(&mut new, "spec").insert("nodeName".to_owned(), json!(name));
             object::set_condition(&mut new, "PodScheduled", "True", "", "", now);

@@ -203,6 +203,7 @@ catalog! {
     FailingPull, "failing-pull", Condition, [Plain, Drains, Kured, Rounds], "the registry lacks that image for minutes";
     StuckClient, "stuck-client", Condition, [Plain, Drains, Kured, Rounds], "a pod on another node breaks at the target's cordon, and stays broken";
     FlappingGate, "flapping-gate", Condition, [Plain, Drains], "the CoreDNS autoscaler works only for moments while the run settles";
+    ShutsDown, "shuts-down", Event, [Rounds], "a user shuts the cluster down, and switches all nodes off and on";
 }
 
 impl FaultKind {

@@ -70,7 +70,7 @@ fn replica_set_of(pod: &Value) -> Option<ObjectKey> {
     is_movable.then(|| ObjectKey::new("apps", "replicasets", object::namespace(pod), object::text(owner, "/name")))
 }
 
-pub(super) fn is_serving(pod: &Value) -> bool {
+pub(crate) fn is_serving(pod: &Value) -> bool {
     object::is_true(pod, "Ready") && !object::is_deleting(pod)
 }
 

@@ -80,6 +80,7 @@ fn forbids(statement: &Statement, objects: &Objects, target: &str, at: Timestamp
                 && views::maintenance_of(objects, target).is_some_and(|run| !views::is_manual(run))
         }
         // Only another run can be the cause instead.
+        Statement::Stopped => false,
         Statement::Ends { uid, node } => {
             node == target && views::maintenance_of(objects, node).is_none_or(|run| object::uid(run) == uid)
         }

@@ -100,6 +100,9 @@ pub(super) const SEARCHES: &[Search] = &[
     // The host.
     search(Mutant::IgnoresBusyHost, Sweep(Family::Plain), 265),
     search(Mutant::IgnoresLostMount, Sweep(Family::Plain), 23),
+    // The power cycle.
+    search(Mutant::IgnoresRecord, super::Source::PowerCycle(false), 1),
+    search(Mutant::SkipsDetach, super::Source::PowerCycle(true), 1),
     // Permissions.
     search(Mutant::IgnoresBlockingPods, Kured("blocking-pod"), 1),
     search(Mutant::ForgetsDeletedRuns, Kured("deleted-in-drain"), 1),

@@ -1,5 +1,6 @@
 //! Simulated users and programs. They use the same port as the CLI.
 
+mod shutdown;
 mod stops;
 
 use std::time::Duration;

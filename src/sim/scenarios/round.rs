@@ -11,6 +11,8 @@ mod end;
 mod power;
 mod shape;
 #[cfg(test)]
+pub(crate) mod shutdown;
+#[cfg(test)]
 mod storage;
 #[cfg(test)]
 mod tests;

@@ -181,6 +181,7 @@ fn of_volume(name: &str, model: &Volume, now: Timestamp) -> Vec<Value> {
     volume["status"]["currentNodeID"] = json!(current_node);
     volume["status"]["robustness"] = json!(model.robustness());
     volume["status"]["lastDegradedAt"] = stamp(model.degraded_at);
+    volume["status"]["remountRequestedAt"] = stamp(model.remount_requested_at);
     if model.replicas.unschedulable {
         object::set_condition(volume, "Scheduled", "False", "ReplicaSchedulingFailure", "", now);
     }

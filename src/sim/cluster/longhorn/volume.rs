@@ -67,12 +67,20 @@ pub struct Volume {
     pub(super) replicas: Replicas,
     /// Set only while the volume is degraded.
     pub(super) degraded_at: Option<Timestamp>,
+    /// When it last recovered from a fault.
+    pub(super) remount_requested_at: Option<Timestamp>,
 }
 
 impl Volume {
     /// A detached volume with a healthy replica on each of these nodes.
     pub fn on(nodes: &[&str], now: Timestamp) -> Self {
-        Self { attachment: Attachment::Detached, ticket: None, replicas: Replicas::on(nodes, now), degraded_at: None }
+        Self {
+            attachment: Attachment::Detached,
+            ticket: None,
+            replicas: Replicas::on(nodes, now),
+            degraded_at: None,
+            remount_requested_at: None,
+        }
     }
 
     /// Whether it has the desired number of healthy replicas.
@@ -139,6 +147,7 @@ impl Volume {
 
     /// Takes one step toward being fully replicated and attached to its pod's node.
     pub(super) fn advance(&mut self, claim: Option<&str>, input: Input<'_>) {
+        let was_faulted = self.robustness() == "faulted";
         self.replicas.clean_up(input);
         self.update_ticket(claim, input.now);
         self.attachment = match std::mem::replace(&mut self.attachment, Attachment::Detached) {
@@ -152,6 +161,9 @@ impl Volume {
         };
         if self.modes().is_none() {
             self.degraded_at = None;
+        }
+        if was_faulted && self.robustness() != "faulted" {
+            self.remount_requested_at = Some(input.now);
         }
     }
 

@@ -4,7 +4,8 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use maint_core::config::{Mode, Settings};
-use maint_engine::request::Field;
+use maint_core::shutdown::Ending;
+use maint_engine::request::{Field, Outcome};
 use serde_json::Value;
 
 use super::{generator, inject, kill_replicas, seconds};
@@ -19,6 +20,8 @@ use crate::scenarios::{Person, Simulation};
 
 /// How many times an event polls for its precondition before it is skipped.
 const MAX_POLLS: usize = 60;
+/// The deadline of a shutdown.
+const SHUTDOWN_SECONDS: u32 = 240;
 
 /// Injects one fault after another for as long as the plan says, then disables request faults.
 pub(crate) async fn run(sim: &Simulation, shape: &Shape) {
@@ -64,6 +67,7 @@ impl Event<'_> {
             FaultKind::MetricsGone => self.delete_pod("k8s-app", METRICS_SERVER).await?,
             FaultKind::K3sRestarts => sim.with(|world, inner, now| world.restart_k3s(inner, node, RESTART, now)),
             FaultKind::PowerCut => power_cycle(sim, self.duration).await,
+            FaultKind::ShutsDown => self.shut_down().await,
             FaultKind::BootsTwice => {
                 let when = random.one_of(["Verifying", "Settling"]);
                 let maintenance = self.wait_for_maintenance(|maintenance| phase(maintenance) == when).await?;
@@ -92,6 +96,16 @@ impl Event<'_> {
         }
         sim.record_fault(self.kind, true);
         Some(())
+    }
+
+    /// The user switches the nodes off only after a success, and otherwise undoes the shutdown.
+    async fn shut_down(&self) {
+        if self.person.shut_down(SHUTDOWN_SECONDS).await == Outcome::Ended(Ending::Stopped) {
+            return power_cycle(self.sim, self.duration).await;
+        }
+        while self.person.start().await.is_err() {
+            sleep(POLL_INTERVAL).await;
+        }
     }
 
     fn maintenance(&self, predicate: impl Fn(&Value) -> bool) -> Option<Arc<Value>> {

@@ -16,7 +16,7 @@ use crate::apiserver::ObjectKey;
 use crate::truth::Statement;
 
 impl Person<'_> {
-    const fn stops(&self) -> Stops<'_> {
+    pub(super) const fn stops(&self) -> Stops<'_> {
         Stops { requests: &self.requests, maintenances: &self.maintenances }
     }
 
@@ -104,7 +104,7 @@ impl Person<'_> {
         record(&runs);
     }
 
-    fn record(&self, step: u64, statements: impl IntoIterator<Item = Statement>) {
+    pub(super) fn record(&self, step: u64, statements: impl IntoIterator<Item = Statement>) {
         let known = &mut self.sim.cluster.lock().trace.truth.statements;
         for entry in statements.into_iter().map(|statement| (statement, step)) {
             if !known.contains(&entry) {
@@ -113,7 +113,7 @@ impl Person<'_> {
         }
     }
 
-    fn last_step(&self) -> u64 {
+    pub(super) fn last_step(&self) -> u64 {
         self.sim.cluster.lock().trace.number()
     }
 }

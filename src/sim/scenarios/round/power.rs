@@ -15,10 +15,10 @@ use crate::cluster::{self, LEARNER_ANNOTATION, START_ANNOTATION, World};
 use crate::faults::Fault;
 use crate::scenarios::{Person, REPLICAS, start_time};
 
-const MINUTE: Duration = Duration::from_secs(60);
+pub(super) const MINUTE: Duration = Duration::from_secs(60);
 
 /// Runs a script after maint has verified the cluster. The script must finish, and no invariant may be violated.
-fn run_script(transport: Transport, script: impl AsyncFnOnce(&Simulation)) -> RoundResult {
+pub(super) fn run_script(transport: Transport, script: impl AsyncFnOnce(&Simulation)) -> RoundResult {
     let shape = Shape { requested: Vec::new(), strict: false, ..Shape::tight() };
     let (plan, mut ended) = (Plan { seed: 1, ..Plan::default() }, false);
     let round = crate::sample::block_on(run_with_script(transport, &shape, &plan, async |sim| {
@@ -43,7 +43,7 @@ fn reports(sim: &Simulation) -> Vec<MaintenanceReport> {
     all.map(|report| serde_json::from_value(Value::clone(report)).expect("a report")).collect()
 }
 
-async fn wait_until_verified(sim: &Simulation) {
+pub(super) async fn wait_until_verified(sim: &Simulation) {
     sleep(POLL_INTERVAL).await;
     while !end::unverified(sim).is_empty() {
         sleep(POLL_INTERVAL).await;
@@ -97,8 +97,7 @@ fn planned_power_cycle_is_verified_during_halt_and_annotated_after() {
             assert_eq!(sim.mail.kinds().iter().filter(|kind| *kind == "halt").count(), 2);
         });
         assert_nothing_was_touched(&round);
-        let passed =
-            "post-check passed; n1, n2, n3 rebooted outside maint\n- trigger: every node booted\n- all checks passed";
+        let passed = "post-check passed; the last writes may be missing: volumes default/data0, default/data1, default/data2 faulted";
         let texts = &round.history.notifications;
         assert!(texts.iter().any(|(_, text)| text.starts_with(passed)), "{texts:?}");
     }

@@ -1,0 +1,39 @@
+//! A user's `shutdown` and `start`, by the code of those commands. A success is recorded for `shutdown-is-clean`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use maint_core::shutdown::{Ending, Procedure};
+use maint_engine::execute::WriteError;
+use maint_engine::observe::Observer;
+use maint_engine::request::{Outcome, Shutdowns};
+use maint_engine::runtime::Clock;
+
+use super::Person;
+use crate::truth::Statement;
+use crate::typed::TypedServers;
+
+impl Person<'_> {
+    fn observer(&self) -> Observer {
+        let (sim, clock) = (self.sim, Clock::simulated(self.sim.cluster.clock().now()));
+        let servers = TypedServers::new(Arc::clone(&sim.cluster), self.name);
+        Observer::new(sim.reader(self.name, vec![2, 1, 0], &clock), servers, Arc::clone(&sim.settings), clock)
+    }
+
+    /// `maint shutdown --yes --deadline`
+    pub(crate) async fn shut_down(&self, seconds: u32) -> Outcome {
+        let (observer, command) = (self.observer(), self.command());
+        let shutdowns = Shutdowns { stops: self.stops(), observe: &observer, settings: &self.sim.settings };
+        let mut procedure = Procedure::new(self.name.to_owned(), None, self.sim.cluster.clock().now(), seconds.into());
+
+        let limit = Duration::from_secs(seconds.into());
+        let outcome = shutdowns.shut_down(&mut procedure, limit, &|_| command.clone(), &mut |_| {}).await;
+        self.record(self.last_step(), (outcome == Outcome::Ended(Ending::Stopped)).then_some(Statement::Stopped));
+        outcome
+    }
+
+    /// `maint start`
+    pub(crate) async fn start(&self) -> Result<bool, WriteError> {
+        Shutdowns { stops: self.stops(), observe: &self.observer(), settings: &self.sim.settings }.start().await
+    }
+}
