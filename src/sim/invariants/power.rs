@@ -110,9 +110,12 @@ impl Cycle {
             if let Some((_, earlier)) = self.checked.take().filter(|(at, _)| step.at >= *at + RECORDED) {
                 self.worked = &earlier & &serving(objects);
             }
-            if step.at <= *self.first_boot.get_or_insert(step.at) + TOGETHER {
-                self.booted.insert(change.key.name.clone());
+            // Only the last power-on is judged, because the service may not have run between two.
+            if self.first_boot.is_some_and(|first| step.at > first + TOGETHER) {
+                (self.first_boot, self.booted, self.faulted) = (None, BTreeSet::new(), BTreeSet::new());
             }
+            self.first_boot.get_or_insert(step.at);
+            self.booted.insert(change.key.name.clone());
         }
         let Some(first_boot) = self.first_boot else { return };
 

@@ -116,7 +116,11 @@ impl<'a> Availability<'a> {
 
     /// Records the Ready period that has just ended, if it lies between two crashes.
     fn note_crash(&mut self, before: &'a Value, after: Option<&Value>, step: u64) {
-        let last_crash = |pod: &Value| object::time(pod, "/status/containerStatuses/0/lastState/terminated/finishedAt");
+        // An exit for an unknown reason is that of a boot.
+        let last_crash = |pod: &Value| {
+            let exit = pod.at("/status/containerStatuses/0/lastState/terminated")?;
+            object::time(exit, "/finishedAt").filter(|_| exit["reason"] != "Unknown")
+        };
         let has_crashed_again = last_crash(before).is_some() && after.and_then(last_crash) > last_crash(before);
         if let Some(workload) = self.workload_of(before).filter(|_| has_crashed_again) {
             let first_step = self.became_ready.get(object::uid(before)).copied().unwrap_or_default();
