@@ -103,6 +103,7 @@ fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckStatus, hea
         input.facts.nodes.valid().filter(|node| node.is_ignored(input.settings)).map(digest).collect();
     check.boots.retain(|boot| !ignored.contains(boot));
     let found = run_checks(input, check);
+    let found = PostCheck { damage: found.damage.added_to(check), ..found };
     let findings: Vec<FindingStatus> = found.lines.iter().map(to_finding_status).collect();
     if !reports::same_findings(&check.findings, &findings) {
         check.findings.clone_from(&findings);

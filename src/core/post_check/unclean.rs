@@ -5,7 +5,7 @@ use jiff::Timestamp;
 
 use super::boot::{BootTimes, exit_by_node};
 use super::{PassResult, PostCheckInput, SHOWN, checks, onset};
-use crate::api::{Evidence, Reason, after};
+use crate::api::{CheckStatus, Evidence, Reason, after};
 use crate::facts::cnpg::Database;
 use crate::facts::longhorn::Volume;
 use crate::facts::{Facts, Node, Pod};
@@ -22,6 +22,8 @@ const NEAR_SECONDS: i64 = 3_600;
 const PROMOTION_SECONDS: i64 = 900;
 /// How long a stop is reported after its boot was verified, so that a user still sees it the next day.
 const SHOWN_SECONDS: i64 = 86_400;
+/// The most names of each kind that a report stores.
+const MAX_STORED: usize = 100;
 
 /// What an unclean stop has done.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -49,6 +51,18 @@ impl Damage {
             volumes: input.facts.longhorn_volumes.valid().filter(has_faulted).map(name).collect(),
             databases: failed_over.map(|database| database.cluster.metadata.full_name()).collect(),
         }
+    }
+
+    /// Adds this to what the report has, and returns the sum. The evidence goes with the pods, and with the next boot.
+    #[must_use]
+    pub fn added_to(self, check: &mut CheckStatus) -> Self {
+        let add = |known: &mut Vec<String>, mut found: Vec<String>| {
+            found.retain(|name| !known.contains(name));
+            known.extend(found);
+            known.truncate(MAX_STORED);
+            known.clone()
+        };
+        Self { volumes: add(&mut check.faulted, self.volumes), databases: add(&mut check.failed_over, self.databases) }
     }
 
     /// The warning for a headline, with at most `limit` names of each kind. `None` if nothing was found.

@@ -57,6 +57,12 @@ pub struct CheckStatus {
     /// Those of `rebooted` for which kured held its lock at the time.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub rebooted_by_kured: Vec<String>,
+    /// The first 100 volumes that faulted after an unclean stop, in any round of the post-check.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub faulted: Vec<String>,
+    /// The same for the databases that failed over.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub failed_over: Vec<String>,
     /// The findings as of the last change, worst first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<FindingStatus>,
