@@ -22,6 +22,7 @@ wait_until 600 notified "no action needed: post-check passed; the shutdown has e
 expect 1 "NotFound" has_policy
 wait_until 120 is_clear
 assert_equal "$(specs)" "$before"
+expect 0 "SUCCEEDED" maint reboot worker3 --yes
 
 expect 0 '"safeToPowerOff": true' maint shutdown --yes -o json
 kubectl delete validatingadmissionpolicybinding maint-shutdown

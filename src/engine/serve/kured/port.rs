@@ -268,6 +268,11 @@ impl QueryPort for ApiQueryPort {
             self.list::<ConfigMap>(&ConfigMap::SPEC, Some(&self.settings.namespace), Some(&control)),
             self.current(node),
         );
+        if facts.shutdown(&self.settings).is_set() {
+            // The leader stores the end of a shutdown in its own ConfigMap.
+            facts.config_maps = self.list(&ConfigMap::SPEC, Some(&self.settings.namespace), None).await;
+        }
+
         self.is_separating.store(true, Ordering::Relaxed);
         Box::pin(self.trust.separate(&*self.reader, &self.settings, Stage::Kured, &mut facts)).await;
         self.is_separating.store(false, Ordering::Relaxed);

@@ -43,6 +43,7 @@ const fn delay_drain(flags: &mut Flags) {
 /// All scenarios.
 pub const SCENARIOS: &[Scenario] = &[
     Scenario { name: "in-order", ..SUCCESS },
+    Scenario { name: "after-shutdown", prepare: end_shutdown, ..SUCCESS },
     Scenario { name: "nobody-hears", script: |sim| Box::pin(receiver_down(sim)), ..SUCCESS },
     Scenario {
         name: "observe",
@@ -336,4 +337,15 @@ async fn superseded(sim: &KuredSimulation) {
     while requests.supersede(&old, name).await.is_err() {
         sleep(Duration::from_secs(1)).await;
     }
+}
+
+/// Stores a shutdown that the service has ended.
+fn end_shutdown(inner: &mut crate::apiserver::http::Inner, now: jiff::Timestamp) {
+    let shutdown = serde_json::json!({"by": "person", "since": now, "boots": {}, "hasPolicy": true}).to_string();
+    let map = |name: &str, key: &str, text: String| serde_json::json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": "maint"}, "data": {key: text}});
+    seed(
+        inner,
+        [map("maint-control", "shutdown", shutdown), map("maint-state", "shutdown-ended", now.to_string())],
+        now,
+    );
 }
