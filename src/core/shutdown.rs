@@ -23,7 +23,7 @@ pub use remaining::{Remaining, Stays};
 pub use unread::Unread;
 
 /// The sources that a plan and each step read. The target's pods are all pods, because there is no target.
-pub const SOURCES: [SourceId; 17] = [
+pub const SOURCES: [SourceId; 18] = [
     SourceId::Nodes,
     SourceId::ConfigMaps,
     SourceId::Maintenances,
@@ -32,6 +32,7 @@ pub const SOURCES: [SourceId; 17] = [
     SourceId::DaemonSets,
     SourceId::ReplicaSets,
     SourceId::StatefulSets,
+    SourceId::Jobs,
     SourceId::ValidatingWebhooks,
     SourceId::MutatingWebhooks,
     SourceId::PersistentVolumes,

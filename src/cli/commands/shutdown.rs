@@ -140,9 +140,10 @@ impl Shutdown {
     }
 }
 
-/// The name of the pod in which the command runs, if any.
+/// `namespace/name` of the pod in which the command runs, if any.
 fn own_pod() -> Option<String> {
-    std::env::var_os("KUBERNETES_SERVICE_HOST").and_then(|_| std::env::var("HOSTNAME").ok())
+    let namespace = std::fs::read_to_string("/var/run/secrets/kubernetes.io/serviceaccount/namespace").ok()?;
+    Some(format!("{}/{}", namespace.trim(), std::env::var("HOSTNAME").ok()?))
 }
 
 /// The exit code, the result for JSON and the lines of text. There is no outcome after an interruption.

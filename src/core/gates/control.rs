@@ -17,7 +17,9 @@ use std::collections::BTreeSet;
 use super::support::batch::nodes_that;
 use super::support::reading::{active, document, in_flight, installed, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
-use crate::api::names::{ANNOTATION_HOLD, ANNOTATION_PROVEN, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY};
+use crate::api::names::{
+    ANNOTATION_HOLD, ANNOTATION_PROVEN, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY, CONTROL_SHUTDOWN_KEY,
+};
 use crate::api::{
     Evidence, Finding, GateId, Moment, Phase, Policy, Reason, ReportKind, SourceId, Status, Trigger, Verdict,
     VerifiedBoot,
@@ -104,7 +106,8 @@ fn check_halt<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     let maps = required(draft, SourceId::ConfigMaps, &input.facts.config_maps);
     let (Some(_), Ok(halt)) = (maps, input.facts.halt(input.settings, input.now)) else { return };
     let object = format!("ConfigMap {}/{CONTROL_CONFIG_MAP}", input.settings.namespace);
-    let field = format!("data.{CONTROL_HALT_KEY}");
+    let key = if input.facts.shutdown(input.settings).is_set() { CONTROL_SHUTDOWN_KEY } else { CONTROL_HALT_KEY };
+    let field = format!("data.{key}");
     let Some(halt) = active(draft, &object, &field, halt) else { return };
     mutant!(IgnoresHalt => return);
     let end = halt.until.map_or_else(
@@ -119,7 +122,11 @@ fn check_halt<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
         consequence(input.moment)
     );
     let evidence = Evidence::new(object, field, format!("halted by {}", halt.by), "absent or expired");
-    draft.push(Problem::block(Reason::Halted, message, evidence).since(halt.since).until(halt.until));
+    let problem = Problem::block(Reason::Halted, message, evidence).since(halt.since).until(halt.until);
+    draft.push(match key {
+        CONTROL_SHUTDOWN_KEY => problem.needs(concat!("the shutdown to end (", crate::const_code!("maint start"), ")")),
+        _ => problem,
+    });
 }
 
 fn check_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {

@@ -9,7 +9,7 @@ use crate::api::Verdict;
 use crate::config::Settings;
 use crate::drain::{Treatment, Wave, WaveKind, precedes, volume_clients};
 use crate::facts::cnpg::{self, Database};
-use crate::facts::{Facts, Metadata, Node, Pod};
+use crate::facts::{Facts, Job, Metadata, Pod};
 use crate::meta::selector::Labels;
 
 /// The label `app` or `app.kubernetes.io/name` of the controllers that would react to the stop: those of Flux and Argo CD
@@ -82,7 +82,7 @@ pub struct Plan<'a> {
 }
 
 impl<'a> Plan<'a> {
-    /// Classifies all pods. `own_pod` is the name of the pod in which the command runs, if any.
+    /// Classifies all pods. `own_pod` is `namespace/name` of the pod in which the command runs, if any.
     pub fn of(facts: &'a Facts, settings: &Settings, own_pod: Option<&str>) -> Self {
         Self::excluding(facts, settings, own_pod, |_| false)
     }
@@ -100,7 +100,7 @@ impl<'a> Plan<'a> {
 
         let classify = |pod: &&Pod| match stays(pod, facts, &spared) {
             Some(reason) => Err(reason),
-            None if own_pod == Some(pod.metadata.name.as_str()) => Err(Stays::RunsCommand),
+            None if own_pod == Some(pod.metadata.full_name().as_str()) => Err(Stays::RunsCommand),
             None if returns(pod) => Err(Stays::Returns),
             None => Ok(position(pod, facts, settings)),
         };
@@ -114,7 +114,7 @@ impl<'a> Plan<'a> {
                 Err(reason) => remaining.extend(Remaining::of_pod(pod, reason)),
             }
         }
-        remaining.extend(Remaining::volumes(facts));
+        remaining.extend(paused_jobs(facts, &spared).into_iter().chain(Remaining::volumes(facts)));
 
         let waves = waves.into_iter().map(|(position, pods)| PlannedWave { position, pods }).collect();
         Self { spared, waves, remaining, unread: Unread::all(facts) }
@@ -150,13 +150,36 @@ fn stays(pod: &Pod, facts: &Facts, spared: &BTreeMap<String, &'static str>) -> O
     let node = pod.node_name.as_deref().and_then(|name| facts.nodes.named(name));
     remaining::not_covered(pod).or_else(|| match () {
         () if spared.contains_key(&pod.metadata.namespace) => Some(Stays::Spared),
-        () if pod.mirror || (pod.is_controlled_by("DaemonSet") && !remaining::has_volume(pod)) => {
-            Some(Stays::PartOfNode)
-        }
-        () if !node.is_some_and(Node::is_ready) => Some(Stays::NodeNotReady),
+        () if pod.mirror || (pod.is_controlled_by("DaemonSet") && !has_data(pod)) => Some(Stays::PartOfNode),
+        () if node.is_some_and(|node| !node.is_ready()) => Some(Stays::NodeNotReady),
         () if pod.controller.is_none() => Some(Stays::NoController),
         () => names_its_node(pod, facts).then_some(Stays::Returns),
     })
+}
+
+fn has_data(pod: &Pod) -> bool {
+    remaining::has_volume(pod) || !pod.node_content.data_paths.is_empty()
+}
+
+/// The Job of the pod, if it bypasses the scheduler.
+fn bound_job<'a>(pod: &Pod, facts: &'a Facts) -> Option<&'a Job> {
+    facts.jobs.controlling(pod).filter(|job| job.node_name.is_some())
+}
+
+/// A Job replaces a failed pod only after a pause, in which it has none.
+fn paused_jobs(facts: &Facts, spared: &BTreeMap<String, &'static str>) -> Vec<Remaining> {
+    let mut found = BTreeMap::new();
+    for pod in facts.target_pods.valid().filter(|pod| !spared.contains_key(&pod.metadata.namespace)) {
+        if let Some(job) =
+            bound_job(pod, facts).filter(|job| job.is_in_progress() && job.active == 0 && pod.is_finished())
+        {
+            let object = format!("Job {}", job.metadata.full_name());
+            found.extend(
+                Remaining::of_pod(pod, Stays::Returns).map(|one| (object.clone(), Remaining { object, ..one })),
+            );
+        }
+    }
+    found.into_values().collect()
 }
 
 fn names_its_node(pod: &Pod, facts: &Facts) -> bool {
@@ -167,7 +190,7 @@ fn names_its_node(pod: &Pod, facts: &Facts) -> bool {
     let is_bound =
         facts.replica_sets.valid().any(|set| set.node_name.is_some() && is_owner("ReplicaSet", &set.metadata))
             || facts.stateful_sets.valid().any(|set| set.node_name.is_some() && is_owner("StatefulSet", &set.metadata));
-    is_bound && !pod.is_terminating()
+    (is_bound && !pod.is_terminating()) || bound_job(pod, facts).is_some()
 }
 
 fn position(pod: &Pod, facts: &Facts, settings: &Settings) -> Position {

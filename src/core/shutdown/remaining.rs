@@ -14,7 +14,7 @@ crate::api::names! {
     Stays, "reason to stay", {
         /// Its namespace is spared.
         Spared = "spared",
-        /// It is a static pod, or a DaemonSet's pod without a volume.
+        /// It is a static pod, or a DaemonSet's pod without data.
         PartOfNode = "part-of-node",
         /// Nothing would recreate it.
         NoController = "no-controller",
@@ -42,7 +42,9 @@ impl Stays {
             Self::Spared => "its namespace is spared; scale its workload to zero, or move it to another namespace",
             Self::PartOfNode => "it is a static pod; move its manifest away",
             Self::NoController => "it has no controller, so nothing would recreate it; stop it yourself",
-            Self::Returns => "its replacement bypasses the scheduler, as with nodeName; scale its workload to zero",
+            Self::Returns => {
+                "its replacement bypasses the scheduler, as with nodeName; scale its workload to zero, or end its Job"
+            }
             Self::NodeNotReady => "its node is not Ready, so it is unknown whether it runs; repair or remove the node",
             Self::ServesVolume => "it serves a volume to a pod that keeps running; stop that one",
             Self::RunsCommand => "it runs this command",

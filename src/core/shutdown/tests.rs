@@ -44,7 +44,7 @@ fn world(pods: &[Value]) -> World {
 }
 
 fn plan(case: &Case) -> Plan<'_> {
-    Plan::of(&case.facts, &case.settings, Some("command"))
+    Plan::of(&case.facts, &case.settings, Some("shop/command"))
 }
 
 #[test]
@@ -60,6 +60,10 @@ fn controllers_stop_first_and_servers_after_their_clients() {
         labeled("pooler", json!({"cnpg.io/cluster": "db", "cnpg.io/poolerName": "pool"})),
         pod("web"),
         with_claim(daemon("indexer", "indexer")),
+        with(
+            daemon("store", "store"),
+            json!({"spec": {"volumes": [{"name": "a", "hostPath": {"path": "/srv"}}], "containers": [{"volumeMounts": [{"name": "a"}]}]}}),
+        ),
         daemon("exporter", "exporter"),
         labeled("operator", json!({"app.kubernetes.io/name": "cloudnative-pg"})),
         labeled("flux", json!({"app": "helm-controller"})),
@@ -73,7 +77,7 @@ fn controllers_stop_first_and_servers_after_their_clients() {
     let waves: Vec<String> = plan.waves.iter().map(|wave| format!("{wave}: {}", names(wave))).collect();
     let expected = [
         "controllers: operator flux",
-        "applications: pooler web indexer",
+        "applications: pooler web indexer store",
         "databases: db-1",
         "standbys: db-2",
         "volume servers after standbys: nfs",
@@ -89,7 +93,18 @@ fn what_cannot_be_stopped_is_named_and_blocks_if_it_holds_data() {
     fn add(world: &mut World, pod: Value) {
         world.of(TargetPods).push(pod);
     }
-    let rows: [(fn(&mut World), Stays, bool); 10] = [
+    fn add_bound_job(world: &mut World, phase: &str, active: i64) {
+        let owner = json!([{"kind": "Job", "name": "a", "uid": "uid-job", "controller": true}]);
+        add(
+            world,
+            with(with_claim(pod("a")), json!({"metadata": {"ownerReferences": owner}, "status": {"phase": phase}})),
+        );
+        world.of(SourceId::Jobs).push(json!({"metadata": {"name": "a", "namespace": "shop", "uid": "uid-job"},
+            "spec": {"template": {"spec": {"nodeName": "worker2"}}}, "status": {"active": active}}));
+    }
+    let rows: [(fn(&mut World), Stays, bool); 12] = [
+        (|world| add_bound_job(world, "Running", 1), Stays::Returns, true),
+        (|world| add_bound_job(world, "Failed", 0), Stays::Returns, true),
         (|world| add(world, bare("a")), Stays::NoController, false),
         (|world| add(world, with_claim(bare("a"))), Stays::NoController, true),
         (

@@ -28,6 +28,7 @@ impl Unread {
             Self::required(SourceId::DaemonSets, &facts.daemon_sets),
             Self::required(SourceId::ReplicaSets, &facts.replica_sets),
             Self::required(SourceId::StatefulSets, &facts.stateful_sets),
+            Self::required(SourceId::Jobs, &facts.jobs),
             Self::required(SourceId::ValidatingWebhooks, &facts.validating_webhooks),
             Self::required(SourceId::MutatingWebhooks, &facts.mutating_webhooks),
             Self::required(SourceId::VolumeAttachments, &facts.volume_attachments),

@@ -67,7 +67,7 @@ pub(super) fn of(
     if stopped.iter().any(|pod| cnpg::instance_of(pod).is_some()) {
         warnings.extend(of_databases(spared, facts));
     }
-    warnings.extend(of_runs(facts));
+    warnings.extend(of_finished_jobs(spared, facts).into_iter().chain(of_runs(facts)));
 
     let is_down = |node: &&crate::facts::Node| !node.is_ready() && !node.is_ignored(settings);
     let down = list(facts.nodes.valid().filter(is_down).map(|node| &node.metadata.name), MAX_NAMES);
@@ -105,6 +105,16 @@ fn of_databases(spared: &BTreeMap<String, &'static str>, facts: &Facts) -> impl 
         )
     });
     connections.into_iter().chain(operator)
+}
+
+/// maint does not read CronJobs, but their finished Jobs show what the next ones will be.
+fn of_finished_jobs(spared: &BTreeMap<String, &'static str>, facts: &Facts) -> Option<String> {
+    let bound =
+        facts.jobs.valid().filter(|job| job.node_name.is_some() && !spared.contains_key(&job.metadata.namespace));
+    let names = list(bound.filter(|job| job.is_finished()).map(|job| job.metadata.full_name()), MAX_NAMES);
+    (!names.is_empty()).then(|| {
+        format!("a Job with nodeName starts even during a shutdown; if one of these is from a CronJob, suspend that: {names}")
+    })
 }
 
 fn of_runs(facts: &Facts) -> impl Iterator<Item = String> {
