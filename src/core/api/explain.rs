@@ -5,7 +5,9 @@
 mod tests;
 
 use super::v1alpha1::{Explanation, FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus};
-use super::{Evidence, Finding, NextStep, Outcome, Phase, Reason, Remediation, SelfResolving, Status, next_steps};
+use super::{
+    Evidence, Finding, GateId, NextStep, Outcome, Phase, Reason, Remediation, SelfResolving, Status, next_steps,
+};
 use crate::text::{lowercase_first, quoted};
 use crate::{code, const_code};
 
@@ -157,12 +159,26 @@ pub(crate) fn explain_run(
     let of_step = |step: &NextStep| format!("{}: {}", lowercase_first(&step.advice), step.command.code());
     let explanation = Explanation {
         headline,
-        cause: status.message.clone(),
+        cause: if is_held { cause_of_hold(status) } else { status.message.clone() },
         effect: effect(node, status, is_held, circumstances),
         remedy: remedy.or_else(|| step.as_ref().map(of_step)).unwrap_or_default(),
         evidence: finding.map(|finding| finding.evidence).unwrap_or_default(),
     };
     Some(explanation.bounded())
+}
+
+/// The message of a hold names the workload that was down then. Another one can keep the run held after that.
+fn cause_of_hold(status: &MaintenanceStatus) -> String {
+    let is_of_workloads = |gate: &str| gate == GateId::Workloads.as_str();
+    if !status.stopped_by.as_ref().is_some_and(|by| is_of_workloads(&by.gate)) {
+        return status.message.clone();
+    }
+
+    match status.findings.iter().find(|finding| finding.blocks() && is_of_workloads(&finding.gate)) {
+        Some(current) if status.message.contains(current.cause()) => status.message.clone(),
+        Some(current) => current.cause().to_owned(),
+        None => format!("when the run was held: {}", status.message),
+    }
 }
 
 /// The finding that stopped the run. Other outcomes have their own cause, whatever the gates report meanwhile.

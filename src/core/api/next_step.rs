@@ -215,8 +215,9 @@ impl Subject<'_> {
             steps.push(NextStep::optional("To check all paths again", command!("maint matrix")));
         }
         steps.push(NextStep::optional("To continue without verification", resume.with(" --accept")));
-        steps
-            .push(NextStep::optional("To uncordon the node and end the run", command!("maint cancel {name} --accept")));
+        let end =
+            if status.cordon_off_at.is_some() { "To end the run" } else { "To uncordon the node and end the run" };
+        steps.push(NextStep::optional(end, command!("maint cancel {name} --accept")));
         steps
     }
 

@@ -114,10 +114,7 @@ impl Run<'_> {
 
     fn end(&mut self, phase: Phase, outcome: Lenient<Outcome>, why: String) {
         self.end_downtime();
-        if phase != Phase::Succeeded {
-            // A successful run has compared them for its summary.
-            other_workloads::compare(self);
-        }
+        other_workloads::compare(self);
         let unrecovered = workloads::conclude(self);
         let new_problems = regressions::record(self);
         if self.status.phase != Phase::BackingOut {

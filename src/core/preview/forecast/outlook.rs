@@ -79,7 +79,8 @@ impl Evaluator {
         findings.extend(leader_finding(input, &query));
         findings.extend(need.and_then(|need| recorded_matrix_finding(&query, need)));
         findings.extend(need.and_then(|need| recorded_host_finding(&query, need)));
-        findings.extend(need.and_then(|need| recorded_pull_finding(&query, need)));
+        let pull = need.and_then(|need| crate::preview::failed_pull(&query, need.maintenance.as_deref()?));
+        findings.extend(pull.filter(|pull| findings.iter().all(|known| known.reason != pull.reason)));
         findings.extend(mode_finding(&query, begins.by_itself));
         for finding in findings {
             let is_of_run = self.busy_since.is_some_and(|since| may_follow_from_run(&finding, since));
@@ -293,14 +294,6 @@ fn recorded_host_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding> 
     let message = format!("the examination of the host blocks the request; see {}", code!("maint show {name}"));
     let evidence = Evidence::new(format!("Maintenance {name}"), "status.findings", reason.as_str(), "none");
     Some(finding(query, GateId::Host, |draft| draft.block(reason, message, evidence)))
-}
-
-/// Only the leader pulls images.
-fn recorded_pull_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding> {
-    let (name, reason) = (need.maintenance.as_deref()?, Reason::ImagePullFailed);
-    let message = query.facts.maintenances.valid().find(|run| run.metadata.name == name)?.pull_failure.clone()?;
-    let evidence = Evidence::new(format!("Maintenance {name}"), "status.findings", reason.as_str(), "none");
-    Some(finding(query, GateId::Workloads, |draft| draft.block(reason, message, evidence)))
 }
 
 /// The name of the request, and the first of these reasons for which its status says that it is blocked.

@@ -130,6 +130,7 @@ impl DowntimeTracker {
                 account.count_database(current.map(|(database, at)| DatabaseSighting {
                     database,
                     at,
+                    now,
                     target: (node, reboot),
                 }));
                 continue;

@@ -10,7 +10,8 @@ use crate::api::v1alpha1::WorkloadStatus;
 use crate::api::{MessageKind, Moment, NextStep, Reason, after};
 use crate::command::Command;
 use crate::config::Severity;
-use crate::facts::{Cause, Pod};
+use crate::drain::is_failing;
+use crate::facts::{Cause, Pod, PodPhase};
 use crate::gates::recovery;
 use crate::notification::{Notification, started_at};
 use crate::run::state::Run;
@@ -32,16 +33,19 @@ enum Fault {
     Image,
     Configuration,
     Crash,
+    /// It has been running without being Ready for longer than a slow start takes.
+    Unready,
 }
 
 impl Fault {
     fn of(pod: &Pod, now: Timestamp) -> Option<Self> {
-        let waiting = pod.diagnosis.as_ref()?.waiting.as_ref().map(|cause| cause.reason.as_str());
+        let waiting = pod.diagnosis.as_ref().and_then(|diagnosis| Some(diagnosis.waiting.as_ref()?.reason.as_str()));
         match waiting {
             Some(reason) if Cause::is_about_image(reason) => Some(Self::Image),
             Some("CreateContainerConfigError" | "CreateContainerError") => Some(Self::Configuration),
             Some("CrashLoopBackOff") => Some(Self::Crash),
-            _ => working::is_in_crash_loop(pod, now).then_some(Self::Crash),
+            _ if working::is_in_crash_loop(pod, now) => Some(Self::Crash),
+            _ => (pod.phase == PodPhase::Running && is_failing(pod, now)).then_some(Self::Unready),
         }
     }
 
@@ -53,6 +57,7 @@ impl Fault {
             ),
             Self::Configuration => "restore the Secret, ConfigMap or setting that the error names".to_owned(),
             Self::Crash => "find the cause of the crash in the log of the previous container".to_owned(),
+            Self::Unready => "find in the pod's log and Events why its readiness probe fails".to_owned(),
         }
     }
 }
@@ -122,9 +127,13 @@ fn lasting_fault<'a>(run: &Run<'_>, own: &Tracked<'a>, all: &[Tracked<'a>]) -> O
 
     own.pods.iter().copied().filter(is_old_enough).find_map(|pod| {
         let fault = Fault::of(pod, now)?;
-        let is_explained = fault == Fault::Crash
-            && needs_returned()
-                .is_none_or(|at| Crash::of(pod).is_some_and(|crash| crash.at < after(at, RECONNECT_SECONDS)));
+        let failed_at = match fault {
+            Fault::Image | Fault::Configuration => return Some((pod, fault)),
+            Fault::Crash => Crash::of(pod).map(|crash| crash.at),
+            Fault::Unready => Some(now),
+        };
+        let is_explained =
+            needs_returned().is_none_or(|at| failed_at.is_some_and(|failed| failed < after(at, RECONNECT_SECONDS)));
         (!is_explained).then_some((pod, fault))
     })
 }

@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow::Continue;
 
-use super::{cordon, hooks, host, other_workloads, workloads};
+use super::{cordon, hooks, host, workloads};
 use crate::api::v1alpha1::DowntimeStatus;
 use crate::api::{Outcome, Phase};
 use crate::facts::Node;
@@ -36,7 +36,6 @@ pub fn succeed(run: &mut Run<'_>) -> Next {
     };
     run.end_downtime();
     host::warn_of_changes(run);
-    other_workloads::compare(run);
     end(Phase::Succeeded, outcome, summary(run))
 }
 

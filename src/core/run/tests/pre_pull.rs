@@ -284,3 +284,16 @@ fn a_pod_that_admission_rejects_is_a_failed_pull() {
     assert_eq!(sim.phase(), Pending);
     assert!(sim.status().message.contains("its pod was rejected"), "{}", sim.describe());
 }
+
+#[test]
+fn the_plan_of_a_node_names_the_pull_for_which_its_request_waits() {
+    let mut sim = failed("not found");
+    let mut facts = sim.scene.facts();
+    facts.maintenances = crate::testing::valid(&[json!(sim.scene.maintenance)]);
+
+    let (settings, now) = (&sim.scene.settings, sim.scene.now);
+    let input =
+        crate::preview::Input { facts: &facts, settings, leader: None, scope: None, manual: true, now, at: None };
+    let findings = crate::preview::node(&input, TARGET).unwrap().findings;
+    assert!(findings.iter().any(|finding| finding.blocks() && finding.message.contains(IMAGE)), "{findings:?}");
+}

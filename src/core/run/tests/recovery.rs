@@ -174,16 +174,18 @@ fn a_lasting_error_of_a_replacement_is_reported_while_the_node_is_down() {
     }
 }
 
+/// A pod on another node.
+fn client(is_ready: bool, created: &str) -> Value {
+    json!({
+        "metadata": {"name": "client-0", "namespace": "shop", "creationTimestamp": created,
+            "ownerReferences": [{"kind": "Client", "name": "client", "controller": true}]},
+        "spec": {"nodeName": "worker1", "restartPolicy": "Always"},
+        "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": if is_ready { "True" } else { "False" }}]},
+    })
+}
+
 #[test]
 fn a_workload_elsewhere_that_the_run_breaks_is_in_the_headline_and_holds_nothing() {
-    let client = |is_ready: bool, created: &str| {
-        json!({
-            "metadata": {"name": "client-0", "namespace": "shop", "creationTimestamp": created,
-                "ownerReferences": [{"kind": "Client", "name": "client", "controller": true}]},
-            "spec": {"nodeName": "worker1", "restartPolicy": "Always"},
-            "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": if is_ready { "True" } else { "False" }}]},
-        })
-    };
     let (old, new) = ("2026-01-01T00:00:00Z", "2027-01-01T00:00:00Z");
     let rows = [
         ("it does not reconnect", client(true, old), client(false, old), ", but shop/client is failing"),
@@ -260,4 +262,26 @@ fn an_outage_ends_when_its_workload_is_scaled_to_zero() {
     advance_for(&mut sim, 20);
     assert_eq!(sim.status().outages, [""; 0]);
     assert_eq!(crate::notification::open(&sim.status().outbox).count(), 0, "{}", sim.describe());
+}
+
+#[test]
+fn an_accepted_hold_names_the_other_workloads_and_its_cause_stays_current() {
+    let ((mut sim, pods), old) = (draining(), "2026-01-01T00:00:00Z");
+    sim.scene.settings.run.settle_timeout_seconds = 900;
+
+    // The replacement runs, and never becomes Ready.
+    let mut unready = replacement(&sim, &pods[0], "ContainerCreating");
+    unready["status"]["phase"] = json!("Running");
+    set_pods(&mut sim, &[unready, client(false, old)]);
+    sim.run_until(Held, 0);
+    assert_eq!(headlines(&sim, MessageKind::Incident), ["shop/web is down since the drain of worker2"]);
+
+    set_pods(&mut sim, &[client(false, old)]);
+    advance_for(&mut sim, 20);
+    let cause = sim.scene.maintenance.as_ref().unwrap().explain().unwrap().cause;
+    assert!(cause.contains("has created no replacement"), "{cause}");
+
+    sim.edit_spec(|spec| spec.resume = operator_command(true));
+    sim.run_until(Succeeded, 0);
+    assert_eq!(sim.status().newly_failing(), ["shop/client"]);
 }

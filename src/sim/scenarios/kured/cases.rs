@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use jiff::Timestamp;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use maint_core::api::{Phase, Trigger};
 use maint_core::config::{Mode, PodAction};
@@ -13,6 +14,7 @@ use super::defaults::hold_lock;
 use super::scenario::{ALL_BLOCKED, GHOST, SUCCESS, Scenario, longhorn, rebuilding, seed};
 use super::{GITOPS, KuredSimulation, NODES};
 use crate::apiserver::ObjectKey;
+use crate::apiserver::http::Inner;
 use crate::clock::sleep;
 use crate::cluster::fixture;
 use crate::fakes::kured::settings::Settings as Flags;
@@ -340,12 +342,12 @@ async fn superseded(sim: &KuredSimulation) {
 }
 
 /// Stores a shutdown that the service has ended.
-fn end_shutdown(inner: &mut crate::apiserver::http::Inner, now: jiff::Timestamp) {
-    let shutdown = serde_json::json!({"by": "person", "since": now, "boots": {}, "hasPolicy": true}).to_string();
-    let map = |name: &str, key: &str, text: String| serde_json::json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": "maint"}, "data": {key: text}});
+fn end_shutdown(inner: &mut Inner, now: Timestamp) {
+    let shutdown = json!({"by": "person", "since": now, "boots": {}, "hasPolicy": true}).to_string();
+    let map = |name: &str, key: &str, text: String| json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": "maint"}, "data": {key: text}});
     seed(
         inner,
-        [map("maint-control", "shutdown", shutdown), map("maint-state", "shutdown-ended", now.to_string())],
+        vec![map("maint-control", "shutdown", shutdown), map("maint-state", "shutdown-ended", now.to_string())],
         now,
     );
 }

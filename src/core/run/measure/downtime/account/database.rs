@@ -36,6 +36,8 @@ pub(in crate::run::measure::downtime) struct DatabaseSighting<'a> {
     pub(in crate::run::measure::downtime) database: Database<'a>,
     /// When its pods were listed.
     pub(in crate::run::measure::downtime) at: Timestamp,
+    /// The time of the step.
+    pub(in crate::run::measure::downtime) now: Timestamp,
     /// The run's node, and its reboot.
     pub(in crate::run::measure::downtime) target: (&'a str, Reboot),
 }
@@ -44,9 +46,12 @@ impl Account {
     /// Counts the time until this sighting. `None` if the cluster could not be read.
     pub(in crate::run::measure::downtime) fn count_database(&mut self, sighting: Option<DatabaseSighting<'_>>) {
         self.is_current = false;
-        let Some(DatabaseSighting { database, at, target: (target, reboot) }) = sighting else { return };
+        let Some(DatabaseSighting { database, at, now, target: (target, reboot) }) = sighting else { return };
         self.is_database = true;
         let serving = database.serving_primary();
+        // A slow list can show a switchover that began after it was requested.
+        let began = database.cluster.target_since.filter(|_| serving.is_none() && !self.is_down);
+        let at = began.map_or(at, |began| began.clamp(at, now.max(at)));
         let returned = match reboot {
             _ if serving.is_none_or(|pod| pod.node_name.as_deref() != Some(target)) => None,
             Reboot::NotStarted => None,
