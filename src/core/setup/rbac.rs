@@ -394,7 +394,9 @@ mod tests {
                     assert!(!never.contains(&resource) && group != "*", "{permission:?}");
                     let gets_own = permission.verbs == ["get"] && names == [names::SERVICE_BINDING];
                     assert!(group != RBAC_GROUP || permission.verbs == ["list"] || gets_own, "{permission:?}");
-                    let deletes = permission.verbs.contains(&"delete") && group != names::GROUP;
+                    let lifts_shutdown =
+                        resource == "validatingadmissionpolicybindings" && names == [names::SHUTDOWN_POLICY];
+                    let deletes = permission.verbs.contains(&"delete") && group != names::GROUP && !lifts_shutdown;
                     assert!(
                         !deletes
                             || matches!(permission.scope, RbacScope::Namespace(ACTIONS | names::CANARY | names::HOOKS)),

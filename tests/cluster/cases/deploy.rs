@@ -117,6 +117,8 @@ const UNUSED: &[(&str, &str, &str, &str)] = &[
     ("delete", "pods", "maint-canary", "the canary: `run::canary_holds_and_is_retried`"),
     ("create", "jobs", "maint-hooks", "a hook: case `hooks` on real nodes"),
     ("delete", "jobs", "maint-hooks", "a hook that times out: case `hooks` on real nodes"),
+    ("get", "validatingadmissionpolicybindings", "", "a shutdown: case `shutdown` on real nodes"),
+    ("delete", "validatingadmissionpolicybindings", "", "a shutdown: case `shutdown` on real nodes"),
     ("list", "replicationcontrollers", "", "a surge: `surge::under_a_budget`"),
     ("patch", "pods", "", "a surge: `surge::under_a_budget`"),
     ("patch", "events", "", "a repeated Event, such as a run that is Held twice"),
