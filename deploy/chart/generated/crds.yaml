@@ -2534,6 +2534,18 @@ spec:
                       RFC 3339 UTC.
                     nullable: true
                     type: string
+                  failedOver:
+                    description: The same for the databases that failed over.
+                    items:
+                      type: string
+                    type: array
+                  faulted:
+                    description: >-
+                      The first 100 volumes that faulted after an unclean stop, in any round of the
+                      post-check.
+                    items:
+                      type: string
+                    type: array
                   findings:
                     description: The findings as of the last change, worst first.
                     items:
