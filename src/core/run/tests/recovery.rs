@@ -267,7 +267,7 @@ fn an_outage_ends_when_its_workload_is_scaled_to_zero() {
 #[test]
 fn an_accepted_hold_names_the_other_workloads_and_its_cause_stays_current() {
     let ((mut sim, pods), old) = (draining(), "2026-01-01T00:00:00Z");
-    sim.scene.settings.run.settle_timeout_seconds = 900;
+    sim.scene.cluster.away_for = Some(700);
 
     // The replacement runs, and never becomes Ready.
     let mut unready = replacement(&sim, &pods[0], "ContainerCreating");
