@@ -145,6 +145,7 @@ fn rare_nights_pass() {
     let rows = [
         (9_403_506, "kured fails its drain and keeps its lock"),
         (9_403_869, "a primary dies just before the cordon, and its downtime is reported"),
+        (9_800_072, "a slow list shows a switchover that began after its request"),
     ];
     for (seed, row) in crate::sample::thin(rows, 2, 0) {
         let drawn = SimulationCase::of(seed);

@@ -49,9 +49,6 @@ impl Account {
         let Some(DatabaseSighting { database, at, now, target: (target, reboot) }) = sighting else { return };
         self.is_database = true;
         let serving = database.serving_primary();
-        // A slow list can show a switchover that began after it was requested.
-        let began = database.cluster.target_since.filter(|_| serving.is_none() && !self.is_down);
-        let at = began.map_or(at, |began| began.clamp(at, now.max(at)));
         let returned = match reboot {
             _ if serving.is_none_or(|pod| pod.node_name.as_deref() != Some(target)) => None,
             Reboot::NotStarted => None,
@@ -92,6 +89,7 @@ impl Account {
                 Some(old) => (&old.uid, old.since) == (&new.uid, new.since),
                 None => new.since <= self.until,
             });
+        let mut until = at;
         if has_served_throughout {
             self.count_waiting_commits(waits, at);
         } else {
@@ -101,8 +99,14 @@ impl Account {
                 primary.as_ref().map(|new| (new.since, if Some(new.since) == ready { new.since } else { at }));
             let lost = if self.is_down { Some(self.down_again_by(&database)) } else { self.lost_at(&database, at) };
             self.count_outage(lost, regained.unwrap_or((at, at)), at);
+
+            // If only the list dates the loss, that can have come while a slow list was on its way.
+            if primary.is_none() && !self.is_down && lost.is_none_or(|(_, latest)| latest >= at) {
+                until = now.max(at);
+                self.estimate(until.duration_since(at));
+            }
         }
-        (self.until, self.is_down) = (at, primary.is_none());
+        (self.until, self.is_down) = (until, primary.is_none());
         self.primary = primary.or(self.primary.take());
     }
 
