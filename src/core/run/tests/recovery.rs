@@ -276,10 +276,10 @@ fn an_accepted_hold_names_the_other_workloads_and_its_cause_stays_current() {
     sim.run_until(Held, 0);
     assert_eq!(headlines(&sim, MessageKind::Incident), ["shop/web is down since the drain of worker2"]);
 
-    set_pods(&mut sim, &[client(false, old)]);
+    set_pods(&mut sim, &[pods, vec![client(false, old)]].concat());
     advance_for(&mut sim, 20);
     let cause = sim.scene.maintenance.as_ref().unwrap().explain().unwrap().cause;
-    assert!(cause.contains("has created no replacement"), "{cause}");
+    assert!(cause.starts_with("when the run was held: "), "{cause}");
 
     sim.edit_spec(|spec| spec.resume = operator_command(true));
     sim.run_until(Succeeded, 0);
